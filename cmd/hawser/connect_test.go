@@ -4,14 +4,26 @@
 package main
 
 import (
+	"bytes"
+	"crypto/x509"
+	"encoding/pem"
+	"fmt"
+	"io"
+	"log"
+	"net/http/httptest"
 	"os"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
+	"github.com/hawserdb/hawser/cmd/hawser/internal/cmdtest"
 	"github.com/hawserdb/hawser/cmd/hawser/internal/cmdutil"
+	"github.com/hawserdb/hawser/hawsertest"
 	"github.com/hawserdb/hawser/internal/config"
+	"github.com/hawserdb/hawser/internal/testutil"
 )
 
 // Claim: an invalid port and a file that is not a certificate list are rejected at once. The file
@@ -47,5 +59,133 @@ func TestSplitAddresses(t *testing.T) {
 		if got := config.Addresses(list); !slices.Equal(got, want) {
 			t.Errorf("%q gives %q", list, got)
 		}
+	}
+}
+
+// Claim: if a proxy cannot reach the nodes, the first line of the error names the proxy without its
+// password.
+func TestReason_ProxyIsNamed(t *testing.T) {
+	t.Parallel()
+	got := execute(t, builtBinary(t), "", []string{"HTTPS_PROXY=http://me:hunter2@127.0.0.1:1"}, "state", "versions", "a", "--timeout", "1s", "--endpoints", "hawser.invalid:7420")
+	first, _, _ := strings.Cut(got.stderr, "\n")
+	if got.code != cmdutil.ExitUnavailable || !strings.HasPrefix(first, "hawser: by way of the proxy http://me:xxxxx@127.0.0.1:1, which HTTPS_PROXY names: ") || !strings.Contains(got.stderr, "NO_PROXY") {
+		t.Errorf("exit code %d: %s", got.code, got.stderr)
+	}
+}
+
+// Claim: an error begins with its TLS cause, and keeps its exit code. A permanent TLS error is
+// returned without waiting for the timeout. Method: servers that only perform the handshake, which
+// is as far as these calls get.
+func TestTLSCause_IsNamedFirst(t *testing.T) {
+	t.Parallel()
+	secure, plain := httptest.NewUnstartedServer(nil), httptest.NewServer(nil)
+	secure.EnableHTTP2 = true // required by gRPC
+	secure.Config.ErrorLog = log.New(io.Discard, "", 0)
+	secure.StartTLS()
+	t.Cleanup(secure.Close)
+	t.Cleanup(plain.Close)
+	trusted := filepath.Join(t.TempDir(), "ca.pem")
+	if err := os.WriteFile(trusted, pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: secure.Certificate().Raw}), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	_, port, _ := strings.Cut(secure.Listener.Addr().String(), ":")
+	for _, test := range []struct{ endpoint, ca, says, timeout string }{
+		{secure.Listener.Addr().String(), "", "hawser: the node has closed a connection without TLS", "2s"},
+		{secure.Listener.Addr().String(), "system", "hawser: the certificate of the node is not signed by an authority", "1m"},
+		{"localhost:" + port, trusted, "hawser: the certificate of the node is not valid for its address", "1m"},
+		{plain.Listener.Addr().String(), trusted, "hawser: the node does not use TLS", "1m"},
+	} {
+		got := command(t, nil, "state", "versions", "a", "--timeout", test.timeout, "--endpoints", test.endpoint, "--tls-ca", test.ca)
+		if got.code != cmdutil.ExitUnavailable || !strings.HasPrefix(got.stderr, test.says) || strings.Contains(got.stderr, "check that nodes run") {
+			t.Errorf("exit code %d, %s\nwant %s", got.code, got.stderr, test.says)
+		}
+	}
+}
+
+// Claim: a node accepts a certificate and key that a Windows editor saved in one file, a command
+// accepts a certificate on a single line, and a node explains an invalid file.
+func TestServer_CertificateAsSaved(t *testing.T) {
+	t.Parallel()
+	source := httptest.NewTLSServer(nil) // for its certificate, which is valid for 127.0.0.1
+	t.Cleanup(source.Close)
+	der, err := x509.MarshalPKCS8PrivateKey(source.TLS.Certificates[0].PrivateKey)
+	if err != nil {
+		t.Fatal(err)
+	}
+	key := string(pem.EncodeToMemory(&pem.Block{Type: "PRIVATE KEY", Bytes: der}))
+	certificate := string(pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: source.Certificate().Raw}))
+	dir := t.TempDir()
+	save := func(name, text string) string {
+		t.Helper()
+		path := filepath.Join(dir, name)
+		if err := os.WriteFile(path, []byte(text), 0o600); err != nil {
+			t.Fatal(err)
+		}
+		return path
+	}
+	both := save("both", "\ufeff"+strings.ReplaceAll(key+certificate, "\n", "\r\n"))
+	node := startNode(t, singleNodeArgs(t.TempDir(), "--tls-cert", both, "--tls-key", both)...)
+	waitLog(t, node, "node belongs to the cluster")
+	address := regexp.MustCompile(`msg="node started".* client=(\S+)`).FindStringSubmatch(node.Tail(1 << 20))
+	if address == nil {
+		t.Fatal(node.Tail(4000))
+	}
+	got := command(t, nil, "state", "save", "a", "-f", both, "--endpoints", address[1], "--tls-ca", save("line", strings.ReplaceAll(certificate, "\n", " ")))
+	if got.code != cmdutil.ExitOK {
+		t.Error(got.stderr)
+	}
+	encrypted := save("encrypted", strings.ReplaceAll(key, "PRIVATE", "ENCRYPTED PRIVATE"))
+	node = startNode(t, singleNodeArgs(t.TempDir(), "--tls-cert", both, "--tls-key", encrypted)...)
+	if code := waitExit(t, node); code == cmdutil.ExitOK || !strings.Contains(node.Tail(4000), "the key in "+encrypted+" is encrypted") {
+		t.Errorf("exit code %d\n%s", code, node.Tail(4000))
+	}
+}
+
+// reader is a slow consumer of a command's output.
+type reader struct {
+	bytes.Buffer
+	read func()
+}
+
+func (r *reader) Write(p []byte) (int, error) {
+	r.read()
+	return r.Buffer.Write(p)
+}
+
+// Claim: a long response may take longer than --timeout in total. The error distinguishes a node
+// that stalls during the response from a node that is down.
+func TestStreaming_TimeoutPerMessage(t *testing.T) {
+	testutil.Medium(t)
+	t.Parallel()
+	cluster := hawsertest.StartCluster(t, 1)
+	for i := range 250 { // three pages
+		if _, err := cluster.Client().Agent(fmt.Sprintf("a%d", i)).Save(t.Context(), nil); err != nil {
+			t.Fatal(err)
+		}
+	}
+	list := func(timeout string, read func()) result {
+		out, stderr := &reader{read: read}, new(bytes.Buffer)
+		words := []string{"hawser", "agent", "list", "--limit", "0", "-o", "json", "--endpoints", cluster.Endpoint(0), "--timeout", timeout}
+		code := run(t.Context(), words, strings.NewReader(""), out, stderr, cmdtest.NoEnv)
+		return result{code, out.String(), stderr.String()}
+	}
+
+	pieces := 0
+	got := list("3s", func() {
+		if pieces++; pieces <= 4 {
+			time.Sleep(time.Second) // longer than --timeout in total
+		}
+	})
+	if all := decode[[]cmdutil.AgentView](t, got.stdout); got.code != cmdutil.ExitOK || len(all) != 250 || pieces < 4 {
+		t.Errorf("code %d, %d agents in %d pieces, %s", got.code, len(all), pieces, got.stderr)
+	}
+
+	got = list("1s", func() { cluster.Freeze(0) })
+	if got.code != cmdutil.ExitUnavailable || !strings.Contains(got.stderr, "a node answered, but has now been silent for 1s; --timeout gives it more time") {
+		t.Errorf("a node that stops in between: code %d, %s", got.code, got.stderr)
+	}
+	got = list("1s", func() {})
+	if got.code != cmdutil.ExitUnavailable || !strings.Contains(got.stderr, "check that nodes run there") {
+		t.Errorf("a node that never answers: code %d, %s", got.code, got.stderr)
 	}
 }

@@ -4,17 +4,25 @@
 package main
 
 import (
+	"fmt"
 	"net"
 	"os"
 	"os/exec"
 	"path/filepath"
+	"regexp"
+	"runtime"
 	"strconv"
 	"strings"
+	"sync/atomic"
+	"syscall"
 	"testing"
+	"time"
 
+	"github.com/hawserdb/hawser/cmd/hawser/internal/cmdtest"
 	"github.com/hawserdb/hawser/cmd/hawser/internal/cmdutil"
 	"github.com/hawserdb/hawser/internal/config"
 	"github.com/hawserdb/hawser/internal/proc/localcluster"
+	"github.com/hawserdb/hawser/internal/testutil"
 )
 
 // Claim: a shell parses a quoted word back to the original.
@@ -65,5 +73,226 @@ func TestDev_OtherNumberOfNodes(t *testing.T) {
 	got := command(t, nil, "dev", "--nodes", "1", "--data-dir", dir)
 	if got.code != cmdutil.ExitFailure || !strings.Contains(got.stderr, "holds a cluster of 3") || !strings.Contains(got.stderr, "--nodes 3") {
 		t.Errorf("%+v", got)
+	}
+}
+
+// bases counts the calls of freeBase. Each process starts at a different offset.
+var bases atomic.Int64
+
+// freeBase returns a base port for which all ports of a plan are free. Each test gets a different
+// one.
+func freeBase(t *testing.T, nodes int) int {
+	t.Helper()
+	const first, count = 30000, 25 // above the ports of freeport
+	for range count {
+		base := first + 100*((os.Getpid()+int(bases.Add(1)))%count)
+		plan, err := localcluster.Plan("", nodes, base)
+		if err != nil {
+			t.Fatal(err)
+		}
+		if localcluster.CheckFree(plan) == nil {
+			return base
+		}
+	}
+	t.Skip("no range of free ports from 30000 to 32500")
+	return 0
+}
+
+// devProcess starts "hawser dev" and waits until it reports that it is ready.
+func devProcess(t *testing.T, tmp string, args ...string) *localcluster.Process {
+	t.Helper()
+	log := filepath.Join(t.TempDir(), "log")
+	p, err := localcluster.Start(localcluster.Command{
+		Path: builtBinary(t), Args: append([]string{"dev"}, args...), Log: log, Env: append(os.Environ(), "TMPDIR="+tmp),
+	})
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { _ = p.Kill() }) // its nodes exit when their stdin closes
+	waitLog(t, p, "Ctrl-C stops the cluster.")
+	return p
+}
+
+var (
+	pastedEndpoints = regexp.MustCompile(`export HAWSER_ENDPOINTS=(\S+)`)
+	nodeRow         = regexp.MustCompile(`(?m)^(n\d)\s.*\s(\d+)\s+\S+\.log\s*$`)
+)
+
+// nodePIDs returns the process ids in the table that dev printed.
+func nodePIDs(t *testing.T, output string) []int {
+	t.Helper()
+	var pids []int
+	for _, row := range nodeRow.FindAllStringSubmatch(output, -1) {
+		pid, err := strconv.Atoi(row[2])
+		if err != nil {
+			t.Fatal(err)
+		}
+		pids = append(pids, pid)
+	}
+	return pids
+}
+
+// waitGone waits until none of the processes is running. They are not children of the test, so only
+// init can reap them.
+func waitGone(t *testing.T, pids []int) {
+	t.Helper()
+	deadline := time.Now().Add(cmdtest.CommandTimeout)
+	for _, pid := range pids {
+		for processRuns(pid) {
+			if time.Now().After(deadline) {
+				t.Fatalf("process %d still runs", pid)
+			}
+			runtime.Gosched()
+		}
+	}
+}
+
+func processRuns(pid int) bool {
+	p, err := os.FindProcess(pid)
+	if err != nil || p.Signal(syscall.Signal(0)) != nil {
+		return false
+	}
+	status, err := os.ReadFile("/proc/" + strconv.Itoa(pid) + "/stat")
+	return err != nil || !strings.Contains(string(status), ") Z ")
+}
+
+// Claim: the commands that dev prints work when pasted into a shell. A killed node is reported, and
+// the others keep running. An interrupt stops all nodes, exits with code 0, and removes the
+// temporary directory.
+func TestDev_PastedCommandsAndInterrupt(t *testing.T) {
+	t.Parallel()
+	shell, err := exec.LookPath("sh")
+	if err != nil {
+		t.Skip("no shell: ", err)
+	}
+	tmp := t.TempDir()
+	base := freeBase(t, 3)
+	p := devProcess(t, tmp, "--nodes", "3", "--base-port", strconv.Itoa(base))
+	output := p.Tail(1 << 16)
+	if !strings.Contains(output, "Nothing is kept") {
+		t.Errorf("dev does not say that nothing is kept:\n%s", output)
+	}
+	if urls := fmt.Sprintf("HAWSER_URL=http://127.0.0.1:%d,http://127.0.0.1:%d,http://127.0.0.1:%d\n", base+60, base+70, base+80); !strings.Contains(output, urls) {
+		t.Errorf("dev does not print %s:\n%s", urls, output)
+	}
+	_, pasted, _ := strings.Cut(output, "another terminal:\n")
+	pasted, _, _ = strings.Cut(pasted, "\n\nNothing is kept")
+	run := exec.CommandContext(t.Context(), shell, "-e", "-c", pasted)
+	text, err := run.CombinedOutput()
+	if err != nil || !strings.Contains(string(text), `{"step":1}`) || !strings.Contains(string(text), "voter") {
+		t.Errorf("pasted:\n%s\n%v\n%s", pasted, err, text)
+	}
+	pids := nodePIDs(t, output)
+	if len(pids) != 3 {
+		t.Fatalf("process ids %v in:\n%s", pids, output)
+	}
+	victim, err := os.FindProcess(pids[0])
+	if err != nil {
+		t.Fatal(err)
+	}
+	if err := victim.Kill(); err != nil {
+		t.Fatal(err)
+	}
+	waitLog(t, p, "node n1 ended (signal: killed)")
+	env := []string{"HAWSER_ENDPOINTS=" + pastedEndpoints.FindStringSubmatch(output)[1], "HAWSER_TIMEOUT=30s"}
+	if got := execute(t, builtBinary(t), "two", env, "state", "save", "researcher-7"); got.code != cmdutil.ExitOK {
+		t.Errorf("save with a node killed: %+v", got)
+	}
+	if err := p.Signal(os.Interrupt); err != nil {
+		t.Fatal(err)
+	}
+	if code := waitExit(t, p); code != cmdutil.ExitOK {
+		t.Errorf("exit code %d:\n%s", code, p.Tail(4000))
+	}
+	waitGone(t, pids)
+	if left, err := filepath.Glob(filepath.Join(tmp, "hawser-*")); err != nil || len(left) != 0 {
+		t.Errorf("left behind: %v, %v", left, err)
+	}
+}
+
+// Claim: with --data-dir a cluster keeps its data, even after dev and its nodes were killed with
+// SIGKILL.
+func TestDev_KeepsItsDirectory(t *testing.T) {
+	t.Parallel()
+	dir := t.TempDir()
+	base := strconv.Itoa(freeBase(t, 1))
+	env := []string{"HAWSER_ENDPOINTS=127.0.0.1:" + base}
+	first := devProcess(t, t.TempDir(), "--data-dir", dir, "--base-port", base)
+	pids := nodePIDs(t, first.Tail(1<<16))
+	if got := execute(t, builtBinary(t), "kept", env, "state", "save", "a"); got.code != cmdutil.ExitOK || len(pids) != 1 {
+		t.Fatalf("%+v, processes %v", got, pids)
+	}
+	if err := first.Kill(); err != nil {
+		t.Fatal(err)
+	}
+	waitGone(t, pids)
+	second := devProcess(t, t.TempDir(), "--data-dir", dir, "--base-port", base)
+	if got := execute(t, builtBinary(t), "", env, "state", "restore", "a"); got.stdout != "kept" {
+		t.Errorf("%+v\n%s", got, second.Tail(4000))
+	}
+	if err := second.Signal(syscall.SIGTERM); err != nil {
+		t.Fatal(err)
+	}
+	if code := waitExit(t, second); code != cmdutil.ExitOK {
+		t.Errorf("exit code %d:\n%s", code, second.Tail(4000))
+	}
+}
+
+// Claim: a node that was killed and restarted with the printed command keeps its files if dev exits
+// first.
+func TestDev_LeavesANodeThatRunsItsFiles(t *testing.T) {
+	t.Parallel()
+	tmp := t.TempDir()
+	base := strconv.Itoa(freeBase(t, 1))
+	dev := devProcess(t, tmp, "--nodes", "2", "--base-port", base)
+	pids := nodePIDs(t, dev.Tail(1<<16))
+	if len(pids) != 2 {
+		t.Fatalf("nodes %v", pids)
+	}
+	if err := syscall.Kill(pids[1], syscall.SIGKILL); err != nil {
+		t.Fatal(err)
+	}
+	waitLog(t, dev, "start it again with: ")
+	_, hint, _ := strings.Cut(dev.Tail(1<<16), "start it again with: ")
+	hint, _, _ = strings.Cut(hint, "\n")
+	log := filepath.Join(t.TempDir(), "log")
+	again, err := localcluster.Start(localcluster.Command{Path: "/bin/sh", Args: []string{"-c", "exec " + hint}, Log: log})
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { _ = again.Kill() })
+	waitLog(t, again, "ready")
+	if err := dev.Signal(syscall.SIGTERM); err != nil {
+		t.Fatal(err)
+	}
+	if code := waitExit(t, dev); code != cmdutil.ExitOK {
+		t.Errorf("exit code %d:\n%s", code, dev.Tail(4000))
+	}
+	if !strings.Contains(dev.Tail(4000), "still runs, so ") {
+		t.Errorf("dev said:\n%s", dev.Tail(4000))
+	}
+	select {
+	case <-again.Done():
+		t.Errorf("the node ended:\n%s", again.Tail(4000))
+	case <-time.After(2 * time.Second):
+	}
+}
+
+// Claim: the demo loses no data, and removes its directory.
+func TestDemo_Runs(t *testing.T) {
+	testutil.Long(t)
+	t.Parallel()
+	tmp := t.TempDir()
+	got := execute(t, builtBinary(t), "", []string{"TMPDIR=" + tmp}, "demo", "--steps", "10")
+	if got.code != cmdutil.ExitOK {
+		t.Fatalf("%+v", got)
+	}
+	for _, want := range []string{"kill -9 of the leader", "longest time between two acknowledged saves", "restored all 10 versions through the cluster", "through the restarted"} {
+		if !strings.Contains(got.stdout, want) {
+			t.Errorf("output lacks %q:\n%s", want, got.stdout)
+		}
+	}
+	if left, err := filepath.Glob(filepath.Join(tmp, "hawser-*")); err != nil || len(left) != 0 {
+		t.Errorf("left behind: %v, %v", left, err)
 	}
 }

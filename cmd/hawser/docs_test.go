@@ -45,9 +45,9 @@ func TestDocuments_CommandLinesParse(t *testing.T) {
 			checked++
 			words := append([]string{"hawser"}, documentedWords(match[1])...)
 			app := newApp(&cmdutil.Env{})
-			arranged, err := normalizeArgs(app, words, cmdtest.NoEnv)
+			normalized, err := normalizeArgs(app, words, cmdtest.NoEnv)
 			if err == nil {
-				err = checkDocumented(app.Commands, arranged[1:])
+				err = checkDocumented(app.Commands, normalized[1:])
 			}
 			if err != nil {
 				t.Errorf("%s: %q: %v", file, line, err)
@@ -60,12 +60,12 @@ func TestDocuments_CommandLinesParse(t *testing.T) {
 }
 
 // checkDocumented checks the arguments of a normalized command line.
-func checkDocumented(commands []*cli.Command, arranged []string) error {
-	at := slices.IndexFunc(commands, func(c *cli.Command) bool { return c.Name == arranged[0] })
+func checkDocumented(commands []*cli.Command, normalized []string) error {
+	at := slices.IndexFunc(commands, func(c *cli.Command) bool { return c.Name == normalized[0] })
 	if command := commands[at]; len(command.Subcommands) == 0 {
-		return checkArguments(command, arranged[slices.Index(arranged, "--")+1:])
+		return checkArguments(command, normalized[slices.Index(normalized, "--")+1:])
 	}
-	return checkDocumented(commands[at].Subcommands, arranged[1:])
+	return checkDocumented(commands[at].Subcommands, normalized[1:])
 }
 
 // shellLines returns the lines of a document's shell blocks, with continuations joined and comments

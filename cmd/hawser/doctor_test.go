@@ -4,15 +4,27 @@
 package main
 
 import (
+	"context"
 	"errors"
+	"fmt"
+	"os"
 	"path/filepath"
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
+	"github.com/hawserdb/hawser"
+	"github.com/hawserdb/hawser/client"
+	"github.com/hawserdb/hawser/client/agent"
+	"github.com/hawserdb/hawser/cluster"
+	"github.com/hawserdb/hawser/cluster/peer"
+	"github.com/hawserdb/hawser/cmd/hawser/internal/cmdtest"
 	"github.com/hawserdb/hawser/cmd/hawser/internal/cmdutil"
 	"github.com/hawserdb/hawser/cmd/hawser/internal/doctorcmd"
 	"github.com/hawserdb/hawser/hawsertest"
+	"github.com/hawserdb/hawser/internal/async"
+	"github.com/hawserdb/hawser/internal/backupstore"
 	"github.com/hawserdb/hawser/internal/testutil"
 )
 
@@ -131,4 +143,151 @@ func findingNames(findings []doctorcmd.Finding) []string {
 		names[i] = strings.TrimSpace(d.Name + " " + d.About)
 	}
 	return names
+}
+
+// awaitDoctor runs the doctor until it reports exactly the wanted findings. It ignores findings
+// about a busy machine.
+func awaitDoctor(t *testing.T, c *hawsertest.Cluster, want []string, args ...string) (e doctorcmd.ReportView) {
+	t.Helper()
+	c.Eventually(fmt.Sprint("the doctor finds ", want), func() error {
+		got := command(t, nil, append([]string{"doctor", "-o", "json", "--endpoints", c.Endpoint(0), "--patience", "10s"}, args...)...)
+		e = decode[doctorcmd.ReportView](t, got.stdout)
+		e.Findings = slices.DeleteFunc(e.Findings, func(d doctorcmd.Finding) bool {
+			return slices.Contains([]string{"disk-slow", "disk-low", "voters-together"}, d.Name)
+		})
+		if !slices.Equal(slices.Sorted(slices.Values(findingNames(e.Findings))), want) {
+			return fmt.Errorf("it finds %s", got.stdout)
+		}
+		return nil
+	})
+	return e
+}
+
+// Claim: a quarantine and an expiring token are reported with their commands, even to a caller with
+// few roles, until they are resolved.
+func TestDoctor_QuarantineAndTokens(t *testing.T) {
+	testutil.Medium(t)
+	t.Parallel()
+	c := hawsertest.StartCluster(t, 1)
+	ctx, conn, dir := t.Context(), c.Client(), t.TempDir()
+	for _, name := range []string{"crew/it's", "other"} {
+		cmdtest.NoError(t, agent.Quarantine(ctx, conn, name, "me", "spends too much"))
+	}
+	_, err := agent.WriteRecord(ctx, conn, "other", agent.Record{Last: agent.Decision{Action: "restart"}}) // the quarantine continues
+	cmdtest.NoError(t, err)
+	secret, _, err := conn.Access().CreateToken(ctx, "worker", time.Hour)
+	cmdtest.NoError(t, err)
+	cmdtest.NoError(t, conn.Access().Grant(ctx, client.AccessRule{Identity: "worker", Role: "read", Namespace: "default", Prefix: "crew"}))
+	worker, admin := filepath.Join(dir, "worker"), filepath.Join(dir, "admin")
+	cmdtest.NoError(t, os.WriteFile(worker, []byte(secret), 0o600))
+	as := func(args ...string) {
+		t.Helper()
+		if got := command(t, nil, append(args, "--endpoints", c.Endpoint(0), "--timeout", "1m")...); got.code != cmdutil.ExitOK {
+			t.Fatalf("%v: %+v", args, got)
+		}
+	}
+	as("access", "enable", "--save-token", admin)
+
+	e := awaitDoctor(t, c, []string{"agent-quarantined default/crew/it's", "agent-quarantined default/other", "token-ends worker"}, "--token-file", admin)
+	if d := e.Findings[0]; d.Severity != "warning" || !strings.Contains(d.Problem, "spends too much") || d.Do[0] != `hawser agent decisions 'crew/it'\''s'` {
+		t.Errorf("the quarantine: %+v", d)
+	}
+	e = awaitDoctor(t, c, []string{"agent-quarantined default/crew/it's", "rights-missing", "token-ends worker"}, "--token-file", worker)
+	if !strings.Contains(strings.Join(e.NotExamined, "\n"), "tokens of other identities") {
+		t.Errorf("not examined: %q", e.NotExamined)
+	}
+
+	as("agent", "unquarantine", "crew/it's", "--reason", "mended", "--token-file", admin)
+	as("token", "create", "worker", "--expires", "90d", "--token-file", admin)
+	awaitDoctor(t, c, []string{"agent-quarantined default/other"}, "--token-file", admin)
+
+	as("token", "revoke", "worker", "--token-file", admin)
+	if e = awaitDoctor(t, c, []string{"rights-missing"}, "--token-file", worker); !strings.Contains(e.Findings[0].Problem, "revoked") {
+		t.Errorf("with a token that was revoked: %+v", e.Findings[0])
+	}
+}
+
+// Claim: an unknown effect is a problem, even if its agent has no version and is alone in its
+// namespace.
+func TestDoctor_UnknownEffectWithoutVersion(t *testing.T) {
+	testutil.Medium(t)
+	t.Parallel()
+	c := hawsertest.StartCluster(t, 1)
+	claim, err := c.Client().Agent("buyer").Claim(t.Context(), client.TTL(time.Minute))
+	cmdtest.NoError(t, err)
+	_, err = claim.Effect(t.Context(), "pay", hawser.OnUnknownAsk, func(context.Context, string) ([]byte, error) {
+		awaitDoctor(t, c, nil) // the effect is in flight
+		return nil, errors.New("connection lost")
+	})
+	if err == nil {
+		t.Fatal("the effect has succeeded")
+	}
+	cmdtest.NoError(t, claim.Release(t.Context()))
+	if e := awaitDoctor(t, c, []string{"effect-unknown default/buyer"}); e.Findings[0].Severity != "warning" {
+		t.Errorf("%+v", e.Findings[0])
+	}
+	if got := command(t, nil, "effect", "resolve", "buyer", "pay", "--done", "--reason", "paid", "--endpoints", c.Endpoint(0)); got.code != cmdutil.ExitOK {
+		t.Fatalf("%+v", got)
+	}
+	awaitDoctor(t, c, nil)
+}
+
+// Claim: an agent that saves continuously is reported. Method: many writers, so that even a slow
+// disk reaches the rate.
+func TestDoctor_AgentSavesOften(t *testing.T) {
+	testutil.Long(t)
+	c := hawsertest.StartCluster(t, 1)
+	ctx, stop := context.WithCancel(t.Context())
+	defer stop()
+	const writers = 32
+	done := make(chan struct{}, writers)
+	for w := range writers {
+		go func() {
+			for i := 0; async.Sleep(ctx, 100*time.Millisecond); i++ {
+				_, _ = c.Client().Agent("loop").Save(ctx, fmt.Append(nil, w, " ", i), client.Overwrite()) // if saves fail, the doctor misses the finding and the test fails
+			}
+			done <- struct{}{}
+		}()
+	}
+	awaitDoctor(t, c, []string{"agent-saves-often default/loop"})
+	stop()
+	for range writers {
+		<-done
+	}
+	awaitDoctor(t, c, nil)
+}
+
+// Claim: scheduled archives count, with or without --backups.
+func TestDoctor_ScheduledArchives(t *testing.T) {
+	testutil.Medium(t)
+	t.Parallel()
+	dir := t.TempDir()
+	c := hawsertest.StartCluster(t, 1, hawsertest.WithConfig(func(cfg *cluster.Config) {
+		cfg.Backup = cluster.Backup{To: backupstore.Directory(dir), Every: time.Minute}
+	}))
+	for _, args := range [][]string{{"--backups", dir}, nil} {
+		e := awaitDoctor(t, c, nil, args...)
+		if e.BackupEvery != "1m" || strings.Contains(strings.Join(e.NotExamined, " "), "archives") {
+			t.Errorf("%v: %+v", args, e)
+		}
+	}
+}
+
+// Claim: only the node with a different secret is reported, with the cause. The finding disappears
+// once the node has the right secret.
+func TestDoctor_SecretDiffers(t *testing.T) {
+	testutil.Long(t)
+	t.Parallel()
+	c := hawsertest.StartCluster(t, 3)
+	id, right, wrong := c.Node(2).ID(), c.Config(2).SecretFile, filepath.Join(t.TempDir(), "secret")
+	cmdtest.NoError(t, os.WriteFile(wrong, []byte(peer.NewSecret()), 0o600))
+	c.Stop(2)
+	c.Configure(2, func(cfg *cluster.Config) { cfg.SecretFile = wrong })
+	c.StartNode(2)
+	all := []string{"--endpoints", strings.Join([]string{c.Endpoint(0), c.Endpoint(1), c.Endpoint(2)}, ",")}
+	awaitDoctor(t, c, []string{"no-voter-to-spare", "secrets-differ " + id}, all...)
+	c.Stop(2)
+	c.Configure(2, func(cfg *cluster.Config) { cfg.SecretFile = right })
+	c.Restart(2)
+	awaitDoctor(t, c, nil, all...)
 }

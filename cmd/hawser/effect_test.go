@@ -4,7 +4,10 @@
 package main
 
 import (
+	"bufio"
+	"errors"
 	"os"
+	"os/exec"
 	"path/filepath"
 	"regexp"
 	"strings"
@@ -12,7 +15,9 @@ import (
 
 	"github.com/hawserdb/hawser"
 	"github.com/hawserdb/hawser/client"
+	"github.com/hawserdb/hawser/cmd/hawser/internal/cmdtest"
 	"github.com/hawserdb/hawser/cmd/hawser/internal/cmdutil"
+	"github.com/hawserdb/hawser/internal/testutil"
 )
 
 // Claim: the effect commands show open effects, resolve an unknown outcome with a reason, and
@@ -70,4 +75,143 @@ func TestProcesses_Effects(t *testing.T) {
 	if out := f.want(t, 0, "", "effect", "list", "buyer").stdout; !strings.Contains(out, "ticket  retry, by hand") || strings.Contains(out, "pay") {
 		t.Errorf("list: %s", out)
 	}
+}
+
+// Claim: a successful command is not run again, and its recorded output is printed instead. After
+// any other exit, it runs again only if the policy allows, with the same key. A command that
+// reports that nothing happened never runs again.
+func TestProcesses_EffectRun(t *testing.T) {
+	t.Parallel()
+	f := startCluster(t, 1)
+	f.want(t, 0, "state", "state", "save", "buyer")
+	calls := filepath.Join(t.TempDir(), "calls")
+	// run calls a service that responds with a text and an exit code, and returns the number of
+	// calls.
+	run := func(code int, id, answer, exit string, flags ...string) (got result, times int) {
+		t.Helper()
+		script := `echo "$HAWSER_EFFECT_KEY" >> "$0.$1"; printf %s "$2"; exit "$3"`
+		words := append(append([]string{"effect", "run", "buyer", id}, flags...), "--", "sh", "-c", script, calls, id, answer, exit)
+		got = f.want(t, code, "", words...)
+		text, err := os.ReadFile(calls + "." + id)
+		if err != nil {
+			t.Fatal(err)
+		}
+		keys := strings.Fields(string(text))
+		for _, key := range keys {
+			if key != keys[0] || key == "" {
+				t.Errorf("effect %s was run with the keys %q", id, keys)
+			}
+		}
+		return got, len(keys)
+	}
+	long := strings.Repeat("x", hawser.MaxEffectResult+1)
+	for _, tt := range []struct {
+		id, answer, exit string
+		flags            []string
+		code, again      int // exit codes of the first and the second call
+		prints           string
+		times            int
+	}{
+		{"done", "receipt", "0", nil, 0, 0, "receipt", 1},
+		{"silent", "", "0", nil, 0, 0, "", 1},
+		{"ask", "half", "7", nil, 7, cmdutil.ExitConflict, "", 1},
+		{"retry", "half", "7", []string{"--on-unknown", "retry"}, 7, 7, "half", 2},
+		{"skip", "half", "7", []string{"--on-unknown", "skip"}, 7, 0, "", 1},
+		{"failed", "no", "3", []string{"--failed-code", "3", "--on-unknown", "retry"}, 3, cmdutil.ExitConflict, "", 1},
+		{"long", long, "0", nil, 0, 0, long, 1},
+	} {
+		if got, _ := run(tt.code, tt.id, tt.answer, tt.exit, tt.flags...); got.stdout != tt.answer {
+			t.Errorf("%s printed %.80q", tt.id, got.stdout)
+		}
+		if got, times := run(tt.again, tt.id, tt.answer, tt.exit, tt.flags...); got.stdout != tt.prints || times != tt.times {
+			t.Errorf("%s was called %d times and printed %.80q, want %d times and %q", tt.id, times, got.stdout, tt.times, tt.prints)
+		}
+	}
+	f.want(t, 0, "", "effect", "resolve", "buyer", "ask", "--retry", "--reason", "the shop never saw it")
+	if _, times := run(0, "ask", "receipt", "0"); times != 2 {
+		t.Errorf("after it was resolved it was called %d times, want 2", times)
+	}
+
+	// An output that is too long is passed on, and the command does not run again.
+	flood := []string{"effect", "run", "buyer", "flood", "--on-unknown", "retry", "--", "head", "-c", "1000001", "/dev/zero"}
+	if got := f.want(t, 0, "", flood...); len(got.stdout) != hawser.MaxLongEffectResult+1 || !strings.Contains(got.stderr, "is not kept") {
+		t.Errorf("%d bytes, and %q", len(got.stdout), got.stderr)
+	}
+	if got := f.want(t, cmdutil.ExitConflict, "", flood...); got.stdout != "" || !strings.Contains(got.stderr, "effect resolve buyer flood --done -f FILE --reason TEXT") {
+		t.Errorf("%d bytes, and %q", len(got.stdout), got.stderr)
+	}
+	f.want(t, 0, "short", "effect", "resolve", "buyer", "flood", "--done", "-f", "-", "--reason", "from the log")
+	if got := f.want(t, 0, "", flood...); got.stdout != "short" {
+		t.Errorf("after it was resolved it printed %.80q", got.stdout)
+	}
+
+	// The outcome is recorded even if stdout has no reader.
+	gone, unread, err := os.Pipe()
+	if err != nil {
+		t.Fatal(err)
+	}
+	_ = gone.Close()
+	cmd := exec.CommandContext(t.Context(), f.bin, "effect", "run", "buyer", "unread", "--", "sh", "-c", "echo one; sleep 0.1; echo two")
+	cmd.Env, cmd.Stdout = append(cmd.Environ(), "HAWSER_ENDPOINTS="+strings.Join(f.Endpoints(), ",")), unread
+	if err := errors.Join(cmd.Run(), unread.Close()); err != nil {
+		t.Error(err)
+	}
+	if got := f.want(t, 0, "", "effect", "show", "buyer", "unread", "-f", "-"); got.stdout != "one\ntwo\n" {
+		t.Errorf("recorded %q", got.stdout)
+	}
+
+	f.want(t, cmdutil.ExitUsage, "", "effect", "run", "buyer", "x", "--", "no-such-command")
+	f.want(t, cmdutil.ExitUsage, "", "effect", "run", "buyer", "x", "--on-unknown", "never", "--", "true")
+	f.want(t, cmdutil.ExitNotFound, "", "effect", "show", "buyer", "x") // neither call has begun the effect
+	// The owner's fence is passed on. Without it, a claimed agent cannot begin an effect.
+	f.want(t, 0, "", "agent", "run", "buyer", "--", f.bin, "effect", "run", "buyer", "owned", "--", "true")
+	f.want(t, cmdutil.ExitConflict, "", "effect", "run", "buyer", "late", "--", "true")
+	f.want(t, 0, "", "effect", "forget", "buyer", "--through", "1") // an operator needs no fence to forget effects
+}
+
+// Claim: while a command runs, another call reports that and runs nothing, whatever its policy.
+// Soon after the first call is killed, the outcome is unknown, and a call that waits to retry runs
+// the command.
+func TestProcesses_EffectRunSaysRunning(t *testing.T) {
+	testutil.Medium(t)
+	t.Parallel()
+	f := startCluster(t, 1)
+	f.want(t, 0, "state", "state", "save", "buyer")
+	start := func(id string, args ...string) (cmd *exec.Cmd, stdout, stderr *bufio.Reader) {
+		cmd = exec.CommandContext(t.Context(), f.bin, append([]string{"effect", "run", "buyer", id}, args...)...)
+		cmd.Env = append(cmd.Environ(), "HAWSER_ENDPOINTS="+strings.Join(f.Endpoints(), ","))
+		_, inErr := cmd.StdinPipe() // open until Wait
+		out, outErr := cmd.StdoutPipe()
+		said, saidErr := cmd.StderrPipe()
+		cmdtest.NoError(t, errors.Join(inErr, outErr, saidErr, cmd.Start()))
+		t.Cleanup(func() { _ = cmd.Wait() })
+		return cmd, bufio.NewReader(out), bufio.NewReader(said)
+	}
+	wantLine := func(r *bufio.Reader, text string) {
+		t.Helper()
+		if line, err := r.ReadString('\n'); !strings.Contains(line, text) {
+			t.Fatalf("got %q and %v, want %q", line, err, text)
+		}
+	}
+	second := func(code int, id, policy string) string {
+		got := f.want(t, code, "", "effect", "run", "buyer", id, "--on-unknown", policy, "--", "echo", "twice")
+		return got.stdout + got.stderr
+	}
+	var first []*exec.Cmd
+	for _, id := range []string{"pay", "mail"} {
+		cmd, out, _ := start(id, "--", "sh", "-c", "echo begun; read end")
+		wantLine(out, "begun")
+		first = append(first, cmd)
+	}
+	for policy, code := range map[string]int{"ask": cmdutil.ExitConflict, "skip": cmdutil.ExitOK} {
+		eventually(t, func() bool { return strings.Contains(second(code, "pay", policy), "it is running at") })
+	}
+	_, retried, said := start("mail", "--on-unknown", "retry", "--", "echo", "again")
+	wantLine(said, "waiting for its end")
+	cmdtest.NoError(t, errors.Join(first[0].Process.Kill(), first[1].Process.Kill()))
+	eventually(t, func() bool { return strings.Contains(second(cmdutil.ExitConflict, "pay", "ask"), "effect resolve") })
+	if said := second(cmdutil.ExitConflict, "pay", "ask"); strings.Count(said, "find out by its key") != 1 {
+		t.Errorf("want the advice once:\n%s", said)
+	}
+	wantLine(retried, "again")
 }

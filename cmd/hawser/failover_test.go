@@ -106,30 +106,30 @@ func TestFailover_Cut(t *testing.T) {
 
 // checkFailover runs the trials of one fault and compares the gaps with the limits. once applies to
 // a single trial on a busy machine, and the other limits to many trials on an idle one.
-func (f *testCluster) checkFailover(t *testing.T, once, middle, longest time.Duration, strike, recovery func(int) error) {
+func (f *testCluster) checkFailover(t *testing.T, once, middle, longest time.Duration, inject, recovery func(int) error) {
 	t.Helper()
 	var gaps []time.Duration
 	for range *failoverTrials {
-		gaps = append(gaps, f.failover(t, strike, recovery))
+		gaps = append(gaps, f.failover(t, inject, recovery))
 	}
 	slices.Sort(gaps)
-	p50, most := gaps[len(gaps)/2], gaps[len(gaps)-1]
-	t.Logf("%d trials: longest gap p50 %v, max %v; all: %v", len(gaps), p50, most, gaps)
-	if most > once {
-		t.Errorf("%v without a write, the limit is %v", most, once)
+	p50, maxGap := gaps[len(gaps)/2], gaps[len(gaps)-1]
+	t.Logf("%d trials: longest gap p50 %v, max %v; all: %v", len(gaps), p50, maxGap, gaps)
+	if maxGap > once {
+		t.Errorf("%v without a write, the limit is %v", maxGap, once)
 	}
-	if len(gaps) >= 30 && (p50 > middle || most > longest) {
-		t.Errorf("p50 %v and max %v, wanted are %v and %v", p50, most, middle, longest)
+	if len(gaps) >= 30 && (p50 > middle || maxGap > longest) {
+		t.Errorf("p50 %v and max %v, wanted are %v and %v", p50, maxGap, middle, longest)
 	}
 }
 
 // failover measures the longest time without an acknowledged write around one
 // fault of the leader.
-func (f *testCluster) failover(t *testing.T, strike, recovery func(int) error) time.Duration {
+func (f *testCluster) failover(t *testing.T, inject, recovery func(int) error) time.Duration {
 	t.Helper()
 	leader := f.leader(t)
 	struck := make(chan error, 1)
-	timer := time.AfterFunc(1500*time.Millisecond+rand.N(500*time.Millisecond), func() { struck <- strike(leader) })
+	timer := time.AfterFunc(1500*time.Millisecond+rand.N(500*time.Millisecond), func() { struck <- inject(leader) })
 	defer timer.Stop()
 	got := f.want(t, cmdutil.ExitOK, "", "bench", "failover", "--duration", "4s", "-o", "json")
 	if err := errors.Join(<-struck, recovery(leader)); err != nil {

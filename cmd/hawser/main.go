@@ -41,11 +41,11 @@ func dispatch(ctx context.Context, env *cmdutil.Env, args []string) error {
 	if len(args) > 1 && args[1] == completeCommand {
 		return complete(app, args[2:], env.Stdout)
 	}
-	arranged, err := normalizeArgs(app, args, env.Getenv)
+	normalized, err := normalizeArgs(app, args, env.Getenv)
 	if err != nil {
 		return err
 	}
-	return app.RunContext(ctx, arranged)
+	return app.RunContext(ctx, normalized)
 }
 
 // interruptible returns a context that is canceled by the first SIGINT or SIGTERM. A second signal

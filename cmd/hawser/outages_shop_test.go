@@ -128,11 +128,11 @@ func (s *shop) setDeaf(deaf bool) {
 }
 
 // shuffled returns a function that yields 0 to n-1 repeatedly, in a new order each round.
-func shuffled(lots *rand.Rand, n int) func() int {
+func shuffled(rng *rand.Rand, n int) func() int {
 	var left []int
 	return func() int {
 		if len(left) == 0 {
-			left = lots.Perm(n)
+			left = rng.Perm(n)
 		}
 		next := left[0]
 		left = left[1:]

@@ -197,38 +197,38 @@ func (o *outageRun) held(ctx context.Context, p *crewProcess) []string {
 
 // between returns a random duration between two bounds, with short and long durations equally
 // likely.
-func between(lots *rand.Rand, least, most time.Duration) time.Duration {
-	return time.Duration(float64(least) * math.Pow(float64(most)/float64(least), lots.Float64()))
+func between(rng *rand.Rand, minDelay, maxDelay time.Duration) time.Duration {
+	return time.Duration(float64(minDelay) * math.Pow(float64(maxDelay)/float64(minDelay), rng.Float64()))
 }
 
 // again calls f after a random pause, repeatedly until ctx is done.
-func again(ctx context.Context, lots *rand.Rand, least, most time.Duration, f func()) {
-	for async.Sleep(ctx, between(lots, least, most)) {
+func again(ctx context.Context, rng *rand.Rand, minDelay, maxDelay time.Duration, f func()) {
+	for async.Sleep(ctx, between(rng, minDelay, maxDelay)) {
 		f()
 	}
 }
 
 // troubleShop applies one kind of fault after another to a service, until ctx is done.
-func (o *outageRun) troubleShop(ctx context.Context, i int, lots *rand.Rand, longest time.Duration) {
+func (o *outageRun) troubleShop(ctx context.Context, i int, rng *rand.Rand, longest time.Duration) {
 	var agents []string
 	for n, name := range o.callers {
 		if n%crewShops == i {
 			agents = append(agents, name)
 		}
 	}
-	next := shuffled(lots, len(shopTroubles))
-	again(ctx, lots, longest/8+time.Second, longest/3+2*time.Second, func() {
+	next := shuffled(rng, len(shopTroubles))
+	again(ctx, rng, longest/8+time.Second, longest/3+2*time.Second, func() {
 		kind := shopTroubles[next()]
 		o.during(kind.name, agents, false, func() {
-			o.shops[i].inject(kind.trouble, func() { async.Sleep(ctx, between(lots, time.Second, longest)) })
+			o.shops[i].inject(kind.trouble, func() { async.Sleep(ctx, between(rng, time.Second, longest)) })
 		})
 	})
 }
 
 // troubleCrew kills and freezes processes of the crew, one at a time, until ctx ends.
-func (o *outageRun) troubleCrew(ctx context.Context, lots *rand.Rand, longest time.Duration) {
-	next, who := shuffled(lots, 2), shuffled(lots, len(o.crew))
-	again(ctx, lots, longest/8+2*time.Second, longest/4+3*time.Second, func() {
+func (o *outageRun) troubleCrew(ctx context.Context, rng *rand.Rand, longest time.Duration) {
+	next, who := shuffled(rng, 2), shuffled(rng, len(o.crew))
+	again(ctx, rng, longest/8+2*time.Second, longest/4+3*time.Second, func() {
 		p := o.crew[who()]
 		isAlone, agents := p.agent != "", o.held(ctx, p)
 		if next() == 0 {
@@ -246,18 +246,18 @@ func (o *outageRun) troubleCrew(ctx context.Context, lots *rand.Rand, longest ti
 		}
 		o.during(kind, agents, !isAlone, func() {
 			o.must(p.signal(syscall.SIGSTOP))
-			async.Sleep(ctx, between(lots, time.Second, min(longest, 20*time.Second)))
+			async.Sleep(ctx, between(rng, time.Second, min(longest, 20*time.Second)))
 			o.must(p.signal(syscall.SIGCONT))
 		})
 	})
 }
 
 // troubleStore kills and freezes nodes, one at a time, until ctx ends.
-func (o *outageRun) troubleStore(ctx context.Context, lots *rand.Rand, longest time.Duration) {
-	next, who := shuffled(lots, 2), shuffled(lots, len(o.store.Nodes()))
+func (o *outageRun) troubleStore(ctx context.Context, rng *rand.Rand, longest time.Duration) {
+	next, who := shuffled(rng, 2), shuffled(rng, len(o.store.Nodes()))
 	all := slices.Concat(o.callers, o.scribes)
-	again(ctx, lots, longest/4+3*time.Second, longest/2+5*time.Second, func() {
-		i, wait := who(), func() { async.Sleep(ctx, between(lots, time.Second, min(longest, 20*time.Second))) }
+	again(ctx, rng, longest/4+3*time.Second, longest/2+5*time.Second, func() {
+		i, wait := who(), func() { async.Sleep(ctx, between(rng, time.Second, min(longest, 20*time.Second))) }
 		if next() == 0 {
 			o.during("node killed", all, true, func() { o.must(o.store.Process(i).Kill()); wait() })
 			o.must(o.store.Start(i))
@@ -389,8 +389,8 @@ func (o *outageRun) trouble(ctx context.Context) {
 	fresh := func() *rand.Rand { return rand.New(rand.NewPCG(o.lots.Uint64(), 1)) }
 	var troubling sync.WaitGroup
 	for i := range o.shops {
-		lots := fresh()
-		troubling.Go(func() { o.troubleShop(ctx, i, lots, longest) })
+		rng := fresh()
+		troubling.Go(func() { o.troubleShop(ctx, i, rng, longest) })
 	}
 	crew, store := fresh(), fresh()
 	troubling.Go(func() { o.troubleCrew(ctx, crew, longest) })

@@ -142,9 +142,9 @@ func TestEnvironment_DocumentedVariablesAreRead(t *testing.T) {
 			}
 			return nil
 		}
-		arranged, err := normalizeArgs(app, strings.Fields(leaf.HelpName), env.Getenv)
+		normalized, err := normalizeArgs(app, strings.Fields(leaf.HelpName), env.Getenv)
 		if err == nil {
-			err = app.RunContext(t.Context(), arranged)
+			err = app.RunContext(t.Context(), normalized)
 		}
 		if err != nil {
 			t.Errorf("%s: %v", leaf.HelpName, err)

@@ -5,9 +5,11 @@ package main
 
 import (
 	"bytes"
+	"errors"
 	"fmt"
 	"os"
 	"path/filepath"
+	"runtime"
 	"slices"
 	"strings"
 	"testing"
@@ -214,4 +216,87 @@ func TestSnapshotSave_WarnsOfEmptyArchive(t *testing.T) {
 	if typo.code != cmdutil.ExitOK || !strings.Contains(typo.stderr, "the archive has no agent") {
 		t.Errorf("an archive of nothing: %+v", typo)
 	}
+}
+
+// Claim: invalid command lines are usage errors, before any call or write.
+func TestSnapshot_Usage(t *testing.T) {
+	t.Parallel()
+	path := cmdtest.ArchiveFile(t, cmdtest.Crew...)
+	for _, args := range [][]string{
+		{"save", "x", "--all-namespaces", "--prefix", "crew"},
+		{"save", "x", "--prefix", "crew//x"},
+		{"save", "-"},
+		{"restore", path, "--agent", "a", "--prefix", "crew"},
+		{"restore", path, "--version", "3"},
+		{"restore", path, "--as", "b"},
+		{"restore", path, "--prefix", ""},
+		{"inspect", path, "../x"},
+		{"extract", path, "../x", "-f", "-"},
+	} {
+		want(t, cmdutil.ExitUsage, "hawser: ", append([]string{"snapshot"}, args...)...)
+	}
+	want(t, cmdutil.ExitUsage, "the last step renames it", "snapshot", "save", "-", "--all-namespaces", "--force")
+	if _, err := os.Lstat("-"); !errors.Is(err, os.ErrNotExist) {
+		t.Errorf("a file called -: %v", err)
+	}
+	want(t, cmdutil.ExitNotFound, "has none", "snapshot", "restore", path, "--prefix", "none")
+	want(t, cmdutil.ExitNotFound, "not in this archive", "snapshot", "restore", path, "--agent", "none")
+	want(t, cmdutil.ExitNotFound, "not in this archive", "snapshot", "restore", path, "--agent", "crew/writer", "--version", "4")
+}
+
+// Claim: "snapshot purge" replaces a file with a copy that lacks the named agents, encrypted if a
+// key is given. If it fails, the file is unchanged, and no other file is left.
+func TestSnapshotPurge(t *testing.T) {
+	t.Parallel()
+	file := cmdtest.ArchiveFile(t, cmdtest.Crew...)
+	before, err := os.ReadFile(file)
+	if err != nil {
+		t.Fatal(err)
+	}
+	unchanged := func() {
+		t.Helper()
+		if after, err := os.ReadFile(file); err != nil || !bytes.Equal(before, after) {
+			t.Errorf("the archive has changed: %v", err)
+		}
+		if left := cmdtest.FilesIn(t, filepath.Dir(file)); len(left) != 1 {
+			t.Errorf("left: %q", left)
+		}
+	}
+	want(t, cmdutil.ExitNotFound, "it is not in this archive", "snapshot", "purge", file, "researcher-7", "nobody")
+	want(t, cmdutil.ExitNotFound, "it is not in this archive", "snapshot", "purge", file, "researcher-7", "--namespace", "research")
+	want(t, cmdutil.ExitUsage, "", "snapshot", "purge", file)
+	unchanged()
+
+	if err := os.Chmod(file, 0o640); err != nil {
+		t.Fatal(err)
+	}
+	want(t, cmdutil.ExitOK, "purged 2 agents; "+file+" has 1 agent", "snapshot", "purge", file, "researcher-7", "crew/planner", "researcher-7")
+	if info, err := os.Stat(file); err != nil || runtime.GOOS != "windows" && info.Mode().Perm() != 0o640 {
+		t.Errorf("the mode is %v, %v", info.Mode(), err)
+	}
+	want(t, cmdutil.ExitOK, "verified 1 agent with 1 version", "snapshot", "verify", file)
+	want(t, cmdutil.ExitOK, "a draft", "snapshot", "extract", file, "crew/writer", "-f", "-")
+	want(t, cmdutil.ExitNotFound, "it is not in this archive", "snapshot", "extract", file, "crew/planner", "-f", "-")
+
+	key := filepath.Join(t.TempDir(), "key")
+	want(t, cmdutil.ExitOK, "", "secret", "generate", "-f", key)
+	file = cmdtest.ArchiveFile(t, cmdtest.Crew...)
+	want(t, cmdutil.ExitOK, "purged 1 agent", "snapshot", "purge", file, "crew/planner", "--encryption-key-file", key)
+	want(t, cmdutil.ExitFailure, "encrypted", "snapshot", "inspect", file)
+	want(t, cmdutil.ExitOK, "verified 2 agents with 4 versions", "snapshot", "verify", file, "--encryption-key-file", key)
+
+	file = cmdtest.ArchiveFile(t, cmdtest.Crew...)
+	if before, err = os.ReadFile(file); err != nil {
+		t.Fatal(err)
+	}
+	before[300] ^= 1 // in the section of the first agent
+	if err := os.WriteFile(file, before, 0o600); err != nil {
+		t.Fatal(err)
+	}
+	want(t, cmdutil.ExitFailure, "checksum", "snapshot", "purge", file, "researcher-7")
+	unchanged()
+	if err := os.WriteFile(file, before[:300], 0o600); err != nil { // like a file that is still being written
+		t.Fatal(err)
+	}
+	want(t, cmdutil.ExitFailure, "hawser: "+file+": archive: corrupt", "snapshot", "purge", file, "researcher-7")
 }

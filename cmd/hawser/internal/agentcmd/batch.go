@@ -94,28 +94,28 @@ func isPerAgentError(err error) bool {
 
 // executeBatch asks for confirmation, applies the change and prints the outcome. It returns the
 // number of changed agents.
-func executeBatch(env *cmdutil.Env, c *cli.Context, call cmdutil.Caller, m batch) (changed int, err error) {
+func executeBatch(env *cmdutil.Env, c *cli.Context, call cmdutil.Caller, b batch) (changed int, err error) {
 	if !c.Bool(cmdutil.FlagDryRun) {
-		if err := confirmBatch(env, c, m); err != nil {
+		if err := confirmBatch(env, c, b); err != nil {
 			return 0, err
 		}
-		changed, err = runBatch(env, call, m)
+		changed, err = runBatch(env, call, b)
 	}
 	if unknown, ok := errors.AsType[*hawser.UnknownOutcomeError](err); ok { // its text suggests --request-id, which --prefix does not accept
-		err = &hawser.Error{Code: hawser.CodeOutcomeUnknown, Op: m.verb, Key: unknown.RequestID.Agent.String(), Err: unknown.Err}
+		err = &hawser.Error{Code: hawser.CodeOutcomeUnknown, Op: b.verb, Key: unknown.RequestID.Agent.String(), Err: unknown.Err}
 	}
 	if err != nil {
-		err = fmt.Errorf("stopped after %s; repeat the command to %s the rest: %w", cmdutil.Plural(changed, "agent"), m.verb, err)
+		err = fmt.Errorf("stopped after %s; repeat the command to %s the rest: %w", cmdutil.Plural(changed, "agent"), b.verb, err)
 	}
-	if err = errors.Join(err, printBatch(env, c, m, changed)); err != nil {
+	if err = errors.Join(err, printBatch(env, c, b, changed)); err != nil {
 		return changed, err
 	}
-	if left := m.filter(true); len(left) > 0 && !c.Bool(cmdutil.FlagDryRun) {
+	if left := b.filter(true); len(left) > 0 && !c.Bool(cmdutil.FlagDryRun) {
 		code := hawser.CodeConflict
-		if slices.ContainsFunc(left, func(one batchItem) bool { return one.isDenied }) {
+		if slices.ContainsFunc(left, func(item batchItem) bool { return item.isDenied }) {
 			code = hawser.CodePermissionDenied // repeating the command cannot succeed
 		}
-		return changed, &hawser.Error{Code: code, Op: m.verb, Key: prefixKey(c), Msg: "left out " + cmdutil.Plural(len(left), "agent")}
+		return changed, &hawser.Error{Code: code, Op: b.verb, Key: prefixKey(c), Msg: "left out " + cmdutil.Plural(len(left), "agent")}
 	}
 	return changed, nil
 }
@@ -124,72 +124,72 @@ func prefixKey(c *cli.Context) string {
 	return c.String(cmdutil.FlagNamespace) + "/" + c.String(cmdutil.FlagPrefix)
 }
 
-// filter returns the skipped items if leftOut is true, and the other items otherwise.
-func (m batch) filter(leftOut bool) []batchItem {
-	return slices.DeleteFunc(slices.Clone(m.items), func(one batchItem) bool { return (one.LeftOut != "") != leftOut })
+// filter returns the skipped items if skipped is true, and the other items otherwise.
+func (b batch) filter(skipped bool) []batchItem {
+	return slices.DeleteFunc(slices.Clone(b.items), func(item batchItem) bool { return (item.LeftOut != "") != skipped })
 }
 
 // summary describes the agents that the change affects.
-func (m batch) summary(c *cli.Context) string {
+func (b batch) summary(c *cli.Context) string {
 	var sum batchItem
 	var deleted []string
-	chosen := m.filter(false)
-	for _, one := range chosen {
-		sum.Versions, sum.StoredSize = sum.Versions+one.Versions, sum.StoredSize+one.StoredSize
-		if one.DeletedAt != "" {
-			deleted = append(deleted, one.DeletedAt)
+	chosen := b.filter(false)
+	for _, item := range chosen {
+		sum.Versions, sum.StoredSize = sum.Versions+item.Versions, sum.StoredSize+item.StoredSize
+		if item.DeletedAt != "" {
+			deleted = append(deleted, item.DeletedAt)
 		}
 	}
 	text := fmt.Sprintf("%s below %s, with %s (%s)", cmdutil.Plural(len(chosen), "agent"), cmdutil.Escape(prefixKey(c)), cmdutil.Plural(sum.Versions, "version"), cmdutil.FormatBytes(sum.StoredSize))
 	if len(deleted) > 0 {
 		text += fmt.Sprintf("; %d deleted from %s to %s", len(deleted), slices.Min(deleted), slices.Max(deleted))
 	}
-	if n := len(m.items) - len(chosen); n > 0 {
+	if n := len(b.items) - len(chosen); n > 0 {
 		text += fmt.Sprintf("; %d more left out", n)
 	}
 	return text
 }
 
 // confirmBatch lists the first agents of the batch and asks for confirmation.
-func confirmBatch(env *cmdutil.Env, c *cli.Context, m batch) error {
-	chosen := m.filter(false)
+func confirmBatch(env *cmdutil.Env, c *cli.Context, b batch) error {
+	chosen := b.filter(false)
 	if c.Bool(cmdutil.FlagYes) || len(chosen) == 0 {
 		return nil
 	}
-	for _, one := range chosen[:min(len(chosen), cmdutil.MaxNamesShown)] {
-		cmdutil.Notef(env.Stderr, "   %s\n", cmdutil.Escape(one.Agent))
+	for _, item := range chosen[:min(len(chosen), cmdutil.MaxNamesShown)] {
+		cmdutil.Notef(env.Stderr, "   %s\n", cmdutil.Escape(item.Agent))
 	}
 	if len(chosen) > cmdutil.MaxNamesShown {
 		cmdutil.Notef(env.Stderr, "   and %d more (--%s lists all)\n", len(chosen)-cmdutil.MaxNamesShown, cmdutil.FlagDryRun)
 	}
-	return env.Confirm(fmt.Sprintf("This will %s %s.\n%s", m.verb, m.summary(c), m.warning))
+	return env.Confirm(fmt.Sprintf("This will %s %s.\n%s", b.verb, b.summary(c), b.warning))
 }
 
 // runBatch applies the change to each item, and stores the outcome in the item. It stops at an error
 // that is not specific to one agent.
-func runBatch(env *cmdutil.Env, call cmdutil.Caller, m batch) (changed int, err error) {
-	bar := env.NewProgressBar(m.done)
+func runBatch(env *cmdutil.Env, call cmdutil.Caller, b batch) (changed int, err error) {
+	bar := env.NewProgressBar(b.done)
 	defer bar.Clear()
 	var mu sync.Mutex // guards changed and bar
 	group, failed := errgroup.WithContext(context.Background())
 	group.SetLimit(batchConcurrency)
-	for i := 0; i < len(m.items) && failed.Err() == nil; i++ {
-		one := &m.items[i]
-		if one.LeftOut != "" {
+	for i := 0; i < len(b.items) && failed.Err() == nil; i++ {
+		item := &b.items[i]
+		if item.LeftOut != "" {
 			continue
 		}
 		group.Go(func() error {
-			err := call(func(ctx context.Context) error { return m.change(ctx, *one) })
+			err := call(func(ctx context.Context) error { return b.change(ctx, *item) })
 			if isPerAgentError(err) {
-				one.LeftOut, one.isDenied = err.Error(), hawser.CodeOf(err) == hawser.CodePermissionDenied
+				item.LeftOut, item.isDenied = err.Error(), hawser.CodeOf(err) == hawser.CodePermissionDenied
 				return nil
 			}
 			mu.Lock()
 			defer mu.Unlock()
-			if one.Changed = err == nil; one.Changed {
+			if item.Changed = err == nil; item.Changed {
 				changed++
 			}
-			bar.Show(int64(changed), int64(len(m.items)), cmdutil.Plural(changed, "agent"))
+			bar.Show(int64(changed), int64(len(b.items)), cmdutil.Plural(changed, "agent"))
 			return err
 		})
 	}
@@ -197,29 +197,29 @@ func runBatch(env *cmdutil.Env, call cmdutil.Caller, m batch) (changed int, err 
 	return changed, err
 }
 
-func printBatch(env *cmdutil.Env, c *cli.Context, m batch, changed int) error {
+func printBatch(env *cmdutil.Env, c *cli.Context, b batch, changed int) error {
 	if cmdutil.WantsJSON(c) {
 		return env.WriteJSON(struct {
 			Namespace string      `json:"namespace"`
 			Prefix    string      `json:"prefix"`
 			DryRun    bool        `json:"dry_run"`
 			Agents    []batchItem `json:"agents"`
-		}{c.String(cmdutil.FlagNamespace), c.String(cmdutil.FlagPrefix), c.Bool(cmdutil.FlagDryRun), append([]batchItem{}, m.items...)})
+		}{c.String(cmdutil.FlagNamespace), c.String(cmdutil.FlagPrefix), c.Bool(cmdutil.FlagDryRun), append([]batchItem{}, b.items...)})
 	}
 	if c.Bool(cmdutil.FlagDryRun) {
 		t := cmdutil.NewTable("AGENT", "VERSIONS", "STORED", "DELETED", "LEFT OUT")
-		for _, one := range m.items {
-			t.Add(one.Agent, cmdutil.FormatUint(one.Versions), cmdutil.FormatBytes(one.StoredSize), one.DeletedAt, one.LeftOut)
+		for _, item := range b.items {
+			t.Add(item.Agent, cmdutil.FormatUint(item.Versions), cmdutil.FormatBytes(item.StoredSize), item.DeletedAt, item.LeftOut)
 		}
-		defer cmdutil.Notef(env.Stderr, "hawser: a dry run: the command would %s %s\n", m.verb, m.summary(c))
+		defer cmdutil.Notef(env.Stderr, "hawser: a dry run: the command would %s %s\n", b.verb, b.summary(c))
 		return t.Write(env.Stdout)
 	}
-	left := m.filter(true)
-	for _, one := range left[:min(len(left), cmdutil.MaxNamesShown)] {
-		cmdutil.Notef(env.Stderr, "hawser: left out %s: %s\n", cmdutil.Escape(one.Agent), cmdutil.Escape(one.LeftOut))
+	left := b.filter(true)
+	for _, item := range left[:min(len(left), cmdutil.MaxNamesShown)] {
+		cmdutil.Notef(env.Stderr, "hawser: left out %s: %s\n", cmdutil.Escape(item.Agent), cmdutil.Escape(item.LeftOut))
 	}
 	if len(left) > cmdutil.MaxNamesShown {
 		cmdutil.Notef(env.Stderr, "hawser: left out %d more (-o json lists all)\n", len(left)-cmdutil.MaxNamesShown)
 	}
-	return env.Printf("%s %s below %s\n", m.done, cmdutil.Plural(changed, "agent"), cmdutil.Escape(prefixKey(c)))
+	return env.Printf("%s %s below %s\n", b.done, cmdutil.Plural(changed, "agent"), cmdutil.Escape(prefixKey(c)))
 }

@@ -26,10 +26,10 @@ func TestBatch_Interrupted(t *testing.T) {
 	flags := flag.NewFlagSet("", flag.ContinueOnError)
 	flags.Bool(cmdutil.FlagYes, true, "")
 	id := hawser.RequestID{Kind: hawser.RequestDelete, Agent: hawser.AgentID{Namespace: "default", Name: "crew/a"}}
-	m := batch{verb: "delete", items: []batchItem{{Agent: "crew/a"}}, change: func(context.Context, batchItem) error {
+	b := batch{verb: "delete", items: []batchItem{{Agent: "crew/a"}}, change: func(context.Context, batchItem) error {
 		return &hawser.UnknownOutcomeError{RequestID: id, Err: context.Canceled}
 	}}
-	_, err := executeBatch(env, cli.NewContext(nil, flags, nil), func(call func(context.Context) error) error { return call(t.Context()) }, m)
+	_, err := executeBatch(env, cli.NewContext(nil, flags, nil), func(call func(context.Context) error) error { return call(t.Context()) }, b)
 	const want = `hawser: stopped after 0 agents; repeat the command to delete the rest: delete "default/crew/a": outcome unknown: context canceled` + "\n"
 	if code := env.ReportError(err); code != cmdutil.ExitOutcomeUnknown || stderr.String() != want {
 		t.Errorf("code %d, %s", code, &stderr)

@@ -98,34 +98,34 @@ func deleteAgent(ctx context.Context, env *cmdutil.Env, c *cli.Context, agent *c
 // deleteBatch deletes the agents below --prefix. With --purge it includes deleted agents that can
 // still be undeleted.
 func deleteBatch(env *cmdutil.Env, c *cli.Context, conn *client.Client, call cmdutil.Caller) error {
-	m := batch{verb: "delete", done: "deleted", warning: `"hawser agent undelete" brings them back for 7 days, but not their waiting messages.`}
+	b := batch{verb: "delete", done: "deleted", warning: `"hawser agent undelete" brings them back for 7 days, but not their waiting messages.`}
 	var options []client.DeleteOption
 	live := map[string]bool{}
 	for a, err := range conn.Agents(c.Context, c.String(cmdutil.FlagPrefix)) {
 		if err != nil {
 			return cmdutil.Explain(err, cmdutil.Endpoints(c))
 		}
-		one := batchItem{Agent: a.ID.Name, Versions: a.Versions, StoredSize: a.StoredSize, head: a.Version.Number}
+		item := batchItem{Agent: a.ID.Name, Versions: a.Versions, StoredSize: a.StoredSize, head: a.Version.Number}
 		if a.Owner != "" && !c.Bool(cmdutil.FlagForce) {
-			one.LeftOut = ownedBy(a.Owner).Error()
+			item.LeftOut = ownedBy(a.Owner).Error()
 		}
-		m.items, live[a.ID.Name] = append(m.items, one), true
+		b.items, live[a.ID.Name] = append(b.items, item), true
 	}
 	if c.Bool(flagPurge) {
-		m.verb, m.done, m.warning, options = "purge", "purged", "Nobody can bring them back.", append(options, client.Purge())
+		b.verb, b.done, b.warning, options = "purge", "purged", "Nobody can bring them back.", append(options, client.Purge())
 		for d, err := range conn.DeletedAgents(c.Context, c.String(cmdutil.FlagPrefix)) {
 			if err != nil {
 				return cmdutil.Explain(err, cmdutil.Endpoints(c))
 			}
 			if !live[d.ID.Name] {
-				m.items = append(m.items, deletedItem(d))
+				b.items = append(b.items, deletedItem(d))
 			}
 		}
 	}
-	m.change = func(ctx context.Context, one batchItem) error {
-		return deleteItem(ctx, conn.Agent(one.Agent), one.head, c.Bool(cmdutil.FlagForce), options)
+	b.change = func(ctx context.Context, item batchItem) error {
+		return deleteItem(ctx, conn.Agent(item.Agent), item.head, c.Bool(cmdutil.FlagForce), options)
 	}
-	changed, err := executeBatch(env, c, call, m)
+	changed, err := executeBatch(env, c, call, b)
 	if changed > 0 && c.Bool(flagPurge) {
 		_ = call(func(ctx context.Context) error { printArchiveNotice(ctx, env, conn); return nil })
 	}
@@ -257,22 +257,22 @@ Examples:
 
 // undeleteBatch undeletes the deleted agents below --prefix.
 func undeleteBatch(env *cmdutil.Env, c *cli.Context, conn *client.Client, call cmdutil.Caller) error {
-	m := batch{verb: "undelete", done: "undeleted", warning: "They come back without their waiting messages."}
+	b := batch{verb: "undelete", done: "undeleted", warning: "They come back without their waiting messages."}
 	for d, err := range conn.DeletedAgents(c.Context, c.String(cmdutil.FlagPrefix)) {
 		if err != nil {
 			return cmdutil.Explain(err, cmdutil.Endpoints(c))
 		}
-		one := deletedItem(d)
+		item := deletedItem(d)
 		if d.Recreated && !c.Bool(cmdutil.FlagForce) {
-			one.LeftOut = "a new agent has the name; --" + cmdutil.FlagForce + " inserts the deleted versions before its versions"
+			item.LeftOut = "a new agent has the name; --" + cmdutil.FlagForce + " inserts the deleted versions before its versions"
 		}
-		m.items = append(m.items, one)
+		b.items = append(b.items, item)
 	}
-	m.change = func(ctx context.Context, one batchItem) error {
-		_, err := conn.Agent(one.Agent).Undelete(ctx)
+	b.change = func(ctx context.Context, item batchItem) error {
+		_, err := conn.Agent(item.Agent).Undelete(ctx)
 		return err
 	}
-	_, err := executeBatch(env, c, call, m)
+	_, err := executeBatch(env, c, call, b)
 	return err
 }
 

@@ -213,10 +213,10 @@ Examples:
 // scanProgress returns an option that prints the progress of a scan over all agents to stderr every
 // two seconds.
 func scanProgress(env *cmdutil.Env) client.ListOption {
-	told := time.Now()
+	notified := time.Now()
 	return client.Looked(func(to string) bool {
-		if time.Since(told) >= 2*time.Second {
-			told = time.Now()
+		if time.Since(notified) >= 2*time.Second {
+			notified = time.Now()
 			cmdutil.Notef(env.Stderr, "hawser: looked as far as agent %q; a PREFIX makes it faster\n", to)
 		}
 		return true

@@ -36,10 +36,10 @@ Examples:
 // stderr once.
 func explainSizes(env *cmdutil.Env, sizes iter.Seq2[client.NamespaceSize, error]) iter.Seq2[client.NamespaceSize, error] {
 	return func(yield func(client.NamespaceSize, error) bool) {
-		told := false
+		notified := false
 		for s, err := range sizes {
-			if err == nil && s.CountedAt.IsZero() && !told {
-				told = true
+			if err == nil && s.CountedAt.IsZero() && !notified {
+				notified = true
 				cmdutil.Notef(env.Stderr, "hawser: sizes are missing: you may not read all of a namespace, or a node runs an older release\n")
 			}
 			if !yield(s, err) {

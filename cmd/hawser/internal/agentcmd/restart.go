@@ -155,7 +155,7 @@ func (r *restartable) Observe(ctx context.Context) (recovery.Evidence, error) {
 	}
 	if r.end == nil {
 		e := r.witness.Ended(ctx, cmdutil.ExitCode(r.err), r.uptime)
-		if _, said := errors.AsType[*cmdutil.ExitError](r.err); r.err != nil && !said {
+		if _, isExitError := errors.AsType[*cmdutil.ExitError](r.err); r.err != nil && !isExitError {
 			e.Exit.Tail = r.err.Error()
 		}
 		e.Ready, e.FailedStarts = e.Ready || r.uptime >= readyAfter, r.starts

@@ -47,7 +47,7 @@ Example:
 			if err := contexts.CheckName(name); err != nil {
 				return cmdutil.UsageError(err.Error())
 			}
-			said, err := contextFromFlags(c)
+			settings, err := contextFromFlags(c)
 			if err != nil {
 				return err
 			}
@@ -55,7 +55,7 @@ Example:
 				if f.Contexts[name] != nil {
 					return cmdutil.UsageErrorf("there is a context %s already; remove it first: %s", name, hawser.Suggest("hawser context remove", []string{name}))
 				}
-				f.Contexts[name] = said
+				f.Contexts[name] = settings
 				cmdutil.Notef(env.Stderr, "to have commands use it from now on: %s\n", hawser.Suggest("hawser context use", []string{name}))
 				return nil
 			})
@@ -65,7 +65,7 @@ Example:
 
 // contextFromFlags returns the settings for a new context. It makes file paths absolute.
 func contextFromFlags(c *cli.Context) (map[string]string, error) {
-	said := map[string]string{}
+	settings := map[string]string{}
 	for _, flag := range append(slices.Clone(contextFlags), flagURL) {
 		value := c.String(flag)
 		if !c.IsSet(flag) || value == "" {
@@ -78,19 +78,19 @@ func contextFromFlags(c *cli.Context) (map[string]string, error) {
 			}
 			value = path
 		}
-		said[contextKey(flag)] = value
+		settings[contextKey(flag)] = value
 	}
-	if said[contextKey(cmdutil.FlagEndpoints)] == "" && said[flagURL] == "" {
+	if settings[contextKey(cmdutil.FlagEndpoints)] == "" && settings[flagURL] == "" {
 		return nil, cmdutil.UsageErrorf("--%s is missing: where is the cluster?", cmdutil.FlagEndpoints)
 	}
 	conn, err := client.Dial(client.Config{ // validates the settings without connecting
-		Endpoints: config.Addresses(said[contextKey(cmdutil.FlagEndpoints)]), Cluster: said[cmdutil.FlagCluster], Namespace: said[cmdutil.FlagNamespace],
-		Files: client.Files{CA: said[contextKey(cmdutil.FlagTLSCA)], Certificate: said[contextKey(cmdutil.FlagClientCert)], Key: said[contextKey(cmdutil.FlagClientKey)], Token: said[contextKey(cmdutil.FlagTokenFile)]},
+		Endpoints: config.Addresses(settings[contextKey(cmdutil.FlagEndpoints)]), Cluster: settings[cmdutil.FlagCluster], Namespace: settings[cmdutil.FlagNamespace],
+		Files: client.Files{CA: settings[contextKey(cmdutil.FlagTLSCA)], Certificate: settings[contextKey(cmdutil.FlagClientCert)], Key: settings[contextKey(cmdutil.FlagClientKey)], Token: settings[contextKey(cmdutil.FlagTokenFile)]},
 	})
 	if err != nil {
 		return nil, err
 	}
-	return said, conn.Close()
+	return settings, conn.Close()
 }
 
 func contextUseCommand(env *cmdutil.Env) *cli.Command {
@@ -167,19 +167,19 @@ func contextListCommand(env *cmdutil.Env) *cli.Command {
 			views := []ContextView{}
 			t := cmdutil.NewTable("CONTEXT", "IN USE", "ENDPOINTS", "HTTP", "NAMESPACE", "TOKEN")
 			for _, name := range f.Names() {
-				said := f.Contexts[name]
-				for key, value := range said {
-					said[key] = config.Redact(value)
+				settings := f.Contexts[name]
+				for key, value := range settings {
+					settings[key] = config.Redact(value)
 				}
 				inUse := ""
 				if name == f.Use {
 					inUse = "yes"
 				}
 				views = append(views, ContextView{
-					name, name == f.Use, said["endpoints"], said["url"], said["cluster"], said["namespace"],
-					said["tls_ca"], said["tls_client_cert"], said["tls_client_key"], said["token_file"],
+					name, name == f.Use, settings["endpoints"], settings["url"], settings["cluster"], settings["namespace"],
+					settings["tls_ca"], settings["tls_client_cert"], settings["tls_client_key"], settings["token_file"],
 				})
-				t.Add(name, inUse, said["endpoints"], said["url"], said["namespace"], said["token_file"])
+				t.Add(name, inUse, settings["endpoints"], settings["url"], settings["namespace"], settings["token_file"])
 			}
 			return env.ResultTable(c, views, t)
 		},

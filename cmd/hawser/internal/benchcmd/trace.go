@@ -216,17 +216,17 @@ func (t *traceBench) disks(c *cli.Context) (client.Disk, error) {
 	if err != nil {
 		return client.Disk{}, err
 	}
-	var most client.Disk
+	var largest client.Disk
 	for _, m := range status.Members {
 		disk, err := compactNode(c, m.ClientAddress)
 		if err != nil {
-			return most, fmt.Errorf("what %s has on disk: %w", m.Name, err)
+			return largest, fmt.Errorf("what %s has on disk: %w", m.Name, err)
 		}
-		most.Engine = max(most.Engine, disk.Engine)
-		most.Log = max(most.Log, disk.Log)
-		most.LogAppended = max(most.LogAppended, disk.LogAppended)
+		largest.Engine = max(largest.Engine, disk.Engine)
+		largest.Log = max(largest.Log, disk.Log)
+		largest.LogAppended = max(largest.LogAppended, disk.LogAppended)
 	}
-	return most, nil
+	return largest, nil
 }
 
 func compactNode(c *cli.Context, address string) (client.Disk, error) {

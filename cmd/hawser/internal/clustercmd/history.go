@@ -71,29 +71,29 @@ func runHistory(env *cmdutil.Env, c *cli.Context) error {
 		if err := printHistory(env, c, conn.Cluster().History(ctx, q), q); err != nil {
 			return err
 		}
-		if lack := cmdutil.ClusterReadAdvice(ctx, conn); lack != "" {
-			cmdutil.Notef(env.Stderr, "without the conditions of nodes, and agents that you may not read: %s\n", cmdutil.Escape(lack))
+		if advice := cmdutil.ClusterReadAdvice(ctx, conn); advice != "" {
+			cmdutil.Notef(env.Stderr, "without the conditions of nodes, and agents that you may not read: %s\n", cmdutil.Escape(advice))
 		}
 		return nil
 	})
 }
 
-func printHistory(env *cmdutil.Env, c *cli.Context, moments iter.Seq2[client.Moment, error], q client.HistoryQuery) error {
+func printHistory(env *cmdutil.Env, c *cli.Context, events iter.Seq2[client.Moment, error], q client.HistoryQuery) error {
 	switch {
 	case cmdutil.WantsJSON(c):
-		return writeHistoryJSON(env, moments)
+		return writeHistoryJSON(env, events)
 	case c.Bool(flagMarkdown):
-		return writeMarkdown(env, moments, q)
+		return writeMarkdown(env, events, q)
 	}
-	return cmdutil.StreamTable(env, moments, cmdutil.Columns[client.Moment]{
+	return cmdutil.StreamTable(env, events, cmdutil.Columns[client.Moment]{
 		Header: []string{"TIME", "KIND", "WHAT HAPPENED"},
 		Row:    func(m client.Moment) []string { return []string{cmdutil.FormatTime(m.Time), m.Kind.String(), m.Text} },
 	})
 }
 
 // writeHistoryJSON writes one line of JSON per event.
-func writeHistoryJSON(env *cmdutil.Env, moments iter.Seq2[client.Moment, error]) error {
-	for m, err := range moments {
+func writeHistoryJSON(env *cmdutil.Env, events iter.Seq2[client.Moment, error]) error {
+	for m, err := range events {
 		if err == nil {
 			err = env.WriteLine(jsonview.OfMoment(m))
 		}
@@ -105,9 +105,9 @@ func writeHistoryJSON(env *cmdutil.Env, moments iter.Seq2[client.Moment, error])
 }
 
 // writeMarkdown writes the events as a Markdown section for a post-mortem.
-func writeMarkdown(env *cmdutil.Env, moments iter.Seq2[client.Moment, error], q client.HistoryQuery) error {
+func writeMarkdown(env *cmdutil.Env, events iter.Seq2[client.Moment, error], q client.HistoryQuery) error {
 	head := fmt.Sprintf("## What happened from %s to %s\n\n| time (UTC) | what happened |\n|---|---|\n", cmdutil.FormatTime(q.Since), cmp.Or(cmdutil.FormatTime(q.Before), "now"))
-	for m, err := range moments {
+	for m, err := range events {
 		if err == nil {
 			err = env.Printf("%s| %s | %s |\n", head, m.Time.UTC().Format(time.DateTime), escapeMarkdown(m.Text))
 		}

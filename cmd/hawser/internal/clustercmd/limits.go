@@ -167,14 +167,14 @@ func parseSize(flag, text string) (uint64, error) {
 func printLimits(env *cmdutil.Env, c *cli.Context, limited []client.Limited) error {
 	t := cmdutil.NewTable("NAMESPACE", "IDENTITY", "BYTES", "AGENTS", "VERSIONS", "REQUESTS/S", "BYTES/S", "STREAMS", "SAVES/S PER AGENT")
 	for _, l := range limited {
-		of := func(used, most uint64) string {
+		of := func(used, limit uint64) string {
 			switch {
-			case most == 0:
+			case limit == 0:
 				return ""
 			case l.Counting:
-				return fmt.Sprintf("(counting) of %d", most)
+				return fmt.Sprintf("(counting) of %d", limit)
 			}
-			return fmt.Sprintf("%d of %d", used, most)
+			return fmt.Sprintf("%d of %d", used, limit)
 		}
 		t.Add(l.Namespace, l.Identity, of(l.Used.Bytes, l.Limits.Bytes), of(l.Used.Agents, l.Limits.Agents), of(l.Used.Versions, l.Limits.Versions),
 			cmdutil.FormatNonZero(l.Limits.Requests), cmdutil.FormatNonZero(l.Limits.Traffic), cmdutil.FormatNonZero(l.Limits.Streams), cmdutil.FormatNonZero(l.Limits.Saves))

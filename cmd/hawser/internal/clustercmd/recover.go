@@ -135,11 +135,11 @@ func runRecover(env *cmdutil.Env, c *cli.Context) (err error) {
 			}
 		}
 		name := cmp.Or(c.String(cmdutil.FlagName), membership.NodeName(found.Best().ID))
-		founded, err := found.Found(into, cmdutil.NodeName(name))
+		created, err := found.Found(into, cmdutil.NodeName(name))
 		if err != nil {
 			return err
 		}
-		view.New = &newNodeView{founded.Dir, founded.Node, founded.Cluster.String(), founded.Generation}
+		view.New = &newNodeView{created.Dir, created.Node, created.Cluster.String(), created.Generation}
 	}
 	if cmdutil.WantsJSON(c) {
 		return env.WriteJSON(view)

@@ -51,18 +51,18 @@ Examples:
 
 func showStatus(ctx context.Context, env *cmdutil.Env, c *cli.Context, s client.Status) error {
 	s.Notes = append(s.Notes, leaderNotes(ctx, c, s)...)
-	lack, err := hiddenStatusAdvice(ctx, c, s)
+	advice, err := hiddenStatusAdvice(ctx, c, s)
 	if err != nil {
 		s.Notes = append(s.Notes, "the number of agents and the conditions of nodes may be hidden; the check of this identity's rights failed: "+err.Error())
 	}
-	if lack != "" {
-		s.Notes = append(s.Notes, "without the number of agents and the conditions of nodes: "+lack)
+	if advice != "" {
+		s.Notes = append(s.Notes, "without the number of agents and the conditions of nodes: "+advice)
 	}
 	slices.SortFunc(s.Members, func(a, b client.Member) int { return strings.Compare(a.ID, b.ID) })
 	if cmdutil.WantsJSON(c) {
 		return env.WriteJSON(cmdutil.NewStatusView(s))
 	}
-	return PrintStatus(env, s, lack != "")
+	return PrintStatus(env, s, advice != "")
 }
 
 // hiddenStatusAdvice returns advice on the role that the caller needs to see the complete status, or "" if

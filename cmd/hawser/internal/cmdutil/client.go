@@ -133,10 +133,10 @@ func ClientConfig(c *cli.Context, addresses []string) (client.Config, error) {
 	if err != nil {
 		return client.Config{}, fmt.Errorf("--%s: %w", FlagTLSCA, err)
 	}
-	proof, err := ReadCredentials(c)
+	creds, err := ReadCredentials(c)
 	return client.Config{
 		Endpoints: addresses, Cluster: c.String(FlagCluster), Namespace: c.String(FlagNamespace), RequestTimeout: c.Duration(FlagTimeout), TLS: trust,
-		Token: proof.token, Files: client.Files{CA: c.String(FlagTLSCA), Certificate: c.String(FlagClientCert), Key: c.String(FlagClientKey), Token: proof.file},
+		Token: creds.token, Files: client.Files{CA: c.String(FlagTLSCA), Certificate: c.String(FlagClientCert), Key: c.String(FlagClientKey), Token: creds.file},
 		Stale: c.Bool(FlagStale),
 	}, err
 }

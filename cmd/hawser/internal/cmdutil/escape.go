@@ -56,13 +56,13 @@ func EscapeLines(s string) string {
 // shortenWords truncates words of more than 1000 bytes. It keeps a word with a single quote,
 // because removing the quote from a suggested command would expose the following text to the shell.
 func shortenWords(line string) string {
-	const most, kept = 1000, 100
-	if len(line) <= most {
+	const maxBytes, kept = 1000, 100
+	if len(line) <= maxBytes {
 		return line
 	}
 	words := strings.Split(line, " ")
 	for i, word := range words {
-		if len(word) <= most || strings.Contains(word, "'") {
+		if len(word) <= maxBytes || strings.Contains(word, "'") {
 			continue
 		}
 		end := kept

@@ -29,8 +29,8 @@ type Input struct {
 // OpenInput opens the file at path, or stdin for "-" and "". It rejects a file larger than
 // maxBytes. If path is "", it also rejects a terminal, because a user who forgot the file would
 // wait indefinitely.
-func (env *Env) OpenInput(path, what string, most int) (*Input, error) {
-	in := &Input{what: what, maxBytes: most, from: env.Stdin}
+func (env *Env) OpenInput(path, what string, maxBytes int) (*Input, error) {
+	in := &Input{what: what, maxBytes: maxBytes, from: env.Stdin}
 	if path != "" && path != "-" {
 		f, err := os.Open(path)
 		if err != nil {
@@ -41,7 +41,7 @@ func (env *Env) OpenInput(path, what string, most int) (*Input, error) {
 		return nil, WithHint(UsageErrorf("the %s is read from stdin, and stdin is a terminal", what),
 			"pipe the %s in, name a file with -f FILE, or type it after -f -", what)
 	}
-	if remainingBytes(in.from) > int64(most) {
+	if remainingBytes(in.from) > int64(maxBytes) {
 		in.Close()
 		return nil, in.tooLarge()
 	}
@@ -92,8 +92,8 @@ func (in *Input) piped() bool {
 }
 
 // ReadInput opens an input and reads all of it. See [Env.OpenInput].
-func (env *Env) ReadInput(path, what string, most int) ([]byte, error) {
-	in, err := env.OpenInput(path, what, most)
+func (env *Env) ReadInput(path, what string, maxBytes int) ([]byte, error) {
+	in, err := env.OpenInput(path, what, maxBytes)
 	if err != nil {
 		return nil, err
 	}

@@ -19,21 +19,21 @@ import (
 func ClusterReadAdvice(ctx context.Context, conn *client.Client) string {
 	ctx, cancel := context.WithTimeout(ctx, LeaderTimeout)
 	defer cancel()
-	may, err := conn.Access().Explain(ctx, "", "impact", "")
-	if err == nil && (!may.Enforced || may.Allowed) || err != nil && !errors.Is(err, hawser.ErrUnauthenticated) {
+	check, err := conn.Access().Explain(ctx, "", "impact", "")
+	if err == nil && (!check.Enforced || check.Allowed) || err != nil && !errors.Is(err, hawser.ErrUnauthenticated) {
 		return ""
 	}
 	if err != nil {
 		return "it takes a token, and the role read for the whole cluster"
 	}
-	return "it takes the role read for the whole cluster: " + auth.Rule{Identity: may.Identity, Role: auth.Read}.Grant()
+	return "it takes the role read for the whole cluster: " + auth.Rule{Identity: check.Identity, Role: auth.Read}.Grant()
 }
 
 // CheckClusterRead is like [ClusterReadAdvice], but returns an error if the check fails.
 func CheckClusterRead(ctx context.Context, conn *client.Client) (string, error) {
-	may, err := conn.Access().Explain(ctx, "", "impact", "")
+	check, err := conn.Access().Explain(ctx, "", "impact", "")
 	switch {
-	case err == nil && (!may.Enforced || may.Allowed), errors.Is(err, hawser.ErrUnimplemented): // 0.0.1 has no access control
+	case err == nil && (!check.Enforced || check.Allowed), errors.Is(err, hawser.ErrUnimplemented): // 0.0.1 has no access control
 		return "", nil
 	case err != nil && !errors.Is(err, hawser.ErrUnauthenticated):
 		return "", err

@@ -21,7 +21,7 @@ const (
 // concurrent use.
 type ProgressBar struct {
 	out   io.Writer // nil without a terminal
-	what  string
+	label string
 	drawn time.Time
 	used  bool
 }
@@ -29,9 +29,9 @@ type ProgressBar struct {
 // NewProgressBar returns a bar with the given label. Clear the bar before printing anything else.
 func (env *Env) NewProgressBar(what string) *ProgressBar {
 	if !IsTerminal(env.Stderr) {
-		return &ProgressBar{what: what}
+		return &ProgressBar{label: what}
 	}
-	return &ProgressBar{out: env.Stderr, what: what}
+	return &ProgressBar{out: env.Stderr, label: what}
 }
 
 // Show draws the share of total that is done, followed by note. A total of 0 means unknown.
@@ -46,7 +46,7 @@ func (b *ProgressBar) Show(done, total int64, note string) {
 		full := int(done * progressWidth / total)
 		bar = fmt.Sprintf(" [%s%s] %3d %%", strings.Repeat("#", full), strings.Repeat(".", progressWidth-full), done*100/total)
 	}
-	Notef(b.out, "\r\x1b[K%s%s %s", b.what, bar, note)
+	Notef(b.out, "\r\x1b[K%s%s %s", b.label, bar, note)
 }
 
 // Clear removes the bar.

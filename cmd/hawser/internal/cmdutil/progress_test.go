@@ -21,7 +21,7 @@ func TestProgress(t *testing.T) {
 		t.Errorf("%q where no terminal is", out)
 	}
 	var out bytes.Buffer
-	bar = &ProgressBar{out: &out, what: "saving"}
+	bar = &ProgressBar{out: &out, label: "saving"}
 	bar.Show(1, 2, "x")
 	bar.Show(2, 2, "too soon")
 	bar.Clear()

@@ -82,9 +82,9 @@ func WithStreamingClient(c *cli.Context, f func(context.Context, *client.Client)
 	if err != nil {
 		return err
 	}
-	ctx, watch := WithStallTimeout(c.Context, c.Duration(FlagTimeout))
-	defer watch.Stop()
-	a := &responseMonitor{watch: watch}
+	ctx, timer := WithStallTimeout(c.Context, c.Duration(FlagTimeout))
+	defer timer.Stop()
+	a := &responseMonitor{timer: timer}
 	cfg.DialOptions = append(cfg.DialOptions, grpc.WithChainUnaryInterceptor(a.unary), grpc.WithChainStreamInterceptor(a.stream))
 	conn, err := client.Dial(cfg)
 	if err != nil {
@@ -95,7 +95,7 @@ func WithStreamingClient(c *cli.Context, f func(context.Context, *client.Client)
 		err = WrapStalled(ctx, err)
 	}
 	late := errors.Is(err, hawser.ErrUnavailable) || errors.Is(err, hawser.ErrDeadline) || errors.Is(err, context.DeadlineExceeded)
-	if late && a.any.Load() && !hasNodeReason(err) {
+	if late && a.received.Load() && !hasNodeReason(err) {
 		return WithHint(err, "a node answered, but has now been silent for %s; --%s gives it more time", c.Duration(FlagTimeout), FlagTimeout)
 	}
 	return Explain(err, Endpoints(c))
@@ -103,30 +103,30 @@ func WithStreamingClient(c *cli.Context, f func(context.Context, *client.Client)
 
 // responseMonitor is a gRPC interceptor that runs a stall timer while a call waits for a message.
 type responseMonitor struct {
-	watch *StallTimer
-	any   atomic.Bool
+	timer    *StallTimer
+	received atomic.Bool
 }
 
-func (a *responseMonitor) note(err error) {
+func (a *responseMonitor) record(err error) {
 	if err == nil {
-		a.any.Store(true)
-		a.watch.pause()
+		a.received.Store(true)
+		a.timer.pause()
 	}
 }
 
 func (a *responseMonitor) unary(
 	ctx context.Context, method string, req, reply any, conn *grpc.ClientConn, invoke grpc.UnaryInvoker, opts ...grpc.CallOption,
 ) error {
-	a.watch.resume()
+	a.timer.resume()
 	err := invoke(ctx, method, req, reply, conn, opts...)
-	a.note(err)
+	a.record(err)
 	return err
 }
 
 func (a *responseMonitor) stream(
 	ctx context.Context, desc *grpc.StreamDesc, conn *grpc.ClientConn, method string, open grpc.Streamer, opts ...grpc.CallOption,
 ) (grpc.ClientStream, error) {
-	a.watch.resume()
+	a.timer.resume()
 	s, err := open(ctx, desc, conn, method, opts...)
 	return monitoredStream{s, a}, err
 }
@@ -134,13 +134,13 @@ func (a *responseMonitor) stream(
 // monitoredStream is a stream that reports each received message to a responseMonitor.
 type monitoredStream struct {
 	grpc.ClientStream
-	answers *responseMonitor
+	monitor *responseMonitor
 }
 
 // RecvMsg implements grpc.ClientStream.
 func (s monitoredStream) RecvMsg(m any) error {
-	s.answers.watch.resume()
+	s.monitor.timer.resume()
 	err := s.ClientStream.RecvMsg(m)
-	s.answers.note(err)
+	s.monitor.record(err)
 	return err
 }

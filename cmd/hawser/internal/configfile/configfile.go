@@ -75,11 +75,11 @@ func parse(text []byte) ([]Setting, []error) {
 	// The YAML library stops at the first error and reports its line imprecisely. Parsing each
 	// entry separately finds every error.
 	nodes = nil
-	var faults []error
+	var errs []error
 	for line, entry := range entries(text) {
 		found, err := decode(entry)
 		if err != nil {
-			faults = append(faults, LineError{line, err.Error()})
+			errs = append(errs, LineError{line, err.Error()})
 			continue
 		}
 		for _, n := range found {
@@ -87,11 +87,11 @@ func parse(text []byte) ([]Setting, []error) {
 		}
 		nodes = append(nodes, found...)
 	}
-	if len(faults) == 0 {
-		faults = []error{LineError{Text: err.Error()}}
+	if len(errs) == 0 {
+		errs = []error{LineError{Text: err.Error()}}
 	}
 	all, others := settings(nodes)
-	return all, append(faults, others...)
+	return all, append(errs, others...)
 }
 
 // decode returns the nodes of a document as alternating names and values.
@@ -147,28 +147,28 @@ func entries(text []byte) iter.Seq2[int, []byte] {
 }
 
 // settings converts alternating name and value nodes to settings.
-func settings(nodes []*yaml.Node) (all []Setting, faults []error) {
+func settings(nodes []*yaml.Node) (all []Setting, errs []error) {
 	lines := map[string]int{}
 	for i := 0; i+1 < len(nodes); i += 2 {
 		key, value := nodes[i], nodes[i+1]
 		name := strings.TrimSpace(key.Value)
 		if name == "" {
-			faults = append(faults, LineError{key.Line, "has no name before the colon"})
+			errs = append(errs, LineError{key.Line, "has no name before the colon"})
 			continue
 		}
 		if first := lines[name]; first != 0 {
-			faults = append(faults, LineError{key.Line, fmt.Sprintf("%s stands in line %d already; write several values as a list: [A, B]", name, first)})
+			errs = append(errs, LineError{key.Line, fmt.Sprintf("%s stands in line %d already; write several values as a list: [A, B]", name, first)})
 			continue
 		}
 		lines[name] = key.Line
 		values, ok := valuesOf(value)
 		if !ok {
-			faults = append(faults, LineError{key.Line, fmt.Sprintf("%s must have one plain value, or a list of them", name)})
+			errs = append(errs, LineError{key.Line, fmt.Sprintf("%s must have one plain value, or a list of them", name)})
 			continue
 		}
 		all = append(all, Setting{Name: name, Values: values, IsList: value.Kind == yaml.SequenceNode, Line: key.Line})
 	}
-	return all, faults
+	return all, errs
 }
 
 func valuesOf(node *yaml.Node) (values []string, ok bool) {

@@ -45,8 +45,8 @@ func TestRead_AsPeopleSaveFiles(t *testing.T) {
 		if err := os.WriteFile(file, []byte(text), 0o600); err != nil {
 			t.Fatal(err)
 		}
-		if all, faults := Read(file); shown(all) != want || faults != nil {
-			t.Errorf("%s: %s, %v; want %s", kind, shown(all), faults, want)
+		if all, errs := Read(file); shown(all) != want || errs != nil {
+			t.Errorf("%s: %s, %v; want %s", kind, shown(all), errs, want)
 		}
 	}
 }
@@ -57,8 +57,8 @@ func TestParse_Values(t *testing.T) {
 		"": "", "# nothing\n": "", "---\n": "", "a: 007": "1:a=007", "a: yes": "1:a=yes", "a: null": "1:a=", "a: ~": "1:a=", "a: ~/d": "1:a=~/d",
 		"a: [b, 'c d', ]": "1:a=[b|c d]", "a: :7480": "1:a=:7480", "a: '[::1]:7420'": "1:a=[::1]:7420", `a: 'C:\data'`: `1:a=C:\data`, "a: [\nb\n]\nc: d": "1:a=[b] 4:c=d",
 	} {
-		if all, faults := parse([]byte(text)); shown(all) != want || faults != nil {
-			t.Errorf("%q: %s, %v; want %s", text, shown(all), faults, want)
+		if all, errs := parse([]byte(text)); shown(all) != want || errs != nil {
+			t.Errorf("%q: %s, %v; want %s", text, shown(all), errs, want)
 		}
 	}
 }
@@ -75,8 +75,8 @@ func TestParse_Faults(t *testing.T) {
 		"a: b\nc: *hunter\nf: g":           "line 2: unknown anchor",
 		"a: b\n\"\": hunter2\nf: g":        "line 2: has no name",
 	} {
-		all, faults := parse([]byte(text))
-		told := errors.Join(faults...)
+		all, errs := parse([]byte(text))
+		told := errors.Join(errs...)
 		if told == nil || strings.Contains(told.Error(), "hunter2") || !strings.Contains(shown(all), "1:a=b") || !strings.Contains(shown(all), ":f=g") {
 			t.Errorf("%q: %s, %v", text, shown(all), told)
 			continue
@@ -92,8 +92,8 @@ func TestParse_Faults(t *testing.T) {
 	if err := os.WriteFile(large, make([]byte, maxBytes+1), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	if _, faults := Read(large); len(faults) != 1 || !strings.Contains(faults[0].Error(), "not a configuration file") {
-		t.Errorf("a large file: %v", faults)
+	if _, errs := Read(large); len(errs) != 1 || !strings.Contains(errs[0].Error(), "not a configuration file") {
+		t.Errorf("a large file: %v", errs)
 	}
 }
 
@@ -101,13 +101,13 @@ func FuzzParse(f *testing.F) {
 	f.Add([]byte("a: b\n\t- c\nd:e\n---\n: x"))
 	f.Add([]byte("\ufeffa: [b,\r\n c]\r\nd: &x {e: *x}"))
 	f.Fuzz(func(t *testing.T, text []byte) {
-		all, faults := parse(text)
+		all, errs := parse(text)
 		for _, s := range all {
 			if s.Name == "" || s.Line < 1 {
 				t.Errorf("%+v", s)
 			}
 		}
-		for _, fault := range faults {
+		for _, fault := range errs {
 			if fault.Error() == "" {
 				t.Error("a fault says nothing")
 			}

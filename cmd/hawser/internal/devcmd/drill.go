@@ -129,22 +129,22 @@ type target struct {
 	holder int
 }
 
-func (d *drill) run(ctx context.Context, rounds int, sure bool) error {
-	victims, elsewhere, err := d.find()
+func (d *drill) run(ctx context.Context, rounds int, confirmed bool) error {
+	targets, elsewhere, err := d.find()
 	if err != nil {
 		return err
 	}
-	if len(victims) == 0 {
+	if len(targets) == 0 {
 		return cmdutil.WithHint(fmt.Errorf("no process here owns an agent below %q that the drill may touch", d.prefix),
 			"on Linux it touches commands of \"hawser agent run\", and processes named with --%s; %s shows who owns what",
 			flagPID, hawser.Suggest("hawser agent claims", []string{d.prefix}).InText())
 	}
-	if err := d.confirm(victims, elsewhere, rounds, sure); err != nil {
+	if err := d.confirm(targets, elsewhere, rounds, confirmed); err != nil {
 		return err
 	}
 	for range rounds {
 		for _, fault := range d.faults {
-			for _, v := range victims {
+			for _, v := range targets {
 				if err := d.inject(ctx, v, fault); err != nil {
 					return err
 				}
@@ -156,7 +156,7 @@ func (d *drill) run(ctx context.Context, rounds int, sure bool) error {
 
 // find returns the processes that the drill may signal, and the number of agents that other
 // processes own.
-func (d *drill) find() (victims []target, elsewhere int, err error) {
+func (d *drill) find() (targets []target, elsewhere int, err error) {
 	owners := map[string]string{} // keyed by agent name
 	err = d.call(func(ctx context.Context) error {
 		clear(owners)
@@ -173,19 +173,19 @@ func (d *drill) find() (victims []target, elsewhere int, err error) {
 	if err != nil {
 		return nil, 0, err
 	}
-	victims = findTargets(d.conn.Namespace(), owners, d.pids)
-	slices.SortFunc(victims, func(a, b target) int { return cmp.Compare(a.agents[0], b.agents[0]) })
+	targets = findTargets(d.conn.Namespace(), owners, d.pids)
+	slices.SortFunc(targets, func(a, b target) int { return cmp.Compare(a.agents[0], b.agents[0]) })
 	elsewhere = len(owners)
-	for _, v := range victims {
+	for _, v := range targets {
 		elsewhere -= len(v.agents)
 	}
-	return victims, elsewhere, nil
+	return targets, elsewhere, nil
 }
 
-// confirm prints the plan and asks for confirmation, unless sure is true.
-func (d *drill) confirm(victims []target, elsewhere, rounds int, sure bool) error {
+// confirm prints the plan and asks for confirmation, unless confirmed is true.
+func (d *drill) confirm(targets []target, elsewhere, rounds int, confirmed bool) error {
 	t := cmdutil.NewTable("PROCESS", "AGENTS", "COMMAND")
-	for _, v := range victims {
+	for _, v := range targets {
 		t.Add(fmt.Sprint(v.pid), cmdutil.Escape(abridge(v.agents)), cmdutil.Escape(v.command))
 	}
 	if err := t.Write(d.Stderr); err != nil {
@@ -195,7 +195,7 @@ func (d *drill) confirm(victims []target, elsewhere, rounds int, sure bool) erro
 		cmdutil.Notef(d.Stderr, "%s of other processes are left alone.\n", cmdutil.Plural(elsewhere, "agent"))
 	}
 	cmdutil.Notef(d.Stderr, "Each process is %s, one at a time, %s.\n", strings.Join(d.faults, " and "), cmdutil.Plural(rounds, "time"))
-	if sure {
+	if confirmed {
 		return nil
 	}
 	return d.Confirm("Calls that they make break off.")
@@ -212,18 +212,18 @@ func abridge(names []string) string {
 // inject applies a fault to a process, and waits until its agents resume. It looks the process up
 // again, because an earlier fault may have replaced it.
 func (d *drill) inject(ctx context.Context, v target, fault string) error {
-	victims, _, err := d.find()
+	targets, _, err := d.find()
 	if err != nil {
 		return err
 	}
-	i := slices.IndexFunc(victims, func(now target) bool {
+	i := slices.IndexFunc(targets, func(now target) bool {
 		return now.pid == v.pid || v.holder != 0 && now.holder != 0 && now.agents[0] == v.agents[0]
 	})
 	if i < 0 {
 		cmdutil.Notef(d.Stderr, "%s: process %d owns it no longer, and is left alone\n", cmdutil.Escape(abridge(v.agents)), v.pid)
 		return nil
 	}
-	v = victims[i]
+	v = targets[i]
 	cmdutil.Notef(d.Stderr, "%s: process %d is %s\n", cmdutil.Escape(abridge(v.agents)), v.pid, fault)
 	began := time.Now()
 	if fault == faultKill {

@@ -18,7 +18,7 @@ import (
 
 // findTargets returns the local processes that own agents: commands under "hawser agent run", and
 // the PIDs in named. owners maps each agent of the namespace to its owning instance.
-func findTargets(namespace string, owners map[string]string, named []int) (victims []target) {
+func findTargets(namespace string, owners map[string]string, named []int) (targets []target) {
 	parents := parents()
 	spared := ancestry(parents, os.Getpid())
 	host, _ := os.Hostname() // without a host name, no default instance name matches
@@ -44,10 +44,10 @@ func findTargets(namespace string, owners map[string]string, named []int) (victi
 		}
 		if len(v.agents) > 0 {
 			slices.Sort(v.agents)
-			victims = append(victims, v)
+			targets = append(targets, v)
 		}
 	}
-	return victims
+	return targets
 }
 
 // isAgentRun reports whether arguments are those of "hawser agent run".

@@ -70,12 +70,12 @@ func (s *agentScan) checkAgents(ctx context.Context, namespaces []string) {
 	var checks sync.WaitGroup
 	for _, check := range agentChecks {
 		checks.Go(func() {
-			var looks errgroup.Group
-			looks.SetLimit(check.concurrency)
+			var group errgroup.Group
+			group.SetLimit(check.concurrency)
 			for _, namespace := range namespaces {
-				looks.Go(func() error { return s.checkNamespace(ctx, namespace, check.run) })
+				group.Go(func() error { return s.checkNamespace(ctx, namespace, check.run) })
 			}
-			switch err := looks.Wait(); {
+			switch err := group.Wait(); {
 			case errors.Is(err, context.DeadlineExceeded), errors.Is(err, hawser.ErrDeadline), err != nil && ctx.Err() != nil:
 				s.skip(check.worst, check.what, errors.New("there was no time for all of them; --"+flagPatience+" gives more"))
 			case err != nil:
@@ -86,7 +86,7 @@ func (s *agentScan) checkAgents(ctx context.Context, namespaces []string) {
 	checks.Wait()
 }
 
-func (s *agentScan) checkNamespace(ctx context.Context, namespace string, look func(*agentScan, context.Context, *client.Client) error) error {
+func (s *agentScan) checkNamespace(ctx context.Context, namespace string, check func(*agentScan, context.Context, *client.Client) error) error {
 	if err := ctx.Err(); err != nil {
 		return err
 	}
@@ -97,7 +97,7 @@ func (s *agentScan) checkNamespace(ctx context.Context, namespace string, look f
 		return err
 	}
 	defer func() { _ = conn.Close() }()
-	return look(s, ctx, conn)
+	return check(s, ctx, conn)
 }
 
 // agentFinding returns a finding about an agent, with the agent's name filled into the suggested commands.
@@ -343,8 +343,8 @@ func (s *agentScan) checkAnomalies(ctx context.Context, conn *client.Client) err
 		if err != nil {
 			return err
 		}
-		for _, odd := range f.Findings {
-			s.add(s.agentFinding("agent-odd", f.Agent, odd.What))
+		for _, anomaly := range f.Findings {
+			s.add(s.agentFinding("agent-odd", f.Agent, anomaly.What))
 		}
 	}
 	return nil

@@ -66,7 +66,7 @@ func TestAgentScan_Stalls(t *testing.T) {
 	cmdtest.NoError(t, err)
 	first, err := conn.Agent("runs/hangs").ShowVersion(ctx, 0)
 	cmdtest.NoError(t, err)
-	look := func(now time.Time) (found []string) {
+	check := func(now time.Time) (found []string) {
 		s := &agentScan{now: now, counts: map[[2]string]int{}}
 		cmdtest.NoError(t, s.checkOwners(ctx, conn))
 		cmdtest.NoError(t, s.checkWorkers(ctx, conn))
@@ -77,14 +77,14 @@ func TestAgentScan_Stalls(t *testing.T) {
 		}
 		return found
 	}
-	if found := look(first.CreatedAt.Add(-time.Hour)); len(found) > 0 {
+	if found := check(first.CreatedAt.Add(-time.Hour)); len(found) > 0 {
 		t.Errorf("before any time has passed: %q", found)
 	}
 	want := []string{
 		"hint agent-stalled default/silent", `warning run-stalled default/runs/hangs step "ask" has not ended`,
 		"hint run-stalled default/runs/left", "hint run-stalled default/runs/queued", "warning worker-missing default/runs/new-1",
 	}
-	if found := look(first.CreatedAt.Add(time.Hour)); !slices.Equal(found, want) {
+	if found := check(first.CreatedAt.Add(time.Hour)); !slices.Equal(found, want) {
 		t.Errorf("after an hour: %q, want %q", found, want)
 	}
 }

@@ -90,12 +90,12 @@ func TestDoctor_Backups(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
 	at := time.Now()
-	look := func(cluster string, now time.Time) []string {
+	check := func(cluster string, now time.Time) []string {
 		e := &report{ReportView: ReportView{ClusterID: cluster}, maxBackupAge: 8 * time.Hour}
 		e.checkBackups(t.Context(), dir, nil, now)
 		return findingNames(e.Findings)
 	}
-	if found := look("", at); !slices.Equal(found, []string{"backup-old"}) {
+	if found := check("", at); !slices.Equal(found, []string{"backup-old"}) {
 		t.Errorf("an empty directory: %v", found)
 	}
 	c := hawsertest.StartCluster(t, 1)
@@ -123,7 +123,7 @@ func TestDoctor_Backups(t *testing.T) {
 		{"an archive from the future", status.ClusterID, time.Now().Add(-2 * time.Hour), []string{"backup-old"}},
 		{"an archive of another cluster", strings.Repeat("0", 32), time.Now(), []string{"backup-old"}},
 	} {
-		if found := look(test.cluster, test.now); !slices.Equal(found, test.want) {
+		if found := check(test.cluster, test.now); !slices.Equal(found, test.want) {
 			t.Errorf("%s: %v, want %v", test.name, found, test.want)
 		}
 	}

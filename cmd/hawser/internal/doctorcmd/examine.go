@@ -137,16 +137,16 @@ func hasAnswered(replies []reply, id string) bool {
 // queryEach queries the addresses concurrently, and returns the replies in the same order.
 func queryEach(c *cli.Context, addresses []string) []reply {
 	replies := make([]reply, len(addresses))
-	turns := make(chan struct{}, queryConcurrency)
-	var asks sync.WaitGroup
+	slots := make(chan struct{}, queryConcurrency)
+	var wg sync.WaitGroup
 	for i, address := range addresses {
-		turns <- struct{}{}
-		asks.Go(func() {
-			defer func() { <-turns }()
+		slots <- struct{}{}
+		wg.Go(func() {
+			defer func() { <-slots }()
 			replies[i] = queryNode(c, address)
 		})
 	}
-	asks.Wait()
+	wg.Wait()
 	return replies
 }
 

@@ -78,12 +78,12 @@ func (e *report) checkNodes() {
 
 // addConditions adds the conditions that a node reports, without duplicates.
 func (e *report) addConditions(conditions []client.Condition) {
-	for _, held := range conditions {
-		if e.has(held.Name, held.Node) {
+	for _, cond := range conditions {
+		if e.has(cond.Name, cond.Node) {
 			continue
 		}
-		d := newFinding(held.Name, held.Node, held.Text)
-		if held.Critical {
+		d := newFinding(cond.Name, cond.Node, cond.Text)
+		if cond.Critical {
 			d.Severity = severityCritical
 		}
 		e.Findings = append(e.Findings, d)

@@ -95,12 +95,12 @@ func (s *agentScan) begin(ctx context.Context) (namespaces []string, err error) 
 		return nil, err
 	}
 	defer func() { _ = conn.Close() }()
-	lack, err := cmdutil.CheckClusterRead(ctx, conn)
+	advice, err := cmdutil.CheckClusterRead(ctx, conn)
 	if err != nil {
 		s.skip(severityWarning, "whether this identity may see everything", err)
 	}
-	if lack != "" {
-		d := newFinding("rights-missing", "", "what the nodes notice about themselves is hidden: "+lack)
+	if advice != "" {
+		d := newFinding("rights-missing", "", "what the nodes notice about themselves is hidden: "+advice)
 		defer func() {
 			if errors.Is(err, hawser.ErrUnauthenticated) && (s.cfg.Token != "" || s.cfg.Files.Token != "") { // the token is invalid, so granting a role would not help
 				d.Problem, d.Do = "the nodes refuse the doctor's token: "+err.Error(), []string{"hawser token create NAME --save-token FILE   # as an administrator"}

@@ -37,13 +37,13 @@ func effectLock(agent hawser.AgentID, effect string) string {
 
 // lockEffect acquires the effect's lock if this call may run the command. While another call runs
 // the command, it returns an error that matches errRunning, or waits if the policy is to retry.
-func lockEffect(env *cmdutil.Env, c *cli.Context, conn *client.Client, call cmdutil.Caller, policy hawser.EffectPolicy) (leave func(), err error) {
+func lockEffect(env *cmdutil.Env, c *cli.Context, conn *client.Client, call cmdutil.Caller, policy hawser.EffectPolicy) (unlock func(), err error) {
 	agent, id := conn.Agent(c.Args().First()), c.Args().Get(1)
 	name := effectLock(agent.ID(), id)
 	if len(name) > hawser.MaxAgentName {
 		return func() {}, nil
 	}
-	for told := false; ; {
+	for notified := false; ; {
 		var lock *client.Lock
 		var running error
 		err := call(func(ctx context.Context) error {
@@ -64,8 +64,8 @@ func lockEffect(env *cmdutil.Env, c *cli.Context, conn *client.Client, call cmdu
 			return keepLock(c, conn, name, lock), nil
 		case running != nil && policy != hawser.OnUnknownRetry:
 			return nil, cmdutil.WithHint(running, "repeat the command later to learn the outcome")
-		case running != nil && !told:
-			told = true
+		case running != nil && !notified:
+			notified = true
 			cmdutil.Notef(env.Stderr, "hawser: %s; waiting for its end\n", cmdutil.Escape(running.Error()))
 		case running == nil && !errors.Is(err, hawser.ErrBusy):
 			return func() {}, err
@@ -93,9 +93,9 @@ func runningError(ctx context.Context, conn *client.Client, lock string, e hawse
 	return nil, nil
 }
 
-// keepLock holds a lock until leave is called. It reacquires the lock after an outage, while the
+// keepLock holds a lock until unlock is called. It reacquires the lock after an outage, while the
 // command keeps running.
-func keepLock(c *cli.Context, conn *client.Client, name string, lock *client.Lock) (leave func()) {
+func keepLock(c *cli.Context, conn *client.Client, name string, lock *client.Lock) (unlock func()) {
 	base := context.WithoutCancel(c.Context) // after a signal, the command may run for --grace
 	ctx, stop := context.WithCancel(base)
 	ended := make(chan struct{})

@@ -82,10 +82,10 @@ func runEffect(env *cmdutil.Env, c *cli.Context) error {
 	}
 	options := []client.EffectOption{client.EffectDescription(c.String(flagDescription)), client.WithFence(fence)}
 	return cmdutil.WithCalls(c, env.Getenv(cmdutil.EnvInstance), func(conn *client.Client, call cmdutil.Caller) error {
-		unread := make(chan os.Signal, 1) // an unhandled SIGPIPE would kill this process
-		signal.Notify(unread, syscall.SIGPIPE)
-		defer signal.Stop(unread)
-		leave, err := lockEffect(env, c, conn, call, policy)
+		sigpipe := make(chan os.Signal, 1) // an unhandled SIGPIPE would kill this process
+		signal.Notify(sigpipe, syscall.SIGPIPE)
+		defer signal.Stop(sigpipe)
+		unlock, err := lockEffect(env, c, conn, call, policy)
 		if errors.Is(err, errRunning) && policy == hawser.OnUnknownSkip {
 			cmdutil.Notef(env.Stderr, "hawser: %s; it is skipped\n", cmdutil.Escape(err.Error()))
 			return nil
@@ -93,7 +93,7 @@ func runEffect(env *cmdutil.Env, c *cli.Context) error {
 		if err != nil {
 			return err
 		}
-		defer leave()
+		defer unlock()
 		ctx, cancel := context.WithTimeout(c.Context, c.Duration(cmdutil.FlagTimeout)) // limits only the call that begins the effect
 		defer cancel()
 		var hasRun bool

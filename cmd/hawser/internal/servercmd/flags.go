@@ -161,7 +161,7 @@ const (
 )
 
 // backupConfig returns the server's backup settings, and all errors in their flags.
-func backupConfig(c *cli.Context) (b cluster.Backup, faults []error) {
+func backupConfig(c *cli.Context) (b cluster.Backup, errs []error) {
 	place, err := cmdutil.OpenBackupStore(c.String(cmdutil.FlagBackupTo))
 	if err != nil {
 		return b, []error{err}
@@ -175,11 +175,11 @@ func backupConfig(c *cli.Context) (b cluster.Backup, faults []error) {
 		d    *time.Duration
 	}{{cmdutil.FlagBackupEvery, &b.Every}, {flagBackupKeep, &b.Keep}} {
 		if *age.d, err = cmdutil.ParseAge(age.flag, c.String(age.flag)); err != nil {
-			faults = append(faults, err)
+			errs = append(errs, err)
 		}
 	}
-	if faults != nil {
-		return cluster.Backup{}, faults
+	if errs != nil {
+		return cluster.Backup{}, errs
 	}
 	return b, nil
 }

@@ -17,23 +17,23 @@ import (
 
 // logLevel is a node's log level. It can change at run time if --log-level names a file.
 type logLevel struct {
-	given string // the value of the flag
+	value string // the value of the flag
 	slog.LevelVar
 }
 
 // read sets the level from the flag's value, or from the file that the value names.
 func (l *logLevel) read() error {
-	level, err := parseLevel(l.given)
+	level, err := parseLevel(l.value)
 	if err == nil {
 		l.Set(level)
 		return nil
 	}
-	text, err := readLevel(l.given)
+	text, err := readLevel(l.value)
 	if err != nil {
-		return fmt.Errorf("--%s %q: debug, info, warn or error, or a file that holds one of them (%w)", flagLogLevel, l.given, err)
+		return fmt.Errorf("--%s %q: debug, info, warn or error, or a file that holds one of them (%w)", flagLogLevel, l.value, err)
 	}
 	if level, err = parseLevel(string(config.PlainText(text))); err != nil {
-		return fmt.Errorf("--%s: the file %s must hold debug, info, warn or error", flagLogLevel, l.given)
+		return fmt.Errorf("--%s: the file %s must hold debug, info, warn or error", flagLogLevel, l.value)
 	}
 	l.Set(level)
 	return nil

@@ -17,7 +17,7 @@ func TestLogLevel_OfAFile(t *testing.T) {
 		if err := os.WriteFile(file, []byte(text), 0o600); err != nil {
 			t.Fatal(err)
 		}
-		level := logLevel{given: file}
+		level := logLevel{value: file}
 		if err := level.read(); err != nil || level.Level() != slog.LevelDebug {
 			t.Errorf("%q: %v, %v", text, level.Level(), err)
 		}

@@ -51,17 +51,17 @@ Examples:
 }
 
 func runServer(env *cmdutil.Env, c *cli.Context) error {
-	faults := ReadSettings(env, c)
-	if c.Bool(flagCheck) && slices.ContainsFunc(faults, isUnreadableFile) {
-		return configError(faults) // all other errors would only follow from the missing file
+	errs := ReadSettings(env, c)
+	if c.Bool(flagCheck) && slices.ContainsFunc(errs, isUnreadableFile) {
+		return configError(errs) // all other errors would only follow from the missing file
 	}
-	level := &logLevel{given: c.String(flagLogLevel)}
-	cfg, origins, wrong := readServerFlags(env, c, level)
-	if faults = append(faults, wrong...); c.Bool(flagCheck) {
-		return checkServer(env, c, cfg, faults)
+	level := &logLevel{value: c.String(flagLogLevel)}
+	cfg, origins, flagErrs := readServerFlags(env, c, level)
+	if errs = append(errs, flagErrs...); c.Bool(flagCheck) {
+		return checkServer(env, c, cfg, errs)
 	}
-	if len(faults) > 0 {
-		return cmdutil.UsageError(errors.Join(faults...).Error())
+	if len(errs) > 0 {
+		return cmdutil.UsageError(errors.Join(errs...).Error())
 	}
 	if err := cfg.Validate(); err != nil {
 		return cmdutil.UsageError(err.Error())
@@ -91,7 +91,7 @@ func runServer(env *cmdutil.Env, c *cli.Context) error {
 
 // readServerFlags returns the configuration from the flags, and all errors in them. It also sets
 // level.
-func readServerFlags(env *cmdutil.Env, c *cli.Context, level *logLevel) (cfg cluster.Config, origins []string, faults []error) {
+func readServerFlags(env *cmdutil.Env, c *cli.Context, level *logLevel) (cfg cluster.Config, origins []string, errs []error) {
 	cfg = serverConfig(c)
 	cfg.Version = env.NodeVersion
 	var badFormat, badHold, badHost, badOrigin error
@@ -99,9 +99,9 @@ func readServerFlags(env *cmdutil.Env, c *cli.Context, level *logLevel) (cfg clu
 	cfg.HoldUpgrade, badHold = holdFromFlag(c)
 	cfg.HTTPHosts, badHost = httpHostsFromFlag(c)
 	origins, badOrigin = OriginsFromFlag(c)
-	cfg.Backup, faults = backupConfig(c)
-	faults = append([]error{level.read(), badFormat, badHold, badHost, badOrigin, checkProfilerPort(c.Int(flagPprof)), checkTraceTo(c.String(flagTraceTo))}, faults...)
-	return cfg, origins, slices.DeleteFunc(faults, func(err error) bool { return err == nil })
+	cfg.Backup, errs = backupConfig(c)
+	errs = append([]error{level.read(), badFormat, badHold, badHost, badOrigin, checkProfilerPort(c.Int(flagPprof)), checkTraceTo(c.String(flagTraceTo))}, errs...)
+	return cfg, origins, slices.DeleteFunc(errs, func(err error) bool { return err == nil })
 }
 
 // serve runs a node until ctx is canceled or the node halts itself.
@@ -109,9 +109,9 @@ func serve(ctx context.Context, cfg cluster.Config, origins []string, level *log
 	hangups := make(chan os.Signal, 1) // from here on, SIGHUP does not kill the process
 	signal.Notify(hangups, syscall.SIGHUP)
 	defer signal.Stop(hangups)
-	unheard := make(chan os.Signal, 1) // the node outlives the reader of its log
-	signal.Notify(unheard, syscall.SIGPIPE)
-	defer signal.Stop(unheard)
+	sigpipe := make(chan os.Signal, 1) // the node outlives the reader of its log
+	signal.Notify(sigpipe, syscall.SIGPIPE)
+	defer signal.Stop(sigpipe)
 	node, err := cluster.Open(ctx, cfg)
 	if err != nil {
 		if ctx.Err() != nil {
@@ -175,34 +175,34 @@ func closeWithin(ctx context.Context, end func(context.Context) error) error {
 // checkTimeout limits the DNS lookups of --check.
 const checkTimeout = 10 * time.Second
 
-// checkServer prints whether a node can start. The error lists all problems, beginning with faults,
+// checkServer prints whether a node can start. The error lists all problems, beginning with errs,
 // which come from the environment and the configuration file.
-func checkServer(env *cmdutil.Env, c *cli.Context, cfg cluster.Config, faults []error) error {
+func checkServer(env *cmdutil.Env, c *cli.Context, cfg cluster.Config, errs []error) error {
 	cfg.Logger = nil // a check logs nothing
 	ctx, cancel := context.WithTimeout(c.Context, checkTimeout)
 	defer cancel()
-	faults = append(faults, cfg.Check(ctx)...)
+	errs = append(errs, cfg.Check(ctx)...)
 	if cfg.Backup.To == nil && (c.IsSet(cmdutil.FlagBackupEvery) || c.IsSet(flagBackupKeep)) {
 		cmdutil.Notef(env.Stderr, "hawser: no archives will be made: --%s is missing\n", cmdutil.FlagBackupTo)
 	}
-	if len(faults) == 0 {
+	if len(errs) == 0 {
 		cmdutil.Notef(env.Stdout, "no mistakes found: node %s can start with this configuration\n", cfg.Name)
 		return nil
 	}
-	return configError(faults)
+	return configError(errs)
 }
 
 // isUnreadableFile reports whether err means that the configuration file cannot be read at all.
-func isUnreadableFile(fault error) bool {
-	_, unread := errors.AsType[*fs.PathError](fault)
+func isUnreadableFile(err error) bool {
+	_, unread := errors.AsType[*fs.PathError](err)
 	return unread
 }
 
-func configError(faults []error) error {
+func configError(errs []error) error {
 	var text strings.Builder
-	fmt.Fprintf(&text, "mistakes in the configuration: %d", len(faults))
-	for _, fault := range faults {
-		fmt.Fprintf(&text, "\n- %v", fault)
+	fmt.Fprintf(&text, "mistakes in the configuration: %d", len(errs))
+	for _, err := range errs {
+		fmt.Fprintf(&text, "\n- %v", err)
 	}
 	return cmdutil.UsageError(text.String())
 }

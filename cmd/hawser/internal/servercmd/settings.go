@@ -31,7 +31,7 @@ func serverSettings() map[string]bool {
 // ReadSettings sets the server's flags that are not on the command line, first from the environment
 // and then from the --config file. It returns all errors in those values.
 func ReadSettings(env *cmdutil.Env, c *cli.Context) []error {
-	var faults []error
+	var errs []error
 	for _, f := range c.Command.Flags {
 		name := f.Names()[0]
 		if !Settings[name] || c.IsSet(name) {
@@ -39,10 +39,10 @@ func ReadSettings(env *cmdutil.Env, c *cli.Context) []error {
 		}
 		variable := cmdutil.EnvVarName(c.Command, name)
 		if value := cmdutil.ParseEnvValue(f, env.Getenv(variable)); value != "" && c.Set(name, value) != nil {
-			faults = append(faults, fmt.Errorf("%s must be %s", variable, expectedValue(f)))
+			errs = append(errs, fmt.Errorf("%s must be %s", variable, expectedValue(f)))
 		}
 	}
-	return append(faults, readConfigFile(env, c)...)
+	return append(errs, readConfigFile(env, c)...)
 }
 
 func readConfigFile(env *cmdutil.Env, c *cli.Context) []error {
@@ -50,20 +50,20 @@ func readConfigFile(env *cmdutil.Env, c *cli.Context) []error {
 	if path == "" {
 		return nil
 	}
-	settings, faults := configfile.Read(path)
-	if len(settings)+len(faults) == 0 {
+	settings, errs := configfile.Read(path)
+	if len(settings)+len(errs) == 0 {
 		cmdutil.Notef(env.Stderr, "hawser: --%s %s has no settings\n", flagConfig, path)
 	}
 	for _, s := range settings {
 		if text := applySetting(c, s); text != "" {
-			faults = append(faults, configfile.LineError{Line: s.Line, Text: text})
+			errs = append(errs, configfile.LineError{Line: s.Line, Text: text})
 		}
 	}
-	slices.SortStableFunc(faults, func(a, b error) int { return errorLine(a) - errorLine(b) })
-	for i, fault := range faults {
-		faults[i] = fmt.Errorf("--%s %s: %w", flagConfig, path, fault)
+	slices.SortStableFunc(errs, func(a, b error) int { return errorLine(a) - errorLine(b) })
+	for i, err := range errs {
+		errs[i] = fmt.Errorf("--%s %s: %w", flagConfig, path, err)
 	}
-	return faults
+	return errs
 }
 
 func errorLine(err error) int {
@@ -110,5 +110,5 @@ func expectedValue(f cli.Flag) string {
 	return "a whole number"
 }
 
-// Settings is the set of flags that readSettings reads from the environment.
+// Settings is the set of flags that [ReadSettings] reads from the environment.
 var Settings = serverSettings()

@@ -21,20 +21,20 @@ import (
 
 // settingsOf returns the configuration with which "hawser server" would start, and the errors in
 // its settings.
-func settingsOf(t *testing.T, vars map[string]string, args ...string) (cfg cluster.Config, faults []error) {
+func settingsOf(t *testing.T, vars map[string]string, args ...string) (cfg cluster.Config, errs []error) {
 	t.Helper()
 	env := &cmdutil.Env{Stdin: strings.NewReader(""), Stdout: io.Discard, Stderr: io.Discard, Getenv: func(name string) string { return vars[name] }}
 	server := cmdutil.Offline(Command(env))
 	server.Action = func(c *cli.Context) error {
-		faults = ReadSettings(env, c)
-		cfg, _, _ = readServerFlags(env, c, &logLevel{given: "info"})
+		errs = ReadSettings(env, c)
+		cfg, _, _ = readServerFlags(env, c, &logLevel{value: "info"})
 		return nil
 	}
 	app := &cli.App{Commands: []*cli.Command{server}, DisableSliceFlagSeparator: true}
 	if err := app.RunContext(t.Context(), append([]string{"hawser", "server"}, args...)); err != nil {
 		t.Fatal(err)
 	}
-	return cfg, faults
+	return cfg, errs
 }
 
 // Claim: a flag overrides the environment, which overrides the file. An empty value in the file
@@ -42,9 +42,9 @@ func settingsOf(t *testing.T, vars map[string]string, args ...string) (cfg clust
 func TestSettings_Precedence(t *testing.T) {
 	file := configFile(t, "name: file\ndata-dir: file\nlog-store: boltdb\njoin: [a:1, b:2]\nvoters: 5\ninsecure: yes\nclient-addr:\nhttp-addr: ''\n")
 	vars := map[string]string{"HAWSER_CONFIG": file, "HAWSER_NAME": "environment", "HAWSER_DATA_DIR": "environment", "HAWSER_VOTERS": ""}
-	cfg, faults := settingsOf(t, vars, "--name", "flag")
-	if faults != nil {
-		t.Fatal(faults)
+	cfg, errs := settingsOf(t, vars, "--name", "flag")
+	if errs != nil {
+		t.Fatal(errs)
 	}
 	if cfg.Name != "flag" || cfg.DataDir != "environment" || cfg.LogStore != "boltdb" || !slices.Equal(cfg.Join, []string{"a:1", "b:2"}) ||
 		cfg.Voters != 5 || !cfg.Insecure || cfg.ClientAddr != cluster.DefaultClientAddr || cfg.HTTPAddr != cluster.DefaultHTTPAddr {
@@ -66,8 +66,8 @@ func TestSettings_Example(t *testing.T) {
 	oneKey := regexp.MustCompile(`(?m)^encryption-key-command:.*$`).ReplaceAllString(all, "") // conflicts with the key file
 	oneKey = strings.Replace(oneKey, "/etc/hawser/webhook", "'"+configFile(t, "https://chat.example/hook\n")+"'", 1)
 	for _, text := range []string{string(text), oneKey} {
-		cfg, faults := settingsOf(t, nil, "--config", configFile(t, text))
-		if err := errors.Join(append(faults, cfg.Validate())...); err != nil {
+		cfg, errs := settingsOf(t, nil, "--config", configFile(t, text))
+		if err := errors.Join(append(errs, cfg.Validate())...); err != nil {
 			t.Error(err)
 		}
 	}
@@ -91,9 +91,9 @@ func TestSettings_HostsSplitAtCommas(t *testing.T) {
 		{nil, []string{"--config", configFile(t, "http-host: "+list+"\n")}},
 		{nil, []string{"--config", configFile(t, "http-host: ['a.test,b.test', bücher.test]\n")}},
 	} {
-		cfg, faults := settingsOf(t, tc.vars, tc.args...)
-		if want := []string{"a.test", "b.test", "xn--bcher-kva.test"}; faults != nil || !slices.Equal(cfg.HTTPHosts, want) {
-			t.Errorf("%v: got %q, %v", tc, cfg.HTTPHosts, faults)
+		cfg, errs := settingsOf(t, tc.vars, tc.args...)
+		if want := []string{"a.test", "b.test", "xn--bcher-kva.test"}; errs != nil || !slices.Equal(cfg.HTTPHosts, want) {
+			t.Errorf("%v: got %q, %v", tc, cfg.HTTPHosts, errs)
 		}
 	}
 }

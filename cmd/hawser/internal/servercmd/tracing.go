@@ -47,15 +47,15 @@ func checkTraceTo(address string) error {
 // variables. An empty result disables tracing. A second URL is a fallback for a collector that
 // rejects the first.
 func collectorURLs(traceTo string, getenv func(string) string) ([]string, error) {
-	said := func(name string) string { return config.Clean(getenv("OTEL_" + name)) }
+	otelVar := func(name string) string { return config.Clean(getenv("OTEL_" + name)) }
 	base := traceTo
 	if traceTo == "" {
-		exact, exporters := said("EXPORTER_OTLP_TRACES_ENDPOINT"), strings.ToLower(cmp.Or(said("TRACES_EXPORTER"), "otlp"))
-		base = cmp.Or(exact, said("EXPORTER_OTLP_ENDPOINT"))
+		exact, exporters := otelVar("EXPORTER_OTLP_TRACES_ENDPOINT"), strings.ToLower(cmp.Or(otelVar("TRACES_EXPORTER"), "otlp"))
+		base = cmp.Or(exact, otelVar("EXPORTER_OTLP_ENDPOINT"))
 		switch {
-		case base == "" || strings.EqualFold(said("SDK_DISABLED"), "true") || !strings.Contains(exporters, "otlp"):
+		case base == "" || strings.EqualFold(otelVar("SDK_DISABLED"), "true") || !strings.Contains(exporters, "otlp"):
 			return nil, nil
-		case strings.EqualFold(cmp.Or(said("EXPORTER_OTLP_TRACES_PROTOCOL"), said("EXPORTER_OTLP_PROTOCOL")), "grpc"):
+		case strings.EqualFold(cmp.Or(otelVar("EXPORTER_OTLP_TRACES_PROTOCOL"), otelVar("EXPORTER_OTLP_PROTOCOL")), "grpc"):
 			return nil, errors.New("OTEL_EXPORTER_OTLP_PROTOCOL asks for grpc, and a node sends http/protobuf; name the collector's HTTP port with --" + flagTraceTo)
 		case checkTraceTo(base) != nil:
 			return nil, errors.New("OTEL_EXPORTER_OTLP_ENDPOINT or OTEL_EXPORTER_OTLP_TRACES_ENDPOINT is not the address of a collector, such as http://127.0.0.1:4318")

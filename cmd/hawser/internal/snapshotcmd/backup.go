@@ -33,11 +33,11 @@ Examples:
    hawser backup list -o json`,
 		Flags: []cli.Flag{storeFlag()},
 		Action: func(c *cli.Context) error {
-			place, err := storeFromFlag(c)
+			store, err := storeFromFlag(c)
 			if err != nil {
 				return err
 			}
-			complete, unfinished, err := backupstore.List(c.Context, place, "")
+			complete, unfinished, err := backupstore.List(c.Context, store, "")
 			if err != nil {
 				return err
 			}
@@ -95,7 +95,7 @@ Examples:
    hawser backup now --encryption-key-file /etc/hawser/encryption.key`,
 		Flags: append([]cli.Flag{storeFlag()}, cmdutil.EncryptionFlags("encrypts the archive")...),
 		Action: func(c *cli.Context) error {
-			place, err := storeFromFlag(c)
+			store, err := storeFromFlag(c)
 			if err != nil {
 				return err
 			}
@@ -104,7 +104,7 @@ Examples:
 				return err
 			}
 			return cmdutil.WithoutTimeout(c, func(conn *client.Client) error {
-				saved, err := job.runTo(c.Context, conn, place)
+				saved, err := job.runTo(c.Context, conn, store)
 				if err != nil {
 					return err
 				}
@@ -115,7 +115,7 @@ Examples:
 }
 
 // runTo writes an archive to a backup store.
-func (j saveJob) runTo(ctx context.Context, from *client.Client, place backupstore.Place) (SavedView, error) {
+func (j saveJob) runTo(ctx context.Context, from *client.Client, store backupstore.Place) (SavedView, error) {
 	status, err := from.Cluster().Status(ctx)
 	if err != nil {
 		return SavedView{}, err
@@ -129,9 +129,9 @@ func (j saveJob) runTo(ctx context.Context, from *client.Client, place backupsto
 		at = time.Now()
 	}
 	name := backupstore.Name(backupstore.ClusterOf([16]byte(id)), at)
-	j.path = place.String() + "/" + name
+	j.path = store.String() + "/" + name
 	var saved SavedView
-	err = backupstore.Write(ctx, place, name, j.secrets, func(f io.Writer) (err error) {
+	err = backupstore.Write(ctx, store, name, j.secrets, func(f io.Writer) (err error) {
 		saved, err = j.write(ctx, from, f)
 		return err
 	})
@@ -148,9 +148,9 @@ func storeFlag() cli.Flag {
 
 // storeFromFlag returns the backup store in --backup-to, which is required.
 func storeFromFlag(c *cli.Context) (backupstore.Place, error) {
-	place, err := cmdutil.OpenBackupStore(c.String(cmdutil.FlagBackupTo))
-	if err == nil && place == nil {
+	store, err := cmdutil.OpenBackupStore(c.String(cmdutil.FlagBackupTo))
+	if err == nil && store == nil {
 		err = cmdutil.UsageErrorf("--%s is missing: name the directory or bucket of the archives", cmdutil.FlagBackupTo)
 	}
-	return place, err
+	return store, err
 }

@@ -48,7 +48,7 @@ Examples:
 			&cli.StringFlag{Name: flagTextfile, Usage: "write the result to `FILE`, too, as metrics for Prometheus' node exporter"},
 		}, cmdutil.ArchiveKeyFlags()...),
 		Action: func(c *cli.Context) error {
-			place, err := storeFromFlag(c)
+			store, err := storeFromFlag(c)
 			if err != nil {
 				return err
 			}
@@ -57,7 +57,7 @@ Examples:
 				return err
 			}
 			begun := time.Now()
-			view, err := drillNewest(env, c, place, secrets)
+			view, err := drillNewest(env, c, store, secrets)
 			view.OK, view.Seconds = err == nil, time.Since(begun).Seconds()
 			if err != nil {
 				view.Error = err.Error()
@@ -121,13 +121,13 @@ func writeTextfile(path, text string) error {
 }
 
 // drillNewest test-restores the newest archive in the store, even if that archive is damaged.
-func drillNewest(env *cmdutil.Env, c *cli.Context, place backupstore.Place, secrets encryption.Secrets) (view DrillView, err error) {
-	newest, err := chooseArchive(c.Context, env, place, c.String(cmdutil.FlagCluster), secrets)
+func drillNewest(env *cmdutil.Env, c *cli.Context, store backupstore.Place, secrets encryption.Secrets) (view DrillView, err error) {
+	newest, err := chooseArchive(c.Context, env, store, c.String(cmdutil.FlagCluster), secrets)
 	if err != nil {
 		return view, err
 	}
 	view.Archive, view.Begun = newest.Name, newest.At
-	a, closeFile, err := backupstore.Open(c.Context, place, newest.Name, secrets)
+	a, closeFile, err := backupstore.Open(c.Context, store, newest.Name, secrets)
 	if err != nil {
 		return view, err
 	}
@@ -239,8 +239,8 @@ type candidate struct {
 
 // chooseArchive returns the newest archive of the cluster with the given ID. If id is "", the store
 // must contain exactly one cluster, not counting clusters that have a successor.
-func chooseArchive(ctx context.Context, env *cmdutil.Env, place backupstore.Place, id string, secrets encryption.Secrets) (backupstore.File, error) {
-	files, _, err := backupstore.List(ctx, place, "")
+func chooseArchive(ctx context.Context, env *cmdutil.Env, store backupstore.Place, id string, secrets encryption.Secrets) (backupstore.File, error) {
+	files, _, err := backupstore.List(ctx, store, "")
 	if err != nil {
 		return backupstore.File{}, err
 	}
@@ -251,7 +251,7 @@ func chooseArchive(ctx context.Context, env *cmdutil.Env, place backupstore.Plac
 	clusters := slices.Sorted(maps.Keys(byCluster))
 	newest, successor := map[string]backupstore.File{}, map[string]string{}
 	for _, cluster := range clusters {
-		found := candidateOf(ctx, place, byCluster[cluster], secrets)
+		found := candidateOf(ctx, store, byCluster[cluster], secrets)
 		newest[cluster] = found.File
 		if found.header.Continues != [16]byte{} {
 			successor[backupstore.ClusterOf(found.header.Continues)] = cluster
@@ -260,7 +260,7 @@ func chooseArchive(ctx context.Context, env *cmdutil.Env, place backupstore.Plac
 	if id != "" {
 		i := slices.IndexFunc(clusters, func(cluster string) bool { return strings.HasPrefix(id, cluster) })
 		if i < 0 {
-			return backupstore.File{}, fmt.Errorf("%s has no archive of the cluster", place)
+			return backupstore.File{}, fmt.Errorf("%s has no archive of the cluster", store)
 		}
 		if next := successor[clusters[i]]; next != "" {
 			cmdutil.Notef(env.Stderr, "hawser: cluster %s has taken the place of %s, whose archive this is; change --%s to drill the new one\n", next, clusters[i], cmdutil.FlagCluster)
@@ -269,18 +269,18 @@ func chooseArchive(ctx context.Context, env *cmdutil.Env, place backupstore.Plac
 	}
 	switch clusters = slices.DeleteFunc(clusters, func(cluster string) bool { return successor[cluster] != "" }); len(clusters) {
 	case 0:
-		return backupstore.File{}, fmt.Errorf("%s has no archive of the cluster", place)
+		return backupstore.File{}, fmt.Errorf("%s has no archive of the cluster", store)
 	case 1:
 		return newest[clusters[0]], nil
 	}
-	return backupstore.File{}, cmdutil.UsageErrorf("%s has archives of several clusters, such as %s and %s: choose one with --%s ID", place, clusters[0], clusters[1], cmdutil.FlagCluster)
+	return backupstore.File{}, cmdutil.UsageErrorf("%s has archives of several clusters, such as %s and %s: choose one with --%s ID", store, clusters[0], clusters[1], cmdutil.FlagCluster)
 }
 
 // candidateOf returns the newest of one cluster's archives. If some are dated in the future, either
 // the writer's clock or the local clock is wrong, so it compares revisions instead.
-func candidateOf(ctx context.Context, place backupstore.Place, files []backupstore.File, secrets encryption.Secrets) candidate {
+func candidateOf(ctx context.Context, store backupstore.Place, files []backupstore.File, secrets encryption.Secrets) candidate {
 	open := func(f backupstore.File) candidate {
-		a, done, err := backupstore.Open(ctx, place, f.Name, secrets)
+		a, done, err := backupstore.Open(ctx, store, f.Name, secrets)
 		if err != nil {
 			return candidate{File: f} // the drill reports the error later
 		}

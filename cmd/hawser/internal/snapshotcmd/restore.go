@@ -224,8 +224,8 @@ var errStop = errors.New("seen")
 
 // checkEmpty returns an error if the cluster is in use, as an import would.
 func checkEmpty(ctx context.Context, conn exporter, stall time.Duration) error {
-	ctx, watch := cmdutil.WithStallTimeout(ctx, stall)
-	defer watch.Stop()
+	ctx, timer := cmdutil.WithStallTimeout(ctx, stall)
+	defer timer.Stop()
 	var found client.ExportStart
 	err := conn.ExportAll(ctx, "", "", func(s client.ExportStart) error {
 		found = s
@@ -246,8 +246,8 @@ func checkEmpty(ctx context.Context, conn exporter, stall time.Duration) error {
 
 // importArchive sends the tokens and rules in access, followed by all items of the archive.
 func importArchive(ctx context.Context, env *cmdutil.Env, a *snapshot.Archive, access snapshot.Access, conn importer, stall time.Duration) error {
-	ctx, watch := cmdutil.WithStallTimeout(ctx, stall)
-	defer watch.Stop()
+	ctx, timer := cmdutil.WithStallTimeout(ctx, stall)
+	defer timer.Stop()
 	bar := env.NewProgressBar("restoring")
 	defer bar.Clear()
 	h, s := a.Header(), a.Summary()
@@ -265,7 +265,7 @@ func importArchive(ctx context.Context, env *cmdutil.Env, a *snapshot.Archive, a
 			return
 		}
 		for item, err := range a.Encoded() {
-			watch.Reset()
+			timer.Reset()
 			sent += int64(len(item))
 			if parsed, err := snapshot.ParseItem(item); err == nil {
 				if _, ok := parsed.(*snapshot.Agent); ok {

@@ -67,7 +67,7 @@ func restoreAgents(env *cmdutil.Env, c *cli.Context, a *snapshot.Archive, conn *
 		}
 	}
 	targets, unknown := findTargets(c, entries, conn)
-	numbers, young := make([]uint64, len(entries)), 0
+	numbers, tooNew := make([]uint64, len(entries)), 0
 	var changed []target
 	for i, e := range entries {
 		if err := c.Err(); err != nil {
@@ -76,7 +76,7 @@ func restoreAgents(env *cmdutil.Env, c *cli.Context, a *snapshot.Archive, conn *
 		v, _, err := rebuild(c.Context, env, a, e, versionSelector{c.Uint64(cmdutil.FlagVersion), at})
 		switch {
 		case errors.Is(err, errNoVersionYet) && c.String(cmdutil.FlagAgent) == "":
-			young++
+			tooNew++
 		case err != nil:
 			return fmt.Errorf("nothing was restored: %w", err)
 		default:
@@ -85,8 +85,8 @@ func restoreAgents(env *cmdutil.Env, c *cli.Context, a *snapshot.Archive, conn *
 			}
 		}
 	}
-	if young > 0 {
-		cmdutil.Notef(env.Stderr, "hawser: %s of the archive had no version then, or none that was kept, and stay as they are\n", cmdutil.Plural(uint64(young), "agent"))
+	if tooNew > 0 {
+		cmdutil.Notef(env.Stderr, "hawser: %s of the archive had no version then, or none that was kept, and stay as they are\n", cmdutil.Plural(uint64(tooNew), "agent"))
 	}
 	if unknown != nil { // errors in the archive are reported first, because a working cluster would not fix them
 		return unknown

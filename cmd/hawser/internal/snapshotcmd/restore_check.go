@@ -35,9 +35,9 @@ func checkRestorable(c *cli.Context, conn *client.Client, targets []target) erro
 	ctx, cancel := context.WithTimeout(c.Context, c.Duration(cmdutil.FlagTimeout))
 	defer cancel()
 	status, _ := conn.Cluster().Status(ctx)
-	for _, held := range status.Conditions {
-		if held.Name == "storage-full" {
-			return &hawser.Error{Code: hawser.CodeStorageFull, Op: "restore", Msg: held.Text}
+	for _, cond := range status.Conditions {
+		if cond.Name == "storage-full" {
+			return &hawser.Error{Code: hawser.CodeStorageFull, Op: "restore", Msg: cond.Text}
 		}
 	}
 	limits, _ := conn.Cluster().Limits(ctx)

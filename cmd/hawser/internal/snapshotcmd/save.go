@@ -162,12 +162,12 @@ func (j saveJob) run(ctx context.Context, from exporter) (saved SavedView, err e
 // write writes the unencrypted archive to f, and returns its description.
 func (j saveJob) write(ctx context.Context, from exporter, f io.Writer) (SavedView, error) {
 	defer j.bar.Clear()
-	ctx, watch := cmdutil.WithStallTimeout(ctx, j.stall)
-	defer watch.Stop()
+	ctx, timer := cmdutil.WithStallTimeout(ctx, j.stall)
+	defer timer.Stop()
 	var w *snapshot.Writer
 	var start client.ExportStart
 	err := from.ExportAll(ctx, j.namespace, j.prefix, func(s client.ExportStart) (err error) {
-		watch.Reset()
+		timer.Reset()
 		start = s
 		h := snapshot.Header{Generation: s.Generation, Revision: s.Revision, CreatedAt: s.Time, Namespace: j.namespace, Prefix: j.prefix, Work: s.Work, Access: s.Access}
 		copy(h.ClusterID[:], s.Cluster)
@@ -175,7 +175,7 @@ func (j saveJob) write(ctx context.Context, from exporter, f io.Writer) (SavedVi
 		w, err = snapshot.NewWriter(f, h)
 		return err
 	}, func(items [][]byte) error {
-		watch.Reset()
+		timer.Reset()
 		for _, item := range items {
 			if err := w.AppendEncoded(item); err != nil {
 				return err

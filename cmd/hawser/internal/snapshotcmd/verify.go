@@ -67,16 +67,16 @@ const damagedArchiveAdvice = "a full restore refuses this archive, but you can r
 func verifyArchive(ctx context.Context, env *cmdutil.Env, a *snapshot.Archive) (*snapshot.Report, error) {
 	bar := env.NewProgressBar("verifying")
 	defer bar.Clear()
-	rehearsing, cancel := context.WithCancel(ctx)
+	importCtx, cancel := context.WithCancel(ctx)
 	defer cancel()
-	var rehearsal sync.WaitGroup
+	var importing sync.WaitGroup
 	var refusal, failure error
-	rehearsal.Go(func() { refusal, failure = dryRunImport(rehearsing, a) })
+	importing.Go(func() { refusal, failure = dryRunImport(importCtx, a) })
 	report, err := a.VerifyAtOnce(ctx, min(runtime.GOMAXPROCS(0), maxVerifiers), func(done, total int64) { bar.Show(done, total, "") })
 	if err != nil || !report.OK() {
 		cancel()
 	}
-	rehearsal.Wait()
+	importing.Wait()
 	if err != nil || !report.OK() {
 		return report, err
 	}

@@ -59,9 +59,9 @@ func stop(child *exec.Cmd, ended <-chan error, limit Timeouts, lost <-chan struc
 	terminate(child)
 	end := time.Now().Add(limit.Grace)
 	pause := minPollInterval
-	timer, look := time.NewTimer(limit.Grace), time.NewTimer(pause)
+	timer, poll := time.NewTimer(limit.Grace), time.NewTimer(pause)
 	defer timer.Stop()
-	defer look.Stop()
+	defer poll.Stop()
 	for late := false; !late && (ended != nil || groupAlive(child)); {
 		select {
 		case err = <-ended:
@@ -71,9 +71,9 @@ func stop(child *exec.Cmd, ended <-chan error, limit Timeouts, lost <-chan struc
 			timer.Reset(min(time.Until(end), limit.Lost))
 		case <-timer.C:
 			late = true
-		case <-look.C:
+		case <-poll.C:
 			pause = min(2*pause, maxPollInterval)
-			look.Reset(pause)
+			poll.Reset(pause)
 		}
 	}
 	kill(child) // also kills processes that started during the last poll

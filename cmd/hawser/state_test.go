@@ -4,14 +4,24 @@
 package main
 
 import (
+	"bytes"
+	"fmt"
+	"io"
+	"math/rand/v2"
+	"os"
 	"strings"
 	"testing"
 	"time"
 
+	"github.com/hawserdb/hawser"
+	"github.com/hawserdb/hawser/client"
 	"github.com/hawserdb/hawser/cmd/hawser/internal/cmdtest"
 	"github.com/hawserdb/hawser/cmd/hawser/internal/cmdutil"
 	"github.com/hawserdb/hawser/cmd/hawser/internal/statecmd"
+	"github.com/hawserdb/hawser/hawsertest"
 	"github.com/hawserdb/hawser/internal/rpc/jsonview"
+	"github.com/hawserdb/hawser/internal/testutil"
+	"github.com/hawserdb/hawser/snapshot"
 )
 
 // Claim: diff, rollback, fork, pin, impact and verify work on an agent's history, with the
@@ -185,6 +195,194 @@ func eventually(t *testing.T, done func() bool) {
 	for deadline := time.Now().Add(cmdtest.CommandTimeout); !done(); {
 		if time.Now().After(deadline) {
 			t.Fatal("it did not happen")
+		}
+	}
+}
+
+// duringInput is a reader that calls a function before it returns the first byte.
+type duringInput struct {
+	call func()
+	io.Reader
+}
+
+func (d *duringInput) Read(b []byte) (int, error) {
+	if d.call != nil {
+		d.call()
+		d.call = nil
+	}
+	return d.Reader.Read(b)
+}
+
+// piped runs a command line against a cluster, with the given stdin.
+func piped(t *testing.T, cluster *hawsertest.Cluster, stdin io.Reader, args ...string) result {
+	t.Helper()
+	var stdout, stderr bytes.Buffer
+	env := map[string]string{"HAWSER_ENDPOINTS": cluster.Endpoint(0)}
+	code := run(t.Context(), append([]string{"hawser"}, args...), stdin, &stdout, &stderr, func(k string) string { return env[k] })
+	return result{code, stdout.String(), stderr.String()}
+}
+
+// Claim: a save from a pipe is conditional on the head from before the input began, whether or not
+// the agent had a head.
+func TestStateSave_NoticesWhoSavedWhileItRead(t *testing.T) {
+	t.Parallel()
+	cluster := hawsertest.StartCluster(t, 1)
+	agent := cluster.Client().Agent("a")
+	for _, theirs := range []string{"first", "second"} {
+		got := piped(t, cluster, &duringInput{func() {
+			if _, err := agent.Save(t.Context(), []byte(theirs), client.Overwrite()); err != nil {
+				t.Error(err)
+			}
+		}, strings.NewReader("mine")}, "state", "save", "a")
+		if got.code != cmdutil.ExitConflict || !strings.Contains(got.stderr, "--overwrite") {
+			t.Errorf("%+v", got)
+		}
+		if restored, err := agent.Restore(t.Context()); err != nil || string(restored.State) != theirs {
+			t.Errorf("the head is %q, %v; want %q", restored.State, err, theirs)
+		}
+	}
+	if got := piped(t, cluster, strings.NewReader("mine"), "state", "save", "a"); got.code != cmdutil.ExitOK {
+		t.Errorf("%+v", got)
+	}
+}
+
+// Claim: separate commands that save a growing state store only the new data.
+func TestStateSave_StoresWhatIsNew(t *testing.T) {
+	testutil.Medium(t)
+	t.Parallel()
+	cluster := hawsertest.StartCluster(t, 1)
+	random := rand.New(rand.NewPCG(1, 1))
+	var state strings.Builder
+	for range 20 {
+		for range 1000 {
+			fmt.Fprintf(&state, "%016x", random.Uint64())
+		}
+		for _, how := range [][]string{{}, {"--overwrite"}} {
+			state.WriteString(strings.Join(how, ""))
+			if got := piped(t, cluster, strings.NewReader(state.String()), append([]string{"state", "save", "a"}, how...)...); got.code != cmdutil.ExitOK {
+				t.Fatalf("%+v", got)
+			}
+		}
+	}
+	info, err := cluster.Client().Agent("a").Show(t.Context())
+	if err != nil {
+		t.Fatal(err)
+	}
+	if maxSize := int64(2 * state.Len()); info.StoredSize > maxSize {
+		t.Errorf("%d versions, the last of %d bytes, take %d", info.Versions, state.Len(), info.StoredSize)
+	}
+}
+
+// Claim: empty input from a pipe changes nothing, and the error explains how to save an empty
+// state.
+func TestEmptyInput(t *testing.T) {
+	cluster := hawsertest.StartCluster(t, 1)
+	agent := cluster.Client().Agent("a")
+	if _, err := agent.Save(t.Context(), []byte("good")); err != nil {
+		t.Fatal(err)
+	}
+	for _, words := range []string{
+		"state save a", "state save a -f -", "state save a --overwrite", "message send a", "effect resolve a e --done --reason r -f -",
+	} {
+		got := piped(t, cluster, strings.NewReader(""), strings.Fields(words)...)
+		if got.code != cmdutil.ExitUsage || !strings.Contains(got.stderr, "-f "+os.DevNull) {
+			t.Errorf("%s: %+v", words, got)
+		}
+	}
+	if restored, err := agent.Restore(t.Context()); err != nil || string(restored.State) != "good" || len(restored.Messages) != 0 {
+		t.Errorf("restored %+v, %v", restored, err)
+	}
+	for _, words := range []string{"message send a --label wake=yes", "message send a -f " + os.DevNull, "state save a -f " + os.DevNull} {
+		if got := piped(t, cluster, strings.NewReader(""), strings.Fields(words)...); got.code != cmdutil.ExitOK {
+			t.Errorf("%s: %+v", words, got)
+		}
+	}
+	if restored, err := agent.Restore(t.Context()); err != nil || len(restored.State) != 0 || len(restored.Messages) != 2 {
+		t.Errorf("restored %+v, %v", restored, err)
+	}
+}
+
+// Claim: a prefix, a namespace or an agent is restored to a point in time, from an archive or from
+// the cluster. An agent that had no version at that time is unchanged.
+func TestAt_RestoresPointInTime(t *testing.T) {
+	t.Parallel()
+	c := hawsertest.StartCluster(t, 1)
+	run := func(code int, args ...string) result {
+		t.Helper()
+		got := command(t, map[string]string{"HAWSER_ENDPOINTS": c.Endpoint(0)}, args...)
+		if got.code != code {
+			t.Fatalf("%v: code %d, want %d\n%s%s", args, got.code, code, got.stdout, got.stderr)
+		}
+		return got
+	}
+	holds := func(agent, want string) {
+		t.Helper()
+		cp, err := c.Client().Agent(agent).Restore(t.Context())
+		if string(cp.State) != want || (err == nil) != (want != "") {
+			t.Errorf("%s has %q, want %q; %v", agent, cp.State, want, err)
+		}
+	}
+	file := cmdtest.ArchiveFile(t, cmdtest.Crew...) // one version per minute
+	first := time.Unix(1_700_000_000, 0)
+	at := func(d time.Duration) string { return cmdutil.FormatTime(first.Add(d)) }
+	run(cmdutil.ExitNotFound, "snapshot", "restore", file, "--agent", "crew/planner", "--at", at(-time.Second))
+	run(cmdutil.ExitUsage, "snapshot", "restore", file, "--agent", "crew/planner", "--at", at(0), "--version", "1")
+	if got := run(cmdutil.ExitOK, "snapshot", "restore", file, "--prefix", "crew", "--at", at(-time.Second)); !strings.Contains(got.stderr, "2 agents of the archive had no version then") {
+		t.Error(got.stderr)
+	}
+	holds("crew/planner", "")
+	run(cmdutil.ExitOK, "snapshot", "restore", file, "--prefix", "crew", "--at", at(59*time.Second))
+	holds("crew/planner", "plan one")
+	holds("crew/writer", "a draft")
+	holds("researcher-7", "")
+	run(cmdutil.ExitOK, "snapshot", "restore", file, "--at", at(time.Minute)) // the whole namespace
+	holds("crew/planner", "plan two")
+	holds("researcher-7", "more notes")
+
+	gone := &snapshot.Agent{ID: hawser.AgentID{Namespace: "default", Name: "crew/gone"}, Head: 3, Created: 1}
+	later := cmdtest.ArchiveOf(t, append([][]byte{snapshot.AppendItem(nil, gone)}, cmdtest.Items(cmdtest.Crew[1])...))
+	if got := run(cmdutil.ExitOK, "snapshot", "restore", later, "--prefix", "crew", "--at", at(0)); !strings.Contains(got.stderr, "not restored: default/crew/gone; try") {
+		t.Error(got.stderr)
+	}
+	if got := run(cmdutil.ExitFailure, "snapshot", "restore", file); !strings.Contains(got.stderr, "--prefix") {
+		t.Error(got.stderr)
+	}
+
+	agent := c.Client().Agent("own")
+	var versions []hawser.Version
+	for i := range 3 {
+		v, err := agent.Save(t.Context(), fmt.Append(nil, "state ", i), client.Overwrite())
+		if err != nil {
+			t.Fatal(err)
+		}
+		versions = append(versions, v)
+	}
+	run(cmdutil.ExitOK, "state", "rollback", "own", "--at", versions[1].CreatedAt.Format(time.RFC3339Nano))
+	holds("own", "state 1")
+	if got := run(cmdutil.ExitNotFound, "state", "rollback", "own", "--at", cmdutil.FormatTime(first)); !strings.Contains(got.stderr, "the oldest that is kept is 1") {
+		t.Error(got.stderr)
+	}
+	run(cmdutil.ExitUsage, "state", "rollback", "own")
+	run(cmdutil.ExitUsage, "state", "rollback", "own", "1", "--at", "00:00")
+}
+
+// Claim: an invalid duration is a usage error that names the flag and gives examples, before any
+// call to a cluster.
+func TestRetention_BadAge(t *testing.T) {
+	const form = "is not a duration of at most 292 years, such as 2w, 30d, 1d12h or 90m\n"
+	for text, want := range map[string]string{
+		"-1d": "--keep-within -1d: is negative\n", "-720h": "--keep-within -720h: is negative\n",
+		"1x": form, "30": form, "d": form, "w": form, "": form, " 1d": form, "1d ": form, "1d2w": form, "1h1d": form, "1.5d": form,
+		"+1d": form, "1d-1h": form, "1d+1h": form, "1d30": form, "1dd": form, "1_0d": form, "0x1d": form, "١d": form,
+		"106752d": form, "15251w": form, "9223372036854775807d": form, "99999999999999999999999w": form,
+		"106751d24h": form, "15250w2d": form, "99999999999999h": form, "1d\x1b[31m": form,
+	} {
+		got := command(t, nil, "retention", "set", "--keep-within", text)
+		if got.code != cmdutil.ExitUsage || !strings.Contains(got.stderr, want) || !strings.Contains(got.stderr, "hawser help retention set") {
+			t.Errorf("%q: code %d, stderr %q; want %q", text, got.code, got.stderr, want)
+		}
+		if want == form && !strings.Contains(got.stderr, fmt.Sprintf("--keep-within %q", text)) {
+			t.Errorf("%q: stderr %q does not name it", text, got.stderr)
 		}
 	}
 }

@@ -6,6 +6,8 @@ package main
 import (
 	"context"
 	"errors"
+	"os"
+	"path/filepath"
 	"strings"
 	"testing"
 	"time"
@@ -16,6 +18,31 @@ import (
 	"github.com/hawserdb/hawser/cmd/hawser/internal/cmdutil"
 	"github.com/hawserdb/hawser/internal/rpc/jsonview"
 )
+
+// Claim: an agent can be quarantined and released manually, each with a reason, and its events list
+// both.
+func TestProcesses_Quarantine(t *testing.T) {
+	t.Parallel()
+	f := startCluster(t, 1)
+	f.inProcess = true
+	if out := f.want(t, 0, "", "agent", "events", "a", "-o", "json").stdout; strings.TrimSpace(out) != "[]" {
+		t.Errorf("events of one that nothing was decided about: %s", out)
+	}
+	f.want(t, 2, "", "agent", "quarantine", "a")
+	f.want(t, 1, "", "agent", "release", "a", "--reason", "it is not in there")
+	if told := f.want(t, 0, "", "agent", "quarantine", "a", "--reason", "spends too much").stderr; !strings.Contains(told, `"a" is in quarantine`) {
+		t.Errorf("quarantine says %q", told)
+	}
+	f.want(t, 0, "", "agent", "release", "a", "--reason", "fixed")
+	f.want(t, 2, "", "agent", "events", "a", "--limit", "0")
+	if out := f.want(t, 0, "", "agent", "events", "a").stdout; !strings.Contains(out, "quarantine") || !strings.Contains(out, "spends too much") {
+		t.Errorf("events: %s", out)
+	}
+	events := decode[[]agent.Record](t, f.want(t, 0, "", "agent", "events", "a", "-o", "json").stdout)
+	if len(events) != 2 || events[0].Quarantined || events[0].Last.Action != "release" || !events[1].Quarantined || events[1].Last.By == "" {
+		t.Errorf("events: %+v", events)
+	}
+}
 
 // Claim: any node reports the health of instances, their results and the anomalies of agents, as a
 // table and as JSON. A query without matches returns an empty list.
@@ -88,5 +115,56 @@ func TestProcesses_Health(t *testing.T) {
 	}
 	if out := f.want(t, 0, "", "agent", "claims").stdout; !strings.Contains(out, "unhealthy") {
 		t.Errorf("claims: %s", out)
+	}
+}
+
+// Claim: with --restart on-failure, a successful command completes the work for all processes that
+// wait for its agent. A process that starts later runs the command again, unless it has --once.
+func TestAgentRun_EndsForAll(t *testing.T) {
+	t.Parallel()
+	f := startCluster(t, 1)
+	dir := t.TempDir()
+	runs, end := filepath.Join(dir, "runs"), filepath.Join(dir, "end")
+	script := `echo run >> ` + runs + `; until [ -e ` + end + ` ]; do sleep 0.05; done`
+	args := []string{"agent", "run", "a", "--restart", "on-failure", "--", "sh", "-c", script}
+	done := make(chan struct{})
+	for range 3 {
+		go func() {
+			defer func() { done <- struct{}{} }()
+			f.want(t, 0, "", args...)
+		}()
+	}
+	c := f.dial(t, "observer")
+	for waiting := 0; waiting < 2; time.Sleep(20 * time.Millisecond) {
+		if h, err := c.Agent("a").Owner(t.Context()); err == nil && len(h.Holders) == 1 {
+			waiting = h.Waiting
+		}
+	}
+	if err := os.WriteFile(end, nil, 0o600); err != nil {
+		t.Fatal(err)
+	}
+	for range 3 {
+		<-done
+	}
+	want := func(n int, when string) {
+		t.Helper()
+		if text, err := os.ReadFile(runs); err != nil || strings.Count(string(text), "run") != n {
+			t.Errorf("%s the command has run %d times, want %d: %v", when, strings.Count(string(text), "run"), n, err)
+		}
+	}
+	want(1, "in three processes")
+	f.want(t, 0, "", append([]string{"agent", "run", "a", "--once"}, args[3:]...)...)
+	want(1, "with --once")
+	f.want(t, 0, "", args...)
+	want(2, "started later")
+	f.want(t, 2, "", "agent", "run", "a", "--once", "--", "true")
+}
+
+// Claim: a reason in another encoding is rejected instead of being stored corrupted.
+func TestReason_IsUTF8(t *testing.T) {
+	var out strings.Builder
+	args := []string{"hawser", "agent", "quarantine", "a", "--reason", "J\xf6rg", "--endpoints", "127.0.0.1:0", "--timeout", "1ms"}
+	if code := run(t.Context(), args, strings.NewReader(""), &out, &out, func(string) string { return "" }); code != cmdutil.ExitUsage || !strings.Contains(out.String(), "not UTF-8") {
+		t.Errorf("code %d: %s", code, &out)
 	}
 }

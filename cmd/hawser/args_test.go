@@ -5,14 +5,19 @@ package main
 
 import (
 	"fmt"
+	"io"
+	"maps"
+	"os/exec"
 	"slices"
 	"strings"
 	"testing"
 
 	"github.com/urfave/cli/v2"
 
+	"github.com/hawserdb/hawser"
 	"github.com/hawserdb/hawser/cmd/hawser/internal/cmdtest"
 	"github.com/hawserdb/hawser/cmd/hawser/internal/cmdutil"
+	"github.com/hawserdb/hawser/hawsertest"
 	"github.com/hawserdb/hawser/internal/testutil"
 )
 
@@ -43,17 +48,17 @@ func spy(seen *string) *cli.App {
 func runSpy(words []string, env func(string) string) (string, error) {
 	var seen string
 	app := spy(&seen)
-	arranged, err := normalizeArgs(app, append([]string{"hawser"}, words...), env)
+	normalized, err := normalizeArgs(app, append([]string{"hawser"}, words...), env)
 	if err != nil {
 		return "", err
 	}
-	return seen, appRun(app, arranged, &seen)
+	return seen, appRun(app, normalized, &seen)
 }
 
-func appRun(app *cli.App, arranged []string, seen *string) error {
-	err := app.Run(arranged)
+func appRun(app *cli.App, normalized []string, seen *string) error {
+	err := app.Run(normalized)
 	if err == nil && *seen == "" {
-		return fmt.Errorf("nothing ran for %q", arranged)
+		return fmt.Errorf("nothing ran for %q", normalized)
 	}
 	return err
 }
@@ -227,8 +232,8 @@ func TestNormalizeArgs_FlagsAfterChildCommand(t *testing.T) {
 		parse := func(line string) (string, error) {
 			stderr.Reset()
 			app := newApp(&cmdutil.Env{Stderr: &stderr})
-			arranged, err := normalizeArgs(app, strings.Fields("hawser "+line), cmdtest.NoEnv)
-			return strings.Join(arranged[slices.Index(arranged, "--")+1:], " "), err
+			normalized, err := normalizeArgs(app, strings.Fields("hawser "+line), cmdtest.NoEnv)
+			return strings.Join(normalized[slices.Index(normalized, "--")+1:], " "), err
 		}
 		got, err := parse(test.line)
 		said := stderr.String()
@@ -260,15 +265,100 @@ func FuzzArrange(f *testing.F) {
 	f.Fuzz(func(t *testing.T, line string) {
 		words := strings.Split(line, " ")
 		app := newApp(&cmdutil.Env{Getenv: cmdtest.NoEnv})
-		arranged, err := normalizeArgs(app, append([]string{"hawser"}, words...), cmdtest.NoEnv)
+		normalized, err := normalizeArgs(app, append([]string{"hawser"}, words...), cmdtest.NoEnv)
 		if err != nil {
 			if cmdutil.ExitCode(err) != cmdutil.ExitUsage {
 				t.Errorf("not a usage error: %v", err)
 			}
 			return
 		}
-		if len(arranged) < 2 || arranged[0] != "hawser" || !slices.Contains(arranged, "--") && !slices.Contains(arranged, "--help") {
-			t.Errorf("arranged %q", arranged)
+		if len(normalized) < 2 || normalized[0] != "hawser" || !slices.Contains(normalized, "--") && !slices.Contains(normalized, "--help") {
+			t.Errorf("arranged %q", normalized)
 		}
 	})
+}
+
+// Claim: a usage error names the command whose help applies. A malformed value is reported with its
+// flag as typed.
+func TestUsage_NamesTheHelp(t *testing.T) {
+	for _, c := range []struct {
+		words []string
+		want  string
+	}{
+		{nil, "run \"hawser help\" for the commands"},
+		{[]string{"nonsense"}, "run \"hawser help\" for the commands"},
+		{[]string{"state"}, "run \"hawser help state\" for"},
+		{[]string{"state", "sav"}, "run \"hawser help state\" for"},
+		{[]string{"state", "save"}, "run \"hawser help state save\" for"},
+		{[]string{"agent", "list", "--nope"}, "run \"hawser help agent list\" for"},
+		{[]string{"state", "save", "x", "--label", "y"}, "run \"hawser help state save\" for"},
+		{[]string{"server"}, "run \"hawser help server\" for"},
+		{[]string{"agent", "list", "--timeout", "5"}, "\"5\" for flag --timeout: a duration has a unit"},
+		{[]string{"agent", "list", "--limit", "x"}, "\"x\" for flag --limit\n"},
+	} {
+		got := command(t, nil, c.words...)
+		if got.code != cmdutil.ExitUsage || !strings.Contains(got.stderr, c.want) {
+			t.Errorf("hawser %s: code %d, stderr %q; want %q", strings.Join(c.words, " "), got.code, got.stderr, c.want)
+		}
+	}
+}
+
+// Claim: --version alone runs the version command.
+func TestUsage_Version(t *testing.T) {
+	if flag, word := command(t, nil, "--version"), command(t, nil, "version"); flag != word || flag.code != cmdutil.ExitOK {
+		t.Errorf("hawser --version: %+v; hawser version: %+v", flag, word)
+	}
+}
+
+// Claim: every command with --label rejects a second value for a key.
+func TestLabels_SecondValueIsRejected(t *testing.T) {
+	o := operator{t, hawsertest.StartCluster(t, 1)}
+	for _, name := range []string{"state save", "state versions", "message send"} {
+		o.types(cmdutil.ExitUsage, "{}", name+" a --label step=1 --label step=2", `the key "step" is given twice`)
+	}
+}
+
+// Claim: a label is not split at commas, and may be repeated with the same value. A trailing
+// newline is dropped.
+func TestLabels_KeepCommas(t *testing.T) {
+	env := &cmdutil.Env{Getenv: func(string) string { return "" }}
+	app := newApp(env)
+	var got map[string]string
+	app.Command("state").Command("save").Action = func(c *cli.Context) (err error) {
+		got, err = cmdutil.LabelsFromFlag(c)
+		return err
+	}
+	err := app.RunContext(t.Context(), []string{"hawser", "state", "save", "--label", "to=a,to=b", "--label", "to=a,to=b\r\n", "a"})
+	if err != nil || !maps.Equal(got, map[string]string{"to": "a,to=b"}) {
+		t.Errorf("got %q, %v", got, err)
+	}
+}
+
+// Claim: whatever an agent is named, a suggested command gets exactly that name as its argument, also from
+// an error message with other text to escape. Method: every command, through a real shell.
+func TestSuggest_EveryCommandGetsItsArgument(t *testing.T) {
+	shell, err := exec.LookPath("sh")
+	if err != nil {
+		t.Skip("there is no POSIX shell")
+	}
+	app := newApp(&cmdutil.Env{Stdout: io.Discard, Stderr: io.Discard})
+	commands := leaves(app.Commands)
+	for _, name := range []string{"--everywhere", "-h", "--", "x$(echo y)", "`echo y`", "a'; echo y; '", `a"b\c`, "*", "~", "a b ", "#"} {
+		script := `hawser() { printf '%s\t' hawser "$@"; echo; }`
+		for _, leaf := range commands {
+			shown := cmdutil.EscapeLines("\x1b: " + string(hawser.Suggest(leaf.HelpName, []string{name}, "--output", "json")))
+			script += "\n" + strings.TrimPrefix(shown, `\x1b: `)
+		}
+		out, err := exec.CommandContext(t.Context(), shell, "-c", script).Output()
+		lines := strings.Split(strings.TrimSuffix(string(out), "\t\n"), "\t\n")
+		if err != nil || len(lines) != len(commands) {
+			t.Fatalf("%q: %d lines for %d commands: %v", name, len(lines), len(commands), err)
+		}
+		for i, line := range lines {
+			got, err := normalizeArgs(app, strings.Split(line, "\t"), func(string) string { return "" })
+			if want := append(strings.Fields(commands[i].HelpName), "--output", "json", "--", name); err != nil || !slices.Equal(got, want) {
+				t.Errorf("got %q, %v, want %q", got, err, want)
+			}
+		}
+	}
 }
