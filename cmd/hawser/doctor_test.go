@@ -216,7 +216,7 @@ func TestDoctor_UnknownEffectWithoutVersion(t *testing.T) {
 	claim, err := c.Client().Agent("buyer").Claim(t.Context(), client.TTL(time.Minute))
 	cmdtest.NoError(t, err)
 	_, err = claim.Effect(t.Context(), "pay", hawser.OnUnknownAsk, func(context.Context, string) ([]byte, error) {
-		awaitDoctor(t, c, nil) // the effect is in flight
+		awaitDoctor(t, c, nil) //nolint:contextcheck // runs while the effect is in flight, with the test's context
 		return nil, errors.New("connection lost")
 	})
 	if err == nil {

@@ -37,7 +37,7 @@ func run(ctx context.Context, args []string, stdin io.Reader, stdout, stderr io.
 }
 
 func dispatch(ctx context.Context, env *cmdutil.Env, args []string) error {
-	app := newApp(env)
+	app := newApp(env) //nolint:contextcheck // the actions receive ctx through cli.Context
 	if len(args) > 1 && args[1] == completeCommand {
 		return complete(app, args[2:], env.Stdout)
 	}

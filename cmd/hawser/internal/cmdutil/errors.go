@@ -16,6 +16,7 @@ import (
 	"github.com/hawserdb/hawser/internal/halt"
 )
 
+// Error implements error.
 func (e *ExitError) Error() string { return fmt.Sprintf("the command ended with exit code %d", e.Code) }
 
 // Exit codes. Scripts depend on them.
