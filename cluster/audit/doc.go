@@ -8,7 +8,8 @@
 // adds no cost or delay to them.
 //
 // The text of an entry comes from the Note method of its command, in package fsm or below it. The
-// texts for calls that are not commands are in note.go. gateway/console/src/deeds.ts matches some of them.
+// texts for calls that are not commands are in note.go. gateway/console/src/deeds.ts matches some
+// of them.
 //
 // A [Gatherer] counts identical denials and reads over an interval, and then sends a limited number
 // of notes. The interval grows while the calls continue, so a million rejected calls fill neither

@@ -270,8 +270,7 @@ func (s *failingFS) hook(call string, _ int) error {
 	return nil
 }
 
-// After one failed fsync nothing is written, read or deleted any more, even
-// when the disk would work again (raft#614, #612).
+// After one failed fsync the log does no more I/O, even if the disk recovers (raft#614, raft#612).
 func TestLogStore_NothingAfterTheFirstFailure(t *testing.T) {
 	sick := &failingFS{}
 	c := logConfig(t, t.TempDir(), LogWAL)

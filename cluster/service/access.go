@@ -187,7 +187,7 @@ func (s *Service) Explain(ctx context.Context, r *hawserv1.ExplainRequest) (*haw
 	return resp, nil
 }
 
-// listStrangersTimeout limits the wait for the other nodes, some of which may be down.
+// listStrangersTimeout limits the wait for the other nodes, because some may be down.
 const listStrangersTimeout = 2 * time.Second
 
 // ListStrangers implements hawserv1.AccessServer. It queries all nodes, and lists the nodes that do
