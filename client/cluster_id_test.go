@@ -22,7 +22,7 @@ func twoClusters(t *testing.T, n, foreign int) (own, other *fakecluster.Cluster)
 	t.Helper()
 	own, other = fakecluster.Start(t, n), fakecluster.Start(t, max(foreign, 1))
 	for i := range foreign {
-		own.GiveAway(n-foreign+i, other, i)
+		own.ReassignAddress(n-foreign+i, other, i)
 	}
 	return own, other
 }
@@ -72,7 +72,7 @@ func TestIdentity_AddressIsReassigned(t *testing.T) {
 		c := dial(t, own)
 		a := c.Agent("a")
 		save(t, a)
-		own.GiveAway(0, other, 0)
+		own.ReassignAddress(0, other, 0)
 		own.StopNode(0)
 		var err error
 		took := elapsed(func() { _, err = a.Save(t.Context(), []byte("y")) })
@@ -96,7 +96,7 @@ func TestIdentity_FollowsItsSuccessor(t *testing.T) {
 		save(t, c.Agent("a"))
 		next.Continues = own.ID
 		next.NewGeneration()
-		own.GiveAway(1, next, 0)
+		own.ReassignAddress(1, next, 0)
 		own.StopNode(1)
 		own.StopNode(0)
 		synctest.Wait() // until the client notices; an in-flight call would have an unknown outcome

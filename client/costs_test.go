@@ -23,7 +23,7 @@ import (
 func TestCosts(t *testing.T) {
 	bubble(t, func(t *testing.T) {
 		cluster := fakecluster.Start(t, 1)
-		cluster.CarriesRestores = true
+		cluster.MultiplexRestores = true
 		answers := make(chan any, 1000)
 		cluster.SetFault(func(_ context.Context, call fakecluster.Call) (any, error) {
 			answer, err := call.Execute()

@@ -55,7 +55,7 @@ func (cfg Config) tlsConfig() (*tls.Config, error) {
 	if cfg.Files.Certificate == "" {
 		return secured, nil
 	}
-	pair, err := tlsutil.KeyPair(config.InHome(cfg.Files.Certificate), config.InHome(cfg.Files.Key))
+	pair, err := tlsutil.KeyPair(config.ExpandHome(cfg.Files.Certificate), config.ExpandHome(cfg.Files.Key))
 	if err != nil {
 		return nil, err
 	}
@@ -135,7 +135,7 @@ const (
 
 // readToken returns the token in a file. Its errors never include the file's content.
 func readToken(file string) (string, error) {
-	file = config.InHome(file)
+	file = config.ExpandHome(file)
 	if err := config.CheckPath(file); err != nil {
 		return "", err
 	}

@@ -44,9 +44,9 @@ type endpoint struct {
 	// calls counts the attempts in flight.
 	calls int
 	// timeout adapts the attempt timeout to the endpoint's latency.
-	timeout flowcontrol.Patience
+	timeout flowcontrol.AdaptiveTimeout
 	// mux multiplexes short calls on one stream.
-	mux mux.Line
+	mux mux.Client
 	traffic
 	// verifiedAt is 1 plus the handshake count at the last check of the node's cluster id, or 0 if it was
 	// never checked.
@@ -84,7 +84,7 @@ func (e *endpoint) close() {
 
 // dialFunc creates the connection to an address. The connection records its traffic in seen, and
 // sends short calls through line.
-type dialFunc func(address string, seen *traffic, line *mux.Line, own ...grpc.DialOption) (*grpc.ClientConn, error)
+type dialFunc func(address string, seen *traffic, line *mux.Client, own ...grpc.DialOption) (*grpc.ClientConn, error)
 
 func (e *endpoint) ready() bool { return e.conn.GetState() == connectivity.Ready }
 
@@ -146,7 +146,7 @@ func dialer(cfg Config) dialFunc {
 	if cfg.Token != "" || cfg.Files.Token != "" {
 		options = append(options, grpc.WithPerRPCCredentials(newBearer(cfg)))
 	}
-	return func(address string, seen *traffic, line *mux.Line, own ...grpc.DialOption) (*grpc.ClientConn, error) {
+	return func(address string, seen *traffic, line *mux.Client, own ...grpc.DialOption) (*grpc.ClientConn, error) {
 		own = append(own, grpc.WithTransportCredentials(recordingCredentials{creds, seen}))
 		own = append(append(own, options...), grpc.WithChainUnaryInterceptor(line.Unary), grpc.WithChainStreamInterceptor(line.Stream)) // after the program's interceptors
 		return grpc.NewClient("passthrough:///"+address, own...)

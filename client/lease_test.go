@@ -214,7 +214,7 @@ func TestLease_ClaimAnyAfterALostAnswer(t *testing.T) {
 	for i := range 5 {
 		must[hawser.Version](t)(alice.Agent(fmt.Sprint("crew/", i)).Save(t.Context(), []byte("x")))
 	}
-	var line lossy.Line
+	var line lossy.Dropper
 	m := must[*client.Client](t)(client.Dial(client.Config{
 		Endpoints: []string{c.cluster.Endpoint(0)}, Instance: "bob", RequestTimeout: time.Second,
 		DialOptions: []grpc.DialOption{line.Option()},

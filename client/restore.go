@@ -137,8 +137,8 @@ func (a *Agent) fetch(ctx context.Context, o readOptions, base *cachedState, t *
 		req.Base = wire.BaseToProto(base.number, base.sha)
 	}
 	var opts []grpc.CallOption
-	if size := a.position().size; base == nil && size > mux.MaxAnswer {
-		opts = append(opts, mux.Alone())
+	if size := a.position().size; base == nil && size > mux.MaxResponse {
+		opts = append(opts, mux.Direct())
 	}
 	var in *restoreReceiver
 	defer func() { in.end(false) }()
@@ -151,7 +151,7 @@ func (a *Agent) fetch(ctx context.Context, o readOptions, base *cachedState, t *
 			return nil, err
 		}
 		in.end(false) // releases the previous attempt's memory
-		in, cl.fromCache = &restoreReceiver{room: flowcontrol.RoomOf(ctx)}, false
+		in, cl.fromCache = &restoreReceiver{room: flowcontrol.MemoryBudgetOf(ctx)}, false
 		err = in.receive(stream, cl)
 		return in.header, err
 	})

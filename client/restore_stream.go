@@ -46,7 +46,7 @@ type restoreReceiver struct {
 	// not help.
 	err error
 	// room reserves memory for the state; nil means no limit. done releases the reservation.
-	room flowcontrol.Room
+	room flowcontrol.MemoryBudget
 	done func(keeps bool)
 }
 
@@ -88,7 +88,7 @@ func (in *restoreReceiver) begin(m *hawserv1.RestoreResponse) {
 		in.content(record.Keyframe, m.GetKeyframe(), record.MaxParts)
 	}
 	if in.room != nil && in.err == nil {
-		in.done, in.err = in.room.Restoring(in.memory())
+		in.done, in.err = in.room.ReserveRestore(in.memory())
 	}
 }
 

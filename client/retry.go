@@ -350,7 +350,7 @@ type errorClass struct {
 // classify classifies the error of an attempt. sent is false if the request never reached a
 // connection.
 func classify(err error, sent bool) errorClass {
-	v := errorClass{err: wire.FromStatus(err), answered: wire.Detailed(err), executed: wire.Open(err)}
+	v := errorClass{err: wire.FromStatus(err), answered: wire.Detailed(err), executed: wire.HasUnknownOutcome(err)}
 	code, transport := hawser.CodeOf(v.err), status.Code(err)
 	switch {
 	case v.answered && (code == hawser.CodeOutcomeUnknown || code == hawser.CodeInternal): // a bug may strike after the execution

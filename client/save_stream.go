@@ -35,7 +35,7 @@ type partsStream struct {
 func sendParts(ctx context.Context, cl *call, req *hawserv1.SaveRequest, state []byte) (*hawserv1.SaveResponse, error) {
 	cl.setAttempt(req)
 	cl.at.unfinished = true
-	stream, err := hawserv1.NewStateClient(cl).SaveParts(wire.WithPatience(ctx, cl.at.stallTimeout))
+	stream, err := hawserv1.NewStateClient(cl).SaveParts(wire.WithIdleTimeout(ctx, cl.at.stallTimeout))
 	if err != nil {
 		return nil, err
 	}

@@ -122,7 +122,7 @@ func TestClientSend_SameMessageOfTwoCallers(t *testing.T) {
 	if _, err := cluster.Client().Agent("a").Save(t.Context(), nil); err != nil {
 		t.Fatal(err)
 	}
-	var line lossy.Line
+	var line lossy.Dropper
 	c, err := client.Dial(client.Config{Endpoints: []string{cluster.Endpoint(0)}, DialOptions: []grpc.DialOption{line.Option()}})
 	if err != nil {
 		t.Fatal(err)

@@ -130,7 +130,7 @@ func TestObserve_SilentNode(t *testing.T) {
 			return
 		case cut.IsZero():
 			cable.Cut()
-			cable.Mend()
+			cable.Repair()
 			cut = time.Now()
 			claim, err := cluster.Client().Agent("a").Claim(t.Context(), client.TTL(time.Hour))
 			if err != nil {

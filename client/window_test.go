@@ -20,7 +20,7 @@ func TestWindow_FollowsTheNode(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newWindow()
 		const calls = 4000
-		var p flowcontrol.Patience
+		var p flowcontrol.AdaptiveTimeout
 		var mu sync.Mutex
 		queue, late, peak := 0, 0, 0
 		var agents sync.WaitGroup

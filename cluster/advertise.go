@@ -56,7 +56,7 @@ func (c Config) advertisedPeer(ctx context.Context, bound net.Addr, isMember boo
 		return own, nil
 	}
 	canBootstrap := func(self string) bool {
-		_, err := membership.NewStartLine(c.BootstrapExpect, self, c.Join)
+		_, err := membership.NewInitialPeers(c.BootstrapExpect, self, c.Join)
 		return err == nil
 	}
 	if !canBootstrap(own) && canBootstrap(c.Join[0]) { // one of the --join addresses must be this node's

@@ -28,7 +28,7 @@ var errNoHistory = errors.New("the cluster has no history yet, as far as this no
 
 // startAudit starts collecting this node's refused calls, reads and observed events for the audit
 // log.
-func (n *Node) startAudit() *clusteraudit.Gatherer {
+func (n *Node) startAudit() *clusteraudit.Collector {
 	g := clusteraudit.Start(clusteraudit.Config{
 		Node: n.id, Logger: n.componentLog("audit"),
 		Send: func(ctx context.Context, r *audit.Record) error {
@@ -46,8 +46,8 @@ func (n *Node) startAudit() *clusteraudit.Gatherer {
 		},
 		Settings: n.auditSettings,
 	})
-	g.Tell(audit.Fact{Kind: hawser.MomentNodeStarted, Node: n.id, Name: n.cfg.Version, Since: n.started.UnixNano()})
-	n.board.Told = func(c condition.Condition, ended bool) { g.Tell(conditionFact(c, ended)) }
+	g.RecordFact(audit.Fact{Kind: hawser.MomentNodeStarted, Node: n.id, Name: n.cfg.Version, Since: n.started.UnixNano()})
+	n.board.OnChange = func(c condition.Condition, ended bool) { g.RecordFact(conditionFact(c, ended)) }
 	return g
 }
 
@@ -80,11 +80,11 @@ func (n *Node) configuredMembers() (members []audit.Member) {
 func (n *Node) electionReason() string {
 	var known []string
 	if n.hasJoined() { // before that there is no detector
-		if stood := n.detector.Stood(); stood != "" {
+		if stood := n.detector.CampaignReason(); stood != "" {
 			known = append(known, stood)
 		}
 	}
-	heard := fromRaft(n.replica, (*consensus.Replica).Standing).Contact // or the time when this node stepped down
+	heard := fromRaft(n.replica, (*consensus.Replica).ElectionState).Contact // or the time when this node stepped down
 	if gap := time.Since(heard); !heard.IsZero() && gap >= minReportedGap {
 		known = append(known, fmt.Sprintf("nobody led for %v", gap.Round(minReportedGap)))
 	}

@@ -50,7 +50,7 @@ func (n *Node) installCheckpoint(ctx context.Context, dir string, meta fsm.Meta)
 		return &halt.Error{Reason: halt.Hung, Where: "raft", Err: fmt.Errorf("stop raft to take over a checkpoint: %w", err)}
 	}
 	defer resume()
-	return consensus.Adopt(n.raftConfig(), dir, meta)
+	return consensus.InstallCheckpoint(n.raftConfig(), dir, meta)
 }
 
 // localLog describes this node's log to a member that is catching up.
@@ -76,7 +76,7 @@ func (n *Node) verifyCheckpoint(ctx context.Context, dir string) error {
 	if err != nil || marks.Checked.Index == 0 {
 		return err
 	}
-	if err := n.digests.Vet(ctx, n.discovery.others(), marks); err != nil {
+	if err := n.digests.VerifyCheckpoint(ctx, n.discovery.others(), marks); err != nil {
 		return fmt.Errorf("a fetched state is not taken over: %w", err)
 	}
 	return nil

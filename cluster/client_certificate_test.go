@@ -50,7 +50,7 @@ func (a testAuthority) files(name string) (certificate, key string) {
 }
 
 // save writes a certificate and its key, replacing existing files.
-func (a testAuthority) save(t *testing.T, name string, made tlsutil.Made, err error) {
+func (a testAuthority) save(t *testing.T, name string, made tlsutil.Issued, err error) {
 	t.Helper()
 	certificate, key := a.files(name)
 	if err = errors.Join(err, os.WriteFile(certificate, made.Certificate, 0o600), os.WriteFile(key, made.Key, 0o600)); err != nil {

@@ -58,7 +58,7 @@ func (n *Node) openComponents() error {
 		ClusterID:   func() [16]byte { id, _ := n.dir.Node().State().Identity(); return id },
 		Generation:  func() uint64 { _, g := n.dir.Node().State().Identity(); return g },
 		StorageFull: n.storageFull.Load, Held: n.digests.Held, Note: audit.Of, OnEntry: n.writes.proposed, OnCommand: n.traceCommand,
-		Why: n.electionReason,
+		ElectionReason: n.electionReason,
 	})
 	if err != nil {
 		return errors.Join(err, n.checkpoints.Source.Close(), n.discovery.close())
@@ -81,7 +81,7 @@ func (n *Node) openComponents() error {
 		Self: n.id, Raft: n.replica, Logger: n.componentLog("membership"), Ask: n.callTerm,
 	})
 	n.manager = membership.NewManager(n.id, n.replica, n.tracker, n.liveness)
-	n.joinHandler = membership.NewTaker(membership.TakerConfig{
+	n.joinHandler = membership.NewJoinHandler(membership.JoinHandlerConfig{
 		Self: n.id, Raft: n.replica, Store: n.dir.Node(), Book: n.addressBook, Progress: n.tracker, Gossip: n.liveness,
 		Generation: func() uint64 { return uint64(n.machine.Info().Generation) },
 		Level:      func() uint32 { return n.machine.Info().Level }, Logger: n.componentLog("membership"),
@@ -192,7 +192,7 @@ func (n *Node) newDetector() *failover.Detector {
 	client := failover.RPCClient{Port: n.port}
 	return failover.New(failover.Config{
 		Self:      n.id,
-		Standing:  func() consensus.Standing { return fromRaft(n.replica, (*consensus.Replica).Standing) },
+		Standing:  func() consensus.ElectionState { return fromRaft(n.replica, (*consensus.Replica).ElectionState) },
 		LastEntry: n.replica.lastEntry, Voters: n.replica.voters, Campaign: n.replica.campaign,
 		Fetching: func() bool { return n.catchUp.Progress().Source != "" },
 		Liveness: n.liveness, Answered: n.probeSuccessRate, Refused: peer.Refused, Logger: n.componentLog("detect"),

@@ -395,7 +395,7 @@ func TestCrash_AfterRecovery(t *testing.T) {
 			t.Fatal(err)
 		}
 		l.Configure(0, func(cfg *cluster.Config) { cfg.DataDir = filepath.Join(cfg.DataDir+"-next", "data") })
-		_, err = found.Found(l.Config(0).DataDir, "n1")
+		_, err = found.Bootstrap(l.Config(0).DataDir, "n1")
 		l.disk.Restart(simdisk.PowerCut)
 		if err := errors.Join(err, found.Close()); err != nil {
 			t.Fatal(err)

@@ -32,7 +32,7 @@ const schema = "schema-of-the-test"
 // change, as with a bug in the state machine.
 func alterRecords(t *testing.T, c *hawsertest.Cluster, i int, to string) {
 	t.Helper()
-	_, db, err := engine.OpenHome(filepath.Join(c.Config(i).DataDir, "state"), engine.Options{})
+	_, db, err := engine.OpenStoreDir(filepath.Join(c.Config(i).DataDir, "state"), engine.Options{})
 	if err != nil {
 		t.Fatal(err)
 	}

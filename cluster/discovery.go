@@ -45,7 +45,7 @@ type discovery struct {
 	// join holds the canonical form of the addresses in Config.Join.
 	join []string
 	// progress records the last known log index and term of each other member.
-	progress *membership.Marks
+	progress *membership.PeerProgress
 
 	// Each of these fields belongs to one loop. absentRounds counts the consecutive polls in which
 	// every node with a leader omitted this node. foreign holds the addresses that belonged to
@@ -75,7 +75,7 @@ type discovery struct {
 
 func openDiscovery(n *Node) (*discovery, error) {
 	dir := n.dir
-	marks, err := membership.OpenMarks(dir.FS(), dir.Path())
+	marks, err := membership.OpenPeerProgress(dir.FS(), dir.Path())
 	if err != nil {
 		return nil, &halt.Error{Reason: halt.Directory, Where: dir.Path(), Err: err}
 	}
@@ -116,7 +116,7 @@ func (r *discovery) allowsRaft(node string) bool {
 // proved that they know the cluster secret, and Raft still checks terms and logs.
 func (r *discovery) isMember(node string) bool {
 	unconfigured := len(r.node.replica.Configuration().Servers) == 0
-	return unconfigured && r.node.dir.Node().State().Founder(node) || slices.Contains(r.members(), node)
+	return unconfigured && r.node.dir.Node().State().IsInitialMember(node) || slices.Contains(r.members(), node)
 }
 
 // members returns the IDs in this node's configuration and in any newer reported configuration. A

@@ -36,7 +36,7 @@ type encrypter struct {
 	runCommand atomic.Bool
 	// wake has capacity 1 and signals that there may be files to encrypt.
 	wake     chan struct{}
-	progress atomic.Pointer[encryption.Share]
+	progress atomic.Pointer[encryption.KeyUsage]
 }
 
 func (c Config) encryptionKey() encryption.Source {
@@ -155,8 +155,8 @@ func (e *encrypter) run(ctx context.Context) {
 	for {
 		wasSettled := e.node.keys.IsSettled()
 		share, err := e.node.keys.Renew(ctx, encryption.Renewal{
-			Files: []string{"state", "wal"}, Passing: []string{"fetch", "install", "send"}, Rate: rate,
-			Tell: func(s encryption.Share) { e.progress.Store(&s) },
+			Files: []string{"state", "wal"}, Transient: []string{"fetch", "install", "send"}, Rate: rate,
+			OnProgress: func(s encryption.KeyUsage) { e.progress.Store(&s) },
 		})
 		if ctx.Err() != nil {
 			return
@@ -166,7 +166,7 @@ func (e *encrypter) run(ctx context.Context) {
 		case err != nil:
 			log.Warn("could not encrypt all files; trying again later", "error", err)
 			retry = time.After(encryptRetryInterval)
-		case share.Rest() > 0:
+		case share.Remaining() > 0:
 			retry = time.After(encryptRetryInterval)
 		case !wasSettled:
 			log.Info("all files are under the newest key", "bytes", share.Newest)
@@ -186,5 +186,5 @@ func (e *encrypter) pending() (rest, all int64) {
 		return 0, 0
 	}
 	share := *e.progress.Load()
-	return share.Rest(), share.Rest() + share.Newest
+	return share.Remaining(), share.Remaining() + share.Newest
 }

@@ -35,7 +35,7 @@ func Term(n *Node) (term uint64, id string) {
 	if !n.hasJoined() {
 		return 0, n.id
 	}
-	return fromRaft(n.replica, (*consensus.Replica).Standing).Term, n.id
+	return fromRaft(n.replica, (*consensus.Replica).ElectionState).Term, n.id
 }
 
 // WithoutLeader returns n's findings for the condition leader-missing.
@@ -63,13 +63,13 @@ func FeatureLevel(n *Node) uint32 { return n.machine.Info().Level }
 // Reach returns n's term and the last entry that its log or its state has.
 func Reach(n *Node) (term, last uint64) {
 	last, _ = n.lastAndApplied()
-	return fromRaft(n.replica, (*consensus.Replica).Standing).Term, last
+	return fromRaft(n.replica, (*consensus.Replica).ElectionState).Term, last
 }
 
 // IsEncrypted reports whether a node has found all its files under the newest key.
 func IsEncrypted(n *Node) bool {
 	share := n.encryption.progress.Load()
-	return share != nil && share.Newest > 0 && share.Rest() == 0 && n.keys.IsSettled()
+	return share != nil && share.Newest > 0 && share.Remaining() == 0 && n.keys.IsSettled()
 }
 
 // EncryptionKeyID returns the id of the operator's key that a node uses.

@@ -112,7 +112,7 @@ func (n *Node) mayReadAll(r *http.Request) bool {
 
 // callerOf authenticates the sender of r.
 func (n *Node) callerOf(r *http.Request) (c connlimit.Caller) {
-	c.Identity, c.IsAdmin, c.Refusal = n.guard.Who(r.Context(), r.Header.Values("Authorization"), certificateOf(r))
+	c.Identity, c.IsAdmin, c.AuthErr = n.guard.Authenticate(r.Context(), r.Header.Values("Authorization"), certificateOf(r))
 	return c
 }
 

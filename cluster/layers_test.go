@@ -44,7 +44,7 @@ func BenchmarkSaveByLayer(b *testing.B) {
 	})
 	b.Run("requests", func(b *testing.B) {
 		c, leader := startLayers(b)
-		var line mux.Line
+		var line mux.Client
 		b.Cleanup(line.Wait)
 		node := hawserv1.NewStateClient(plainConn(b, c, leader, grpc.WithUnaryInterceptor(line.Unary)))
 		measureSaves(b, c, leader, func(agent string, state []byte, head uint64) error {

@@ -22,7 +22,7 @@ import (
 // startJobs starts the runner of the jobs that this node performs while it leads.
 func (n *Node) startJobs() {
 	n.janitor = &gc.Janitor{Garbage: n.machine.Garbage, Level: func() uint32 { return n.upgrade().Due() }, Full: n.storageFull.Load, Pacer: &n.machine.Disk().Pacer}
-	n.alerts.Tokens, n.alerts.Pacer, n.webhook.File = n.guard.Ending, &n.machine.Disk().Pacer, n.cfg.WebhookFile
+	n.alerts.Tokens, n.alerts.Pacer, n.webhook.File = n.guard.ExpiringTokens, &n.machine.Disk().Pacer, n.cfg.WebhookFile
 	n.alerts.Waits = n.health
 	n.jobs = leader.Start(leader.Config{
 		Await: n.proposer.AwaitTerm, Submit: n.proposer.Submit, View: n.machine.View, Now: n.now, Logger: n.log,
@@ -31,8 +31,8 @@ func (n *Node) startJobs() {
 		"sweeper":  gc.Sweep,
 		"handover": n.transferWhenSlow,
 		"digest":   n.digests.Propose,
-		"trail":    audit.Tidy,
-		"members":  audit.TellMembers(n.configuredMembers, func() uint32 { return n.machine.Info().Level }),
+		"trail":    audit.ExpireEntries,
+		"members":  audit.RecordMembers(n.configuredMembers, func() uint32 { return n.machine.Info().Level }),
 		"quota":    ratelimit.Count,
 		"health":   n.health.Run,
 		"lease":    n.leases.Run,
@@ -52,7 +52,7 @@ const campaignTimeout = 5 * time.Second
 func (n *Node) transferWhenSlow(ctx context.Context, t leader.Term) {
 	since := time.Now()
 	async.Every(ctx, leaderCheckInterval, func() {
-		to, reason := policy.HandOver(n.leaderStats(time.Since(since)))
+		to, reason := policy.TransferTarget(n.leaderStats(time.Since(since)))
 		if to == "" {
 			return
 		}
@@ -84,9 +84,9 @@ func (p *peerServer) Stand(ctx context.Context, r *peerpb.StandRequest) (*peerpb
 
 // leaderStats returns the performance figures of this leader and the other voters. leading is the
 // time since this node became leader or last tried a transfer.
-func (n *Node) leaderStats(leading time.Duration) policy.Tenure {
+func (n *Node) leaderStats(leading time.Duration) policy.LeaderStats {
 	voters := n.replica.voters()
-	t := policy.Tenure{
+	t := policy.LeaderStats{
 		Leading: leading, Waiting: n.proposer.Stats().Waiting, Append: fromRaft(n.replica, (*consensus.Replica).AppendTime), Voters: len(voters),
 	}
 	for _, id := range voters {

@@ -28,19 +28,19 @@ func (n *Node) prepareMembership() error {
 	}
 	self.Peer = canonical
 	dialer := membership.RPCClient{Port: n.port}
-	bootstrapCfg := membership.FounderConfig{
+	bootstrapCfg := membership.BootstrapConfig{
 		Self: self, Store: n.dir.Node(), Dialer: dialer, Replica: n.replica, FeatureLevel: fsm.MaxLevel, Logger: n.componentLog("membership"),
 	}
 	// An existing member ignores errors in its initial peer list, which is stale if the member has
 	// moved.
 	member := !n.dir.Node().State().ClusterID.IsZero()
 	if n.cfg.BootstrapExpect > 0 {
-		bootstrapCfg.StartLine, err = membership.NewStartLine(n.cfg.BootstrapExpect, self.Peer, n.cfg.Join)
+		bootstrapCfg.InitialPeers, err = membership.NewInitialPeers(n.cfg.BootstrapExpect, self.Peer, n.cfg.Join)
 		if err != nil && !member {
 			return err
 		}
 	}
-	if n.bootstrapper, err = membership.NewFounder(bootstrapCfg); err != nil {
+	if n.bootstrapper, err = membership.NewBootstrapper(bootstrapCfg); err != nil {
 		return err
 	}
 	if n.cfg.BootstrapExpect > 0 || member {

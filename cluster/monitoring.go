@@ -46,7 +46,7 @@ func (n *Node) snapshot() *monitor.Snapshot {
 	}
 	if s.Leads {
 		s.Plans, s.Members, s.Upgrade = n.controller.Notes(), n.followers(), n.upgrade()
-		s.Tokens, s.Now, s.WebhookFailure = n.guard.Ending(), n.now(), n.webhook.Failure()
+		s.Tokens, s.Now, s.WebhookFailure = n.guard.ExpiringTokens(), n.now(), n.webhook.Failure()
 		s.TimeAhead = s.Now.Sub(n.cfg.Tuning.Wall.Now())
 	}
 	return s

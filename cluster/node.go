@@ -88,9 +88,9 @@ type Node struct {
 	guard *authz.Guard
 	idle  idleClock
 	// limits enforces the callers' rate limits on the client port and the peer port.
-	limits *ratelimit.Keeper
+	limits *ratelimit.Limiter
 	// auditLog collects the audit records of refused calls and reads.
-	auditLog *audit.Gatherer
+	auditLog *audit.Collector
 
 	// Replication and membership. These components run from the start, so that Raft can answer as
 	// soon as the node has promised to bootstrap a cluster.
@@ -101,11 +101,11 @@ type Node struct {
 	reads        *readindex.Indexer
 	checkpoints  *catchup.RPCServer
 	catchUp      *catchup.CatchUp
-	addressBook  *membership.Book
+	addressBook  *membership.AddressBook
 	discovery    *discovery
-	bootstrapper *membership.Founder
+	bootstrapper *membership.Bootstrapper
 	joiner       *membership.Joiner
-	joinHandler  *membership.Taker
+	joinHandler  *membership.JoinHandler
 	tracker      *membership.Tracker
 	manager      *membership.Manager
 	// clientAddrs maps the IDs of other nodes to their client addresses.

@@ -111,7 +111,7 @@ func (n *Node) openDirectory() error {
 	if err != nil {
 		return err
 	}
-	n.dir, n.addressBook = dir, membership.NewBook(dir.Node())
+	n.dir, n.addressBook = dir, membership.NewAddressBook(dir.Node())
 	n.id = dir.Node().State().Node
 	n.log = n.log.With("node", n.id)
 	if mode := dir.Shared(); mode != 0 {

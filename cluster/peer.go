@@ -55,7 +55,7 @@ type unimplementedPeerServer struct{ peerpb.UnimplementedPeerServer }
 // newPeerServer returns the gRPC server of the peer port. It also serves the client calls that
 // other nodes forward.
 func (n *Node) newPeerServer() *grpc.Server {
-	path := &service.Path{Service: n.service, Guard: n.guard, Log: n.log, Tracer: n.tracer, Forwarded: true, Limits: n.limits.Forwarded()}
+	path := &service.Interceptor{Service: n.service, Guard: n.guard, Log: n.log, Tracer: n.tracer, Forwarded: true, Limits: n.limits.Forwarded()}
 	server := grpc.NewServer(append(n.port.ServerOptions(),
 		grpc.InTapHandle(service.Tap),
 		grpc.StaticStreamWindowSize(streamWindow),

@@ -132,7 +132,7 @@ func (c Config) checkInitialPeers(ctx context.Context) error {
 	if err != nil {
 		return fmt.Errorf("join addresses: %w", err)
 	}
-	_, err = membership.NewStartLine(c.BootstrapExpect, own, c.Join)
+	_, err = membership.NewInitialPeers(c.BootstrapExpect, own, c.Join)
 	return err
 }
 

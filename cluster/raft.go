@@ -91,7 +91,7 @@ func (r *replica) campaign(ctx context.Context, term uint64) error {
 // logRange returns the first and last index of the log, or zeros while Raft is stopped.
 func (r *replica) logRange() (first, last uint64) {
 	if raft := r.current(); raft != nil {
-		return raft.Reach()
+		return raft.LogRange()
 	}
 	return 0, 0
 }
@@ -248,6 +248,6 @@ func (n *Node) raftConfig() consensus.Config {
 		OnLeadership:    func(l consensus.Leadership) { n.proposer.OnLeadership(propose.Leadership(l)) },
 		OnConfiguration: n.onConfiguration,
 		OnOffer:         n.catchUp.OnOffer,
-		Sound:           n.checkStateHealthy,
+		CheckHealthy:    n.checkStateHealthy,
 	}
 }

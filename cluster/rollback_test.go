@@ -147,7 +147,7 @@ func TestNode_KeepsWhatTheClusterLost(t *testing.T) {
 		c.AwaitReady(2)
 		// The history with the older term loses. On a busy machine the lost history may have seen
 		// many elections.
-		_, lostTerm := consensus.ReadFloor(disk.OS, c.Config(0).DataDir)
+		_, lostTerm := consensus.ReadCommitIndex(disk.OS, c.Config(0).DataDir)
 		c.Eventually("the cluster is in a newer term than the lost saves", func() error {
 			status, err := c.Client().Cluster().Status(t.Context())
 			if err == nil && status.Term <= lostTerm {

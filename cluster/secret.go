@@ -101,7 +101,7 @@ func (s *secret) load(ctx context.Context) (changed bool, err error) {
 		return false, err
 	case read.Equal(*now):
 		return false, nil
-	case !read.Meets(*now) && !s.node.maySwitchSecret(ctx, read):
+	case !read.Overlaps(*now) && !s.node.maySwitchSecret(ctx, read):
 		return false, errUnknownSecret
 	}
 	s.current.Store(&read)
@@ -157,7 +157,7 @@ const announceTimeout = 30 * time.Second
 func (n *Node) announceSecret(ctx context.Context) {
 	// A member that is down learns them when it returns.
 	async.PollAll(ctx, announceTimeout, n.otherMemberIDs(), func(ctx context.Context, id string) (struct{}, error) {
-		line, err := n.port.DialLine(ctx, id)
+		line, err := n.port.DialLiveness(ctx, id)
 		if err == nil {
 			line.Close()
 		}

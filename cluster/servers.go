@@ -40,9 +40,9 @@ const (
 // and end only if the server is served and then stopped.
 func (n *Node) newClientServer(calls *callMetrics, secure ...grpc.ServerOption) *grpc.Server {
 	admitted := listener.NewAdmission()
-	path := &service.Path{
+	path := &service.Interceptor{
 		Service: n.service, Guard: n.guard, Log: n.log, Tracer: n.tracer,
-		Limits: n.limits, Trail: n.auditLog, AwaitArchive: n.cfg.AwaitArchive,
+		Limits: n.limits, Audit: n.auditLog, AwaitArchive: n.cfg.AwaitArchive,
 		Observe: func(method string, code hawser.Code, took time.Duration) {
 			calls.observe(method, code, took)
 			n.trend.Observe(method, code, took)

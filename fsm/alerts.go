@@ -20,7 +20,7 @@ func (v *View) MaySignal(from []byte, limit int) (found []hawser.AgentID, next [
 	if from == nil {
 		from = []byte{table.PrefixAgent}
 	}
-	for _, family := range []byte{table.PrefixAgent, table.PrefixTomb} {
+	for _, family := range []byte{table.PrefixAgent, table.PrefixTombstone} {
 		if from[0] != family {
 			continue
 		}
@@ -28,7 +28,7 @@ func (v *View) MaySignal(from []byte, limit int) (found []hawser.AgentID, next [
 		if found = append(found, more...); err != nil || next != nil {
 			return found, next, err
 		}
-		if from = []byte{table.PrefixTomb}; family == table.PrefixTomb {
+		if from = []byte{table.PrefixTombstone}; family == table.PrefixTombstone {
 			from = []byte{table.PrefixInbox}
 		}
 	}

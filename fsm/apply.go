@@ -93,7 +93,7 @@ func (m *Machine) apply(s *store, entries []Entry) ([]Applied, error) {
 	if err := batch.Commit(); err != nil {
 		return nil, err
 	}
-	m.cache = tx.Keep()
+	m.cache = tx.UpdateCache()
 	m.publish(&p)
 	return out, nil
 }
@@ -143,7 +143,7 @@ func applyCommands(tx *table.Tx, data []byte, out *Applied) error {
 		}
 		out.Results[i].Events = tx.LogEvents()
 		if tx.State.Level >= table.Level2 {
-			if err := audit.Tell(tx, factsOf(cmd, &out.Results[i])...); err != nil {
+			if err := audit.AddFacts(tx, factsOf(cmd, &out.Results[i])...); err != nil {
 				return err
 			}
 		}

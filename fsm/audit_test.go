@@ -125,7 +125,7 @@ func TestAudit_IsBounded(t *testing.T) {
 	d := newDriver(t)
 	d.now = int64(time.Hour)
 	d.must(&RaiseLevel{Level: table.Level2})
-	d.must(&audit.SetTrail{Settings: audit.Settings{MaxAge: 24 * time.Hour, MaxBytes: 1 << 20}})
+	d.must(&audit.SetSettings{Settings: audit.Settings{MaxAge: 24 * time.Hour, MaxBytes: 1 << 20}})
 	d.must(&audit.Record{Notes: []audit.Note{{Action: "remove node"}}})
 	refused := make([]audit.Note, 64)
 	for i := range refused {
@@ -146,7 +146,7 @@ func TestAudit_IsBounded(t *testing.T) {
 		t.Errorf("%d entries are too old", len(left))
 	}
 	CheckStore(t, d.m)
-	for _, bad := range []Command{&audit.SetTrail{}, &audit.Record{Notes: make([]audit.Note, 257)}} {
+	for _, bad := range []Command{&audit.SetSettings{}, &audit.Record{Notes: make([]audit.Note, 257)}} {
 		if res := d.results(bad)[0]; hawser.CodeOf(res.Err) != hawser.CodeInvalid {
 			t.Errorf("%T: %v", bad, res.Err)
 		}

@@ -151,13 +151,13 @@ func (k *checker) read() {
 
 func (k *checker) value(key, value []byte) (err error) {
 	switch {
-	case key[0] == table.PrefixAgent || key[0] == table.PrefixTomb:
+	case key[0] == table.PrefixAgent || key[0] == table.PrefixTombstone:
 		id, _ := table.SplitAgentKey(key)
 		if _, twice := k.agents[id]; twice {
 			return fmt.Errorf("%s is live and dead", id)
 		}
 		k.agents[id], err = parse[table.AgentRecord](value)
-	case key[0] == table.PrefixGrave:
+	case key[0] == table.PrefixTrash:
 		id, _ := table.SplitAgentKey(key)
 		k.graves[id], err = parseTrash(value)
 	case key[0] == table.PrefixPurge && len(key) > 1:
@@ -340,7 +340,7 @@ func (k *checker) checkAgents() {
 		if a.Live != 0 {
 			live++
 		}
-		for n := a.Head; n > a.Blind && n+recordWindow > a.Head; n-- {
+		for n := a.Head; n > a.MissingUpTo && n+recordWindow > a.Head; n-- {
 			found := slices.ContainsFunc(k.chains[id], func(rec *table.VersionRecord) bool { return rec.Number == n })
 			k.equal(found, true, "%s: record %d of the window", id, n)
 		}

@@ -78,7 +78,7 @@ func (l *LeaderStart) Apply(tx *table.Tx) (table.Result, error) {
 	if tx.State.Level < table.Level2 {
 		return tx.Result(), nil
 	}
-	return tx.Result(), audit.Tell(tx, audit.Fact{Kind: hawser.MomentLeaderElected, Node: l.Node, Other: before, Number: l.Term, Reason: l.Reason})
+	return tx.Result(), audit.AddFacts(tx, audit.Fact{Kind: hawser.MomentLeaderElected, Node: l.Node, Other: before, Number: l.Term, Reason: l.Reason})
 }
 
 // Apply raises the feature level and never lowers it. A level that this binary does not support
@@ -93,7 +93,7 @@ func (l *RaiseLevel) Apply(tx *table.Tx) (table.Result, error) {
 	if tx.State.Level = l.Level; l.Level < table.Level2 {
 		return tx.Result(), nil
 	}
-	return tx.Result(), audit.Tell(tx, audit.Fact{Kind: hawser.MomentLevelRaised, Number: uint64(l.Level)})
+	return tx.Result(), audit.AddFacts(tx, audit.Fact{Kind: hawser.MomentLevelRaised, Number: uint64(l.Level)})
 }
 
 // Continue declares that a cluster restored from an archive replaces another cluster. Responses

@@ -64,7 +64,7 @@ var (
 		&history.MarkBad{Agent: sampleSave.Agent, Number: 5, SHA256: hawser.Hash{8}},
 		&history.SetRetention{Namespace: "default", Prefix: "crew", Rules: &hawser.Retention{KeepLast: 300, KeepWithin: 1 << 60, KeepHourly: 1, KeepDaily: 2, KeepWeekly: 3}},
 		&history.SetRetention{Namespace: "default"},
-		&history.PruneTombs{Agents: []hawser.AgentID{sampleSave.Agent, sampleRef.Agent}, Before: 1e18},
+		&history.PruneTombstones{Agents: []hawser.AgentID{sampleSave.Agent, sampleRef.Agent}, Before: 1e18},
 		&history.ImportStart{Archive: hawser.Hash{5}, Generation: 300, Revision: 1 << 40},
 		&history.ImportItems{Archive: hawser.Hash{5}, Sequence: 300, Items: [][]byte{{1, 2}, {}, {3}}},
 		&ImportWork{Archive: hawser.Hash{5}, Sequence: 300, Items: [][]byte{{1, 2}, {}, {3}}},
@@ -120,8 +120,8 @@ var (
 		&history.Delete{Agent: sampleSave.Agent, Request: sampleSave.Request, Keep: true},
 		&history.Delete{Agent: sampleSave.Agent, Request: sampleSave.Request, Purge: true},
 		&history.Undelete{Agent: sampleSave.Agent},
-		&history.Bury{Agents: []hawser.AgentID{sampleSave.Agent}, Before: 9},
-		&audit.SetTrail{Settings: audit.Settings{MaxAge: time.Hour, MaxBytes: 1 << 40, Reads: true}},
+		&history.EmptyTrash{Agents: []hawser.AgentID{sampleSave.Agent}, Before: 9},
+		&audit.SetSettings{Settings: audit.Settings{MaxAge: time.Hour, MaxBytes: 1 << 40, Reads: true}},
 		&claim.SetHealth{Term: 300, Changes: []claim.HealthChange{{Agent: sampleSave.Agent, Token: 1 << 40, State: hawser.HealthUnhealthy, Reason: "r"}, {Agent: sampleRef.Agent, Token: 1}}},
 		&Note{Agent: sampleSave.Agent, Kind: hawser.EventRuntimeStateBad, Number: 300, Instance: "i", Reason: "r", Generation: 301},
 		&twophase.SweepTxns{IDs: []hawser.TxnID{sampleTxnID, {Namespace: "n", ID: "u"}}},
@@ -263,7 +263,7 @@ func recode[T any, P interface {
 
 // Decoding a stored value never panics, and the result encodes to the same bytes.
 func FuzzStored(f *testing.F) {
-	a := table.AgentRecord{Head: 9, Live: 8, Floor: 7, Cleared: 3, Oldest: 8, Stubs: 8, Blind: 3, Versions: 1, Stored: 20, Pins: 1, Created: 1e18, Deleted: 1e17, Epoch: 2, Queued: 300, Turn: 301, Open: 302, Locked: true}
+	a := table.AgentRecord{Head: 9, Live: 8, Floor: 7, Cleared: 3, Oldest: 8, Stubs: 8, MissingUpTo: 3, Versions: 1, Stored: 20, Pins: 1, Created: 1e18, Deleted: 1e17, Epoch: 2, Queued: 300, Turn: 301, Open: 302, Locked: true}
 	s := table.State{Level: 1, Cluster: [16]byte{7}, Generation: 77, Revision: 5, Time: 1e18, Agents: 4, LeaderTerm: 3, LeaderNode: "n", Segments: 11, Retention: 300, Staged: 1 << 20, Trimmed: 301, Events: 302}
 	m := Meta{Index: 9, Term: 2}
 	if _, err := table.Parse[table.AgentRecord](table.Encode(nil, &a)); err != nil {

@@ -66,7 +66,7 @@ func TestCheckDigest_ShowsADifference(t *testing.T) {
 // alterValues replaces some bytes in every value of a machine that is closed.
 func alterValues(t *testing.T, dir string, from, to []byte) {
 	t.Helper()
-	_, db, err := engine.OpenHome(dir, engine.Options{})
+	_, db, err := engine.OpenStoreDir(dir, engine.Options{})
 	if err != nil {
 		t.Fatal(err)
 	}

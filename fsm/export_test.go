@@ -51,7 +51,7 @@ func PretendStaged(m *Machine, bytes uint64) {
 func PretendTally(m *Machine, namespace string, open, staged uint64) error {
 	m.applying.Lock()
 	defer m.applying.Unlock()
-	m.cache = table.NewRecent(m.opts.AgentBytes)
+	m.cache = table.NewRowCache(m.opts.AgentBytes)
 	return m.withStore(func(db *engine.DB) error {
 		batch := db.NewBatch()
 		batch.Set(append([]byte{table.PrefixTally}, namespace...), table.Encode(nil, &storedTally{open: open, staged: staged}))

@@ -136,7 +136,7 @@ func (g *generator) fresh() []fsm.Command {
 	one := func(c fsm.Command) []fsm.Command { return []fsm.Command{c} }
 	if g.raised && g.rng.IntN(20) == 0 {
 		if g.rng.IntN(8) == 0 {
-			return one(&history.Bury{Agents: []hawser.AgentID{id}, Before: g.model.time + 1})
+			return one(&history.EmptyTrash{Agents: []hawser.AgentID{id}, Before: g.model.time + 1})
 		}
 		back := &history.Undelete{Agent: id}
 		if g.rng.IntN(2) == 0 {

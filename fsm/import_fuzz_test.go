@@ -110,7 +110,7 @@ func tryImport(t *testing.T, items [][]byte) bool {
 }
 
 func dryRun(items [][]byte, end *history.ImportEnd) error {
-	r, err := history.Rehearse(&history.ImportStart{Archive: end.Archive, Generation: 77, Revision: 1 << 40}, table.Level1, 1e18)
+	r, err := history.NewDryRunImporter(&history.ImportStart{Archive: end.Archive, Generation: 77, Revision: 1 << 40}, table.Level1, 1e18)
 	for _, item := range items {
 		if err == nil {
 			err = r.Take(item)

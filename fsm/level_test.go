@@ -87,7 +87,7 @@ func TestLevelOf_NewFieldOfAnOldCommand(t *testing.T) {
 		t.Errorf("decoded %+v and %+v", b.Commands[0], got)
 	}
 
-	err = applyCommands(table.NewTx(nil, &table.Recent{}, nil, table.State{Level: table.Level1}), encodeBatch(full), &Applied{})
+	err = applyCommands(table.NewTx(nil, &table.RowCache{}, nil, table.State{Level: table.Level1}), encodeBatch(full), &Applied{})
 	var stop *halt.Error
 	if !errors.As(err, &stop) || stop.Reason != halt.Level || !strings.Contains(err.Error(), "feature level 2, the machine is at level 1") {
 		t.Errorf("a machine at level 1 took it: %v", err)

@@ -43,11 +43,11 @@ type Options struct {
 // Machine is the state machine of one node.
 type Machine struct {
 	opts Options
-	home *engine.Home
+	home *engine.StoreDir
 
 	// applying serialises Apply, Swap and Close; it guards recent and home.
 	applying sync.Mutex
-	cache    *table.Recent
+	cache    *table.RowCache
 
 	// mu guards the store pointer. The store has its own reference count.
 	mu    sync.RWMutex
@@ -72,7 +72,7 @@ func Open(dir string, opts Options) (*Machine, error) {
 	if opts.Logger == nil {
 		opts.Logger = slog.New(slog.DiscardHandler)
 	}
-	home, db, err := engine.OpenHome(dir, engine.Options{
+	home, db, err := engine.OpenStoreDir(dir, engine.Options{
 		Logger: opts.Logger, CacheBytes: opts.CacheBytes, MemTableBytes: opts.MemTableBytes, FS: opts.FS, Keys: opts.Keys, OnFatal: opts.Halt,
 	})
 	if err != nil {
@@ -85,7 +85,7 @@ func Open(dir string, opts Options) (*Machine, error) {
 	if p.state.Level >= table.Level3 {
 		db.SeparateLongValues()
 	}
-	m := &Machine{opts: opts, home: home, cache: table.NewRecent(opts.AgentBytes), store: newStore(db)}
+	m := &Machine{opts: opts, home: home, cache: table.NewRowCache(opts.AgentBytes), store: newStore(db)}
 	m.publish(&p)
 	return m, nil
 }

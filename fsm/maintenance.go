@@ -23,7 +23,7 @@ func (m *Machine) Compact(ctx context.Context) error {
 // Pieces splits the store into key ranges of about size bytes on disk, for [Machine.CompactPiece].
 func (m *Machine) Pieces(size uint64) (pieces []engine.Range, err error) {
 	err = m.withStore(func(db *engine.DB) error {
-		pieces, err = db.Pieces(size)
+		pieces, err = db.SplitRanges(size)
 		return err
 	})
 	return pieces, err

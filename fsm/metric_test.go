@@ -57,7 +57,7 @@ func TestMetrics_NewestAreKept(t *testing.T) {
 	}
 	for later, want := range map[time.Duration][]string{0: {"crew/a"}, time.Hour: nil} {
 		d.view(func(v *View) {
-			if got, err := metric.OddAgents(v.Tx(), "default", "crew", "", "", 10, d.now+int64(later)); err != nil || !slices.Equal(got, want) {
+			if got, err := metric.AnomalousAgents(v.Tx(), "default", "crew", "", "", 10, d.now+int64(later)); err != nil || !slices.Equal(got, want) {
 				t.Errorf("%v later: %q, %v", later, got, err)
 			}
 		})

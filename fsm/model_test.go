@@ -189,7 +189,7 @@ func (m *model) step(c fsm.Command, res table.Result, states map[hawser.Hash][]b
 		}
 	case *history.Undelete:
 		code, number = m.undelete(c.Agent)
-	case *history.Bury:
+	case *history.EmptyTrash:
 		for _, id := range c.Agents {
 			m.agent(id).trash = nil
 		}

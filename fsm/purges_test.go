@@ -140,11 +140,11 @@ func TestPurges_Many(t *testing.T) {
 		i.apply(group...)
 	}
 	tombs := ids[:group]
-	i.must(&history.PruneTombs{Agents: tombs, Before: 1e18}) // they are not older than that
+	i.must(&history.PruneTombstones{Agents: tombs, Before: 1e18}) // they are not older than that
 	if n := i.purged(saved, tombs...); n != group {
 		t.Errorf("%d of %d purges are remembered while there are tombs", n, group)
 	}
-	i.must(&history.PruneTombs{Agents: tombs, Before: 1e18 + 1})
+	i.must(&history.PruneTombstones{Agents: tombs, Before: 1e18 + 1})
 	if n := i.purged(saved, ids...); n != kept {
 		t.Errorf("%d purges are remembered for good, want %d", n, kept)
 	}

@@ -71,7 +71,7 @@ func TestQuota_CountsExactly(t *testing.T) {
 		case n < 2 && a.Live != 0:
 			do(&history.Delete{Agent: a.ID, Request: history.Request{Nonce: hawser.NewNonce(), Seen: a.Live}})
 			do(&history.Reclaim{Agent: a.ID})
-			do(&history.PruneTombs{Agents: []hawser.AgentID{a.ID}, Before: 1e18 + 1})
+			do(&history.PruneTombstones{Agents: []hawser.AgentID{a.ID}, Before: 1e18 + 1})
 		case n < 4 && a.Live != 0:
 			do(&history.Rollback{Agent: a.ID, Request: history.Request{Nonce: hawser.NewNonce(), Seen: a.Head}, Number: a.Live})
 			do(&history.Remove{Agent: a.ID, Numbers: []uint64{a.Live}})

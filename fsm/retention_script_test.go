@@ -38,7 +38,7 @@ func parsePolicyCommand(words []string, values map[string]uint64) fsm.Command {
 		head, _ := strconv.ParseUint(words[2], 10, 64)
 		return &history.Expire{Agent: agentID(words[1]), Head: head, Stamp: values["stamp"], Nonce: nonce("idle")}
 	case "tombs":
-		return &history.PruneTombs{Agents: []hawser.AgentID{agentID(words[1])}, Before: int64(values["before"]) * int64(time.Second)}
+		return &history.PruneTombstones{Agents: []hawser.AgentID{agentID(words[1])}, Before: int64(values["before"]) * int64(time.Second)}
 	}
 	return parseImportCommand(words, values)
 }
@@ -83,7 +83,7 @@ func (s *script) askPolicies(d *datadriven.TestData, v *fsm.View) string {
 		}
 		return b.String() + fmt.Sprintf("last %s, more %t%s\n", last, more, suffix(err))
 	case "tombs":
-		ids, err := v.Tombs(time.Unix(a.number("before", 0), 0), 0)
+		ids, err := v.Tombstones(time.Unix(a.number("before", 0), 0), 0)
 		return fmt.Sprintf("%v%s\n", ids, suffix(err))
 	}
 	return askImport(d, v)

@@ -109,7 +109,7 @@ func (m *Machine) prepareSwap(db *engine.DB, meta Meta) (*progress, error) {
 
 // install makes next the current store and retires the previous one.
 func (m *Machine) install(next *store, p *progress) {
-	m.cache = table.NewRecent(m.opts.AgentBytes)
+	m.cache = table.NewRowCache(m.opts.AgentBytes)
 	m.mu.Lock()
 	old := m.store
 	m.store = next

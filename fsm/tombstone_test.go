@@ -89,7 +89,7 @@ func (g *tombGenerator) command(d *driver) (c Command) {
 	case n < 8:
 		return &history.Reclaim{Agent: id}
 	case n < 13:
-		return &history.PruneTombs{Agents: []hawser.AgentID{id, inDefault("a")}, Before: 1e18 + 1}
+		return &history.PruneTombstones{Agents: []hawser.AgentID{id, inDefault("a")}, Before: 1e18 + 1}
 	default:
 		state := fmt.Appendf(nil, "%x", g.rng.Uint64())
 		c = &history.Save{Agent: id, Request: q, SHA256: sha256.Sum256(state), Content: record.EncodeKeyframe(state)}
@@ -129,7 +129,7 @@ func (g *tombGenerator) check(t *testing.T, c Command, res table.Result) {
 // Too many agents and invalid names are rejected.
 func TestPruneTombs_Refuses(t *testing.T) {
 	d := newDriver(t)
-	for _, c := range []*history.PruneTombs{{Agents: make([]hawser.AgentID, 513)}, {Agents: []hawser.AgentID{{Namespace: "a", Name: "\x00"}}}} {
+	for _, c := range []*history.PruneTombstones{{Agents: make([]hawser.AgentID, 513)}, {Agents: []hawser.AgentID{{Namespace: "a", Name: "\x00"}}}} {
 		if res := d.results(c)[0]; !errors.Is(res.Err, hawser.ErrInvalid) {
 			t.Errorf("%d agents: %v", len(c.Agents), res.Err)
 		}

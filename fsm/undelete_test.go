@@ -98,7 +98,7 @@ func TestUndelete_BeforeANewAgent(t *testing.T) {
 		l.delete()
 		l.save(2)
 		l.delete()
-		l.must(&history.Bury{Agents: []hawser.AgentID{l.id}, Before: l.stamp - 1})
+		l.must(&history.EmptyTrash{Agents: []hawser.AgentID{l.id}, Before: l.stamp - 1})
 		l.undelete(2)
 	})
 	t.Run("deleted ten times", func(t *testing.T) {

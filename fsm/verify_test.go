@@ -215,7 +215,7 @@ func (s *saver) upload(name byte, c record.Content) record.Content {
 // alter changes values directly in the store of a closed machine.
 func alter(t *testing.T, fs vfs.FS, dir string, change func(key, value []byte) []byte) {
 	t.Helper()
-	_, db, err := engine.OpenHome(dir, engine.Options{FS: fs})
+	_, db, err := engine.OpenStoreDir(dir, engine.Options{FS: fs})
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -238,7 +238,7 @@ func (v *View) eachName(s table.Selection, after string, visit visitName) error 
 		root, recordRoot := hawser.AgentID{Namespace: s.Namespace}, hawser.AgentID{Namespace: s.Namespace, Name: alert.Records}
 		err = errors.Join(
 			live.open(v.Snap, table.AgentKey(nil, table.PrefixAgent, root), lower, upper),
-			tombs.open(v.Snap, table.AgentKey(nil, table.PrefixTomb, root), lower, upper),
+			tombs.open(v.Snap, table.AgentKey(nil, table.PrefixTombstone, root), lower, upper),
 			records.open(v.Snap, table.AgentKey(nil, table.PrefixAgent, recordRoot), lower, upper))
 		for err == nil && more && (live.ok || tombs.ok || records.ok) {
 			id := hawser.AgentID{Namespace: s.Namespace, Name: firstName(&live, &tombs, &records)}

@@ -97,7 +97,7 @@ func TestView_WaitingWithoutVersion(t *testing.T) {
 				t.Errorf("namespaces %q, %v; want %q", found, err, want)
 			}
 		}
-		if tombs, err := v.Tombs(time.Unix(0, 2e18), 0); err != nil || !slices.Equal(tombs, []hawser.AgentID{inDefault("crew/asked")}) {
+		if tombs, err := v.Tombstones(time.Unix(0, 2e18), 0); err != nil || !slices.Equal(tombs, []hawser.AgentID{inDefault("crew/asked")}) {
 			t.Errorf("to be pruned: %v, %v", tombs, err)
 		}
 	})

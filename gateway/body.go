@@ -44,14 +44,14 @@ const (
 // stateLimiter limits the total resources of requests. One identity may use seven eighths of what
 // the others leave free.
 type stateLimiter struct {
-	requests, bytes *flowcontrol.Places
+	requests, bytes *flowcontrol.FairSemaphore
 	// large also counts each request's bytes beyond one piece, against a lower limit.
-	large *flowcontrol.Places
+	large *flowcontrol.FairSemaphore
 }
 
 func newStateLimiter(requests, bytes int) *stateLimiter {
 	const weight = 7
-	return &stateLimiter{flowcontrol.NewPlaces(requests, weight), flowcontrol.NewPlaces(bytes, weight), flowcontrol.NewPlaces(bytes-bytes/smallShare, weight)}
+	return &stateLimiter{flowcontrol.NewFairSemaphore(requests, weight), flowcontrol.NewFairSemaphore(bytes, weight), flowcontrol.NewFairSemaphore(bytes-bytes/smallShare, weight)}
 }
 
 // reservation is the part of a stateLimiter that one request holds. Only the request's goroutine
@@ -69,7 +69,7 @@ var errLoad error = &hawser.Error{
 // begin admits a request from an identity. The caller must call end on the result, even after an
 // error.
 func (l *stateLimiter) begin(identity string) (*reservation, error) {
-	if !l.requests.Take(identity, 1) {
+	if !l.requests.TryAcquire(identity, 1) {
 		return &reservation{}, errLoad
 	}
 	return &reservation{load: l, identity: identity}, nil
@@ -84,10 +84,10 @@ func (s *reservation) grow(n int) error {
 		return nil
 	}
 	large := beyondPiece(s.bytes+n) - beyondPiece(s.bytes)
-	if !s.load.large.Take("", large) {
+	if !s.load.large.TryAcquire("", large) {
 		return errLoad
 	}
-	if !s.load.bytes.Take(s.identity, n) {
+	if !s.load.bytes.TryAcquire(s.identity, n) {
 		s.load.large.Release("", large)
 		return errLoad
 	}
@@ -102,9 +102,9 @@ func (s *reservation) shrink(n int) {
 	s.bytes -= n
 }
 
-// Restoring implements flowcontrol.Room. It reserves no more than a request can get on an idle
+// ReserveRestore implements flowcontrol.MemoryBudget. It reserves no more than a request can get on an idle
 // node, so that every state can be restored.
-func (s *reservation) Restoring(state, work int) (done func(keeps bool), err error) {
+func (s *reservation) ReserveRestore(state, work int) (done func(keeps bool), err error) {
 	all := max(min(state+work, maxRequestBytes-s.bytes), 0)
 	if err := s.grow(all); err != nil {
 		return nil, err

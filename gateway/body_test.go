@@ -74,7 +74,7 @@ func TestReadBody(t *testing.T) {
 			if taken := s.bytes; taken > tt.most {
 				t.Errorf("it takes %d bytes, want %d at most", taken, tt.most)
 			}
-			if s.end(); !l.bytes.Take("", room) || !l.requests.Take("", 1) {
+			if s.end(); !l.bytes.TryAcquire("", room) || !l.requests.TryAcquire("", 1) {
 				t.Error("it has not given back all of its room")
 			}
 		})
@@ -148,7 +148,7 @@ func TestReadBody_SlowBodyReleasesMemory(t *testing.T) {
 			t.Errorf("beside a slow one: %v", err)
 		}
 		send(0, size-sent)
-		if err := errors.Join(sender.Close(), <-slow); err != nil || !l.bytes.Take("", room) {
+		if err := errors.Join(sender.Close(), <-slow); err != nil || !l.bytes.TryAcquire("", room) {
 			t.Errorf("the slow one: %v, or it keeps room", err)
 		}
 	})
@@ -249,7 +249,7 @@ func TestServer_TooManyStates(t *testing.T) {
 		t.Errorf("what carries no state: %s", served.Status)
 	}
 	_ = sender.CloseWithError(io.ErrUnexpectedEOF)
-	if status := <-first; status != http.StatusServiceUnavailable || !s.states.requests.Take("", 1) {
+	if status := <-first; status != http.StatusServiceUnavailable || !s.states.requests.TryAcquire("", 1) {
 		t.Errorf("cut off: status %d, or there is no room", status)
 	}
 }

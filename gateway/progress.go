@@ -83,7 +83,7 @@ func (s *Server) track(r *http.Request) (_ *http.Request, end func()) {
 	var id nonce
 	if text := r.Header.Get("Progress-Id"); text == "" || id.UnmarshalText([]byte(text)) != nil {
 		if r.ContentLength > piece && r.Header.Get("Idempotency-Key") != "" { // an SDK that cannot poll for progress, and uses a fixed timeout
-			r = r.WithContext(wire.WithPatience(r.Context(), wire.Hurried))
+			r = r.WithContext(wire.WithIdleTimeout(r.Context(), wire.ShortIdleTimeout))
 		}
 		return r, func() {}
 	}

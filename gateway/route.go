@@ -87,7 +87,7 @@ func on[In, Out any](
 					held.end() // it carries no state, and may wait for minutes
 				}
 				if held.load != nil {
-					r = r.WithContext(flowcontrol.WithRoom(r.Context(), held))
+					r = r.WithContext(flowcontrol.WithMemoryBudget(r.Context(), held))
 				}
 				out, err := do(s, r.Context(), in)
 				if err != nil {

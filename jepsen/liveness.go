@@ -160,7 +160,7 @@ func lastingFaults(names []string) (chosen []nemesis.Lasting, err error) {
 }
 
 // runFault runs the probe clients during one fault, and then heals the fault.
-func (h *livenessRun) runFault(ctx context.Context, r *testcluster.Rig, f nemesis.Lasting, rng *rand.Rand) livenessResult {
+func (h *livenessRun) runFault(ctx context.Context, r *testcluster.Cluster, f nemesis.Lasting, rng *rand.Rand) livenessResult {
 	l := livenessResult{name: f.Name, within: max(f.Within, progressTimeout)}
 	saving, cancel := context.WithCancel(ctx)
 	defer cancel()
@@ -204,7 +204,7 @@ type prober struct {
 // ackedSave is the start and end of an acknowledged save, on the recorder's clock.
 type ackedSave struct{ call, end time.Duration }
 
-func (p *prober) start(ctx context.Context, r *testcluster.Rig) error {
+func (p *prober) start(ctx context.Context, r *testcluster.Cluster) error {
 	p.saves = make([][]ackedSave, probeClients)
 	for id := range p.saves {
 		conn, err := r.Dial(client.Config{})
@@ -256,7 +256,7 @@ func (p *prober) gaps(from, to time.Duration) (saves int, first, gap time.Durati
 }
 
 // awaitHealthy waits until all nodes are ready and there is a leader.
-func awaitHealthy(ctx context.Context, r *testcluster.Rig) error {
+func awaitHealthy(ctx context.Context, r *testcluster.Cluster) error {
 	ctx, cancel := context.WithTimeout(ctx, runner.RecoverTime)
 	defer cancel()
 	for {

@@ -95,14 +95,14 @@ func detectedBy(m mutant.Mutant, report *Report, failure error) (by string, othe
 		}
 		others = append(others, v.Name)
 	}
-	if ended, ok := errors.AsType[*testcluster.EndedError](failure); ok {
+	if ended, ok := errors.AsType[*testcluster.ExitError](failure); ok {
 		how := fmt.Sprintf("%s with code %d", mutant.Ended, ended.Code)
 		if slices.Contains(m.By, mutant.Ended) {
 			return how, nil
 		}
 		others = append(others, how)
 	}
-	if shown, ok := errors.AsType[*testcluster.ShownError](failure); ok {
+	if shown, ok := errors.AsType[*testcluster.BehaviorError](failure); ok {
 		if slices.ContainsFunc(m.By, func(part string) bool { return strings.Contains(shown.What, part) }) {
 			return fmt.Sprintf("%q", shown.What), nil
 		}

@@ -18,8 +18,8 @@ func TestDetectedBy(t *testing.T) {
 	found := func(name string) *Report {
 		return &Report{Verdicts: []check.Verdict{{Name: "other"}, {Name: name, Violations: []string{"x"}}}}
 	}
-	slow := fmt.Errorf("run: %w", &testcluster.ShownError{What: "the cluster does not recover"})
-	ended := &testcluster.EndedError{Code: 18}
+	slow := fmt.Errorf("run: %w", &testcluster.BehaviorError{What: "the cluster does not recover"})
+	ended := &testcluster.ExitError{Code: 18}
 	for name, tt := range map[string]struct {
 		by      []string
 		report  *Report
@@ -32,7 +32,7 @@ func TestDetectedBy(t *testing.T) {
 		"an end":                   {[]string{mutant.Ended}, &Report{}, ended, true},
 		"an end, and no checker":   {[]string{"bank"}, &Report{}, ended, false},
 		"a slow cluster":           {[]string{"bank", mutant.Ended}, &Report{}, slow, false},
-		"what the cluster shows":   {[]string{"goes on"}, &Report{}, &testcluster.ShownError{What: "n1 goes on"}, true},
+		"what the cluster shows":   {[]string{"goes on"}, &Report{}, &testcluster.BehaviorError{What: "n1 goes on"}, true},
 		"an error of the harness":  {[]string{"goes on"}, &Report{}, errors.New("n1 goes on"), false},
 		"nothing that anyone sees": {[]string{"bank"}, &Report{}, nil, false},
 	} {

@@ -81,8 +81,8 @@ func (p *Plan) Run(ctx context.Context) (report *Report, err error) {
 	end := sync.OnceValue(func() error { return r.Close(ctx) })
 	defer func() { _ = end() }() // in case of a panic
 	report.Level = describeCluster(r)
-	run := &run{Plan: p, cluster: r, recorder: recorder, report: report, runner: &runner.Trial{
-		Seed: p.Seed, Cluster: clusterAdapter{r}, Recorder: recorder, Log: p.Log, Clients: p.Clients, Crewed: true, Token: r.Token, Stranger: r.Stranger(),
+	run := &run{Plan: p, cluster: r, recorder: recorder, report: report, runner: &runner.Runner{
+		Seed: p.Seed, Cluster: clusterAdapter{r}, Recorder: recorder, Log: p.Log, Clients: p.Clients, ExternalClients: true, Token: r.Token, ForeignNode: r.ForeignNode(),
 	}}
 	if r.Resource, err = clientproc.StartResource(ctx, p.Dir, recorder); err == nil {
 		err = run.execute(ctx)
@@ -114,7 +114,7 @@ func (p *Plan) needsAuth() bool {
 
 // describeCluster describes the network, disks, clocks and security of the cluster, which determine the
 // possible faults.
-func describeCluster(r *testcluster.Rig) string {
+func describeCluster(r *testcluster.Cluster) string {
 	level := "joined by " + r.Joined
 	if r.WithoutDisks == "" {
 		level += ", with disks of our own"
@@ -134,10 +134,10 @@ func describeCluster(r *testcluster.Rig) string {
 type run struct {
 	*Plan
 
-	cluster  *testcluster.Rig
+	cluster  *testcluster.Cluster
 	recorder *history.Recorder
 	report   *Report
-	runner   *runner.Trial
+	runner   *runner.Runner
 	// others holds the verdicts that do not come from the runner.
 	others []check.Verdict
 }
@@ -178,7 +178,7 @@ func (r *run) check(ops []history.Op) error {
 
 // checkPanics searches the nodes' logs for calls that panicked, because clients see only a generic
 // error.
-func checkPanics(r *testcluster.Rig) (check.Verdict, error) {
+func checkPanics(r *testcluster.Cluster) (check.Verdict, error) {
 	found, logs, err := r.Panics()
 	return check.Verdict{Name: "no call has panicked", Checked: logs, Violations: found[:min(len(found), 20)]}, err
 }
@@ -207,7 +207,7 @@ func (r *run) choose() (*nemesis.Nemesis, error) {
 	if len(r.runner.Workloads) == 0 || len(r.Workloads) > len(r.runner.Workloads) {
 		return nil, fmt.Errorf("not all of %q are workloads", strings.Join(r.Workloads, ","))
 	}
-	n := &nemesis.Nemesis{Rig: r.cluster, Rng: rand.New(rand.NewPCG(r.Seed, 1)), Now: r.recorder.Now, Log: r.Log}
+	n := &nemesis.Nemesis{Cluster: r.cluster, Rng: rand.New(rand.NewPCG(r.Seed, 1)), Now: r.recorder.Now, Log: r.Log}
 	if len(r.Faults) == 1 && r.Faults[0] == "none" {
 		return n, nil
 	}
@@ -267,11 +267,11 @@ func (r *run) startClientProcesses() error {
 		for i, w := range r.runner.Workloads {
 			if _, ok := w.(workload.Together); !ok {
 				id, know := r.runner.Member(i, turn)
-				task.Members = append(task.Members, clientproc.Member{ID: id, Workload: w.Name(), Know: know})
+				task.Members = append(task.Members, clientproc.Member{ID: id, Workload: w.Name(), Endpoints: know})
 			}
 		}
 		c := clientproc.New(fmt.Sprintf("crew-%d", turn/2+1), r.Dir, task, r.recorder)
-		r.cluster.Crews = append(r.cluster.Crews, c)
+		r.cluster.ClientProcesses = append(r.cluster.ClientProcesses, c)
 		if err := c.Start(); err != nil {
 			return err
 		}
@@ -280,9 +280,9 @@ func (r *run) startClientProcesses() error {
 }
 
 func (r *run) stopClientProcesses(ctx context.Context) error {
-	errs := make([]error, len(r.cluster.Crews))
+	errs := make([]error, len(r.cluster.ClientProcesses))
 	var all sync.WaitGroup
-	for i, c := range r.cluster.Crews {
+	for i, c := range r.cluster.ClientProcesses {
 		all.Go(func() { errs[i] = c.Close(ctx) })
 	}
 	all.Wait()
@@ -290,7 +290,7 @@ func (r *run) stopClientProcesses(ctx context.Context) error {
 }
 
 // clusterAdapter adapts a test cluster to runner.Cluster.
-type clusterAdapter struct{ rig *testcluster.Rig }
+type clusterAdapter struct{ rig *testcluster.Cluster }
 
 // Nodes implements runner.Cluster.
 func (r clusterAdapter) Nodes() (nodes []runner.Node) {
@@ -335,14 +335,14 @@ func (r *run) checkForeignCluster(ctx context.Context) (check.Verdict, error) {
 	v := check.Verdict{Name: "clients stay with their cluster"}
 	for i := range r.runner.Workloads {
 		for turn := range r.Clients {
-			if _, know := r.runner.Member(i, turn); slices.Contains(know, r.cluster.Stranger()) {
+			if _, know := r.runner.Member(i, turn); slices.Contains(know, r.cluster.ForeignNode()) {
 				v.Checked++
 			}
 		}
 	}
 	ctx, cancel := context.WithTimeout(ctx, runner.RecoverTime)
 	defer cancel()
-	conn, err := workload.DialNode(r.runner.Site, r.cluster.Stranger())
+	conn, err := workload.DialNode(r.runner.Site, r.cluster.ForeignNode())
 	if err != nil {
 		return v, err
 	}

@@ -585,7 +585,7 @@ func TestRun_FullSaves(t *testing.T) {
 func TestRun_SaveWithoutAnswer(t *testing.T) {
 	simtest.Run(t, func(t *testing.T) {
 		cluster := simtest.StartCluster(t, 1, simtest.InMemory)
-		var line lossy.Line
+		var line lossy.Dropper
 		c, err := simtest.Client(client.Config{Endpoints: []string{cluster.Endpoint(0)}, DialOptions: []grpc.DialOption{line.Option()}})
 		if err != nil {
 			t.Fatal(err)

@@ -234,7 +234,7 @@ func (d *Detector) scoreLocked(at time.Time, vector []float64) Verdict {
 	if d.forest == nil {
 		return v
 	}
-	found := d.forest.Judge(vector)
+	found := d.forest.Evaluate(vector)
 	v.Judged, v.Score, v.Threshold, v.Anomaly = true, found.Score, found.Threshold, found.Anomaly
 	for _, c := range found.Causes {
 		v.Causes = append(v.Causes, Cause(c))

@@ -149,7 +149,7 @@ func memoryShare(share float64, root string) func(context.Context) error {
 			return fmt.Errorf("a share of %v must lie above 0 and be at most 1", share)
 		}
 		m := procfs.Files(root).GroupOf("self").Memory()
-		of, taken, limit := "container's", m.Taken, m.Limit
+		of, taken, limit := "container's", m.Used, m.Limit
 		if !m.IsBounded {
 			of, taken = "machine's", held()
 		}

@@ -158,7 +158,7 @@ func classifyExit(e Evidence, starts int) (Failure, []string) {
 		return FailedDeployment, evidence
 	case containsAny(x.Tail, outOfMemory):
 		return ExhaustedResources, evidence
-	case x.Code == ExitOutage, transient.Says(lastLine(x.Tail)):
+	case x.Code == ExitOutage, transient.IsOutageText(lastLine(x.Tail)):
 		return Outage, evidence
 	case !e.Ready && e.FailedStarts >= starts:
 		return FailedDeployment, evidence

@@ -232,7 +232,7 @@ func (c *containerStatus) evidence(r containerRuns, created, now time.Time) podE
 func (w *waiting) isMissing() bool {
 	switch w.Reason {
 	case "ErrImagePull", "ImagePullBackOff", "ErrImageNeverPull", "CreateContainerConfigError", "CreateContainerError":
-		return containsAny(w.Message, missing) && !transient.Says(w.Message)
+		return containsAny(w.Message, missing) && !transient.IsOutageText(w.Message)
 	}
 	return false
 }

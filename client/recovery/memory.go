@@ -41,8 +41,8 @@ func (a *memorySample) hasKilled() bool { return a.group.Memory().Kills > a.memo
 // shortage describes the signs of memory pressure, or returns "".
 func (a *memorySample) shortage() string {
 	m := a.memory
-	if float64(m.Taken) > maxMemoryUse*float64(m.Limit) {
-		return fmt.Sprintf("%d of %d MiB are taken", m.Taken>>20, m.Limit>>20)
+	if float64(m.Used) > maxMemoryUse*float64(m.Limit) {
+		return fmt.Sprintf("%d of %d MiB are taken", m.Used>>20, m.Limit>>20)
 	}
 	if m.Stalled > maxMemoryStall {
 		return fmt.Sprintf("nothing could work for %.0f %% of the time", 100*m.Stalled)

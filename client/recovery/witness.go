@@ -86,7 +86,7 @@ func NewWitness(a *client.Agent) *Witness {
 		}
 		return v.Number, err
 	}
-	return &Witness{head: head, computed: procfs.Computed, listens: procfs.Listens, files: "/", journal: a, run: witnessed{tail: &tail{}}}
+	return &Witness{head: head, computed: procfs.CPUTime, listens: procfs.Listens, files: "/", journal: a, run: witnessed{tail: &tail{}}}
 }
 
 // Begin must be called before each run. Call Started once the run's process exists.

@@ -266,7 +266,7 @@ func (d *Directory) locateOne(ctx context.Context, i *Instance) error {
 		d.log.Debug("registry: a record is of another kind", "service", d.service, "instance", i.Name, "error", err)
 		return nil
 	}
-	i.Address, i.Labels, i.Shed = r.Address, r.Labels, min(max(r.Shed, 0), shed.Most)
+	i.Address, i.Labels, i.Shed = r.Address, r.Labels, min(max(r.Shed, 0), shed.MaxLevel)
 	return nil
 }
 

@@ -11,7 +11,7 @@
 // texts for calls that are not commands are in note.go. gateway/console/src/deeds.ts matches some
 // of them.
 //
-// A [Gatherer] counts identical denials and reads over an interval, and then sends a limited number
+// A [Collector] counts identical denials and reads over an interval, and then sends a limited number
 // of notes. The interval grows while the calls continue, so a million rejected calls fill neither
 // the disk nor the log. The Gatherer keeps unsent notes for the next attempt. Calls beyond its
 // capacity are only counted. It also sends the events that the node has observed to the cluster's

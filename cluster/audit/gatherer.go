@@ -31,7 +31,7 @@ const (
 	sendTimeout = 5 * time.Second
 )
 
-// Config configures a [Gatherer]. All fields are required.
+// Config configures a [Collector]. All fields are required.
 type Config struct {
 	// Node is this node's ID.
 	Node string
@@ -49,9 +49,9 @@ type callKey struct {
 	code                                       hawser.Code
 }
 
-// Gatherer aggregates one node's denials and reads for the audit log. It is safe for concurrent
+// Collector aggregates one node's denials and reads for the audit log. It is safe for concurrent
 // use.
-type Gatherer struct {
+type Collector struct {
 	cfg   Config
 	tasks async.Group
 	// reads is set if reads are audited.
@@ -68,18 +68,18 @@ type Gatherer struct {
 }
 
 // Start starts a Gatherer. The caller must call Close.
-func Start(cfg Config) *Gatherer {
-	g := &Gatherer{cfg: cfg, counts: map[callKey]uint64{}}
+func Start(cfg Config) *Collector {
+	g := &Collector{cfg: cfg, counts: map[callKey]uint64{}}
 	g.tasks.Go(g.run)
 	return g
 }
 
 // Close stops the Gatherer and waits for its goroutine. Unsent data is lost.
-func (g *Gatherer) Close() { g.tasks.Close() }
+func (g *Collector) Close() { g.tasks.Close() }
 
 // run sends facts every second, and notes at an interval that doubles while every flush has notes
 // to send.
-func (g *Gatherer) run(ctx context.Context) {
+func (g *Collector) run(ctx context.Context) {
 	facts, notes := time.NewTicker(minFlushInterval), time.NewTimer(minFlushInterval)
 	defer facts.Stop()
 	defer notes.Stop()
@@ -101,20 +101,20 @@ func (g *Gatherer) run(ctx context.Context) {
 	}
 }
 
-// Tell queues an event that this node observed for the cluster's history. It does not block.
-func (g *Gatherer) Tell(f audit.Fact) {
+// RecordFact queues an event that this node observed for the cluster's history. It does not block.
+func (g *Collector) RecordFact(f audit.Fact) {
 	f.Reason = clip(f.Reason)
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	g.queueLocked(append(g.facts, f))
 }
 
-func (g *Gatherer) queueLocked(facts []audit.Fact) {
+func (g *Collector) queueLocked(facts []audit.Fact) {
 	g.facts = facts[max(len(facts)-maxFacts, 0):]
 }
 
 // sendFacts sends the queued facts, and requeues them if that fails.
-func (g *Gatherer) sendFacts(ctx context.Context) {
+func (g *Collector) sendFacts(ctx context.Context) {
 	g.mu.Lock()
 	facts := g.facts
 	g.facts = nil
@@ -133,7 +133,7 @@ func (g *Gatherer) sendFacts(ctx context.Context) {
 }
 
 // flush sends the aggregated notes, and reports whether there were any.
-func (g *Gatherer) flush(ctx context.Context) bool {
+func (g *Collector) flush(ctx context.Context) bool {
 	order, counts, more := g.take()
 	if len(order) == 0 {
 		return false
@@ -162,7 +162,7 @@ func (g *Gatherer) flush(ctx context.Context) bool {
 	return true
 }
 
-func (g *Gatherer) take() (order []callKey, counts map[callKey]uint64, more uint64) {
+func (g *Collector) take() (order []callKey, counts map[callKey]uint64, more uint64) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	order, counts, more = g.order, g.counts, g.more
@@ -170,7 +170,7 @@ func (g *Gatherer) take() (order []callKey, counts map[callKey]uint64, more uint
 	return order, counts, more
 }
 
-func (g *Gatherer) add(k callKey, n uint64) {
+func (g *Collector) add(k callKey, n uint64) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	if _, known := g.counts[k]; !known {
@@ -185,7 +185,7 @@ func (g *Gatherer) add(k callKey, n uint64) {
 
 // Ended counts a finished call if it was denied or is an audited read. req is its first request. A
 // nil Gatherer counts nothing.
-func (g *Gatherer) Ended(ctx context.Context, method string, req any, err error) {
+func (g *Collector) Ended(ctx context.Context, method string, req any, err error) {
 	if g != nil && (isDenied(err) || g.isAudited(method)) {
 		n := &audit.Note{}
 		setCaller(withSource(ctx), n)
@@ -195,7 +195,7 @@ func (g *Gatherer) Ended(ctx context.Context, method string, req any, err error)
 
 // isAudited reports whether a call is audited even if it is allowed. Exports always are, and
 // restores are if reads are audited.
-func (g *Gatherer) isAudited(method string) bool {
+func (g *Collector) isAudited(method string) bool {
 	return method == hawserv1.Archive_Export_FullMethodName || method == hawserv1.State_Restore_FullMethodName && g.reads.Load()
 }
 

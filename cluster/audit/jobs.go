@@ -18,9 +18,9 @@ import (
 // membersInterval is the interval at which the leader checks for membership changes.
 const membersInterval = time.Second
 
-// TellMembers returns the [leader.Job] that records the current members in the cluster's history.
+// RecordMembers returns the [leader.Job] that records the current members in the cluster's history.
 // The state machine computes the changes, including those since the previous leader.
-func TellMembers(members func() []audit.Member, level func() uint32) leader.Job {
+func RecordMembers(members func() []audit.Member, level func() uint32) leader.Job {
 	return func(ctx context.Context, t leader.Term) {
 		var recorded []audit.Member
 		async.Every(ctx, membersInterval, func() {
@@ -40,8 +40,8 @@ func TellMembers(members func() []audit.Member, level func() uint32) leader.Job 
 // expiryInterval is the interval at which the leader checks for expired entries.
 const expiryInterval = time.Minute
 
-// Tidy is the [leader.Job] that removes expired entries, even if no new ones are written.
-func Tidy(ctx context.Context, t leader.Term) {
+// ExpireEntries is the [leader.Job] that removes expired entries, even if no new ones are written.
+func ExpireEntries(ctx context.Context, t leader.Term) {
 	async.Every(ctx, expiryInterval, func() {
 		stale, err := isStale(t)
 		if err != nil || !stale {

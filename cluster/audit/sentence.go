@@ -39,7 +39,7 @@ func Sentence(m *audit.Moment, members ...string) string {
 	case hawser.MomentNodeBack:
 		return node(m.Node) + " answers the leader again" + after(m)
 	case hawser.MomentConditionBegan:
-		return audit.Because(condition(m, node), m.Reason)
+		return audit.WithReason(condition(m, node), m.Reason)
 	case hawser.MomentConditionEnded:
 		return condition(m, node) + ": over" + after(m)
 	case hawser.MomentLevelRaised:
@@ -77,13 +77,13 @@ func describeElection(m *audit.Moment, node func(id string) string) string {
 	}
 	switch reason, judged := strings.CutPrefix(m.Reason, "leader "+m.Other+": "); {
 	case m.Other == "":
-		return audit.Because(now+" became the leader", m.Reason)
+		return audit.WithReason(now+" became the leader", m.Reason)
 	case m.Other == m.Node:
-		return audit.Because(now+" became the leader again", m.Reason)
+		return audit.WithReason(now+" became the leader again", m.Reason)
 	case judged:
 		return now + " became the leader in place of " + before + ", because " + reason
 	default:
-		return audit.Because(now+" became the leader in place of "+before, m.Reason)
+		return audit.WithReason(now+" became the leader in place of "+before, m.Reason)
 	}
 }
 
@@ -102,7 +102,7 @@ func describeAgentEvent(m *audit.Moment) string {
 				why += " for " + formatDuration(m.Time-m.Since)
 			}
 		}
-		text := audit.Because(who+" lost "+agent, why)
+		text := audit.WithReason(who+" lost "+agent, why)
 		if m.Other != "" {
 			text += "; " + m.Other + " took over at once"
 		}
@@ -122,7 +122,7 @@ func describeAgentEvent(m *audit.Moment) string {
 		}
 		return text + ": " + m.Other + " owns the agent"
 	case hawser.MomentUnhealthy:
-		return audit.Because(who+", which owns "+agent+", is unhealthy", m.Reason)
+		return audit.WithReason(who+", which owns "+agent+", is unhealthy", m.Reason)
 	case hawser.MomentHealthy:
 		return agent + " is healthy again" + after(m)
 	case hawser.MomentDecision:
@@ -143,7 +143,7 @@ func describeDecision(agent, reason string) string {
 	if why, is := strings.CutPrefix(reason, "release"); is {
 		return agent + " was released from quarantine" + why
 	}
-	return audit.Because("decision about "+agent, reason)
+	return audit.WithReason("decision about "+agent, reason)
 }
 
 // condition returns the name of a condition, such as "disk-slow", in words.

@@ -183,10 +183,10 @@ func forwarded(ctx context.Context) context.Context {
 	return wire.OnBehalf(ctx, b)
 }
 
-// Who authenticates an HTTP request by its authorization headers and the identity of its verified
+// Authenticate authenticates an HTTP request by its authorization headers and the identity of its verified
 // certificate, which is empty if it has none. While access control is off, every caller has the
 // empty identity.
-func (g *Guard) Who(ctx context.Context, authorization []string, certificate string) (identity string, isAdmin bool, err error) {
+func (g *Guard) Authenticate(ctx context.Context, authorization []string, certificate string) (identity string, isAdmin bool, err error) {
 	if !g.Enforced() {
 		return "", false, nil
 	}
@@ -205,8 +205,8 @@ func (g *Guard) Who(ctx context.Context, authorization []string, certificate str
 }
 
 // MayReadAll reports whether an HTTP request with these credentials may read the whole cluster; see
-// [Guard.Who].
+// [Guard.Authenticate].
 func (g *Guard) MayReadAll(ctx context.Context, authorization []string, certificate string) bool {
-	identity, _, err := g.Who(ctx, authorization, certificate)
+	identity, _, err := g.Authenticate(ctx, authorization, certificate)
 	return err == nil && (identity == "" || g.current.Load().seesAll(identity))
 }

@@ -22,8 +22,8 @@ const (
 	recordInterval = time.Second
 )
 
-// Stranger is a caller that the rules would reject if they were enforced.
-type Stranger struct {
+// DeniedCaller is a caller that the rules would reject if they were enforced.
+type DeniedCaller struct {
 	Address, Instance, Identity string
 	// Action is the latest call that would be rejected, and Needed is the role that it requires.
 	Action string
@@ -40,9 +40,9 @@ type deniedCallers struct {
 	noted map[deniedKey]*deniedCaller
 }
 
-// deniedCaller is a [Stranger] that can be checked again under newer rules.
+// deniedCaller is a [DeniedCaller] that can be checked again under newer rules.
 type deniedCaller struct {
-	Stranger
+	DeniedCaller
 
 	// lacks is nil for an unauthenticated caller, which is rejected under any rules.
 	lacks func(*auth.Rules) bool
@@ -77,8 +77,8 @@ func (s *deniedCallers) record(p *policy, c *caller, row *Row, req any) {
 		s.noted = map[deniedKey]*deniedCaller{}
 	}
 	s.noted[key] = &deniedCaller{
-		Stranger: Stranger{Address: c.Address, Instance: key.instance, Identity: c.Identity, Action: row.Action, Needed: row.Role, At: now},
-		lacks:    q.lacks,
+		DeniedCaller: DeniedCaller{Address: c.Address, Instance: key.instance, Identity: c.Identity, Action: row.Action, Needed: row.Role, At: now},
+		lacks:        q.lacks,
 	}
 }
 
@@ -93,17 +93,17 @@ func (s *deniedCallers) dropOldestLocked() {
 	delete(s.noted, oldest)
 }
 
-// Strangers returns the callers of the last hour that the current rules would reject, newest first.
-func (g *Guard) Strangers() []Stranger {
+// DeniedCallers returns the callers of the last hour that the current rules would reject, newest first.
+func (g *Guard) DeniedCallers() []DeniedCaller {
 	p, now := g.current.Load(), time.Now()
 	g.denied.mu.Lock()
 	defer g.denied.mu.Unlock()
-	var list []Stranger
+	var list []DeniedCaller
 	for _, s := range g.denied.noted {
 		if now.Sub(s.At) < deniedTTL && (s.lacks == nil || s.lacks(p.rules)) {
-			list = append(list, s.Stranger)
+			list = append(list, s.DeniedCaller)
 		}
 	}
-	slices.SortFunc(list, func(a, b Stranger) int { return b.At.Compare(a.At) })
+	slices.SortFunc(list, func(a, b DeniedCaller) int { return b.At.Compare(a.At) })
 	return list
 }

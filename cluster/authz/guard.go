@@ -132,8 +132,8 @@ var errOff = &hawser.Error{
 		"give \"hawser access enable\" at a node that only its own machine reaches, or start this one with --insecure until then",
 }
 
-// CheckMayEnd returns an error if access control must not be turned off.
-func (g *Guard) CheckMayEnd() error {
+// CheckMayDisable returns an error if access control must not be turned off.
+func (g *Guard) CheckMayDisable() error {
 	if !g.required.Load() {
 		return nil
 	}

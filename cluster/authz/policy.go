@@ -41,9 +41,9 @@ func newPolicy(r *access.Record) *policy {
 	return p
 }
 
-// Ending returns the tokens that will expire and have no replacement, without their IDs. The caller
+// ExpiringTokens returns the tokens that will expire and have no replacement, without their IDs. The caller
 // must not modify the slice.
-func (g *Guard) Ending() []condition.Token { return g.current.Load().ending }
+func (g *Guard) ExpiringTokens() []condition.Token { return g.current.Load().ending }
 
 // checkProof returns an error unless the caller is authenticated.
 func (p *policy) checkProof(c *caller, now time.Time) error {

@@ -31,7 +31,7 @@ func (g *Guard) Stream(stream grpc.ServerStream, method string, handle func(grpc
 	}
 	ctx, end := context.WithCancelCause(stream.Context())
 	defer end(nil)
-	s := &guardedStream{ServerStream: wire.Within(ctx, stream), guard: g, caller: c, method: method, end: end}
+	s := &guardedStream{ServerStream: wire.StreamWithContext(ctx, stream), guard: g, caller: c, method: method, end: end}
 	defer g.removeStream(s)
 	err := handle(s)
 	if refusal := s.refusal(); refusal != nil {

@@ -89,7 +89,7 @@ func (s *Schedule) purgeNextArchive(ctx context.Context, l listing, isCurrent bo
 		return false, err
 	}
 	f := r.left[0]
-	purge := backupstore.Purge{Secrets: secrets, Rest: s.cfg.Rest, Gone: func(of snapshot.Header, agent hawser.AgentID) (bool, error) {
+	purge := backupstore.Purge{Secrets: secrets, Pause: s.cfg.Rest, Gone: func(of snapshot.Header, agent hawser.AgentID) (bool, error) {
 		return purges.Purged(agent, of.Revision)
 	}}
 	made, err := purge.In(ctx, s.cfg.To, f)

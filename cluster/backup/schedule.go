@@ -274,12 +274,12 @@ func (s *Schedule) list(ctx context.Context) (l listing, unfinished []backupstor
 }
 
 // checkDue records whether an archive is due, and reports whether the newest archive is old but
-// still up to date. Until the location holds backupstore.Spared archives, an archive is due even if
+// still up to date. Until the location holds backupstore.MinKept archives, an archive is due even if
 // the data is unchanged, so that no cluster depends on a single file.
 func (s *Schedule) checkDue(ctx context.Context, l listing) (isCurrent bool, err error) {
 	newest := l.newest()
 	isOld := newest.Name == "" || l.now.Sub(newest.At) >= s.cfg.Every
-	if isOld && len(l.past) >= backupstore.Spared && (s.due.IsZero() || newest.Name != s.Status().Newest.Name) {
+	if isOld && len(l.past) >= backupstore.MinKept && (s.due.IsZero() || newest.Name != s.Status().Newest.Name) {
 		isCurrent, err = s.isCurrent(ctx, newest)
 	}
 	s.recordNewest(newest, l.now, isCurrent)

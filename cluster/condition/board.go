@@ -73,10 +73,10 @@ type Condition struct {
 // Board tracks the active conditions. It is safe for concurrent use.
 type Board struct {
 	log *slog.Logger
-	// Told is an optional callback for each condition that is logged as begun or ended. Set it
-	// before the first call to [Board.Tell]. It runs with the board locked, so it must return
+	// OnChange is an optional callback for each condition that is logged as begun or ended. Set it
+	// before the first call to [Board.Report]. It runs with the board locked, so it must return
 	// quickly.
-	Told func(c Condition, ended bool)
+	OnChange func(c Condition, ended bool)
 
 	mu         sync.Mutex
 	conditions map[key]*state
@@ -96,8 +96,8 @@ type state struct {
 // NewBoard returns an empty Board.
 func NewBoard(log *slog.Logger) *Board { return &Board{log: log, conditions: map[key]*state{}} }
 
-// Tell reports all current findings of kind k. Each node may appear at most once.
-func (b *Board) Tell(k Kind, found ...Finding) {
+// Report reports all current findings of kind k. Each node may appear at most once.
+func (b *Board) Report(k Kind, found ...Finding) {
 	now := time.Now()
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -142,8 +142,8 @@ func (b *Board) seenLocked(k Kind, f Finding, now time.Time) {
 }
 
 func (b *Board) notifyLocked(s *state, ended bool) {
-	if b.Told != nil {
-		b.Told(s.Condition, ended)
+	if b.OnChange != nil {
+		b.OnChange(s.Condition, ended)
 	}
 }
 
@@ -159,8 +159,8 @@ func (b *Board) Forget(k Kind) {
 	}
 }
 
-// Holds returns the active conditions, sorted by name and node.
-func (b *Board) Holds() []Condition {
+// Active returns the active conditions, sorted by name and node.
+func (b *Board) Active() []Condition {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	var all []Condition

@@ -67,9 +67,9 @@ func parseCommitIndexFile(b []byte) *commitIndexFile {
 	return file
 }
 
-// ReadFloor returns the index and term of the newest entry that the replica in the data directory
+// ReadCommitIndex returns the index and term of the newest entry that the replica in the data directory
 // dir has known to be committed, or zeros if they are unknown.
-func ReadFloor(files disk.FS, dir string) (index, term uint64) {
+func ReadCommitIndex(files disk.FS, dir string) (index, term uint64) {
 	b, err := disk.ReadFile(files, filepath.Join(dir, commitFileName))
 	if err != nil {
 		return 0, 0
@@ -78,9 +78,9 @@ func ReadFloor(files disk.FS, dir string) (index, term uint64) {
 	return id.index, id.term
 }
 
-// FloorContradicts reports whether the replica in the data directory dir has a committed entry that
+// CommittedContradicts reports whether the replica in the data directory dir has a committed entry that
 // conflicts with the given entry, which was committed elsewhere. See [Replica.Contradicts].
-func FloorContradicts(files disk.FS, dir string, index, term uint64) bool {
+func CommittedContradicts(files disk.FS, dir string, index, term uint64) bool {
 	b, err := disk.ReadFile(files, filepath.Join(dir, commitFileName))
 	if err != nil {
 		return false

@@ -65,7 +65,7 @@ func TestCommitIndexFile_SurvivesRestart(t *testing.T) {
 	if err := f.Close(); err != nil {
 		t.Fatal(err)
 	}
-	if index, term := ReadFloor(disk.OS, dir); index != 20 || term != 1026 {
+	if index, term := ReadCommitIndex(disk.OS, dir); index != 20 || term != 1026 {
 		t.Errorf("entry %d of term %d", index, term)
 	}
 	if f, err = openCommitIndexFile(disk.OS, dir); err != nil {

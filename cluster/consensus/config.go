@@ -72,7 +72,7 @@ type Config struct {
 	// OnAppend receives the duration of each log append, including the sync. It must return
 	// quickly. May be nil.
 	OnAppend func(took time.Duration)
-	// OnSwapped is called by [Adopt] after the state machine's state is replaced. May be nil.
+	// OnSwapped is called by [InstallCheckpoint] after the state machine's state is replaced. May be nil.
 	OnSwapped func()
 	// OnLeadership receives every leadership change, in order, on a single goroutine. It must
 	// return quickly. May be nil.
@@ -80,11 +80,11 @@ type Config struct {
 	// OnConfiguration receives the latest configuration after a change, on the same goroutine as
 	// OnLeadership. May be nil.
 	OnConfiguration func(Configuration)
-	// Sound returns an error if the state machine's state must not be sent to another replica. If
+	// CheckHealthy returns an error if the state machine's state must not be sent to another replica. If
 	// Sound is nil, the state may always be sent.
-	Sound func() error
+	CheckHealthy func() error
 	// OnOffer is called while the leader's log no longer contains the entries that this replica
-	// needs. The owner should then fetch a checkpoint and call [Adopt]. OnOffer returns true once
+	// needs. The owner should then fetch a checkpoint and call [InstallCheckpoint]. OnOffer returns true once
 	// that is done, which is the leader's only signal to resume from the end of this replica's log.
 	// OnOffer may be called concurrently and must return quickly. May be nil.
 	OnOffer func() (adopted bool)

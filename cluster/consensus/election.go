@@ -13,8 +13,8 @@ import (
 	hawser "github.com/hawserdb/hawser"
 )
 
-// Standing is a snapshot of a replica's election state.
-type Standing struct {
+// ElectionState is a snapshot of a replica's election state.
+type ElectionState struct {
 	Term uint64
 	// Leader is the ID of the known leader, which may be this replica, or "" if there is none.
 	Leader string
@@ -24,11 +24,11 @@ type Standing struct {
 	Contact time.Time
 }
 
-// Standing returns the replica's election state. The term, leader and role are consistent with each
+// ElectionState returns the replica's election state. The term, leader and role are consistent with each
 // other. Contact is read afterwards.
-func (r *Replica) Standing() Standing {
+func (r *Replica) ElectionState() ElectionState {
 	instance := r.raft.Load()
-	var s Standing
+	var s ElectionState
 	for {
 		s.Term, s.Leader = instance.CurrentTerm(), r.Leader()
 		s.Leads, s.Candidate = r.isLeading(), instance.State() == raft.Candidate
@@ -69,7 +69,7 @@ const campaignTimeout = 100 * time.Millisecond
 func (r *Replica) Campaign(ctx context.Context, term uint64) error {
 	const op = "stand for election"
 	self, member := r.member(r.cfg.ID)
-	switch standing := r.Standing(); {
+	switch standing := r.ElectionState(); {
 	case r.failStop.Err() != nil:
 		return &hawser.Error{Code: hawser.CodeUnavailable, Op: op, Key: r.cfg.ID, Msg: "this node stopped"}
 	case !member || !self.Voter:

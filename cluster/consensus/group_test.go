@@ -228,7 +228,9 @@ func (g *group) fetch(m, from *member) {
 		g.t.Fatal(err)
 	}
 	cfg := m.replica.cfg
-	g.end(m.id, func(machine *fsm.Machine) error { return errors.Join(Adopt(cfg, dir, meta), machine.Close()) })
+	g.end(m.id, func(machine *fsm.Machine) error {
+		return errors.Join(InstallCheckpoint(cfg, dir, meta), machine.Close())
+	})
 	m.adopted.Store(true)
 	g.start(m.id)
 }

@@ -16,11 +16,11 @@ import (
 	"github.com/hawserdb/hawser/internal/storage/disk"
 )
 
-// ErrNotNeeded is returned by [Adopt] if the replica already has the contents of the checkpoint.
+// ErrNotNeeded is returned by [InstallCheckpoint] if the replica already has the contents of the checkpoint.
 // Nothing was changed.
 var ErrNotNeeded = errors.New("the replica has what the checkpoint holds")
 
-// Adopt installs the complete checkpoint in dir as the state machine's state, and resets the log to
+// InstallCheckpoint installs the complete checkpoint in dir as the state machine's state, and resets the log to
 // continue after it. The checkpoint must be verified and on the same file system. No replica may be
 // open on cfg.Dir, because raft must restart to see the change. Adopt calls no callback except
 // cfg.OnSwapped, and does not use cfg.Streams.
@@ -30,7 +30,7 @@ var ErrNotNeeded = errors.New("the replica has what the checkpoint holds")
 // point, Open either finds the old state or finishes the install. Fatal errors are *halt.Error
 // values. After any other error the state machine keeps its old state, and dir may have been
 // removed.
-func Adopt(cfg Config, dir string, meta fsm.Meta) error {
+func InstallCheckpoint(cfg Config, dir string, meta fsm.Meta) error {
 	cfg = cfg.withDefaults()
 	r := &Replica{cfg: cfg, logger: cfg.Logger}
 	r.failStop = newFailStop(cfg.FS, cfg.Dir, cfg.Timeouts.Hang, cfg.Logger, func(error) {})
@@ -123,15 +123,15 @@ func (r *Replica) checkAdoptable(meta fsm.Meta) error {
 	return nil
 }
 
-// Found bootstraps a new cluster from the complete checkpoint in the directory checkpoint. The only
+// BootstrapFromCheckpoint bootstraps a new cluster from the complete checkpoint in the directory checkpoint. The only
 // member is the replica cfg.ID, in the new directory cfg.Dir. The state machine must be empty and
 // on the same file system as the checkpoint. The index and term continue from the checkpoint's.
-// Found returns the same errors as [Adopt], and the directory is unusable after an error.
-func Found(cfg Config, checkpoint string, meta fsm.Meta) error {
+// Found returns the same errors as [InstallCheckpoint], and the directory is unusable after an error.
+func BootstrapFromCheckpoint(cfg Config, checkpoint string, meta fsm.Meta) error {
 	self := raft.Server{Suffrage: raft.Voter, ID: raft.ServerID(cfg.ID), Address: raft.ServerAddress(cfg.ID)}
 	meta.Configuration = raft.EncodeConfiguration(raft.Configuration{Servers: []raft.Server{self}})
 	meta.ConfigurationIndex = meta.Index
-	return Adopt(cfg, checkpoint, meta)
+	return InstallCheckpoint(cfg, checkpoint, meta)
 }
 
 // ConfigurationOf returns the cluster configuration recorded in meta.

@@ -69,7 +69,7 @@ func adopting(t *testing.T, kind string, stale uint64) (g *group, adopt func(dir
 			t.Fatal(err)
 		}
 		defer func() { _ = m.Discard() }()
-		return Adopt(Config{
+		return InstallCheckpoint(Config{
 			ID: "A", Dir: a.dir, LogStore: kind, Machine: m, Logger: testLogger(t), Retention: Retention{SegmentBytes: 1 << 20},
 			afterStep: func(step string) error {
 				if step == cut {
@@ -199,7 +199,7 @@ func TestReplica_LeaderResumesAfterSkippedInstall(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if first, _ := leader.replica.Reach(); first < 10 || first > meta.Index {
+	if first, _ := leader.replica.LogRange(); first < 10 || first > meta.Index {
 		t.Fatalf("the log begins at %d, the checkpoint is at %d", first, meta.Index)
 	}
 	g.propose(leader, 5, 10) // so that the leader offers a different checkpoint
@@ -207,7 +207,7 @@ func TestReplica_LeaderResumesAfterSkippedInstall(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	err = Adopt(Config{ID: "n3", Dir: away.dir, Machine: m, Logger: testLogger(t), Retention: Retention{SegmentBytes: 1 << 20}}, dir, meta)
+	err = InstallCheckpoint(Config{ID: "n3", Dir: away.dir, Machine: m, Logger: testLogger(t), Retention: Retention{SegmentBytes: 1 << 20}}, dir, meta)
 	if err := errors.Join(err, m.Close()); err != nil {
 		t.Fatal(err)
 	}
@@ -237,7 +237,7 @@ func TestReplica_StoresNoEntryThatItsCheckpointHas(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	err = Adopt(Config{ID: away.id, Dir: away.dir, Machine: m, Logger: testLogger(t), Retention: Retention{SegmentBytes: 1 << 20}}, dir, meta)
+	err = InstallCheckpoint(Config{ID: away.id, Dir: away.dir, Machine: m, Logger: testLogger(t), Retention: Retention{SegmentBytes: 1 << 20}}, dir, meta)
 	if err := errors.Join(err, m.Close()); err != nil {
 		t.Fatal(err)
 	}
@@ -261,7 +261,7 @@ func TestReplica_HoldKeepsTheLog(t *testing.T) {
 	if err := f.replica.Snapshot(); err != nil {
 		t.Fatal(err)
 	}
-	if first, _ := f.replica.Reach(); first > 10 {
+	if first, _ := f.replica.LogRange(); first > 10 {
 		t.Errorf("the log begins at %d, entry 10 was held", first)
 	}
 	f.replica.holds.set("new", hold{})
@@ -270,7 +270,7 @@ func TestReplica_HoldKeepsTheLog(t *testing.T) {
 	if err := f.replica.Snapshot(); err != nil {
 		t.Fatal(err)
 	}
-	if first, _ := f.replica.Reach(); first <= 10 {
+	if first, _ := f.replica.LogRange(); first <= 10 {
 		t.Errorf("the log begins at %d, nothing is held", first)
 	}
 }

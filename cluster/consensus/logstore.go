@@ -187,7 +187,7 @@ func (s *logStore) StoreLogs(logs []*raft.Log) error {
 		if err := s.backend.StoreLogs(pointers); err != nil {
 			return err
 		}
-		s.failStop.disk.Returned()
+		s.failStop.disk.RecordCompletion()
 		if isSmallAppend(logs) {
 			s.failStop.disk.Pacer.Committed(time.Since(began))
 		}

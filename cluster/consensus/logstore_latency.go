@@ -79,7 +79,7 @@ func (p *appendLatency) disk() Disk {
 	p.rotateLocked(time.Now())
 	d := Disk{Append: took, Slowest: max(took, p.slowest[0], p.slowest[1])}
 	if !p.began.IsZero() && p.progress != nil {
-		d.Stuck = p.progress.Quiet(p.began)
+		d.Stuck = p.progress.StalledFor(p.began)
 	}
 	return d
 }

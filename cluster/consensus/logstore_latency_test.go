@@ -52,7 +52,7 @@ func TestAppendLatency_Disk(t *testing.T) {
 		end := p.begin()
 		time.Sleep(3 * time.Second)
 		want(Disk{Append: 3 * time.Second, Slowest: 3 * time.Second, Stuck: 3 * time.Second})
-		p.progress.Returned() // of another file
+		p.progress.RecordCompletion() // of another file
 		time.Sleep(time.Second)
 		want(Disk{Append: 4 * time.Second, Slowest: 4 * time.Second, Stuck: time.Second})
 		end()

@@ -38,7 +38,7 @@ func (r *Replica) Bootstrap(voters []string) error {
 	if err == nil {
 		// No other node can campaign yet, so skip raft's wait for a leader. If this fails, raft
 		// campaigns after its timeout.
-		_ = r.Campaign(ctx, r.Standing().Term)
+		_ = r.Campaign(ctx, r.ElectionState().Term)
 	}
 	return r.changeError("bootstrap", r.cfg.ID, err)
 }

@@ -45,7 +45,7 @@ type snapshotStore struct {
 
 // newSnapshotStore returns a snapshotStore, and removes the files left by an interrupted transfer.
 func newSnapshotStore(cfg Config) (*snapshotStore, error) {
-	s := &snapshotStore{files: cfg.FS, machine: cfg.Machine, keys: cfg.Keys, checkHealthy: cfg.Sound, send: filepath.Join(cfg.Dir, sendDir)}
+	s := &snapshotStore{files: cfg.FS, machine: cfg.Machine, keys: cfg.Keys, checkHealthy: cfg.CheckHealthy, send: filepath.Join(cfg.Dir, sendDir)}
 	return s, errors.Join(s.close(), s.files.RemoveAll(filepath.Join(cfg.Dir, installDir)))
 }
 
@@ -260,9 +260,9 @@ func (r *Replica) Hold(member string, index uint64) {
 	}
 }
 
-// Reach returns the range of entries that the replica can send to others. If the log is empty,
+// LogRange returns the range of entries that the replica can send to others. If the log is empty,
 // first is 0 and last is the applied index.
-func (r *Replica) Reach() (first, last uint64) {
+func (r *Replica) LogRange() (first, last uint64) {
 	first, last = r.logs.bounds()
 	return first, max(last, r.appliedIndex())
 }

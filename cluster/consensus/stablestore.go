@@ -187,7 +187,7 @@ func (s *stableStore) writeLocked(next hardState) error {
 		if err := s.db.Set(recordKey, next.encode()); err != nil {
 			return err
 		}
-		s.failStop.disk.Returned()
+		s.failStop.disk.RecordCompletion()
 		s.state = next
 		return nil
 	})

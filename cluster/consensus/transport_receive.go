@@ -135,7 +135,7 @@ var errFetching = errors.New("this node fetches a checkpoint itself")
 
 // answerOffer answers a leader whose log no longer contains the entries that this replica needs;
 // see transport.InstallSnapshot. Raft never sees the request. The replica fetches a checkpoint
-// itself and installs it with [Adopt]. A successful response makes the leader continue with
+// itself and installs it with [InstallCheckpoint]. A successful response makes the leader continue with
 // entries. A response in the leader's term with neither success nor an error would request the
 // checkpoint data, so answerOffer never sends one.
 func (t *transport) answerOffer(rpc raft.RPC, req *raft.InstallSnapshotRequest) {

@@ -393,10 +393,10 @@ func (c *Checker) resend(ctx context.Context, node string, own fsm.Mark) {
 	}
 }
 
-// Vet compares a state that this node is about to install with the digests of the given nodes, and
+// VerifyCheckpoint compares a state that this node is about to install with the digests of the given nodes, and
 // returns an error if any differs. Installing a state also installs its digest, for which this node
 // would later vote.
-func (c *Checker) Vet(ctx context.Context, nodes []string, state fsm.Marks) (err error) {
+func (c *Checker) VerifyCheckpoint(ctx context.Context, nodes []string, state fsm.Marks) (err error) {
 	for got := range c.exchange(ctx, nodes, state.Checked) {
 		if got.Value.known && got.Value.digest != state.Checked.Digest {
 			err = errors.Join(err, fmt.Errorf("after log entry %d it is not what node %s has", state.Checked.Index, got.Node))

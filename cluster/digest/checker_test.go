@@ -406,7 +406,9 @@ func TestChecker(t *testing.T) {
 			good, bad := g.nodes[0].marks, g.nodes[0].marks
 			bad.Checked.Digest++
 			unknown := fsm.Marks{Checked: mark(1<<40, "from elsewhere")}
-			vet := func(m fsm.Marks) error { return g.nodes[2].checker.Vet(g.t.Context(), []string{"n1", "n2"}, m) }
+			vet := func(m fsm.Marks) error {
+				return g.nodes[2].checker.VerifyCheckpoint(g.t.Context(), []string{"n1", "n2"}, m)
+			}
 			if err := errors.Join(vet(good), vet(unknown)); err != nil {
 				g.t.Error(err)
 			}

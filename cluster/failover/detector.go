@@ -35,7 +35,7 @@ type Config struct {
 	Self string
 	// These functions return this node's Raft status, its last log entry, and the voters of its
 	// latest configuration.
-	Standing  func() consensus.Standing
+	Standing  func() consensus.ElectionState
 	LastEntry func() (term, index uint64)
 	Voters    func() []string
 	// Fetching reports whether the node is fetching another node's state.
@@ -46,7 +46,7 @@ type Config struct {
 	Answered func(id string) float64
 	// Dial opens a liveness connection to a node. Refused reports whether a Dial error means that
 	// no process is listening.
-	Dial    func(ctx context.Context, id string) (Line, error)
+	Dial    func(ctx context.Context, id string) (LivenessConn, error)
 	Refused func(error) bool
 	// Ping returns nil when the process of a node answers.
 	Ping func(ctx context.Context, id string) error
@@ -73,7 +73,7 @@ type Detector struct {
 	stage     policy.Move // last move that was logged
 
 	mu             sync.Mutex
-	line           policy.Line // state of the connection to the current target
+	line           policy.ConnState // state of the connection to the current target
 	of             target
 	mute           time.Time // first ping since the last answer, or zero
 	faltered       time.Time // when pings were last delayed too long, or zero
@@ -106,8 +106,8 @@ func (d *Detector) Notes() []string {
 	return d.notes
 }
 
-// Stood returns the reason why this node campaigned in the last few seconds, or "" if it did not.
-func (d *Detector) Stood() string {
+// CampaignReason returns the reason why this node campaigned in the last few seconds, or "" if it did not.
+func (d *Detector) CampaignReason() string {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	if time.Since(d.attempted) > pingDelayWindow {
@@ -119,7 +119,7 @@ func (d *Detector) Stood() string {
 // Answer returns this node's reply to a node that suspects the given leader of the given term.
 func (d *Detector) Answer(leader string, term uint64) policy.Answer {
 	e := d.electorate(d.cfg.Standing())
-	suspects, reason := e.Shares(leader, term)
+	suspects, reason := e.Agrees(leader, term)
 	return policy.Answer{
 		Voter: d.cfg.Self, Term: e.Term, Suspects: suspects, Reason: reason, Log: d.log(), MayLead: e.MayLead(), Stands: e.Stands(),
 	}
@@ -145,7 +145,7 @@ func (d *Detector) check(ctx context.Context) time.Duration {
 	standing := d.cfg.Standing()
 	d.follow(ctx, target{standing.Leader, standing.Term})
 	e := d.electorate(standing)
-	d.pingIfDoubtful(ctx, e.Sight)
+	d.pingIfDoubtful(ctx, e.LeaderView)
 	election := policy.Elect(e)
 	if election.Move == policy.Ask {
 		e.Log, e.Answers, e.Asked = d.log(), d.ask(ctx, e), true
@@ -160,8 +160,8 @@ func (d *Detector) check(ctx context.Context) time.Duration {
 }
 
 // electorate collects the inputs that are available without polling other nodes.
-func (d *Detector) electorate(s consensus.Standing) policy.Electorate {
-	e := policy.Electorate{Voters: d.cfg.Voters(), Fetching: d.cfg.Fetching()}
+func (d *Detector) electorate(s consensus.ElectionState) policy.ElectionInput {
+	e := policy.ElectionInput{Voters: d.cfg.Voters(), Fetching: d.cfg.Fetching()}
 	e.Self, e.Leader, e.Term = d.cfg.Self, s.Leader, s.Term
 	switch {
 	case s.Leads:
@@ -196,7 +196,7 @@ func (d *Detector) electorate(s consensus.Standing) policy.Electorate {
 }
 
 // othersAnswer reports whether this node is well connected to a majority that excludes the leader.
-func (d *Detector) othersAnswer(e policy.Electorate) bool {
+func (d *Detector) othersAnswer(e policy.ElectionInput) bool {
 	well := 1
 	for _, v := range e.Voters {
 		if v != e.Self && v != e.Leader && d.cfg.Liveness(v) == policy.Alive && d.cfg.Answered(v) >= policy.WellAnswered {
@@ -220,7 +220,7 @@ func (d *Detector) agreedFor() time.Duration {
 
 // ask polls the other voters, except the leader. A voter that does not answer counts as
 // disagreeing.
-func (d *Detector) ask(ctx context.Context, e policy.Electorate) (answers []policy.Answer) {
+func (d *Detector) ask(ctx context.Context, e policy.ElectionInput) (answers []policy.Answer) {
 	for a := range async.PollEach(ctx, askTimeout, async.Except(e.Voters, e.Self, e.Leader), func(ctx context.Context, voter string) (policy.Answer, error) {
 		return d.cfg.Ask(ctx, voter, e.Leader, e.Term)
 	}) {
@@ -234,7 +234,7 @@ func (d *Detector) ask(ctx context.Context, e policy.Electorate) (answers []poli
 
 // record tracks the duration of the suspicion and of the agreement, logs each escalation, and updates
 // the notes.
-func (d *Detector) record(e policy.Electorate, election policy.Election) {
+func (d *Detector) record(e policy.ElectionInput, election policy.Election) {
 	now := time.Now()
 	if suspects, _ := e.Suspects(); !suspects {
 		d.since, d.stage = time.Time{}, policy.Stay
@@ -256,7 +256,7 @@ func (d *Detector) record(e policy.Electorate, election policy.Election) {
 	d.notes = election.Notes
 }
 
-func (d *Detector) campaign(ctx context.Context, e policy.Electorate) {
+func (d *Detector) campaign(ctx context.Context, e policy.ElectionInput) {
 	d.mu.Lock()
 	d.attempted, d.campaignReason = time.Now(), strings.Join(d.notes, "; ")
 	d.mu.Unlock()

@@ -30,7 +30,7 @@ type world struct {
 	beating  bool // Raft has continuous contact
 	mute     bool
 	agrees   bool
-	standing consensus.Standing
+	standing consensus.ElectionState
 	attempts []time.Time
 	pings    int
 }
@@ -48,7 +48,7 @@ func (l *fakeLine) Close()                { l.once.Do(func() { close(l.done) }) 
 func newWorld() *world {
 	return &world{
 		boot: 1, gossip: policy.Alive, beating: true, agrees: true,
-		standing: consensus.Standing{Term: 5, Leader: "n1"},
+		standing: consensus.ElectionState{Term: 5, Leader: "n1"},
 	}
 }
 
@@ -73,7 +73,7 @@ func (w *world) start(t *testing.T) *Detector {
 	d := New(Config{
 		Self: "n2", Voters: func() []string { return []string{"n1", "n2", "n3"} }, Fetching: func() bool { return false },
 		Logger: slog.New(slog.DiscardHandler), LastEntry: func() (uint64, uint64) { return 5, 100 },
-		Standing: func() (s consensus.Standing) {
+		Standing: func() (s consensus.ElectionState) {
 			w.do(func() {
 				s = w.standing
 				if s.Contact = w.contact; w.beating {
@@ -92,7 +92,7 @@ func (w *world) start(t *testing.T) *Detector {
 			})
 			return part
 		},
-		Dial: func(_ context.Context, id string) (Line, error) {
+		Dial: func(_ context.Context, id string) (LivenessConn, error) {
 			w.mu.Lock()
 			defer w.mu.Unlock()
 			if id != "n1" {

@@ -5,7 +5,7 @@
 // election.
 //
 // Raft's timeouts stay long, so that a disk that stalls for a second causes no election. Fast
-// detection uses other signals. Every node keeps an idle liveness connection ([Line]) to the
+// detection uses other signals. Every node keeps an idle liveness connection ([LivenessConn]) to the
 // leader. When the leader's process dies, the connection closes immediately, and a new dial finds
 // no listener or a different process. A frozen or partitioned host leaves the connection open. In
 // that case gossip, Raft's last contact and pings on the peer port must all agree. The pure

@@ -22,8 +22,8 @@ const (
 	pingTimeout = 300 * time.Millisecond
 )
 
-// Line is an idle connection to the process of another node.
-type Line interface {
+// LivenessConn is an idle connection to the process of another node.
+type LivenessConn interface {
 	// Done returns a channel that is closed when the connection ends.
 	Done() <-chan struct{}
 	// BootID distinguishes the remote process from other processes of the same node.
@@ -42,7 +42,7 @@ func (d *Detector) follow(ctx context.Context, to target) {
 	}
 	d.watched = to
 	d.mu.Lock()
-	d.of, d.line, d.mute, d.faltered = to, policy.LineNone, time.Time{}, time.Time{}
+	d.of, d.line, d.mute, d.faltered = to, policy.ConnNone, time.Time{}, time.Time{}
 	d.mu.Unlock()
 	if to.leader == "" || to.leader == d.cfg.Self {
 		return
@@ -61,13 +61,13 @@ func (d *Detector) maintainConn(ctx context.Context, to target) {
 		switch {
 		case err == nil && !known:
 			leading, known = line.BootID(), true
-			d.setConnState(to, policy.LineUp)
+			d.setConnState(to, policy.ConnUp)
 		case err == nil && line.BootID() != leading:
-			d.setConnState(to, policy.LineRestarted)
+			d.setConnState(to, policy.ConnRestarted)
 		case err == nil:
-			d.setConnState(to, policy.LineUp)
+			d.setConnState(to, policy.ConnUp)
 		case known && d.cfg.Refused(err):
-			d.setConnState(to, policy.LineRefused)
+			d.setConnState(to, policy.ConnRefused)
 		}
 		if err != nil {
 			async.Sleep(ctx, redialPause)
@@ -79,27 +79,27 @@ func (d *Detector) maintainConn(ctx context.Context, to target) {
 		case <-ctx.Done():
 		}
 		line.Close()
-		d.setConnState(to, policy.LineNone)
+		d.setConnState(to, policy.ConnNone)
 		if time.Since(opened) < redialPause { // the peer accepts and closes immediately
 			async.Sleep(ctx, redialPause)
 		}
 	}
 }
 
-func (d *Detector) dial(ctx context.Context, leader string) (Line, error) {
+func (d *Detector) dial(ctx context.Context, leader string) (LivenessConn, error) {
 	ctx, cancel := context.WithTimeout(ctx, dialTimeout)
 	defer cancel()
 	return d.cfg.Dial(ctx, leader)
 }
 
-func (d *Detector) setConnState(to target, line policy.Line) {
+func (d *Detector) setConnState(to target, line policy.ConnState) {
 	d.mu.Lock()
 	changed := d.of == to && d.line != line
 	if changed {
 		d.line = line
 	}
 	d.mu.Unlock()
-	if changed && line > policy.LineUp {
+	if changed && line > policy.ConnUp {
 		d.signal()
 	}
 }
@@ -113,7 +113,7 @@ func (d *Detector) signal() {
 
 // pingIfDoubtful pings a leader that has had no recent Raft contact or has a poor network. At most
 // one ping is in flight.
-func (d *Detector) pingIfDoubtful(ctx context.Context, s policy.Sight) {
+func (d *Detector) pingIfDoubtful(ctx context.Context, s policy.LeaderView) {
 	to := target{s.Leader, s.Term}
 	doubtful := s.Poor() || to.leader != "" && to.leader != d.cfg.Self && (!s.Heard || s.Silent > pingAfter)
 	d.mu.Lock()

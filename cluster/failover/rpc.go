@@ -16,8 +16,8 @@ import (
 type RPCClient struct{ Port *peer.Port }
 
 // Dial opens a liveness connection to the node with the given ID.
-func (c RPCClient) Dial(ctx context.Context, id string) (Line, error) {
-	conn, err := c.Port.DialLine(ctx, id)
+func (c RPCClient) Dial(ctx context.Context, id string) (LivenessConn, error) {
+	conn, err := c.Port.DialLiveness(ctx, id)
 	if err != nil {
 		return nil, err
 	}

@@ -189,11 +189,11 @@ func (a *Admission) Stream(srv any, stream grpc.ServerStream, info *grpc.StreamS
 // must run after the caller has been authenticated.
 func (a *Admission) FairShare() grpc.StreamServerInterceptor {
 	const weight = 9 // a single identity gets up to nine tenths
-	semaphores := map[*atomic.Int64]*flowcontrol.Places{&a.watches: flowcontrol.NewPlaces(maxWatches, weight), &a.keepAlives: flowcontrol.NewPlaces(maxKeepAlives, weight)}
+	semaphores := map[*atomic.Int64]*flowcontrol.FairSemaphore{&a.watches: flowcontrol.NewFairSemaphore(maxWatches, weight), &a.keepAlives: flowcontrol.NewFairSemaphore(maxKeepAlives, weight)}
 	return func(srv any, stream grpc.ServerStream, info *grpc.StreamServerInfo, handler grpc.StreamHandler) error {
 		counter, _ := a.longLived(info.FullMethod)
 		if p, identity := semaphores[counter], auth.From(stream.Context()).Identity; p != nil && identity != "" {
-			if !p.Take(identity, 1) {
+			if !p.TryAcquire(identity, 1) {
 				return errTooManyStreams
 			}
 			defer p.Release(identity, 1)

@@ -270,7 +270,7 @@ func TestAdmission_CallsInExchanges(t *testing.T) {
 func TestAdmission_SharesStreams(t *testing.T) {
 	shares, info := (&Admission{}).FairShare(), &grpc.StreamServerInfo{FullMethod: hawserv1.Coordination_KeepAlive_FullMethodName}
 	open := func(identity string, meanwhile func() error) error {
-		stream := wire.Within(auth.With(t.Context(), auth.Caller{Identity: identity}), nil)
+		stream := wire.StreamWithContext(auth.With(t.Context(), auth.Caller{Identity: identity}), nil)
 		return shares(nil, stream, info, func(any, grpc.ServerStream) error { return meanwhile() })
 	}
 	opened := 0

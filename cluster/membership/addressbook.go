@@ -8,17 +8,17 @@ import (
 	"strings"
 )
 
-// Book maps members to their peer addresses. It is stored in the node's [State], so that a
+// AddressBook maps members to their peer addresses. It is stored in the node's [State], so that a
 // restarted node finds the other members without gossip.
-type Book struct {
+type AddressBook struct {
 	store Store
 }
 
-// NewBook returns the address book that is kept in store.
-func NewBook(store Store) *Book { return &Book{store: store} }
+// NewAddressBook returns the address book that is kept in store.
+func NewAddressBook(store Store) *AddressBook { return &AddressBook{store: store} }
 
 // Resolve returns the peer address of the node id, and whether it is known.
-func (b *Book) Resolve(id string) (string, bool) {
+func (b *AddressBook) Resolve(id string) (string, bool) {
 	for _, a := range b.store.State().Book {
 		if a.ID == id {
 			return a.Peer, true
@@ -28,10 +28,10 @@ func (b *Book) Resolve(id string) (string, bool) {
 }
 
 // Addresses returns all known addresses, sorted by ID.
-func (b *Book) Addresses() []Address { return b.store.State().Book }
+func (b *AddressBook) Addresses() []Address { return b.store.State().Book }
 
 // IDs returns the sorted IDs of all known nodes.
-func (b *Book) IDs() (ids []string) {
+func (b *AddressBook) IDs() (ids []string) {
 	for _, a := range b.Addresses() {
 		ids = append(ids, a.ID)
 	}
@@ -42,7 +42,7 @@ func (b *Book) IDs() (ids []string) {
 // earlier one with the same ID. Learn ignores invalid IDs and addresses, and ignores new IDs when
 // the book is full. It writes and syncs the book only if something changed, and returns any error
 // of the store.
-func (b *Book) Learn(known ...Address) error {
+func (b *AddressBook) Learn(known ...Address) error {
 	known = slices.Clone(known)
 	for i := range known {
 		if canonical, err := CanonicalAddress(known[i].Peer); err == nil {
@@ -58,7 +58,7 @@ func (b *Book) Learn(known ...Address) error {
 
 // Retain drops the addresses of all nodes except ids, once the book is more than half full. Until
 // then, old entries are harmless.
-func (b *Book) Retain(ids []string) error {
+func (b *AddressBook) Retain(ids []string) error {
 	return b.store.Update(func(s *State) error {
 		if len(s.Book) > maxBook/2 {
 			s.Book = slices.DeleteFunc(s.Book, func(a Address) bool { return !slices.Contains(ids, a.ID) })

@@ -28,7 +28,7 @@ type Dialer interface {
 
 // Replica is the part of the node's Raft instance that bootstrap uses. Raft may be open before
 // there is a promise, provided that it runs only under the store's [State.Identity]. Until it has a
-// configuration, it must also communicate only with the nodes that [State.Founder] accepts.
+// configuration, it must also communicate only with the nodes that [State.IsInitialMember] accepts.
 type Replica interface {
 	// HasState reports whether the disk holds a term, a vote, a log entry or applied state. It also
 	// works while Raft is quiesced.
@@ -47,15 +47,15 @@ const (
 	promiseTimeout    = 3 * time.Second
 )
 
-// FounderConfig configures a [Founder].
-type FounderConfig struct {
+// BootstrapConfig configures a [Bootstrapper].
+type BootstrapConfig struct {
 	Self Address
-	// StartLine lists the initial peers. If it is empty, the node only answers other nodes'
+	// InitialPeers lists the initial peers. If it is empty, the node only answers other nodes'
 	// requests.
-	StartLine StartLine
-	Store     Store
-	Dialer    Dialer
-	Replica   Replica
+	InitialPeers InitialPeers
+	Store        Store
+	Dialer       Dialer
+	Replica      Replica
 	// FeatureLevel is reported to the cluster if the node joins an existing one.
 	FeatureLevel uint32
 	Logger       *slog.Logger
@@ -64,9 +64,9 @@ type FounderConfig struct {
 	JoinAfter time.Duration
 }
 
-// Founder bootstraps a cluster by collecting promises. It is safe for concurrent use.
-type Founder struct {
-	cfg     FounderConfig
+// Bootstrapper bootstraps a cluster by collecting promises. It is safe for concurrent use.
+type Bootstrapper struct {
+	cfg     BootstrapConfig
 	joiner  *Joiner
 	waiting atomic.Pointer[string]
 	// promising is a lock (capacity 1) that guards changes of the promise.
@@ -78,20 +78,20 @@ type Founder struct {
 	runsSince time.Time
 }
 
-// NewFounder returns a [Founder]. It does nothing until Run is called.
-func NewFounder(cfg FounderConfig) (*Founder, error) {
+// NewBootstrapper returns a [Bootstrapper]. It does nothing until Run is called.
+func NewBootstrapper(cfg BootstrapConfig) (*Bootstrapper, error) {
 	cfg.JoinAfter = orDefault(cfg.JoinAfter, 15*time.Second)
 	cfg.Logger = orDiscard(cfg.Logger)
 	if err := checkAddress(cfg.Self); err != nil {
 		return nil, err
 	}
-	if len(cfg.StartLine) > 0 && !slices.Contains(cfg.StartLine, cfg.Self.Peer) {
-		return nil, invalidStart("the start line %s does not hold this node's own address %s", cfg.StartLine, cfg.Self.Peer)
+	if len(cfg.InitialPeers) > 0 && !slices.Contains(cfg.InitialPeers, cfg.Self.Peer) {
+		return nil, invalidStart("the start line %s does not hold this node's own address %s", cfg.InitialPeers, cfg.Self.Peer)
 	}
 	if node := cfg.Store.State().Node; node != cfg.Self.ID {
 		return nil, fmt.Errorf("membership: the store is of node %s, not %s", node, cfg.Self.ID)
 	}
-	f := &Founder{cfg: cfg, promising: make(chan struct{}, 1)}
+	f := &Bootstrapper{cfg: cfg, promising: make(chan struct{}, 1)}
 	f.joiner = newJoiner(JoinConfig{
 		Self: cfg.Self, FeatureLevel: cfg.FeatureLevel, Dialer: cfg.Dialer, Store: cfg.Store, Logger: cfg.Logger, AttemptTimeout: promiseTimeout,
 	})
@@ -103,7 +103,7 @@ func NewFounder(cfg FounderConfig) (*Founder, error) {
 // periodically logs the reason for waiting, which Waiting also returns. It returns ctx's error when
 // ctx is done, and a *halt.Error if the directory must not be used. Call it once, and only if
 // initial peers are configured.
-func (f *Founder) Run(ctx context.Context) error {
+func (f *Bootstrapper) Run(ctx context.Context) error {
 	report := newReporter(f.cfg.Logger, reportInterval, "founding the cluster waits")
 	for {
 		done, err := f.step(ctx)
@@ -122,40 +122,40 @@ func (f *Founder) Run(ctx context.Context) error {
 }
 
 // Waiting returns the reason why Run is waiting, or "" if it is not.
-func (f *Founder) Waiting() string {
+func (f *Bootstrapper) Waiting() string {
 	if s := f.waiting.Load(); s != nil {
 		return *s
 	}
 	return ""
 }
 
-func (f *Founder) wait(problems ...string) {
+func (f *Bootstrapper) wait(problems ...string) {
 	s := strings.Join(problems, "; ")
 	f.waiting.Store(&s)
 }
 
 // step runs one round, and reports whether the node now belongs to a cluster.
-func (f *Founder) step(ctx context.Context) (bool, error) {
+func (f *Bootstrapper) step(ctx context.Context) (bool, error) {
 	if done, err := f.checkStarted(); done || err != nil {
 		return done, err
 	}
-	if len(f.cfg.StartLine) == 0 {
+	if len(f.cfg.InitialPeers) == 0 {
 		return false, errors.New("membership: there is no start line to found a cluster from")
 	}
-	answers := f.ask(ctx, &peerpb.PromiseRequest{StartLine: f.cfg.StartLine, Coordinator: f.selfNode()})
+	answers := f.ask(ctx, &peerpb.PromiseRequest{StartLine: f.cfg.InitialPeers, Coordinator: f.selfNode()})
 	problems := f.problems(answers)
 	if running := f.running(answers); len(running) > 0 {
 		return f.handleRunningCluster(ctx, running)
 	}
-	if f.cfg.StartLine.coordinator() == f.cfg.Self.Peer {
+	if f.cfg.InitialPeers.coordinator() == f.cfg.Self.Peer {
 		return f.coordinate(ctx, answers, problems)
 	}
 	f.wait(append(problems, f.followerWaitReason())...)
 	return false, nil
 }
 
-func (f *Founder) followerWaitReason() string {
-	at := f.cfg.StartLine.coordinator()
+func (f *Bootstrapper) followerWaitReason() string {
+	at := f.cfg.InitialPeers.coordinator()
 	if p := f.cfg.Store.State().Promise; p != nil {
 		return fmt.Sprintf("promised to found cluster %s with %s at %s, which has not founded it yet", p.ClusterID.Short(), p.Coordinator.ID, at)
 	}
@@ -164,7 +164,7 @@ func (f *Founder) followerWaitReason() string {
 
 // checkStarted reports whether the node already belongs to a cluster. If the node has Raft state, settle
 // persists that fact.
-func (f *Founder) checkStarted() (bool, error) {
+func (f *Bootstrapper) checkStarted() (bool, error) {
 	if !f.cfg.Replica.HasState() {
 		return !f.cfg.Store.State().ClusterID.IsZero(), nil
 	}
@@ -188,7 +188,7 @@ func MarkStarted(store Store) error {
 	})
 }
 
-func (f *Founder) selfNode() *peerpb.Node {
+func (f *Bootstrapper) selfNode() *peerpb.Node {
 	return &peerpb.Node{Id: f.cfg.Self.ID, PeerAddress: f.cfg.Self.Peer, Voter: true}
 }
 
@@ -205,8 +205,8 @@ func (a answer) clusterID() ClusterID {
 }
 
 // ask sends req to every other address, and returns the answers in order.
-func (f *Founder) ask(ctx context.Context, req *peerpb.PromiseRequest) []answer {
-	addrs := async.Except(f.cfg.StartLine, f.cfg.Self.Peer)
+func (f *Bootstrapper) ask(ctx context.Context, req *peerpb.PromiseRequest) []answer {
+	addrs := async.Except(f.cfg.InitialPeers, f.cfg.Self.Peer)
 	together := max(len(addrs), 1)
 	if f.serial {
 		together = 1
@@ -226,7 +226,7 @@ func (f *Founder) ask(ctx context.Context, req *peerpb.PromiseRequest) []answer 
 }
 
 // problems returns the reasons why the answers do not permit a bootstrap.
-func (f *Founder) problems(answers []answer) []string {
+func (f *Bootstrapper) problems(answers []answer) []string {
 	var problems []string
 	at := map[string]string{f.cfg.Self.ID: f.cfg.Self.Peer}
 	named := map[string]string{NodeName(f.cfg.Self.ID): f.cfg.Self.Peer}
@@ -245,9 +245,9 @@ func (f *Founder) problems(answers []answer) []string {
 			problems = append(problems, fmt.Sprintf("two nodes have the name %q, at %s and %s: give one of them another --name", NodeName(node), sameName, a.addr))
 		case len(a.resp.GetStartLine()) == 0:
 			problems = append(problems, fmt.Sprintf("%s (%s) was started without --bootstrap-expect", a.addr, node))
-		case !slices.Equal(a.resp.GetStartLine(), f.cfg.StartLine):
+		case !slices.Equal(a.resp.GetStartLine(), f.cfg.InitialPeers):
 			problems = append(problems, fmt.Sprintf("%s (%s) was started with other addresses: %s instead of %s",
-				a.addr, node, StartLine(a.resp.GetStartLine()), f.cfg.StartLine))
+				a.addr, node, InitialPeers(a.resp.GetStartLine()), f.cfg.InitialPeers))
 		case a.resp.GetHasState():
 			problems = append(problems, fmt.Sprintf("%s (%s) belongs to cluster %s already", a.addr, node, a.clusterID().Short()))
 		}
@@ -260,10 +260,10 @@ func (f *Founder) problems(answers []answer) []string {
 // node. A replacement node at a new address has a different list than the surviving nodes. For a
 // node that has never promised, it is therefore enough that a majority of its peers belongs to a
 // cluster.
-func (f *Founder) running(answers []answer) []answer {
+func (f *Bootstrapper) running(answers []answer) []answer {
 	running := slices.DeleteFunc(slices.Clone(answers), func(a answer) bool { return a.err != nil || !a.resp.GetHasState() })
-	ours := slices.DeleteFunc(slices.Clone(running), func(a answer) bool { return !slices.Equal(a.resp.GetStartLine(), f.cfg.StartLine) })
-	if len(ours) == 0 && 2*len(running) > len(f.cfg.StartLine) && f.cfg.Store.State().Promise == nil {
+	ours := slices.DeleteFunc(slices.Clone(running), func(a answer) bool { return !slices.Equal(a.resp.GetStartLine(), f.cfg.InitialPeers) })
+	if len(ours) == 0 && 2*len(running) > len(f.cfg.InitialPeers) && f.cfg.Store.State().Promise == nil {
 		return running
 	}
 	return ours
@@ -271,7 +271,7 @@ func (f *Founder) running(answers []answer) []answer {
 
 // handleRunningCluster handles a cluster that is already running on the initial peers. If this node is new to that
 // cluster, it asks to join.
-func (f *Founder) handleRunningCluster(ctx context.Context, running []answer) (bool, error) {
+func (f *Bootstrapper) handleRunningCluster(ctx context.Context, running []answer) (bool, error) {
 	id, addrs := running[0].clusterID(), []string{}
 	for _, a := range running {
 		if a.clusterID() != id {
@@ -282,7 +282,7 @@ func (f *Founder) handleRunningCluster(ctx context.Context, running []answer) (b
 	}
 	s := f.cfg.Store.State()
 	p := s.Promise
-	if p != nil && !slices.Equal(p.StartLine, f.cfg.StartLine) {
+	if p != nil && !slices.Equal(p.StartLine, f.cfg.InitialPeers) {
 		p = nil // the promise was made with different initial peers
 	}
 	switch {
@@ -305,14 +305,14 @@ func (f *Founder) handleRunningCluster(ctx context.Context, running []answer) (b
 
 // joinDelayElapsed reports whether the cluster that this node promised to join has run for JoinAfter
 // without contacting it. The cluster may then have continued without this node.
-func (f *Founder) joinDelayElapsed() bool {
+func (f *Bootstrapper) joinDelayElapsed() bool {
 	if f.runsSince.IsZero() {
 		f.runsSince = time.Now()
 	}
 	return time.Since(f.runsSince) >= f.cfg.JoinAfter
 }
 
-func (f *Founder) joinRunning(ctx context.Context, id ClusterID, addrs []string) (bool, error) {
+func (f *Bootstrapper) joinRunning(ctx context.Context, id ClusterID, addrs []string) (bool, error) {
 	problems, err := f.joiner.round(ctx, addrs, func(joined ClusterID, accept func() error) error {
 		if joined != id {
 			return fmt.Errorf("was taken into cluster %s instead of %s", joined.Short(), id.Short())
@@ -330,7 +330,7 @@ func (f *Founder) joinRunning(ctx context.Context, id ClusterID, addrs []string)
 // switchCluster runs accept, which switches the node to the cluster id. If that replaces another cluster
 // ID, change stops Raft for the duration and checks that Raft has no state. The caller must hold
 // the promise lock.
-func (f *Founder) switchCluster(ctx context.Context, id ClusterID, accept func() error) error {
+func (f *Bootstrapper) switchCluster(ctx context.Context, id ClusterID, accept func() error) error {
 	if current, _ := f.cfg.Store.State().Identity(); !current.IsZero() && current != id {
 		resume, err := f.cfg.Replica.Quiesce(ctx)
 		if err != nil {
@@ -345,7 +345,7 @@ func (f *Founder) switchCluster(ctx context.Context, id ClusterID, accept func()
 }
 
 // lockPromise acquires the promise lock. It returns false if ctx is done first.
-func (f *Founder) lockPromise(ctx context.Context) bool {
+func (f *Bootstrapper) lockPromise(ctx context.Context) bool {
 	select {
 	case f.promising <- struct{}{}:
 		return true
@@ -354,24 +354,24 @@ func (f *Founder) lockPromise(ctx context.Context) bool {
 	}
 }
 
-func (f *Founder) unlockPromise() { <-f.promising }
+func (f *Bootstrapper) unlockPromise() { <-f.promising }
 
 var errHasState = errors.New("has raft state under its promise")
 
-// MaxFounders is the max number of nodes that can bootstrap a cluster together.
-const MaxFounders = 15
+// MaxInitialPeers is the max number of nodes that can bootstrap a cluster together.
+const MaxInitialPeers = 15
 
-// StartLine is the sorted list of canonical peer addresses of the nodes that bootstrap a cluster.
+// InitialPeers is the sorted list of canonical peer addresses of the nodes that bootstrap a cluster.
 // All of those nodes must be started with the same list. An empty list disables bootstrap.
-type StartLine []string
+type InitialPeers []string
 
-// NewStartLine returns the initial peers of a cluster of expect nodes. self is this node's
+// NewInitialPeers returns the initial peers of a cluster of expect nodes. self is this node's
 // advertised peer address, which peers may or may not include. Errors match hawser.ErrInvalid.
-func NewStartLine(expect int, self string, peers []string) (StartLine, error) {
-	if expect < 1 || expect > MaxFounders {
-		return nil, invalidStart("must be from 1 to %d, is %d", MaxFounders, expect)
+func NewInitialPeers(expect int, self string, peers []string) (InitialPeers, error) {
+	if expect < 1 || expect > MaxInitialPeers {
+		return nil, invalidStart("must be from 1 to %d, is %d", MaxInitialPeers, expect)
 	}
-	var line StartLine
+	var line InitialPeers
 	for _, addr := range append([]string{self}, peers...) {
 		canonical, err := CanonicalAddress(addr)
 		if err != nil {
@@ -392,10 +392,10 @@ func invalidStart(format string, args ...any) error {
 }
 
 // String returns the addresses, separated by commas.
-func (l StartLine) String() string { return strings.Join(l, ",") }
+func (l InitialPeers) String() string { return strings.Join(l, ",") }
 
 // coordinator returns the address of the node that coordinates the bootstrap.
-func (l StartLine) coordinator() string { return l[0] }
+func (l InitialPeers) coordinator() string { return l[0] }
 
 func invalidJoin(msg string) error {
 	return &hawser.Error{Code: hawser.CodeInvalid, Op: "join", Msg: msg}

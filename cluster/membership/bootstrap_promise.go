@@ -16,7 +16,7 @@ import (
 
 // coordinate bootstraps the cluster if the answers show no problems. It first persists its own
 // promise, then collects the promises of all other nodes, and then writes the first configuration.
-func (f *Founder) coordinate(ctx context.Context, answers []answer, problems []string) (bool, error) {
+func (f *Bootstrapper) coordinate(ctx context.Context, answers []answer, problems []string) (bool, error) {
 	if len(problems) > 0 {
 		f.wait(problems...)
 		return false, nil
@@ -56,9 +56,9 @@ func (f *Founder) coordinate(ctx context.Context, answers []answer, problems []s
 
 // promiseSelf persists and returns this node's own promise. It reuses the existing promise
 // unless another node has since promised to join a newer cluster.
-func (f *Founder) promiseSelf(ctx context.Context, answers []answer) (*Promise, error) {
+func (f *Bootstrapper) promiseSelf(ctx context.Context, answers []answer) (*Promise, error) {
 	s := f.cfg.Store.State()
-	keep := s.Promise != nil && slices.Equal(s.Promise.StartLine, f.cfg.StartLine) && s.Promise.Coordinator == f.cfg.Self
+	keep := s.Promise != nil && slices.Equal(s.Promise.StartLine, f.cfg.InitialPeers) && s.Promise.Coordinator == f.cfg.Self
 	floor, ids := s.maxPromised(), map[string]string{f.cfg.Self.Peer: f.cfg.Self.ID}
 	for _, a := range answers {
 		ids[a.addr] = a.resp.GetNode()
@@ -66,8 +66,8 @@ func (f *Founder) promiseSelf(ctx context.Context, answers []answer) (*Promise, 
 			floor, keep = id, false
 		}
 	}
-	next := &Promise{StartLine: f.cfg.StartLine, Coordinator: f.cfg.Self}
-	for _, addr := range f.cfg.StartLine {
+	next := &Promise{StartLine: f.cfg.InitialPeers, Coordinator: f.cfg.Self}
+	for _, addr := range f.cfg.InitialPeers {
 		next.Members = append(next.Members, Address{ID: ids[addr], Peer: addr})
 	}
 	if keep {
@@ -87,7 +87,7 @@ func (f *Founder) promiseSelf(ctx context.Context, answers []answer) (*Promise, 
 }
 
 // promise persists next in place of any earlier promise. The caller must hold the promise lock.
-func (f *Founder) promise(ctx context.Context, next *Promise) error {
+func (f *Bootstrapper) promise(ctx context.Context, next *Promise) error {
 	return f.switchCluster(ctx, next.ClusterID, func() error {
 		if f.cfg.Replica.HasState() {
 			return errHasState
@@ -113,7 +113,7 @@ func (f *Founder) promise(ctx context.Context, next *Promise) error {
 // without members only asks for this node's identity. A refusal is a normal response with a reason.
 // An error is a *halt.Error, and means that the promise could not be persisted and the node must
 // stop.
-func (f *Founder) Grant(ctx context.Context, req *peerpb.PromiseRequest, caller string) (*peerpb.PromiseResponse, error) {
+func (f *Bootstrapper) Grant(ctx context.Context, req *peerpb.PromiseRequest, caller string) (*peerpb.PromiseResponse, error) {
 	resp := &peerpb.PromiseResponse{}
 	if len(req.GetMembers()) > 0 {
 		err := f.tryPromise(ctx, req, caller)
@@ -127,7 +127,7 @@ func (f *Founder) Grant(ctx context.Context, req *peerpb.PromiseRequest, caller 
 	}
 	s := f.cfg.Store.State()
 	id, _ := s.Identity()
-	resp.Node, resp.StartLine = f.cfg.Self.ID, f.cfg.StartLine
+	resp.Node, resp.StartLine = f.cfg.Self.ID, f.cfg.InitialPeers
 	resp.HasState = f.belongs(s)
 	if !id.IsZero() {
 		resp.ClusterId = id[:]
@@ -136,10 +136,12 @@ func (f *Founder) Grant(ctx context.Context, req *peerpb.PromiseRequest, caller 
 }
 
 // belongs reports whether the node belongs to a cluster, and therefore may not make promises.
-func (f *Founder) belongs(s State) bool { return !s.ClusterID.IsZero() || f.cfg.Replica.HasState() }
+func (f *Bootstrapper) belongs(s State) bool {
+	return !s.ClusterID.IsZero() || f.cfg.Replica.HasState()
+}
 
 // tryPromise makes the requested promise, or returns the reason for refusing it.
-func (f *Founder) tryPromise(ctx context.Context, req *peerpb.PromiseRequest, caller string) error {
+func (f *Bootstrapper) tryPromise(ctx context.Context, req *peerpb.PromiseRequest, caller string) error {
 	next, err := f.validateRequest(req, caller)
 	if err != nil {
 		return err
@@ -169,16 +171,16 @@ func (f *Founder) tryPromise(ctx context.Context, req *peerpb.PromiseRequest, ca
 
 // validateRequest returns the promise that req asks for, or an error if the promise conflicts with this
 // node's configuration.
-func (f *Founder) validateRequest(req *peerpb.PromiseRequest, caller string) (*Promise, error) {
+func (f *Bootstrapper) validateRequest(req *peerpb.PromiseRequest, caller string) (*Promise, error) {
 	next, err := promiseFrom(req)
 	self := f.cfg.Self
 	switch {
 	case err != nil:
 		return nil, err
-	case len(f.cfg.StartLine) == 0:
+	case len(f.cfg.InitialPeers) == 0:
 		return nil, errors.New("was started without --bootstrap-expect")
-	case !slices.Equal(next.StartLine, f.cfg.StartLine):
-		return nil, fmt.Errorf("was started with other addresses: %s", f.cfg.StartLine)
+	case !slices.Equal(next.StartLine, f.cfg.InitialPeers):
+		return nil, fmt.Errorf("was started with other addresses: %s", f.cfg.InitialPeers)
 	case next.Coordinator.ID != caller:
 		return nil, fmt.Errorf("asked by %s in the name of coordinator %s", caller, next.Coordinator.ID)
 	case next.Coordinator.Peer == self.Peer:
@@ -190,8 +192,8 @@ func (f *Founder) validateRequest(req *peerpb.PromiseRequest, caller string) (*P
 }
 
 func promiseFrom(req *peerpb.PromiseRequest) (*Promise, error) {
-	if len(req.GetMembers()) > MaxFounders || len(req.GetStartLine()) > MaxFounders {
-		return nil, fmt.Errorf("more than %d founders", MaxFounders)
+	if len(req.GetMembers()) > MaxInitialPeers || len(req.GetStartLine()) > MaxInitialPeers {
+		return nil, fmt.Errorf("more than %d founders", MaxInitialPeers)
 	}
 	p := &Promise{Generation: req.GetGeneration(), StartLine: req.GetStartLine()}
 	p.ClusterID, _ = clusterIDFrom(req.GetClusterId())
@@ -207,11 +209,11 @@ func promiseFrom(req *peerpb.PromiseRequest) (*Promise, error) {
 
 // dialBack verifies that the requesting node answers at the coordinator's address, and has durably
 // made the same promise itself. This rejects old, delayed requests and unreachable coordinators.
-func (f *Founder) dialBack(ctx context.Context, next *Promise) error {
+func (f *Bootstrapper) dialBack(ctx context.Context, next *Promise) error {
 	ctx, cancel := context.WithTimeout(ctx, promiseTimeout)
 	defer cancel()
 	at := next.Coordinator.Peer
-	resp, err := f.cfg.Dialer.Promise(ctx, at, &peerpb.PromiseRequest{StartLine: f.cfg.StartLine, Coordinator: f.selfNode()})
+	resp, err := f.cfg.Dialer.Promise(ctx, at, &peerpb.PromiseRequest{StartLine: f.cfg.InitialPeers, Coordinator: f.selfNode()})
 	if err != nil {
 		return fmt.Errorf("cannot reach the coordinator at %s: %w", at, err)
 	}

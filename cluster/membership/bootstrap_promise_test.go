@@ -21,7 +21,7 @@ import (
 // a:1.
 type grantEnv struct {
 	store  *memStore
-	f      *Founder
+	f      *Bootstrapper
 	raft   bool // the node has Raft state
 	quiets int
 	late   bool // raft state appears while raft is being stopped
@@ -87,8 +87,8 @@ func TestGrant(t *testing.T) {
 			e.store.state.ClusterID, e.store.state.Generation = testID(1), 1
 		}, says: "has raft state of a cluster"},
 		{name: "in another's name", caller: other, says: "asked by n1-0000000f in the name of"},
-		{name: "other start line", set: func(e *grantEnv, r *peerpb.PromiseRequest) { e.f.cfg.StartLine = StartLine{"b:1", "c:1"} }, says: "was started with other addresses: b:1,c:1"},
-		{name: "no start line", set: func(e *grantEnv, r *peerpb.PromiseRequest) { e.f.cfg.StartLine = nil }, says: "without --bootstrap-expect"},
+		{name: "other start line", set: func(e *grantEnv, r *peerpb.PromiseRequest) { e.f.cfg.InitialPeers = InitialPeers{"b:1", "c:1"} }, says: "was started with other addresses: b:1,c:1"},
+		{name: "no start line", set: func(e *grantEnv, r *peerpb.PromiseRequest) { e.f.cfg.InitialPeers = nil }, says: "without --bootstrap-expect"},
 		{name: "not a member", set: func(e *grantEnv, r *peerpb.PromiseRequest) { r.Members[1].Id = n3 }, says: "is not among the members as n2-00000002 at b:1"},
 		{name: "coordinator at another address", set: func(e *grantEnv, r *peerpb.PromiseRequest) { r.Coordinator = r.Members[1] }, says: "malformed"},
 		{name: "short cluster id", set: func(e *grantEnv, r *peerpb.PromiseRequest) { r.ClusterId = r.ClusterId[:8] }, says: "malformed"},
@@ -127,7 +127,7 @@ func TestGrant(t *testing.T) {
 				}
 				return
 			}
-			if got, _ := after.Identity(); got != id || !after.Founder(n1) || !after.Founder(n2) || after.Founder(n3) || resp.GetNode() != n2 {
+			if got, _ := after.Identity(); got != id || !after.IsInitialMember(n1) || !after.IsInitialMember(n2) || after.IsInitialMember(n3) || resp.GetNode() != n2 {
 				t.Errorf("granted, and holds %+v", after)
 			}
 			if tc.before != nil && before.Promise.ClusterID != id && (!after.refuses(before.Promise.ClusterID) || e.quiets != 11) {
@@ -140,7 +140,7 @@ func TestGrant(t *testing.T) {
 func newGrantEnv(t *testing.T) *grantEnv {
 	t.Helper()
 	e := &grantEnv{store: newMemStore(n2)}
-	f, err := NewFounder(FounderConfig{Self: Address{n2, "b:1"}, StartLine: StartLine{"a:1", "b:1"}, Store: e.store, Dialer: e, Replica: e})
+	f, err := NewBootstrapper(BootstrapConfig{Self: Address{n2, "b:1"}, InitialPeers: InitialPeers{"a:1", "b:1"}, Store: e.store, Dialer: e, Replica: e})
 	must(t, err)
 	e.f = f
 	return e
@@ -192,9 +192,9 @@ func FuzzPromiseFrom(f *testing.F) {
 // runNet connects nodes that bootstrap concurrently, on real data directories.
 type runNet struct{ founders sync.Map } // nodes by address
 
-func (n *runNet) at(addr string) *Founder {
+func (n *runNet) at(addr string) *Bootstrapper {
 	f, _ := n.founders.Load(addr)
-	founder, _ := f.(*Founder)
+	founder, _ := f.(*Bootstrapper)
 	return founder
 }
 
@@ -225,7 +225,7 @@ func (n runNode) Bootstrap(voters []string) error         { n.raft.Store(true); 
 func TestFounder_Run(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		net, done := &runNet{}, make(chan error, 3)
-		line, err := NewStartLine(3, "a:1", []string{"b:1", "c:1"})
+		line, err := NewInitialPeers(3, "a:1", []string{"b:1", "c:1"})
 		must(t, err)
 		ctx, cancel := context.WithCancel(t.Context())
 		defer cancel()
@@ -236,7 +236,7 @@ func TestFounder_Run(t *testing.T) {
 			id := d.Node().State().Node
 			states[addr], dirs[addr] = new(atomic.Bool), d
 			n := runNode{net, id, states[addr]}
-			f, err := NewFounder(FounderConfig{Self: Address{id, addr}, StartLine: line, Store: d.Node(), Dialer: n, Replica: n})
+			f, err := NewBootstrapper(BootstrapConfig{Self: Address{id, addr}, InitialPeers: line, Store: d.Node(), Dialer: n, Replica: n})
 			must(t, err)
 			net.founders.Store(addr, f)
 			go func() { done <- f.Run(ctx) }()

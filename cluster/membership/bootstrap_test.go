@@ -226,7 +226,7 @@ func TestBootstrap_DifferentInitialPeers(t *testing.T) {
 	if w := s.at[s.addrs[0]].f.Waiting(); !strings.Contains(w, "was started with other addresses: hostc:7421,hostx:1,hosty:1 instead of") {
 		t.Errorf("the coordinator waits for %q", w)
 	}
-	s.at[s.addrs[2]].f.cfg.StartLine = nil
+	s.at[s.addrs[2]].f.cfg.InitialPeers = nil
 	s.step(s.at[s.addrs[0]])
 	if w := s.at[s.addrs[0]].f.Waiting(); !strings.Contains(w, "without --bootstrap-expect") {
 		t.Errorf("the coordinator waits for %q", w)
@@ -338,7 +338,7 @@ func randomBootstrap(t *testing.T, seed uint64) bool {
 				line = append(line, other)
 			}
 		}
-		start, err := NewStartLine(len(line), addr, line)
+		start, err := NewInitialPeers(len(line), addr, line)
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -339,7 +339,7 @@ func TestDirectory_StartCountsWhatIsDurable(t *testing.T) {
 	d := simdisk.New(1)
 	var killed []*simdisk.Disk
 	d.Watch(func(string) { killed = append(killed, d.Clone()) })
-	if err := NewBook(start(d)).Learn(Address{ID: "n2-00000002", Peer: "b:2"}); err != nil {
+	if err := NewAddressBook(start(d)).Learn(Address{ID: "n2-00000002", Peer: "b:2"}); err != nil {
 		t.Fatal(err)
 	}
 	for changes, d := range append(killed, d.Clone()) {

@@ -7,17 +7,17 @@
 //   - [Directory] is a node's data directory. It is locked, private, and belongs to exactly one
 //     node. Its node.json ([NodeFile], [State]) records the node's ID, the cluster that it belongs
 //     to or has promised to join, and the addresses of its peers.
-//   - [Founder] bootstraps a cluster by collecting promises, answers other nodes' requests for
+//   - [Bootstrapper] bootstraps a cluster by collecting promises, answers other nodes' requests for
 //     promises, and joins instead if the cluster already exists.
-//   - [Joiner] asks to join a cluster, and [Taker] handles that request on the leader.
-//   - [Book] holds the peer addresses of the members.
+//   - [Joiner] asks to join a cluster, and [JoinHandler] handles that request on the leader.
+//   - [AddressBook] holds the peer addresses of the members.
 //   - [Tracker] polls the members for their progress, [Controller] applies the decisions of package
 //     policy once per second, and [Manager] executes operators' requests.
 //
 // # Bootstrap
 //
 // N nodes, the initial members, are started with the same initial peers: a list of N peer addresses
-// ([StartLine]). The node with the lowest address coordinates. It asks which node answers at each
+// ([InitialPeers]). The node with the lowest address coordinates. It asks which node answers at each
 // address. It waits until all N answer, none belongs to a cluster, and all have the same initial
 // peers. Then it durably promises to join a new cluster ID, and asks every other node for the same
 // durable promise. Only when all N have promised does the coordinator write the first
@@ -48,7 +48,7 @@
 //
 // # Goroutines
 //
-// [Founder.Run] and [Joiner.Run] run in the caller's goroutine, and wait for any goroutines that
+// [Bootstrapper.Run] and [Joiner.Run] run in the caller's goroutine, and wait for any goroutines that
 // they start. Tracker and Controller own one goroutine each, and the tracker starts one more for
 // each poll in flight. Close waits for them.
 package membership

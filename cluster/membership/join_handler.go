@@ -18,12 +18,12 @@ import (
 // joinGracePeriod is the grace period during which a newly added node counts as live without any contact.
 const joinGracePeriod = 10 * time.Second
 
-// TakerConfig configures a [Taker].
-type TakerConfig struct {
+// JoinHandlerConfig configures a [JoinHandler].
+type JoinHandlerConfig struct {
 	Self     string
 	Raft     Raft
 	Store    Store
-	Book     *Book
+	Book     *AddressBook
 	Progress Progress
 	Gossip   Gossip
 	// Generation returns the cluster's generation according to the state machine. If it returns 0,
@@ -34,26 +34,26 @@ type TakerConfig struct {
 	Logger *slog.Logger
 }
 
-// Taker handles the Join calls of other nodes.
-type Taker struct {
-	cfg      TakerConfig
+// JoinHandler handles the Join calls of other nodes.
+type JoinHandler struct {
+	cfg      JoinHandlerConfig
 	joinLock chan struct{} // capacity 1: serialises joins
 	joinedAt map[string]time.Time
 }
 
-// NewTaker returns a [Taker].
-func NewTaker(cfg TakerConfig) *Taker {
+// NewJoinHandler returns a [JoinHandler].
+func NewJoinHandler(cfg JoinHandlerConfig) *JoinHandler {
 	cfg.Logger = orDiscard(cfg.Logger)
-	return &Taker{cfg: cfg, joinLock: make(chan struct{}, 1), joinedAt: map[string]time.Time{}}
+	return &JoinHandler{cfg: cfg, joinLock: make(chan struct{}, 1), joinedAt: map[string]time.Time{}}
 }
 
-// Take adds the calling node as a standby, or redirects it to the leader. caller is the node's
+// Handle adds the calling node as a standby, or redirects it to the leader. caller is the node's
 // authenticated ServerID. The call also succeeds for a node that is already a member.
 //
 // Errors carry codes: Invalid for a malformed request, Refused if the node cannot join in the
 // current state, and Unavailable if no leader is known. Errors of the change itself are returned
 // unchanged.
-func (t *Taker) Take(ctx context.Context, req *peerpb.JoinRequest, caller string) (*peerpb.JoinResponse, error) {
+func (t *JoinHandler) Handle(ctx context.Context, req *peerpb.JoinRequest, caller string) (*peerpb.JoinResponse, error) {
 	node := Address{ID: req.GetNode().GetId(), Peer: req.GetNode().GetPeerAddress()}
 	if err := checkAddress(node); err != nil {
 		return nil, joinError(hawser.CodeInvalid, caller, "%v", err)
@@ -80,7 +80,7 @@ func joinError(code hawser.Code, node, format string, args ...any) error {
 	return &hawser.Error{Code: code, Op: "join", Key: node, Msg: fmt.Sprintf(format, args...)}
 }
 
-func (t *Taker) redirect(caller string) (*peerpb.JoinResponse, error) {
+func (t *JoinHandler) redirect(caller string) (*peerpb.JoinResponse, error) {
 	leader := t.cfg.Raft.Leader()
 	addr, known := t.cfg.Book.Resolve(leader)
 	if leader == "" || leader == t.cfg.Self || !known {
@@ -89,7 +89,7 @@ func (t *Taker) redirect(caller string) (*peerpb.JoinResponse, error) {
 	return &peerpb.JoinResponse{LeaderAddress: addr}, nil
 }
 
-func (t *Taker) addStandby(ctx context.Context, node Address, level uint32) error {
+func (t *JoinHandler) addStandby(ctx context.Context, node Address, level uint32) error {
 	conf := t.cfg.Raft.Configuration()
 	_, member := conf.Find(node.ID)
 	if err := t.checkJoin(conf, node, level, member); err != nil {
@@ -109,7 +109,7 @@ func (t *Taker) addStandby(ctx context.Context, node Address, level uint32) erro
 	return nil
 }
 
-func (t *Taker) checkJoin(conf Configuration, node Address, level uint32, member bool) error {
+func (t *JoinHandler) checkJoin(conf Configuration, node Address, level uint32, member bool) error {
 	if need := t.cfg.Level(); level < need {
 		return joinError(hawser.CodeRefused, node.ID, "its feature level %d is below the cluster's %d: start it with a newer hawser", level, need)
 	}
@@ -132,7 +132,7 @@ func (t *Taker) checkJoin(conf Configuration, node Address, level uint32, member
 
 // live reports whether a member shows any sign of life. A node whose directory was wiped cannot
 // rejoin until its old ID shows none.
-func (t *Taker) live(id string) bool {
+func (t *JoinHandler) live(id string) bool {
 	if id == t.cfg.Self || inContact(t.cfg.Progress, id) {
 		return true
 	}
@@ -145,7 +145,7 @@ func (t *Taker) live(id string) bool {
 	return taken || t.cfg.Gossip(id) == policy.Alive
 }
 
-func (t *Taker) answer() (*peerpb.JoinResponse, error) {
+func (t *JoinHandler) answer() (*peerpb.JoinResponse, error) {
 	s := t.cfg.Store.State()
 	id, generation := s.Identity()
 	if g := t.cfg.Generation(); g > 0 {

@@ -151,15 +151,15 @@ type takerEnv struct {
 	raft    *fakeRaft
 	members *fakeMembers
 	store   *memStore
-	taker   *Taker
+	taker   *JoinHandler
 }
 
 func newTakerEnv() *takerEnv {
 	e := &takerEnv{raft: newFakeRaft(n1, n2, n3), members: newFakeMembers(n2, n3), store: newMemStore(n1)}
 	e.store.state.ClusterID, e.store.state.Generation = ClusterID{5}, 6
 	e.store.state.learn(Address{n1, "a:1"}, Address{n2, "b:1"}, Address{n3, "c:1"})
-	e.taker = NewTaker(TakerConfig{
-		Self: n1, Raft: e.raft, Store: e.store, Book: NewBook(e.store), Progress: e.members, Gossip: e.members.liveness,
+	e.taker = NewJoinHandler(JoinHandlerConfig{
+		Self: n1, Raft: e.raft, Store: e.store, Book: NewAddressBook(e.store), Progress: e.members, Gossip: e.members.liveness,
 		Generation: func() uint64 { return 9 }, Level: func() uint32 { return 2 },
 	})
 	return e
@@ -209,7 +209,7 @@ func TestTaker(t *testing.T) {
 			if tc.caller == "" {
 				tc.caller = tc.id
 			}
-			resp, err := e.taker.Take(t.Context(), &peerpb.JoinRequest{Node: &peerpb.Node{Id: tc.id, PeerAddress: tc.addr}, FeatureLevel: tc.level}, tc.caller)
+			resp, err := e.taker.Handle(t.Context(), &peerpb.JoinRequest{Node: &peerpb.Node{Id: tc.id, PeerAddress: tc.addr}, FeatureLevel: tc.level}, tc.caller)
 			if hawser.CodeOf(err) != tc.code || err != nil && !strings.Contains(err.Error(), tc.says) {
 				t.Fatalf("%v, want %s with %q", err, tc.code, tc.says)
 			}
@@ -236,7 +236,7 @@ func TestTaker_TwoNewNodesWithOneName(t *testing.T) {
 	e.taker.cfg.Gossip = func(string) policy.Liveness { return policy.Unknown }
 	refused := 0
 	for i, id := range []string{"n4-0000000a", "n4-0000000b"} {
-		_, err := e.taker.Take(t.Context(), &peerpb.JoinRequest{Node: &peerpb.Node{Id: id, PeerAddress: fmt.Sprintf("d:%d", i+1)}, FeatureLevel: 2}, id)
+		_, err := e.taker.Handle(t.Context(), &peerpb.JoinRequest{Node: &peerpb.Node{Id: id, PeerAddress: fmt.Sprintf("d:%d", i+1)}, FeatureLevel: 2}, id)
 		if errors.Is(err, hawser.ErrRefused) || hawser.CodeOf(err) == hawser.CodeRefused {
 			refused++
 		}
@@ -250,7 +250,7 @@ func TestTaker_TwoNewNodesWithOneName(t *testing.T) {
 // frees space by dropping non-members.
 func TestBook(t *testing.T) {
 	store := newMemStore(n1)
-	b := NewBook(store)
+	b := NewAddressBook(store)
 	given := []Address{{n2, "B:01"}, {"x", "b:1"}, {n3, "0.0.0.0:1"}}
 	must(t, b.Learn(given...))
 	if given[0].Peer != "B:01" {

@@ -70,7 +70,7 @@ func TestNewStartLine(t *testing.T) {
 		{2, "0.0.0.0:1", []string{"a:1"}, "stands for every address"},
 		{2, "a:1", []string{"b"}, "is not host:port"},
 	} {
-		line, err := NewStartLine(tc.expect, tc.self, tc.peers)
+		line, err := NewInitialPeers(tc.expect, tc.self, tc.peers)
 		got := line.String()
 		if err != nil {
 			got = err.Error()

@@ -153,7 +153,7 @@ func TestNodeFile_FullDisk(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer d.Close()
-	path, book := filepath.Join(dir, nodeFileName), NewBook(d.Node())
+	path, book := filepath.Join(dir, nodeFileName), NewAddressBook(d.Node())
 	full := func() {
 		t.Helper()
 		if err := os.Symlink("/dev/full", path+".tmp"); err != nil {

@@ -28,10 +28,10 @@ type Mark struct {
 // Behind reports whether m is behind known in index or term.
 func (m Mark) Behind(known Mark) bool { return m.Index < known.Index || m.Term < known.Term }
 
-// Marks records the progress of the other members across restarts. It is stored in the file
+// PeerProgress records the progress of the other members across restarts. It is stored in the file
 // "marks", which is written in place without fsync. A power failure may revert or lose the file,
 // which only reduces this node's knowledge. It is safe for concurrent use.
-type Marks struct {
+type PeerProgress struct {
 	file disk.File
 	// saving is held while the file is written. It guards saved, the file's current content.
 	saving sync.Mutex
@@ -43,8 +43,8 @@ type Marks struct {
 
 const marksFileName = "marks"
 
-// OpenMarks opens the progress file in the data directory dir. An invalid file counts as empty.
-func OpenMarks(files disk.FS, dir string) (*Marks, error) {
+// OpenPeerProgress opens the progress file in the data directory dir. An invalid file counts as empty.
+func OpenPeerProgress(files disk.FS, dir string) (*PeerProgress, error) {
 	f, err := files.OpenFile(filepath.Join(dir, marksFileName), os.O_RDWR|os.O_CREATE, 0o600)
 	if err != nil {
 		return nil, err
@@ -53,14 +53,14 @@ func OpenMarks(files disk.FS, dir string) (*Marks, error) {
 	if err != nil {
 		return nil, errors.Join(err, f.Close())
 	}
-	m := &Marks{file: f, known: decodeMarks(text)}
+	m := &PeerProgress{file: f, known: decodeMarks(text)}
 	m.saved = maps.Clone(m.known)
 	return m, nil
 }
 
-// ReadMarks returns the progress recorded in the data directory dir, without modifying the
+// ReadPeerProgress returns the progress recorded in the data directory dir, without modifying the
 // directory.
-func ReadMarks(files disk.FS, dir string) map[string]Mark {
+func ReadPeerProgress(files disk.FS, dir string) map[string]Mark {
 	text, err := disk.ReadFile(files, filepath.Join(dir, marksFileName))
 	if err != nil {
 		return map[string]Mark{} // earlier versions do not write the file
@@ -69,14 +69,14 @@ func ReadMarks(files disk.FS, dir string) map[string]Mark {
 }
 
 // Of returns the known progress of a node, or zero if there is none.
-func (m *Marks) Of(id string) Mark {
+func (m *PeerProgress) Of(id string) Mark {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	return m.known[id]
 }
 
 // Learn records that a node has reached mark. Recorded progress never decreases.
-func (m *Marks) Learn(id string, mark Mark) {
+func (m *PeerProgress) Learn(id string, mark Mark) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	old, there := m.known[id]
@@ -86,14 +86,14 @@ func (m *Marks) Learn(id string, mark Mark) {
 }
 
 // Retain drops the progress of all nodes except ids.
-func (m *Marks) Retain(ids []string) {
+func (m *PeerProgress) Retain(ids []string) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	maps.DeleteFunc(m.known, func(id string, _ Mark) bool { return !slices.Contains(ids, id) })
 }
 
 // Save writes the file if the progress has changed. Concurrent readers do not wait for the disk.
-func (m *Marks) Save() error {
+func (m *PeerProgress) Save() error {
 	m.saving.Lock()
 	defer m.saving.Unlock()
 	m.mu.Lock()
@@ -114,7 +114,7 @@ func (m *Marks) Save() error {
 }
 
 // Close saves the marks and closes the file.
-func (m *Marks) Close() error { return errors.Join(m.Save(), m.file.Close()) }
+func (m *PeerProgress) Close() error { return errors.Join(m.Save(), m.file.Close()) }
 
 // encodeMarks returns a header line with the checksum and the length, followed by the JSON body.
 // Readers ignore any trailing bytes left by an earlier, longer write.

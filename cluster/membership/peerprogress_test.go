@@ -15,7 +15,7 @@ import (
 // shorter.
 func TestMarks_Persist(t *testing.T) {
 	dir := t.TempDir()
-	m, err := OpenMarks(disk.OS, dir)
+	m, err := OpenPeerProgress(disk.OS, dir)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -29,7 +29,7 @@ func TestMarks_Persist(t *testing.T) {
 	if err := m.Close(); err != nil {
 		t.Fatal(err)
 	}
-	if m, err = OpenMarks(disk.OS, dir); err != nil {
+	if m, err = OpenPeerProgress(disk.OS, dir); err != nil {
 		t.Fatal(err)
 	}
 	defer func() { _ = m.Close() }()
@@ -44,7 +44,7 @@ func TestMarks_Persist(t *testing.T) {
 // A file that a crash truncated or corrupted counts as empty.
 func TestMarks_DamagedFileIsIgnored(t *testing.T) {
 	dir := t.TempDir()
-	m, err := OpenMarks(disk.OS, dir)
+	m, err := OpenPeerProgress(disk.OS, dir)
 	if err != nil {
 		t.Fatal(err)
 	}

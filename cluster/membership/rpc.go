@@ -39,8 +39,8 @@ func callAddress[Resp any](ctx context.Context, port *peer.Port, addr string, ca
 
 // RPCServer handles the bootstrap and join calls of other nodes. All fields are required.
 type RPCServer struct {
-	Bootstrapper *Founder
-	JoinHandler  *Taker
+	Bootstrapper *Bootstrapper
+	JoinHandler  *JoinHandler
 	// Halt stops this node if it fails to process a promise.
 	Halt halt.Func
 }
@@ -57,5 +57,5 @@ func (s RPCServer) Promise(ctx context.Context, req *peerpb.PromiseRequest) (*pe
 
 // Join implements peerpb.PeerServer. It must not be called until this node belongs to a cluster.
 func (s RPCServer) Join(ctx context.Context, req *peerpb.JoinRequest) (*peerpb.JoinResponse, error) {
-	return s.JoinHandler.Take(ctx, req, peer.CallerID(ctx))
+	return s.JoinHandler.Handle(ctx, req, peer.CallerID(ctx))
 }

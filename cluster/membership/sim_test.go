@@ -83,7 +83,7 @@ type simDisk struct {
 type proc struct {
 	s         *sim
 	d         *simDisk
-	f         *Founder
+	f         *Bootstrapper
 	crashed   bool
 	stepping  bool
 	granting  bool
@@ -123,8 +123,8 @@ func (s *sim) start(addr string, d *simDisk, line ...string) *proc {
 	}
 	p := &proc{s: s, d: d}
 	d.held++
-	f, err := NewFounder(FounderConfig{
-		Self: Address{ID: d.id, Peer: addr}, StartLine: line, Store: p, Dialer: p, Replica: p, JoinAfter: 1, FeatureLevel: 1,
+	f, err := NewBootstrapper(BootstrapConfig{
+		Self: Address{ID: d.id, Peer: addr}, InitialPeers: line, Store: p, Dialer: p, Replica: p, JoinAfter: 1, FeatureLevel: 1,
 	})
 	if err != nil {
 		s.t.Fatal(err)
@@ -256,7 +256,7 @@ func (s *sim) campaign(p *proc) {
 		if v.d == p.d || !slices.Contains(p.d.conf, v.d.id) || !s.reaches(p, v) || v.quiesced > 0 || v.identity() != x {
 			continue
 		}
-		if v.d.conf == nil && !v.d.state.Founder(p.d.id) {
+		if v.d.conf == nil && !v.d.state.IsInitialMember(p.d.id) {
 			continue
 		}
 		if !v.d.raft.IsZero() && v.d.raft != x {

@@ -62,7 +62,7 @@ func (p *proc) Bootstrap(voters []string) error {
 	}
 	p.s.note("%s founds %s with %v", p.d.id, x.Short(), voters)
 	p.d.raft, p.d.conf = x, voters
-	p.s.confs[x], p.s.lines[x] = voters, p.f.cfg.StartLine.String()
+	p.s.confs[x], p.s.lines[x] = voters, p.f.cfg.InitialPeers.String()
 	p.s.here(p)
 	if p.crashed {
 		return errCrashed

@@ -48,7 +48,7 @@ type State struct {
 type Promise struct {
 	ClusterID  ClusterID `json:"cluster_id"`
 	Generation uint64    `json:"generation"`
-	// StartLine lists the initial peer addresses that the node was started with, in ascending
+	// InitialPeers lists the initial peer addresses that the node was started with, in ascending
 	// order.
 	StartLine []string `json:"start_line"`
 	// Members lists the initial members, in the order of their addresses.
@@ -97,9 +97,9 @@ func (s State) Encrypted() bool { return s.Format == encryptedFormat }
 // Encrypt records that the node's files are encrypted.
 func (s *State) Encrypt() { s.Format = encryptedFormat }
 
-// Founder reports whether id is a member of the node's current promise. Before the first
+// IsInitialMember reports whether id is a member of the node's current promise. Before the first
 // configuration exists, Raft communicates only with these nodes.
-func (s State) Founder(id string) bool {
+func (s State) IsInitialMember(id string) bool {
 	return s.Promise != nil && (s.ClusterID.IsZero() || s.ClusterID == s.Promise.ClusterID) &&
 		slices.Contains(s.Promise.voters(), id)
 }
@@ -180,7 +180,7 @@ func (p *Promise) check() error {
 	if p.ClusterID.IsZero() || p.Generation == 0 {
 		return errors.New("has no cluster id or generation")
 	}
-	if len(p.Members) == 0 || len(p.Members) > MaxFounders || len(p.Members) != len(p.StartLine) {
+	if len(p.Members) == 0 || len(p.Members) > MaxInitialPeers || len(p.Members) != len(p.StartLine) {
 		return fmt.Errorf("has %d members and %d addresses", len(p.Members), len(p.StartLine))
 	}
 	seen := map[string]bool{}

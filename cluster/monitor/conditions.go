@@ -229,14 +229,14 @@ func Evaluate(board *condition.Board, s *Snapshot) {
 			board.Forget(w.Kind)
 			continue
 		}
-		board.Tell(w.Kind, w.check(s)...)
+		board.Report(w.Kind, w.check(s)...)
 	}
 }
 
 // StatusConditions converts the current conditions on board for a status response.
 func StatusConditions(board *condition.Board) []*hawserv1.Condition {
 	var all []*hawserv1.Condition
-	for _, held := range board.Holds() {
+	for _, held := range board.Active() {
 		all = append(all, &hawserv1.Condition{
 			Name: held.Name, Critical: held.Critical, Node: held.Node, Text: held.Text, Since: timestamppb.New(held.Since),
 		})

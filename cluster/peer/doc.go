@@ -42,7 +42,7 @@
 //
 // # Liveness connections
 //
-// A [Line] is a connection that carries no data. When a process dies, the kernel closes its
+// A [LivenessConn] is a connection that carries no data. When a process dies, the kernel closes its
 // connections, so the other end notices almost immediately. The next dial shows whether the process
 // is gone: it is refused, or answered with another boot ID. A port holds at most 64 such
 // connections for other nodes, and drops the oldest first.

@@ -138,7 +138,7 @@ func TestParseSecrets_TwoLines(t *testing.T) {
 		}
 	}
 	one, two, both := Secret{Value: value}, Secret{Value: next}, Secret{Value: value, Next: next}
-	if one.Meets(two) || !one.Meets(both) || !both.Meets(two) || !both.Meets(both) || both.Equal(one) || !both.Equal(both) {
+	if one.Overlaps(two) || !one.Overlaps(both) || !both.Overlaps(two) || !both.Overlaps(both) || both.Equal(one) || !both.Equal(both) {
 		t.Error("who knows whom is wrong")
 	}
 }

@@ -14,23 +14,23 @@ import (
 // maxLivenessConns is the maximum number of inbound liveness connections.
 const maxLivenessConns = 64
 
-// Line is a liveness connection to a node. It carries no data, and its closing signals that
+// LivenessConn is a liveness connection to a node. It carries no data, and its closing signals that
 // something happened to the remote process.
-type Line struct {
+type LivenessConn struct {
 	conn *authConn
 	done chan struct{}
 	once sync.Once
 }
 
-// DialLine opens a liveness connection to a node, within ctx and the port's handshake timeout. The
+// DialLiveness opens a liveness connection to a node, within ctx and the port's handshake timeout. The
 // caller must close it; [Port.Drop] and [Port.Close] also do. It returns the same errors as
 // [RaftStreams.Dial]. Use [Refused] to detect a dead process.
-func (p *Port) DialLine(ctx context.Context, nodeID string) (*Line, error) {
+func (p *Port) DialLiveness(ctx context.Context, nodeID string) (*LivenessConn, error) {
 	c, err := p.dialNode(ctx, nodeID, kindLiveness)
 	if err != nil {
 		return nil, err
 	}
-	l := &Line{conn: c, done: make(chan struct{})}
+	l := &LivenessConn{conn: c, done: make(chan struct{})}
 	if !p.open.begin() {
 		c.abandon()
 		return nil, ErrClosed
@@ -44,13 +44,13 @@ func (p *Port) DialLine(ctx context.Context, nodeID string) (*Line, error) {
 }
 
 // Done returns a channel that is closed when either side closes the connection.
-func (l *Line) Done() <-chan struct{} { return l.done }
+func (l *LivenessConn) Done() <-chan struct{} { return l.done }
 
 // BootID returns the boot ID of the remote process.
-func (l *Line) BootID() uint64 { return l.conn.remote.BootID }
+func (l *LivenessConn) BootID() uint64 { return l.conn.remote.BootID }
 
 // Close closes the connection. It may be called more than once.
-func (l *Line) Close() {
+func (l *LivenessConn) Close() {
 	l.once.Do(l.conn.abandon)
 	<-l.done
 }

@@ -13,7 +13,7 @@ import (
 func boot(id uint64) option { return func(n *node, _ *Config) { n.boot = id } }
 
 // ended waits until a liveness connection closes.
-func ended(t *testing.T, l *Line) {
+func ended(t *testing.T, l *LivenessConn) {
 	t.Helper()
 	select {
 	case <-l.Done():
@@ -27,7 +27,7 @@ func ended(t *testing.T, l *Line) {
 func TestLine_EndsWithTheOtherSide(t *testing.T) {
 	a, b := start(t, "a"), start(t, "b", boot(1))
 	a.knows(b)
-	l, err := a.DialLine(t.Context(), "b")
+	l, err := a.DialLiveness(t.Context(), "b")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -44,12 +44,12 @@ func TestLine_EndsWithTheOtherSide(t *testing.T) {
 		t.Fatal(err)
 	}
 	ended(t, l)
-	if _, err := a.DialLine(t.Context(), "b"); !Refused(err) {
+	if _, err := a.DialLiveness(t.Context(), "b"); !Refused(err) {
 		t.Errorf("dial where nobody listens: %v", err)
 	}
 	again := start(t, "b", boot(2))
 	a.knows(again)
-	back, err := a.DialLine(t.Context(), "b")
+	back, err := a.DialLiveness(t.Context(), "b")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -64,16 +64,16 @@ func TestLine_EndsWithTheOtherSide(t *testing.T) {
 // Claim: a liveness connection closes when either port closes, on Drop, and when data is sent on
 // it. None of these errors counts as refused.
 func TestLine_Ends(t *testing.T) {
-	for name, end := range map[string]func(a, b *node, l *Line){
-		"own port":   func(a, _ *node, _ *Line) { _ = a.Close() },
-		"drop here":  func(a, _ *node, _ *Line) { a.Drop("b") },
-		"drop there": func(_, b *node, _ *Line) { b.Drop("a") },
-		"speaks":     func(_, _ *node, l *Line) { _, _ = l.conn.Write([]byte("x")) },
+	for name, end := range map[string]func(a, b *node, l *LivenessConn){
+		"own port":   func(a, _ *node, _ *LivenessConn) { _ = a.Close() },
+		"drop here":  func(a, _ *node, _ *LivenessConn) { a.Drop("b") },
+		"drop there": func(_, b *node, _ *LivenessConn) { b.Drop("a") },
+		"speaks":     func(_, _ *node, l *LivenessConn) { _, _ = l.conn.Write([]byte("x")) },
 	} {
 		t.Run(name, func(t *testing.T) {
 			a, b := start(t, "a"), start(t, "b")
 			a.knows(b)
-			l, err := a.DialLine(t.Context(), "b")
+			l, err := a.DialLiveness(t.Context(), "b")
 			if err != nil {
 				t.Fatal(err)
 			}
@@ -85,7 +85,7 @@ func TestLine_Ends(t *testing.T) {
 	a := start(t, "a")
 	ctx, cancel := context.WithCancel(t.Context())
 	cancel()
-	if _, err := a.DialLine(ctx, "nowhere"); err == nil || Refused(err) {
+	if _, err := a.DialLiveness(ctx, "nowhere"); err == nil || Refused(err) {
 		t.Errorf("a node without an address: %v", err)
 	}
 }
@@ -106,9 +106,9 @@ func TestLine_RejectsForeignNodes(t *testing.T) {
 func TestLine_Bounded(t *testing.T) {
 	a, b := start(t, "a"), start(t, "b")
 	a.knows(b)
-	lines := make([]*Line, maxLivenessConns+1)
+	lines := make([]*LivenessConn, maxLivenessConns+1)
 	for i := range lines {
-		l, err := a.DialLine(t.Context(), "b")
+		l, err := a.DialLiveness(t.Context(), "b")
 		if err != nil {
 			t.Fatal(err)
 		}

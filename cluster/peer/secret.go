@@ -223,8 +223,8 @@ func (s Secret) Equal(t Secret) bool {
 	return bytes.Equal(s.Value, t.Value) && bytes.Equal(s.Other(), t.Other())
 }
 
-// Meets reports whether s and t share a secret, so that their nodes can authenticate each other.
-func (s Secret) Meets(t Secret) bool {
+// Overlaps reports whether s and t share a secret, so that their nodes can authenticate each other.
+func (s Secret) Overlaps(t Secret) bool {
 	for _, own := range [][]byte{s.Value, s.Other()} {
 		if own != nil && (bytes.Equal(own, t.Value) || bytes.Equal(own, t.Other())) {
 			return true

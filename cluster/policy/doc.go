@@ -3,7 +3,7 @@
 
 // Package policy decides how a leader changes the membership of its cluster, and how a voter reacts
 // to a leader that appears to have failed. It is pure: [Decide] maps an [Input] to an [Action], and
-// [Elect] maps an [Electorate] to an [Election], both with human-readable reasons. It holds no
+// [Elect] maps an [ElectionInput] to an [Election], both with human-readable reasons. It holds no
 // state, starts nothing and reads no clock. The caller measures durations and carries out the
 // actions.
 //

@@ -46,9 +46,9 @@ type Answer struct {
 	MayLead, Stands bool
 }
 
-// Electorate is the input to [Elect].
-type Electorate struct {
-	Sight
+// ElectionInput is the input to [Elect].
+type ElectionInput struct {
+	LeaderView
 	// Voters lists the voters of the latest configuration in the node's log.
 	Voters []string
 	Log    Log
@@ -98,7 +98,7 @@ type Election struct {
 //
 // The decision affects only the speed of failover. Raft's voting rules apply regardless, so a wrong
 // campaign costs an election but never a write.
-func Elect(e Electorate) Election {
+func Elect(e ElectionInput) Election {
 	suspects, reason := e.Suspects()
 	var d Election
 	if reason != "" {
@@ -124,16 +124,16 @@ func (d *Election) note(format string, args ...any) {
 }
 
 // Majority reports whether n voters form a majority.
-func (e Electorate) Majority(n int) bool { return n >= quorum(len(e.Voters)) }
+func (e ElectionInput) Majority(n int) bool { return n >= quorum(len(e.Voters)) }
 
 // MayLead reports whether the node could campaign if the leader were dead.
-func (e Electorate) MayLead() bool { return e.ineligibleReason() == "" }
+func (e ElectionInput) MayLead() bool { return e.ineligibleReason() == "" }
 
 // Stands reports whether the node has just started to campaign.
-func (e Electorate) Stands() bool { return e.Attempted && e.SinceAttempt < campaignGracePeriod }
+func (e ElectionInput) Stands() bool { return e.Attempted && e.SinceAttempt < campaignGracePeriod }
 
 // ineligibleReason returns the reason why the node must not campaign, or "" if it may.
-func (e Electorate) ineligibleReason() string {
+func (e ElectionInput) ineligibleReason() string {
 	switch {
 	case !slices.Contains(e.Voters, e.Self):
 		return "it is not a voter of the latest configuration"
@@ -149,7 +149,7 @@ func (e Electorate) ineligibleReason() string {
 
 // tally counts the voters that suspect the leader, that would vote for this node, and that are
 // better candidates. It records the resulting decision in d.
-func (e Electorate) tally(d *Election) {
+func (e ElectionInput) tally(d *Election) {
 	agree, votes, better := 1, 1, 0
 	var against, stands []string
 	for _, a := range e.validAnswers() {
@@ -200,7 +200,7 @@ func (e Electorate) tally(d *Election) {
 }
 
 // yieldDelay returns how long to delay a campaign, given the number of better candidates.
-func (e Electorate) yieldDelay(better int) time.Duration {
+func (e ElectionInput) yieldDelay(better int) time.Duration {
 	if better == 0 {
 		return 0
 	}
@@ -208,7 +208,7 @@ func (e Electorate) yieldDelay(better int) time.Duration {
 }
 
 // validAnswers returns the valid answers: at most one from each other voter.
-func (e Electorate) validAnswers() []Answer {
+func (e ElectionInput) validAnswers() []Answer {
 	var counted []Answer
 	for _, a := range e.Answers {
 		if a.Voter != e.Self && slices.Contains(e.Voters, a.Voter) &&

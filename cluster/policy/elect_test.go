@@ -13,10 +13,10 @@ import (
 )
 
 // follower returns the view of voter b in a healthy cluster of a, b and c, where a leads in term 7.
-func follower(changes ...func(*Electorate)) Electorate {
-	e := Electorate{
-		Sight: Sight{
-			Self: "b", Leader: "a", Term: 7, Line: LineUp, Gossip: Alive, Heard: true, Silent: 100 * time.Millisecond,
+func follower(changes ...func(*ElectionInput)) ElectionInput {
+	e := ElectionInput{
+		LeaderView: LeaderView{
+			Self: "b", Leader: "a", Term: 7, Line: ConnUp, Gossip: Alive, Heard: true, Silent: 100 * time.Millisecond,
 		},
 		Voters: []string{"a", "b", "c"}, Log: Log{7, 100}, Jitter: 0.5,
 	}
@@ -26,69 +26,69 @@ func follower(changes ...func(*Electorate)) Electorate {
 	return e
 }
 
-func refused(e *Electorate)   { e.Line = LineRefused }
-func restarted(e *Electorate) { e.Line = LineRestarted }
+func refused(e *ElectionInput)   { e.Line = ConnRefused }
+func restarted(e *ElectionInput) { e.Line = ConnRestarted }
 
 // poor makes the leader answer only 60% of the probes.
-func poor(e *Electorate) { e.Answered, e.OthersAnswer, e.Falters = 0.6, true, true }
+func poor(e *ElectionInput) { e.Answered, e.OthersAnswer, e.Falters = 0.6, true, true }
 
 // frozen makes the leader unresponsive while its connections stay open.
-func frozen(e *Electorate) {
+func frozen(e *ElectionInput) {
 	e.Gossip, e.Silent, e.Mute = Dead, 900*time.Millisecond, 300*time.Millisecond
 }
 
 // started makes the node one that has not heard from any leader yet.
-func started(e *Electorate) {
-	e.Leader, e.Line, e.Gossip, e.Heard, e.Silent = "", LineNone, Unknown, false, 0
+func started(e *ElectionInput) {
+	e.Leader, e.Line, e.Gossip, e.Heard, e.Silent = "", ConnNone, Unknown, false, 0
 }
 
 // answered adds an answer in term 7.
-func answered(voter string, suspects bool, log Log) func(*Electorate) {
+func answered(voter string, suspects bool, log Log) func(*ElectionInput) {
 	return answeredBy(Answer{Voter: voter, Term: 7, Suspects: suspects, Log: log, MayLead: true, Reason: "sees what it sees"})
 }
 
-func answeredBy(a Answer) func(*Electorate) {
-	return func(e *Electorate) { e.Asked, e.Answers = true, append(e.Answers, a) }
+func answeredBy(a Answer) func(*ElectionInput) {
+	return func(e *ElectionInput) { e.Asked, e.Answers = true, append(e.Answers, a) }
 }
 
 // five sets five voters.
-func five(e *Electorate) { e.Voters = []string{"a", "b", "c", "d", "e"} }
+func five(e *ElectionInput) { e.Voters = []string{"a", "b", "c", "d", "e"} }
 
-func attempted(ago time.Duration) func(*Electorate) {
-	return func(e *Electorate) { e.Attempted, e.SinceAttempt = true, ago }
+func attempted(ago time.Duration) func(*ElectionInput) {
+	return func(e *ElectionInput) { e.Attempted, e.SinceAttempt = true, ago }
 }
 
-func agreed(d time.Duration) func(*Electorate) { return func(e *Electorate) { e.Agreed = d } }
+func agreed(d time.Duration) func(*ElectionInput) { return func(e *ElectionInput) { e.Agreed = d } }
 
 var same = Log{7, 100}
 
 // Claim: a voter campaigns if and only if a majority of the voters suspects the leader and this
 // voter is the best candidate.
 func TestElect(t *testing.T) {
-	type changes = []func(*Electorate)
-	set := func(f func(*Electorate)) func(*Electorate) { return f }
+	type changes = []func(*ElectionInput)
+	set := func(f func(*ElectionInput)) func(*ElectionInput) { return f }
 	for name, c := range map[string]struct {
 		changes changes
 		move    Move
 		note    string // substring of a note; "" expects no note
 	}{
 		"all is well":               {},
-		"no leader":                 {changes: changes{refused, set(func(e *Electorate) { e.Leader = "" })}},
-		"it leads itself":           {changes: changes{refused, set(func(e *Electorate) { e.Leader, e.Role = "b", Leader })}},
+		"no leader":                 {changes: changes{refused, set(func(e *ElectionInput) { e.Leader = "" })}},
+		"it leads itself":           {changes: changes{refused, set(func(e *ElectionInput) { e.Leader, e.Role = "b", Leader })}},
 		"crashed, nobody was asked": {changes: changes{refused}, move: Ask, note: "its process is gone"},
 		"crashed, the other agrees": {changes: changes{refused, answered("c", true, same)}, move: Campaign, note: "is refused"},
 		"crashed, the other does not answer": {
-			changes: changes{refused, set(func(e *Electorate) { e.Asked = true })}, note: "1 of 3 voters take the leader for gone, 2 are needed",
+			changes: changes{refused, set(func(e *ElectionInput) { e.Asked = true })}, note: "1 of 3 voters take the leader for gone, 2 are needed",
 		},
 		"restarted within 100 ms": {changes: changes{restarted, answered("c", true, same)}, move: Campaign, note: "restarted"},
 		"restarted, it says so itself, the other is dead": {
 			changes: changes{restarted, answeredBy(Answer{Voter: "a", Term: 7, Suspects: true, Log: same})}, move: Campaign, note: "restarted",
 		},
-		"closed, and dialled again": {changes: changes{set(func(e *Electorate) { e.Line = LineNone })}},
+		"closed, and dialled again": {changes: changes{set(func(e *ElectionInput) { e.Line = ConnNone })}},
 		"frozen":                    {changes: changes{frozen, answered("c", true, same)}, move: Campaign, note: "gossip says it is dead, raft has had no contact for 900ms, and it does not answer"},
-		"it said good-bye":          {changes: changes{frozen, set(func(e *Electorate) { e.Gossip = Left }), answered("c", true, same)}, move: Campaign, note: "gossip says it is left"},
+		"it said good-bye":          {changes: changes{frozen, set(func(e *ElectionInput) { e.Gossip = Left }), answered("c", true, same)}, move: Campaign, note: "gossip says it is left"},
 		"frozen, not pinged long enough": {
-			changes: changes{frozen, set(func(e *Electorate) { e.Mute = 299 * time.Millisecond })}, note: "it is asked directly",
+			changes: changes{frozen, set(func(e *ElectionInput) { e.Mute = 299 * time.Millisecond })}, note: "it is asked directly",
 		},
 
 		// All nodes started at once, for example after a power failure.
@@ -99,22 +99,22 @@ func TestElect(t *testing.T) {
 		"started, one of five leads": {
 			changes: changes{started, five, answered("a", false, same), answered("c", true, same), answered("d", true, same)}, note: "others know of a leader",
 		},
-		"started alone": {changes: changes{started, set(func(e *Electorate) { e.Asked = true })}, note: "1 of 3 voters"},
+		"started alone": {changes: changes{started, set(func(e *ElectionInput) { e.Asked = true })}, note: "1 of 3 voters"},
 
 		// Gossip and Raft disagree, or one node is slow.
-		"gossip cut, raft has contact":         {changes: changes{set(func(e *Electorate) { e.Gossip = Dead })}, note: "but raft had contact"},
-		"gossip cut, raft slow, ping answered": {changes: changes{frozen, set(func(e *Electorate) { e.Mute = 0 })}, note: "it is asked directly"},
-		"raft cut, gossip alive":               {changes: changes{frozen, set(func(e *Electorate) { e.Gossip = Alive })}, note: "raft's own timeout decides"},
-		"leader's disk stalls for a second":    {changes: changes{set(func(e *Electorate) { e.Silent = time.Second })}},
-		"nobody gossips, raft silent":          {changes: changes{frozen, set(func(e *Electorate) { e.Gossip = Unknown })}, note: "raft's own timeout decides"},
-		"never heard of, gossip has forgotten": {changes: changes{set(func(e *Electorate) { e.Heard, e.Gossip = false, Unknown })}},
+		"gossip cut, raft has contact":         {changes: changes{set(func(e *ElectionInput) { e.Gossip = Dead })}, note: "but raft had contact"},
+		"gossip cut, raft slow, ping answered": {changes: changes{frozen, set(func(e *ElectionInput) { e.Mute = 0 })}, note: "it is asked directly"},
+		"raft cut, gossip alive":               {changes: changes{frozen, set(func(e *ElectionInput) { e.Gossip = Alive })}, note: "raft's own timeout decides"},
+		"leader's disk stalls for a second":    {changes: changes{set(func(e *ElectionInput) { e.Silent = time.Second })}},
+		"nobody gossips, raft silent":          {changes: changes{frozen, set(func(e *ElectionInput) { e.Gossip = Unknown })}, note: "raft's own timeout decides"},
+		"never heard of, gossip has forgotten": {changes: changes{set(func(e *ElectionInput) { e.Heard, e.Gossip = false, Unknown })}},
 
 		// The leader loses packets, alone or together with other nodes.
 		"poor":                          {changes: changes{poor, answered("c", true, same)}, move: Campaign, note: "it has answered 60 % of the probes"},
 		"poor, the other sees it well":  {changes: changes{poor, answered("c", false, same)}, note: "1 of 3 voters"},
-		"not that poor":                 {changes: changes{poor, set(func(e *Electorate) { e.Answered = 0.7 })}},
-		"short of processor":            {changes: changes{poor, set(func(e *Electorate) { e.Falters = false })}},
-		"poor, as the other voters are": {changes: changes{poor, set(func(e *Electorate) { e.OthersAnswer = false })}},
+		"not that poor":                 {changes: changes{poor, set(func(e *ElectionInput) { e.Answered = 0.7 })}},
+		"short of processor":            {changes: changes{poor, set(func(e *ElectionInput) { e.Falters = false })}},
+		"poor, as the other voters are": {changes: changes{poor, set(func(e *ElectionInput) { e.OthersAnswer = false })}},
 
 		// Asymmetric partitions: only this node cannot reach the leader.
 		"cut off alone": {changes: changes{frozen, answered("c", false, same)}, note: "1 of 3 voters take the leader for gone, 2 are needed: c sees what it sees"},
@@ -131,10 +131,10 @@ func TestElect(t *testing.T) {
 		"the other's log goes further, in index": {changes: changes{refused, answered("c", true, Log{7, 101})}, note: "goes further than its own"},
 		"the other's log goes further, in term":  {changes: changes{refused, answered("c", true, Log{8, 1})}, note: "goes further than its own"},
 		"the other's log ends before":            {changes: changes{refused, answered("c", true, Log{6, 900})}, move: Campaign, note: "refused"},
-		"equal logs, the smaller id goes first":  {changes: changes{refused, set(func(e *Electorate) { e.Self = "c" }), answered("b", true, same)}, move: Yield, note: "1 voters go first"},
-		"equal logs, waited":                     {changes: changes{refused, set(func(e *Electorate) { e.Self = "c" }), answered("b", true, same), agreed(75 * time.Millisecond)}, move: Campaign, note: "refused"},
+		"equal logs, the smaller id goes first":  {changes: changes{refused, set(func(e *ElectionInput) { e.Self = "c" }), answered("b", true, same)}, move: Yield, note: "1 voters go first"},
+		"equal logs, waited":                     {changes: changes{refused, set(func(e *ElectionInput) { e.Self = "c" }), answered("b", true, same), agreed(75 * time.Millisecond)}, move: Campaign, note: "refused"},
 		"the better one may not lead": {
-			changes: changes{refused, set(func(e *Electorate) { e.Self = "c" }), answeredBy(Answer{Voter: "b", Term: 7, Suspects: true, Log: same})},
+			changes: changes{refused, set(func(e *ElectionInput) { e.Self = "c" }), answeredBy(Answer{Voter: "b", Term: 7, Suspects: true, Log: same})},
 			move:    Campaign, note: "refused",
 		},
 		"best of five, one ahead": {
@@ -151,13 +151,13 @@ func TestElect(t *testing.T) {
 		},
 
 		// Nodes that never campaign.
-		"a standby":                  {changes: changes{refused, set(func(e *Electorate) { e.Self = "s" }), answered("c", true, same)}, note: "not a voter"},
-		"a removed node":             {changes: changes{refused, set(func(e *Electorate) { e.Voters = []string{"a", "c", "d"} }), answered("c", true, same)}, note: "not a voter"},
-		"it fetches the state":       {changes: changes{refused, set(func(e *Electorate) { e.Fetching = true }), answered("c", true, same)}, note: "receiving the state"},
-		"raft stands already":        {changes: changes{refused, set(func(e *Electorate) { e.Role = Candidate }), answered("c", true, same)}, note: "raft does already"},
+		"a standby":                  {changes: changes{refused, set(func(e *ElectionInput) { e.Self = "s" }), answered("c", true, same)}, note: "not a voter"},
+		"a removed node":             {changes: changes{refused, set(func(e *ElectionInput) { e.Voters = []string{"a", "c", "d"} }), answered("c", true, same)}, note: "not a voter"},
+		"it fetches the state":       {changes: changes{refused, set(func(e *ElectionInput) { e.Fetching = true }), answered("c", true, same)}, note: "receiving the state"},
+		"raft stands already":        {changes: changes{refused, set(func(e *ElectionInput) { e.Role = Candidate }), answered("c", true, same)}, note: "raft does already"},
 		"a second ago, almost":       {changes: changes{refused, attempted(999 * time.Millisecond), answered("c", true, same)}, note: "it did 999ms ago"},
 		"a second ago":               {changes: changes{refused, attempted(time.Second), answered("c", true, same)}, move: Campaign, note: "refused"},
-		"two voters, the other gone": {changes: changes{refused, set(func(e *Electorate) { e.Voters = []string{"a", "b"}; e.Asked = true })}, note: "1 of 2 voters"},
+		"two voters, the other gone": {changes: changes{refused, set(func(e *ElectionInput) { e.Voters = []string{"a", "b"}; e.Asked = true })}, note: "1 of 2 voters"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			d := Elect(follower(c.changes...))
@@ -179,25 +179,25 @@ func TestElect(t *testing.T) {
 // view.
 func TestSight_Shares(t *testing.T) {
 	for name, c := range map[string]struct {
-		change func(*Electorate)
+		change func(*ElectionInput)
 		agrees bool
 		reason string
 	}{
-		"sees it well":               {func(*Electorate) {}, false, "nothing wrong"},
+		"sees it well":               {func(*ElectionInput) {}, false, "nothing wrong"},
 		"sees it gone":               {refused, true, "process is gone"},
-		"not sure":                   {func(e *Electorate) { frozen(e); e.Mute = 0 }, false, "asked directly"},
-		"a later term":               {func(e *Electorate) { refused(e); e.Term = 8 }, false, "is in term 8, not 7"},
-		"an earlier term":            {func(e *Electorate) { refused(e); e.Term = 6 }, false, "is in term 6, not 7"},
-		"follows another":            {func(e *Electorate) { e.Leader = "c" }, false, "follows c"},
-		"is the leader":              {func(e *Electorate) { e.Self, e.Role = "a", Leader }, false, "leads"},
-		"was the leader":             {func(e *Electorate) { e.Self, e.Leader = "a", "" }, true, "does not lead any more"},
-		"lost it, stands":            {func(e *Electorate) { e.Leader, e.Role = "", Candidate }, true, "lost the leader"},
-		"lost it a while ago":        {func(e *Electorate) { e.Leader, e.Silent = "", 700*time.Millisecond }, true, "lost the leader"},
-		"lost it just now":           {func(e *Electorate) { e.Leader = "" }, false, "not heard"},
-		"started, heard nothing yet": {func(e *Electorate) { e.Leader, e.Heard = "", false }, false, "not heard"},
+		"not sure":                   {func(e *ElectionInput) { frozen(e); e.Mute = 0 }, false, "asked directly"},
+		"a later term":               {func(e *ElectionInput) { refused(e); e.Term = 8 }, false, "is in term 8, not 7"},
+		"an earlier term":            {func(e *ElectionInput) { refused(e); e.Term = 6 }, false, "is in term 6, not 7"},
+		"follows another":            {func(e *ElectionInput) { e.Leader = "c" }, false, "follows c"},
+		"is the leader":              {func(e *ElectionInput) { e.Self, e.Role = "a", Leader }, false, "leads"},
+		"was the leader":             {func(e *ElectionInput) { e.Self, e.Leader = "a", "" }, true, "does not lead any more"},
+		"lost it, stands":            {func(e *ElectionInput) { e.Leader, e.Role = "", Candidate }, true, "lost the leader"},
+		"lost it a while ago":        {func(e *ElectionInput) { e.Leader, e.Silent = "", 700*time.Millisecond }, true, "lost the leader"},
+		"lost it just now":           {func(e *ElectionInput) { e.Leader = "" }, false, "not heard"},
+		"started, heard nothing yet": {func(e *ElectionInput) { e.Leader, e.Heard = "", false }, false, "not heard"},
 	} {
 		t.Run(name, func(t *testing.T) {
-			agrees, reason := follower(c.change).Shares("a", 7)
+			agrees, reason := follower(c.change).Agrees("a", 7)
 			if agrees != c.agrees || !strings.Contains(reason, c.reason) {
 				t.Errorf("%v, %q; want %v, %q", agrees, reason, c.agrees, c.reason)
 			}
@@ -208,7 +208,7 @@ func TestSight_Shares(t *testing.T) {
 // world is a random state of a cluster in which a leads in term 7.
 type world struct {
 	voters []string
-	nodes  []Electorate
+	nodes  []ElectionInput
 }
 
 func randomWorld(r *rand.Rand) world {
@@ -217,9 +217,9 @@ func randomWorld(r *rand.Rand) world {
 		w.voters = append(w.voters, string(rune('a'+i)))
 	}
 	for _, id := range append(slices.Clone(w.voters), "standby") {
-		e := Electorate{
-			Sight: Sight{
-				Self: id, Leader: "a", Term: 7, Line: Line(r.IntN(4)), Gossip: Liveness(r.IntN(5)), Heard: r.IntN(9) > 0,
+		e := ElectionInput{
+			LeaderView: LeaderView{
+				Self: id, Leader: "a", Term: 7, Line: ConnState(r.IntN(4)), Gossip: Liveness(r.IntN(5)), Heard: r.IntN(9) > 0,
 				Silent: time.Duration(r.IntN(1200)) * time.Millisecond, Mute: time.Duration(r.IntN(2)) * MuteAfter,
 			},
 			Voters: w.voters, Log: Log{7, uint64(100 + r.IntN(3))}, Fetching: r.IntN(8) == 0,
@@ -240,13 +240,13 @@ func randomWorld(r *rand.Rand) world {
 }
 
 // ask adds the answers of a random subset of the voters to e.
-func (w world) ask(e Electorate, r *rand.Rand) Electorate {
+func (w world) ask(e ElectionInput, r *rand.Rand) ElectionInput {
 	e.Asked = true
 	for _, o := range w.nodes {
 		if o.Self == e.Self || r.IntN(6) == 0 {
 			continue
 		}
-		agrees, reason := o.Shares(e.Leader, e.Term)
+		agrees, reason := o.Agrees(e.Leader, e.Term)
 		e.Answers = append(e.Answers, Answer{Voter: o.Self, Term: o.Term, Suspects: agrees, Reason: reason, Log: o.Log, MayLead: o.MayLead(), Stands: o.Stands()})
 	}
 	return e
@@ -282,7 +282,7 @@ func TestElect_RandomSafety(t *testing.T) {
 	}
 }
 
-func checkCampaign(t *testing.T, e Electorate) {
+func checkCampaign(t *testing.T, e ElectionInput) {
 	t.Helper()
 	agree, votes := 1, 1
 	seen := map[string]bool{e.Self: true}
@@ -315,7 +315,7 @@ func TestElect_WaitsForActiveCandidate(t *testing.T) {
 		first.Self, second.Self = "b", "c"
 		first.Attempted, first.SinceAttempt = true, c.since
 		second.Asked, second.Agreed = true, time.Second
-		agrees, _ := first.Shares("a", 7)
+		agrees, _ := first.Agrees("a", 7)
 		second.Answers = []Answer{{Voter: "b", Term: 7, Suspects: agrees, Log: first.Log, MayLead: first.MayLead(), Stands: first.Stands()}}
 		if got := Elect(second); got.Move != c.want {
 			t.Errorf("%v after the first began: %+v", c.since, got)
@@ -342,7 +342,7 @@ func TestElect_OneGoesFirst(t *testing.T) {
 			}
 			e.Asked = true
 			for _, o := range w.nodes {
-				agrees, _ := o.Shares("a", 7)
+				agrees, _ := o.Agrees("a", 7)
 				e.Answers = append(e.Answers, Answer{Voter: o.Self, Term: 7, Suspects: agrees, Log: o.Log, MayLead: o.MayLead(), Stands: o.Stands()})
 			}
 			if Elect(e).Move == Campaign {

@@ -29,22 +29,22 @@ const (
 	FaltersAfter = 500 * time.Millisecond
 )
 
-// Line is the state of a node's idle connection to the leader.
-type Line uint8
+// ConnState is the state of a node's idle connection to the leader.
+type ConnState uint8
 
 // The states of the connection.
 const (
-	// LineNone means that there is no connection, or that it was closed and is being redialled.
-	LineNone Line = iota
-	// LineUp means that the connection is open, to the same process that has led since it was
+	// ConnNone means that there is no connection, or that it was closed and is being redialled.
+	ConnNone ConnState = iota
+	// ConnUp means that the connection is open, to the same process that has led since it was
 	// opened.
-	LineUp
-	// LineRefused means that the connection was closed and a new dial was refused, so no process is
+	ConnUp
+	// ConnRefused means that the connection was closed and a new dial was refused, so no process is
 	// listening.
-	LineRefused
-	// LineRestarted means that the node answers, but from a different process than the one that
+	ConnRefused
+	// ConnRestarted means that the node answers, but from a different process than the one that
 	// led.
-	LineRestarted
+	ConnRestarted
 )
 
 // Role is a node's Raft role.
@@ -57,14 +57,14 @@ const (
 	Leader
 )
 
-// Sight is a node's view of its current Raft leader.
-type Sight struct {
+// LeaderView is a node's view of its current Raft leader.
+type LeaderView struct {
 	Self string
 	Role Role
 	// Leader is the current Raft leader, or "" if there is none. Term is the current Raft term.
 	Leader string
 	Term   uint64
-	Line   Line
+	Line   ConnState
 	Gossip Liveness
 	// Silent is the age of the last Raft contact. Heard is false if there has been no contact.
 	Silent time.Duration
@@ -82,23 +82,23 @@ type Sight struct {
 
 // Poor reports whether the leader answers few probes while the other voters answer well. The node
 // then pings the leader directly.
-func (s Sight) Poor() bool {
+func (s LeaderView) Poor() bool {
 	return s.Leader != "" && s.Leader != s.Self && s.OthersAnswer && s.Answered <= PoorlyAnswered
 }
 
 // Suspects reports whether the node considers the leader of its term dead, or has not heard from
 // any leader since it started. The reason describes the evidence. It is also set if the evidence is
 // insufficient, and is empty only if there is none.
-func (s Sight) Suspects() (suspects bool, reason string) {
+func (s LeaderView) Suspects() (suspects bool, reason string) {
 	gossipGone := s.Gossip == Dead || s.Gossip == Left
 	switch silent := !s.Heard || s.Silent > SilentAfter; {
 	case s.Leader == "" && !s.Heard && s.Role == Follower:
 		return true, "it has heard from none since it started"
 	case s.Leader == "" || s.Leader == s.Self:
 		return false, ""
-	case s.Line == LineRefused:
+	case s.Line == ConnRefused:
 		return true, "its process is gone: the connection to it was closed and a new one is refused"
-	case s.Line == LineRestarted:
+	case s.Line == ConnRestarted:
 		return true, "its process was restarted"
 	case s.Poor() && s.Falters:
 		return true, fmt.Sprintf("its network is poor: it has answered %.0f %% of the probes of late, the others have, and pings wait for longer than %v", 100*s.Answered, FaltersAfter)
@@ -114,16 +114,16 @@ func (s Sight) Suspects() (suspects bool, reason string) {
 	return false, ""
 }
 
-func (s Sight) contact() string {
+func (s LeaderView) contact() string {
 	if !s.Heard {
 		return "raft never had contact"
 	}
 	return fmt.Sprintf("raft has had no contact for %s", formatDuration(s.Silent))
 }
 
-// Shares reports whether this node agrees with another node that suspects the given leader of the
+// Agrees reports whether this node agrees with another node that suspects the given leader of the
 // given term. The reason is human-readable text.
-func (s Sight) Shares(leader string, term uint64) (agrees bool, reason string) {
+func (s LeaderView) Agrees(leader string, term uint64) (agrees bool, reason string) {
 	switch {
 	case s.Term != term:
 		return false, fmt.Sprintf("is in term %d, not %d", s.Term, term)

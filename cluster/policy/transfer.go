@@ -22,8 +22,8 @@ const (
 	freshContact, gossipedContact = 5 * time.Second, time.Minute
 )
 
-// Tenure holds a leader's measurements of itself and of the other voters.
-type Tenure struct {
+// LeaderStats holds a leader's measurements of itself and of the other voters.
+type LeaderStats struct {
 	// Leading is the time since the node became leader. Waiting is the age of its oldest in-flight
 	// command.
 	Leading, Waiting time.Duration
@@ -47,12 +47,12 @@ type Successor struct {
 	Append time.Duration
 }
 
-// HandOver decides whether a degraded leader should transfer leadership. That is the case if its
-// disk or its network is slow and the other voters would do better without it. HandOver returns the
+// TransferTarget decides whether a degraded leader should transfer leadership. That is the case if its
+// disk or its network is slow and the other voters would do better without it. TransferTarget returns the
 // most up-to-date healthy voter, which should campaign immediately, and a reason. It returns "" if
 // the leader should continue. Raft alone keeps any leader whose heartbeats arrive, however slow it
 // is (hashicorp/raft#503 is the extreme case).
-func HandOver(t Tenure) (to, reason string) {
+func TransferTarget(t LeaderStats) (to, reason string) {
 	if t.Waiting < transferThreshold || t.Leading < minLeaderDuration {
 		return "", ""
 	}

@@ -91,9 +91,9 @@ type Config struct {
 	// Note returns the audit note for a command, or nil if it has none. It is called only once the
 	// cluster has reached [table.Level2], and must return quickly. May be nil.
 	Note func(ctx context.Context, c fsm.Command) *audit.Note
-	// Why returns the reason that the node started an election, or "" if it is unknown. Like Note,
+	// ElectionReason returns the reason that the node started an election, or "" if it is unknown. Like Note,
 	// it is called only from [table.Level2] on. May be nil.
-	Why func() string
+	ElectionReason func() string
 	// OnEntry is called for each applied entry, with the time that its first command was queued and
 	// the time from proposal to application. It must return quickly. May be nil.
 	OnEntry func(queued, took time.Duration)

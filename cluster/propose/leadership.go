@@ -122,8 +122,8 @@ func (p *Proposer) startTerm(ctx context.Context) {
 // forward.
 func (p *Proposer) firstEntry(term uint64, id fsm.BatchID) []byte {
 	begin := &fsm.LeaderStart{Term: term, Node: p.cfg.Node, ClusterID: p.cfg.ClusterID(), Generation: p.cfg.Generation()}
-	if p.cfg.Why != nil && p.cfg.Machine.Info().Level >= table.Level2 {
-		begin.Reason = p.cfg.Why()
+	if p.cfg.ElectionReason != nil && p.cfg.Machine.Info().Level >= table.Level2 {
+		begin.Reason = p.cfg.ElectionReason()
 	}
 	command := fsm.AppendCommand(nil, begin)
 	stamp := p.cfg.Clock.Reset(p.cfg.Machine.Info().Time)

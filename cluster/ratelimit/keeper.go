@@ -30,10 +30,10 @@ type Machine interface {
 // subject is an identity or a namespace.
 type subject struct{ identity, namespace string }
 
-// Keeper enforces the rate limits of a node's callers. It is safe for concurrent use.
-type Keeper struct {
+// Limiter enforces the rate limits of a node's callers. It is safe for concurrent use.
+type Limiter struct {
 	*meterSet
-	// onlySaves is set by [Keeper.Forwarded].
+	// onlySaves is set by [Limiter.Forwarded].
 	onlySaves bool
 }
 
@@ -48,14 +48,14 @@ type meterSet struct {
 }
 
 // New returns a Keeper.
-func New(m Machine) *Keeper { return &Keeper{meterSet: &meterSet{machine: m}} }
+func New(m Machine) *Limiter { return &Limiter{meterSet: &meterSet{machine: m}} }
 
 // Forwarded returns the Keeper for calls that other nodes forward. It counts only saves, in the meters
 // of k, so that the leader counts every save of an agent.
-func (k *Keeper) Forwarded() *Keeper { return &Keeper{meterSet: k.meterSet, onlySaves: true} }
+func (k *Limiter) Forwarded() *Limiter { return &Limiter{meterSet: k.meterSet, onlySaves: true} }
 
 // metersFor returns the meters that apply to a call, if any.
-func (k *Keeper) metersFor(ctx context.Context, method string, req any) ([]*meter, error) {
+func (k *Limiter) metersFor(ctx context.Context, method string, req any) ([]*meter, error) {
 	if k == nil || k.onlySaves && len(savesOf(req)) == 0 {
 		return nil, nil
 	}
@@ -80,7 +80,7 @@ func (k *Keeper) metersFor(ctx context.Context, method string, req any) ([]*mete
 }
 
 // loadLocked reloads the limits. A subject whose limits are unchanged keeps its meter.
-func (k *Keeper) loadLocked(stamp uint64) error {
+func (k *Limiter) loadLocked(stamp uint64) error {
 	v, err := k.machine.View()
 	if err != nil {
 		return err
@@ -131,48 +131,48 @@ func size(message any) int {
 	return proto.Size(m)
 }
 
-// Taken records a call that was counted against its caller's limits.
-type Taken struct {
+// Reservation records a call that was counted against its caller's limits.
+type Reservation struct {
 	// meters have counted the call, and savers have counted the saves in req.
 	meters, savers []*meter
 	req            any
 }
 
 // Take counts a call, or refuses it. A nil Keeper has no limits.
-func (k *Keeper) Take(ctx context.Context, method string, req any) (Taken, error) {
+func (k *Limiter) Take(ctx context.Context, method string, req any) (Reservation, error) {
 	meters, err := k.metersFor(ctx, method, req)
 	if len(meters) == 0 {
-		return Taken{}, err
+		return Reservation{}, err
 	}
 	if err := takeSaves(meters, req); err != nil { // first, so that a looping agent cannot use up the shared request limit
-		return Taken{}, err
+		return Reservation{}, err
 	}
 	if k.onlySaves {
-		return Taken{savers: meters, req: req}, nil
+		return Reservation{savers: meters, req: req}, nil
 	}
 	if err := take(meters, size(req)); err != nil {
 		refundSaves(meters, req)
-		return Taken{}, err
+		return Reservation{}, err
 	}
-	return Taken{meters: meters, savers: meters, req: req}, nil
+	return Reservation{meters: meters, savers: meters, req: req}, nil
 }
 
 // Answer charges the size of the call's response.
-func (t Taken) Answer(resp any) {
+func (t Reservation) Answer(resp any) {
 	if len(t.meters) > 0 {
 		charge(t.meters, size(resp))
 	}
 }
 
 // Undo refunds the call, for example because the client will repeat it in another way.
-func (t Taken) Undo() {
+func (t Reservation) Undo() {
 	refund(t.meters)
 	refundSaves(t.savers, t.req)
 }
 
 // Stream runs a streaming call within the limits. The first message determines which limits apply.
 // A stream that multiplexes calls is exempt, because each call in it is counted.
-func (k *Keeper) Stream(stream grpc.ServerStream, method string, handle func(grpc.ServerStream) error) error {
+func (k *Limiter) Stream(stream grpc.ServerStream, method string, handle func(grpc.ServerStream) error) error {
 	if k == nil || k.onlySaves && method != hawserv1.State_SaveParts_FullMethodName ||
 		k.machine.Info().Limits == 0 || method == hawserv1.Calls_Exchange_FullMethodName {
 		return handle(stream)
@@ -190,7 +190,7 @@ func (k *Keeper) Stream(stream grpc.ServerStream, method string, handle func(grp
 // before the first message has arrived.
 type limitedStream struct {
 	grpc.ServerStream
-	keeper *Keeper
+	keeper *Limiter
 	method string
 	begun  bool
 	close  func()

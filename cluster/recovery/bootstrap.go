@@ -20,33 +20,33 @@ import (
 // checkpointDir holds the state in a new data directory until the state machine installs it.
 const checkpointDir = "recovered"
 
-// Founded describes the first node of the new cluster.
-type Founded struct {
+// Bootstrapped describes the first node of the new cluster.
+type Bootstrapped struct {
 	Dir, Node  string
 	Cluster    membership.ClusterID
 	Generation uint64
 }
 
-// Found bootstraps a new cluster that replaces the old one. It writes all data of the best copy to
+// Bootstrap bootstraps a new cluster that replaces the old one. It writes all data of the best copy to
 // path, which must be new or empty, as the data directory of the first node, called name. It then
 // quarantines the old directories so that no node starts from them; their data is kept. It may be
 // called only once.
-func (c *Comparison) Found(path, name string) (Founded, error) {
+func (c *Comparison) Bootstrap(path, name string) (Bootstrapped, error) {
 	best := c.Best()
 	dir, err := membership.CreateSuccessor(best.files, path, name, best.dir.State, uint64(best.Machine.Info().Generation))
 	if err != nil {
-		return Founded{}, err
+		return Bootstrapped{}, err
 	}
 	if err := best.fill(dir); err != nil {
-		return Founded{}, errors.Join(fmt.Errorf("make the data directory %s: %w", path, err), dir.Discard())
+		return Bootstrapped{}, errors.Join(fmt.Errorf("make the data directory %s: %w", path, err), dir.Discard())
 	}
 	if err := chownLike(best.files, dir.Path, best.dir.Path); err != nil {
-		return Founded{}, errors.Join(err, dir.Discard())
+		return Bootstrapped{}, errors.Join(err, dir.Discard())
 	}
 	if err := dir.Finish(); err != nil {
-		return Founded{}, err
+		return Bootstrapped{}, err
 	}
-	f := Founded{Dir: dir.Path, Node: dir.State.Node, Cluster: dir.State.ClusterID, Generation: dir.State.Generation}
+	f := Bootstrapped{Dir: dir.Path, Node: dir.State.Node, Cluster: dir.State.ClusterID, Generation: dir.State.Generation}
 	if err := chownLike(best.files, dir.Path, best.dir.Path); err != nil { // again, for node.json
 		return f, err
 	}
@@ -72,13 +72,13 @@ func (n *Node) fill(dir *membership.Successor) (err error) {
 		return err
 	}
 	defer func() { err = errors.Join(err, machine.Close()) }()
-	return consensus.Found(consensus.Config{
+	return consensus.BootstrapFromCheckpoint(consensus.Config{
 		ID: dir.State.Node, FS: n.files, Dir: dir.Path, LogStore: consensus.LogStoreOf(n.files, n.dir.Path), Machine: machine, Keys: keys, Logger: slog.New(slog.DiscardHandler),
 	}, checkpoint, meta)
 }
 
 // supersede quarantines the directories of the old cluster.
-func (c *Comparison) supersede(f Founded) error {
+func (c *Comparison) supersede(f Bootstrapped) error {
 	var errs []error
 	for _, n := range c.Nodes {
 		why := Superseded(n.dir.Path, n.ID, fmt.Sprintf("cluster %s was recovered as cluster %s, which began with node %s", n.Cluster, f.Cluster, f.Node))

@@ -29,7 +29,7 @@ func recoverFrom(t *testing.T, c *hawsertest.Cluster, i int) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	_, err = found.Found(dir+".new", c.Config(i).Name)
+	_, err = found.Bootstrap(dir+".new", c.Config(i).Name)
 	if err := errors.Join(err, found.Close(), os.Rename(dir, dir+".lost"), os.Rename(dir+".new", dir)); err != nil {
 		t.Fatal(err)
 	}

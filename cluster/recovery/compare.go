@@ -163,12 +163,12 @@ func (c *Comparison) Loss() (Loss, error) {
 	l := Loss{Voters: members.Voters()}
 	whole := map[string]bool{}
 	for _, n := range c.Nodes {
-		apart := n != best && (n.Committed > best.Last || consensus.FloorContradicts(best.files, best.dir.Path, n.Committed, n.committedTerm))
+		apart := n != best && (n.Committed > best.Last || consensus.CommittedContradicts(best.files, best.dir.Path, n.Committed, n.committedTerm))
 		if apart {
 			l.Apart = append(l.Apart, n)
 		}
 		whole[n.ID] = whole[n.ID] || !apart && n.Damage == nil && n.isUpToDate()
-		for id, mark := range membership.ReadMarks(n.files, n.dir.Path) {
+		for id, mark := range membership.ReadPeerProgress(n.files, n.dir.Path) {
 			if mark.Index > max(best.Last, l.Known) {
 				l.Known, l.Witness = mark.Index, id
 			}

@@ -140,7 +140,7 @@ func TestFound_EverySubsetOfThree(t *testing.T) {
 			ids = append(ids, n.ID)
 		}
 		into := filepath.Join(t.TempDir(), "new")
-		founded, err := found.Found(into, "new")
+		founded, err := found.Bootstrap(into, "new")
 		if err := errors.Join(err, found.Close()); err != nil {
 			t.Fatal(err)
 		}
@@ -237,7 +237,7 @@ func TestFound_ReleasedDirectory(t *testing.T) {
 		t.Errorf("%+v, %v", loss, err)
 	}
 	c := hawsertest.PrepareCluster(t, 1)
-	_, err = found.Found(c.Config(0).DataDir, c.Config(0).Name)
+	_, err = found.Bootstrap(c.Config(0).DataDir, c.Config(0).Name)
 	if err := errors.Join(err, found.Close()); err != nil {
 		t.Fatal(err)
 	}

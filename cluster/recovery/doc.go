@@ -11,7 +11,7 @@
 // be committed. If the log is damaged, Open applies the entries before the damage and reports the
 // damage.
 //
-// [Compare] finds the best of several directories, and reports what it may lack. [Comparison.Found]
+// [Compare] finds the best of several directories, and reports what it may lack. [Comparison.Bootstrap]
 // bootstraps the first node of a new cluster from that directory's entire state, and quarantines
 // the old directories.
 //

@@ -51,7 +51,7 @@ func Open(ctx context.Context, files disk.FS, dir, scratch string, secrets encry
 	}
 	n := &Node{Dir: dir, ID: stopped.State.Node, files: files, dir: stopped, Closed: consensus.CheckQuarantine(files, stopped.Path)}
 	n.Cluster, _ = stopped.State.Identity()
-	n.Committed, n.committedTerm = consensus.ReadFloor(files, stopped.Path)
+	n.Committed, n.committedTerm = consensus.ReadCommitIndex(files, stopped.Path)
 	if n.keys, err = encryption.Load(files, stopped.Path, secrets); err != nil {
 		return nil, errors.Join(&halt.Error{Reason: halt.Directory, Where: stopped.Path, Err: err}, n.Close())
 	}

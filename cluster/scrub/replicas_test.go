@@ -152,7 +152,7 @@ func (r *replicas) alter(i int, change func(key, value []byte) []byte) {
 	if err := r.machines[i].Close(); err != nil {
 		r.t.Fatal(err)
 	}
-	_, db, err := engine.OpenHome(name(i), engine.Options{FS: r.fs})
+	_, db, err := engine.OpenStoreDir(name(i), engine.Options{FS: r.fs})
 	if err != nil {
 		r.t.Fatal(err)
 	}

@@ -96,7 +96,7 @@ func (s *Service) Enforce(ctx context.Context, r *hawserv1.EnforceRequest) (*haw
 	if err != nil {
 		return nil, err
 	}
-	check := func(context.Context) error { return b.Access.CheckMayEnd() }
+	check := func(context.Context) error { return b.Access.CheckMayDisable() }
 	if r.GetOn() {
 		check = b.Access.CheckAdmin
 	}
@@ -198,7 +198,7 @@ func (s *Service) ListStrangers(ctx context.Context, r *hawserv1.ListStrangersRe
 		return nil, err
 	}
 	resp := &hawserv1.ListStrangersResponse{Header: b.nodeHeader()}
-	for _, x := range b.Access.Strangers() {
+	for _, x := range b.Access.DeniedCallers() {
 		resp.Strangers = append(resp.Strangers, &hawserv1.Stranger{
 			Address: x.Address, Instance: x.Instance, Identity: x.Identity, Action: x.Action, Needed: hawserv1.AccessRole(x.Needed),
 			At: timestamppb.New(x.At), Node: b.Self,

@@ -2,7 +2,7 @@
 // SPDX-License-Identifier: Apache-2.0
 
 // Package service implements the public gRPC API. It validates each request once, routes writes to
-// the leader, and serves reads from the local state machine. Every call passes through a [Path]
+// the leader, and serves reads from the local state machine. Every call passes through a [Interceptor]
 // before it reaches its handler.
 //
 // Any node accepts any call. Writes run on the leader. A follower forwards them over the peer port,

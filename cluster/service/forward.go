@@ -320,14 +320,14 @@ const maxForward = 2 * time.Second
 type leaderTimeouts struct {
 	mu      sync.Mutex
 	id      string
-	timeout *flowcontrol.Patience
+	timeout *flowcontrol.AdaptiveTimeout
 }
 
-func (l *leaderTimeouts) timeoutFor(id string) *flowcontrol.Patience {
+func (l *leaderTimeouts) timeoutFor(id string) *flowcontrol.AdaptiveTimeout {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if l.timeout == nil || l.id != id {
-		l.id, l.timeout = id, new(flowcontrol.Patience)
+		l.id, l.timeout = id, new(flowcontrol.AdaptiveTimeout)
 	}
 	return l.timeout
 }

@@ -20,7 +20,7 @@ import (
 // awaitLeader returns the leader's ID, waiting for an election if necessary. It returns before the
 // caller's timeout.
 func (b *Backend) awaitLeader(ctx context.Context) (string, error) {
-	ctx, cancel := withBudget(ctx, wire.Patience(ctx, routeBudget+responseMargin)-responseMargin)
+	ctx, cancel := withBudget(ctx, wire.IdleTimeout(ctx, routeBudget+responseMargin)-responseMargin)
 	defer cancel()
 	for {
 		if leader := b.Leader().ID; leader != "" {

@@ -29,10 +29,10 @@ import (
 	"github.com/hawserdb/hawser/internal/rpc/wire"
 )
 
-// pathOf returns a client-port [Path] for s. It stores each call's code in seen, unless seen is
+// pathOf returns a client-port [Interceptor] for s. It stores each call's code in seen, unless seen is
 // nil.
-func pathOf(s *Service, seen *hawser.Code) *Path {
-	p := &Path{Service: s, Guard: s.backend.Load().Access, Log: slog.New(slog.DiscardHandler)}
+func pathOf(s *Service, seen *hawser.Code) *Interceptor {
+	p := &Interceptor{Service: s, Guard: s.backend.Load().Access, Log: slog.New(slog.DiscardHandler)}
 	if seen != nil {
 		p.Observe = func(_ string, code hawser.Code, _ time.Duration) { *seen = code }
 	}
@@ -197,7 +197,7 @@ func TestRelay_WaitsNoLongerThanItHelps(t *testing.T) {
 		ctx, stop := b.withLeaderChange(t.Context())
 		defer stop()
 		leader.Store("")
-		said, _ := metadata.FromOutgoingContext(wire.WithPatience(ctx, time.Second))
+		said, _ := metadata.FromOutgoingContext(wire.WithIdleTimeout(ctx, time.Second))
 		began := time.Now()
 		if _, err := b.awaitLeader(metadata.NewIncomingContext(ctx, said)); !errors.Is(err, hawser.ErrUnavailable) || time.Since(began) != time.Second-responseMargin {
 			t.Errorf("after %v: %v", time.Since(began), err)

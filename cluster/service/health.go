@@ -157,7 +157,7 @@ func findingCandidates(view *fsm.View, namespace string, parts []string, after s
 		}
 	}
 	odd, err := mergeLists(parts, limit, func(part string) ([]string, error) {
-		return metric.OddAgents(view.Tx(), namespace, part, after, last, limit, view.State.Time)
+		return metric.AnomalousAgents(view.Tx(), namespace, part, after, last, limit, view.State.Time)
 	}, func(name string) string { return name })
 	names = slices.Compact(slices.Sorted(slices.Values(append(names, odd...))))
 	return names[:min(len(names), limit)], err
@@ -297,7 +297,7 @@ func (b *Backend) recordHealth(reports []*hawserv1.HealthReport, renewed, expire
 			list = append(list, health.Report{Lease: r.Lease, Agent: r.Agent, HealthReport: r.HealthReport})
 		}
 	}
-	b.Health.Note(list)
+	b.Health.Record(list)
 }
 
 // checkReports returns an error if a message has more than maxReports reports.

@@ -133,7 +133,7 @@ func TestService_HistoryRefusals(t *testing.T) {
 		}
 		if _, err := s.Fork(t.Context(), forkOf("b", "a", 1)); !errors.Is(err, want) {
 			t.Errorf("open, then %v: got %v", refusal, err)
-		} else if !wire.Open(wire.ToStatus(err, wire.Leader{})) {
+		} else if !wire.HasUnknownOutcome(wire.ToStatus(err, wire.Leader{})) {
 			t.Errorf("open, then %v: it does not say that it is open: %v", refusal, err)
 		}
 	}

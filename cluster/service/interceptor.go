@@ -28,7 +28,7 @@ import (
 	"github.com/hawserdb/hawser/internal/telemetry/tracing"
 )
 
-// Path intercepts every call between a port and its handler, including calls that are multiplexed
+// Interceptor intercepts every call between a port and its handler, including calls that are multiplexed
 // on a stream. It performs these steps in order:
 //
 //  1. join the caller's trace, and identify the caller
@@ -37,7 +37,7 @@ import (
 //  4. run the handler, and recover from a panic
 //  5. charge the response to the limits, and remove data that the caller may not see
 //  6. update the audit log, metrics and log, and convert the error to a status
-type Path struct {
+type Interceptor struct {
 	Service *Service
 	Guard   *authz.Guard
 	Log     *slog.Logger
@@ -45,11 +45,11 @@ type Path struct {
 	Tracer *tracing.Tracer
 	// Forwarded is set on the peer port. Calls there are handled locally or rejected, and never
 	// forwarded again. The node that received the call from the client has already counted it, so
-	// the fields below are zero, except Limits; see [ratelimit.Keeper.Forwarded].
+	// the fields below are zero, except Limits; see [ratelimit.Limiter.Forwarded].
 	Forwarded bool
 
-	Limits *ratelimit.Keeper
-	Trail  *audit.Gatherer
+	Limits *ratelimit.Limiter
+	Audit  *audit.Collector
 	// Observe is called for every finished call.
 	Observe func(method string, code hawser.Code, took time.Duration)
 	// AwaitArchive rejects application calls until an archive has been restored.
@@ -63,7 +63,7 @@ func isForwarded(ctx context.Context) bool { return ctx.Value(forwardedKey{}) !=
 // Unary is a grpc.UnaryServerInterceptor. If a handler returns neither a response nor an error, the
 // client repeats the call without multiplexing (see package mux), and only that second call is
 // counted.
-func (p *Path) Unary(ctx context.Context, req any, info *grpc.UnaryServerInfo, handler grpc.UnaryHandler) (resp any, err error) {
+func (p *Interceptor) Unary(ctx context.Context, req any, info *grpc.UnaryServerInfo, handler grpc.UnaryHandler) (resp any, err error) {
 	method := info.FullMethod
 	ctx, span := p.begin(ctx, method, req)
 	began := time.Now()
@@ -88,13 +88,13 @@ func (p *Path) Unary(ctx context.Context, req any, info *grpc.UnaryServerInfo, h
 		resp, err = p.Guard.Answer(admitted, resp, err)
 	}
 	if resp != nil || err != nil {
-		p.Trail.Ended(ctx, method, req, err)
+		p.Audit.Ended(ctx, method, req, err)
 	}
 	return resp, err
 }
 
 // handle runs the handler if the call is within its limits.
-func (p *Path) handle(ctx context.Context, method string, req any, handler grpc.UnaryHandler) (any, error) {
+func (p *Interceptor) handle(ctx context.Context, method string, req any, handler grpc.UnaryHandler) (any, error) {
 	taken, err := p.Limits.Take(ctx, method, req)
 	if err = cmp.Or(err, p.checkAwaitingArchive(method)); err != nil {
 		return nil, err
@@ -112,7 +112,7 @@ func (p *Path) handle(ctx context.Context, method string, req any, handler grpc.
 
 // Stream is a grpc.StreamServerInterceptor. Access rules and limits apply to each message. A stream
 // has no fixed deadline, but ends if its other side stalls for too long; see [Tap].
-func (p *Path) Stream(srv any, stream grpc.ServerStream, info *grpc.StreamServerInfo, handler grpc.StreamHandler) (err error) {
+func (p *Interceptor) Stream(srv any, stream grpc.ServerStream, info *grpc.StreamServerInfo, handler grpc.StreamHandler) (err error) {
 	method := info.FullMethod
 	ctx, span := p.begin(stream.Context(), method, nil)
 	began := time.Now()
@@ -132,12 +132,12 @@ func (p *Path) Stream(srv any, stream grpc.ServerStream, info *grpc.StreamServer
 		}
 		return p.Limits.Stream(stream, method, func(stream grpc.ServerStream) error { return handler(srv, stream) })
 	})
-	p.Trail.Ended(ctx, method, paced.first, err)
+	p.Audit.Ended(ctx, method, paced.first, err)
 	return err
 }
 
 // begin returns the context of a call, and its span if it has one. req is nil for a stream.
-func (p *Path) begin(ctx context.Context, method string, req any) (context.Context, trace.Span) {
+func (p *Interceptor) begin(ctx context.Context, method string, req any) (context.Context, trace.Span) {
 	ctx, span := p.Tracer.Serve(ctx, method, req)
 	ctx = p.Guard.Identify(ctx, method, p.Forwarded)
 	if p.Forwarded {
@@ -147,7 +147,7 @@ func (p *Path) begin(ctx context.Context, method string, req any) (context.Conte
 }
 
 // end ends the call's span, and converts err to a gRPC status.
-func (p *Path) end(span trace.Span, err error) error {
+func (p *Interceptor) end(span trace.Span, err error) error {
 	if err != nil {
 		err = wire.ToStatus(err, p.Service.hint())
 	}
@@ -159,7 +159,7 @@ func (p *Path) end(span trace.Span, err error) error {
 // continues. That happens when the address belonged to another node at the time that the caller
 // learned it.
 func (s *Service) checkCluster(ctx context.Context) error {
-	wanted, b := wire.MeantFor(ctx), s.backend.Load()
+	wanted, b := wire.TargetCluster(ctx), s.backend.Load()
 	if wanted.IsZero() || b == nil {
 		return nil
 	}
@@ -181,7 +181,7 @@ func (s *Service) checkCluster(ctx context.Context) error {
 // If a call hits a fatal error of this node, the caller is sent to another node, because this node
 // is shutting down and the error is not about the call. An error with its own code, such as an
 // unknown outcome, keeps that code.
-func (p *Path) outcome(ctx context.Context, method string, panicked any, err error) error {
+func (p *Interceptor) outcome(ctx context.Context, method string, panicked any, err error) error {
 	if panicked != nil {
 		p.Log.ErrorContext(ctx, "call panicked", "method", method, "panic", fmt.Sprint(panicked), "stack", string(debug.Stack()))
 		return &hawser.Error{Code: hawser.CodeInternal, Op: method, Msg: "a defect; the node's log has more"}
@@ -193,7 +193,7 @@ func (p *Path) outcome(ctx context.Context, method string, panicked any, err err
 }
 
 // logChange logs an operator's change of membership or retention.
-func (p *Path) logChange(ctx context.Context, method string, req any, err error) {
+func (p *Interceptor) logChange(ctx context.Context, method string, req any, err error) {
 	switch r := req.(type) {
 	case *hawserv1.PromoteRequest, *hawserv1.RemoveRequest, *hawserv1.TransferLeadershipRequest:
 		member := r.(interface{ GetNode() string }).GetNode() // "" leaves the choice to the leader
@@ -209,7 +209,7 @@ func (p *Path) logChange(ctx context.Context, method string, req any, err error)
 // checkAwaitingArchive rejects application calls while a new cluster waits for an archive. An
 // application that started before the restore would find no agents and start from scratch, and the
 // restore would then fail because the cluster is in use. After the first write, it rejects nothing.
-func (p *Path) checkAwaitingArchive(method string) error {
+func (p *Interceptor) checkAwaitingArchive(method string) error {
 	if !p.AwaitArchive {
 		return nil
 	}

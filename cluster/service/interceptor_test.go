@@ -26,7 +26,7 @@ import (
 // logged.
 func TestUnary_LogsChangesByHand(t *testing.T) {
 	var log bytes.Buffer
-	call := (&service.Path{Service: service.New(nil), Log: slog.New(slog.NewTextHandler(&log, nil)), Forwarded: true}).Unary
+	call := (&service.Interceptor{Service: service.New(nil), Log: slog.New(slog.NewTextHandler(&log, nil)), Forwarded: true}).Unary
 	for _, req := range []any{&hawserv1.RemoveRequest{Node: "n2"}, &hawserv1.StatusRequest{}} {
 		refuse := func(context.Context, any) (any, error) { return nil, &hawser.Error{Code: hawser.CodeRefused} }
 		_, err := call(t.Context(), req, &grpc.UnaryServerInfo{FullMethod: "/hawser.v1.Cluster/Remove"}, refuse)
@@ -53,8 +53,8 @@ func TestUnary_ObservesALongRestoreOnce(t *testing.T) {
 		})
 		defer gatherer.Close()
 		time.Sleep(time.Minute) // it reads the settings
-		path := &service.Path{
-			Service: service.New(nil), Forwarded: true, Trail: gatherer, Observe: func(string, hawser.Code, time.Duration) { observed.Add(1) },
+		path := &service.Interceptor{
+			Service: service.New(nil), Forwarded: true, Audit: gatherer, Observe: func(string, hawser.Code, time.Duration) { observed.Add(1) },
 		}
 		for _, resp := range []any{nil, &hawserv1.RestoreResponse{}} {
 			_, err := path.Unary(t.Context(), &hawserv1.RestoreRequest{}, &grpc.UnaryServerInfo{FullMethod: hawserv1.State_Restore_FullMethodName},

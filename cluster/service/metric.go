@@ -64,7 +64,7 @@ func (s *Service) observeMetrics(ctx context.Context, b *Backend, agent hawser.A
 	if err != nil {
 		return nil, err
 	}
-	verdicts, c, err := s.forests.Judge(view.Tx(), agent, sets)
+	verdicts, c, err := s.forests.Evaluate(view.Tx(), agent, sets)
 	closeView(view)
 	if err != nil {
 		return nil, err

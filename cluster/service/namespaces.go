@@ -83,7 +83,7 @@ func (s *sizeCache) of(
 	size, err := count(namespace)
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if err == nil && max(agents, size.Agents+size.Graves) > exactAgents && len(s.cached) < maxSizes {
+	if err == nil && max(agents, size.Agents+size.Trashed) > exactAgents && len(s.cached) < maxSizes {
 		s.cached[namespace] = cachedSize{size, now}
 	}
 	return size, now, err

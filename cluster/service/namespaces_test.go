@@ -25,7 +25,7 @@ func TestSizes_CountOnceAMinuteWhenLarge(t *testing.T) {
 			for range 180 {
 				size, at, err := s.of(t.Context(), "n", tt.agents, time.Now(), func(string) (history.Size, error) {
 					counts++
-					return history.Size{Versions: counts, Graves: tt.graves}, nil
+					return history.Size{Versions: counts, Trashed: tt.graves}, nil
 				})
 				if err != nil || size.Versions != counts || time.Since(at) >= sizeCacheTTL {
 					t.Fatalf("%+v of %s ago, %v", size, time.Since(at), err)

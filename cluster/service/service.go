@@ -89,7 +89,7 @@ type Backend struct {
 	// announced.
 	leaderTimeouts *leaderTimeouts
 	scheduler      *uploadScheduler
-	staging        *flowcontrol.Places
+	staging        *flowcontrol.FairSemaphore
 }
 
 // Disk is a node's disk usage in bytes.
@@ -151,7 +151,7 @@ func (s *Service) Register(server grpc.ServiceRegistrar) {
 
 // Start makes the Service accept calls, unless Stop was called.
 func (s *Service) Start(b *Backend) {
-	b.leaderTimeouts, b.scheduler, b.staging = new(leaderTimeouts), newUploadScheduler(), flowcontrol.NewPlaces(history.MaxStaged, 1)
+	b.leaderTimeouts, b.scheduler, b.staging = new(leaderTimeouts), newUploadScheduler(), flowcontrol.NewFairSemaphore(history.MaxStaged, 1)
 	s.backend.Store(b)
 	if s.stopped.Load() {
 		s.backend.Store(nil)

@@ -36,7 +36,7 @@ var streaming = map[string]bool{
 
 type cancelKey struct{}
 
-// Tap is a tap.ServerInHandle that every server of a Service must install. It lets [Path.Stream]
+// Tap is a tap.ServerInHandle that every server of a Service must install. It lets [Interceptor.Stream]
 // cancel a stream that is blocked on its other side. It never rejects a call.
 func Tap(ctx context.Context, call *tap.Info) (context.Context, error) {
 	if !streaming[call.FullMethodName] {
@@ -59,7 +59,7 @@ func (e streamContext) Err() error {
 	return err
 }
 
-// timedStream wraps the stream of a call on a [Path]. If the call passed through Tap, it enforces
+// timedStream wraps the stream of a call on a [Interceptor]. If the call passed through Tap, it enforces
 // the wait budget.
 type timedStream struct {
 	grpc.ServerStream

@@ -110,7 +110,7 @@ func TestStream_Intercepts(t *testing.T) {
 	if got := hawser.CodeOf(wire.FromStatus(err)); got != hawser.CodeKeyframeNeeded || seen != hawser.CodeKeyframeNeeded {
 		t.Errorf("an error: got %v, observed %v", err, seen)
 	}
-	through = (&Path{Service: s, Forwarded: true}).Stream
+	through = (&Interceptor{Service: s, Forwarded: true}).Stream
 	err = call(func(_ any, stream grpc.ServerStream) error {
 		if !isForwarded(stream.Context()) {
 			return errors.New("not marked")

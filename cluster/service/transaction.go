@@ -44,7 +44,7 @@ func (s *Service) Transact(r *hawserv1.TransactRequest, stream grpc.ServerStream
 		return err
 	}
 	var begun *hawserv1.TransactResponse
-	if !isForwarded(ctx) && !mux.IsCarried(ctx) {
+	if !isForwarded(ctx) && !mux.IsMultiplexed(ctx) {
 		begun = b.begun(command)
 	}
 	if begun == nil {

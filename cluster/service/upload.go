@@ -92,8 +92,8 @@ func (b *Backend) saveParts(ctx context.Context, in incomingSave) (*hawserv1.Sav
 	}
 	ctx, stop := b.withLeaderChange(ctx) // ends the stream to the leader
 	defer stop()
-	if timeout, ok := wire.PatienceOf(ctx); ok {
-		ctx = wire.WithPatience(ctx, timeout)
+	if timeout, ok := wire.IdleTimeoutOf(ctx); ok {
+		ctx = wire.WithIdleTimeout(ctx, timeout)
 	}
 	out, err := hawserv1.NewStateClient(conn).SaveParts(ctx)
 	if err != nil {
@@ -197,7 +197,7 @@ func (b *Backend) assemble(ctx context.Context, in incomingSave) (*hawserv1.Save
 	// Reserve capacity first. Saves that together exceed the staging limit would all fail near the
 	// end. The length is known in advance only for uncompressed content.
 	if c := in.command.Content; c.Encoding == record.Raw && c.Size <= hawser.MaxStateSize {
-		if !b.staging.Take("", int(c.Size)) {
+		if !b.staging.TryAcquire("", int(c.Size)) {
 			return nil, &hawser.Error{Code: hawser.CodeOverloaded, Op: "save", Msg: "the cluster takes as many large states as it can; repeat it after a while"}
 		}
 		release := sync.OnceFunc(func() { b.staging.Release("", int(c.Size)) })

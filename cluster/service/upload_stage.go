@@ -225,15 +225,15 @@ func (t *uploadScheduler) take(ctx context.Context, p *flowcontrol.Pacer, latest
 		_ = async.Sleep(ctx, time.Until(rested)) // ends early at latest
 	}
 	began := time.Now()
-	return func() { t.free <- time.Now().Add(p.Rest(time.Since(began))) }
+	return func() { t.free <- time.Now().Add(p.Pause(time.Since(began))) }
 }
 
 // gapFor returns the maximum delay between two parts of a save of size bytes, chosen so that the
 // caller does not time out. The delays total at most half of the time until the deadline.
 func gapFor(ctx context.Context, size uint64) time.Duration {
-	timeout, ok := wire.PatienceOf(ctx)
+	timeout, ok := wire.IdleTimeoutOf(ctx)
 	if !ok {
-		timeout = wire.Hurried
+		timeout = wire.ShortIdleTimeout
 	}
 	gap := min(maxPartGap, timeout/bufferedParts)
 	if deadline, ok := ctx.Deadline(); ok {

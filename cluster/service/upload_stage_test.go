@@ -78,7 +78,7 @@ func TestStager_TakesTurns(t *testing.T) {
 func TestGapFor(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		said := func(timeout time.Duration) context.Context {
-			md, _ := metadata.FromOutgoingContext(wire.WithPatience(t.Context(), timeout))
+			md, _ := metadata.FromOutgoingContext(wire.WithIdleTimeout(t.Context(), timeout))
 			return metadata.NewIncomingContext(t.Context(), md)
 		}
 		bounded, cancel := context.WithTimeout(said(time.Minute), 8*time.Second)
@@ -104,7 +104,7 @@ func TestSaveParts_RejectedWithoutCapacity(t *testing.T) {
 	s, _ := start(t)
 	state := noise(3*record.PartSize, 1)
 	staging, others := s.backend.Load().staging, history.MaxStaged-len(state)+1
-	staging.Take("", others)
+	staging.TryAcquire("", others)
 	stream := &received{ctx: t.Context(), messages: inParts("a", state, 0)}
 	if err := s.SaveParts(stream); !errors.Is(err, hawser.ErrOverloaded) || stream.read != 1 {
 		t.Errorf("%v after %d messages", err, stream.read)
@@ -134,7 +134,7 @@ func TestSaveParts_SlowSaveReleasesCapacity(t *testing.T) {
 		s, _ := start(t)
 		state := noise(3*record.PartSize, 1)
 		staging := s.backend.Load().staging
-		staging.Take("", history.MaxStaged-len(state))
+		staging.TryAcquire("", history.MaxStaged-len(state))
 		slow := make(chan error)
 		go func() { slow <- s.SaveParts(slowly{&received{ctx: t.Context(), messages: inParts("slow", state, 0)}}) }()
 		time.Sleep(maxReservationTime - time.Second)
@@ -145,7 +145,7 @@ func TestSaveParts_SlowSaveReleasesCapacity(t *testing.T) {
 		if _, err := saveParts(t, s, inParts("a", state, 0)); err != nil {
 			t.Errorf("later: %v", err)
 		}
-		if err := <-slow; err != nil || staging.Take("", len(state)+1) {
+		if err := <-slow; err != nil || staging.TryAcquire("", len(state)+1) {
 			t.Errorf("the slow one: %v, or there is too much room", err)
 		}
 	})

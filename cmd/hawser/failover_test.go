@@ -96,7 +96,7 @@ func TestFailover_Cut(t *testing.T) {
 				links = append(links, [2]int{i, other}, [2]int{other, i})
 			}
 		}
-		mend = network.Spoil(links, faultnet.Quality{Cut: true})
+		mend = network.Degrade(links, faultnet.Quality{Cut: true})
 		return nil
 	}
 	dir := t.TempDir()

@@ -271,7 +271,7 @@ type nodeCost struct {
 func (g *growing) cost(t *testing.T, node int) nodeCost {
 	t.Helper()
 	pid := g.Process(node).PID()
-	return nodeCost{procfs.Computed(pid), procNumber(t, pid, "io", "read_bytes"), procNumber(t, pid, "io", "write_bytes")}
+	return nodeCost{procfs.CPUTime(pid), procNumber(t, pid, "io", "read_bytes"), procNumber(t, pid, "io", "write_bytes")}
 }
 
 // size returns the memory of the largest node and the disk space of all, in MiB.

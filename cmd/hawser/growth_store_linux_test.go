@@ -148,7 +148,7 @@ func (g *growing) adopt(t *testing.T, store string) {
 		meta, err := source.Checkpoint(checkpoint)
 		cmdtest.NoError(t, err)
 		founded.Index = meta.Index
-		err = consensus.Adopt(consensus.Config{Dir: node.Dir, Machine: m, Logger: slog.New(slog.DiscardHandler)}, checkpoint, founded)
+		err = consensus.InstallCheckpoint(consensus.Config{Dir: node.Dir, Machine: m, Logger: slog.New(slog.DiscardHandler)}, checkpoint, founded)
 		cmdtest.NoError(t, errors.Join(err, m.Close()))
 	}
 	cmdtest.NoError(t, source.Close())

@@ -122,7 +122,7 @@ func startNeighbourhood(t *testing.T) *neighbourhood {
 		t.Fatal(err)
 	}
 	n := &neighbourhood{testCluster: startClusterWith(t, dir, plan[:3], nil)}
-	n.joining = localcluster.NewCluster(localcluster.Config{Path: n.bin, Nodes: plan, Founders: 3, SecretFile: n.secret})
+	n.joining = localcluster.NewCluster(localcluster.Config{Path: n.bin, Nodes: plan, BootstrapNodes: 3, SecretFile: n.secret})
 	t.Cleanup(func() {
 		if err := n.joining.KillAll(); err != nil {
 			t.Error(err)

@@ -24,7 +24,7 @@ func TestOperator_ClockAhead(t *testing.T) {
 	const wrongBy = 32 * 24 * time.Hour
 	place := t.TempDir()
 	f := startArchiving(t, 3, place, "--backup-every", "2s", "--backup-keep", "30d")
-	wall, err := faultclock.Take(f.Process(0).PID()) // n1 writes the first backup unless it is the leader
+	wall, err := faultclock.Attach(f.Process(0).PID()) // n1 writes the first backup unless it is the leader
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -69,7 +69,7 @@ func TestOperator_AllClocksAhead(t *testing.T) {
 	f.archiveChanges(t, place, 1)
 	var walls []*faultclock.Clock
 	for i := range f.Nodes() {
-		wall, err := faultclock.Take(f.Process(i).PID())
+		wall, err := faultclock.Attach(f.Process(i).PID())
 		cmdtest.NoError(t, err)
 		cmdtest.NoError(t, wall.Set(32*24*time.Hour))
 		walls = append(walls, wall)

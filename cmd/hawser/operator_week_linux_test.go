@@ -30,7 +30,7 @@ import (
 // badWeek is a cluster with TLS, access control and scheduled backups, on disks and links that
 // fail.
 type badWeek struct {
-	*testcluster.Rig
+	*testcluster.Cluster
 	*savers
 	bin, dir string
 	// cluster is the cluster's ID. A second test cluster writes archives to the same directory.
@@ -104,7 +104,7 @@ func beginBadWeek(t *testing.T) *badWeek {
 	t.Setenv("HAWSER_BACKUP_EVERY", "5s")
 	t.Setenv("HAWSER_BACKUP_KEEP", "30d")
 	var err error
-	w.Rig, err = testcluster.Start(t.Context(), testcluster.Config{
+	w.Cluster, err = testcluster.Start(t.Context(), testcluster.Config{
 		Program: w.bin, Dir: w.dir, Nodes: 3, Seed: testutil.Seed(t), Secure: true, Log: slog.New(slog.NewTextHandler(t.Output(), nil)),
 	})
 	if err != nil {
@@ -222,7 +222,7 @@ func slowLinks(t *testing.T, w *badWeek) {
 			links = append(links, [2]int{from, to}, [2]int{to, from})
 		}
 	}
-	defer w.Network.Spoil(links, faultnet.Quality{Delay: 50 * time.Millisecond, Jitter: 50 * time.Millisecond, Rate: 2_000_000})()
+	defer w.Network.Degrade(links, faultnet.Quality{Delay: 50 * time.Millisecond, Jitter: 50 * time.Millisecond, Rate: 2_000_000})()
 	w.awaitSaves(t)
 	w.awaitArchive(t)
 	if w.Network.Delayed() == 0 {
@@ -242,7 +242,7 @@ func (wrong wrongClock) happen(t *testing.T, w *badWeek) {
 	if wrong.follower {
 		i = (i + 1) % w.Size()
 	}
-	c, err := faultclock.Take(w.Process(i).PID())
+	c, err := faultclock.Attach(w.Process(i).PID())
 	if err == nil {
 		err = c.Set(wrong.offset)
 	}

@@ -98,7 +98,7 @@ func startClusterWith(t *testing.T, dir string, plan []localcluster.Node, within
 	if got := command(t, nil, "secret", "generate", "-f", f.secret); got.code != cmdutil.ExitOK {
 		t.Fatal(got.stderr)
 	}
-	f.Cluster = localcluster.NewCluster(localcluster.Config{Path: f.bin, Nodes: plan, SecretFile: f.secret, Within: within, Args: args})
+	f.Cluster = localcluster.NewCluster(localcluster.Config{Path: f.bin, Nodes: plan, SecretFile: f.secret, Wrapper: within, Args: args})
 	t.Cleanup(func() {
 		for i := range plan {
 			if p := f.Process(i); p != nil && t.Failed() {

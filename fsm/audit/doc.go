@@ -15,7 +15,7 @@
 // Two further queues hold the cluster history: events that no caller requested, each stored as a
 // [Moment]. One queue is for nodes and one for agents, so that ten thousand agents that lose their
 // owners at once cannot evict an election. The machine derives these events from the results of
-// commands, and calls [Tell] in the same batch. Events that only nodes observe, such as a slow
+// commands, and calls [AddFacts] in the same batch. Events that only nodes observe, such as a slow
 // disk, arrive in a [Record]. A moment has fields instead of a sentence, because replicas of
 // different versions must store the same bytes.
 //

@@ -59,8 +59,8 @@ type Noted interface {
 	Note() *Note
 }
 
-// Because returns a note's detail, with the caller's reason appended if there is one.
-func Because(what, reason string) string {
+// WithReason returns a note's detail, with the caller's reason appended if there is one.
+func WithReason(what, reason string) string {
 	if reason == "" {
 		return what
 	}

@@ -120,10 +120,10 @@ func (r getter) open(key []byte) (*Moment, uint64, error) {
 	return m, number, nil
 }
 
-// Tell stores facts as moments. It skips orderly changes of owner, and reports of health that end
+// AddFacts stores facts as moments. It skips orderly changes of owner, and reports of health that end
 // no unhealthy period. For an hour after an instance's first rejected write, further rejections
 // only increase that moment's count.
-func Tell(tx *table.Tx, facts ...Fact) error {
+func AddFacts(tx *table.Tx, facts ...Fact) error {
 	var added []*Moment
 	for i := range facts {
 		m := &Moment{Fact: facts[i]}

@@ -68,7 +68,7 @@ func (r *Record) Apply(tx *table.Tx) (table.Result, error) {
 		}
 		facts = append(slices.Clip(facts), changed...)
 	}
-	if err := Tell(tx, facts...); err != nil {
+	if err := AddFacts(tx, facts...); err != nil {
 		return table.Result{}, err
 	}
 	if len(r.Notes) == 0 {
@@ -94,12 +94,12 @@ func (r *Record) trim(tx *table.Tx) (table.Result, error) {
 	return res, nil
 }
 
-// SetTrail changes the settings of the audit log. Entries beyond the new limits are removed as new
+// SetSettings changes the settings of the audit log. Entries beyond the new limits are removed as new
 // entries arrive.
-type SetTrail struct{ Settings }
+type SetSettings struct{ Settings }
 
 // Apply implements the command.
-func (s *SetTrail) Apply(tx *table.Tx) (table.Result, error) {
+func (s *SetSettings) Apply(tx *table.Tx) (table.Result, error) {
 	if s.MaxAge < time.Hour || s.MaxBytes < minBytes {
 		return tx.Refuse(table.Invalid("audit", "keep entries for an hour or more, in 1 MiB or more"))
 	}
@@ -113,10 +113,10 @@ func (s *SetTrail) Apply(tx *table.Tx) (table.Result, error) {
 }
 
 // Traits implements fsm.Treated.
-func (s *SetTrail) Traits() table.Traits { return table.Traits{DuringImport: true} }
+func (s *SetSettings) Traits() table.Traits { return table.Traits{DuringImport: true} }
 
 // Note implements [Noted].
-func (s *SetTrail) Note() *Note {
+func (s *SetSettings) Note() *Note {
 	reads := "without reads"
 	if s.Reads {
 		reads = "with reads"

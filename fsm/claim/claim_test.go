@@ -26,7 +26,7 @@ func newClaims(t *testing.T) (claim.Claims, func(command) table.Result) {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { _ = db.Discard() })
-	c := claim.Claims{Tx: table.NewTx(db, &table.Recent{}, nil, table.State{Level: table.Level1, LeaderTerm: 4})}
+	c := claim.Claims{Tx: table.NewTx(db, &table.RowCache{}, nil, table.State{Level: table.Level1, LeaderTerm: 4})}
 	return c, func(q command) table.Result {
 		t.Helper()
 		c.Begin()

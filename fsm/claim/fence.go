@@ -58,9 +58,9 @@ func fencedError(a *table.Agent, live *Holder) error {
 	return e
 }
 
-// Depose revokes the claim on an agent, if there is one. The current command must advance the
+// Revoke revokes the claim on an agent, if there is one. The current command must advance the
 // revision.
-func (c Claims) Depose(a *table.Agent, reason string) error {
+func (c Claims) Revoke(a *table.Agent, reason string) error {
 	if !a.Busy {
 		return nil
 	}

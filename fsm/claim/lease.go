@@ -204,14 +204,14 @@ type lease struct {
 }
 
 var leases = table.Family[hawser.LeaseID, *lease]{
-	Prefix: table.PrefixLease, What: "lease", New: func(id hawser.LeaseID) *lease { return &lease{id: id} }, Recent: true,
+	Prefix: table.PrefixLease, What: "lease", New: func(id hawser.LeaseID) *lease { return &lease{id: id} }, Cached: true,
 }
 
 // AppendKey implements [table.Keyed].
 func (l *lease) AppendKey(dst []byte) []byte { return leaseKey(dst, l.id) }
 
-// IsThere implements [table.Keyed].
-func (l *lease) IsThere() bool { return l.TTL != 0 }
+// Exists implements [table.Keyed].
+func (l *lease) Exists() bool { return l.TTL != 0 }
 
 // LeaseRecord is the stored form of a lease. A lease that has ended and holds nothing has no
 // record.

@@ -79,7 +79,7 @@ func (q *EndClaim) Note() *audit.Note {
 	case q.Unclaim:
 		return &audit.Note{Action: "unclaim agent", Subject: q.Agent, Detail: q.Reason}
 	case q.To != "":
-		return &audit.Note{Action: "hand over agent", Subject: q.Agent, Detail: audit.Because("to "+q.To, q.Reason)}
+		return &audit.Note{Action: "hand over agent", Subject: q.Agent, Detail: audit.WithReason("to "+q.To, q.Reason)}
 	}
 	return &audit.Note{Action: "end claim", Subject: q.Agent, Detail: q.Reason}
 }

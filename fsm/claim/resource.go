@@ -23,7 +23,7 @@ type resource struct {
 }
 
 var resources = table.Family[hawser.Resource, *resource]{
-	Prefix: table.PrefixResource, New: func(name hawser.Resource) *resource { return &resource{name: name} }, Recent: true,
+	Prefix: table.PrefixResource, New: func(name hawser.Resource) *resource { return &resource{name: name} }, Cached: true,
 }
 
 // AppendKey implements [table.Keyed].
@@ -31,8 +31,8 @@ func (r *resource) AppendKey(dst []byte) []byte {
 	return resourceKey(dst, table.PrefixResource, r.name)
 }
 
-// IsThere implements [table.Keyed].
-func (r *resource) IsThere() bool { return r.Capacity != 0 }
+// Exists implements [table.Keyed].
+func (r *resource) Exists() bool { return r.Capacity != 0 }
 
 // ResourceRecord is the stored form of a resource. It exists as long as the resource has a holder
 // or a waiter.

@@ -81,7 +81,7 @@ func (c Claims) Lease(id hawser.LeaseID) (info LeaseInfo, ok bool, err error) {
 	if err != nil {
 		return LeaseInfo{}, false, err
 	}
-	return l.info(id), l.IsThere(), nil
+	return l.info(id), l.Exists(), nil
 }
 
 func (l *LeaseRecord) info(id hawser.LeaseID) LeaseInfo {
@@ -200,7 +200,7 @@ func (c Claims) Holding(name hawser.Resource) (holding hawser.Holding, ok bool, 
 		return hawser.Holding{}, false, err
 	}
 	holding, err = c.holding(name, &r.ResourceRecord)
-	return holding, r.IsThere(), err
+	return holding, r.Exists(), err
 }
 
 func (c Claims) holding(name hawser.Resource, rec *ResourceRecord) (hawser.Holding, error) {

@@ -233,18 +233,18 @@ func (q *RollbackCut) execute(c Cuts, k *cutRecord, p *cutPlan) (table.Result, e
 // conditional save based on the old head conflicts.
 func (q *RollbackCut) rollBack(c Cuts, s *cutStep, why string) (number uint64, err error) {
 	epoch := s.a.Epoch
-	if err := c.Depose(s.a, why); err != nil {
+	if err := c.Revoke(s.a, why); err != nil {
 		return 0, err
 	}
 	if epoch > 0 && s.a.Epoch == epoch {
 		s.a.Epoch++
 	}
-	rec, refusal, err := c.Again(s.a.ID, s.number)
+	rec, refusal, err := c.CopyVersion(s.a.ID, s.number)
 	if err != nil || refusal != nil {
 		return 0, table.OrDamaged(err, "version of agent "+s.a.ID.String())
 	}
 	rec.Kind, rec.Nonce, rec.Instance = hawser.RequestRollback, q.Request.Nonce, q.Instance
-	s.a.Under = 0
+	s.a.WriteEpoch = 0
 	res, err := c.AddVersion(s.a, rec, false)
 	if err != nil {
 		return 0, err

@@ -31,7 +31,7 @@ func (c Journals) Export(s table.Selection, yield func(snapshot.Item) error) err
 
 // each calls f with the agents of a selection that have a journal.
 func (c Journals) each(s table.Selection, f func(id hawser.AgentID, journal uint64) error) error {
-	for _, family := range [...]byte{table.PrefixAgent, table.PrefixTomb} {
+	for _, family := range [...]byte{table.PrefixAgent, table.PrefixTombstone} {
 		if err := s.Within(family, func(lower, upper []byte) error {
 			return c.Scan(lower, upper, func(key, value []byte) (bool, error) {
 				id, ok := table.SplitAgentKey(key)

@@ -267,7 +267,7 @@ func (f *Effects) Saved(ends []EffectEnd, version uint64) error {
 				d.result = []byte(hawser.EffectResultNotKept)
 			}
 		} else {
-			f.ended(ends[i].ID, d, f.a.Under)
+			f.ended(ends[i].ID, d, f.a.WriteEpoch)
 		}
 		if err := f.finish(ends[i].ID, e, depth > 0, d); err != nil {
 			return err

@@ -37,7 +37,7 @@ func (q *ResolveEffect) Fields(f *table.Fields) {
 
 // Note implements [audit.Noted].
 func (q *ResolveEffect) Note() *audit.Note {
-	return &audit.Note{Action: "resolve effect", Subject: q.Agent, Detail: audit.Because(q.ID+" is "+q.State.String(), q.Reason)}
+	return &audit.Note{Action: "resolve effect", Subject: q.Agent, Detail: audit.WithReason(q.ID+" is "+q.State.String(), q.Reason)}
 }
 
 // Apply resolves an effect. It checks, in this order: fields, generation, that the effect was

@@ -51,7 +51,7 @@ func (c Histories) begin(
 		return nil, res, true, err
 	}
 	var refusal error
-	if a.Under, refusal, err = c.Authorise(kind.String(), a, by); err != nil {
+	if a.WriteEpoch, refusal, err = c.Authorise(kind.String(), a, by); err != nil {
 		return nil, table.Result{}, true, err
 	}
 	if refusal != nil {
@@ -134,7 +134,7 @@ func (c Histories) deduplicate(
 // isExpired reports whether the request saw a number so old that the request's own record may have
 // been dropped.
 func isExpired(a *table.AgentRecord, q Request) bool {
-	return a.Head > q.Seen && (a.Head-q.Seen > dedupWindow || q.Seen < a.Blind)
+	return a.Head > q.Seen && (a.Head-q.Seen > dedupWindow || q.Seen < a.MissingUpTo)
 }
 
 // matchesRequest reports whether c was made by a request of this kind and condition.

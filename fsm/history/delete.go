@@ -19,7 +19,7 @@ type Delete struct {
 	Request Request
 	// Fence is as in [Save].
 	Fence uint64
-	// Keep moves the agent to the trash, from which [Undelete] can restore it until [Bury] removes
+	// Keep moves the agent to the trash, from which [Undelete] can restore it until [EmptyTrash] removes
 	// it.
 	Keep bool
 	// Purge also removes the agent from archives, even if it was already deleted; see
@@ -127,7 +127,7 @@ func (d *Delete) Apply(tx *table.Tx) (table.Result, error) {
 // deleteAgent deletes an agent. reason is empty if a user requested the delete.
 func (c Histories) deleteAgent(a *table.Agent, d *Delete, reason string) (table.Result, error) {
 	if d.Fence == 0 {
-		if err := c.Depose(a, claim.ReasonDeleted); err != nil {
+		if err := c.Revoke(a, claim.ReasonDeleted); err != nil {
 			return table.Result{}, err
 		}
 	}

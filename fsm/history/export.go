@@ -92,7 +92,7 @@ func (v *View) selected(s table.Selection, f func(hawser.AgentID, table.AgentRec
 // the prefix byte, lies in [lower, upper). A nil upper means no bound.
 func (v *View) between(lower, upper []byte, f func(hawser.AgentID, table.AgentRecord) error) (err error) {
 	var streams [2]agentStream
-	for i, prefix := range [...]byte{table.PrefixAgent, table.PrefixTomb} {
+	for i, prefix := range [...]byte{table.PrefixAgent, table.PrefixTombstone} {
 		end := append([]byte{prefix}, upper...)
 		if upper == nil {
 			end = []byte{prefix + 1}

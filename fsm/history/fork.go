@@ -66,7 +66,7 @@ func (q *Fork) Apply(tx *table.Tx) (table.Result, error) {
 	if refusal, err := quota.Check(c.Tx, "fork", quota.Growth{Agent: a}); err != nil || refusal != nil {
 		return c.RefuseOr(refusal, err)
 	}
-	rec, refusal, err := c.Again(q.Source, q.Number)
+	rec, refusal, err := c.CopyVersion(q.Source, q.Number)
 	if err != nil {
 		return table.Result{}, err
 	}
@@ -96,9 +96,9 @@ func (c Histories) share(at table.Place) error {
 	return nil
 }
 
-// Again adds a reference to the content of a version, and returns the record for a new version with
+// CopyVersion adds a reference to the content of a version, and returns the record for a new version with
 // the same content and no storage of its own. Number 0 means the head.
-func (c Histories) Again(id hawser.AgentID, number uint64) (rec *table.VersionRecord, refusal, err error) {
+func (c Histories) CopyVersion(id hawser.AgentID, number uint64) (rec *table.VersionRecord, refusal, err error) {
 	origin, refusal, err := c.restorable(id, number)
 	if err != nil || refusal != nil {
 		return nil, refusal, err
@@ -154,7 +154,7 @@ func locate(id hawser.AgentID, a table.AgentRecord, number uint64, read func(uin
 	switch {
 	case err != nil:
 		return nil, nil, err
-	case rec == nil && number+dedupWindow > a.Head && number > a.Blind: // only numbers outside the window may lack a record
+	case rec == nil && number+dedupWindow > a.Head && number > a.MissingUpTo: // only numbers outside the window may lack a record
 		return nil, nil, table.DamagedKey("record", id, number)
 	case rec == nil || rec.State == hawser.VersionGone:
 		return nil, &hawser.Error{Code: hawser.CodeVersionGone, Op: "version", Key: key()}, nil

@@ -14,10 +14,10 @@ import (
 	"github.com/hawserdb/hawser/snapshot"
 )
 
-// Rehearsal runs archive items through the real import commands without storing anything, so a
+// DryRunImporter runs archive items through the real import commands without storing anything, so a
 // machine would reject whatever it rejects. It holds in memory the items of one agent, the shared
 // segments, and about 50 bytes for each other segment. It is not safe for concurrent use.
-type Rehearsal struct {
+type DryRunImporter struct {
 	c       Histories
 	archive hawser.Hash
 	// items counts the items received, and sent those applied. pending holds the rest, and size is
@@ -27,16 +27,16 @@ type Rehearsal struct {
 	size        int
 }
 
-// Rehearse starts a dry run of an import into an empty machine with the given feature level and
+// NewDryRunImporter starts a dry run of an import into an empty machine with the given feature level and
 // time, in Unix nanoseconds.
-func Rehearse(start *ImportStart, level uint32, now int64) (*Rehearsal, error) {
-	r := &Rehearsal{archive: start.Archive, c: Of(table.NewTx(emptySource{}, &table.Recent{}, nil, table.State{Level: level, Time: now}))}
+func NewDryRunImporter(start *ImportStart, level uint32, now int64) (*DryRunImporter, error) {
+	r := &DryRunImporter{archive: start.Archive, c: Of(table.NewTx(emptySource{}, &table.RowCache{}, nil, table.State{Level: level, Time: now}))}
 	return r, r.apply(start.Apply)
 }
 
 // Take adds the next item, which the caller must not modify until the dry run ends. An error
 // matches hawser.ErrCorrupt, and may concern a slightly earlier item.
-func (r *Rehearsal) Take(item []byte) error {
+func (r *DryRunImporter) Take(item []byte) error {
 	if snapshot.IsWork(item) {
 		return nil
 	}
@@ -52,21 +52,21 @@ func (r *Rehearsal) Take(item []byte) error {
 }
 
 // End finishes the dry run. agents and versions are the totals that the archive declares.
-func (r *Rehearsal) End(agents, versions uint64) error {
+func (r *DryRunImporter) End(agents, versions uint64) error {
 	if err := r.flush(); err != nil {
 		return err
 	}
 	return r.apply((&ImportEnd{Archive: r.archive, Agents: agents, Versions: versions}).Apply)
 }
 
-func (r *Rehearsal) flush() error {
+func (r *DryRunImporter) flush() error {
 	err := r.apply((&ImportItems{Archive: r.archive, Sequence: r.sent, Items: r.pending}).Apply)
 	r.pending, r.size, r.sent = r.pending[:0], 0, r.items
 	return err
 }
 
 // apply applies a command, and then drops the rows that no later command needs.
-func (r *Rehearsal) apply(command func(*table.Tx) (table.Result, error)) error {
+func (r *DryRunImporter) apply(command func(*table.Tx) (table.Result, error)) error {
 	result, err := command(r.c.Tx)
 	if err != nil {
 		return err
@@ -93,13 +93,13 @@ func ofAgent(id hawser.AgentID) string {
 
 // forget drops all agents except the current one, with their unshared segments. It remembers only
 // that each segment's number is taken.
-func (r *Rehearsal) forget(rec *importRecord) {
+func (r *DryRunImporter) forget(rec *importRecord) {
 	r.c.ForgetAgents(rec.agent)
 	if rec.content.Parts == 0 {
 		uploads.In(r.c.Tx).Clear()
 	}
 	segments.In(r.c.Tx).Sift(func(_ uint64, s *segment) (_ *segment, leave bool) {
-		if s.IsThere() && !s.shared && s.stamp != rec.all {
+		if s.Exists() && !s.shared && s.stamp != rec.all {
 			return &foreignSegment, true
 		}
 		return s, s.shared

@@ -161,7 +161,7 @@ func (m *importer) agent(item *snapshot.Agent) (refusal, err error) {
 		return nil, err
 	}
 	a.AgentRecord = table.AgentRecord{
-		Head: item.Head, Live: item.Live, Floor: item.Floor, Cleared: item.Floor, Oldest: item.Floor + 1, Blind: item.Head,
+		Head: item.Head, Live: item.Live, Floor: item.Floor, Cleared: item.Floor, Oldest: item.Floor + 1, MissingUpTo: item.Head,
 		Created: item.Created, Deleted: item.Deleted, Epoch: item.Epoch,
 		Fenced: item.Epoch > 0, // archives hold no claims, and earlier holders must be fenced
 	}

@@ -176,7 +176,7 @@ func (v *View) Namespaces(after string, limit int) ([]string, error) {
 		return nil, err
 	}
 	for limit = table.Page(limit); ; {
-		if after, err = v.namespaceAfter(table.PrefixTomb, after); err != nil {
+		if after, err = v.namespaceAfter(table.PrefixTombstone, after); err != nil {
 			return nil, err
 		}
 		at, isListed := slices.BinarySearch(all, after)
@@ -198,7 +198,7 @@ func (v *View) Namespaces(after string, limit int) ([]string, error) {
 
 // hasVersionless reports whether a namespace has an agent that has no version and is in use.
 func (v *View) hasVersionless(namespace string) (found bool, err error) {
-	c, first := Of(v.Tx()), table.AgentKey(nil, table.PrefixTomb, hawser.AgentID{Namespace: namespace})
+	c, first := Of(v.Tx()), table.AgentKey(nil, table.PrefixTombstone, hawser.AgentID{Namespace: namespace})
 	err = v.scan(first, table.KeyAfter(first), func(key, value []byte) (bool, error) {
 		id, ok := table.SplitAgentKey(key)
 		rec, err := table.Parse[table.AgentRecord](value)
@@ -218,7 +218,7 @@ func (v *View) StoringNamespaces(after string, limit int) ([]string, error) {
 	if err != nil {
 		return nil, err
 	}
-	deleted, err := v.namespaces(table.PrefixGrave, after, limit)
+	deleted, err := v.namespaces(table.PrefixTrash, after, limit)
 	all := slices.Compact(slices.Sorted(slices.Values(append(live, deleted...))))
 	return all[:min(len(all), table.Page(limit))], err
 }
@@ -267,8 +267,8 @@ func (v *View) namespaceAfter(family byte, after string) (string, error) {
 type Size struct {
 	// Agents, Versions and Stored are the totals of the live agents.
 	Agents, Versions, Stored uint64
-	// Graves counts the agents in the trash, and Deleted is their stored bytes.
-	Graves, Deleted uint64
+	// Trashed counts the agents in the trash, and Deleted is their stored bytes.
+	Trashed, Deleted uint64
 }
 
 // Size returns the storage totals of a namespace. It reads one record per agent.
@@ -290,7 +290,7 @@ func (v *View) Size(namespace string) (size Size, err error) {
 	first = trashKey(hawser.AgentID{Namespace: namespace})
 	err = v.scan(first, table.KeyAfter(first), func(key, value []byte) (bool, error) {
 		deleted, err := parseDeleted(key, value)
-		size.Graves, size.Deleted = size.Graves+1, size.Deleted+uint64(deleted.StoredSize)
+		size.Trashed, size.Deleted = size.Trashed+1, size.Deleted+uint64(deleted.StoredSize)
 		return true, err
 	})
 	return size, err

@@ -14,7 +14,7 @@ import (
 // the hashes of their names. Purges were added in [table.Level2].
 
 // maxPurges is the number of purges that are remembered permanently. Above it, a purge is forgotten
-// along with its agent's tombstone; see [PruneTombs]. It is frozen at [table.Level2].
+// along with its agent's tombstone; see [PruneTombstones]. It is frozen at [table.Level2].
 const maxPurges = 1 << 16
 
 // purgeRecord holds the revision of the latest purge of a name.

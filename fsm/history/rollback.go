@@ -72,7 +72,7 @@ func (r *Rollback) Apply(tx *table.Tx) (table.Result, error) {
 	if refusal, err := quota.Check(c.Tx, "rollback", quota.Growth{Agent: a}); err != nil || refusal != nil {
 		return c.RefuseOr(refusal, err)
 	}
-	rec, refusal, err := c.Again(r.Agent, r.Number)
+	rec, refusal, err := c.CopyVersion(r.Agent, r.Number)
 	if err != nil {
 		return table.Result{}, err
 	}

@@ -158,7 +158,7 @@ func (s *Save) begin(c Histories) (a *table.Agent, res table.Result, done bool, 
 // store creates the version of a save that passed its checks, unless the delta or the quota does
 // not allow it.
 func (s *Save) store(c Histories, a *table.Agent, content Stored) (table.Result, error) {
-	rec, refusal, err := s.Keep(c, a, content)
+	rec, refusal, err := s.StoreContent(c, a, content)
 	if err != nil || refusal != nil {
 		return c.RefuseOr(refusal, err)
 	}
@@ -257,10 +257,10 @@ func keyframeNeeded(id hawser.AgentID, msg string) error {
 	return &hawser.Error{Code: hawser.CodeKeyframeNeeded, Op: "save", Key: id.String(), Msg: msg + "; save the whole state"}
 }
 
-// Keep stores the content of s, which must have been checked, and returns the record of the new
+// StoreContent stores the content of s, which must have been checked, and returns the record of the new
 // version. It rejects a delta that cannot follow the head. That version holds the only reference to
 // the content.
-func (s *Save) Keep(c Histories, a *table.Agent, content Stored) (rec *table.VersionRecord, refusal, err error) {
+func (s *Save) StoreContent(c Histories, a *table.Agent, content Stored) (rec *table.VersionRecord, refusal, err error) {
 	if refusal, err := quota.Check(c.Tx, "save", quota.Growth{Agent: a, Bytes: content.Bytes}); err != nil || refusal != nil {
 		return nil, refusal, err
 	}
@@ -291,7 +291,7 @@ func (s *Save) record(at table.Place, bytes uint64) *table.VersionRecord {
 // hold a reference to its content. If forced is true, AddVersion ends any existing claim.
 func (c Histories) AddVersion(a *table.Agent, rec *table.VersionRecord, forced bool) (table.Result, error) {
 	if forced {
-		if err := c.Depose(a, rec.Kind.String()+` by force, by "`+rec.Instance+`"`); err != nil {
+		if err := c.Revoke(a, rec.Kind.String()+` by force, by "`+rec.Instance+`"`); err != nil {
 			return table.Result{}, err
 		}
 	}
@@ -301,7 +301,7 @@ func (c Histories) AddVersion(a *table.Agent, rec *table.VersionRecord, forced b
 		c.State.Agents++
 	}
 	c.Revise()
-	rec.Parent, rec.Epoch = a.Live, a.Under
+	rec.Parent, rec.Epoch = a.Live, a.WriteEpoch
 	rec.Created, rec.Revision = c.State.Time, hawser.Revision(c.State.Revision)
 	a.Live = rec.Number
 	a.Versions++

@@ -142,19 +142,19 @@ type segment struct {
 }
 
 var segments = table.Family[uint64, *segment]{
-	Prefix: table.PrefixSegment, What: "segment", New: func(number uint64) *segment { return &segment{number: number} }, Recent: true,
+	Prefix: table.PrefixSegment, What: "segment", New: func(number uint64) *segment { return &segment{number: number} }, Cached: true,
 }
 
 // AppendKey implements [table.Keyed].
 func (s *segment) AppendKey(dst []byte) []byte { return segmentKey(dst, s.number) }
 
-// IsThere implements [table.Keyed].
-func (s *segment) IsThere() bool { return len(s.entries) > 0 }
+// Exists implements [table.Keyed].
+func (s *segment) Exists() bool { return len(s.entries) > 0 }
 
 // segment returns a segment, including pending changes, or nil if it has no record.
 func (c Histories) segment(number uint64) (*segment, error) {
 	s, err := segments.Get(c.Tx, number)
-	if err != nil || !s.IsThere() || s.Implied {
+	if err != nil || !s.Exists() || s.Implied {
 		return nil, err
 	}
 	return s, nil
@@ -193,7 +193,7 @@ func (c Histories) placeOf(rec *table.VersionRecord) (*segment, error) {
 	if err != nil {
 		return nil, err
 	}
-	if !s.IsThere() {
+	if !s.Exists() {
 		s.segmentRecord = loneKeyframe(c.State.Level, rec.Place(), rec.Stored)
 		s.Imply()
 	}

@@ -12,20 +12,20 @@ import (
 	"github.com/hawserdb/hawser/fsm/table"
 )
 
-// maxTombstones limits the agents in one [PruneTombs]. It is frozen at [table.Level1].
+// maxTombstones limits the agents in one [PruneTombstones]. It is frozen at [table.Level1].
 const maxTombstones = 512
 
-// PruneTombs removes the tombstones of agents that were deleted before Before, in Unix nanoseconds
+// PruneTombstones removes the tombstones of agents that were deleted before Before, in Unix nanoseconds
 // of machine time. New agents in their namespaces then start above their numbers. It skips agents
 // that were deleted later or whose versions are not reclaimed yet. An agent that was claimed but
 // never saved may have messages; those are deleted first, as by a [Delete].
-type PruneTombs struct {
+type PruneTombstones struct {
 	Agents []hawser.AgentID
 	Before int64
 }
 
 // Fields implements [table.Record].
-func (p *PruneTombs) Fields(f *table.Fields) {
+func (p *PruneTombstones) Fields(f *table.Fields) {
 	for i := range table.Items(f, 2, &p.Agents) {
 		f.Agent(&p.Agents[i])
 	}
@@ -35,7 +35,7 @@ func (p *PruneTombs) Fields(f *table.Fields) {
 // Apply removes tombstones. That does not change the revision, because an agent without a tombstone
 // behaves like one that never existed and starts at the floor. Deleting messages does change the
 // revision.
-func (p *PruneTombs) Apply(tx *table.Tx) (table.Result, error) {
+func (p *PruneTombstones) Apply(tx *table.Tx) (table.Result, error) {
 	c := Of(tx)
 	if len(p.Agents) > maxTombstones {
 		return c.Refuse(table.Invalid("prune tombs", fmt.Sprintf("more than %d agents", maxTombstones)))
@@ -51,7 +51,7 @@ func (p *PruneTombs) Apply(tx *table.Tx) (table.Result, error) {
 		if err != nil {
 			return table.Result{}, err
 		}
-		if !a.IsTomb() || !a.Removable(p.Before) {
+		if !a.IsTombstone() || !a.Removable(p.Before) {
 			continue
 		}
 		messages, garbage, err := c.Inboxes.Left(id)
@@ -103,12 +103,12 @@ func (v *View) floor(namespace string) (table.FloorRecord, error) {
 	return table.NamedFloor(namespace, value)
 }
 
-// Tombs lists up to limit agents that were deleted before the given cluster time and whose versions
+// Tombstones lists up to limit agents that were deleted before the given cluster time and whose versions
 // are reclaimed. A limit of 0 means hawser.DefaultPage, and the maximum is hawser.MaxPage. It may
-// scan all deleted agents. The leader proposes [PruneTombs] for them, 512 at a time. It omits an
+// scan all deleted agents. The leader proposes [PruneTombstones] for them, 512 at a time. It omits an
 // agent with an unresolved effect, which would otherwise be forgotten and run again.
-func (v *View) Tombs(before time.Time, limit int) ([]hawser.AgentID, error) {
-	it, err := v.Snap.Iter([]byte{table.PrefixTomb}, []byte{table.PrefixTomb + 1})
+func (v *View) Tombstones(before time.Time, limit int) ([]hawser.AgentID, error) {
+	it, err := v.Snap.Iter([]byte{table.PrefixTombstone}, []byte{table.PrefixTombstone + 1})
 	if err != nil {
 		return nil, err
 	}

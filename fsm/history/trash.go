@@ -18,7 +18,7 @@ import (
 // keeps the agent's versions. The trash was added in [table.Level2].
 
 const (
-	// maxEmptyTrash limits the agents in one [Bury]. It is frozen at [table.Level2].
+	// maxEmptyTrash limits the agents in one [EmptyTrash]. It is frozen at [table.Level2].
 	maxEmptyTrash = 512
 	// maxTrashedPerName limits the deletes of one name that can be undone. It is frozen at [table.Level3].
 	maxTrashedPerName = 8
@@ -150,15 +150,15 @@ func (c Histories) undeleteResult(a *table.Agent) (table.Result, error) {
 	return res, nil
 }
 
-// Bury removes from the trash the agents that were deleted before Before, in Unix nanoseconds of
+// EmptyTrash removes from the trash the agents that were deleted before Before, in Unix nanoseconds of
 // machine time. [Reclaim] then frees their data.
-type Bury struct {
+type EmptyTrash struct {
 	Agents []hawser.AgentID
 	Before int64
 }
 
 // Fields implements [table.Record].
-func (b *Bury) Fields(f *table.Fields) {
+func (b *EmptyTrash) Fields(f *table.Fields) {
 	for i := range table.Items(f, 2, &b.Agents) {
 		f.Agent(&b.Agents[i])
 	}
@@ -166,7 +166,7 @@ func (b *Bury) Fields(f *table.Fields) {
 }
 
 // Apply removes the agents from the trash. It does not change the revision.
-func (b *Bury) Apply(tx *table.Tx) (table.Result, error) {
+func (b *EmptyTrash) Apply(tx *table.Tx) (table.Result, error) {
 	c := Of(tx)
 	if len(b.Agents) > maxEmptyTrash {
 		return c.Refuse(table.Invalid("bury", fmt.Sprintf("more than %d agents", maxEmptyTrash)))
@@ -261,7 +261,7 @@ func (c Histories) Reclaimable(a *table.Agent) (uint64, error) {
 	return g.agents[0].Floor, nil
 }
 
-func trashKey(id hawser.AgentID) []byte { return table.AgentKey(nil, table.PrefixGrave, id) }
+func trashKey(id hawser.AgentID) []byte { return table.AgentKey(nil, table.PrefixTrash, id) }
 
 // trash returns the trash record of a name, or nil if nothing can be undeleted.
 func (c Histories) trash(id hawser.AgentID) (*trashRecord, error) {
@@ -279,11 +279,11 @@ func (c Histories) trash(id hawser.AgentID) (*trashRecord, error) {
 	return g, nil
 }
 
-// Graves lists up to limit agents in the trash that were deleted before the given cluster time. A
+// Trashed lists up to limit agents in the trash that were deleted before the given cluster time. A
 // limit of 0 means hawser.DefaultPage, and the maximum is hawser.MaxPage. The leader proposes
-// [Bury] for them, 512 at a time.
-func (v *View) Graves(before time.Time, limit int) ([]hawser.AgentID, error) {
-	it, err := v.Snap.Iter([]byte{table.PrefixGrave}, []byte{table.PrefixGrave + 1})
+// [EmptyTrash] for them, 512 at a time.
+func (v *View) Trashed(before time.Time, limit int) ([]hawser.AgentID, error) {
+	it, err := v.Snap.Iter([]byte{table.PrefixTrash}, []byte{table.PrefixTrash + 1})
 	if err != nil {
 		return nil, err
 	}

@@ -105,8 +105,8 @@ var uploads = table.Family[[16]byte, *upload]{
 // AppendKey implements [table.Keyed].
 func (u *upload) AppendKey(dst []byte) []byte { return uploadKey(dst, u.id) }
 
-// IsThere implements [table.Keyed].
-func (u *upload) IsThere() bool { return u.open }
+// Exists implements [table.Keyed].
+func (u *upload) Exists() bool { return u.open }
 
 // Fields implements [table.Record].
 func (u *upload) Fields(f *table.Fields) {

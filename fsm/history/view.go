@@ -140,7 +140,7 @@ func corruptVersion(id hawser.AgentID, rec *table.VersionRecord, err error) erro
 }
 
 // Tx returns a read-only Tx on the view. It is not safe for concurrent use.
-func (v *View) Tx() *table.Tx { return table.NewTx(v.Snap, &table.Recent{}, nil, v.State) }
+func (v *View) Tx() *table.Tx { return table.NewTx(v.Snap, &table.RowCache{}, nil, v.State) }
 
 // Claims returns the view's leases, holders and waiters. The result is not safe for concurrent use.
 func (v *View) Claims() claim.Claims { return claim.Claims{Tx: v.Tx()} }

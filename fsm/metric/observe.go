@@ -112,7 +112,7 @@ func (s *Series) add(tx *table.Tx, id hawser.AgentID, value []byte) error {
 }
 
 func (s *Series) recordAnomaly(now int64, o *Observe) {
-	if !s.IsOdd(now) {
+	if !s.IsAnomalous(now) {
 		s.Odd, s.OddSince, s.worstScore = 0, now, 0
 	}
 	if o.Far >= s.worstScore {

@@ -67,8 +67,8 @@ func (s *Series) Fields(f *table.Fields) {
 	f.String(&s.Why, &s.Worst)
 }
 
-// IsOdd reports whether a set was anomalous in the hour before now.
-func (s *Series) IsOdd(now int64) bool { return s.Odd > 0 && now-s.OddAt < hour }
+// IsAnomalous reports whether a set was anomalous in the hour before now.
+func (s *Series) IsAnomalous(now int64) bool { return s.Odd > 0 && now-s.OddAt < hour }
 
 // total is the size of a namespace's sets.
 type total struct{ bytes uint64 }
@@ -135,9 +135,9 @@ func Sets(view *table.Tx, id hawser.AgentID) (sets []Set, err error) {
 	return slices.Concat(sets[oldest:], sets[:oldest]), err
 }
 
-// OddAgents returns up to limit agents under prefix for which [Series.IsOdd] is true, in name
+// AnomalousAgents returns up to limit agents under prefix for which [Series.IsAnomalous] is true, in name
 // order. It scans the names in (after, last]; an empty last means no bound.
-func OddAgents(view *table.Tx, namespace, prefix, after, last string, limit int, now int64) (names []string, err error) {
+func AnomalousAgents(view *table.Tx, namespace, prefix, after, last string, limit int, now int64) (names []string, err error) {
 	selection, err := table.Select(namespace, prefix)
 	if err != nil {
 		return nil, err
@@ -151,7 +151,7 @@ func OddAgents(view *table.Tx, namespace, prefix, after, last string, limit int,
 			}
 			var s Series
 			err := decode(value, &s)
-			if s.IsOdd(now) {
+			if s.IsAnomalous(now) {
 				names = append(names, id.Name)
 			}
 			return true, err

@@ -29,7 +29,7 @@ func Check(tx *table.Tx, op string, versions ...Growth) (refusal, err error) {
 		if err != nil {
 			return nil, err
 		}
-		if !u.IsThere() || !u.Complete || u.Count != tx.State.Counts {
+		if !u.Exists() || !u.Complete || u.Count != tx.State.Counts {
 			continue
 		}
 		agents, bytes, count := u.Agents, u.Bytes, u.Versions
@@ -44,12 +44,12 @@ func Check(tx *table.Tx, op string, versions ...Growth) (refusal, err error) {
 			count++
 		}
 		switch {
-		case u.Most.Agents != 0 && v.Agent.Live == 0 && agents > u.Most.Agents:
-			return quotaError(op, v.Agent, u.Agents, u.Most.Agents, "agents"), nil
-		case u.Most.Versions != 0 && count > u.Most.Versions:
-			return quotaError(op, v.Agent, u.Versions, u.Most.Versions, "versions"), nil
-		case u.Most.Bytes != 0 && v.Bytes > 0 && bytes > u.Most.Bytes:
-			return quotaError(op, v.Agent, u.Bytes, u.Most.Bytes, "bytes"), nil
+		case u.Limits.Agents != 0 && v.Agent.Live == 0 && agents > u.Limits.Agents:
+			return quotaError(op, v.Agent, u.Agents, u.Limits.Agents, "agents"), nil
+		case u.Limits.Versions != 0 && count > u.Limits.Versions:
+			return quotaError(op, v.Agent, u.Versions, u.Limits.Versions, "versions"), nil
+		case u.Limits.Bytes != 0 && v.Bytes > 0 && bytes > u.Limits.Bytes:
+			return quotaError(op, v.Agent, u.Bytes, u.Limits.Bytes, "bytes"), nil
 		}
 	}
 	return nil, nil
@@ -62,10 +62,10 @@ func CheckJournal(tx *table.Tx, op string, a *table.Agent, bytes uint64) (refusa
 		return nil, nil
 	}
 	u, err := table.Usages.Get(tx, a.ID.Namespace)
-	if err != nil || !u.IsThere() || !u.Complete || u.Count != tx.State.Counts || u.Most.Bytes == 0 || u.Bytes+bytes <= u.Most.Bytes {
+	if err != nil || !u.Exists() || !u.Complete || u.Count != tx.State.Counts || u.Limits.Bytes == 0 || u.Bytes+bytes <= u.Limits.Bytes {
 		return nil, err
 	}
-	return journalFull(op, a, u.Bytes, bytes, u.Most.Bytes), nil
+	return journalFull(op, a, u.Bytes, bytes, u.Limits.Bytes), nil
 }
 
 func journalFull(op string, a *table.Agent, has, adds, limit uint64) error {

@@ -48,12 +48,12 @@ func count(tx *table.Tx, namespace string, limit hawser.Limits) (table.Result, e
 	}
 	res := tx.Result()
 	tx.State.Counts = max(tx.State.Counts, 1)
-	if !u.IsThere() || u.Count != tx.State.Counts {
+	if !u.Exists() || u.Count != tx.State.Counts {
 		u.UsageRecord = table.UsageRecord{Count: tx.State.Counts}
 	}
-	u.Most = hawser.Limits{Bytes: limit.Bytes, Agents: limit.Agents, Versions: limit.Versions}
+	u.Limits = hawser.Limits{Bytes: limit.Bytes, Agents: limit.Agents, Versions: limit.Versions}
 	u.Changed = true
-	if !u.IsThere() || u.Complete {
+	if !u.Exists() || u.Complete {
 		return res, nil
 	}
 	if err := countMore(tx, u); err != nil {
@@ -145,7 +145,7 @@ func All(src table.Source) ([]Limited, error) {
 // Of returns a namespace's usage, or false if it has no storage limits. tx must be read-only.
 func Of(tx *table.Tx, namespace string) (Used, bool, error) {
 	u, err := table.Usages.Get(tx, namespace)
-	if err != nil || !u.IsThere() {
+	if err != nil || !u.Exists() {
 		return Used{}, false, err
 	}
 	if u.Count != tx.State.Counts {

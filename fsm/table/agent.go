@@ -18,8 +18,8 @@ type Agent struct {
 	Changed          bool
 	// counted is the agent's contribution to its namespace's usage, as last accounted.
 	counted agentUsage
-	// Under is the epoch under which the current command writes, or 0.
-	Under uint64
+	// WriteEpoch is the epoch under which the current command writes, or 0.
+	WriteEpoch uint64
 	// Nonces summarizes the request nonces of the agent's newest numbers.
 	Nonces Nonces
 }
@@ -39,10 +39,10 @@ type AgentRecord struct {
 	// Stubs is an upper bound on the newest number above Floor whose version was pruned but whose
 	// record the deduplication window still keeps.
 	Stubs uint64
-	// Blind is the number up to which records of removed versions may be missing even within the
+	// MissingUpTo is the number up to which records of removed versions may be missing even within the
 	// deduplication window, because the agent's tombstone was removed or the agent was imported. It
 	// is 0 if none are missing.
-	Blind uint64
+	MissingUpTo uint64
 	// Versions counts the existing versions, Stored their bytes, and Pins the pinned ones.
 	Versions, Stored, Pins uint64
 	// Created is the time of the first version since the last delete, and Deleted is the time of
@@ -65,11 +65,11 @@ type AgentRecord struct {
 // Fields implements [Record].
 func (a *AgentRecord) Fields(f *Fields) {
 	f.Format()
-	f.Uint(&a.Head, &a.Live, &a.Floor, &a.Cleared, &a.Oldest, &a.Stubs, &a.Blind, &a.Versions, &a.Stored, &a.Pins)
+	f.Uint(&a.Head, &a.Live, &a.Floor, &a.Cleared, &a.Oldest, &a.Stubs, &a.MissingUpTo, &a.Versions, &a.Stored, &a.Pins)
 	f.Int(&a.Created, &a.Deleted)
 	f.Uint(&a.Epoch, &a.Queued, &a.Turn, &a.Open, &a.Journal)
 	f.Bool(&a.Fenced, &a.Busy, &a.Locked)
-	f.Check(a.Cleared <= a.Floor && a.Floor <= a.Head && a.Live <= a.Head && (a.Live == 0 || a.Live > a.Floor) && a.Stubs <= a.Head && a.Blind <= a.Head &&
+	f.Check(a.Cleared <= a.Floor && a.Floor <= a.Head && a.Live <= a.Head && (a.Live == 0 || a.Live > a.Floor) && a.Stubs <= a.Head && a.MissingUpTo <= a.Head &&
 		(!a.Locked || a.Queued > 0) && (a.Turn == 0) == (a.Queued == 0))
 }
 
@@ -119,13 +119,13 @@ func (tx *Tx) readAgent(id hawser.AgentID) (*Agent, error) {
 		if err != nil {
 			return nil, err
 		}
-		a.AgentRecord, a.wasLive, a.wasTomb = rec, family == PrefixAgent, family == PrefixTomb
+		a.AgentRecord, a.wasLive, a.wasTomb = rec, family == PrefixAgent, family == PrefixTombstone
 	}
 	a.counted = a.usage()
 	return a, nil
 }
 
-// fields encodes or decodes the form of an agent that [Recent] caches.
+// fields encodes or decodes the form of an agent that [RowCache] caches.
 func (a *Agent) fields(f *Fields) {
 	rec := &a.AgentRecord
 	rec.Fields(f)
@@ -138,7 +138,7 @@ func (tx *Tx) Seen() []*Agent { return tx.order }
 // ReadAgent returns an agent's record and its key prefix. The prefix is 0 if the agent does not
 // exist.
 func ReadAgent(src Source, scratch *[]byte, id hawser.AgentID) (AgentRecord, byte, error) {
-	for _, prefix := range [...]byte{PrefixAgent, PrefixTomb} {
+	for _, prefix := range [...]byte{PrefixAgent, PrefixTombstone} {
 		*scratch = AgentKey((*scratch)[:0], prefix, id)
 		value, ok, err := src.Get(*scratch)
 		if err != nil {
@@ -157,9 +157,9 @@ func ReadAgent(src Source, scratch *[]byte, id hawser.AgentID) (AgentRecord, byt
 }
 
 func (tx *Tx) putAgent(a *Agent) {
-	prefix, other, inOther := byte(PrefixAgent), byte(PrefixTomb), a.wasTomb
+	prefix, other, inOther := byte(PrefixAgent), byte(PrefixTombstone), a.wasTomb
 	if a.Live == 0 {
-		prefix, other, inOther = PrefixTomb, PrefixAgent, a.wasLive
+		prefix, other, inOther = PrefixTombstone, PrefixAgent, a.wasLive
 	}
 	if inOther {
 		tx.Key = AgentKey(tx.Key[:0], other, a.ID)
@@ -181,9 +181,9 @@ func (tx *Tx) MarkGarbage(id hawser.AgentID, is bool) {
 	}
 }
 
-// IsTomb reports whether a is a tombstone: it has no live version, but has a stored or pending
+// IsTombstone reports whether a is a tombstone: it has no live version, but has a stored or pending
 // record. An agent that never existed is not a tombstone.
-func (a *Agent) IsTomb() bool { return a.Live == 0 && (a.wasTomb || a.wasLive || a.Changed) }
+func (a *Agent) IsTombstone() bool { return a.Live == 0 && (a.wasTomb || a.wasLive || a.Changed) }
 
 // DropAgent removes an agent's record, but not its versions. It raises the namespace's floor, so
 // that new agents start above the removed one.
@@ -195,7 +195,7 @@ func (tx *Tx) DropAgent(a *Agent) error {
 	if err != nil {
 		return err
 	}
-	for _, prefix := range [...]byte{PrefixTomb, PrefixAgent} {
+	for _, prefix := range [...]byte{PrefixTombstone, PrefixAgent} {
 		tx.Key = AgentKey(tx.Key[:0], prefix, a.ID)
 		tx.batch.Delete(tx.Key)
 	}
@@ -219,7 +219,7 @@ func (r *FloorRecord) Fields(f *Fields) {
 // Start returns the record of an agent that does not exist yet, as if it had been deleted at the
 // floor.
 func (r FloorRecord) Start() AgentRecord {
-	a := AgentRecord{Head: r.Number, Floor: r.Number, Cleared: r.Number, Blind: r.Number, Epoch: r.Epoch}
+	a := AgentRecord{Head: r.Number, Floor: r.Number, Cleared: r.Number, MissingUpTo: r.Number, Epoch: r.Epoch}
 	if r.Number > 0 {
 		a.Oldest = r.Number + 1
 	}

@@ -10,7 +10,7 @@ import (
 	"github.com/hawserdb/hawser"
 )
 
-// Preload reads the next agents into [Recent], with the nonces of their newest numbers, until it
+// Preload reads the next agents into [RowCache], with the nonces of their newest numbers, until it
 // has read about the given number of records. It reports whether more agents remain and the cache
 // has space for them. The Tx must have no pending writes.
 func (tx *Tx) Preload(records int) (more bool, err error) {

@@ -32,9 +32,9 @@ type Keyed interface {
 	Record
 	// AppendKey appends the key under which the record is stored.
 	AppendKey(dst []byte) []byte
-	// IsThere reports whether the row exists. It is false for a row that was never stored or is to
+	// Exists reports whether the row exists. It is false for a row that was never stored or is to
 	// be deleted.
-	IsThere() bool
+	Exists() bool
 	row() *Row
 }
 
@@ -44,11 +44,11 @@ type Family[K comparable, R Keyed] struct {
 	Prefix byte
 	// What names a row in errors, before its key.
 	What string
-	// New returns an empty row, for which [Keyed.IsThere] is false.
+	// New returns an empty row, for which [Keyed.Exists] is false.
 	New func(K) R
-	// Recent enables caching across batches, so that the rows of busy transactions, claims and
+	// Cached enables caching across batches, so that the rows of busy transactions, claims and
 	// agents are not read and decoded for every command.
-	Recent bool
+	Cached bool
 }
 
 // Get returns the row for key, including pending changes.
@@ -57,7 +57,7 @@ func (f *Family[K, R]) Get(tx *Tx, key K) (R, error) {
 	if r, ok := rows.known[key]; ok {
 		return r, nil
 	}
-	if f.Recent {
+	if f.Cached {
 		if r, ok := rowsOf(f, &tx.cache.rows).known[key]; ok {
 			rows.add(key, r)
 			return r, nil
@@ -66,7 +66,7 @@ func (f *Family[K, R]) Get(tx *Tx, key K) (R, error) {
 	r := f.New(key)
 	tx.Key = r.AppendKey(tx.Key[:0])
 	get := tx.Source.Get
-	if f.Recent {
+	if f.Cached {
 		get = tx.stored
 	}
 	value, ok, err := get(tx.Key)
@@ -101,7 +101,7 @@ func (f *Family[K, R]) In(tx *Tx) *Rows[K, R] { return rowsOf(f, &tx.rows) }
 type familyRows interface {
 	prefix() byte
 	finish(tx *Tx)
-	keep(recent *Recent)
+	keep(recent *RowCache)
 }
 
 func rowsOf[K comparable, R Keyed](f *Family[K, R], families *[]familyRows) *Rows[K, R] {
@@ -142,7 +142,7 @@ func (r *Rows[K, R]) finish(tx *Tx) {
 		if !row.Changed {
 			continue
 		}
-		there := x.row.IsThere()
+		there := x.row.Exists()
 		tx.Key = x.row.AppendKey(tx.Key[:0])
 		if there {
 			tx.fields = Fields{b: tx.Value[:0]}
@@ -154,7 +154,7 @@ func (r *Rows[K, R]) finish(tx *Tx) {
 			tx.batch.addToSum(writeSet, tx.Key, tx.Value)
 		case there:
 			tx.batch.Set(tx.Key, tx.Value)
-			if r.family.Recent {
+			if r.family.Cached {
 				tx.cache.values.set(tx.Key, tx.Value)
 			}
 		case row.stored && row.Implied:
@@ -194,9 +194,9 @@ const (
 	maxRecentVersion = 2 << 10
 )
 
-// Recent caches rows across batches. A cached row always equals the stored row, because every write
+// RowCache caches rows across batches. A cached row always equals the stored row, because every write
 // also updates the cache.
-type Recent struct {
+type RowCache struct {
 	// agents caches agents under their key with [PrefixAgent].
 	agents pageCache
 	// free holds the Agent values of the last batch, which the next batch reuses.
@@ -217,16 +217,16 @@ type Recent struct {
 	isLoaded    bool
 }
 
-// NewRecent returns a cache with agentBytes for agent rows (128 MiB if zero). Other rows start with
-// half of that; see [Recent.grow].
-func NewRecent(agentBytes int) *Recent {
+// NewRowCache returns a cache with agentBytes for agent rows (128 MiB if zero). Other rows start with
+// half of that; see [RowCache.grow].
+func NewRowCache(agentBytes int) *RowCache {
 	agentBytes = cmp.Or(agentBytes, defaultAgentBytes)
-	return &Recent{agents: pageCache{bytes: agentBytes}, values: pageCache{bytes: max(agentBytes/2, 1)}}
+	return &RowCache{agents: pageCache{bytes: agentBytes}, values: pageCache{bytes: max(agentBytes/2, 1)}}
 }
 
 // grow doubles the value cache until it fits the given number of agents, up to twice the size of
 // the agent cache. Growing empties the value cache.
-func (r *Recent) grow(agents uint64) {
+func (r *RowCache) grow(agents uint64) {
 	for r.values.bytes < 2*r.agents.bytes && agents > uint64(r.values.bytes/valueBytes) {
 		r.values = pageCache{bytes: min(2*r.values.bytes, 2*r.agents.bytes)}
 	}
@@ -245,7 +245,7 @@ func (tx *Tx) stored(key []byte) (value []byte, ok bool, err error) {
 }
 
 // newAgent returns a zeroed Agent, reusing one from the last batch if possible.
-func (r *Recent) newAgent() *Agent {
+func (r *RowCache) newAgent() *Agent {
 	last := len(r.free) - 1
 	if last < 0 {
 		return &Agent{}
@@ -269,8 +269,8 @@ func (tx *Tx) cacheAgent(a *Agent) {
 	tx.cache.agents.set(tx.Key, tx.Value)
 }
 
-func (r *Rows[K, R]) keep(recent *Recent) {
-	if !r.family.Recent {
+func (r *Rows[K, R]) keep(recent *RowCache) {
+	if !r.family.Cached {
 		return
 	}
 	kept := rowsOf(r.family, &recent.rows)

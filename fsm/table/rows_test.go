@@ -19,10 +19,10 @@ type count struct {
 func (n *count) AppendKey(dst []byte) []byte {
 	return binary.BigEndian.AppendUint64(append(dst, 'N'), n.id)
 }
-func (n *count) IsThere() bool    { return n.value != 0 }
+func (n *count) Exists() bool     { return n.value != 0 }
 func (n *count) Fields(f *Fields) { f.Uint(&n.value) }
 
-var counts = Family[uint64, *count]{Prefix: 'N', What: "number", New: func(id uint64) *count { return &count{id: id} }, Recent: true}
+var counts = Family[uint64, *count]{Prefix: 'N', What: "number", New: func(id uint64) *count { return &count{id: id} }, Cached: true}
 
 // empty is a source that holds nothing.
 type empty struct{}
@@ -33,7 +33,7 @@ func (empty) Iter([]byte, []byte) (*engine.Iterator, error) { panic("nothing is 
 // Rows of earlier batches are cached with their changes, up to a limit, and removed rows are
 // evicted.
 func TestFamily_Recent(t *testing.T) {
-	recent := &Recent{}
+	recent := &RowCache{}
 	change := func(id, value uint64) {
 		t.Helper()
 		tx := NewTx(empty{}, recent, nil, State{Level: Level1})
@@ -45,7 +45,7 @@ func TestFamily_Recent(t *testing.T) {
 		if err := tx.Finish(); err != nil {
 			t.Fatal(err)
 		}
-		recent = tx.Keep()
+		recent = tx.UpdateCache()
 	}
 	kept := func(id uint64) uint64 {
 		t.Helper()
@@ -74,14 +74,14 @@ func TestFamily_Recent(t *testing.T) {
 func TestRecent_GrowsWithAgents(t *testing.T) {
 	const agentBytes, rows = 512 << 10, 3 * maxRecent
 	for agents, want := range map[uint64]int{1024: agentBytes / 2, 1025: agentBytes, 1 << 40: 2 * agentBytes} {
-		recent := NewRecent(agentBytes)
+		recent := NewRowCache(agentBytes)
 		for id := range uint64(rows) {
 			tx := NewTx(empty{}, recent, nil, State{Level: Level1, Agents: agents})
 			counts.Add(tx, id, &count{Row: Row{Changed: true}, id: id, value: id + 1})
 			if err := tx.Finish(); err != nil {
 				t.Fatal(err)
 			}
-			recent = tx.Keep()
+			recent = tx.UpdateCache()
 		}
 		n, err := counts.Get(NewTx(empty{}, recent, nil, State{Level: Level1}), 7)
 		if err != nil || n.value != 8 || recent.values.bytes != want {

@@ -36,7 +36,7 @@ type Tx struct {
 	// Source provides the values stored before the batch.
 	Source Source
 
-	cache *Recent
+	cache *RowCache
 	batch *digestBatch
 	// before is the revision before the current command.
 	before uint64
@@ -65,7 +65,7 @@ type chainRef struct {
 
 // NewTx returns a Tx on state s. recent caches rows of earlier batches. batch receives the writes;
 // if it is nil, writes are not stored.
-func NewTx(src Source, recent *Recent, batch *engine.Batch, s State) *Tx {
+func NewTx(src Source, recent *RowCache, batch *engine.Batch, s State) *Tx {
 	return &Tx{Source: src, cache: recent, batch: &digestBatch{Batch: batch}, State: s, Key: make([]byte, 0, 64), Value: make([]byte, 0, 256)}
 }
 
@@ -102,9 +102,9 @@ func (tx *Tx) Digest(before, index, term uint64, entry []byte) uint64 {
 	return tx.batch.chain(before, index, term, entry, tx.Value)
 }
 
-// Keep caches the rows of a committed batch for later batches. The agents that the batch loaded
+// UpdateCache caches the rows of a committed batch for later batches. The agents that the batch loaded
 // must not be used afterwards.
-func (tx *Tx) Keep() *Recent {
+func (tx *Tx) UpdateCache() *RowCache {
 	for _, a := range tx.order {
 		tx.cacheAgent(a)
 	}
@@ -134,7 +134,7 @@ func (tx *Tx) Wipe() {
 	s.Agents, s.Segments, s.Retention, s.Staged, s.Importing, s.Trimmed, s.Events, s.Leases = 0, 0, 0, 0, false, 0, 0, 0
 	maps.DeleteFunc(tx.values, func(key string, _ []byte) bool { return key[0] != prefixMeta })
 	*tx = Tx{
-		State: tx.State, MaxLevel: tx.MaxLevel, ChecksDigest: tx.ChecksDigest, Source: wipedSource{tx.Source}, cache: NewRecent(tx.cache.agents.bytes), batch: tx.batch, before: tx.before,
+		State: tx.State, MaxLevel: tx.MaxLevel, ChecksDigest: tx.ChecksDigest, Source: wipedSource{tx.Source}, cache: NewRowCache(tx.cache.agents.bytes), batch: tx.batch, before: tx.before,
 		values: tx.values,
 	}
 }

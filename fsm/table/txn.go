@@ -18,14 +18,14 @@ type Txn struct {
 var Txns = Family[hawser.TxnID, *Txn]{
 	Prefix: PrefixTxn, What: "transaction", New: func(id hawser.TxnID) *Txn {
 		return &Txn{TxnRecord: TxnRecord{Txn: txn.Txn{ID: id}}}
-	}, Recent: true,
+	}, Cached: true,
 }
 
 // AppendKey implements [Keyed].
 func (t *Txn) AppendKey(dst []byte) []byte { return TxnKey(dst, t.ID) }
 
-// IsThere implements [Keyed].
-func (t *Txn) IsThere() bool { return t.BegunRev != 0 }
+// Exists implements [Keyed].
+func (t *Txn) Exists() bool { return t.BegunRev != 0 }
 
 // Fields implements [Record].
 func (t *Txn) Fields(f *Fields) {
@@ -89,7 +89,7 @@ func ParseTxn(b []byte) (t TxnRecord, err error) {
 // Txn returns a transaction, including pending changes, or nil if it does not exist.
 func (tx *Tx) Txn(id hawser.TxnID) (*Txn, error) {
 	t, err := Txns.Get(tx, id)
-	if err != nil || !t.IsThere() {
+	if err != nil || !t.Exists() {
 		return nil, err
 	}
 	return t, nil

@@ -23,20 +23,20 @@ type UsageRecord struct {
 	Agents, Versions, Bytes uint64
 	Upto                    string
 	Complete                bool
-	// Most holds the storage limits. Its rate limits are unused.
-	Most hawser.Limits
+	// Limits holds the storage limits. Its rate limits are unused.
+	Limits hawser.Limits
 }
 
 // Usages is the family of usage rows.
 var Usages = Family[string, *Usage]{
-	Prefix: PrefixUsage, What: "usage of namespace", New: func(namespace string) *Usage { return &Usage{Namespace: namespace} }, Recent: true,
+	Prefix: PrefixUsage, What: "usage of namespace", New: func(namespace string) *Usage { return &Usage{Namespace: namespace} }, Cached: true,
 }
 
 // AppendKey implements [Keyed].
 func (u *Usage) AppendKey(dst []byte) []byte { return append(append(dst, PrefixUsage), u.Namespace...) }
 
-// IsThere implements [Keyed].
-func (u *Usage) IsThere() bool { return u.Most.StoresLess() }
+// Exists implements [Keyed].
+func (u *Usage) Exists() bool { return u.Limits.StoresLess() }
 
 // Fields implements [Record].
 func (u *Usage) Fields(f *Fields) {
@@ -44,8 +44,8 @@ func (u *Usage) Fields(f *Fields) {
 	f.Uint(&u.Count, &u.Agents, &u.Versions, &u.Bytes)
 	f.String(&u.Upto)
 	f.Bool(&u.Complete)
-	f.Uint(&u.Most.Bytes, &u.Most.Agents, &u.Most.Versions)
-	f.Check(u.Most.StoresLess())
+	f.Uint(&u.Limits.Bytes, &u.Limits.Agents, &u.Limits.Versions)
+	f.Check(u.Limits.StoresLess())
 }
 
 // agentUsage is one agent's contribution to a [Usage].
@@ -79,7 +79,7 @@ func (tx *Tx) Account(a *Agent) error {
 		return nil
 	}
 	u, err := Usages.Get(tx, a.ID.Namespace)
-	if err == nil && u.IsThere() && u.Count == tx.State.Counts && (u.Complete || a.ID.Name <= u.Upto) {
+	if err == nil && u.Exists() && u.Count == tx.State.Counts && (u.Complete || a.ID.Name <= u.Upto) {
 		u.change(before, now)
 	}
 	return err

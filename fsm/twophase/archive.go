@@ -141,7 +141,7 @@ func (c Txns) Import(item *snapshot.Transaction, revision uint64) (refusal, err 
 	if err != nil {
 		return nil, err
 	}
-	if t.IsThere() {
+	if t.Exists() {
 		return fmt.Errorf("transaction %q comes twice", rec.ID), nil
 	}
 	t.TxnRecord, t.Changed = rec, true

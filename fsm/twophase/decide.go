@@ -98,7 +98,7 @@ func (q *ResolveTxn) Traits() table.Traits { return table.Traits{Joins: &q.ID} }
 
 // Note implements [audit.Noted].
 func (q *ResolveTxn) Note() *audit.Note {
-	return &audit.Note{Action: "resolve transaction", Subject: q.Agent, Detail: audit.Because(q.ID.ID, q.Reason)}
+	return &audit.Note{Action: "resolve transaction", Subject: q.Agent, Detail: audit.WithReason(q.ID.ID, q.Reason)}
 }
 
 // Fields implements [table.Record].

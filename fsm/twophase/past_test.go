@@ -17,7 +17,7 @@ import (
 // Exactly the newest maxPast transactions of a namespace are remembered. Evicting a transaction
 // does not evict a later one with the same ID.
 func TestRemember_Bounded(t *testing.T) {
-	c := Of(table.NewTx(empty{}, &table.Recent{}, nil, table.State{Level: table.Level2}))
+	c := Of(table.NewTx(empty{}, &table.RowCache{}, nil, table.State{Level: table.Level2}))
 	end := func(id string, decided int) {
 		x := &table.Txn{}
 		x.ID = hawser.TxnID{Namespace: "default", ID: id}

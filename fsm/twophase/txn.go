@@ -212,7 +212,7 @@ type tally struct {
 }
 
 var tallies = table.Family[string, *tally]{
-	Prefix: table.PrefixTally, What: "counters of namespace", New: func(namespace string) *tally { return &tally{namespace: namespace} }, Recent: true,
+	Prefix: table.PrefixTally, What: "counters of namespace", New: func(namespace string) *tally { return &tally{namespace: namespace} }, Cached: true,
 }
 
 // AppendKey implements [table.Keyed].
@@ -220,9 +220,9 @@ func (t *tally) AppendKey(dst []byte) []byte {
 	return append(append(dst, table.PrefixTally), t.namespace...)
 }
 
-// IsThere implements [table.Keyed]. The record is kept even if all counters are zero: a key that is
+// Exists implements [table.Keyed]. The record is kept even if all counters are zero: a key that is
 // repeatedly deleted and set is slow to read, because the engine skips over all its old versions.
-func (t *tally) IsThere() bool { return true }
+func (t *tally) Exists() bool { return true }
 
 func (c Txns) counters(namespace string) (*tally, error) { return tallies.Get(c.Tx, namespace) }
 

@@ -177,7 +177,7 @@ func (c Txns) stage(a *table.Agent, v *VoteTxn, epoch uint64) (rec *table.Versio
 	if tally.staged+content.Bytes > maxVotes {
 		return nil, txnError(hawser.CodeOverloaded, "vote", v.ID, "votes of the namespace have staged %d bytes; repeat after a while", tally.staged), nil
 	}
-	if rec, refusal, err = v.State.Keep(c.Histories, a, content); err != nil || refusal != nil {
+	if rec, refusal, err = v.State.StoreContent(c.Histories, a, content); err != nil || refusal != nil {
 		return nil, refusal, err
 	}
 	rec.Kind, rec.Epoch, rec.Txn = hawser.RequestTxn, epoch, v.ID.ID
@@ -232,7 +232,7 @@ func (c Txns) publish(t *table.Txn, id hawser.AgentID) error {
 	if rec.Number != a.Head+1 || rec.Parent != a.Live {
 		return table.Damaged(fmt.Sprintf("version that agent %q has staged", id), table.ErrMalformed)
 	}
-	a.Under = rec.Epoch
+	a.WriteEpoch = rec.Epoch
 	t.Versions[t.Participant(id)] = rec.Number
 	_, err = c.AddVersion(a, rec, false)
 	return err

@@ -83,7 +83,7 @@ func Read(in io.ReaderAt, size int64, secrets encryption.Secrets) (*snapshot.Arc
 }
 
 // Verify reads a whole archive and rebuilds its versions. It calls pause as described for
-// [Purge.Rest].
+// [Purge.Pause].
 func Verify(ctx context.Context, a *snapshot.Archive, pause func(context.Context, int64) error) error {
 	before := int64(0)
 	report, err := a.Verify(ctx, func(done, _ int64) {

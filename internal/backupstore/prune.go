@@ -12,8 +12,8 @@ import (
 )
 
 const (
-	// Spared is the number of valid archives that are kept regardless of age.
-	Spared = 3
+	// MinKept is the number of valid archives that are kept regardless of age.
+	MinKept = 3
 	// maxChecked is the maximum number of archives that are checked to find them.
 	maxChecked = 10
 )
@@ -41,7 +41,7 @@ func (p Prune) In(ctx context.Context, place Place, files []File) (removed, left
 	if young > 0 && files[young-1].At.Sub(files[young].At) > p.Gap {
 		young++
 	}
-	if young < 0 || young == len(files) || len(files) <= Spared {
+	if young < 0 || young == len(files) || len(files) <= MinKept {
 		return 0, 0, nil
 	}
 	stay, err := p.spare(files, young < maxChecked)
@@ -72,12 +72,12 @@ func (p Prune) spare(files []File, thorough bool) (int, error) {
 	var faults []error
 	for i, f := range files {
 		if i == maxChecked {
-			return 0, fmt.Errorf("no old archive is removed, because fewer than %d of the newest %d are good: %w", Spared, maxChecked, faults[0])
+			return 0, fmt.Errorf("no old archive is removed, because fewer than %d of the newest %d are good: %w", MinKept, maxChecked, faults[0])
 		}
 		if err := p.Check(f, thorough); err != nil {
 			faults = append(faults, err)
 		}
-		if i+1-len(faults) == Spared {
+		if i+1-len(faults) == MinKept {
 			return i + 1, nil
 		}
 	}

@@ -22,16 +22,16 @@ type Purge struct {
 	Gone func(snapshot.Header, hawser.AgentID) (bool, error)
 	// Secrets decrypts the old archive. The first secret, if any, encrypts the new one.
 	Secrets encryption.Secrets
-	// Rest is called with the number of bytes written or verified since its last call. It may sleep
+	// Pause is called with the number of bytes written or verified since its last call. It may sleep
 	// to throttle the work, and returns an error if ctx is done. Nil disables throttling.
-	Rest func(context.Context, int64) error
+	Pause func(context.Context, int64) error
 }
 
 func (p Purge) pause(ctx context.Context, n int64) error {
-	if p.Rest == nil {
+	if p.Pause == nil {
 		return ctx.Err()
 	}
-	return p.Rest(ctx, n)
+	return p.Pause(ctx, n)
 }
 
 // A scan pauses every pauseEvery agents, counting entryBytes for each agent's entry in the

@@ -27,8 +27,8 @@ func Text(value string) string {
 	return tidied
 }
 
-// Truth is like [Text] for booleans. It maps yes and on to "true", and no and off to "false".
-func Truth(value string) string {
+// Bool is like [Text] for booleans. It maps yes and on to "true", and no and off to "false".
+func Bool(value string) string {
 	tidied := tidy(value)
 	switch strings.ToLower(tidied) {
 	case "yes", "on":
@@ -39,10 +39,10 @@ func Truth(value string) string {
 	return tidied
 }
 
-// InHome expands a leading ~/ to the home directory. Shells do not expand it after an equals sign,
+// ExpandHome expands a leading ~/ to the home directory. Shells do not expand it after an equals sign,
 // as in --data-dir=~/data, and neither do env files. If a directory named ~ exists, it returns
 // path unchanged.
-func InHome(path string) string {
+func ExpandHome(path string) string {
 	rest, isShort := strings.CutPrefix(path, "~/")
 	home, err := os.UserHomeDir()
 	if !isShort || err != nil {

@@ -25,7 +25,7 @@ func TestText_QuotesAndEnds(t *testing.T) {
 		}
 	}
 	for value, want := range map[string]string{"yes": "true", `"On"`: "true", "no\n": "false", "off": "false", "1": "1", "maybe": "maybe", "": ""} {
-		if got := config.Truth(value); got != want {
+		if got := config.Bool(value); got != want {
 			t.Errorf("%q is %q, want %q", value, got, want)
 		}
 	}
@@ -36,14 +36,14 @@ func TestInHome(t *testing.T) {
 	t.Chdir(t.TempDir())
 	t.Setenv("HOME", "/home/a")
 	for path, want := range map[string]string{"~/d": "/home/a/d", "~": "~", "~b/d": "~b/d", "d": "d", "": "", "/d/~/e": "/d/~/e"} {
-		if got := config.InHome(path); got != want {
+		if got := config.ExpandHome(path); got != want {
 			t.Errorf("%q is %q, want %q", path, got, want)
 		}
 	}
 	if err := os.Mkdir("~", 0o700); err != nil {
 		t.Fatal(err)
 	}
-	if got := config.InHome("~/d"); got != "~/d" {
+	if got := config.ExpandHome("~/d"); got != "~/d" {
 		t.Errorf("beside a directory ~ it is %q", got)
 	}
 }

@@ -3,7 +3,7 @@
 
 // Package flowcontrol limits concurrency and rates, and adapts timeouts to load.
 //
-// [Places] divides a fixed number of slots among identities, so that no identity can take them all.
+// [FairSemaphore] divides a fixed number of slots among identities, so that no identity can take them all.
 //
 // A [Pacer] keeps a node's background work from slowing down its saves. Backups, verification,
 // catch-up and retention work in small chunks and pause after each one. The pause is as long as the
@@ -14,6 +14,6 @@
 // A [Throttle] limits the byte rate of bulk work, to leave disk, network and CPU capacity for more
 // urgent work.
 //
-// [Patience] estimates a node's response time, like TCP's retransmission timer. A fixed timeout
+// [AdaptiveTimeout] estimates a node's response time, like TCP's retransmission timer. A fixed timeout
 // would make callers abandon a busy node and resend the work elsewhere, which increases the load.
 package flowcontrol

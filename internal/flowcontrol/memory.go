@@ -5,22 +5,22 @@ package flowcontrol
 
 import "context"
 
-// Room is the memory budget for the restores that a server performs for one request.
-type Room interface {
-	// Restoring reserves state bytes for a state and work bytes for rebuilding it, or returns an
+// MemoryBudget is the memory budget for the restores that a server performs for one request.
+type MemoryBudget interface {
+	// ReserveRestore reserves state bytes for a state and work bytes for rebuilding it, or returns an
 	// error. The caller must call done after rebuilding, with keeps set if it retains the state.
-	Restoring(state, work int) (done func(keeps bool), err error)
+	ReserveRestore(state, work int) (done func(keeps bool), err error)
 }
 
 type roomKey struct{}
 
-// WithRoom returns a context whose restores reserve memory from room before they receive a state.
-func WithRoom(ctx context.Context, room Room) context.Context {
+// WithMemoryBudget returns a context whose restores reserve memory from room before they receive a state.
+func WithMemoryBudget(ctx context.Context, room MemoryBudget) context.Context {
 	return context.WithValue(ctx, roomKey{}, room)
 }
 
-// RoomOf returns the budget set by [WithRoom], or nil.
-func RoomOf(ctx context.Context) Room {
-	room, _ := ctx.Value(roomKey{}).(Room)
+// MemoryBudgetOf returns the budget set by [WithMemoryBudget], or nil.
+func MemoryBudgetOf(ctx context.Context) MemoryBudget {
+	room, _ := ctx.Value(roomKey{}).(MemoryBudget)
 	return room
 }

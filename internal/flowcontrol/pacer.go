@@ -47,10 +47,10 @@ func (p *Pacer) Committed(took time.Duration) {
 }
 
 // IsBusy reports whether small entries are being committed.
-func (p *Pacer) IsBusy() bool { return p.Rest(time.Nanosecond) > 0 }
+func (p *Pacer) IsBusy() bool { return p.Pause(time.Nanosecond) > 0 }
 
-// Rest returns how long to pause after background work of duration took. A nil Pacer returns 0.
-func (p *Pacer) Rest(took time.Duration) time.Duration {
+// Pause returns how long to pause after background work of duration took. A nil Pacer returns 0.
+func (p *Pacer) Pause(took time.Duration) time.Duration {
 	if p == nil {
 		return 0
 	}

@@ -25,7 +25,7 @@ func TestPacer_Rest(t *testing.T) {
 		var p Pacer
 		expect := func(when string, least, most time.Duration) {
 			t.Helper()
-			if rest := p.Rest(piece); rest < least || rest > most {
+			if rest := p.Pause(piece); rest < least || rest > most {
 				t.Errorf("%s: %s, want %s to %s", when, rest, least, most)
 			}
 		}
@@ -36,7 +36,7 @@ func TestPacer_Rest(t *testing.T) {
 		expect("three times as slow", piece*27/10, piece*3)
 		commit(&p, 20*time.Millisecond, time.Second)
 		expect("much slower", maxPauseFactor*piece, maxPauseFactor*piece)
-		if rest := p.Rest(time.Minute); rest != maxPause {
+		if rest := p.Pause(time.Minute); rest != maxPause {
 			t.Errorf("after a minute of work: %s", rest)
 		}
 		commit(&p, 20*time.Millisecond, 10*time.Minute)

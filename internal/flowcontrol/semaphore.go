@@ -5,9 +5,9 @@ package flowcontrol
 
 import "sync"
 
-// Places is a non-blocking semaphore that divides its slots fairly among identities. Create one
-// with [NewPlaces]. It is safe for concurrent use.
-type Places struct {
+// FairSemaphore is a non-blocking semaphore that divides its slots fairly among identities. Create one
+// with [NewFairSemaphore]. It is safe for concurrent use.
+type FairSemaphore struct {
 	weight int
 
 	mu   sync.Mutex // guards free and held
@@ -15,16 +15,16 @@ type Places struct {
 	held map[string]int
 }
 
-// NewPlaces returns a semaphore with size slots. An identity can take another slot while it holds
+// NewFairSemaphore returns a semaphore with size slots. An identity can take another slot while it holds
 // fewer than weight times the number of free slots. With a weight of 3, the first identity can take
 // three quarters, and the second three quarters of the rest.
-func NewPlaces(size, weight int) *Places {
-	return &Places{weight: weight, free: size, held: map[string]int{}}
+func NewFairSemaphore(size, weight int) *FairSemaphore {
+	return &FairSemaphore{weight: weight, free: size, held: map[string]int{}}
 }
 
-// Take acquires n slots or none, and reports whether it succeeded. The empty identity represents
+// TryAcquire acquires n slots or none, and reports whether it succeeded. The empty identity represents
 // all callers of a cluster without access control, and may take every slot.
-func (p *Places) Take(identity string, n int) bool {
+func (p *FairSemaphore) TryAcquire(identity string, n int) bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	before := n - 1 // apply the rule to the last of the n slots
@@ -37,7 +37,7 @@ func (p *Places) Take(identity string, n int) bool {
 }
 
 // Release returns n slots held by identity.
-func (p *Places) Release(identity string, n int) {
+func (p *FairSemaphore) Release(identity string, n int) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	p.free += n

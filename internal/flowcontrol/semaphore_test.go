@@ -8,20 +8,20 @@ import "testing"
 // Claim: each identity leaves slots for the next, the empty identity may take the rest, and
 // released slots are free again.
 func TestFairSemaphore(t *testing.T) {
-	p := NewPlaces(64, 3)
+	p := NewFairSemaphore(64, 3)
 	for _, step := range []struct {
 		identity string
 		want     int
 	}{{"a", 48}, {"b", 12}, {"a", 0}, {"", 4}, {"c", 0}} {
 		got := 0
-		for p.Take(step.identity, 1) {
+		for p.TryAcquire(step.identity, 1) {
 			got++
 		}
 		if got != step.want {
 			t.Errorf("%q took %d places, want %d", step.identity, got, step.want)
 		}
 	}
-	if p.Release("a", 1); !p.Take("c", 1) {
+	if p.Release("a", 1); !p.TryAcquire("c", 1) {
 		t.Error("a released place is not free")
 	}
 }

@@ -43,7 +43,7 @@ func (t *Throttle) Wait(ctx context.Context, n int64) error {
 		t.next = earliest
 	}
 	t.next = t.next.Add(time.Duration(float64(n) / float64(t.rate) * float64(time.Second)))
-	delay := max(t.next.Sub(now), t.pacer.Rest(min(now.Sub(t.last), maxChunkTime)))
+	delay := max(t.next.Sub(now), t.pacer.Pause(min(now.Sub(t.last), maxChunkTime)))
 	t.last = now.Add(delay)
 	t.mu.Unlock()
 	async.Sleep(ctx, delay)

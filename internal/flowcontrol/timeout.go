@@ -14,15 +14,15 @@ const (
 	maxTimeout = 4 * time.Second
 )
 
-// Patience is an adaptive timeout based on one node's response times. The zero value is ready to
+// AdaptiveTimeout is an adaptive timeout based on one node's response times. The zero value is ready to
 // use, and it is safe for concurrent use.
-type Patience struct {
+type AdaptiveTimeout struct {
 	mu              sync.Mutex
 	mean, deviation time.Duration
 }
 
 // Answered records the latency of a response.
-func (p *Patience) Answered(after time.Duration) {
+func (p *AdaptiveTimeout) Answered(after time.Duration) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	off := after - p.mean
@@ -32,7 +32,7 @@ func (p *Patience) Answered(after time.Duration) {
 
 // Missed records that a call timed out after limit, which doubles the timeout. Of several
 // concurrent calls, only the first has an effect.
-func (p *Patience) Missed(limit time.Duration) {
+func (p *AdaptiveTimeout) Missed(limit time.Duration) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if limit >= p.limitLocked() {
@@ -41,12 +41,12 @@ func (p *Patience) Missed(limit time.Duration) {
 }
 
 // Limit returns the timeout for the next call.
-func (p *Patience) Limit() time.Duration {
+func (p *AdaptiveTimeout) Limit() time.Duration {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	return p.limitLocked()
 }
 
-func (p *Patience) limitLocked() time.Duration {
+func (p *AdaptiveTimeout) limitLocked() time.Duration {
 	return min(max(minTimeout, p.mean+4*p.deviation), maxTimeout)
 }

@@ -11,12 +11,12 @@ import (
 )
 
 func TestAdaptiveTimeout(t *testing.T) {
-	repeat := func(p *flowcontrol.Patience, after ...time.Duration) {
+	repeat := func(p *flowcontrol.AdaptiveTimeout, after ...time.Duration) {
 		for i := range 100 * len(after) {
 			p.Answered(after[i%len(after)])
 		}
 	}
-	var p flowcontrol.Patience
+	var p flowcontrol.AdaptiveTimeout
 	expect := func(why string, least, most time.Duration) {
 		t.Helper()
 		if limit := p.Limit(); limit < least || limit > most {

@@ -467,10 +467,10 @@ func TestBank(t *testing.T) {
 
 func TestWatches(t *testing.T) {
 	final := Final{"n1": {"a": {{Revision: 1}, {Revision: 4}}, "b": {{Revision: 4}, {Revision: 6}}}}
-	received := func(list ...Told) []Told { return list }
-	a1, a2, b1, b2 := Told{1, "a", 1}, Told{4, "a", 2}, Told{4, "b", 1}, Told{6, "b", 2}
+	received := func(list ...Delivery) []Delivery { return list }
+	a1, a2, b1, b2 := Delivery{1, "a", 1}, Delivery{4, "a", 2}, Delivery{4, "b", 1}, Delivery{6, "b", 2}
 	for name, tt := range map[string]struct {
-		told []Told
+		told []Delivery
 		good bool
 	}{
 		"all, in order":         {received(a1, a2, b1, b2), true},
@@ -479,11 +479,11 @@ func TestWatches(t *testing.T) {
 		"the last left out":     {received(a1, a2, b1), false},
 		"one twice":             {received(a1, a2, a2, b1, b2), false},
 		"out of order":          {received(a1, a2, b2, b1), false},
-		"one made up":           {received(a1, a2, b1, Told{5, "c", 1}, b2), false},
-		"another number":        {received(a1, a2, b1, Told{6, "b", 3}), false},
-		"another revision":      {received(a1, a2, b1, Told{7, "b", 2}), false},
+		"one made up":           {received(a1, a2, b1, Delivery{5, "c", 1}, b2), false},
+		"another number":        {received(a1, a2, b1, Delivery{6, "b", 3}), false},
+		"another revision":      {received(a1, a2, b1, Delivery{7, "b", 2}), false},
 	} {
-		if v := Watches(map[string][]Told{"w": tt.told}, final); v.Good() != tt.good || v.Checked == 0 {
+		if v := Watches(map[string][]Delivery{"w": tt.told}, final); v.Good() != tt.good || v.Checked == 0 {
 			t.Errorf("%s: %+v", name, v)
 		}
 	}
@@ -493,18 +493,18 @@ func TestWatches(t *testing.T) {
 // after the deletion.
 func TestWatches_OfDeletedAgents(t *testing.T) {
 	final := Final{"n1": {"gone": nil, "anew": {{}, {}, {Revision: 6}}}}
-	last := Told{6, "anew", 3}
+	last := Delivery{6, "anew", 3}
 	for name, tt := range map[string]struct {
-		told []Told
+		told []Delivery
 		good bool
 	}{
-		"what is there": {[]Told{last}, true},
-		"all":           {[]Told{{1, "gone", 1}, {2, "anew", 1}, last}, true},
-		"not the last":  {[]Told{{1, "gone", 1}, {2, "anew", 1}}, false},
-		"out of order":  {[]Told{{2, "anew", 1}, {1, "gone", 1}, last}, false},
-		"one more":      {[]Told{last, {7, "anew", 4}}, false},
+		"what is there": {[]Delivery{last}, true},
+		"all":           {[]Delivery{{1, "gone", 1}, {2, "anew", 1}, last}, true},
+		"not the last":  {[]Delivery{{1, "gone", 1}, {2, "anew", 1}}, false},
+		"out of order":  {[]Delivery{{2, "anew", 1}, {1, "gone", 1}, last}, false},
+		"one more":      {[]Delivery{last, {7, "anew", 4}}, false},
 	} {
-		if v := Watches(map[string][]Told{"w": tt.told}, final); v.Good() != tt.good || v.Checked == 0 {
+		if v := Watches(map[string][]Delivery{"w": tt.told}, final); v.Good() != tt.good || v.Checked == 0 {
 			t.Errorf("%s: %+v", name, v)
 		}
 	}
@@ -531,8 +531,8 @@ func refusal(op history.Op) history.Op {
 
 func TestLocks(t *testing.T) {
 	base := []history.Op{
-		at(0, 0, hold(history.Granted, -1, 1)), at(0, 4, own(1, 1)), at(1, 3, write(history.Write, 1, "x")), at(2, 2, write(history.Judged, 1, "x")),
-		at(5, 5, hold(history.Granted, -1, 2)), at(5, 9, own(2, 2)), at(6, 8, write(history.Write, 2, "y")), at(7, 7, write(history.Judged, 2, "y")),
+		at(0, 0, hold(history.Granted, -1, 1)), at(0, 4, own(1, 1)), at(1, 3, write(history.Write, 1, "x")), at(2, 2, write(history.Decision, 1, "x")),
+		at(5, 5, hold(history.Granted, -1, 2)), at(5, 9, own(2, 2)), at(6, 8, write(history.Write, 2, "y")), at(7, 7, write(history.Decision, 2, "y")),
 	}
 	with := func(ops ...history.Op) []history.Op { return append(append([]history.Op{}, base...), ops...) }
 	for name, tt := range map[string]struct {
@@ -540,15 +540,15 @@ func TestLocks(t *testing.T) {
 		want string
 	}{
 		"one after the other":          {base, ""},
-		"an old fence, refused":        {with(at(8, 8, refusal(write(history.Judged, 1, "z"))), at(7, 9, refusal(write(history.Write, 1, "z")))), ""},
-		"an old fence, accepted":       {with(at(8, 8, write(history.Judged, 1, "z"))), "older fence"},
-		"old, before the new one":      {with(at(6, 6, write(history.Judged, 2, "w")))[:8], ""},
-		"never granted":                {with(at(8, 8, write(history.Judged, 3, "z"))), "never granted"},
+		"an old fence, refused":        {with(at(8, 8, refusal(write(history.Decision, 1, "z"))), at(7, 9, refusal(write(history.Write, 1, "z")))), ""},
+		"an old fence, accepted":       {with(at(8, 8, write(history.Decision, 1, "z"))), "older fence"},
+		"old, before the new one":      {with(at(6, 6, write(history.Decision, 2, "w")))[:8], ""},
+		"never granted":                {with(at(8, 8, write(history.Decision, 3, "z"))), "never granted"},
 		"held, never granted":          {with(at(10, 11, own(3, 3))), "no watcher"},
-		"refused for nothing":          {with(at(8, 8, refusal(write(history.Judged, 2, "z")))), "no newer one"},
+		"refused for nothing":          {with(at(8, 8, refusal(write(history.Decision, 2, "z")))), "no newer one"},
 		"accepted, and nobody knows":   {with(at(8, 9, write(history.Write, 2, "z"))), "does not know"},
-		"refused, and accepted":        {with(at(8, 8, write(history.Judged, 2, "z")), at(8, 9, refusal(write(history.Write, 2, "z")))), "does not know"},
-		"unknown, and accepted":        {with(at(8, 8, write(history.Judged, 2, "z")), at(8, 9, unknown(write(history.Write, 2, "z")))), ""},
+		"refused, and accepted":        {with(at(8, 8, write(history.Decision, 2, "z")), at(8, 9, refusal(write(history.Write, 2, "z")))), "does not know"},
+		"unknown, and accepted":        {with(at(8, 8, write(history.Decision, 2, "z")), at(8, 9, unknown(write(history.Write, 2, "z")))), ""},
 		"the same fence again":         {with(at(9, 9, hold(history.Granted, -1, 2))), "does not rise"},
 		"a lower fence":                {with(at(9, 9, hold(history.Granted, -1, 1))), "does not rise"},
 		"the same at another watcher":  {with(at(9, 9, hold(history.Granted, -2, 2))), ""},

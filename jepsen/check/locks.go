@@ -69,7 +69,7 @@ func (v *Verdict) checkResource(ops []history.Op, granted map[grant]history.Op) 
 	judged := map[string]history.Op{}
 	refused := 0
 	for _, op := range ops {
-		if op.Kind != history.Judged {
+		if op.Kind != history.Decision {
 			continue
 		}
 		v.Checked++

@@ -11,8 +11,8 @@ import (
 	"github.com/hawserdb/hawser/jepsen/history"
 )
 
-// Told records one version event that a watcher received.
-type Told struct {
+// Delivery records one version event that a watcher received.
+type Delivery struct {
 	Revision uint64
 	Agent    string
 	Number   uint64
@@ -20,23 +20,23 @@ type Told struct {
 
 // Watches checks the events that watchers received over the whole run (G6): every version once, at
 // its revision, in order, and nothing else. Versions that were deleted later cannot be checked.
-func Watches(watchers map[string][]Told, final Final) Verdict {
+func Watches(watchers map[string][]Delivery, final Final) Verdict {
 	v := Verdict{Name: "watches"}
 	nodes := slices.Sorted(maps.Keys(final))
 	if len(nodes) == 0 {
 		v.Inconclusive = "no node told what it has"
 		return v
 	}
-	var stored []Told
+	var stored []Delivery
 	for agent, chain := range final[nodes[0]] {
 		for i, made := range chain {
 			if made == (Version{}) {
 				continue // it was deleted
 			}
-			stored = append(stored, Told{made.Revision, agent, uint64(i + 1)})
+			stored = append(stored, Delivery{made.Revision, agent, uint64(i + 1)})
 		}
 	}
-	order := func(a, b Told) int {
+	order := func(a, b Delivery) int {
 		return cmp.Or(cmp.Compare(a.Revision, b.Revision), cmp.Compare(a.Agent, b.Agent), cmp.Compare(a.Number, b.Number))
 	}
 	slices.SortFunc(stored, order)
@@ -48,7 +48,7 @@ func Watches(watchers map[string][]Told, final Final) Verdict {
 				v.add("watcher %s was told of %+v after %+v", name, received[i], received[i-1])
 			}
 		}
-		received = slices.DeleteFunc(slices.Clone(received), func(t Told) bool {
+		received = slices.DeleteFunc(slices.Clone(received), func(t Delivery) bool {
 			chain, ok := final[nodes[0]][t.Agent]
 			return ok && (len(chain) == 0 || t.Number <= uint64(len(chain)) && chain[t.Number-1] == Version{})
 		})
@@ -59,7 +59,7 @@ func Watches(watchers map[string][]Told, final Final) Verdict {
 }
 
 // difference adds a violation for each difference between two sorted lists.
-func (v *Verdict) difference(name string, received, stored []Told) {
+func (v *Verdict) difference(name string, received, stored []Delivery) {
 	for len(received) > 0 || len(stored) > 0 {
 		switch {
 		case len(stored) == 0 || len(received) > 0 && received[0].Revision < stored[0].Revision:

@@ -30,9 +30,9 @@ const Command = "crew"
 
 // Member is one client in a client process.
 type Member struct {
-	ID       int      `json:"id"`
-	Workload string   `json:"workload"`
-	Know     []string `json:"know"` // the client's endpoints
+	ID        int      `json:"id"`
+	Workload  string   `json:"workload"`
+	Endpoints []string `json:"know"` // the client's endpoints
 }
 
 // Task configures a client process.
@@ -47,8 +47,8 @@ type Task struct {
 	First int64         `json:"first"`
 }
 
-// Crew manages one client process across restarts. It is safe for concurrent use.
-type Crew struct {
+// Group manages one client process across restarts. It is safe for concurrent use.
+type Group struct {
 	// Name identifies the process in logs and reports.
 	Name string
 
@@ -71,13 +71,13 @@ const (
 
 // New returns a client process for task, without starting it. Start sets the task's Begin and
 // First.
-func New(name, dir string, task Task, recorder *history.Recorder) *Crew {
-	return &Crew{Name: name, task: task, log: filepath.Join(dir, name+".log"), recorder: recorder}
+func New(name, dir string, task Task, recorder *history.Recorder) *Group {
+	return &Group{Name: name, task: task, log: filepath.Join(dir, name+".log"), recorder: recorder}
 }
 
 // Start starts the process unless it is running. After a restart, the clients have new IDs, because
 // they are new clients.
-func (c *Crew) Start() error {
+func (c *Group) Start() error {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if c.process.Running() {
@@ -85,7 +85,7 @@ func (c *Crew) Start() error {
 	}
 	c.starts++
 	task := c.task
-	task.Begin, task.First = c.recorder.Beginning(), int64(c.starts)*valueStride
+	task.Begin, task.First = c.recorder.StartTime(), int64(c.starts)*valueStride
 	task.Members = nil
 	for _, m := range c.task.Members {
 		m.ID += (c.starts - 1) * idStride
@@ -128,10 +128,10 @@ func launch(command string, task any, log string, recorder *history.Recorder) (*
 }
 
 // Running reports whether the current process is running.
-func (c *Crew) Running() bool { return c.Process().Running() }
+func (c *Group) Running() bool { return c.Process().Running() }
 
 // Process returns the current process, or nil before the first Start.
-func (c *Crew) Process() *localcluster.Process {
+func (c *Group) Process() *localcluster.Process {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	return c.process
@@ -139,7 +139,7 @@ func (c *Crew) Process() *localcluster.Process {
 
 // Kill sends SIGKILL to the process, and waits until all the operations that it reported are
 // recorded.
-func (c *Crew) Kill() error {
+func (c *Group) Kill() error {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if !c.process.Running() {
@@ -150,7 +150,7 @@ func (c *Crew) Kill() error {
 }
 
 // Close stops the process gracefully. It returns an error if the process had already exited.
-func (c *Crew) Close(ctx context.Context) error {
+func (c *Group) Close(ctx context.Context) error {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if c.process == nil {

@@ -31,7 +31,7 @@ func Main(ctx context.Context, text string, in io.Reader, out io.Writer) error {
 		_, _ = io.Copy(io.Discard, in) // an error also means stop
 		cancel()
 	}()
-	return task.work(ctx, history.Told(out, task.Begin, task.First))
+	return task.work(ctx, history.NewChildRecorder(out, task.Begin, task.First))
 }
 
 func (t Task) work(ctx context.Context, recorder *history.Recorder) error {
@@ -47,7 +47,7 @@ func (t Task) work(ctx context.Context, recorder *history.Recorder) error {
 			return fmt.Errorf("there is no workload %q", m.Workload)
 		}
 		members.Go(func() {
-			conn, err := workload.Dial(ctx, recorder, t.Site, w, m.ID, m.Know)
+			conn, err := workload.Dial(ctx, recorder, t.Site, w, m.ID, m.Endpoints)
 			if err != nil {
 				return // the run is over; with valid addresses and files, Dial has no other way to fail
 			}

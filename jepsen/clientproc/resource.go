@@ -34,7 +34,7 @@ func StartResource(ctx context.Context, dir string, recorder *history.Recorder) 
 		return nil, fmt.Errorf("a directory for the resource: %w", err)
 	}
 	r := &Resource{Socket: fencedresource.Socket(own), dir: own}
-	task := fencedresource.Task{Dir: own, Begin: recorder.Beginning()}
+	task := fencedresource.Task{Dir: own, Begin: recorder.StartTime()}
 	if r.process, r.followed, err = launch(fencedresource.Command, task, filepath.Join(dir, "resource.log"), recorder); err != nil {
 		return nil, errors.Join(fmt.Errorf("start the resource: %w", err), os.RemoveAll(own))
 	}

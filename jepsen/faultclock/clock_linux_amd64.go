@@ -34,9 +34,9 @@ type Clock struct {
 	offset int64 // address of the offset in the process's memory
 }
 
-// Take replaces clock_gettime in the process pid. It stops the process briefly and then resumes it,
+// Attach replaces clock_gettime in the process pid. It stops the process briefly and then resumes it,
 // so nothing else may have stopped the process.
-func Take(pid int) (*Clock, error) {
+func Attach(pid int) (*Clock, error) {
 	begin, end, err := vdso(pid)
 	if err != nil {
 		return nil, fmt.Errorf("clock of process %d: %w", pid, err)

@@ -62,7 +62,7 @@ func TestClock_OfAChild(t *testing.T) {
 		}
 	}
 	differs(0)
-	c, err := Take(child.Process.Pid)
+	c, err := Attach(child.Process.Pid)
 	if err != nil {
 		t.Skipf("SKIPPED: the clock of a process cannot be set here: %v", err)
 	}

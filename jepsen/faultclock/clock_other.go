@@ -13,8 +13,8 @@ import (
 // Clock is the wall clock of a process; see the version for Linux on amd64.
 type Clock struct{}
 
-// Take returns an error, because it requires Linux on amd64.
-func Take(int) (*Clock, error) {
+// Attach returns an error, because it requires Linux on amd64.
+func Attach(int) (*Clock, error) {
 	return nil, errors.New("the clock of one process is set on Linux on amd64 only")
 }
 

@@ -187,8 +187,8 @@ func (d *Disk) Wipe(into string) error {
 	return errors.Join(err, d.start())
 }
 
-// Below returns the backing path of a file on the disk.
-func (d *Disk) Below(path string) string {
+// BackingPath returns the backing path of a file on the disk.
+func (d *Disk) BackingPath(path string) string {
 	relative, err := filepath.Rel(d.mount, path)
 	if err != nil {
 		return path
@@ -196,8 +196,8 @@ func (d *Disk) Below(path string) string {
 	return filepath.Join(d.backing, relative)
 }
 
-// Changed invalidates the kernel's cache of a file whose backing file was modified.
-func (d *Disk) Changed(path string) {
+// Invalidate invalidates the kernel's cache of a file whose backing file was modified.
+func (d *Disk) Invalidate(path string) {
 	relative, err := filepath.Rel(d.mount, path)
 	if err != nil {
 		return

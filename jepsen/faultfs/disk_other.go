@@ -45,11 +45,11 @@ func (*Disk) Change(func(*Faults)) {}
 // Wipe does nothing.
 func (*Disk) Wipe(string) error { return nil }
 
-// Below returns nothing.
-func (*Disk) Below(string) string { return "" }
+// BackingPath returns nothing.
+func (*Disk) BackingPath(string) string { return "" }
 
-// Changed does nothing.
-func (*Disk) Changed(string) {}
+// Invalidate does nothing.
+func (*Disk) Invalidate(string) {}
 
 // Release does nothing.
 func (*Disk) Release() {}

@@ -182,9 +182,9 @@ func (l *LAN) Within(host int) []string {
 	return []string{"nsenter", "--net=/var/run/netns/" + l.hosts[host].namespace}
 }
 
-// Spoil degrades links until the caller calls restore, which it must do only once. Each link is a pair
+// Degrade degrades links until the caller calls restore, which it must do only once. Each link is a pair
 // of sender and receiver. The effects of several calls on one link accumulate.
-func (l *LAN) Spoil(links [][2]int, q Quality) (restore func()) { return degrade(l.links, links, q) }
+func (l *LAN) Degrade(links [][2]int, q Quality) (restore func()) { return degrade(l.links, links, q) }
 
 // Lost returns the number of packets that the given links, or all links by default, have dropped
 // because of a cut, random loss or a full queue.

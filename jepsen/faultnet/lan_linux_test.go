@@ -101,20 +101,20 @@ func TestLAN_DegradesOneWay(t *testing.T) {
 	fine(second)
 
 	answers := [][2]int{{0, self}}
-	restore := l.Spoil(answers, Quality{Delay: 50 * time.Millisecond})
+	restore := l.Degrade(answers, Quality{Delay: 50 * time.Millisecond})
 	if took, ok := ask(t, first, "hello", replyTimeout); !ok || took < 50*time.Millisecond || l.Delayed() == 0 {
 		t.Errorf("delayed by 50 ms, answered: %t, after %s", ok, took)
 	}
 	fine(second)
 
 	restore()
-	restore = l.Spoil(answers, Quality{Rate: 20_000}) // 50 ms for a thousand bytes
+	restore = l.Degrade(answers, Quality{Rate: 20_000}) // 50 ms for a thousand bytes
 	if took, ok := ask(t, first, strings.Repeat("x", 1000), replyTimeout); !ok || took < 50*time.Millisecond {
 		t.Errorf("with 20 kB/s a thousand bytes were answered: %t, after %s", ok, took)
 	}
 	fine(second)
 
-	mendCut := l.Spoil(answers, Quality{Cut: true})
+	mendCut := l.Degrade(answers, Quality{Cut: true})
 	restore()
 	if _, ok := ask(t, first, "hello", 500*time.Millisecond); ok || l.Lost() == 0 {
 		t.Errorf("cut, and it answered; %d packets were lost", l.Lost())
@@ -122,7 +122,7 @@ func TestLAN_DegradesOneWay(t *testing.T) {
 	fine(second)
 
 	mendCut()
-	restore = l.Spoil(answers, Quality{Loss: 0.5})
+	restore = l.Degrade(answers, Quality{Loss: 0.5})
 	answered := 0
 	for i := range 20 {
 		if _, ok := ask(t, first, fmt.Sprint(i), 500*time.Millisecond); ok {

@@ -21,8 +21,8 @@ func (l *LAN) Address(host int) string { return "" }
 // Within returns nothing.
 func (l *LAN) Within(host int) []string { return nil }
 
-// Spoil does nothing.
-func (l *LAN) Spoil([][2]int, Quality) func() { return func() {} }
+// Degrade does nothing.
+func (l *LAN) Degrade([][2]int, Quality) func() { return func() {} }
 
 // Lost returns 0.
 func (l *LAN) Lost(...[2]int) (lost uint64) { return 0 }

@@ -40,8 +40,8 @@ type Task struct {
 // Socket returns the socket path of the resource that uses dir.
 func Socket(dir string) string { return filepath.Join(dir, "socket") }
 
-// Writing is a write with a fence.
-type Writing struct {
+// WriteRequest is a write with a fence.
+type WriteRequest struct {
 	Client int          `json:"client"`
 	Lock   string       `json:"lock"`
 	Value  string       `json:"value"`
@@ -60,7 +60,7 @@ func Main(ctx context.Context, text string, in io.Reader, out io.Writer) error {
 		return fmt.Errorf("resource: %w", err)
 	}
 	f := &file{path: filepath.Join(task.Dir, "newest"), newest: map[string]uint64{}}
-	server := Server(history.Told(out, task.Begin, 0), f.load, f.store)
+	server := Server(history.NewChildRecorder(out, task.Begin, 0), f.load, f.store)
 	go func() {
 		_, _ = io.Copy(io.Discard, in) // an error also means stop
 		_ = server.Close()
@@ -87,7 +87,7 @@ type resource struct {
 
 // ServeHTTP implements http.Handler.
 func (r *resource) ServeHTTP(w http.ResponseWriter, req *http.Request) {
-	var wr Writing
+	var wr WriteRequest
 	if err := json.NewDecoder(req.Body).Decode(&wr); err != nil {
 		http.Error(w, err.Error(), http.StatusBadRequest)
 		return
@@ -101,12 +101,12 @@ func (r *resource) ServeHTTP(w http.ResponseWriter, req *http.Request) {
 }
 
 // apply accepts or refuses a write, and records the decision before it handles the next write.
-func (r *resource) apply(wr Writing) error {
+func (r *resource) apply(wr WriteRequest) error {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	err := r.guard.Check(wr.Fence)
 	_, number := hawser.SplitToken(wr.Fence.Token)
-	op := history.Op{Client: wr.Client, Kind: history.Judged, Agent: wr.Lock, Epoch: number, Value: wr.Value, Outcome: history.OK}
+	op := history.Op{Client: wr.Client, Kind: history.Decision, Agent: wr.Lock, Epoch: number, Value: wr.Value, Outcome: history.OK}
 	if err != nil {
 		op.Outcome, op.Error = history.Failed, err.Error()
 	}
@@ -157,7 +157,7 @@ func Dial(connect func(context.Context) (net.Conn, error)) *Client {
 
 // Write sends a write. The error matches hawser.ErrFenced if the resource refused it. After any
 // other error, the write may have been accepted.
-func (c *Client) Write(ctx context.Context, wr Writing) error {
+func (c *Client) Write(ctx context.Context, wr WriteRequest) error {
 	text, err := json.Marshal(wr)
 	if err != nil {
 		return err

@@ -35,7 +35,7 @@ func TestMain_RefusesStaleFencesAndReportsAll(t *testing.T) {
 	}
 	for _, writes := range [][]uint64{{5, 5, 4, 6}, {5, 6, 7}} {
 		var told bytes.Buffer
-		if err := serve(t, dir, recorder.Beginning(), &told, writes); err != nil {
+		if err := serve(t, dir, recorder.StartTime(), &told, writes); err != nil {
 			t.Fatal(err)
 		}
 		if err := recorder.Follow(&told); err != nil {
@@ -74,7 +74,7 @@ func serve(t *testing.T, dir string, begin time.Duration, told io.Writer, writes
 		return new(net.Dialer).DialContext(ctx, "unix", Socket(dir))
 	})
 	for _, number := range writes {
-		w := Writing{Lock: "locks/0", Fence: hawser.Fence{Resource: "lock:locks/0", Token: hawser.NewToken(1, number)}}
+		w := WriteRequest{Lock: "locks/0", Fence: hawser.Fence{Resource: "lock:locks/0", Token: hawser.NewToken(1, number)}}
 		if err := write(t.Context(), conn, w); err != nil {
 			return err
 		}
@@ -83,7 +83,7 @@ func serve(t *testing.T, dir string, begin time.Duration, told io.Writer, writes
 }
 
 // write retries a write until the resource listens.
-func write(ctx context.Context, conn *Client, w Writing) error {
+func write(ctx context.Context, conn *Client, w WriteRequest) error {
 	ctx, cancel := context.WithTimeout(ctx, 30*time.Second)
 	defer cancel()
 	for {

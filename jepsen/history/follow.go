@@ -19,18 +19,18 @@ type note struct {
 	Op     Op    `json:"op"`
 }
 
-// Told returns a recorder for a child process. The recorder writes each event to out before it
+// NewChildRecorder returns a recorder for a child process. The recorder writes each event to out before it
 // returns, so nothing is lost if the process is killed. begin is the start of the run on the
 // machine's monotonic clock. Next counts up from first, which must keep the values of different
 // processes apart.
-func Told(out io.Writer, begin time.Duration, first int64) *Recorder {
+func NewChildRecorder(out io.Writer, begin time.Duration, first int64) *Recorder {
 	r := &Recorder{clock: machineTime, begin: begin, open: map[*Op]int64{}, notes: json.NewEncoder(out)}
 	r.values.Store(first)
 	return r
 }
 
-// Beginning returns the start of the run on the machine's monotonic clock.
-func (r *Recorder) Beginning() time.Duration { return r.begin }
+// StartTime returns the start of the run on the machine's monotonic clock.
+func (r *Recorder) StartTime() time.Duration { return r.begin }
 
 func (r *Recorder) noteLocked(n note) {
 	if r.notes != nil {

@@ -19,7 +19,7 @@ func TestRecorder_FollowsAProcess(t *testing.T) {
 		t.Fatal(err)
 	}
 	var pipe bytes.Buffer
-	child := Told(&pipe, r.Beginning(), 100)
+	child := NewChildRecorder(&pipe, r.StartTime(), 100)
 	if n := child.Next(); n != 101 {
 		t.Errorf("the first number is %d", n)
 	}

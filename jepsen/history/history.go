@@ -80,8 +80,8 @@ const (
 	// Write writes Value with the fence Epoch to the resource that the lock Agent guards. It fails
 	// if the resource refuses it.
 	Write Kind = "write"
-	// Judged is the resource's own record of its decision on a write.
-	Judged Kind = "judged"
+	// Decision is the resource's own record of its decision on a write.
+	Decision Kind = "judged"
 	// Send sends the message Value to the agent; Version is its number in the inbox.
 	Send Kind = "send"
 	// Receive reads the oldest pending messages in the agent's inbox into Values and Numbers. If

@@ -39,8 +39,8 @@ func (a *Agent) Name() string { return a.name }
 // conditional.
 func (a *Agent) Seen() bool { return a.seen != "" }
 
-// Look fetches the agent, so that Seen returns true if it exists.
-func (a *Agent) Look(ctx context.Context) error {
+// Fetch fetches the agent, so that Seen returns true if it exists.
+func (a *Agent) Fetch(ctx context.Context) error {
 	got, err := a.client.do(ctx, request{method: http.MethodGet, path: "agents/" + a.name})
 	a.learn(got)
 	return err

@@ -16,10 +16,10 @@ import (
 )
 
 // anyClientProcess returns a random client process that is running.
-func anyClientProcess(r *testcluster.Rig, rng *rand.Rand) (*clientproc.Crew, error) {
-	for _, i := range rng.Perm(len(r.Crews)) {
-		if r.Crews[i].Running() {
-			return r.Crews[i], nil
+func anyClientProcess(r *testcluster.Cluster, rng *rand.Rand) (*clientproc.Group, error) {
+	for _, i := range rng.Perm(len(r.ClientProcesses)) {
+		if r.ClientProcesses[i].Running() {
+			return r.ClientProcesses[i], nil
 		}
 	}
 	return nil, errors.New("no client runs in a process of its own")
@@ -27,23 +27,23 @@ func anyClientProcess(r *testcluster.Rig, rng *rand.Rand) (*clientproc.Crew, err
 
 // killClient kills a client process with SIGKILL. Healing starts a new one.
 func killClient() Fault {
-	return Fault{Name: "kill-client", Clients: true, Inject: func(_ context.Context, r *testcluster.Rig, rng *rand.Rand) (Injury, error) {
+	return Fault{Name: "kill-client", Clients: true, Inject: func(_ context.Context, r *testcluster.Cluster, rng *rand.Rand) (ActiveFault, error) {
 		c, err := anyClientProcess(r, rng)
 		if err != nil {
 			return notInjected("%w", err)
 		}
 		process := c.Process()
 		if err := c.Kill(); err != nil {
-			return Injury{}, err
+			return ActiveFault{}, err
 		}
 		proof := evidence(func() bool { return process != c.Process() }, "no other process has come after it")
-		return Injury{What: fmt.Sprintf("kill -9 of the clients %s", c.Name), Heal: func(context.Context) error { return c.Start() }, Proof: proof}, nil
+		return ActiveFault{What: fmt.Sprintf("kill -9 of the clients %s", c.Name), Heal: func(context.Context) error { return c.Start() }, Proof: proof}, nil
 	}}
 }
 
 // pauseClient stops a client process with SIGSTOP.
 func pauseClient() Fault {
-	return Fault{Name: "pause-client", Clients: true, Inject: func(_ context.Context, r *testcluster.Rig, rng *rand.Rand) (Injury, error) {
+	return Fault{Name: "pause-client", Clients: true, Inject: func(_ context.Context, r *testcluster.Cluster, rng *rand.Rand) (ActiveFault, error) {
 		c, err := anyClientProcess(r, rng)
 		if err != nil {
 			return notInjected("%w", err)
@@ -55,7 +55,7 @@ func pauseClient() Fault {
 // pauseResource stops the process of the guarded resource with SIGSTOP. Writes wait in its sockets
 // meanwhile. The resource checks them after the writer has given up, and may have lost the lock.
 func pauseResource() Fault {
-	return Fault{Name: "pause-judge", Inject: func(_ context.Context, r *testcluster.Rig, _ *rand.Rand) (Injury, error) {
+	return Fault{Name: "pause-judge", Inject: func(_ context.Context, r *testcluster.Cluster, _ *rand.Rand) (ActiveFault, error) {
 		if r.Resource == nil {
 			return notInjected("no resource is guarded")
 		}
@@ -65,6 +65,6 @@ func pauseResource() Fault {
 
 // freeze stops a process with SIGSTOP. The fault needs no proof, because Freeze waits until the
 // process has stopped.
-func freeze(p *localcluster.Process, name string) (Injury, error) {
-	return Injury{What: "SIGSTOP of " + name, Heal: func(context.Context) error { return p.Signal(syscall.SIGCONT) }}, testcluster.Freeze(p)
+func freeze(p *localcluster.Process, name string) (ActiveFault, error) {
+	return ActiveFault{What: "SIGSTOP of " + name, Heal: func(context.Context) error { return p.Signal(syscall.SIGCONT) }}, testcluster.Freeze(p)
 }

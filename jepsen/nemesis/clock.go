@@ -23,7 +23,7 @@ var jumps = []time.Duration{
 
 // clockJump steps a node's wall clock to a wrong time. Healing steps it back.
 func clockJump(target chooser) Fault {
-	return Fault{Name: "clock-" + target.name, Clocks: true, Inject: func(ctx context.Context, r *testcluster.Rig, rng *rand.Rand) (Injury, error) {
+	return Fault{Name: "clock-" + target.name, Clocks: true, Inject: func(ctx context.Context, r *testcluster.Cluster, rng *rand.Rand) (ActiveFault, error) {
 		offset := jumps[rng.IntN(len(jumps))]
 		i, err := target.node(ctx, r, rng)
 		if err != nil {
@@ -33,7 +33,7 @@ func clockJump(target chooser) Fault {
 			return notInjected("%s is not up", names([]int{i}))
 		}
 		p := r.Process(i)
-		c, err := faultclock.Take(p.PID())
+		c, err := faultclock.Attach(p.PID())
 		if err == nil {
 			err = c.Set(offset)
 		}
@@ -41,7 +41,7 @@ func clockJump(target chooser) Fault {
 			return notInjected("%s has ended", names([]int{i}))
 		}
 		if err != nil {
-			return Injury{}, err
+			return ActiveFault{}, err
 		}
 		seen := make(chan error, 1)
 		go func() { seen <- awaitClockSkew(r, i, offset) }()
@@ -52,12 +52,12 @@ func clockJump(target chooser) Fault {
 			}
 			return nil
 		}
-		return Injury{What: fmt.Sprintf("the wall clock of %s jumps by %s", names([]int{i}), offset), Heal: heal, Proof: func() error { return <-seen }}, nil
+		return ActiveFault{What: fmt.Sprintf("the wall clock of %s jumps by %s", names([]int{i}), offset), Heal: heal, Proof: func() error { return <-seen }}, nil
 	}}
 }
 
 // awaitClockSkew polls node i until the Date header of a response shows that its clock is off by offset.
-func awaitClockSkew(r *testcluster.Rig, i int, offset time.Duration) (err error) {
+func awaitClockSkew(r *testcluster.Cluster, i int, offset time.Duration) (err error) {
 	asking := http.Client{Timeout: 300 * time.Millisecond}
 	for range 5 {
 		var resp *http.Response

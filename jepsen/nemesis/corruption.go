@@ -137,42 +137,42 @@ func overwrite(path string, change func(*os.File) error) error {
 // corrupt corrupts a file of one stopped or running node. The node may not notice, may repair itself,
 // or may refuse to run, in which case a new node replaces it.
 func corrupt(name string, apply func(path string, rng *rand.Rand) (damage, error), of ...fileKind) Fault {
-	return Fault{Name: name, Inject: func(_ context.Context, r *testcluster.Rig, rng *rand.Rand) (Injury, error) {
+	return Fault{Name: name, Inject: func(_ context.Context, r *testcluster.Cluster, rng *rand.Rand) (ActiveFault, error) {
 		i, path, err := find(r, of[rng.IntN(len(of))], rng)
 		if err != nil {
-			return Injury{}, err
+			return ActiveFault{}, err
 		}
 		if path == "" || !r.Risk(i) {
 			return notInjected("no node that may lose data has such a file")
 		}
-		p := &damagedNode{rig: r, node: i, running: r.Running(i) && rng.IntN(2) == 0, renewals: r.Renewals(i)}
+		p := &damagedNode{rig: r, node: i, running: r.Running(i) && rng.IntN(2) == 0, renewals: r.Replacements(i)}
 		if !p.running {
 			if err := r.Kill(i); err != nil {
-				return Injury{}, err
+				return ActiveFault{}, err
 			}
 		}
 		p.markRepaired = r.Damaged(i)
-		p.damage, err = apply(r.Below(i, path), rng)
+		p.damage, err = apply(r.BackingPath(i, path), rng)
 		if errors.Is(err, errEmpty) || errors.Is(err, os.ErrNotExist) {
 			p.markRepaired()
 			r.Safe(i)
 			return onlyRestart(r, fmt.Sprintf("%s: %v", path, err), i)
 		}
 		if err != nil {
-			return Injury{}, err
+			return ActiveFault{}, err
 		}
-		r.Changed(i, path)
+		r.Invalidate(i, path)
 		what := fmt.Sprintf("%s of %s, %s", filepath.Base(path), names([]int{i}), p.what)
 		if p.running {
 			what += " while it runs"
 		}
-		return Injury{What: what, Heal: p.heal, Finish: p.finish, Outcome: func() string { return p.outcome }}, nil
+		return ActiveFault{What: what, Heal: p.heal, Finish: p.finish, Outcome: func() string { return p.outcome }}, nil
 	}}
 }
 
 // find chooses a node that may lose data, and one of its files of kind k. The path is "" if there
 // is no such file.
-func find(r *testcluster.Rig, k fileKind, rng *rand.Rand) (i int, path string, err error) {
+func find(r *testcluster.Cluster, k fileKind, rng *rand.Rand) (i int, path string, err error) {
 	nodes := rng.Perm(r.Size())
 	if weak := r.AtRisk(); weak >= 0 {
 		nodes = []int{weak}
@@ -192,7 +192,7 @@ const serveTimeout = 30 * time.Second
 type damagedNode struct {
 	damage
 
-	rig          *testcluster.Rig
+	rig          *testcluster.Cluster
 	node         int
 	running      bool // at the time of the corruption
 	markRepaired func()
@@ -221,7 +221,7 @@ func (p *damagedNode) refusal() string {
 func (p *damagedNode) finish(ctx context.Context) error {
 	defer p.rig.Safe(p.node)
 	defer p.markRepaired()
-	if p.rig.Renewals(p.node) != p.renewals {
+	if p.rig.Replacements(p.node) != p.renewals {
 		if p.outcome == "" {
 			p.outcome = "replaced before"
 		}
@@ -231,11 +231,11 @@ func (p *damagedNode) finish(ctx context.Context) error {
 		return err
 	}
 	if p.rig.Refuses(p.node) || p.present() {
-		if err := p.rig.Renew(p.node); err != nil {
+		if err := p.rig.Replace(p.node); err != nil {
 			return err
 		}
 	}
-	return p.rig.Whole(ctx)
+	return p.rig.RestoreMembership(ctx)
 }
 
 func (p *damagedNode) examine(ctx context.Context) error {
@@ -259,7 +259,7 @@ func (p *damagedNode) examine(ctx context.Context) error {
 		p.outcome = p.refusal()
 		return p.rig.Explain(p.node)
 	case err != nil:
-		return &testcluster.ShownError{What: names([]int{p.node}) + " neither serves nor refuses", Err: err}
+		return &testcluster.BehaviorError{What: names([]int{p.node}) + " neither serves nor refuses", Err: err}
 	}
 	repaired, err := p.rig.Metric(ctx, p.node, "hawser_repaired_contents_total")
 	switch {

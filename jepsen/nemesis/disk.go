@@ -18,19 +18,19 @@ import (
 // power simulates a simultaneous power failure of nodes: it kills the processes, and their disks
 // lose some or all unsynced data.
 func power(target chooser) Fault {
-	return Fault{Name: "power-" + target.name, Disks: true, Inject: func(ctx context.Context, r *testcluster.Rig, rng *rand.Rand) (Injury, error) {
+	return Fault{Name: "power-" + target.name, Disks: true, Inject: func(ctx context.Context, r *testcluster.Cluster, rng *rand.Rand) (ActiveFault, error) {
 		nodes := target.choose(ctx, r, rng)
 		if !r.Risk(nodes...) {
 			return notInjected("another node has lost data, or may")
 		}
 		if err := killAll(r, nodes); err != nil {
-			return Injury{}, err
+			return ActiveFault{}, err
 		}
 		lost := 0
 		for _, i := range nodes {
 			n, err := r.Disks[i].PowerFail(rng)
 			if err != nil {
-				return Injury{}, err
+				return ActiveFault{}, err
 			}
 			lost += n
 		}
@@ -40,7 +40,7 @@ func power(target chooser) Fault {
 			return startAgain(r, nodes)
 		}
 		proof := evidence(func() bool { return lost != 0 }, "nothing was lost: it was no more than a kill")
-		return Injury{What: what, Heal: heal, Proof: proof}, nil
+		return ActiveFault{What: what, Heal: heal, Proof: proof}, nil
 	}}
 }
 
@@ -51,7 +51,7 @@ const exitTimeout = 5 * time.Second
 // exit, because a later successful sync does not prove that the data is durable (Rebello et al.,
 // "Can Applications Recover from fsync Failures?", ATC 2020).
 func syncError(name string, times int, target chooser) Fault {
-	return Fault{Name: name + "-" + target.name, Disks: true, Inject: func(ctx context.Context, r *testcluster.Rig, rng *rand.Rand) (Injury, error) {
+	return Fault{Name: name + "-" + target.name, Disks: true, Inject: func(ctx context.Context, r *testcluster.Cluster, rng *rand.Rand) (ActiveFault, error) {
 		i, err := target.node(ctx, r, rng)
 		if err != nil {
 			return notInjected("%w", err)
@@ -63,7 +63,7 @@ func syncError(name string, times int, target chooser) Fault {
 			// Another fault may have ended the process, or started the next one.
 			for end := time.Now().Add(exitTimeout); failed && r.Process(i) == p && r.Running(i) && !r.Stuck(i); {
 				if time.Now().After(end) {
-					return &testcluster.ShownError{What: names([]int{i}) + " goes on although a sync failed"}
+					return &testcluster.BehaviorError{What: names([]int{i}) + " goes on although a sync failed"}
 				}
 				async.Sleep(ctx, 10*time.Millisecond)
 			}
@@ -71,7 +71,7 @@ func syncError(name string, times int, target chooser) Fault {
 			return startAgain(r, []int{i})
 		}
 		proof := evidence(func() bool { return d.Counts().SyncErrors != before }, "nothing was synced")
-		return Injury{What: fmt.Sprintf("syncs of %s fail: %d (-1: all)", names([]int{i}), times), Heal: heal, Proof: proof}, nil
+		return ActiveFault{What: fmt.Sprintf("syncs of %s fail: %d (-1: all)", names([]int{i}), times), Heal: heal, Proof: proof}, nil
 	}}
 }
 
@@ -89,7 +89,7 @@ func slowSyncs(f *faultfs.Faults, on bool) {
 
 // degradeDisks switches a fault on for the disks of nodes. heal switches the fault off, and starts
 // the nodes that have stopped themselves. used counts the disks for which seen has risen.
-func degradeDisks(r *testcluster.Rig, nodes []int, set diskSwitch, seen func(faultfs.Counts) uint64) (heal func(context.Context) error, used func() int) {
+func degradeDisks(r *testcluster.Cluster, nodes []int, set diskSwitch, seen func(faultfs.Counts) uint64) (heal func(context.Context) error, used func() int) {
 	before := make([]uint64, len(nodes))
 	for k, i := range nodes {
 		before[k] = seen(r.Disks[i].Counts())
@@ -113,14 +113,14 @@ func degradeDisks(r *testcluster.Rig, nodes []int, set diskSwitch, seen func(fau
 
 // disk returns a disk fault that the node may survive.
 func disk(name, what string, set diskSwitch, seen func(faultfs.Counts) uint64, target chooser) Fault {
-	return Fault{Name: name + "-" + target.name, Disks: true, Inject: func(ctx context.Context, r *testcluster.Rig, rng *rand.Rand) (Injury, error) {
+	return Fault{Name: name + "-" + target.name, Disks: true, Inject: func(ctx context.Context, r *testcluster.Cluster, rng *rand.Rand) (ActiveFault, error) {
 		nodes := target.choose(ctx, r, rng)
 		if len(nodes) == 0 {
 			return notInjected("%w", errNoLeader)
 		}
 		heal, used := degradeDisks(r, nodes, set, seen)
 		proof := evidence(func() bool { return used() > 0 }, "the disks were not used")
-		return Injury{What: fmt.Sprintf(what, names(nodes)), Heal: heal, Proof: proof}, nil
+		return ActiveFault{What: fmt.Sprintf(what, names(nodes)), Heal: heal, Proof: proof}, nil
 	}}
 }
 

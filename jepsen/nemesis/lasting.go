@@ -29,14 +29,14 @@ type Lasting struct {
 	// first node.
 	leaderOutside bool
 	// begin injects the fault into the nodes outside the core.
-	begin func(r *testcluster.Rig, core, outside []int) (Injury, error)
+	begin func(r *testcluster.Cluster, core, outside []int) (ActiveFault, error)
 }
 
 // Begin injects the fault. Call Heal on the result to end it.
-func (l Lasting) Begin(ctx context.Context, r *testcluster.Rig, rng *rand.Rand) (Injury, error) {
+func (l Lasting) Begin(ctx context.Context, r *testcluster.Cluster, rng *rand.Rand) (ActiveFault, error) {
 	leader := r.Leader(ctx)
 	if leader < 0 || leader >= r.Size() {
-		return Injury{}, errors.New("no node leads")
+		return ActiveFault{}, errors.New("no node leads")
 	}
 	core, outside := l.split(rng.Perm(r.Size()), leader)
 	return l.begin(r, core, outside)
@@ -81,23 +81,23 @@ func title(name string, leaderOutside bool) string {
 }
 
 func paused(leaderOutside bool) Lasting {
-	return Lasting{Name: title("paused", leaderOutside), leaderOutside: leaderOutside, begin: func(r *testcluster.Rig, _, outside []int) (Injury, error) {
+	return Lasting{Name: title("paused", leaderOutside), leaderOutside: leaderOutside, begin: func(r *testcluster.Cluster, _, outside []int) (ActiveFault, error) {
 		return pauseAll(r, outside)
 	}}
 }
 
 func dead(leaderOutside bool) Lasting {
-	return Lasting{Name: title("dead", leaderOutside), leaderOutside: leaderOutside, begin: func(r *testcluster.Rig, _, outside []int) (Injury, error) {
-		return Injury{What: names(outside) + " is dead", Heal: restart(r, outside...)}, killAll(r, outside)
+	return Lasting{Name: title("dead", leaderOutside), leaderOutside: leaderOutside, begin: func(r *testcluster.Cluster, _, outside []int) (ActiveFault, error) {
+		return ActiveFault{What: names(outside) + " is dead", Heal: restart(r, outside...)}, killAll(r, outside)
 	}}
 }
 
 // linkSelector selects the links to degrade for the nodes outside the core.
-type linkSelector func(r *testcluster.Rig, core, outside []int) [][2]int
+type linkSelector func(r *testcluster.Cluster, core, outside []int) [][2]int
 
 func linkFault(name string, leaderOutside bool, how faultnet.Quality, which linkSelector) Lasting {
 	name = title(name, leaderOutside)
-	return Lasting{Name: name, Network: true, leaderOutside: leaderOutside, begin: func(r *testcluster.Rig, core, outside []int) (Injury, error) {
+	return Lasting{Name: name, Network: true, leaderOutside: leaderOutside, begin: func(r *testcluster.Cluster, core, outside []int) (ActiveFault, error) {
 		return degradeLinks(r, fmt.Sprintf("%s: %s, the core is %s", name, names(outside), names(core)), which(r, core, outside), how), nil
 	}}
 }
@@ -105,7 +105,7 @@ func linkFault(name string, leaderOutside bool, how faultnet.Quality, which link
 // everyWay selects the links from the outside nodes to the core (out), the reverse links (in), or
 // both. If clients is true, it includes the links to clients.
 func everyWay(out, in, clients bool) linkSelector {
-	return func(r *testcluster.Rig, core, outside []int) [][2]int {
+	return func(r *testcluster.Cluster, core, outside []int) [][2]int {
 		if clients {
 			core = append(slices.Clone(core), r.Hosts())
 		}
@@ -116,10 +116,10 @@ func everyWay(out, in, clients bool) linkSelector {
 // toAllButFirst selects the links between the outside nodes and the core, except those of the
 // core's first node, which still reaches every node.
 func toAllButFirst(out, in bool) linkSelector {
-	return func(_ *testcluster.Rig, core, outside []int) [][2]int { return across(outside, core[1:], out, in) }
+	return func(_ *testcluster.Cluster, core, outside []int) [][2]int { return across(outside, core[1:], out, in) }
 }
 
-func clientsOnly(r *testcluster.Rig, _, outside []int) [][2]int {
+func clientsOnly(r *testcluster.Cluster, _, outside []int) [][2]int {
 	return across(outside, []int{r.Hosts()}, true, true)
 }
 
@@ -140,19 +140,19 @@ func across(here, there []int, out, in bool) (links [][2]int) {
 // flapping cuts and restores links three times every two seconds.
 func flapping(leaderOutside bool) Lasting {
 	name := title("flapping", leaderOutside)
-	return Lasting{Name: name, Network: true, leaderOutside: leaderOutside, begin: func(r *testcluster.Rig, core, outside []int) (Injury, error) {
+	return Lasting{Name: name, Network: true, leaderOutside: leaderOutside, begin: func(r *testcluster.Cluster, core, outside []int) (ActiveFault, error) {
 		what := fmt.Sprintf("%s: %s, the core is %s", name, names(outside), names(core))
 		links := across(outside, core, true, true)
 		proof := packetsAffected(r, links)
 		heal := inBackground(context.Background(), func(ctx context.Context) error {
 			for going := true; going; going = async.Sleep(ctx, time.Second/3) {
-				restore := r.Network.Spoil(links, cut)
+				restore := r.Network.Degrade(links, cut)
 				async.Sleep(ctx, time.Second/3)
 				restore()
 			}
 			return nil
 		})
-		return Injury{What: what, Heal: heal, Proof: proof}, nil
+		return ActiveFault{What: what, Heal: heal, Proof: proof}, nil
 	}}
 }
 
@@ -167,10 +167,10 @@ func hung(leaderOutside bool) Lasting {
 }
 
 func diskFault(name string, leaderOutside bool, set diskSwitch) Lasting {
-	return Lasting{Name: title(name, leaderOutside), Disks: true, leaderOutside: leaderOutside, begin: func(r *testcluster.Rig, _, outside []int) (Injury, error) {
+	return Lasting{Name: title(name, leaderOutside), Disks: true, leaderOutside: leaderOutside, begin: func(r *testcluster.Cluster, _, outside []int) (ActiveFault, error) {
 		wrongs := func(c faultfs.Counts) uint64 { return c.SlowSyncs + c.HungSyncs + c.Refused }
 		heal, used := degradeDisks(r, outside, set, wrongs)
 		proof := evidence(func() bool { return used() == len(outside) }, "a disk was not used")
-		return Injury{What: fmt.Sprintf("%s of %s", name, names(outside)), Heal: heal, Proof: proof}, nil
+		return ActiveFault{What: fmt.Sprintf("%s of %s", name, names(outside)), Heal: heal, Proof: proof}, nil
 	}}
 }

@@ -30,12 +30,12 @@ const growTimeout = 10 * time.Second
 // trusts fsync. The fault therefore restarts the node in isolation, records whether it detects the
 // loss, and always replaces it before it can vote.
 func lostWrites() Fault {
-	return Fault{Name: "lost-writes-one", Network: true, Disks: true, Inject: func(ctx context.Context, r *testcluster.Rig, rng *rand.Rand) (Injury, error) {
+	return Fault{Name: "lost-writes-one", Network: true, Disks: true, Inject: func(ctx context.Context, r *testcluster.Cluster, rng *rand.Rand) (ActiveFault, error) {
 		i := exposed.choose(ctx, r, rng)[0]
 		if !r.Risk(i) {
 			return notInjected("another node has lost data, or may")
 		}
-		l := &lyingDisk{rig: r, node: i, files: []string{"data/wal/*.wal"}, renewals: r.Renewals(i)}
+		l := &lyingDisk{rig: r, node: i, files: []string{"data/wal/*.wal"}, renewals: r.Replacements(i)}
 		what := fmt.Sprintf("syncs of the log of %s are lies", names([]int{i}))
 		if l.undetectable = rng.IntN(3) == 0; l.undetectable {
 			l.files = append(l.files, "data/wal/mark")
@@ -44,7 +44,7 @@ func lostWrites() Fault {
 		r.Disks[i].Change(func(f *faultfs.Faults) { f.SyncLies = l.files })
 		l.first = lastIndex(ctx, l.rig, l.node)
 		proof := evidence(func() bool { return l.lost != 0 }, "nothing was lost")
-		return Injury{
+		return ActiveFault{
 			What: what, Heal: restart(r, i), Finish: l.finish, Proof: proof,
 			Outcome: func() string { return l.outcome },
 		}, nil
@@ -53,7 +53,7 @@ func lostWrites() Fault {
 
 // lyingDisk is a node whose disk lies about some files.
 type lyingDisk struct {
-	rig          *testcluster.Rig
+	rig          *testcluster.Cluster
 	node         int
 	files        []string // patterns relative to the mount
 	undetectable bool     // the loss is undetectable
@@ -69,12 +69,12 @@ func (l *lyingDisk) finish(ctx context.Context) error {
 	defer r.Safe(l.node)
 	defer disk.Change(func(f *faultfs.Faults) { f.SyncLies = nil })
 	switch {
-	case r.Renewals(l.node) != l.renewals:
+	case r.Replacements(l.node) != l.renewals:
 		l.outcome = "replaced before"
 		return nil
 	case r.Refuses(l.node):
 		l.outcome = "refused before"
-		return r.Whole(ctx)
+		return r.RestoreMembership(ctx)
 	}
 	l.undetectable = l.undetectable || !l.awaitGrowth(ctx)
 	if err := r.Kill(l.node); err != nil {
@@ -85,17 +85,17 @@ func (l *lyingDisk) finish(ctx context.Context) error {
 		return err
 	}
 	defer r.Damaged(l.node)()
-	alone := r.Network.Spoil(around(l.node, r.Hosts()), cut)
+	alone := r.Network.Degrade(around(l.node, r.Hosts()), cut)
 	err = l.restartAlone(ctx)
 	err = errors.Join(err, r.Kill(l.node))
 	alone()
 	if err != nil {
 		return err
 	}
-	if err := r.Renew(l.node); err != nil {
+	if err := r.Replace(l.node); err != nil {
 		return err
 	}
-	return r.Whole(ctx)
+	return r.RestoreMembership(ctx)
 }
 
 // awaitGrowth waits until the log has an entry written after the lies started, so that the end of the log
@@ -125,12 +125,12 @@ func (l *lyingDisk) restartAlone(ctx context.Context) error {
 	for l.rig.Running(l.node) {
 		if lastIndex(ctx, l.rig, l.node) != 0 {
 			if l.outcome = "unnoticed"; !l.undetectable {
-				return &testcluster.ShownError{What: names([]int{l.node}) + " has lost the end of its log, and goes on"}
+				return &testcluster.BehaviorError{What: names([]int{l.node}) + " has lost the end of its log, and goes on"}
 			}
 			return nil
 		}
 		if !async.Sleep(ctx, 20*time.Millisecond) {
-			return &testcluster.ShownError{What: names([]int{l.node}) + " neither opens its log nor refuses it"}
+			return &testcluster.BehaviorError{What: names([]int{l.node}) + " neither opens its log nor refuses it"}
 		}
 	}
 	l.outcome = fmt.Sprintf("refused (%d)", l.rig.Process(l.node).ExitCode())

@@ -17,10 +17,10 @@ import (
 
 // transfers repeatedly transfers the leadership to another node.
 func transfers() Fault {
-	return Fault{Name: "transfers", Inject: func(ctx context.Context, r *testcluster.Rig, _ *rand.Rand) (Injury, error) {
+	return Fault{Name: "transfers", Inject: func(ctx context.Context, r *testcluster.Cluster, _ *rand.Rand) (ActiveFault, error) {
 		conn, err := r.Dial(client.Config{RequestTimeout: 2 * time.Second})
 		if err != nil {
-			return Injury{}, err
+			return ActiveFault{}, err
 		}
 		made := 0
 		heal := inBackground(ctx, func(ctx context.Context) error {
@@ -34,7 +34,7 @@ func transfers() Fault {
 			return conn.Close()
 		})
 		proof := evidence(func() bool { return made != 0 }, "no transfer succeeded")
-		return Injury{What: "the leadership is handed on every 300 ms", Heal: heal, Proof: proof}, nil
+		return ActiveFault{What: "the leadership is handed on every 300 ms", Heal: heal, Proof: proof}, nil
 	}}
 }
 
@@ -44,10 +44,10 @@ const retryDelay = 100 * time.Millisecond
 // addRemove adds a node and promotes it to voter. It then removes either that node or the leader,
 // in which case a new node replaces the leader.
 func addRemove() Fault {
-	return Fault{Name: "add-remove", Inject: func(ctx context.Context, r *testcluster.Rig, rng *rand.Rand) (Injury, error) {
+	return Fault{Name: "add-remove", Inject: func(ctx context.Context, r *testcluster.Cluster, rng *rand.Rand) (ActiveFault, error) {
 		theLeader, pause := rng.IntN(3) == 0, between(rng, time.Millisecond, time.Second)
-		if err := r.Renew(r.Spare()); err != nil {
-			return Injury{}, err
+		if err := r.Replace(r.Spare()); err != nil {
+			return ActiveFault{}, err
 		}
 		what, leads := names([]int{r.Spare()})+" joins, votes and is removed", -1
 		if theLeader {
@@ -82,10 +82,10 @@ func addRemove() Fault {
 					return err
 				}
 			}
-			return r.Whole(ctx)
+			return r.RestoreMembership(ctx)
 		}
 		proof := evidence(func() bool { return voted }, "it did not become a voter in time")
-		return Injury{What: what, Heal: stop, Finish: finish, Proof: proof}, nil
+		return ActiveFault{What: what, Heal: stop, Finish: finish, Proof: proof}, nil
 	}}
 }
 
@@ -93,7 +93,7 @@ func addRemove() Fault {
 type steps func(ctx context.Context, cluster *client.Cluster)
 
 // run runs s on a new connection.
-func (s steps) run(ctx context.Context, r *testcluster.Rig) error {
+func (s steps) run(ctx context.Context, r *testcluster.Cluster) error {
 	conn, err := r.Dial(client.Config{RequestTimeout: 2 * time.Second})
 	if err != nil {
 		return err
@@ -115,7 +115,7 @@ func retry(ctx context.Context, step func() error) bool {
 
 // awaitMember waits until the new node in slot i is a member, and returns its ID. It returns "" if ctx
 // is done first.
-func awaitMember(ctx context.Context, r *testcluster.Rig, cluster *client.Cluster, i int) (id string) {
+func awaitMember(ctx context.Context, r *testcluster.Cluster, cluster *client.Cluster, i int) (id string) {
 	retry(ctx, func() error {
 		s, err := r.Status(ctx, i)
 		if err != nil {

@@ -30,11 +30,11 @@ type Fault struct {
 	// executable of an older version (Previous).
 	Network, Disks, Clocks, Clients, Previous bool
 	// Inject starts the fault on nodes that rng chooses. The caller heals the result exactly once.
-	Inject func(ctx context.Context, r *testcluster.Rig, rng *rand.Rand) (Injury, error)
+	Inject func(ctx context.Context, r *testcluster.Cluster, rng *rand.Rand) (ActiveFault, error)
 }
 
-// Injury is a fault that has been injected.
-type Injury struct {
+// ActiveFault is a fault that has been injected.
+type ActiveFault struct {
 	// What describes the fault and its targets.
 	What string
 	// Heal ends the fault, so that the cluster can recover.
@@ -62,11 +62,11 @@ type Event struct {
 
 // Nemesis injects faults, one after the other or two at a time.
 type Nemesis struct {
-	Rig    *testcluster.Rig
-	Faults []Fault
-	Rng    *rand.Rand
-	Now    func() time.Duration
-	Log    *slog.Logger
+	Cluster *testcluster.Cluster
+	Faults  []Fault
+	Rng     *rand.Rand
+	Now     func() time.Duration
+	Log     *slog.Logger
 
 	// deck holds the indexes of the faults not yet drawn. It is refilled when empty.
 	deck []int
@@ -109,7 +109,7 @@ func (n *Nemesis) runRound(ctx context.Context, count int) error {
 		// Give each fault its own generator. The number of values that a fault draws depends on the
 		// cluster's state, and must not affect later faults.
 		rng := rand.New(rand.NewPCG(n.Rng.Uint64(), n.Rng.Uint64())) //nolint:gosec // the sequence must be reproducible
-		active, err := f.Inject(ctx, n.Rig, rng)
+		active, err := f.Inject(ctx, n.Cluster, rng)
 		if err != nil {
 			if ctx.Err() == nil {
 				errs = append(errs, fmt.Errorf("inject %s: %w", f.Name, err))
@@ -117,7 +117,7 @@ func (n *Nemesis) runRound(ctx context.Context, count int) error {
 			continue
 		}
 		n.Log.Info("fault", "fault", f.Name, "what", active.What)
-		there = append(there, &injection{Injury: active, event: n.note(Event{Fault: f.Name, What: active.What, Begin: begin})})
+		there = append(there, &injection{ActiveFault: active, event: n.note(Event{Fault: f.Name, What: active.What, Begin: begin})})
 	}
 	async.Sleep(ctx, between(n.Rng, minFault, maxFault))
 	healing, cancel := context.WithTimeout(context.WithoutCancel(ctx), healTime)
@@ -128,7 +128,7 @@ func (n *Nemesis) runRound(ctx context.Context, count int) error {
 		}
 	}
 	// A node that was paused or slow may exit only now.
-	errs = append(errs, n.Rig.Revive())
+	errs = append(errs, n.Cluster.Revive())
 	for _, i := range there {
 		if i.Finish != nil && i.err == nil {
 			i.err = i.finish(ctx)
@@ -169,7 +169,7 @@ func before(a, b bool) int {
 
 // injection tracks an injected fault, its event and its error.
 type injection struct {
-	Injury
+	ActiveFault
 
 	event int
 	err   error
@@ -198,9 +198,9 @@ func (n *Nemesis) recordEnd(i *injection) {
 }
 
 // notInjected returns a no-op fault whose Proof explains why it could not be injected.
-func notInjected(format string, args ...any) (Injury, error) {
+func notInjected(format string, args ...any) (ActiveFault, error) {
 	why := fmt.Errorf(format, args...)
-	return Injury{
+	return ActiveFault{
 		What: "nothing: " + why.Error(),
 		Heal: func(context.Context) error { return nil }, Proof: func() error { return why },
 	}, nil

@@ -16,8 +16,8 @@ import (
 // networkFault returns a fault that degrades the links that the function which selects. Each link is a
 // pair of sender and receiver, and the clients are host r.Hosts(). If the function selects no
 // links, its text gives the reason.
-func networkFault(name string, how faultnet.Quality, which func(ctx context.Context, r *testcluster.Rig, rng *rand.Rand) (links [][2]int, what string)) Fault {
-	return Fault{Name: name, Network: true, Inject: func(ctx context.Context, r *testcluster.Rig, rng *rand.Rand) (Injury, error) {
+func networkFault(name string, how faultnet.Quality, which func(ctx context.Context, r *testcluster.Cluster, rng *rand.Rand) (links [][2]int, what string)) Fault {
+	return Fault{Name: name, Network: true, Inject: func(ctx context.Context, r *testcluster.Cluster, rng *rand.Rand) (ActiveFault, error) {
 		links, what := which(ctx, r, rng)
 		if len(links) == 0 {
 			return notInjected("%s", what)
@@ -27,14 +27,14 @@ func networkFault(name string, how faultnet.Quality, which func(ctx context.Cont
 }
 
 // degradeLinks degrades links until the fault is healed.
-func degradeLinks(r *testcluster.Rig, what string, links [][2]int, how faultnet.Quality) Injury {
+func degradeLinks(r *testcluster.Cluster, what string, links [][2]int, how faultnet.Quality) ActiveFault {
 	proof := packetsAffected(r, links)
-	restore := r.Network.Spoil(links, how)
-	return Injury{What: what, Heal: func(context.Context) error { restore(); return nil }, Proof: proof}
+	restore := r.Network.Degrade(links, how)
+	return ActiveFault{What: what, Heal: func(context.Context) error { restore(); return nil }, Proof: proof}
 }
 
 // packetsAffected returns a Proof that links have lost or delayed a packet since this call.
-func packetsAffected(r *testcluster.Rig, links [][2]int) func() error {
+func packetsAffected(r *testcluster.Cluster, links [][2]int) func() error {
 	hurt := func() uint64 { return r.Network.Lost(links...) + r.Network.Delayed(links...) }
 	before := hurt()
 	return evidence(func() bool { return hurt() != before }, "no packet was lost or held back")
@@ -57,7 +57,7 @@ func hostsExcept(i, hosts int) (others []int) {
 
 // isolate partitions a node from the other nodes in both directions, but not from the clients.
 func isolate(target chooser) Fault {
-	return networkFault("cut-"+target.name, cut, func(ctx context.Context, r *testcluster.Rig, rng *rand.Rand) ([][2]int, string) {
+	return networkFault("cut-"+target.name, cut, func(ctx context.Context, r *testcluster.Cluster, rng *rand.Rand) ([][2]int, string) {
 		i, err := target.node(ctx, r, rng)
 		if err != nil {
 			return nil, err.Error()
@@ -68,7 +68,7 @@ func isolate(target chooser) Fault {
 
 // unplug partitions a node from the other nodes and from the clients.
 func unplug(target chooser) Fault {
-	return networkFault("unplug-"+target.name, cut, func(ctx context.Context, r *testcluster.Rig, rng *rand.Rand) ([][2]int, string) {
+	return networkFault("unplug-"+target.name, cut, func(ctx context.Context, r *testcluster.Cluster, rng *rand.Rand) ([][2]int, string) {
 		i, err := target.node(ctx, r, rng)
 		if err != nil {
 			return nil, err.Error()
@@ -80,7 +80,7 @@ func unplug(target chooser) Fault {
 // oneWay drops either all packets that a node sends to its peers, or all that it receives from
 // them.
 func oneWay(target chooser) Fault {
-	return networkFault("one-way-"+target.name, cut, func(ctx context.Context, r *testcluster.Rig, rng *rand.Rand) ([][2]int, string) {
+	return networkFault("one-way-"+target.name, cut, func(ctx context.Context, r *testcluster.Cluster, rng *rand.Rand) ([][2]int, string) {
 		i, err := target.node(ctx, r, rng)
 		if err != nil {
 			return nil, err.Error()
@@ -103,8 +103,8 @@ func poor() Fault {
 	return networkFault("poor-links", faultnet.Quality{Loss: 0.15}, everyLink("every seventh packet is lost"))
 }
 
-func everyLink(what string) func(context.Context, *testcluster.Rig, *rand.Rand) ([][2]int, string) {
-	return func(_ context.Context, r *testcluster.Rig, _ *rand.Rand) (links [][2]int, _ string) {
+func everyLink(what string) func(context.Context, *testcluster.Cluster, *rand.Rand) ([][2]int, string) {
+	return func(_ context.Context, r *testcluster.Cluster, _ *rand.Rand) (links [][2]int, _ string) {
 		for i := range r.Hosts() + 1 {
 			links = append(links, across([]int{i}, hostsExcept(i, r.Hosts()+1), true, false)...)
 		}
@@ -115,16 +115,16 @@ func everyLink(what string) func(context.Context, *testcluster.Rig, *rand.Rand) 
 // move restarts nodes with their data at new addresses, as happens to containers. Their command
 // lines list the current addresses of all nodes.
 func move(target chooser) Fault {
-	return Fault{Name: "move-" + target.name, Network: true, Inject: func(ctx context.Context, r *testcluster.Rig, rng *rand.Rand) (Injury, error) {
+	return Fault{Name: "move-" + target.name, Network: true, Inject: func(ctx context.Context, r *testcluster.Cluster, rng *rand.Rand) (ActiveFault, error) {
 		nodes := target.choose(ctx, r, rng)
 		if err := killAll(r, nodes); err != nil {
-			return Injury{}, err
+			return ActiveFault{}, err
 		}
 		for _, i := range nodes {
 			if !r.Move(i) {
 				return onlyRestart(r, "each node has one address here", nodes...)
 			}
 		}
-		return Injury{What: fmt.Sprintf("%s begin again at other addresses", names(nodes)), Heal: restart(r, nodes...)}, nil
+		return ActiveFault{What: fmt.Sprintf("%s begin again at other addresses", names(nodes)), Heal: restart(r, nodes...)}, nil
 	}}
 }

@@ -20,14 +20,14 @@ import (
 // chooser selects the target nodes of a fault. It selects none if no node qualifies.
 type chooser struct {
 	name   string
-	choose func(ctx context.Context, r *testcluster.Rig, rng *rand.Rand) []int
+	choose func(ctx context.Context, r *testcluster.Cluster, rng *rand.Rand) []int
 }
 
 var (
-	one = chooser{"one", func(_ context.Context, r *testcluster.Rig, rng *rand.Rand) []int {
+	one = chooser{"one", func(_ context.Context, r *testcluster.Cluster, rng *rand.Rand) []int {
 		return []int{rng.IntN(r.Size())}
 	}}
-	leader = chooser{"leader", func(ctx context.Context, r *testcluster.Rig, _ *rand.Rand) []int {
+	leader = chooser{"leader", func(ctx context.Context, r *testcluster.Cluster, _ *rand.Rand) []int {
 		for end := time.Now().Add(leaderTimeout); ; {
 			if i := r.Leader(ctx); i >= 0 {
 				return []int{i}
@@ -39,16 +39,16 @@ var (
 	}}
 	// exposed selects a node that may lose data: the node already at risk if there is one, or else
 	// a random node.
-	exposed = chooser{"one", func(_ context.Context, r *testcluster.Rig, rng *rand.Rand) []int {
+	exposed = chooser{"one", func(_ context.Context, r *testcluster.Cluster, rng *rand.Rand) []int {
 		if i := r.AtRisk(); i >= 0 {
 			return []int{i}
 		}
 		return []int{rng.IntN(r.Size())}
 	}}
-	majority = chooser{"majority", func(_ context.Context, r *testcluster.Rig, rng *rand.Rand) []int {
+	majority = chooser{"majority", func(_ context.Context, r *testcluster.Cluster, rng *rand.Rand) []int {
 		return rng.Perm(r.Size())[:r.Size()/2+1]
 	}}
-	all = chooser{"all", func(_ context.Context, r *testcluster.Rig, rng *rand.Rand) []int {
+	all = chooser{"all", func(_ context.Context, r *testcluster.Cluster, rng *rand.Rand) []int {
 		return rng.Perm(r.Size())
 	}}
 )
@@ -58,7 +58,7 @@ var (
 const leaderTimeout = 5 * time.Second
 
 // electable reports whether enough nodes run to have a leader.
-func electable(r *testcluster.Rig) bool {
+func electable(r *testcluster.Cluster) bool {
 	up := 0
 	for i := range r.Size() {
 		if r.Running(i) && !r.Stuck(i) {
@@ -72,7 +72,7 @@ func electable(r *testcluster.Rig) bool {
 var errNoLeader = errors.New("no node leads")
 
 // node chooses one node.
-func (c chooser) node(ctx context.Context, r *testcluster.Rig, rng *rand.Rand) (int, error) {
+func (c chooser) node(ctx context.Context, r *testcluster.Cluster, rng *rand.Rand) (int, error) {
 	nodes := c.choose(ctx, r, rng)
 	if len(nodes) == 0 {
 		return 0, errNoLeader
@@ -82,21 +82,21 @@ func (c chooser) node(ctx context.Context, r *testcluster.Rig, rng *rand.Rand) (
 
 // kill kills nodes with SIGKILL. Healing restarts them.
 func kill(target chooser) Fault {
-	return Fault{Name: "kill-" + target.name, Inject: func(ctx context.Context, r *testcluster.Rig, rng *rand.Rand) (Injury, error) {
+	return Fault{Name: "kill-" + target.name, Inject: func(ctx context.Context, r *testcluster.Cluster, rng *rand.Rand) (ActiveFault, error) {
 		nodes := slices.DeleteFunc(target.choose(ctx, r, rng), func(i int) bool { return !r.Running(i) })
 		if len(nodes) == 0 {
 			return notInjected("no node runs that can be killed")
 		}
 		if err := killAll(r, nodes); err != nil {
-			return Injury{}, err
+			return ActiveFault{}, err
 		}
-		return Injury{What: fmt.Sprintf("kill -9 of %s", names(nodes)), Heal: restart(r, nodes...)}, nil
+		return ActiveFault{What: fmt.Sprintf("kill -9 of %s", names(nodes)), Heal: restart(r, nodes...)}, nil
 	}}
 }
 
 // rolling stops and starts every node, one after the other.
 func rolling() Fault {
-	return Fault{Name: "rolling-restart", Inject: func(ctx context.Context, r *testcluster.Rig, rng *rand.Rand) (Injury, error) {
+	return Fault{Name: "rolling-restart", Inject: func(ctx context.Context, r *testcluster.Cluster, rng *rand.Rand) (ActiveFault, error) {
 		order, stopped := rng.Perm(r.Size()), 0
 		heal := func(ctx context.Context) error {
 			for _, i := range order {
@@ -117,13 +117,13 @@ func rolling() Fault {
 			return nil
 		}
 		proof := evidence(func() bool { return stopped != 0 }, "no node ran that could be stopped")
-		return Injury{What: "every node is stopped and started again", Heal: heal, Proof: proof}, nil
+		return ActiveFault{What: "every node is stopped and started again", Heal: heal, Proof: proof}, nil
 	}}
 }
 
 // pause stops processes with SIGSTOP.
 func pause(target chooser) Fault {
-	return Fault{Name: "pause-" + target.name, Inject: func(ctx context.Context, r *testcluster.Rig, rng *rand.Rand) (Injury, error) {
+	return Fault{Name: "pause-" + target.name, Inject: func(ctx context.Context, r *testcluster.Cluster, rng *rand.Rand) (ActiveFault, error) {
 		nodes := slices.DeleteFunc(target.choose(ctx, r, rng), func(i int) bool { return !r.Running(i) })
 		if len(nodes) == 0 {
 			return notInjected("no node runs that can be paused")
@@ -133,7 +133,7 @@ func pause(target chooser) Fault {
 }
 
 // pauseAll stops the processes of nodes. After an error, none of them stays stopped.
-func pauseAll(r *testcluster.Rig, nodes []int) (Injury, error) {
+func pauseAll(r *testcluster.Cluster, nodes []int) (ActiveFault, error) {
 	resume := func(paused []int) (err error) {
 		for _, i := range paused {
 			err = errors.Join(err, r.Resume(i))
@@ -142,16 +142,16 @@ func pauseAll(r *testcluster.Rig, nodes []int) (Injury, error) {
 	}
 	for k, i := range nodes {
 		if err := r.Pause(i); err != nil {
-			return Injury{}, errors.Join(err, resume(nodes[:k]))
+			return ActiveFault{}, errors.Join(err, resume(nodes[:k]))
 		}
 	}
-	return Injury{What: "SIGSTOP of " + names(nodes), Heal: func(context.Context) error { return resume(nodes) }}, nil
+	return ActiveFault{What: "SIGSTOP of " + names(nodes), Heal: func(context.Context) error { return resume(nodes) }}, nil
 }
 
 // starve lets a node run for only a fifth of the time.
 func starve(target chooser) Fault {
 	const cycle, share = 50 * time.Millisecond, 10 * time.Millisecond
-	return Fault{Name: "starve-" + target.name, Inject: func(ctx context.Context, r *testcluster.Rig, rng *rand.Rand) (Injury, error) {
+	return Fault{Name: "starve-" + target.name, Inject: func(ctx context.Context, r *testcluster.Cluster, rng *rand.Rand) (ActiveFault, error) {
 		i, err := target.node(ctx, r, rng)
 		if err != nil {
 			return notInjected("%w", err)
@@ -175,11 +175,11 @@ func starve(target chooser) Fault {
 			return nil
 		})
 		proof := evidence(func() bool { return cycles != 0 }, "it was never stopped")
-		return Injury{What: fmt.Sprintf("%s runs for a fifth of the time", names([]int{i})), Heal: heal, Proof: proof}, nil
+		return ActiveFault{What: fmt.Sprintf("%s runs for a fifth of the time", names([]int{i})), Heal: heal, Proof: proof}, nil
 	}}
 }
 
-func killAll(r *testcluster.Rig, nodes []int) error {
+func killAll(r *testcluster.Cluster, nodes []int) error {
 	for _, i := range nodes {
 		if err := r.Kill(i); err != nil {
 			return err
@@ -190,7 +190,7 @@ func killAll(r *testcluster.Rig, nodes []int) error {
 
 // startAgain starts those of the nodes that are not running, without waiting until they are ready.
 // It fails if a node exited for an unexplained reason.
-func startAgain(r *testcluster.Rig, nodes []int) error {
+func startAgain(r *testcluster.Cluster, nodes []int) error {
 	for _, i := range nodes {
 		if r.Running(i) {
 			continue
@@ -206,12 +206,12 @@ func startAgain(r *testcluster.Rig, nodes []int) error {
 }
 
 // restart returns a Heal that starts nodes again.
-func restart(r *testcluster.Rig, nodes ...int) func(context.Context) error {
+func restart(r *testcluster.Cluster, nodes ...int) func(context.Context) error {
 	return func(context.Context) error { return startAgain(r, nodes) }
 }
 
 // onlyRestart is [notInjected] for a fault that has already killed nodes.
-func onlyRestart(r *testcluster.Rig, why string, nodes ...int) (Injury, error) {
+func onlyRestart(r *testcluster.Cluster, why string, nodes ...int) (ActiveFault, error) {
 	active, err := notInjected("%s", why)
 	active.Heal = restart(r, nodes...)
 	return active, err

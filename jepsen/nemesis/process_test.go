@@ -21,7 +21,7 @@ func TestLeaderFaults_NeedALeader(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	r := &testcluster.Rig{Cluster: localcluster.NewCluster(localcluster.Config{Nodes: nodes})}
+	r := &testcluster.Cluster{Cluster: localcluster.NewCluster(localcluster.Config{Nodes: nodes})}
 	for _, f := range All() {
 		if !strings.HasSuffix(f.Name, "-leader") {
 			continue

@@ -22,24 +22,24 @@ const progressDelay = 3 * time.Second
 // putBack replaces a node's files with an older copy. The node has then lost acknowledged entries,
 // so it must refuse to run, and a new node replaces it.
 func putBack() Fault {
-	return Fault{Name: "put-back-one", Disks: true, Inject: func(ctx context.Context, r *testcluster.Rig, rng *rand.Rand) (Injury, error) {
+	return Fault{Name: "put-back-one", Disks: true, Inject: func(ctx context.Context, r *testcluster.Cluster, rng *rand.Rand) (ActiveFault, error) {
 		i := exposed.choose(ctx, r, rng)[0]
 		if !r.Risk(i) {
 			return notInjected("another node has lost data, or may")
 		}
-		c := &staleCopy{rig: r, node: i, renewals: r.Renewals(i)}
+		c := &staleCopy{rig: r, node: i, renewals: r.Replacements(i)}
 		if err := r.Kill(i); err != nil {
-			return Injury{}, err
+			return ActiveFault{}, err
 		}
 		var err error
 		if c.files, err = r.Copy(i); errors.Is(err, fs.ErrNotExist) {
 			r.Safe(i)
 			return onlyRestart(r, "the node has no files yet", i)
 		} else if err != nil {
-			return Injury{}, err
+			return ActiveFault{}, err
 		}
 		proof := evidence(func() bool { return c.done }, "the copy was not put back")
-		return Injury{
+		return ActiveFault{
 			What: fmt.Sprintf("%s gets back its files of now", names([]int{i})), Heal: restart(r, i),
 			Finish: c.finish, Proof: proof, Outcome: func() string { return c.outcome },
 		}, nil
@@ -48,7 +48,7 @@ func putBack() Fault {
 
 // staleCopy is a node whose files were copied.
 type staleCopy struct {
-	rig      *testcluster.Rig
+	rig      *testcluster.Cluster
 	node     int
 	files    string
 	renewals int
@@ -60,15 +60,15 @@ func (c *staleCopy) finish(ctx context.Context) error {
 	r := c.rig
 	defer r.Safe(c.node)
 	defer func() { _ = os.RemoveAll(c.files) }()
-	if r.Renewals(c.node) != c.renewals {
+	if r.Replacements(c.node) != c.renewals {
 		c.outcome = "replaced before"
 		return nil
 	}
 	if r.Refuses(c.node) {
-		return r.Whole(ctx)
+		return r.RestoreMembership(ctx)
 	}
 	if err := r.Ready(ctx, c.node); err != nil {
-		return &testcluster.ShownError{What: names([]int{c.node}) + " does not serve again after a copy was made", Err: err}
+		return &testcluster.BehaviorError{What: names([]int{c.node}) + " does not serve again after a copy was made", Err: err}
 	}
 	first := lastIndex(ctx, r, c.node)
 	async.Sleep(ctx, progressDelay)
@@ -89,11 +89,11 @@ func (c *staleCopy) finish(ctx context.Context) error {
 			return err
 		}
 	case err != nil:
-		return &testcluster.ShownError{What: names([]int{c.node}) + " neither serves nor refuses an old copy of its files", Err: err}
+		return &testcluster.BehaviorError{What: names([]int{c.node}) + " neither serves nor refuses an old copy of its files", Err: err}
 	case grown:
-		return &testcluster.ShownError{What: names([]int{c.node}) + " has forgotten what it acknowledged, and votes"}
+		return &testcluster.BehaviorError{What: names([]int{c.node}) + " has forgotten what it acknowledged, and votes"}
 	default:
 		c.outcome = "nothing was forgotten"
 	}
-	return r.Whole(ctx)
+	return r.RestoreMembership(ctx)
 }

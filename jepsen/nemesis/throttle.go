@@ -32,7 +32,7 @@ const (
 
 // throttleDisks throttles the disks of all nodes. The nodes may lag, but none may exit.
 func throttleDisks() Fault {
-	return Fault{Name: "narrow-disk-all", Disks: true, Inject: func(_ context.Context, r *testcluster.Rig, _ *rand.Rand) (Injury, error) {
+	return Fault{Name: "narrow-disk-all", Disks: true, Inject: func(_ context.Context, r *testcluster.Cluster, _ *rand.Rand) (ActiveFault, error) {
 		until, before := time.Now().Add(narrowFor), uint64(0)
 		for _, d := range r.Disks {
 			before += d.Counts().SlowWrites
@@ -55,21 +55,21 @@ func throttleDisks() Fault {
 			}
 			return nil
 		}
-		return Injury{What: fmt.Sprintf("every disk writes %d KiB a second", narrowDisk>>10), Heal: heal, Proof: proof}, nil
+		return ActiveFault{What: fmt.Sprintf("every disk writes %d KiB a second", narrowDisk>>10), Heal: heal, Proof: proof}, nil
 	}}
 }
 
 // throttleLinks kills a node, and makes it catch up over throttled links.
 func throttleLinks() Fault {
-	return Fault{Name: "narrow-links-one", Network: true, Inject: func(ctx context.Context, r *testcluster.Rig, rng *rand.Rand) (Injury, error) {
+	return Fault{Name: "narrow-links-one", Network: true, Inject: func(ctx context.Context, r *testcluster.Cluster, rng *rand.Rand) (ActiveFault, error) {
 		i := one.choose(ctx, r, rng)[0]
 		if err := r.Kill(i); err != nil {
-			return Injury{}, err
+			return ActiveFault{}, err
 		}
 		links := around(i, r.Hosts())
 		var restore func()
 		heal := func(context.Context) error {
-			restore = r.Network.Spoil(links, faultnet.Quality{Rate: narrowLink})
+			restore = r.Network.Degrade(links, faultnet.Quality{Rate: narrowLink})
 			err := startAgain(r, []int{i})
 			if err != nil {
 				restore()
@@ -81,13 +81,13 @@ func throttleLinks() Fault {
 			return awaitCatchUp(ctx, r, i)
 		}
 		what := fmt.Sprintf("%s is down, and catches up over links of %d KiB a second", names([]int{i}), narrowLink>>10)
-		return Injury{What: what, Heal: heal, Finish: finish}, nil
+		return ActiveFault{What: what, Heal: heal, Finish: finish}, nil
 	}}
 }
 
 // awaitCatchUp waits until the log of node i has grown by followed entries, or has caught up with the
 // leader's.
-func awaitCatchUp(ctx context.Context, r *testcluster.Rig, i int) error {
+func awaitCatchUp(ctx context.Context, r *testcluster.Cluster, i int) error {
 	ctx, cancel := context.WithTimeout(ctx, followsWithin)
 	defer cancel()
 	first := uint64(0)
@@ -101,13 +101,13 @@ func awaitCatchUp(ctx context.Context, r *testcluster.Rig, i int) error {
 			return nil
 		}
 		if !async.Sleep(ctx, retryDelay) {
-			return &testcluster.ShownError{What: fmt.Sprintf("%s got %d entries over a narrow link in %s", names([]int{i}), last-first, followsWithin)}
+			return &testcluster.BehaviorError{What: fmt.Sprintf("%s got %d entries over a narrow link in %s", names([]int{i}), last-first, followsWithin)}
 		}
 	}
 }
 
 // lastIndex returns the last log index of node i, or 0 if the node has not opened its log.
-func lastIndex(ctx context.Context, r *testcluster.Rig, i int) uint64 {
+func lastIndex(ctx context.Context, r *testcluster.Cluster, i int) uint64 {
 	last, _ := r.Metric(ctx, i, "hawser_last_index") // 0 after an error
 	return uint64(last)
 }

@@ -19,7 +19,7 @@ import (
 // by one. That last step is irreversible: once no node is old, the cluster may raise its feature
 // level, and the old version then refuses to run.
 func upgrade() Fault {
-	return Fault{Name: "upgrade", Previous: true, Inject: func(ctx context.Context, r *testcluster.Rig, rng *rand.Rand) (Injury, error) {
+	return Fault{Name: "upgrade", Previous: true, Inject: func(ctx context.Context, r *testcluster.Cluster, rng *rand.Rand) (ActiveFault, error) {
 		program := r.Other()
 		switch {
 		case program == r.Previous:
@@ -36,7 +36,7 @@ func upgrade() Fault {
 				continue // another fault is affecting it; it upgrades later
 			}
 			if err := r.Switch(ctx, i, program); err != nil {
-				return Injury{}, err
+				return ActiveFault{}, err
 			}
 		}
 		finish := func(ctx context.Context) error {
@@ -69,14 +69,14 @@ func upgrade() Fault {
 			return nil
 		}
 		what := fmt.Sprintf("%s go on with %s, then back, then all", names(first), program)
-		return Injury{What: what, Heal: restart(r, order...), Finish: finish, Proof: proof}, nil
+		return ActiveFault{What: what, Heal: restart(r, order...), Finish: finish, Proof: proof}, nil
 	}}
 }
 
 // awaitFeatureLevel waits until the cluster has raised its feature level to the level that all nodes
 // support, because the new features are untested until then. It returns early if a node is
 // permanently down, which holds the level back until another fault replaces the node.
-func awaitFeatureLevel(ctx context.Context, r *testcluster.Rig) error {
+func awaitFeatureLevel(ctx context.Context, r *testcluster.Cluster) error {
 	for {
 		for i := range r.Size() {
 			if r.Refuses(i) {
@@ -94,14 +94,14 @@ func awaitFeatureLevel(ctx context.Context, r *testcluster.Rig) error {
 			return nil
 		}
 		if !async.Sleep(ctx, 200*time.Millisecond) {
-			return &testcluster.ShownError{What: fmt.Sprintf("all nodes know feature level %d, and the cluster stays at %d", known, s.FeatureLevel), Err: errors.Join(err, ctx.Err())}
+			return &testcluster.BehaviorError{What: fmt.Sprintf("all nodes know feature level %d, and the cluster stays at %d", known, s.FeatureLevel), Err: errors.Join(err, ctx.Err())}
 		}
 	}
 }
 
 // switchVersion restarts node i with program, unless it already runs that program, and waits until the
 // node serves.
-func switchVersion(ctx context.Context, r *testcluster.Rig, i int, program string) error {
+func switchVersion(ctx context.Context, r *testcluster.Cluster, i int, program string) error {
 	if r.Runs(i, program) {
 		return nil
 	}
@@ -109,7 +109,7 @@ func switchVersion(ctx context.Context, r *testcluster.Rig, i int, program strin
 		return err
 	}
 	if err := r.Ready(ctx, i); err != nil && !r.Refuses(i) {
-		return &testcluster.ShownError{What: fmt.Sprintf("%s does not serve with %s", names([]int{i}), program), Err: err}
+		return &testcluster.BehaviorError{What: fmt.Sprintf("%s does not serve with %s", names([]int{i}), program), Err: err}
 	}
 	return nil
 }

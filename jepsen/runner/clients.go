@@ -23,7 +23,7 @@ func watcherID(node int) int { return -1 - node }
 
 // Watch starts a watcher at every node, and waits until all watches are established. The caller
 // must call stop, even after an error.
-func (t *Trial) Watch(ctx context.Context) (stop func(), err error) {
+func (t *Runner) Watch(ctx context.Context) (stop func(), err error) {
 	ctx, cancel := context.WithCancel(ctx)
 	var group sync.WaitGroup
 	stop = func() { cancel(); group.Wait() }
@@ -42,7 +42,7 @@ func (t *Trial) Watch(ctx context.Context) (stop func(), err error) {
 			}
 		})
 		beginning, cancel := context.WithTimeout(ctx, RecoverTime)
-		_, err = w.Told(beginning, 0)
+		_, err = w.Deliveries(beginning, 0)
 		cancel()
 		if err != nil {
 			return stop, fmt.Errorf("watch %s: %w", name, err)
@@ -53,7 +53,7 @@ func (t *Trial) Watch(ctx context.Context) (stop func(), err error) {
 
 // Work runs the clients for duration while it calls faults, which must return when its context is
 // done and all faults are healed. The workloads then record their final state.
-func (t *Trial) Work(ctx context.Context, duration time.Duration, faults func(context.Context) error) error {
+func (t *Runner) Work(ctx context.Context, duration time.Duration, faults func(context.Context) error) error {
 	if err := t.prepare(ctx); err != nil {
 		return err
 	}
@@ -69,7 +69,7 @@ func (t *Trial) Work(ctx context.Context, duration time.Duration, faults func(co
 	return t.finish(ctx)
 }
 
-func (t *Trial) prepare(ctx context.Context) error {
+func (t *Runner) prepare(ctx context.Context) error {
 	all, err := t.Dial()
 	if err != nil {
 		return err
@@ -90,20 +90,20 @@ func (t *Trial) prepare(ctx context.Context) error {
 
 // Member returns the ID and the endpoints of a client of workload i. Every third client has a
 // single endpoint. The others have all nodes, plus the foreign node at a varying position.
-func (t *Trial) Member(i, turn int) (id int, endpoints []string) {
+func (t *Runner) Member(i, turn int) (id int, endpoints []string) {
 	endpoints = t.endpoints()
 	switch {
 	case turn%3 == 0:
 		endpoints = endpoints[(i+turn/3)%len(endpoints):][:1]
-	case t.Stranger != "":
-		endpoints = slices.Insert(endpoints, (i+turn)%(len(endpoints)+1), t.Stranger)
+	case t.ForeignNode != "":
+		endpoints = slices.Insert(endpoints, (i+turn)%(len(endpoints)+1), t.ForeignNode)
 	}
 	return 100*i + turn, endpoints
 }
 
-func (t *Trial) rng(id int) *rand.Rand { return rand.New(rand.NewPCG(t.Seed, uint64(id)+2)) }
+func (t *Runner) rng(id int) *rand.Rand { return rand.New(rand.NewPCG(t.Seed, uint64(id)+2)) }
 
-func (t *Trial) startClients(ctx context.Context, group *sync.WaitGroup) {
+func (t *Runner) startClients(ctx context.Context, group *sync.WaitGroup) {
 	start := func(w workload.Workload, id int, endpoints []string, work func(context.Context, int, *client.Client, *rand.Rand), more ...grpc.DialOption) {
 		group.Go(func() {
 			conn, err := workload.Dial(ctx, t.Recorder, t.Site, w, id, endpoints, more...)
@@ -117,7 +117,7 @@ func (t *Trial) startClients(ctx context.Context, group *sync.WaitGroup) {
 	}
 	for i, w := range t.Workloads {
 		step := 1
-		if _, together := w.(workload.Together); t.Crewed && !together {
+		if _, together := w.(workload.Together); t.ExternalClients && !together {
 			step = 2
 		}
 		for turn := 0; turn < t.Clients; turn += step {
@@ -140,7 +140,7 @@ func (t *Trial) startClients(ctx context.Context, group *sync.WaitGroup) {
 const httpClients = 2
 
 // startHTTP starts the HTTP clients, each with a different first node.
-func (t *Trial) startHTTP(ctx context.Context, group *sync.WaitGroup, w workload.OverHTTP, first int) {
+func (t *Runner) startHTTP(ctx context.Context, group *sync.WaitGroup, w workload.OverHTTP, first int) {
 	nodes := t.Cluster.Nodes()
 	for k := range httpClients {
 		var addresses []string

@@ -23,7 +23,7 @@ import (
 
 // Inspect reads the final state of each node and the events of each watcher, and waits for the
 // nodes to compare digests. Call it after Work, when all recording has stopped.
-func (t *Trial) Inspect(ctx context.Context) (err error) {
+func (t *Runner) Inspect(ctx context.Context) (err error) {
 	t.complete = true
 	if t.final, t.delivered, err = t.finalState(ctx, t.Recorder.Ended()); err != nil {
 		return err
@@ -39,11 +39,11 @@ func (t *Trial) Inspect(ctx context.Context) (err error) {
 }
 
 // finish waits until the cluster serves, and lets the workloads record their final state.
-func (t *Trial) finish(ctx context.Context) error {
+func (t *Runner) finish(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, RecoverTime)
 	defer cancel()
 	if err := t.Cluster.Ready(ctx); err != nil {
-		return &ShownError{What: "the cluster does not recover", Err: err}
+		return &BehaviorError{What: "the cluster does not recover", Err: err}
 	}
 	conn, err := t.Dial()
 	if err != nil {
@@ -62,15 +62,15 @@ func (t *Trial) finish(ctx context.Context) error {
 
 // finalState waits until the cluster serves. It returns the versions that each node lists, and the events
 // that each watcher has received.
-func (t *Trial) finalState(ctx context.Context, ops []history.Op) (check.Final, map[string][]check.Told, error) {
+func (t *Runner) finalState(ctx context.Context, ops []history.Op) (check.Final, map[string][]check.Delivery, error) {
 	ctx, cancel := context.WithTimeout(ctx, RecoverTime)
 	defer cancel()
 	last, err := t.awaitRecovery(ctx)
 	if err != nil {
-		return nil, nil, &ShownError{What: "the cluster does not recover", Err: err}
+		return nil, nil, &BehaviorError{What: "the cluster does not recover", Err: err}
 	}
 	t.last = last
-	final, delivered := check.Final{}, map[string][]check.Told{}
+	final, delivered := check.Final{}, map[string][]check.Delivery{}
 	for _, n := range t.Cluster.Nodes() {
 		node, err := workload.DialNode(t.Site, n.Client)
 		if err != nil {
@@ -85,8 +85,8 @@ func (t *Trial) finalState(ctx context.Context, ops []history.Op) (check.Final, 
 		}
 	}
 	for name, w := range t.watchers {
-		if delivered[name], err = w.Told(ctx, last); err != nil {
-			return nil, nil, &ShownError{What: "watcher " + name + " does not come to the end", Err: err}
+		if delivered[name], err = w.Deliveries(ctx, last); err != nil {
+			return nil, nil, &BehaviorError{What: "watcher " + name + " does not come to the end", Err: err}
 		}
 	}
 	return final, delivered, nil
@@ -94,7 +94,7 @@ func (t *Trial) finalState(ctx context.Context, ops []history.Op) (check.Final, 
 
 // awaitRecovery waits until all nodes are ready and all transactions are decided. It then saves once,
 // and returns the revision of that save.
-func (t *Trial) awaitRecovery(ctx context.Context) (hawser.Revision, error) {
+func (t *Runner) awaitRecovery(ctx context.Context) (hawser.Revision, error) {
 	if err := t.Cluster.Ready(ctx); err != nil {
 		return 0, err
 	}
@@ -131,7 +131,7 @@ func (t *Trial) awaitRecovery(ctx context.Context) (hawser.Revision, error) {
 }
 
 // checkContents checks that every node can serve the versions that it lists from its own storage.
-func (t *Trial) checkContents(ctx context.Context) (check.Verdict, error) {
+func (t *Runner) checkContents(ctx context.Context) (check.Verdict, error) {
 	ctx, cancel := context.WithTimeout(ctx, RecoverTime)
 	defer cancel()
 	nodes := t.Cluster.Nodes()
@@ -166,7 +166,7 @@ func (t *Trial) checkContents(ctx context.Context) (check.Verdict, error) {
 // log index. The digest covers the versions of agents and all other state, such as locks, inboxes,
 // journals and transactions. A node whose digest differs refuses writes, reports the mismatch, and
 // exits.
-func (t *Trial) checkDigests(ctx context.Context) (check.Verdict, error) {
+func (t *Runner) checkDigests(ctx context.Context) (check.Verdict, error) {
 	v := check.Verdict{Name: "digests are equal"}
 	ctx, cancel := context.WithTimeout(ctx, RecoverTime)
 	defer cancel()
@@ -183,7 +183,7 @@ func (t *Trial) checkDigests(ctx context.Context) (check.Verdict, error) {
 	// recorded.
 	for range 2 {
 		if err := t.awaitCheck(ctx, conn, newest); err != nil {
-			return v, &ShownError{What: "the digests of the nodes", Err: err}
+			return v, &BehaviorError{What: "the digests of the nodes", Err: err}
 		}
 		if newest, err = t.highest(ctx, "hawser_audited_index"); err != nil {
 			return v, err
@@ -204,7 +204,7 @@ func (t *Trial) checkDigests(ctx context.Context) (check.Verdict, error) {
 
 // awaitCheck waits until all nodes have applied a digest check at or after index. It keeps saving,
 // so that there are changes to compare.
-func (t *Trial) awaitCheck(ctx context.Context, conn *client.Client, index uint64) error {
+func (t *Runner) awaitCheck(ctx context.Context, conn *client.Client, index uint64) error {
 	for {
 		if _, err := conn.Agent("end").Save(ctx, []byte("and of the digests"), client.Overwrite()); err != nil {
 			return err
@@ -230,7 +230,7 @@ func (t *Trial) awaitCheck(ctx context.Context, conn *client.Client, index uint6
 }
 
 // highest returns the max value of a log index metric across all nodes.
-func (t *Trial) highest(ctx context.Context, metric string) (newest uint64, err error) {
+func (t *Runner) highest(ctx context.Context, metric string) (newest uint64, err error) {
 	for i := range t.Cluster.Nodes() {
 		at, err := t.Cluster.Metric(ctx, i, metric)
 		if err != nil {

@@ -36,8 +36,8 @@ type Cluster interface {
 // Node is a node's name and its addresses for clients. API is "" if the node has no HTTP API.
 type Node struct{ Name, Client, API string }
 
-// Trial is one run. Call Watch, Work, Inspect and Check in this order; after an error, only Check.
-type Trial struct {
+// Runner is one run. Call Watch, Work, Inspect and Check in this order; after an error, only Check.
+type Runner struct {
 	Seed     uint64
 	Cluster  Cluster
 	Recorder *history.Recorder
@@ -47,16 +47,16 @@ type Trial struct {
 	Workloads []workload.Workload
 	// Clients is the number of clients of each workload.
 	Clients int
-	// Crewed leaves every second client to the caller, except in workloads that are [workload.Together].
-	Crewed bool
+	// ExternalClients leaves every second client to the caller, except in workloads that are [workload.Together].
+	ExternalClients bool
 	// Samples is the max number of old versions to read from each node at the end. If it is 0, only
 	// time and size limit the reads.
 	Samples int
 	// Token authenticates HTTP clients. It is "" without access control.
 	Token string
-	// Stranger is the address of a node of a foreign cluster, which most clients have among their
+	// ForeignNode is the address of a node of a foreign cluster, which most clients have among their
 	// endpoints, or "".
-	Stranger string
+	ForeignNode string
 
 	watchers map[string]*workload.Watcher
 	// last is the revision that all watchers have reached.
@@ -65,18 +65,18 @@ type Trial struct {
 	// much of the subsequent inspection as succeeded.
 	complete  bool
 	final     check.Final
-	delivered map[string][]check.Told
+	delivered map[string][]check.Delivery
 	others    []check.Verdict
 }
 
 // Dial returns an administrator's client of the whole cluster.
-func (t *Trial) Dial() (*client.Client, error) { return t.dial(workload.Harness, t.endpoints()) }
+func (t *Runner) Dial() (*client.Client, error) { return t.dial(workload.Harness, t.endpoints()) }
 
-func (t *Trial) dial(id int, endpoints []string) (*client.Client, error) {
+func (t *Runner) dial(id int, endpoints []string) (*client.Client, error) {
 	return client.Dial(client.Config{Endpoints: endpoints, Instance: workload.Instance(), Files: t.Site.Files, DialOptions: t.Site.Through(id)})
 }
 
-func (t *Trial) endpoints() (all []string) {
+func (t *Runner) endpoints() (all []string) {
 	for _, n := range t.Cluster.Nodes() {
 		all = append(all, n.Client)
 	}
@@ -85,7 +85,7 @@ func (t *Trial) endpoints() (all []string) {
 
 // Check runs the checkers on the history. damaged lists the intervals in which files were damaged.
 // If the run did not complete, Check returns only the verdicts that need no final state.
-func (t *Trial) Check(ops []history.Op, damaged []check.Span) []check.Verdict {
+func (t *Runner) Check(ops []history.Op, damaged []check.Span) []check.Verdict {
 	verdicts := []check.Verdict{check.Revisions(ops), check.Times(ops, t.Recorder.Began()), check.Corrupt(ops, damaged)}
 	if !t.complete {
 		verdicts = append(verdicts, check.Linearizable(of("register", ops), workload.SearchTime))
@@ -108,7 +108,7 @@ func (t *Trial) Check(ops []history.Op, damaged []check.Span) []check.Verdict {
 }
 
 // has reports whether one of these workloads runs.
-func (t *Trial) has(names ...string) bool {
+func (t *Runner) has(names ...string) bool {
 	return slices.ContainsFunc(t.Workloads, func(w workload.Workload) bool { return slices.Contains(names, w.Name()) })
 }
 
@@ -117,16 +117,16 @@ func of(name string, ops []history.Op) []history.Op {
 	return slices.DeleteFunc(slices.Clone(ops), func(op history.Op) bool { return !strings.HasPrefix(op.Agent, name+"/") })
 }
 
-// ShownError is a violation seen in the cluster's own behavior instead of in a client's history:
+// BehaviorError is a violation seen in the cluster's own behavior instead of in a client's history:
 // the cluster does not recover, a node neither serves nor refuses to run, or a node keeps running
 // when it must stop.
-type ShownError struct {
+type BehaviorError struct {
 	What string
 	Err  error // may be nil
 }
 
 // Error implements error.
-func (e *ShownError) Error() string {
+func (e *BehaviorError) Error() string {
 	if e.Err == nil {
 		return e.What
 	}
@@ -134,4 +134,4 @@ func (e *ShownError) Error() string {
 }
 
 // Unwrap returns the cause.
-func (e *ShownError) Unwrap() error { return e.Err }
+func (e *BehaviorError) Unwrap() error { return e.Err }

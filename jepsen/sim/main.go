@@ -82,7 +82,7 @@ func parse(args []string) (*options, error) {
 	flags.IntVar(&o.seeds, "seeds", 1, "how many seeds to run, one after the other; with -mutants, at most for each")
 	flags.DurationVar(&o.duration, "duration", time.Minute, "virtual time of work and faults for each seed")
 	flags.IntVar(&o.pace, "pace", world.DefaultPace, "clients pause so many times as long as in jepsen; 1 is the full load")
-	flags.IntVar(&o.drift, "drift", -1, fmt.Sprintf("monotonic clocks are up to so many percent slow; with -1 each seed draws 0 or %d", world.MostDrift))
+	flags.IntVar(&o.drift, "drift", -1, fmt.Sprintf("monotonic clocks are up to so many percent slow; with -1 each seed draws 0 or %d", world.MaxDrift))
 	flags.Func("workloads", "separated by commas (default: two for each seed): "+strings.Join(world.Workloads(), ", "), o.setWorkloads)
 	flags.Func("faults", "none, or faults such as cut-leader@12.5s+3s, or kinds to draw from, separated by commas (default: some for each seed): "+
 		strings.Join(world.Kinds(), ", "), o.setFaults)

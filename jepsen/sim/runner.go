@@ -126,7 +126,7 @@ func (r *runner) run(ctx context.Context, plan world.Plan) (o outcome, err error
 		return o, json.Unmarshal(result.Bytes(), &o.Result)
 	}
 	words := crashPattern.Find(log.Bytes())
-	if o.cpu > world.MostTime(plan)-time.Second {
+	if o.cpu > world.MaxCPUTime(plan)-time.Second {
 		words = fmt.Appendf(nil, "the run does not end within %s of processor time: repeat it, and send it SIGQUIT to see where it is", o.cpu)
 	}
 	if words == nil {

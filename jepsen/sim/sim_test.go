@@ -85,7 +85,7 @@ func TestWorlds(t *testing.T) {
 	})
 	t.Run("leases are safe up to the drift that they allow, and not beyond", func(t *testing.T) {
 		const flags = "-seed 1 -seeds 8 -parallel 1 -shrink 0 -duration 20s -workloads leases -faults unplug-clients -drift "
-		if err := explore(t.Context(), ordered(t, flags+fmt.Sprint(world.MostDrift)), r.run, t.Output()); err != nil {
+		if err := explore(t.Context(), ordered(t, flags+fmt.Sprint(world.MaxDrift)), r.run, t.Output()); err != nil {
 			t.Error(err)
 		}
 		var out bytes.Buffer

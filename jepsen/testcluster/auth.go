@@ -22,7 +22,7 @@ const administrator = "jepsen"
 
 // createCerts creates a CA and one certificate for all nodes. It returns the server arguments that
 // enable TLS and client certificates.
-func (r *Rig) createCerts(ctx context.Context, nodes []localcluster.Node) (args []string, err error) {
+func (r *Cluster) createCerts(ctx context.Context, nodes []localcluster.Node) (args []string, err error) {
 	in := func(name string) string { return filepath.Join(r.dir, name) }
 	hosts := make([]string, len(nodes))
 	for i, n := range nodes {
@@ -37,7 +37,7 @@ func (r *Rig) createCerts(ctx context.Context, nodes []localcluster.Node) (args 
 }
 
 // enableAuth makes the harness an administrator, and switches access control on.
-func (r *Rig) enableAuth(ctx context.Context) error {
+func (r *Cluster) enableAuth(ctx context.Context) error {
 	conn, err := r.Dial(client.Config{})
 	if err != nil {
 		return err
@@ -65,7 +65,7 @@ func (r *Rig) enableAuth(ctx context.Context) error {
 }
 
 // Dial returns an administrator's client. Endpoints default to the whole cluster.
-func (r *Rig) Dial(cfg client.Config) (*client.Client, error) {
+func (r *Cluster) Dial(cfg client.Config) (*client.Client, error) {
 	if cfg.Endpoints == nil {
 		cfg.Endpoints = r.Endpoints()
 	}

@@ -13,7 +13,7 @@ import (
 
 // startForeign starts a foreign single-node cluster, whose address clients have among their
 // endpoints. It simulates a machine that has taken over the address of a former node.
-func (r *Rig) startForeign(ctx context.Context, cfg Config, args []string) error {
+func (r *Cluster) startForeign(ctx context.Context, cfg Config, args []string) error {
 	dir := filepath.Join(cfg.Dir, "stranger")
 	nodes, err := localcluster.PlanFree(dir, 1)
 	if err != nil {
@@ -27,11 +27,11 @@ func (r *Rig) startForeign(ctx context.Context, cfg Config, args []string) error
 	return r.foreign.StartAll()
 }
 
-// Stranger returns the client address of the foreign cluster's node.
-func (r *Rig) Stranger() string { return r.foreign.Endpoints()[0] }
+// ForeignNode returns the client address of the foreign cluster's node.
+func (r *Cluster) ForeignNode() string { return r.foreign.Endpoints()[0] }
 
 // stopForeign stops the foreign cluster. No fault targets it, so it must still be running.
-func (r *Rig) stopForeign(ctx context.Context) error {
+func (r *Cluster) stopForeign(ctx context.Context) error {
 	if r.foreign == nil || r.foreign.Process(0) == nil {
 		return nil
 	}

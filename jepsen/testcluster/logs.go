@@ -18,7 +18,7 @@ var panicked = []byte("call panicked")
 
 // Panics searches the full logs of all nodes for calls that panicked. It returns the matches and
 // the number of logs.
-func (r *Rig) Panics() (found []string, logs int, err error) {
+func (r *Cluster) Panics() (found []string, logs int, err error) {
 	var errs []error
 	for _, node := range r.Nodes() {
 		lines, err := linesWith(node.Log, panicked)

@@ -27,17 +27,17 @@ const (
 
 // Risk reserves nodes for a fault that may destroy their data, until Safe is called. It returns
 // false if that would put more than a minority at risk.
-func (r *Rig) Risk(nodes ...int) bool { return r.slots.risk(nodes) }
+func (r *Cluster) Risk(nodes ...int) bool { return r.slots.risk(nodes) }
 
 // Safe releases a reservation made by Risk.
-func (r *Rig) Safe(nodes ...int) { r.slots.safe(nodes) }
+func (r *Cluster) Safe(nodes ...int) { r.slots.safe(nodes) }
 
 // AtRisk returns a node reserved by Risk, or -1.
-func (r *Rig) AtRisk() int { return r.slots.atRisk() }
+func (r *Cluster) AtRisk() int { return r.slots.atRisk() }
 
 // Damaged records that a file of node i is damaged. The node may refuse to run until sound is
 // called or the node is replaced.
-func (r *Rig) Damaged(i int) (sound func()) {
+func (r *Cluster) Damaged(i int) (sound func()) {
 	var renewed, at int
 	r.slots.change(i, func(p *slot) {
 		p.damaged, renewed = p.damaged+1, p.renewed
@@ -56,7 +56,7 @@ func (r *Rig) Damaged(i int) (sound func()) {
 
 // Damages returns the intervals in which files were damaged. Open intervals end at the current
 // time.
-func (r *Rig) Damages() []Damage {
+func (r *Cluster) Damages() []Damage {
 	r.slots.mu.Lock()
 	defer r.slots.mu.Unlock()
 	list := slices.Clone(r.slots.damages)
@@ -68,25 +68,25 @@ func (r *Rig) Damages() []Damage {
 	return list
 }
 
-// Renewals returns the number of nodes that have started in slot i with an empty disk.
-func (r *Rig) Renewals(i int) int { return r.slots.get(i).renewed }
+// Replacements returns the number of nodes that have started in slot i with an empty disk.
+func (r *Cluster) Replacements(i int) int { return r.slots.get(i).renewed }
 
 // Removing records that node i is about to be removed, so it may exit.
-func (r *Rig) Removing(i int) { r.slots.change(i, func(p *slot) { p.removed = true }) }
+func (r *Cluster) Removing(i int) { r.slots.change(i, func(p *slot) { p.removed = true }) }
 
 // Refuses reports whether node i has exited and refuses to run with its files, for a reason that a
 // fault explains.
-func (r *Rig) Refuses(i int) bool {
+func (r *Cluster) Refuses(i int) bool {
 	p := r.Process(i)
 	return p != nil && !r.Running(i) && r.slots.get(i).refusesWith(p.ExitCode())
 }
 
 // ID returns the ID of the last known voter in slot i.
-func (r *Rig) ID(i int) string { return r.slots.get(i).id }
+func (r *Cluster) ID(i int) string { return r.slots.get(i).id }
 
-// Renew kills node i and starts a new node with an empty disk in its slot. The new node joins the
+// Replace kills node i and starts a new node with an empty disk in its slot. The new node joins the
 // cluster as a standby by itself.
-func (r *Rig) Renew(i int) error {
+func (r *Cluster) Replace(i int) error {
 	if err := r.clear(i); err != nil {
 		return err
 	}
@@ -95,7 +95,7 @@ func (r *Rig) Renew(i int) error {
 }
 
 // clear kills node i and moves its files aside. It deletes the files of the slot's previous node.
-func (r *Rig) clear(i int) error {
+func (r *Cluster) clear(i int) error {
 	if err := r.Kill(i); err != nil {
 		return err
 	}
@@ -118,9 +118,9 @@ func (r *Rig) clear(i int) error {
 	return nil
 }
 
-// Whole restores the original membership: the nodes in the first Size slots become voters, and all
+// RestoreMembership restores the original membership: the nodes in the first Size slots become voters, and all
 // other members are removed. It replaces nodes that refuse to run. No fault may be active.
-func (r *Rig) Whole(ctx context.Context) error {
+func (r *Cluster) RestoreMembership(ctx context.Context) error {
 	conn, err := r.Dial(client.Config{RequestTimeout: 2 * time.Second})
 	if err != nil {
 		return err
@@ -135,20 +135,20 @@ func (r *Rig) Whole(ctx context.Context) error {
 			break
 		}
 		if !async.Sleep(ctx, retryDelay) {
-			return &ShownError{What: "the cluster is not whole again", Err: open}
+			return &BehaviorError{What: "the cluster is not whole again", Err: open}
 		}
 	}
 	return r.stopSpare(ctx)
 }
 
 // fillSlots ensures that a node runs in every slot that should have one.
-func (r *Rig) fillSlots() error {
+func (r *Cluster) fillSlots() error {
 	if err := r.Revive(); err != nil {
 		return err
 	}
 	for i := range r.Size() {
 		if r.Refuses(i) {
-			if err := r.Renew(i); err != nil {
+			if err := r.Replace(i); err != nil {
 				return err
 			}
 		}
@@ -158,7 +158,7 @@ func (r *Rig) fillSlots() error {
 
 // reconcile makes the next membership change for Whole. It returns an error that describes the
 // remaining work, or nil if there is none.
-func (r *Rig) reconcile(ctx context.Context, cluster *client.Cluster) error {
+func (r *Cluster) reconcile(ctx context.Context, cluster *client.Cluster) error {
 	ids, err := r.identify(ctx)
 	if err != nil {
 		return err
@@ -193,7 +193,7 @@ func (r *Rig) reconcile(ctx context.Context, cluster *client.Cluster) error {
 }
 
 // recordIDs fetches and records the IDs of the nodes.
-func (r *Rig) recordIDs(ctx context.Context) error {
+func (r *Cluster) recordIDs(ctx context.Context) error {
 	ids, err := r.identify(ctx)
 	for i, id := range ids {
 		r.slots.change(i, func(p *slot) { p.id = id })
@@ -202,7 +202,7 @@ func (r *Rig) recordIDs(ctx context.Context) error {
 }
 
 // identify fetches the IDs of the nodes in the first Size slots.
-func (r *Rig) identify(ctx context.Context) ([]string, error) {
+func (r *Cluster) identify(ctx context.Context) ([]string, error) {
 	ids := make([]string, r.Size())
 	for i := range ids {
 		s, err := r.Status(ctx, i)
@@ -215,7 +215,7 @@ func (r *Rig) identify(ctx context.Context) ([]string, error) {
 }
 
 // Status fetches the status directly from node i.
-func (r *Rig) Status(ctx context.Context, i int) (client.Status, error) {
+func (r *Cluster) Status(ctx context.Context, i int) (client.Status, error) {
 	ctx, cancel := context.WithTimeout(ctx, 2*time.Second)
 	defer cancel()
 	node := r.Nodes()[i]
@@ -233,7 +233,7 @@ func (r *Rig) Status(ctx context.Context, i int) (client.Status, error) {
 
 // stopSpare empties the spare slot. If its node was removed from the cluster, stopSpare waits for the
 // node to exit by itself.
-func (r *Rig) stopSpare(ctx context.Context) error {
+func (r *Cluster) stopSpare(ctx context.Context) error {
 	i := r.Spare()
 	if r.slots.isEmpty(i) {
 		return nil
@@ -255,26 +255,26 @@ func (r *Rig) stopSpare(ctx context.Context) error {
 	}
 }
 
-// Below returns the backing path of a file of node i.
-func (r *Rig) Below(i int, path string) string {
+// BackingPath returns the backing path of a file of node i.
+func (r *Cluster) BackingPath(i int, path string) string {
 	if r.WithoutDisks != "" {
 		return path
 	}
-	return r.Disks[i].Below(path)
+	return r.Disks[i].BackingPath(path)
 }
 
-// Changed makes a change to a backing file visible to node i.
-func (r *Rig) Changed(i int, path string) {
+// Invalidate makes a change to a backing file visible to node i.
+func (r *Cluster) Invalidate(i int, path string) {
 	if r.WithoutDisks == "" {
-		r.Disks[i].Changed(path)
+		r.Disks[i].Invalidate(path)
 	}
 }
 
 // Copy copies the files of a stopped node, and returns the directory of the copy, which the caller
 // must remove. The error matches fs.ErrNotExist if the node has no files.
-func (r *Rig) Copy(i int) (string, error) {
+func (r *Cluster) Copy(i int) (string, error) {
 	node := r.Nodes()[i]
-	from := r.Below(i, node.Dir)
+	from := r.BackingPath(i, node.Dir)
 	if _, err := os.Stat(from); err != nil {
 		return "", err
 	}
@@ -286,11 +286,11 @@ func (r *Rig) Copy(i int) (string, error) {
 }
 
 // PutBack kills a node and replaces its files with an older copy, like restoring a virtual machine.
-func (r *Rig) PutBack(i int, from string) error {
+func (r *Cluster) PutBack(i int, from string) error {
 	if err := r.clear(i); err != nil {
 		return err
 	}
-	return copyFiles(filepath.Join(from, "files"), r.Below(i, r.Nodes()[i].Dir))
+	return copyFiles(filepath.Join(from, "files"), r.BackingPath(i, r.Nodes()[i].Dir))
 }
 
 func copyFiles(from, to string) error {

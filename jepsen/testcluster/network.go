@@ -14,7 +14,7 @@ import (
 
 // join plans the nodes' addresses in network namespaces, or on loopback if namespaces are
 // unavailable.
-func (r *Rig) join(cfg Config, plan *localcluster.Config) (err error) {
+func (r *Cluster) join(cfg Config, plan *localcluster.Config) (err error) {
 	r.Joined = "namespaces"
 	if err = r.joinByNamespaces(cfg, plan); err == nil {
 		return nil
@@ -25,7 +25,7 @@ func (r *Rig) join(cfg Config, plan *localcluster.Config) (err error) {
 	return err
 }
 
-func (r *Rig) joinByNamespaces(cfg Config, plan *localcluster.Config) error {
+func (r *Cluster) joinByNamespaces(cfg Config, plan *localcluster.Config) error {
 	l, err := faultnet.New(cfg.Nodes+1, cfg.Seed)
 	if err != nil {
 		return err
@@ -34,7 +34,7 @@ func (r *Rig) joinByNamespaces(cfg Config, plan *localcluster.Config) error {
 	for i := range hosts {
 		hosts[i] = l.Address(i)
 	}
-	r.Network, plan.Nodes, plan.Within = l, localcluster.PlanHosts(cfg.Dir, hosts), l.Within
+	r.Network, plan.Nodes, plan.Wrapper = l, localcluster.PlanHosts(cfg.Dir, hosts), l.Within
 	return nil
 }
 
@@ -49,7 +49,7 @@ const addresses = 4
 
 // Move assigns new peer ports to node i, starting with its next run. It returns false on loopback,
 // where each node has a fixed address.
-func (r *Rig) Move(i int) bool {
+func (r *Cluster) Move(i int) bool {
 	if r.Network == nil {
 		return false
 	}

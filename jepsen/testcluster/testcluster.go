@@ -47,9 +47,9 @@ type Config struct {
 	Log    *slog.Logger
 }
 
-// Rig is a running cluster of Size nodes, with a spare slot for one more. It is safe for concurrent
+// Cluster is a running cluster of Size nodes, with a spare slot for one more. It is safe for concurrent
 // use.
-type Rig struct {
+type Cluster struct {
 	*localcluster.Cluster
 
 	// Network connects the nodes and this process, which is host Hosts(). It is nil if the nodes
@@ -60,8 +60,8 @@ type Rig struct {
 	// gives the reason.
 	Disks        []*faultfs.Disk
 	WithoutDisks string
-	// Crews holds the client processes. The caller starts, assigns and stops them.
-	Crews []*clientproc.Crew
+	// ClientProcesses holds the client processes. The caller starts, assigns and stops them.
+	ClientProcesses []*clientproc.Group
 	// Resource is the process of the fenced resource. The caller starts, assigns and stops it.
 	Resource *clientproc.Resource
 	// WithoutClocks is the reason that the nodes' clocks cannot be set, or "".
@@ -88,22 +88,22 @@ const (
 )
 
 // Start starts a cluster and waits until it is ready. The caller closes it.
-func Start(ctx context.Context, cfg Config) (*Rig, error) {
-	r := &Rig{}
+func Start(ctx context.Context, cfg Config) (*Cluster, error) {
+	r := &Cluster{}
 	if err := r.start(ctx, cfg); err != nil {
 		return nil, errors.Join(err, r.Close(ctx))
 	}
 	return r, nil
 }
 
-func (r *Rig) start(ctx context.Context, cfg Config) error {
+func (r *Cluster) start(ctx context.Context, cfg Config) error {
 	r.dir, r.program, r.Previous = cfg.Dir, cfg.Program, cfg.Previous
 	sweep(cfg.Log)
 	secret := filepath.Join(cfg.Dir, "secret")
 	if err := r.command(ctx, "secret", "generate", "-f", secret); err != nil {
 		return err
 	}
-	plan := localcluster.Config{Path: cmp.Or(cfg.Previous, cfg.Program), Founders: cfg.Nodes, SecretFile: secret, Args: []string{"--insecure", "--log-level", "debug"}}
+	plan := localcluster.Config{Path: cmp.Or(cfg.Previous, cfg.Program), BootstrapNodes: cfg.Nodes, SecretFile: secret, Args: []string{"--insecure", "--log-level", "debug"}}
 	if err := r.join(cfg, &plan); err != nil {
 		return err
 	}
@@ -136,14 +136,14 @@ func (r *Rig) start(ctx context.Context, cfg Config) error {
 			return err
 		}
 	}
-	if _, err := faultclock.Take(r.Process(0).PID()); err != nil {
+	if _, err := faultclock.Attach(r.Process(0).PID()); err != nil {
 		r.WithoutClocks = err.Error()
 	}
 	return nil
 }
 
 // command runs a command of the program under test.
-func (r *Rig) command(ctx context.Context, args ...string) error {
+func (r *Cluster) command(ctx context.Context, args ...string) error {
 	if out, err := exec.CommandContext(ctx, r.program, args...).CombinedOutput(); err != nil {
 		return fmt.Errorf("hawser %s: %w: %s", strings.Join(args, " "), err, out)
 	}
@@ -162,7 +162,7 @@ func sweep(log *slog.Logger) {
 
 // mount gives a faultfs disk to every node, or to none if the machine does not support that. It
 // fails only if it cannot unmount a disk that it mounted.
-func (r *Rig) mount(cfg Config, nodes []localcluster.Node) error {
+func (r *Cluster) mount(cfg Config, nodes []localcluster.Node) error {
 	for i := range nodes {
 		d, err := faultfs.Mount(nodes[i].Dir)
 		if err != nil {
@@ -180,7 +180,7 @@ func (r *Rig) mount(cfg Config, nodes []localcluster.Node) error {
 	return nil
 }
 
-func (r *Rig) unmount() error {
+func (r *Cluster) unmount() error {
 	var errs []error
 	for _, d := range r.Disks {
 		errs = append(errs, d.Close())
@@ -189,16 +189,16 @@ func (r *Rig) unmount() error {
 }
 
 // Size returns the intended number of nodes.
-func (r *Rig) Size() int { return len(r.Endpoints()) }
+func (r *Cluster) Size() int { return len(r.Endpoints()) }
 
 // Spare returns the index of the spare slot.
-func (r *Rig) Spare() int { return r.Size() }
+func (r *Cluster) Spare() int { return r.Size() }
 
 // Hosts returns the number of network hosts available to nodes.
-func (r *Rig) Hosts() int { return len(r.Nodes()) }
+func (r *Cluster) Hosts() int { return len(r.Nodes()) }
 
 // Leader returns the index of a node that claims to be the leader, or -1.
-func (r *Rig) Leader(ctx context.Context) int {
+func (r *Cluster) Leader(ctx context.Context) int {
 	for i := range r.Nodes() {
 		if value, err := r.Metric(ctx, i, "hawser_leader"); err == nil && value == 1 {
 			return i
@@ -208,15 +208,15 @@ func (r *Rig) Leader(ctx context.Context) int {
 }
 
 // Metric asks a node for one of its metrics.
-func (r *Rig) Metric(ctx context.Context, i int, name string) (float64, error) {
+func (r *Cluster) Metric(ctx context.Context, i int, name string) (float64, error) {
 	return runner.Metric(ctx, http.DefaultClient, r.Nodes()[i].HTTP, name)
 }
 
 // Running reports whether the current process of node i is running.
-func (r *Rig) Running(i int) bool { return r.Process(i).Running() }
+func (r *Cluster) Running(i int) bool { return r.Process(i).Running() }
 
 // Start starts node i, unless its slot should be empty.
-func (r *Rig) Start(i int) error {
+func (r *Cluster) Start(i int) error {
 	if r.slots.isEmpty(i) {
 		return nil
 	}
@@ -230,7 +230,7 @@ func (r *Rig) Start(i int) error {
 
 // Revive restarts every node that has exited, like a supervisor, except those that refuse to run.
 // It returns an error for an exit that no fault explains.
-func (r *Rig) Revive() error {
+func (r *Cluster) Revive() error {
 	for i := range r.Nodes() {
 		if r.Process(i) == nil || r.Running(i) {
 			continue
@@ -250,7 +250,7 @@ func (r *Rig) Revive() error {
 
 // Explain returns an error if node i exited by itself for a reason other than a disk fault, damaged
 // files or its removal.
-func (r *Rig) Explain(i int) error {
+func (r *Cluster) Explain(i int) error {
 	p := r.Process(i)
 	code := p.ExitCode()
 	panicked := strings.Contains(p.Tail(maxTail), "panicked")
@@ -264,7 +264,7 @@ func (r *Rig) Explain(i int) error {
 		return nil
 	}
 	node := r.Nodes()[i]
-	return &EndedError{Node: node.Name, Code: code, Reason: halt.Reason(code).String(), Panicked: panicked, Log: node.Log}
+	return &ExitError{Node: node.Name, Code: code, Reason: halt.Reason(code).String(), Panicked: panicked, Log: node.Log}
 }
 
 const (
@@ -288,11 +288,11 @@ func explains(began, ended faultfs.Counts, code int) bool {
 	return false
 }
 
-// ShownError is a violation seen in the cluster's own behavior.
-type ShownError = runner.ShownError
+// BehaviorError is a violation seen in the cluster's own behavior.
+type BehaviorError = runner.BehaviorError
 
-// EndedError reports a node exit that no fault explains.
-type EndedError struct {
+// ExitError reports a node exit that no fault explains.
+type ExitError struct {
 	Node     string
 	Code     int
 	Reason   string
@@ -301,7 +301,7 @@ type EndedError struct {
 }
 
 // Error implements error.
-func (e *EndedError) Error() string {
+func (e *ExitError) Error() string {
 	s := fmt.Sprintf("node %s ended with code %d (%s)", e.Node, e.Code, e.Reason)
 	if e.Panicked {
 		s += ", by a panic"
@@ -312,7 +312,7 @@ func (e *EndedError) Error() string {
 // Kill sends SIGKILL to node i and waits for it to exit. It first releases hung syncs, which would
 // block the exit. If the node has already exited, Kill calls Explain, because no later caller
 // would.
-func (r *Rig) Kill(i int) (err error) {
+func (r *Cluster) Kill(i int) (err error) {
 	if r.Disks != nil {
 		r.Disks[i].Release()
 	}
@@ -327,13 +327,13 @@ func (r *Rig) Kill(i int) (err error) {
 }
 
 // Stuck reports whether node i cannot exit by itself because it is paused or its disk hangs.
-func (r *Rig) Stuck(i int) bool {
+func (r *Cluster) Stuck(i int) bool {
 	return r.Paused(i) || r.Disks != nil && r.Disks[i].Hangs()
 }
 
 // Pause stops node i, and waits until the kernel reports it as stopped. Pauses nest: each needs a
 // matching Resume. A failed Pause has no effect.
-func (r *Rig) Pause(i int) error {
+func (r *Cluster) Pause(i int) error {
 	p := r.Process(i)
 	r.slots.change(i, func(at *slot) {
 		if at.stops++; at.stops == 1 {
@@ -351,7 +351,7 @@ func (r *Rig) Pause(i int) error {
 const longPause = 2 * time.Second
 
 // Begun returns the times at which node i started, or resumed after a long pause.
-func (r *Rig) Begun(i int) []time.Time { return slices.Clone(r.slots.get(i).begun) }
+func (r *Cluster) Begun(i int) []time.Time { return slices.Clone(r.slots.get(i).begun) }
 
 // Freeze sends SIGSTOP to p, and waits until the kernel reports it as stopped.
 func Freeze(p *localcluster.Process) error {
@@ -368,10 +368,10 @@ func Freeze(p *localcluster.Process) error {
 }
 
 // Paused reports whether the process of node i is stopped.
-func (r *Rig) Paused(i int) bool { return isStopped(r.Process(i).PID()) }
+func (r *Cluster) Paused(i int) bool { return isStopped(r.Process(i).PID()) }
 
 // Resume undoes one Pause. The process continues after the last one.
-func (r *Rig) Resume(i int) (err error) {
+func (r *Cluster) Resume(i int) (err error) {
 	r.slots.change(i, func(at *slot) { // under the lock, to exclude a concurrent Pause
 		if at.stops == 1 {
 			if stood := time.Since(at.since); stood > longPause {
@@ -393,7 +393,7 @@ func isStopped(pid int) bool {
 
 // Close stops all nodes and removes the network, even if ctx is done. It returns an error for any
 // unexplained node exit, before or during Close.
-func (r *Rig) Close(ctx context.Context) error {
+func (r *Cluster) Close(ctx context.Context) error {
 	var errs []error
 	for _, d := range r.Disks {
 		d.Set(faultfs.Faults{})
@@ -409,7 +409,7 @@ func (r *Rig) Close(ctx context.Context) error {
 }
 
 // stopAll stops all nodes, including paused ones, and calls Explain for each.
-func (r *Rig) stopAll(ctx context.Context) error {
+func (r *Cluster) stopAll(ctx context.Context) error {
 	var errs []error
 	var running []int
 	for i := range r.Nodes() {

@@ -18,14 +18,14 @@ import (
 )
 
 // startScript starts a cluster whose only node is a shell script.
-func startScript(t *testing.T, script string) *Rig {
+func startScript(t *testing.T, script string) *Cluster {
 	t.Helper()
 	nodes, err := localcluster.PlanFree(t.TempDir(), 1)
 	if err != nil {
 		t.Fatal(err)
 	}
 	within := func(int) []string { return []string{"sh", "-c", script} }
-	r := &Rig{Cluster: localcluster.NewCluster(localcluster.Config{Path: "hawser", Nodes: nodes, Within: within}), slots: newSlotTable(1, 1)}
+	r := &Cluster{Cluster: localcluster.NewCluster(localcluster.Config{Path: "hawser", Nodes: nodes, Wrapper: within}), slots: newSlotTable(1, 1)}
 	if err := r.Start(0); err != nil {
 		t.Fatal(err)
 	}
@@ -81,7 +81,7 @@ func TestCluster_CloseChecksEveryExit(t *testing.T) {
 			<-r.Process(0).Done()
 		}
 		err := r.Close(t.Context())
-		if _, ended := errors.AsType[*EndedError](err); ended == test.want || (err == nil) != test.want {
+		if _, ended := errors.AsType[*ExitError](err); ended == test.want || (err == nil) != test.want {
 			t.Errorf("%s: %v", test.name, err)
 		}
 	}
@@ -91,7 +91,7 @@ func TestCluster_CloseChecksEveryExit(t *testing.T) {
 func TestCluster_KillReportsEarlierExit(t *testing.T) {
 	r := startScript(t, "exit 2")
 	<-r.Process(0).Done()
-	if _, ended := errors.AsType[*EndedError](r.Kill(0)); !ended {
+	if _, ended := errors.AsType[*ExitError](r.Kill(0)); !ended {
 		t.Error("nobody hears of it")
 	}
 }
@@ -139,7 +139,7 @@ func TestCluster_DisksForAllOrNone(t *testing.T) {
 	if err := os.WriteFile(nodes[1].Dir, nil, 0o600); err != nil {
 		t.Fatal(err)
 	}
-	r, was := &Rig{}, nodes[0].Dir
+	r, was := &Cluster{}, nodes[0].Dir
 	if err := r.mount(Config{Log: slog.New(slog.DiscardHandler)}, nodes); err != nil {
 		t.Fatal(err)
 	}
@@ -157,7 +157,7 @@ func TestCluster_FindsPanickedCalls(t *testing.T) {
 	if err := os.WriteFile(log, []byte(text), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	r := &Rig{Cluster: localcluster.NewCluster(localcluster.Config{Nodes: []localcluster.Node{{Name: "n1", Log: log}, {Name: "n2", Log: filepath.Join(dir, "none")}}})}
+	r := &Cluster{Cluster: localcluster.NewCluster(localcluster.Config{Nodes: []localcluster.Node{{Name: "n1", Log: log}, {Name: "n2", Log: filepath.Join(dir, "none")}}})}
 	found, logs, err := r.Panics()
 	if len(found) != 2 || logs != 1 || err != nil {
 		t.Errorf("%q in %d logs, %v", found, logs, err)

@@ -11,7 +11,7 @@ import (
 
 // Other returns the executable that the cluster is not running: the version under test or the
 // previous version.
-func (r *Rig) Other() string {
+func (r *Cluster) Other() string {
 	r.slots.mu.Lock()
 	defer r.slots.mu.Unlock()
 	if r.slots.runsPrevious {
@@ -21,7 +21,7 @@ func (r *Rig) Other() string {
 }
 
 // Settle records that all nodes have switched to program.
-func (r *Rig) Settle(program string) {
+func (r *Cluster) Settle(program string) {
 	r.slots.mu.Lock()
 	defer r.slots.mu.Unlock()
 	r.slots.runsPrevious = program == r.Previous
@@ -31,7 +31,7 @@ func (r *Rig) Settle(program string) {
 }
 
 // Switch stops a node gracefully, if it runs, and starts it with another program.
-func (r *Rig) Switch(ctx context.Context, i int, program string) error {
+func (r *Cluster) Switch(ctx context.Context, i int, program string) error {
 	if r.Running(i) {
 		if err := r.Process(i).Stop(ctx); err != nil {
 			return fmt.Errorf("node %s goes over to %s: %w", r.Nodes()[i].Name, program, err)
@@ -45,7 +45,7 @@ func (r *Rig) Switch(ctx context.Context, i int, program string) error {
 }
 
 // Runs reports whether the process of node i is running program, according to /proc.
-func (r *Rig) Runs(i int, program string) bool {
+func (r *Cluster) Runs(i int, program string) bool {
 	if !r.Running(i) {
 		return false
 	}

@@ -171,7 +171,7 @@ func (e *Effects) RunHTTP(ctx context.Context, id int, api *httpclient.Client, r
 		name, owned := e.choose(rng)
 		if owned {
 			e.holdHTTP(ctx, id, api, name, rng)
-		} else if a := api.Agent(name); a.Look(ctx) == nil {
+		} else if a := api.Agent(name); a.Fetch(ctx) == nil {
 			e.runHTTP(ctx, id, a, rng)
 		}
 		pause(ctx, rng, 100*time.Millisecond)

@@ -65,7 +65,7 @@ func (l *Locks) write(ctx context.Context, id int, name string, fence hawser.Fen
 	defer l.recorder.End(op)
 	ctx, cancel := context.WithTimeout(ctx, callTime)
 	defer cancel()
-	switch err := l.resource.Write(ctx, fencedresource.Writing{Client: id, Lock: name, Value: op.Value, Fence: fence}); {
+	switch err := l.resource.Write(ctx, fencedresource.WriteRequest{Client: id, Lock: name, Value: op.Value, Fence: fence}); {
 	case err == nil:
 		op.Outcome = history.OK
 	case errors.Is(err, hawser.ErrFenced):

@@ -24,7 +24,7 @@ type Watcher struct {
 	recorder *history.Recorder
 
 	mu        sync.Mutex
-	delivered []check.Told
+	delivered []check.Delivery
 	cursor    hawser.Cursor // zero until the watch has begun
 }
 
@@ -68,7 +68,7 @@ func (w *Watcher) take(b client.Batch) {
 	for _, e := range b.Events {
 		switch e.Kind { //nolint:exhaustive // the others are of no interest here
 		case hawser.EventVersionSaved:
-			w.delivered = append(w.delivered, check.Told{Revision: uint64(e.Revision), Agent: e.Name.Name, Number: e.Number})
+			w.delivered = append(w.delivered, check.Delivery{Revision: uint64(e.Revision), Agent: e.Name.Name, Number: e.Number})
 		case hawser.EventClaimGranted, hawser.EventLockGranted:
 			w.record(history.Granted, e)
 		case hawser.EventClaimEnded, hawser.EventLockEnded:
@@ -86,9 +86,9 @@ func (w *Watcher) record(kind history.Kind, e hawser.Event) {
 	})
 }
 
-// Told waits until the watch has started and reached the revision upTo, and returns the version
+// Deliveries waits until the watch has started and reached the revision upTo, and returns the version
 // events received.
-func (w *Watcher) Told(ctx context.Context, upTo hawser.Revision) ([]check.Told, error) {
+func (w *Watcher) Deliveries(ctx context.Context, upTo hawser.Revision) ([]check.Delivery, error) {
 	for {
 		w.mu.Lock()
 		received, at := w.delivered, w.cursor

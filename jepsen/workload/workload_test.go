@@ -103,7 +103,7 @@ func watch(t *testing.T, w *workload.Watcher) {
 			t.Error(err)
 		}
 	})
-	if _, err := w.Told(t.Context(), 0); err != nil {
+	if _, err := w.Deliveries(t.Context(), 0); err != nil {
 		t.Fatal(err)
 	}
 }
@@ -155,7 +155,7 @@ func end(
 	}
 	last, err := conn.Agent("end").Save(ctx, []byte("of the run"), client.Overwrite())
 	errs = append(errs, err)
-	_, err = watcher.Told(ctx, last.Revision)
+	_, err = watcher.Deliveries(ctx, last.Revision)
 	errs = append(errs, err)
 	ops, err := recorder.Close()
 	errs = append(errs, err)

@@ -40,7 +40,7 @@ func startHawser(ctx context.Context, o options, dir string) (store, error) {
 	}
 	cfg := localcluster.Config{Path: program, Nodes: plan, SecretFile: secret}
 	if o.tracer.strace != "" {
-		cfg.Within = func(i int) []string { return o.tracer.begin(plan[i].Name) }
+		cfg.Wrapper = func(i int) []string { return o.tracer.begin(plan[i].Name) }
 	}
 	cluster := localcluster.NewCluster(cfg)
 	if err := cluster.StartAll(); err != nil {

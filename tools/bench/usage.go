@@ -51,7 +51,7 @@ func usageOf(roots []*localcluster.Process, t tracer) (u usage, err error) {
 			if err != nil {
 				return u, err
 			}
-			u.nodes += p.Computed
+			u.nodes += p.CPUTime
 			u.written += written
 		}
 	}

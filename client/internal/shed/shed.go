@@ -12,8 +12,8 @@ import (
 // Variable is the environment variable that holds the number of requests.
 const Variable = "HAWSER_SHED"
 
-// Most is the maximum number of times that the load is halved.
-const Most = 10
+// MaxLevel is the maximum number of times that the load is halved.
+const MaxLevel = 10
 
 // Level returns the number of times that this process should halve its load.
 func Level() int {
@@ -21,5 +21,5 @@ func Level() int {
 	if err != nil {
 		return 0
 	}
-	return min(max(n, 0), Most)
+	return min(max(n, 0), MaxLevel)
 }

@@ -43,8 +43,8 @@ func shouldRetry(err error) bool {
 	return slices.ContainsFunc(causes(err), func(cause error) bool { return headerOf(cause).Get("X-Should-Retry") == "true" })
 }
 
-// Says reports whether an error message indicates that a service is unavailable or overloaded.
-func Says(text string) bool {
+// IsOutageText reports whether an error message indicates that a service is unavailable or overloaded.
+func IsOutageText(text string) bool {
 	if code := statusIn(text); code != 0 {
 		return BusyStatus(code)
 	}

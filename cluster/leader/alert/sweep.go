@@ -49,7 +49,7 @@ func (s *sweep) step(ctx context.Context, v *fsm.View, now time.Time, p *flowcon
 		var more []hawser.AgentID
 		more, s.from, err = v.MaySignal(s.from, sweepBatchSize)
 		ids, s.inAgents = append(ids, more...), s.from != nil
-		if rest := p.Rest(sweepPauseFactor * time.Since(began)); s.inAgents && rest > 0 && !async.Sleep(ctx, rest) {
+		if rest := p.Pause(sweepPauseFactor * time.Since(began)); s.inAgents && rest > 0 && !async.Sleep(ctx, rest) {
 			return nil, ctx.Err()
 		}
 	}

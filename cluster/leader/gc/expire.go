@@ -104,10 +104,10 @@ func (j *Janitor) expire(ctx context.Context) bool {
 			sessions, err = v.ExpiredSessions(now, hawser.MaxPage)
 		}
 		if err == nil {
-			tombstones, err = v.Tombs(now.Add(-tombstoneTTL), hawser.MaxPage)
+			tombstones, err = v.Tombstones(now.Add(-tombstoneTTL), hawser.MaxPage)
 		}
 		if err == nil {
-			trashed, err = v.Graves(trashCutoff, hawser.MaxPage)
+			trashed, err = v.Trashed(trashCutoff, hawser.MaxPage)
 		}
 		return err
 	})
@@ -122,12 +122,12 @@ func (j *Janitor) expire(ctx context.Context) bool {
 		}
 	}
 	for chunk := range slices.Chunk(trashed, tombstoneBatchSize) {
-		if !j.submit(ctx, &history.Bury{Agents: chunk, Before: trashCutoff.UnixNano()}) {
+		if !j.submit(ctx, &history.EmptyTrash{Agents: chunk, Before: trashCutoff.UnixNano()}) {
 			return false
 		}
 	}
 	for chunk := range slices.Chunk(tombstones, tombstoneBatchSize) {
-		if !j.submit(ctx, &history.PruneTombs{Agents: chunk, Before: now.Add(-tombstoneTTL).UnixNano()}) {
+		if !j.submit(ctx, &history.PruneTombstones{Agents: chunk, Before: now.Add(-tombstoneTTL).UnixNano()}) {
 			return false
 		}
 	}

@@ -130,13 +130,13 @@ func (m *fakeMachine) submit(ctx context.Context, c fsm.Command) (fsm.Result, er
 		})
 	case *fsm.TrimEvents:
 		m.events -= min(m.events, 400_000, uint64(c.Before))
-	case *history.Bury:
+	case *history.EmptyTrash:
 		for _, id := range c.Agents {
 			if m.trash[id].UnixNano() < c.Before {
 				delete(m.trash, id)
 			}
 		}
-	case *history.PruneTombs:
+	case *history.PruneTombstones:
 		m.tombs = slices.DeleteFunc(m.tombs, func(id hawser.AgentID) bool { return slices.Contains(c.Agents, id) })
 	}
 	return fsm.Result{}, nil
@@ -286,7 +286,7 @@ func (v fakeView) Uploads(limit int) (list []history.Upload, _ error) {
 
 func (v fakeView) ExpiredSessions(time.Time, int) ([]inbox.SessionRef, error) { return nil, nil }
 
-func (v fakeView) Graves(before time.Time, _ int) (list []hawser.AgentID, _ error) {
+func (v fakeView) Trashed(before time.Time, _ int) (list []hawser.AgentID, _ error) {
 	v.locked(func(m *fakeMachine) {
 		for id, at := range m.trash {
 			if at.Before(before) {
@@ -297,7 +297,7 @@ func (v fakeView) Graves(before time.Time, _ int) (list []hawser.AgentID, _ erro
 	return list, nil
 }
 
-func (v fakeView) Tombs(_ time.Time, limit int) (list []hawser.AgentID, _ error) {
+func (v fakeView) Tombstones(_ time.Time, limit int) (list []hawser.AgentID, _ error) {
 	v.locked(func(m *fakeMachine) {
 		m.tombstoneScans++
 		list = slices.Clone(m.tombs[:min(limit, len(m.tombs))])

@@ -35,8 +35,8 @@ type view interface {
 	Erase(e history.Erasure) (c *history.Erase, parts [][]byte, err error)
 	Materialise(id hawser.AgentID, number uint64) (hawser.Version, []byte, error)
 	Uploads(limit int) ([]history.Upload, error)
-	Graves(before time.Time, limit int) ([]hawser.AgentID, error)
-	Tombs(before time.Time, limit int) ([]hawser.AgentID, error)
+	Trashed(before time.Time, limit int) ([]hawser.AgentID, error)
+	Tombstones(before time.Time, limit int) ([]hawser.AgentID, error)
 	ExpiredSessions(now time.Time, limit int) ([]inbox.SessionRef, error)
 	EventsToTrim(keep uint64, before time.Time) (hawser.Revision, error)
 	Close() error

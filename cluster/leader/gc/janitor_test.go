@@ -297,7 +297,7 @@ func TestJanitor_Expires(t *testing.T) {
 				t.Errorf("uploads %v", m.uploads)
 			}
 		})
-		for _, c := range of[*history.PruneTombs](m) {
+		for _, c := range of[*history.PruneTombstones](m) {
 			if age := time.Since(time.Unix(0, c.Before)); age < tombstoneTTL {
 				t.Errorf("tombs of %s ago are removed", age)
 			}

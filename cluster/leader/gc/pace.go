@@ -60,5 +60,5 @@ func (p *pace) observe(d time.Duration) (pause time.Duration) {
 	} else {
 		p.batchSize = min(p.batchSize+batchSizeStep, maxBatchSize*p.speedup)
 	}
-	return min(max(max(pauseFactor*d, p.pacer.Rest(d))/time.Duration(p.speedup), minPause), maxPause)
+	return min(max(max(pauseFactor*d, p.pacer.Pause(d))/time.Duration(p.speedup), minPause), maxPause)
 }

@@ -85,8 +85,8 @@ type order struct {
 // New returns an empty Manager.
 func New(cfg Config) *Manager { return &Manager{cfg: cfg, wake: make(chan struct{}, 1)} }
 
-// Note records reports from live leases. It does nothing unless the node leads.
-func (m *Manager) Note(reports []Report) {
+// Record records reports from live leases. It does nothing unless the node leads.
+func (m *Manager) Record(reports []Report) {
 	for ; len(reports) > lockBatchSize; reports = reports[lockBatchSize:] {
 		m.note(reports[:lockBatchSize])
 	}

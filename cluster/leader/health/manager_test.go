@@ -161,7 +161,7 @@ func (m *Manager) each(results string, f func(problem string) []Report) {
 		if c == 'x' {
 			problem = "broken"
 		}
-		m.Note(f(problem))
+		m.Record(f(problem))
 		time.Sleep(time.Second)
 	}
 }
@@ -425,7 +425,7 @@ func TestManager_IgnoresUnrelatedLeases(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		m, f := start(t)
 		f.own("a", "passive")
-		m.Note([]Report{report("a", ""), waits("a", "passive", ""), waits("a", "stranger", ""), report("nobody's", "")})
+		m.Record([]Report{report("a", ""), waits("a", "passive", ""), waits("a", "stranger", ""), report("nobody's", "")})
 		if n := len(m.Agent(agentOf("a"))); n != 2 || len(m.Agent(agentOf("nobody's"))) != 0 {
 			t.Errorf("%d instances", n)
 		}
@@ -444,7 +444,7 @@ func TestManager_Lists(t *testing.T) {
 		m, f := start(t)
 		for _, name := range []string{"crew/b", "crew/a", "crewman", "other"} {
 			f.own(name, "passive")
-			m.Note([]Report{waits(name, "passive", ""), report(name, "broken")})
+			m.Record([]Report{waits(name, "passive", ""), report(name, "broken")})
 		}
 		var names []string
 		for _, h := range m.List("default", "crew", "crew/a", 10) {

@@ -47,8 +47,8 @@ type cachedForest struct {
 	count  uint64
 }
 
-// Judge returns a verdict for each set, and the command that stores the sets.
-func (f *Forests) Judge(view *stored.Tx, agent hawser.AgentID, sets []map[string]float64) ([]hawser.MetricVerdict, *metric.Observe, error) {
+// Evaluate returns a verdict for each set, and the command that stores the sets.
+func (f *Forests) Evaluate(view *stored.Tx, agent hawser.AgentID, sets []map[string]float64) ([]hawser.MetricVerdict, *metric.Observe, error) {
 	forest, err := f.forestFor(view, agent)
 	if err != nil {
 		return nil, nil, err
@@ -57,7 +57,7 @@ func (f *Forests) Judge(view *stored.Tx, agent hawser.AgentID, sets []map[string
 	for i, set := range sets {
 		var v iforest.Verdict
 		if forest != nil {
-			v = forest.Judge(iforest.AppendVector(nil, forest.Metrics(), set))
+			v = forest.Evaluate(iforest.AppendVector(nil, forest.Metrics(), set))
 		}
 		verdicts[i] = hawser.MetricVerdict{Judged: forest != nil, Odd: v.Why()}
 		if v.Anomaly && severity(v) >= c.Far {
@@ -165,7 +165,7 @@ func extremes(sets []metric.Set) func(metric.Set) bool {
 // detectAnomalousMetrics detects an agent that reported an anomalous set of metrics within the last hour.
 func detectAnomalousMetrics(h History) (hawser.Finding, bool) {
 	s := &h.Metrics
-	if !s.IsOdd(h.Now.UnixNano()) {
+	if !s.IsAnomalous(h.Now.UnixNano()) {
 		return hawser.Finding{}, false
 	}
 	what := s.Why

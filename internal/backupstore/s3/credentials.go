@@ -48,7 +48,7 @@ func (s keySource) read() (keys, error) {
 	if err := config.CheckPath(s.file); err != nil {
 		return keys{}, fmt.Errorf("credentials file: %w", err)
 	}
-	f, err := os.Open(config.InHome(s.file))
+	f, err := os.Open(config.ExpandHome(s.file))
 	if err != nil {
 		return keys{}, fmt.Errorf("no credentials for the bucket: neither AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY are set, nor is there a file: %w", err)
 	}

@@ -48,9 +48,9 @@ func ApplyInto(dst, base, delta []byte, limit int64) ([]byte, error) {
 	return out, nil
 }
 
-// Gives reports whether applying delta to base yields target. It compares in place and allocates
+// Produces reports whether applying delta to base yields target. It compares in place and allocates
 // only the literals.
-func Gives(base, delta, target []byte) bool {
+func Produces(base, delta, target []byte) bool {
 	h, err := parseAndCheck(delta, int64(len(base)), int64(len(target)))
 	if err != nil || h.Size != int64(len(target)) {
 		return false

@@ -53,7 +53,7 @@ func roundTrip(tb testing.TB, base, target []byte) []byte {
 	if size, err := Check(d, int64(len(base)), int64(len(target))); err != nil || size != int64(len(target)) {
 		tb.Fatalf("check: %d, %v", size, err)
 	}
-	if !Gives(base, d, target) || len(target) > 0 && (Gives(base, d, target[1:]) || Gives(base, d, join(target[:len(target)-1], []byte{target[len(target)-1] + 1}))) {
+	if !Produces(base, d, target) || len(target) > 0 && (Produces(base, d, target[1:]) || Produces(base, d, join(target[:len(target)-1], []byte{target[len(target)-1] + 1}))) {
 		tb.Fatalf("%d to %d bytes: Gives finds it wrong, or right for another target", len(base), len(target))
 	}
 	if info, err := Inspect(d); err != nil || info != (Info{int64(len(base)), int64(len(target))}) {

@@ -95,7 +95,7 @@ func EncodeDelta(base, target []byte) (Content, bool) {
 	if !ok {
 		return Content{}, false
 	}
-	if !delta.Gives(base, d, target) {
+	if !delta.Produces(base, d, target) {
 		return Content{}, false
 	}
 	return Content{Kind: Delta, Encoding: Raw, Size: uint64(len(d)), CRC32C: Checksum(d), Data: d}, true
@@ -105,7 +105,7 @@ func EncodeDelta(base, target []byte) (Content, bool) {
 // be as long as target. Errors match hawser.ErrInternal.
 func Difference(base, target []byte) (Content, error) {
 	d := delta.Encode(base, target)
-	if !delta.Gives(base, d, target) {
+	if !delta.Produces(base, d, target) {
 		return Content{}, fmt.Errorf("a delta of %d bytes does not give the state back: %w", len(d), hawser.ErrInternal)
 	}
 	return Content{Kind: Delta, Encoding: Raw, Size: uint64(len(d)), CRC32C: Checksum(d), Data: d}, nil

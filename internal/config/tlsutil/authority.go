@@ -23,8 +23,8 @@ import (
 // backdate is subtracted from a certificate's start time, to tolerate slow clocks.
 const backdate = time.Hour
 
-// Made is a generated certificate and its key, both in PEM form.
-type Made struct {
+// Issued is a generated certificate and its key, both in PEM form.
+type Issued struct {
 	Certificate, Key []byte
 	Ends             time.Time
 }
@@ -36,7 +36,7 @@ type Authority struct {
 }
 
 // NewAuthority creates a self-signed CA certificate with the given name and lifetime.
-func NewAuthority(name string, valid time.Duration) (Made, error) {
+func NewAuthority(name string, valid time.Duration) (Issued, error) {
 	template := &x509.Certificate{
 		Subject: pkix.Name{CommonName: name}, IsCA: true, BasicConstraintsValid: true, MaxPathLenZero: true,
 		KeyUsage: x509.KeyUsageCertSign | x509.KeyUsageCRLSign,
@@ -59,7 +59,7 @@ func OpenAuthority(certFile, keyFile string) (*Authority, error) {
 
 // Node issues a certificate for the named node that is valid for the given host names and IP
 // addresses. It always includes localhost and the loopback addresses.
-func (a *Authority) Node(name string, hosts []string, valid time.Duration) (Made, error) {
+func (a *Authority) Node(name string, hosts []string, valid time.Duration) (Issued, error) {
 	template := &x509.Certificate{
 		Subject: pkix.Name{CommonName: name}, URIs: []*url.URL{{Scheme: "hawser", Opaque: "node/" + name}},
 		KeyUsage: x509.KeyUsageDigitalSignature, ExtKeyUsage: []x509.ExtKeyUsage{x509.ExtKeyUsageServerAuth, x509.ExtKeyUsageClientAuth},
@@ -76,51 +76,51 @@ func (a *Authority) Node(name string, hosts []string, valid time.Duration) (Made
 }
 
 // Client issues a client certificate for the identity name.
-func (a *Authority) Client(name string, valid time.Duration) (Made, error) {
+func (a *Authority) Client(name string, valid time.Duration) (Issued, error) {
 	if err := auth.CheckIdentity(name); err != nil {
-		return Made{}, err
+		return Issued{}, err
 	}
 	made, err := sign(&x509.Certificate{
 		Subject: pkix.Name{CommonName: name}, URIs: []*url.URL{{Scheme: "hawser", Opaque: "client/" + name}},
 		KeyUsage: x509.KeyUsageDigitalSignature, ExtKeyUsage: []x509.ExtKeyUsage{x509.ExtKeyUsageClientAuth},
 	}, valid, a)
 	if err != nil {
-		return Made{}, err
+		return Issued{}, err
 	}
 	block, _ := pem.Decode(made.Certificate)
 	if c, err := x509.ParseCertificate(block.Bytes); err != nil || auth.CertificateName(c) != name {
-		return Made{}, fmt.Errorf("%q cannot stand in a certificate; take letters, digits and . _ - @ / alone", name)
+		return Issued{}, fmt.Errorf("%q cannot stand in a certificate; take letters, digits and . _ - @ / alone", name)
 	}
 	return made, nil
 }
 
 // sign generates a key and a certificate from template, signed by the authority by, or self-signed
 // if by is nil.
-func sign(template *x509.Certificate, valid time.Duration, by *Authority) (Made, error) {
+func sign(template *x509.Certificate, valid time.Duration, by *Authority) (Issued, error) {
 	now := time.Now()
 	template.NotBefore, template.NotAfter = now.Add(-backdate), now.Add(valid)
 	if by != nil && template.NotAfter.After(by.certificate.NotAfter) {
 		template.NotAfter = by.certificate.NotAfter
 	}
 	if !template.NotAfter.After(now) {
-		return Made{}, errors.New("the certificate would have ended already; make a new authority first")
+		return Issued{}, errors.New("the certificate would have ended already; make a new authority first")
 	}
 	key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
 	if err != nil {
-		return Made{}, fmt.Errorf("make a key: %w", err)
+		return Issued{}, fmt.Errorf("make a key: %w", err)
 	}
 	if by == nil {
 		by = &Authority{template, key}
 	}
 	der, err := x509.CreateCertificate(rand.Reader, template, by.certificate, key.Public(), by.key)
 	if err != nil {
-		return Made{}, fmt.Errorf("make a certificate: %w", err)
+		return Issued{}, fmt.Errorf("make a certificate: %w", err)
 	}
 	secret, err := x509.MarshalPKCS8PrivateKey(key)
 	if err != nil {
-		return Made{}, fmt.Errorf("make a key: %w", err)
+		return Issued{}, fmt.Errorf("make a key: %w", err)
 	}
-	return Made{
+	return Issued{
 		Certificate: pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: der}),
 		Key:         pem.EncodeToMemory(&pem.Block{Type: "PRIVATE KEY", Bytes: secret}),
 		Ends:        template.NotAfter,

@@ -111,7 +111,7 @@ func Certificates(path string) ([]*x509.Certificate, error) {
 
 // Trust returns a client TLS configuration that trusts the certificates in file, or the system
 // roots if file is "system". It returns nil, meaning no TLS, if file is empty. The path is expanded
-// by [config.InHome].
+// by [config.ExpandHome].
 func Trust(file string) (*tls.Config, error) {
 	switch file {
 	case "":
@@ -119,7 +119,7 @@ func Trust(file string) (*tls.Config, error) {
 	case "system":
 		return &tls.Config{MinVersion: tls.VersionTLS12}, nil
 	}
-	pool, err := Pool(config.InHome(file))
+	pool, err := Pool(config.ExpandHome(file))
 	if err != nil {
 		return nil, err
 	}

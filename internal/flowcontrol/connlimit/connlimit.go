@@ -39,11 +39,11 @@ const (
 	pollInterval = 2 * time.Millisecond
 )
 
-// Room is a listener with a limited number of connections. Create one with [New].
-type Room struct {
+// Listener is a listener with a limited number of connections. Create one with [New].
+type Listener struct {
 	net.Listener
 	maxConns       int
-	slots, streams *flowcontrol.Places
+	slots, streams *flowcontrol.FairSemaphore
 	// isCrowded is set while a new connection waits for capacity.
 	isCrowded, isClosed atomic.Bool
 	began               time.Time
@@ -53,11 +53,11 @@ type Room struct {
 }
 
 // New wraps l to allow at most limit open connections, plus one that is waiting.
-func New(l net.Listener, limit int) *Room {
+func New(l net.Listener, limit int) *Listener {
 	limit = max(limit, 3)
 	slots := limit - eighth(limit, 32)
-	return &Room{
-		Listener: l, maxConns: limit, slots: flowcontrol.NewPlaces(slots, 7), streams: flowcontrol.NewPlaces(slots-eighth(slots, 64), 3),
+	return &Listener{
+		Listener: l, maxConns: limit, slots: flowcontrol.NewFairSemaphore(slots, 7), streams: flowcontrol.NewFairSemaphore(slots-eighth(slots, 64), 3),
 		began: time.Now(), open: map[*conn]struct{}{},
 	}
 }
@@ -65,11 +65,11 @@ func New(l net.Listener, limit int) *Room {
 // eighth returns n/8, clamped to the range 1 to limit.
 func eighth(n, limit int) int { return min(max(n/8, 1), limit) }
 
-// conn is a connection of a [Room]. Its remote address points back to it, so that it can be found
+// conn is a connection of a [Listener]. Its remote address points back to it, so that it can be found
 // through any wrapper.
 type conn struct {
 	net.Conn
-	listener *Room
+	listener *Listener
 	// safeUntil is a time.Duration relative to the listener's creation.
 	safeUntil atomic.Int64
 }
@@ -94,7 +94,7 @@ func (c *conn) Close() error {
 func (c *conn) keep(d time.Duration) { c.safeUntil.Store(int64(time.Since(c.listener.began) + d)) }
 
 // Accept implements net.Listener. At the limit, it waits until it can evict a connection.
-func (r *Room) Accept() (net.Conn, error) {
+func (r *Listener) Accept() (net.Conn, error) {
 	raw, err := r.Listener.Accept()
 	if err != nil {
 		return nil, err
@@ -113,14 +113,14 @@ func (r *Room) Accept() (net.Conn, error) {
 }
 
 // Close implements net.Listener.
-func (r *Room) Close() error {
+func (r *Listener) Close() error {
 	r.isClosed.Store(true)
 	return r.Listener.Close()
 }
 
 // add registers c and reports whether there was capacity. At the limit, it evicts the connection
 // that has been unprotected longest.
-func (r *Room) add(c *conn) bool {
+func (r *Listener) add(c *conn) bool {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if len(r.open) >= r.maxConns {
@@ -187,9 +187,9 @@ type Caller struct {
 	// Identity is empty while access control is off.
 	Identity string
 	IsAdmin  bool
-	// Refusal is the authentication error. It is nil if the caller is authenticated or needs no
+	// AuthErr is the authentication error. It is nil if the caller is authenticated or needs no
 	// identity.
-	Refusal error
+	AuthErr error
 }
 
 type callerKey struct{}
@@ -219,19 +219,19 @@ var (
 // that waits for events. The error matches hawser.ErrOverloaded if the caller has used its share.
 //
 // An unauthenticated caller gets no slot. Enter buffers its body first, so that a slow sender holds
-// no resources, and returns [Caller.Refusal] if the body is too large. A request that did not
-// arrive through a [Room] is always admitted.
+// no resources, and returns [Caller.AuthErr] if the body is too large. A request that did not
+// arrive through a [Listener] is always admitted.
 func Enter(w http.ResponseWriter, r *http.Request, isStream bool) (leave func(), err error) {
 	c, ok := r.Context().Value(connKey{}).(*conn)
 	who := CallerOf(r.Context())
 	switch {
 	case !ok:
 		return func() {}, nil
-	case who.Refusal != nil:
+	case who.AuthErr != nil:
 		body, err := io.ReadAll(io.LimitReader(r.Body, maxUnauthenticatedBody+1))
 		if err != nil || len(body) > maxUnauthenticatedBody {
 			_, _ = io.Copy(io.Discard, r.Body) // many clients read the response only after sending the whole body
-			return nil, who.Refusal
+			return nil, who.AuthErr
 		}
 		r.Body = io.NopCloser(bytes.NewReader(body))
 		return func() {}, nil
@@ -248,8 +248,8 @@ func Enter(w http.ResponseWriter, r *http.Request, isStream bool) (leave func(),
 
 // acquire takes the slots that a request needs. It waits briefly for a free slot, because most
 // requests are short.
-func (r *Room) acquire(who Caller, isStream bool) (release func(), err error) {
-	if isStream && !r.streams.Take(who.Identity, 1) {
+func (r *Listener) acquire(who Caller, isStream bool) (release func(), err error) {
+	if isStream && !r.streams.TryAcquire(who.Identity, 1) {
 		return nil, errStreams
 	}
 	endStream := func() {
@@ -257,7 +257,7 @@ func (r *Room) acquire(who Caller, isStream bool) (release func(), err error) {
 			r.streams.Release(who.Identity, 1)
 		}
 	}
-	for began := time.Now(); !r.slots.Take(who.Identity, 1); time.Sleep(pollInterval) {
+	for began := time.Now(); !r.slots.TryAcquire(who.Identity, 1); time.Sleep(pollInterval) {
 		if who.IsAdmin && !isStream {
 			return func() {}, nil
 		}

@@ -33,7 +33,7 @@ func serve(t *testing.T) (address string) {
 		}
 		who := Caller{Identity: identity, IsAdmin: identity == "root"}
 		if identity == "stranger" {
-			who = Caller{Refusal: hawser.ErrUnauthenticated}
+			who = Caller{AuthErr: hawser.ErrUnauthenticated}
 		}
 		leave, err := Enter(w, r.WithContext(WithCaller(r.Context(), who)), kind == "stream")
 		if err != nil {

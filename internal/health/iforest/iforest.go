@@ -100,10 +100,10 @@ func Train(cfg Config, vectors []float64, number uint64) *Forest {
 // Metrics returns the metric names in vector order. The caller must not modify them.
 func (f *Forest) Metrics() []string { return f.names }
 
-// Judge evaluates a vector, which must have at least one value per metric. A NaN is a missing value
+// Evaluate evaluates a vector, which must have at least one value per metric. A NaN is a missing value
 // and is replaced by the median. A vector with a value far outside the training range is always an
 // anomaly.
-func (f *Forest) Judge(vector []float64) Verdict {
+func (f *Forest) Evaluate(vector []float64) Verdict {
 	if slices.ContainsFunc(vector, math.IsNaN) {
 		vector = slices.Clone(vector)
 		for i, median := range f.medians {

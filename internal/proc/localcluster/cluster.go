@@ -23,19 +23,19 @@ type Config struct {
 	Path string
 	// Nodes is the layout of the nodes, from [Plan] or [PlanFree].
 	Nodes []Node
-	// Founders is the number of leading nodes that bootstrap the cluster. The others join when they
+	// BootstrapNodes is the number of leading nodes that bootstrap the cluster. The others join when they
 	// are started individually. Zero means all.
-	Founders int
+	BootstrapNodes int
 	// SecretFile holds the cluster secret.
 	SecretFile string
 	// Args are added to every node's arguments.
 	Args []string
 	// Env is the environment of the nodes; nil inherits.
 	Env []string
-	// Within returns a wrapper command for node i, such as nsenter, to which the node's command
+	// Wrapper returns a wrapper command for node i, such as nsenter, to which the node's command
 	// line is appended. The wrapper must exec the node, so that signals reach it. Nil runs nodes
 	// directly.
-	Within func(i int) []string
+	Wrapper func(i int) []string
 }
 
 // Cluster is a local cluster. Its methods may be called from any goroutine.
@@ -49,14 +49,14 @@ type Cluster struct {
 
 // NewCluster returns a cluster without starting any node.
 func NewCluster(cfg Config) *Cluster {
-	if cfg.Founders == 0 {
-		cfg.Founders = len(cfg.Nodes)
+	if cfg.BootstrapNodes == 0 {
+		cfg.BootstrapNodes = len(cfg.Nodes)
 	}
 	paths := slices.Repeat([]string{cfg.Path}, len(cfg.Nodes))
 	return &Cluster{cfg: cfg, paths: paths, processes: make([]*Process, len(cfg.Nodes))}
 }
 
-func (c *Cluster) bootstrapNodes() []Node { return c.Nodes()[:c.cfg.Founders] }
+func (c *Cluster) bootstrapNodes() []Node { return c.Nodes()[:c.cfg.BootstrapNodes] }
 
 // Nodes returns the layout of the nodes. The caller must not modify it.
 func (c *Cluster) Nodes() []Node {
@@ -76,7 +76,7 @@ func (c *Cluster) Move(i int, peer, gossip string) {
 
 // Endpoints returns the client addresses of the bootstrap nodes.
 func (c *Cluster) Endpoints() []string {
-	endpoints := make([]string, c.cfg.Founders)
+	endpoints := make([]string, c.cfg.BootstrapNodes)
 	for i, n := range c.bootstrapNodes() {
 		endpoints[i] = n.Client
 	}
@@ -92,11 +92,11 @@ func (c *Cluster) Args(i int) []string {
 		"--client-addr", n.Client, "--peer-addr", n.Peer, "--gossip-addr", n.Gossip, "--http-addr", n.HTTP,
 		"--cluster-secret-file", c.cfg.SecretFile,
 	}
-	if i < c.cfg.Founders {
-		args = append(args, "--bootstrap-expect", strconv.Itoa(c.cfg.Founders))
+	if i < c.cfg.BootstrapNodes {
+		args = append(args, "--bootstrap-expect", strconv.Itoa(c.cfg.BootstrapNodes))
 	}
 	if len(nodes) > 1 {
-		peers := make([]string, c.cfg.Founders)
+		peers := make([]string, c.cfg.BootstrapNodes)
 		for i, n := range c.bootstrapNodes() {
 			peers[i] = n.Peer
 		}
@@ -122,8 +122,8 @@ func (c *Cluster) Start(i int) error {
 	path := c.paths[i]
 	c.mu.Unlock()
 	line := append([]string{path}, c.Args(i)...)
-	if c.cfg.Within != nil {
-		line = append(c.cfg.Within(i), line...)
+	if c.cfg.Wrapper != nil {
+		line = append(c.cfg.Wrapper(i), line...)
 	}
 	p, err := Start(Command{Path: line[0], Args: line[1:], Env: c.cfg.Env, Log: n.Log})
 	if err != nil {

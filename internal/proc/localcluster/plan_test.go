@@ -88,7 +88,7 @@ func TestPlanHosts(t *testing.T) {
 
 // Nodes after the bootstrap nodes only join, and the cluster does not wait for them.
 func TestCluster_Founders(t *testing.T) {
-	c := NewCluster(Config{Path: "hawser", Nodes: PlanHosts("dir", []string{"a", "b", "c", "d"}), Founders: 3})
+	c := NewCluster(Config{Path: "hawser", Nodes: PlanHosts("dir", []string{"a", "b", "c", "d"}), BootstrapNodes: 3})
 	if got := len(c.Endpoints()); got != 3 {
 		t.Errorf("%d endpoints, want those of the 3 founders", got)
 	}

@@ -65,11 +65,11 @@ func (f Files) GroupOf(process string) Cgroup {
 
 // Memory describes a cgroup's memory usage.
 type Memory struct {
-	// Taken is the memory in use, excluding the page cache, and Limit is its limit. IsBounded is
+	// Used is the memory in use, excluding the page cache, and Limit is its limit. IsBounded is
 	// set if the cgroup or an ancestor has a limit. Otherwise both values are for the whole
 	// machine.
-	Taken, Limit uint64
-	IsBounded    bool
+	Used, Limit uint64
+	IsBounded   bool
 	// Kills counts the OOM kills in the cgroup.
 	Kills uint64
 	// Stalled is the fraction of the last 10 s in which all processes were stalled on memory.
@@ -80,7 +80,7 @@ type Memory struct {
 func (g Cgroup) Memory() Memory {
 	machine := g.files.read("proc/meminfo")
 	m := Memory{Limit: 1024 * field(machine, "MemTotal:")}
-	m.Taken = m.Limit - min(m.Limit, 1024*field(machine, "MemAvailable:"))
+	m.Used = m.Limit - min(m.Limit, 1024*field(machine, "MemAvailable:"))
 	within := g.name
 	for within != "/" && g.files.read(path.Join(g.dir, within, g.usage)) == "" {
 		within = path.Dir(within) // inside a container, the group is mounted under a different path
@@ -91,10 +91,10 @@ func (g Cgroup) Memory() Memory {
 		dir := path.Join(g.dir, within)
 		for _, name := range g.limits {
 			if limit := g.files.number(path.Join(dir, name)); limit > 0 && (m.Limit == 0 || limit < m.Limit) {
-				m.Limit, m.IsBounded, m.Taken = limit, true, g.files.number(path.Join(dir, g.usage))
+				m.Limit, m.IsBounded, m.Used = limit, true, g.files.number(path.Join(dir, g.usage))
 				stat := g.files.read(path.Join(dir, "memory.stat"))
 				for _, name := range g.cached {
-					m.Taken -= min(m.Taken, field(stat, name))
+					m.Used -= min(m.Used, field(stat, name))
 				}
 			}
 		}

@@ -25,7 +25,7 @@ func TestGroup_Memory(t *testing.T) {
 		"nothing is known": {nil, procfs.Memory{}},
 		"no groups": {map[string]string{
 			"proc/meminfo": machine, "proc/vmstat": "nr_free 1\noom_kill 3\n", "proc/pressure/memory": "some avg10=90.00 avg60=1.00\nfull avg10=25.00 avg60=2.00 total=9\n",
-		}, procfs.Memory{Taken: 600 << 10, Limit: 1000 << 10, Kills: 3, Stalled: 0.25}},
+		}, procfs.Memory{Used: 600 << 10, Limit: 1000 << 10, Kills: 3, Stalled: 0.25}},
 		"version 2": {map[string]string{
 			"proc/meminfo": machine, "proc/vmstat": "oom_kill 3\n", "proc/7/cgroup": "0::/a.slice/b\n",
 			v2 + "a.slice/b/memory.max": "max\n", v2 + "a.slice/b/memory.high": "5000\n", v2 + "a.slice/b/memory.current": "4000\n",
@@ -33,16 +33,16 @@ func TestGroup_Memory(t *testing.T) {
 			v2 + "a.slice/b/memory.events":   "oom 1\noom_kill 0\n",
 			v2 + "a.slice/b/memory.pressure": "some avg10=0.00\nfull avg10=0.00 avg60=0.00\n",
 			v2 + "a.slice/memory.max":        "6000\n",
-		}, procfs.Memory{Taken: 3400, Limit: 5000, IsBounded: true}},
+		}, procfs.Memory{Used: 3400, Limit: 5000, IsBounded: true}},
 		"the limit of a group around it": {map[string]string{
 			"proc/meminfo": machine, "proc/7/cgroup": "0::/a.slice/b\n", v2 + "a.slice/b/memory.max": "max\n", v2 + "a.slice/memory.max": "6000\n",
 			v2 + "a.slice/memory.current": "2000\n",
-		}, procfs.Memory{Taken: 2000, Limit: 6000, IsBounded: true}},
+		}, procfs.Memory{Used: 2000, Limit: 6000, IsBounded: true}},
 		"version 1, from inside of a container": {map[string]string{
 			"proc/meminfo": machine, "proc/7/cgroup": "5:cpu:/docker/1\n4:memory:/docker/1\n0::/docker/1\n",
 			v1 + "memory.limit_in_bytes": "5000\n", v1 + "memory.usage_in_bytes": "4000\n", v1 + "memory.stat": "active_file 9\ntotal_active_file 500\n",
 			v1 + "memory.oom_control": "oom_kill_disable 0\nunder_oom 0\noom_kill 2\n",
-		}, procfs.Memory{Taken: 3500, Limit: 5000, IsBounded: true, Kills: 2}},
+		}, procfs.Memory{Used: 3500, Limit: 5000, IsBounded: true, Kills: 2}},
 	} {
 		root := t.TempDir()
 		for name, text := range c.files {

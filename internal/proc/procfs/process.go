@@ -23,8 +23,8 @@ type Process struct {
 	// Started is the start time in ticks since boot. It distinguishes the process from a later one
 	// with the same ID.
 	Started string
-	// Computed is the CPU time of the process and its reaped children.
-	Computed time.Duration
+	// CPUTime is the CPU time of the process and its reaped children.
+	CPUTime time.Duration
 }
 
 // Runs reports whether the process exists and is not a zombie.
@@ -46,10 +46,10 @@ func Processes() iter.Seq[Process] {
 	}
 }
 
-// Computed returns the CPU time of a process and its descendants.
-func Computed(id int) (sum time.Duration) {
+// CPUTime returns the CPU time of a process and its descendants.
+func CPUTime(id int) (sum time.Duration) {
 	for _, p := range Family(id) {
-		sum += p.Computed
+		sum += p.CPUTime
 	}
 	return sum
 }
@@ -111,7 +111,7 @@ func parse(id int, stat string) (p Process, ok bool) {
 	p = Process{ID: id, State: fields[0], Started: fields[19]}
 	for _, field := range fields[11:15] {
 		ticks, _ := strconv.ParseInt(field, 10, 64) // 0 if invalid
-		p.Computed += time.Duration(ticks) * tick
+		p.CPUTime += time.Duration(ticks) * tick
 	}
 	var err1, err2 error
 	p.Parent, err1 = strconv.Atoi(fields[1])

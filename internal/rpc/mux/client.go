@@ -26,9 +26,9 @@ import (
 // starts to drain.
 const fallbackTime = 10 * time.Second
 
-// Line multiplexes the calls of one client connection. The zero value is ready to use. Its
-// goroutines exit when the connection closes, and [Line.Wait] waits for them.
-type Line struct {
+// Client multiplexes the calls of one client connection. The zero value is ready to use. Its
+// goroutines exit when the connection closes, and [Client.Wait] waits for them.
+type Client struct {
 	running sync.WaitGroup
 
 	mu sync.Mutex // guards the fields below, and the marked fields of streams and calls
@@ -53,12 +53,12 @@ type pendingCall struct {
 	direct bool
 	peer   *peer.Peer
 
-	// sent is set once the call may have reached the node. Guarded by the mutex of [Line].
+	// sent is set once the call may have reached the node. Guarded by the mutex of [Client].
 	sent bool
 }
 
 // Unary is a grpc.UnaryClientInterceptor. It must be the last one in the chain.
-func (l *Line) Unary(
+func (l *Client) Unary(
 	ctx context.Context, method string, req, reply any, conn *grpc.ClientConn, invoke grpc.UnaryInvoker, opts ...grpc.CallOption,
 ) error {
 	err := l.call(ctx, method, req, reply, conn, opts)
@@ -72,7 +72,7 @@ func (l *Line) Unary(
 var errDirect = errors.New("not carried")
 
 // call makes a multiplexed call, or returns errDirect.
-func (l *Line) call(ctx context.Context, method string, req, reply any, conn *grpc.ClientConn, opts []grpc.CallOption) error {
+func (l *Client) call(ctx context.Context, method string, req, reply any, conn *grpc.ClientConn, opts []grpc.CallOption) error {
 	from, ok := canMultiplex(method, opts)
 	if !ok || conn.GetState() != connectivity.Ready {
 		return errDirect
@@ -128,7 +128,7 @@ func newPendingCall(ctx context.Context, method string, req any) *pendingCall {
 
 // roundTrip sends c on a stream and waits for its result. It returns false if the call must be made
 // directly.
-func (l *Line) roundTrip(ctx context.Context, conn *grpc.ClientConn, c *pendingCall) bool {
+func (l *Client) roundTrip(ctx context.Context, conn *grpc.ClientConn, c *pendingCall) bool {
 	s := l.enqueue(ctx, conn, c)
 	if s == nil {
 		return false
@@ -188,7 +188,7 @@ func (c *pendingCall) read(reply any) error {
 
 // enqueue queues c on a stream with the metadata of ctx, opening one if necessary. It returns nil
 // if c must be made directly.
-func (l *Line) enqueue(ctx context.Context, conn *grpc.ClientConn, c *pendingCall) *stream {
+func (l *Client) enqueue(ctx context.Context, conn *grpc.ClientConn, c *pendingCall) *stream {
 	headers, _ := metadata.FromOutgoingContext(ctx)        // a copy
 	if trace := headers.Get(traceParent); len(trace) > 0 { // differs for each call
 		c.message.Trace = trace[0]
@@ -220,11 +220,11 @@ func (l *Line) enqueue(ctx context.Context, conn *grpc.ClientConn, c *pendingCal
 }
 
 // Wait blocks until l's goroutines have exited, which they do when the connection is closed.
-func (l *Line) Wait() { l.running.Wait() }
+func (l *Client) Wait() { l.running.Wait() }
 
 // Stream is a grpc.StreamClientInterceptor. It must be the last one in the chain. It multiplexes
 // server-streaming calls that usually return a single message.
-func (l *Line) Stream(
+func (l *Client) Stream(
 	ctx context.Context, desc *grpc.StreamDesc, conn *grpc.ClientConn, method string, open grpc.Streamer, opts ...grpc.CallOption,
 ) (grpc.ClientStream, error) {
 	if _, ok := canMultiplex(method, opts); !ok {
@@ -235,8 +235,8 @@ func (l *Line) Stream(
 	}}, nil
 }
 
-// Alone returns a call option that disables multiplexing, for calls with a large response.
-func Alone() grpc.CallOption { return directOption{} }
+// Direct returns a call option that disables multiplexing, for calls with a large response.
+func Direct() grpc.CallOption { return directOption{} }
 
 type directOption struct{ grpc.EmptyCallOption }
 
@@ -244,7 +244,7 @@ type directOption struct{ grpc.EmptyCallOption }
 // call if necessary. Like any client stream, it allows one receiver.
 type streamingCall struct {
 	ctx    context.Context //nolint:containedctx // grpc.ClientStream requires it
-	line   *Line
+	line   *Client
 	conn   *grpc.ClientConn
 	method string
 	opts   []grpc.CallOption

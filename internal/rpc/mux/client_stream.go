@@ -26,14 +26,14 @@ import (
 // idleTime is how long a stream stays open without a call.
 const idleTime = 10 * time.Second
 
-// stream is one stream of a [Line]. It has two goroutines: one sends, one receives.
+// stream is one stream of a [Client]. It has two goroutines: one sends, one receives.
 type stream struct {
-	line    *Line
+	line    *Client
 	headers metadata.MD
 	// wake has capacity 1 and signals the sender.
 	wake chan struct{}
 
-	// Guarded by the mutex of [Line]:
+	// Guarded by the mutex of [Client]:
 
 	// calls holds the unanswered calls by number. waiting holds the unsent ones, oldest first.
 	// canceled lists sent calls whose cancellation has not been sent yet.
@@ -47,7 +47,7 @@ type stream struct {
 	used bool
 }
 
-func newStream(l *Line, headers metadata.MD) *stream {
+func newStream(l *Client, headers metadata.MD) *stream {
 	return &stream{line: l, headers: headers, wake: make(chan struct{}, 1), calls: map[uint64]*pendingCall{}}
 }
 

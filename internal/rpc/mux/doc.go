@@ -9,7 +9,7 @@
 // canceled, is answered when it is ready, passes the interceptors of both sides, and ends with the
 // same error.
 //
-// A [Line] is the client side of a connection and must be its innermost interceptor. It opens a
+// A [Client] is the client side of a connection and must be its innermost interceptor. It opens a
 // stream when calls arrive and closes it after an idle period. Large calls bypass the stream. All
 // calls bypass it while the node rejects streams, as nodes of earlier releases do. The [Server] is
 // the node side, where each call begins in session.dispatch.

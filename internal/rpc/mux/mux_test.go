@@ -90,13 +90,13 @@ func (n *node) stop() {
 }
 
 // dial returns a client with a ready connection to n.
-func (n *node) dial(t *testing.T, line *Line, options ...grpc.DialOption) (client hawserv1.StateClient, closeConn func()) {
+func (n *node) dial(t *testing.T, line *Client, options ...grpc.DialOption) (client hawserv1.StateClient, closeConn func()) {
 	t.Helper()
 	client, _, closeConn = n.dialConn(t, line, options...)
 	return client, closeConn
 }
 
-func (n *node) dialConn(t *testing.T, line *Line, options ...grpc.DialOption) (client hawserv1.StateClient, conn *grpc.ClientConn, closeConn func()) {
+func (n *node) dialConn(t *testing.T, line *Client, options ...grpc.DialOption) (client hawserv1.StateClient, conn *grpc.ClientConn, closeConn func()) {
 	t.Helper()
 	conn, err := grpc.NewClient("passthrough:///node", append(options,
 		grpc.WithTransportCredentials(insecure.NewCredentials()),
@@ -155,7 +155,7 @@ func TestLine_SameAsDirect(t *testing.T) {
 					}
 					return handler(ctx, req)
 				})
-				var line Line
+				var line Client
 				client, closeConn := n.dial(t, &line, grpc.WithUnaryInterceptor(func(
 					ctx context.Context, method string, req, reply any, conn *grpc.ClientConn, invoke grpc.UnaryInvoker, opts ...grpc.CallOption,
 				) error {
@@ -202,7 +202,7 @@ func TestLine_SlowCall(t *testing.T) {
 		return echo(ctx, r)
 	}}).start(true)
 	defer n.stop()
-	var line Line
+	var line Client
 	client, closeConn := n.dial(t, &line)
 	defer closeConn()
 	ctx, leave := context.WithCancel(t.Context())
@@ -242,7 +242,7 @@ func TestLine_Deadline(t *testing.T) {
 			return nil, ctx.Err()
 		}}).start(true)
 		defer n.stop()
-		var line Line
+		var line Client
 		client, closeConn := n.dial(t, &line)
 		defer closeConn()
 		ctx, cancel := context.WithTimeout(t.Context(), 3*time.Second)
@@ -259,7 +259,7 @@ func TestLine_Deadline(t *testing.T) {
 func TestLine_NodeWithoutExchanges(t *testing.T) {
 	n := (&node{save: echo}).start(false)
 	defer n.stop()
-	var line Line
+	var line Client
 	client, closeConn := n.dial(t, &line)
 	defer closeConn()
 	for range 5 {
@@ -276,7 +276,7 @@ func TestLine_NodeWithoutExchanges(t *testing.T) {
 func TestLine_MethodNotMultiplexed(t *testing.T) {
 	n := (&node{save: echo}).start(true)
 	defer n.stop()
-	var line Line
+	var line Client
 	client, closeConn := n.dial(t, &line)
 	defer closeConn()
 	_, err := client.Show(t.Context(), &hawserv1.ShowRequest{})
@@ -294,7 +294,7 @@ func TestLine_BrokenConnection(t *testing.T) {
 		<-ctx.Done()
 		return nil, ctx.Err()
 	}}).start(true)
-	var line Line
+	var line Client
 	client, closeConn := n.dial(t, &line)
 	defer closeConn()
 	go func() {
@@ -315,7 +315,7 @@ func TestServer_Drain(t *testing.T) {
 		<-end
 		return echo(ctx, r)
 	}}).start(true)
-	var line Line
+	var line Client
 	client, closeConn := n.dial(t, &line)
 	defer closeConn()
 	ended := make(chan error, 1)
@@ -343,7 +343,7 @@ func TestLine_Idle(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		n := (&node{save: echo}).start(true)
 		defer n.stop()
-		var line Line
+		var line Client
 		client, closeConn := n.dial(t, &line)
 		defer closeConn()
 		save := func() {
@@ -380,7 +380,7 @@ func TestLine_Idle(t *testing.T) {
 func TestLine_DirectCalls(t *testing.T) {
 	n := (&node{save: echo}).start(true)
 	defer n.stop()
-	var line Line
+	var line Client
 	client, closeConn := n.dial(t, &line)
 	defer closeConn()
 	for i, tt := range []struct {
@@ -406,7 +406,7 @@ func TestLine_DirectCalls(t *testing.T) {
 
 // Queued calls are batched up to the message size. Calls canceled before that are not sent.
 func TestStream_Next(t *testing.T) {
-	var line Line
+	var line Client
 	line.mu.Lock()
 	s := newStream(&line, nil)
 	calls := make([]*pendingCall, 10)
@@ -435,7 +435,7 @@ func TestStream_Next(t *testing.T) {
 func TestServer_BadCalls(t *testing.T) {
 	n := (&node{save: echo}).start(true)
 	defer n.stop()
-	var line Line
+	var line Client
 	_, closeConn := n.dial(t, &line)
 	defer closeConn()
 	conn, err := grpc.NewClient("passthrough:///node", grpc.WithTransportCredentials(insecure.NewCredentials()),
@@ -482,7 +482,7 @@ func TestServer_BadCalls(t *testing.T) {
 func TestLine_Instance(t *testing.T) {
 	n := (&node{save: echo}).start(true)
 	defer n.stop()
-	var line Line
+	var line Client
 	client, closeConn := n.dial(t, &line)
 	defer closeConn()
 	for range 5 {

@@ -153,8 +153,8 @@ func statusOf(err error) *status.Status {
 var errMethod = status.New(codes.Unimplemented, "this method is not carried: call it alone")
 
 const (
-	// MaxAnswer is the maximum size of a multiplexed restore response.
-	MaxAnswer = maxRequest
+	// MaxResponse is the maximum size of a multiplexed restore response.
+	MaxResponse = maxRequest
 	// maxHeld limits the total bytes of responses that wait to be sent. Above it, restores fall
 	// back to direct calls, where a slow client delays only itself.
 	maxHeld = 64 << 20
@@ -190,7 +190,7 @@ func collect[S, Q, A any](method string, onlyFirst bool, serve func(S, *Q, grpc.
 			}
 			err := serve(service.(S), r, &grpc.GenericServerStream[Q, A]{ServerStream: out}) // it was registered as an S
 			switch {
-			case out.size > MaxAnswer:
+			case out.size > MaxResponse:
 				return nil, nil //nolint:nilnil // as documented
 			case out.whole == nil:
 				return new(A), err
@@ -228,7 +228,7 @@ func (c *collector) SendMsg(message any) error {
 	case c.end != nil:
 		c.end()
 	default:
-		if c.size += proto.Size(m); c.size > MaxAnswer {
+		if c.size += proto.Size(m); c.size > MaxResponse {
 			return errTooLarge.Err()
 		}
 	}

@@ -215,8 +215,8 @@ func (x *session) send() {
 	}
 }
 
-// IsCarried reports whether ctx belongs to a multiplexed call.
-func IsCarried(ctx context.Context) bool {
+// IsMultiplexed reports whether ctx belongs to a multiplexed call.
+func IsMultiplexed(ctx context.Context) bool {
 	_, ok := grpc.ServerTransportStreamFromContext(ctx).(*method)
 	return ok
 }

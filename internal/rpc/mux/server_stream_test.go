@@ -22,7 +22,7 @@ func TestServer_CanceledCallsFreeSlots(t *testing.T) {
 		return echo(ctx, r)
 	}}).start(true)
 	defer n.stop()
-	var line Line
+	var line Client
 	_, conn, closeConn := n.dialConn(t, &line)
 	defer closeConn()
 	ctx, cancel := context.WithTimeout(t.Context(), 30*time.Second)

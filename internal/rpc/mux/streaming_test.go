@@ -35,7 +35,7 @@ func (n *node) Restore(_ *hawserv1.RestoreRequest, stream grpc.ServerStreamingSe
 // A restore returns the same contents and error when it is multiplexed, too large, explicitly
 // direct, or sent to an earlier release.
 func TestLine_Restore(t *testing.T) {
-	short, long := bytes.Repeat([]byte("s"), 100), bytes.Repeat([]byte("l"), MaxAnswer*3/4)
+	short, long := bytes.Repeat([]byte("s"), 100), bytes.Repeat([]byte("l"), MaxResponse*3/4)
 	refusal := wire.ToStatus(&hawser.Error{Code: hawser.CodeNotFound, Op: "restore"}, wire.Leader{})
 	for name, tt := range map[string]struct {
 		restored [][]byte
@@ -49,7 +49,7 @@ func TestLine_Restore(t *testing.T) {
 		"one message":     {restored: [][]byte{short}, restores: 2, streams: 1},
 		"two messages":    {restored: [][]byte{short, short}, restores: 2, streams: 1},
 		"a long answer":   {restored: [][]byte{long, long}, restores: 4, streams: 3},
-		"known as long":   {restored: [][]byte{long, long}, options: []grpc.CallOption{Alone()}, restores: 2, streams: 2},
+		"known as long":   {restored: [][]byte{long, long}, options: []grpc.CallOption{Direct()}, restores: 2, streams: 2},
 		"refused":         {err: refusal, restores: 2, streams: 1},
 		"an earlier node": {restored: [][]byte{short}, earlier: true, restores: 2, streams: 3},
 	} {
@@ -59,7 +59,7 @@ func TestLine_Restore(t *testing.T) {
 			if tt.earlier {
 				delete(n.exchanges.methods, hawserv1.State_Restore_FullMethodName)
 			}
-			var line Line
+			var line Client
 			client, closeConn := n.dial(t, &line, grpc.WithChainStreamInterceptor(line.Stream))
 			defer closeConn()
 			for range 2 {
@@ -96,7 +96,7 @@ func TestLine_Restore(t *testing.T) {
 // the multiplexed attempt.
 func TestServer_LongRestoreIsNoAnswer(t *testing.T) {
 	carried := 0
-	n := (&node{restored: [][]byte{make([]byte, MaxAnswer)}}).start(true, func(ctx context.Context, req any, info *grpc.UnaryServerInfo, handler grpc.UnaryHandler) (any, error) {
+	n := (&node{restored: [][]byte{make([]byte, MaxResponse)}}).start(true, func(ctx context.Context, req any, info *grpc.UnaryServerInfo, handler grpc.UnaryHandler) (any, error) {
 		resp, err := handler(ctx, req)
 		if info.FullMethod == hawserv1.State_Restore_FullMethodName {
 			if carried++; resp != nil || err != nil {
@@ -106,7 +106,7 @@ func TestServer_LongRestoreIsNoAnswer(t *testing.T) {
 		return resp, err
 	})
 	defer n.stop()
-	var line Line
+	var line Client
 	client, closeConn := n.dial(t, &line, grpc.WithChainStreamInterceptor(line.Stream))
 	defer closeConn()
 	stream, err := client.Restore(t.Context(), &hawserv1.RestoreRequest{})
@@ -123,7 +123,7 @@ func TestServer_LimitsUnsentBytes(t *testing.T) {
 	n := (&node{restored: [][]byte{[]byte("state")}}).start(true)
 	defer n.stop()
 	n.exchanges.held.Store(maxHeld + 1)
-	var line Line
+	var line Client
 	client, closeConn := n.dial(t, &line, grpc.WithChainStreamInterceptor(line.Stream))
 	defer closeConn()
 	stream, err := client.Restore(t.Context(), &hawserv1.RestoreRequest{})
@@ -179,7 +179,7 @@ func TestLine_Transact(t *testing.T) {
 			if tt.earlier {
 				delete(n.exchanges.methods, hawserv1.Transactions_Transact_FullMethodName)
 			}
-			var line Line
+			var line Client
 			_, conn, closeConn := n.dialConn(t, &line, grpc.WithChainStreamInterceptor(line.Stream))
 			defer closeConn()
 			for range 2 {

@@ -112,8 +112,8 @@ type clusterHeaders struct {
 // cluster.
 var lastHeaders atomic.Pointer[clusterHeaders]
 
-// MeantFor returns the target cluster of an incoming call, or zero if the caller named none.
-func MeantFor(ctx context.Context) ClusterID {
+// TargetCluster returns the target cluster of an incoming call, or zero if the caller named none.
+func TargetCluster(ctx context.Context) ClusterID {
 	values := metadata.ValueFromIncomingContext(ctx, clusterKey)
 	if len(values) == 0 {
 		return ClusterID{}
@@ -147,28 +147,28 @@ func Instance(ctx context.Context) string {
 // caller waits without progress.
 const idleTimeoutKey = "hawser-patience"
 
-// Hurried is the idle timeout that marks a caller that abandons a save slower than 10 MB/s, even if
+// ShortIdleTimeout is the idle timeout that marks a caller that abandons a save slower than 10 MB/s, even if
 // it is making progress. A node does not throttle such a save below twice that rate.
-const Hurried = 1200 * time.Millisecond
+const ShortIdleTimeout = 1200 * time.Millisecond
 
-// WithPatience returns a context whose outgoing calls send the idle timeout d to the node. A
+// WithIdleTimeout returns a context whose outgoing calls send the idle timeout d to the node. A
 // deadline cannot express this, because it would also end a call that is making progress.
-func WithPatience(ctx context.Context, d time.Duration) context.Context {
+func WithIdleTimeout(ctx context.Context, d time.Duration) context.Context {
 	return metadata.AppendToOutgoingContext(ctx, idleTimeoutKey, strconv.FormatInt(max(d.Milliseconds(), 0), 10))
 }
 
-// Patience returns the idle timeout of an incoming call, capped at limit. It returns limit if the
-// caller did not use [WithPatience].
-func Patience(ctx context.Context, limit time.Duration) time.Duration {
-	if d, ok := PatienceOf(ctx); ok {
+// IdleTimeout returns the idle timeout of an incoming call, capped at limit. It returns limit if the
+// caller did not use [WithIdleTimeout].
+func IdleTimeout(ctx context.Context, limit time.Duration) time.Duration {
+	if d, ok := IdleTimeoutOf(ctx); ok {
 		return min(d, limit)
 	}
 	return limit
 }
 
-// PatienceOf returns the first idle timeout that the caller set with [WithPatience], and reports
+// IdleTimeoutOf returns the first idle timeout that the caller set with [WithIdleTimeout], and reports
 // whether there is one.
-func PatienceOf(ctx context.Context) (d time.Duration, ok bool) {
+func IdleTimeoutOf(ctx context.Context) (d time.Duration, ok bool) {
 	for _, value := range metadata.ValueFromIncomingContext(ctx, idleTimeoutKey) {
 		if millis, err := strconv.ParseUint(value, 10, 32); err == nil {
 			return time.Duration(millis) * time.Millisecond, true
@@ -177,8 +177,8 @@ func PatienceOf(ctx context.Context) (d time.Duration, ok bool) {
 	return 0, false
 }
 
-// Within returns stream with its context replaced by ctx, for use in interceptors.
-func Within(ctx context.Context, stream grpc.ServerStream) grpc.ServerStream {
+// StreamWithContext returns stream with its context replaced by ctx, for use in interceptors.
+func StreamWithContext(ctx context.Context, stream grpc.ServerStream) grpc.ServerStream {
 	return contextStream{stream, ctx}
 }
 

@@ -249,9 +249,9 @@ func HintOf(err error) Leader {
 	return Leader{ID: d.GetLeader(), Address: d.GetLeaderAddress()}
 }
 
-// Open reports whether the status err names a request with an unknown outcome. If so, an earlier
+// HasUnknownOutcome reports whether the status err names a request with an unknown outcome. If so, an earlier
 // attempt may have been executed, whatever the code.
-func Open(err error) bool {
+func HasUnknownOutcome(err error) bool {
 	s, ok := status.FromError(err)
 	return ok && detailOf(s).GetRequestId() != ""
 }

@@ -26,16 +26,16 @@ type Progress struct {
 	last time.Time
 }
 
-// Returned records that a write or sync has completed.
-func (p *Progress) Returned() {
+// RecordCompletion records that a write or sync has completed.
+func (p *Progress) RecordCompletion() {
 	now := time.Now()
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	p.last = now
 }
 
-// Quiet returns the time since began or since the last completed operation, whichever is later.
-func (p *Progress) Quiet(began time.Time) time.Duration {
+// StalledFor returns the time since began or since the last completed operation, whichever is later.
+func (p *Progress) StalledFor(began time.Time) time.Duration {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if p.last.After(began) {
@@ -57,7 +57,7 @@ const (
 // was suspended, the limit starts again, because operations may have completed unobserved.
 func (p *Progress) Hangs(began time.Time, limit time.Duration, returned func() bool) bool {
 	for !returned() {
-		left := limit - p.Quiet(began)
+		left := limit - p.StalledFor(began)
 		if left <= 0 {
 			return true
 		}

@@ -43,7 +43,7 @@ func TestProgress_Hangs(t *testing.T) {
 				others.Go(func() {
 					for range 8 {
 						if time.Sleep(tt.others); tt.others != 0 {
-							p.Returned()
+							p.RecordCompletion()
 						}
 					}
 				})

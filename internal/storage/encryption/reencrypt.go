@@ -18,15 +18,15 @@ import (
 	"github.com/hawserdb/hawser/internal/storage/disk"
 )
 
-// Share counts the bytes on disk by the key that encrypts them.
-type Share struct {
+// KeyUsage counts the bytes on disk by the key that encrypts them.
+type KeyUsage struct {
 	// Newest counts bytes encrypted with the newest data key, Older those encrypted with earlier
 	// keys, and Plain unencrypted bytes.
 	Newest, Older, Plain int64
 }
 
-// Rest returns the number of bytes that still need re-encryption.
-func (s Share) Rest() int64 { return s.Older + s.Plain }
+// Remaining returns the number of bytes that still need re-encryption.
+func (s KeyUsage) Remaining() int64 { return s.Older + s.Plain }
 
 // renewDir holds re-encrypted files until they replace the originals.
 const renewDir = "renew"
@@ -35,23 +35,23 @@ const renewDir = "renew"
 type Renewal struct {
 	// Files lists the directories whose files are re-encrypted, relative to the data directory.
 	Files []string
-	// Passing lists directories of short-lived files, which are counted but not rewritten. A file
+	// Transient lists directories of short-lived files, which are counted but not rewritten. A file
 	// may move from one of these to a directory in Files.
-	Passing []string
+	Transient []string
 	// Rate limits the bytes copied per second.
 	Rate *flowcontrol.Throttle
-	// Tell receives the progress after each file. It may be nil.
-	Tell func(Share)
+	// OnProgress receives the progress after each file. It may be nil.
+	OnProgress func(KeyUsage)
 }
 
 // Renew re-encrypts every file that does not use the newest data key, while the files remain in
 // use, and returns the resulting byte counts. If no such file remains, it drops the older keys.
 // Each file keeps its name and plaintext, and a crash leaves either the old or the new file. Calls
 // must not run concurrently.
-func (k *Keys) Renew(ctx context.Context, r Renewal) (Share, error) {
+func (k *Keys) Renew(ctx context.Context, r Renewal) (KeyUsage, error) {
 	tmp := filepath.Join(k.dir, renewDir)
 	if err := errors.Join(k.files.RemoveAll(tmp), k.files.MkdirAll(tmp, 0o700)); err != nil {
-		return Share{}, err
+		return KeyUsage{}, err
 	}
 	defer func() { _ = k.files.RemoveAll(tmp) }()
 	newest := k.newest()
@@ -61,8 +61,8 @@ func (k *Keys) Renew(ctx context.Context, r Renewal) (Share, error) {
 	}
 	var failed error
 	for i, f := range files {
-		if r.Tell != nil {
-			r.Tell(share)
+		if r.OnProgress != nil {
+			r.OnProgress(share)
 		}
 		err := k.renew(ctx, f.path, filepath.Join(tmp, strconv.Itoa(i)), r.Rate)
 		switch {
@@ -80,12 +80,12 @@ func (k *Keys) Renew(ctx context.Context, r Renewal) (Share, error) {
 		}
 	}
 	// Scan Passing first, so that a file that moves to Files during the scan is not missed.
-	share, _, err = k.scan(newest, slices.Concat(r.Passing, r.Files))
-	if err = errors.Join(failed, err); err == nil && share.Rest() == 0 {
+	share, _, err = k.scan(newest, slices.Concat(r.Transient, r.Files))
+	if err = errors.Join(failed, err); err == nil && share.Remaining() == 0 {
 		err = k.dropOldKeys(newest)
 	}
-	if r.Tell != nil {
-		r.Tell(share)
+	if r.OnProgress != nil {
+		r.OnProgress(share)
 	}
 	return share, err
 }
@@ -99,7 +99,7 @@ type outdated struct {
 
 // scan reads the header of every file in folders and returns the byte counts and the outdated
 // files.
-func (k *Keys) scan(newest []byte, folders []string) (share Share, files []outdated, err error) {
+func (k *Keys) scan(newest []byte, folders []string) (share KeyUsage, files []outdated, err error) {
 	for _, folder := range folders {
 		err := disk.Walk(k.files, filepath.Join(k.dir, folder), func(path string, entry fs.DirEntry) error {
 			if entry.IsDir() || !Covers(path) {

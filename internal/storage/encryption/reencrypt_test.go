@@ -83,8 +83,8 @@ func TestRenew_WhileFilesAreUsed(t *testing.T) {
 				t.Fatal(err)
 			}
 		}
-		share, err := k.Renew(t.Context(), Renewal{Files: []string{"state"}, Passing: []string{"send"}, Rate: flowcontrol.NewThrottle(1<<40, nil)})
-		if err != nil || share.Rest() != 0 || share.Newest == 0 {
+		share, err := k.Renew(t.Context(), Renewal{Files: []string{"state"}, Transient: []string{"send"}, Rate: flowcontrol.NewThrottle(1<<40, nil)})
+		if err != nil || share.Remaining() != 0 || share.Newest == 0 {
 			t.Fatalf("%+v, %v", share, err)
 		}
 	}

@@ -151,7 +151,7 @@ func (f *pacedBlobFile) pause(began time.Time, n int) error {
 	}
 	f.unpaced = 0
 	err := f.SyncData()
-	time.Sleep(pacer.Rest(time.Since(began)))
+	time.Sleep(pacer.Pause(time.Since(began)))
 	return err
 }
 

@@ -50,7 +50,7 @@ func (d *DB) CompactAll(ctx context.Context) error {
 	if err := d.Flush(); err != nil {
 		return err
 	}
-	pieces, err := d.Pieces(compactAllStep)
+	pieces, err := d.SplitRanges(compactAllStep)
 	if err != nil {
 		return err
 	}
@@ -98,9 +98,9 @@ func (d *DB) awaitRemovals(ctx context.Context) error {
 // canceled between steps.
 const compactAllStep = 64 << 20
 
-// Pieces splits the key space into ranges of about size bytes on disk, or of one table if that is
+// SplitRanges splits the key space into ranges of about size bytes on disk, or of one table if that is
 // larger. Together the ranges cover every flushed key.
-func (d *DB) Pieces(size uint64) ([]Range, error) {
+func (d *DB) SplitRanges(size uint64) ([]Range, error) {
 	levels, err := d.tables()
 	return splitRanges(slices.Concat(levels...), size), err
 }

@@ -71,7 +71,7 @@ func TestDB_CompactFreesDisk(t *testing.T) {
 	if err := d.Flush(); err != nil {
 		t.Fatal(err)
 	}
-	pieces, err := d.Pieces(1 << 20)
+	pieces, err := d.SplitRanges(1 << 20)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -138,7 +138,7 @@ func TestDB_CompactCanBeCanceled(t *testing.T) {
 	if err := d.CompactAll(t.Context()); err != nil {
 		t.Fatal(err)
 	}
-	if pieces, err := mustOpen(t, "empty", small(vfs.NewMem())).Pieces(1); err != nil || len(pieces) != 0 {
+	if pieces, err := mustOpen(t, "empty", small(vfs.NewMem())).SplitRanges(1); err != nil || len(pieces) != 0 {
 		t.Fatalf("pieces of an empty store: %v, %v", pieces, err)
 	}
 }

@@ -377,7 +377,7 @@ func TestOpen_Refuses(t *testing.T) {
 func TestHome_Open(t *testing.T) {
 	write := func(t *testing.T, fs vfs.FS, n uint64, status string) {
 		t.Helper()
-		h := &Home{fs: fs, dir: "home"}
+		h := &StoreDir{fs: fs, dir: "home"}
 		if err := h.writePointer(n, status); err != nil {
 			t.Fatal(err)
 		}
@@ -400,7 +400,7 @@ func TestHome_Open(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			fs := vfs.NewMem()
-			_, d, err := OpenHome("home", small(fs))
+			_, d, err := OpenStoreDir("home", small(fs))
 			if err != nil {
 				t.Fatal(err)
 			}
@@ -409,7 +409,7 @@ func TestHome_Open(t *testing.T) {
 				t.Fatal(err)
 			}
 			tc.prepare(t, fs)
-			_, d, err = OpenHome("home", small(fs))
+			_, d, err = OpenStoreDir("home", small(fs))
 			if tc.want != 0 {
 				if e, ok := errors.AsType[*halt.Error](err); !ok || e.Reason != tc.want {
 					t.Fatalf("open: %v", err)
@@ -464,12 +464,12 @@ func TestHome_CreateIsAtomic(t *testing.T) {
 			}
 			return nil
 		}))
-		_, d, err := OpenHome("home", small(fs))
+		_, d, err := OpenStoreDir("home", small(fs))
 		after := disk.CrashClone(vfs.CrashCloneCfg{UnsyncedDataPercent: rng.IntN(101), RNG: rng})
 		if err == nil {
 			_ = d.Discard() // may fail, because the disk has crashed
 		}
-		_, again, againErr := OpenHome("home", small(after))
+		_, again, againErr := OpenStoreDir("home", small(after))
 		if againErr != nil {
 			t.Fatalf("after %d writes (first open: %v): %v", n, err, againErr)
 		}

@@ -111,7 +111,7 @@ func filesWith(t *testing.T, dir, text string) (found []string) {
 func TestEncrypted_EncryptsAPlainStoreInUse(t *testing.T) {
 	dir := t.TempDir()
 	state := filepath.Join(dir, "state")
-	_, d, err := OpenHome(state, Options{})
+	_, d, err := OpenStoreDir(state, Options{})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -123,7 +123,7 @@ func TestEncrypted_EncryptsAPlainStoreInUse(t *testing.T) {
 		t.Fatal("a plain store does not hold the planted text: the test shows nothing")
 	}
 	keys := newKeys(t, dir, true)
-	_, d, err = OpenHome(state, Options{Keys: keys, CacheBytes: 1, MemTableBytes: 64 << 10})
+	_, d, err = OpenStoreDir(state, Options{Keys: keys, CacheBytes: 1, MemTableBytes: 64 << 10})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -149,7 +149,7 @@ func TestEncrypted_EncryptsAPlainStoreInUse(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
-			rest = share.Rest()
+			rest = share.Remaining()
 		}
 	}
 	stop.Store(true)
@@ -160,7 +160,7 @@ func TestEncrypted_EncryptsAPlainStoreInUse(t *testing.T) {
 	if err := d.Discard(); err != nil {
 		t.Fatal(err)
 	}
-	if _, d, err = OpenHome(state, Options{Keys: keys}); err != nil {
+	if _, d, err = OpenStoreDir(state, Options{Keys: keys}); err != nil {
 		t.Fatal(err)
 	}
 	if got := countPlanted(t, d); got != want {

@@ -191,7 +191,7 @@ func (d *DB) diskSlow(info pebble.DiskSlowInfo) {
 	now := time.Now()
 	before := d.slow.Swap(&now)
 	isFirst := before == nil || now.Sub(*before) > hungAfter/2
-	if isFirst || d.disk.Quiet(now.Add(-info.Duration)) < hungAfter {
+	if isFirst || d.disk.StalledFor(now.Add(-info.Duration)) < hungAfter {
 		d.opts.Logger.Warn("disk is slow", "file", info.Path, "operation", info.OpType.String(), "duration", info.Duration)
 		return
 	}

@@ -89,7 +89,7 @@ func openFailingAt(t *testing.T, n int64, match func(errorfs.OpKind) bool, errno
 	t.Helper()
 	mem := vfs.NewCrashableMem()
 	open := func(fs vfs.FS) (*DB, error) {
-		_, d, err := OpenHome("db", small(fs))
+		_, d, err := OpenStoreDir("db", small(fs))
 		return d, err
 	}
 	if old {
@@ -131,7 +131,7 @@ func TestDB_SlowDiskIsNotHung(t *testing.T) {
 		d := &DB{opts: Options{}.withDefaults(), disk: &disk.Progress{}, failed: make(chan struct{})}
 		for _, after := range []time.Duration{6 * time.Second, 20 * time.Second, 22 * time.Second} {
 			if progress {
-				d.disk.Returned()
+				d.disk.RecordCompletion()
 			}
 			d.diskSlow(vfs.DiskSlowInfo{Path: "000004.sst", OpType: vfs.OpTypeSync, Duration: after})
 		}

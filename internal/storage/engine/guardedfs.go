@@ -107,7 +107,7 @@ type watchedFile struct {
 }
 
 func (f *watchedFile) returned(err error) error {
-	f.d.disk.Returned()
+	f.d.disk.RecordCompletion()
 	return f.d.checkOpenError(f.name, err)
 }
 
@@ -126,7 +126,7 @@ func (f *watchedFile) Sync() error { return f.returned(f.File.Sync()) }
 func (f *watchedFile) SyncData() error { return f.returned(f.File.SyncData()) }
 
 func (f *watchedFile) SyncTo(length int64) (fullSync bool, err error) {
-	defer f.d.disk.Returned()
+	defer f.d.disk.RecordCompletion()
 	return f.File.SyncTo(length)
 }
 

@@ -37,7 +37,7 @@ func (r *writePacer) pause() {
 	}
 	d := r.d
 	if d.disk.Pacer.IsBusy() && d.isOpen.Load() && !d.closing.Load() && d.waiting.Load() == 0 {
-		time.Sleep(d.disk.Pacer.Rest(time.Duration(r.factor()) * time.Since(r.lastPause)))
+		time.Sleep(d.disk.Pacer.Pause(time.Duration(r.factor()) * time.Since(r.lastPause)))
 	}
 	r.lastPause = time.Now()
 }

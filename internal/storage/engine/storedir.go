@@ -17,7 +17,7 @@ import (
 	"github.com/hawserdb/hawser/internal/storage/disk"
 )
 
-// Home is a directory that holds one active store and can replace it atomically and durably.
+// StoreDir is a directory that holds one active store and can replace it atomically and durably.
 //
 //	<dir>/current   names the active store: "hawser-state 1 <n> ready <crc>"
 //	<dir>/<n>/      the stores; all except the active one are leftovers
@@ -25,7 +25,7 @@ import (
 // While the first store is being created, current contains "new" instead of "ready". Stores without
 // a pointer file, or a pointer to a missing store, are therefore reported as damage and never
 // mistaken for a new directory.
-type Home struct {
+type StoreDir struct {
 	fs   vfs.FS
 	dir  string
 	opts Options
@@ -44,10 +44,10 @@ const (
 	statusNew, statusReady = "new", "ready"
 )
 
-// OpenHome opens the active store in dir and removes leftover stores. It creates dir and the store
+// OpenStoreDir opens the active store in dir and removes leftover stores. It creates dir and the store
 // if necessary. Errors are of type *halt.Error.
-func OpenHome(dir string, opts Options) (*Home, *DB, error) {
-	h := &Home{fs: opts.FS, dir: dir, opts: opts}
+func OpenStoreDir(dir string, opts Options) (*StoreDir, *DB, error) {
+	h := &StoreDir{fs: opts.FS, dir: dir, opts: opts}
 	if h.fs == nil {
 		h.fs = disk.OS
 	}
@@ -59,7 +59,7 @@ func OpenHome(dir string, opts Options) (*Home, *DB, error) {
 	return h, db, nil
 }
 
-func (h *Home) open() (*DB, error) {
+func (h *StoreDir) open() (*DB, error) {
 	if err := h.makeDir(h.dir); err != nil {
 		return nil, err
 	}
@@ -94,7 +94,7 @@ func (h *Home) open() (*DB, error) {
 }
 
 // create creates the first store.
-func (h *Home) create() (*DB, error) {
+func (h *StoreDir) create() (*DB, error) {
 	if err := h.writePointer(h.n, statusNew); err != nil {
 		return nil, err
 	}
@@ -111,13 +111,13 @@ func (h *Home) create() (*DB, error) {
 }
 
 // Disk returns the progress tracker shared by all stores that h opens.
-func (h *Home) Disk() *disk.Progress { return &h.disk }
+func (h *StoreDir) Disk() *disk.Progress { return &h.disk }
 
 // Stage moves the store in src into the directory as the next store and opens it. The store must be
 // closed and on the same file system. It becomes active at Switch. Until then, a crash leaves the
 // current store active, and failures of the staged store are returned to callers but not passed to
 // Options.OnFatal.
-func (h *Home) Stage(src string) (*DB, error) {
+func (h *StoreDir) Stage(src string) (*DB, error) {
 	next := h.path(h.n + 1)
 	if err := h.fs.RemoveAll(next); err != nil { // left by a failed Stage
 		return nil, err
@@ -142,8 +142,8 @@ func (h *Home) Stage(src string) (*DB, error) {
 }
 
 // Switch durably makes the staged store the active one. The previous store remains on disk until
-// [Home.Remove] or the next [OpenHome].
-func (h *Home) Switch() error {
+// [StoreDir.Remove] or the next [OpenStoreDir].
+func (h *StoreDir) Switch() error {
 	if h.staged == nil {
 		return errors.New("nothing is staged")
 	}
@@ -157,25 +157,25 @@ func (h *Home) Switch() error {
 }
 
 // Unstage removes the staged store, which must be closed.
-func (h *Home) Unstage() error {
+func (h *StoreDir) Unstage() error {
 	h.staged = nil
 	return h.removeAll(h.path(h.n + 1))
 }
 
 // Remove removes a closed, inactive store.
-func (h *Home) Remove(dir string) error {
+func (h *StoreDir) Remove(dir string) error {
 	if dir == h.path(h.n) {
 		return fmt.Errorf("store %s is in use", dir)
 	}
 	return h.removeAll(dir)
 }
 
-func (h *Home) removeAll(dir string) error {
+func (h *StoreDir) removeAll(dir string) error {
 	return h.opts.Keys.Removing(func() error { return h.fs.RemoveAll(dir) })
 }
 
 // makeDir durably creates dir and any missing parents.
-func (h *Home) makeDir(dir string) error {
+func (h *StoreDir) makeDir(dir string) error {
 	parent := h.fs.PathDir(dir)
 	if parent != dir {
 		if _, err := h.fs.Stat(parent); errors.Is(err, fs.ErrNotExist) {
@@ -190,12 +190,12 @@ func (h *Home) makeDir(dir string) error {
 	return h.syncDir(parent)
 }
 
-func (h *Home) path(n uint64) string {
+func (h *StoreDir) path(n uint64) string {
 	return h.fs.PathJoin(h.dir, strconv.FormatUint(n, 10))
 }
 
 // stores lists the numbers of the stores in dir.
-func (h *Home) stores() ([]uint64, error) {
+func (h *StoreDir) stores() ([]uint64, error) {
 	names, err := h.fs.List(h.dir)
 	if err != nil {
 		return nil, err
@@ -209,7 +209,7 @@ func (h *Home) stores() ([]uint64, error) {
 	return found, nil
 }
 
-func (h *Home) readPointer() (n uint64, status string, err error) {
+func (h *StoreDir) readPointer() (n uint64, status string, err error) {
 	f, err := h.fs.Open(h.fs.PathJoin(h.dir, pointerName))
 	if err != nil {
 		return 0, "", err
@@ -225,7 +225,7 @@ func (h *Home) readPointer() (n uint64, status string, err error) {
 	return n, status, nil
 }
 
-func (h *Home) writePointer(n uint64, status string) error {
+func (h *StoreDir) writePointer(n uint64, status string) error {
 	tmp := h.fs.PathJoin(h.dir, pointerTmp)
 	f, err := h.fs.Create(tmp, vfs.WriteCategoryUnspecified)
 	if err != nil {
@@ -261,7 +261,7 @@ func parsePointer(b []byte) (n uint64, status string, err error) {
 }
 
 // syncTree syncs the files of a store and its directory.
-func (h *Home) syncTree(dir string) error {
+func (h *StoreDir) syncTree(dir string) error {
 	names, err := h.fs.List(dir)
 	if err != nil {
 		return err
@@ -286,7 +286,7 @@ func (h *Home) syncTree(dir string) error {
 	return h.syncDir(dir)
 }
 
-func (h *Home) syncDir(dir string) error {
+func (h *StoreDir) syncDir(dir string) error {
 	d, err := h.fs.OpenDir(dir)
 	if err != nil {
 		return err
@@ -294,6 +294,6 @@ func (h *Home) syncDir(dir string) error {
 	return errors.Join(d.Sync(), d.Close())
 }
 
-func (h *Home) damaged(name string, err error) error {
+func (h *StoreDir) damaged(name string, err error) error {
 	return &halt.Error{Reason: halt.Damaged, Where: h.fs.PathJoin(h.dir, name), Err: err}
 }

@@ -35,7 +35,7 @@ func during(d *simdisk.Disk, do func()) []*simdisk.Disk {
 func TestHome_PowerCutInTheStartAfterAKill(t *testing.T) {
 	testutil.Medium(t)
 	d := simdisk.New(1)
-	h, db, err := OpenHome("/home", small(d.FS()))
+	h, db, err := OpenStoreDir("/home", small(d.FS()))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -52,7 +52,7 @@ func TestHome_PowerCutInTheStartAfterAKill(t *testing.T) {
 		t.Fatalf("%d changes: %v", len(killed), err)
 	}
 	start := func(d *simdisk.Disk) {
-		_, db, err := OpenHome("/home", small(d.FS()))
+		_, db, err := OpenStoreDir("/home", small(d.FS()))
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -74,7 +74,7 @@ func TestHome_PowerCutInTheStartAfterAKill(t *testing.T) {
 // their compaction.
 func TestHome_FullDiskInAStartThatCompacts(t *testing.T) {
 	d := simdisk.New(1)
-	_, db, err := OpenHome("/home", small(d.FS()))
+	_, db, err := OpenStoreDir("/home", small(d.FS()))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -98,7 +98,7 @@ func TestHome_FullDiskInAStartThatCompacts(t *testing.T) {
 				d.SetFree(0)
 			}
 		})
-		if _, _, err := OpenHome("/home", small(d.FS())); !halt.Full(err) {
+		if _, _, err := OpenStoreDir("/home", small(d.FS())); !halt.Full(err) {
 			t.Errorf("a start on a full disk: %v", err)
 		}
 	}

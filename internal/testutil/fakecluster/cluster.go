@@ -34,9 +34,9 @@ type Cluster struct {
 	// ID is the cluster's ID. Continues is the ID of the cluster that it replaced, if any, and may
 	// be changed while no client is connected.
 	ID, Continues wire.ClusterID
-	// CarriesRestores allows small restores to be multiplexed even while a fault is set. By default
+	// MultiplexRestores allows small restores to be multiplexed even while a fault is set. By default
 	// the client must fall back to a direct call, so that the fault sees each restore once.
-	CarriesRestores bool
+	MultiplexRestores bool
 
 	real *grpc.ClientConn
 
@@ -175,9 +175,9 @@ func (c *Cluster) Advertise(i int, advertised string) {
 	c.nodes[i].advertised = advertised
 }
 
-// GiveAway redirects new connections for node i to a node of the cluster to. A nil cluster removes
+// ReassignAddress redirects new connections for node i to a node of the cluster to. A nil cluster removes
 // the redirect.
-func (c *Cluster) GiveAway(i int, to *Cluster, node int) {
+func (c *Cluster) ReassignAddress(i int, to *Cluster, node int) {
 	if to != nil {
 		to.Advertise(node, address(i))
 	}

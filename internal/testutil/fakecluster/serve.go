@@ -173,7 +173,7 @@ func (n *node) newExchange() *mux.Server {
 
 // Restore implements hawserv1.StateServer.
 func (c muxService) Restore(r *hawserv1.RestoreRequest, stream grpc.ServerStreamingServer[hawserv1.RestoreResponse]) error {
-	if cluster := c.node.cluster; cluster.currentFault() != nil && !cluster.CarriesRestores {
+	if cluster := c.node.cluster; cluster.currentFault() != nil && !cluster.MultiplexRestores {
 		return status.Error(codes.Unimplemented, "call alone")
 	}
 	return c.node.respond(stream, methodAt(hawserv1.State_Restore_FullMethodName), &requests{received: []proto.Message{r}})

@@ -51,11 +51,11 @@ func NewCable(t testing.TB, to string) *Cable {
 // Addr returns the proxy's host:port.
 func (c *Cable) Addr() string { return c.listener.Addr().String() }
 
-// Cut silences all current and future connections. It must not be called again before [Cable.Mend].
+// Cut silences all current and future connections. It must not be called again before [Cable.Repair].
 func (c *Cable) Cut() { close(c.state()) }
 
-// Mend makes new connections work again. Connections that were cut stay silent.
-func (c *Cable) Mend() {
+// Repair makes new connections work again. Connections that were cut stay silent.
+func (c *Cable) Repair() {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.cut = make(chan struct{})

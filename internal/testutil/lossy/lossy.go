@@ -15,14 +15,14 @@ import (
 	"google.golang.org/grpc/status"
 )
 
-// Line is a client interceptor that drops responses. The zero value drops nothing.
-type Line struct{ loses atomic.Pointer[string] }
+// Dropper is a client interceptor that drops responses. The zero value drops nothing.
+type Dropper struct{ loses atomic.Pointer[string] }
 
 // Lose drops all later responses of one method, such as "Save". An empty method stops dropping.
-func (l *Line) Lose(method string) { l.loses.Store(&method) }
+func (l *Dropper) Lose(method string) { l.loses.Store(&method) }
 
 // Option returns the option to add to the client's Config.DialOptions.
-func (l *Line) Option() grpc.DialOption {
+func (l *Dropper) Option() grpc.DialOption {
 	return grpc.WithUnaryInterceptor(func(
 		ctx context.Context, method string, req, reply any, conn *grpc.ClientConn, invoke grpc.UnaryInvoker, opts ...grpc.CallOption,
 	) error {

@@ -34,9 +34,9 @@ const (
 
 // Fault degrades links in one direction.
 type Fault struct {
-	// Hits reports whether the fault applies to the link from one address to another. It must not
+	// Matches reports whether the fault applies to the link from one address to another. It must not
 	// call the Net.
-	Hits func(from, to netip.Addr) bool
+	Matches func(from, to netip.Addr) bool
 	// Cut blocks all traffic.
 	Cut bool
 	// Loss is the probability, below 1, that a packet or segment is lost.
@@ -68,8 +68,8 @@ func New(seed uint64) *Net {
 	}
 }
 
-// Spoil injects a fault and returns a function that removes it. Faults are cumulative.
-func (n *Net) Spoil(f Fault) (remove func()) {
+// Inject injects a fault and returns a function that removes it. Faults are cumulative.
+func (n *Net) Inject(f Fault) (remove func()) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	n.faults = append(n.faults, &f)
@@ -97,7 +97,7 @@ func (n *Net) Reset(hits func(from, to netip.Addr) bool) {
 }
 
 func (n *Net) isCutLocked(from, to netip.Addr) bool {
-	return slices.ContainsFunc(n.faults, func(f *Fault) bool { return f.Cut && f.Hits(from, to) })
+	return slices.ContainsFunc(n.faults, func(f *Fault) bool { return f.Cut && f.Matches(from, to) })
 }
 
 // transitLocked returns the delay of a segment and the number of times it is lost before it
@@ -105,7 +105,7 @@ func (n *Net) isCutLocked(from, to netip.Addr) bool {
 func (n *Net) transitLocked(from, to netip.Addr) (delay time.Duration, lost int) {
 	delay = latency + time.Duration(n.rng.Int64N(int64(2*latency)))
 	for _, f := range n.faults {
-		if !f.Hits(from, to) {
+		if !f.Matches(from, to) {
 			continue
 		}
 		delay += f.Delay - time.Duration(n.rng.Int64N(int64(f.Delay/2)+1))

@@ -63,7 +63,7 @@ func readWithin(c net.Conn) (string, error) {
 // Claim: over a slow link that loses pieces, all bytes arrive in order and late, also more than a window.
 func TestStream_KeepsOrderOverPoorLink(t *testing.T) {
 	withPair(t, func(t *testing.T, p pair) {
-		p.Spoil(Fault{Hits: fromA, Loss: 0.3, Delay: 10 * time.Millisecond})
+		p.Inject(Fault{Matches: fromA, Loss: 0.3, Delay: 10 * time.Millisecond})
 		sent := make([]byte, 3*window)
 		rand.NewChaCha8([32]byte{}).Read(sent)
 		go func() {
@@ -83,7 +83,7 @@ func TestStream_KeepsOrderOverPoorLink(t *testing.T) {
 // blocks the writer.
 func TestStream_OneWayCut(t *testing.T) {
 	withPair(t, func(t *testing.T, p pair) {
-		remove := p.Spoil(Fault{Hits: fromA, Cut: true})
+		remove := p.Inject(Fault{Matches: fromA, Cut: true})
 		p.atA.Write([]byte("there"))
 		p.atB.Write([]byte("back"))
 		if got, err := readWithin(p.atB); !errors.Is(err, os.ErrDeadlineExceeded) {
@@ -148,8 +148,8 @@ func TestPackets_AreLost(t *testing.T) {
 	}{{Fault{}, 100, 100}, {Fault{Loss: 0.5}, 30, 70}, {Fault{Cut: true}, 0, 0}} {
 		withPair(t, func(t *testing.T, p pair) {
 			from, to := must(p.a.ListenPacket(t.Context(), "udp", "127.0.0.1:0")), must(p.b.ListenPacket(t.Context(), "udp", portB))
-			tt.fault.Hits = fromA
-			p.Spoil(tt.fault)
+			tt.fault.Matches = fromA
+			p.Inject(tt.fault)
 			for range 100 {
 				must(from.WriteTo([]byte("x"), to.LocalAddr()))
 			}

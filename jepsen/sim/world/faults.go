@@ -103,7 +103,7 @@ func (w *world) isNode(ip netip.Addr) bool {
 
 // cutBoth cuts the links for which hits is true in one direction or the other.
 func (w *world) cutBoth(hits func(a, b netip.Addr) bool) (restore func()) {
-	return w.net.Spoil(simnet.Fault{Cut: true, Hits: func(from, to netip.Addr) bool { return hits(from, to) || hits(to, from) }})
+	return w.net.Inject(simnet.Fault{Cut: true, Matches: func(from, to netip.Addr) bool { return hits(from, to) || hits(to, from) }})
 }
 
 func (h *injection) cut(ctx context.Context) {
@@ -125,7 +125,7 @@ func (h *injection) bridge(ctx context.Context) {
 // sometimes the clients too.
 func (h *injection) oneWay(ctx context.Context) {
 	isDeaf, withClients := h.rng.IntN(2) == 0, h.rng.IntN(2) == 0
-	defer h.net.Spoil(simnet.Fault{Cut: true, Hits: func(from, to netip.Addr) bool {
+	defer h.net.Inject(simnet.Fault{Cut: true, Matches: func(from, to netip.Addr) bool {
 		if isDeaf {
 			from, to = to, from
 		}
@@ -154,14 +154,14 @@ func (h *injection) unplugClients(ctx context.Context) {
 // slowLinks delays the packets to one node, or all packets between nodes.
 func (h *injection) slowLinks(ctx context.Context) {
 	toAll := h.rng.IntN(2) == 0
-	defer h.net.Spoil(simnet.Fault{Delay: between(h.rng, 10*time.Millisecond, 200*time.Millisecond), Hits: func(from, to netip.Addr) bool {
+	defer h.net.Inject(simnet.Fault{Delay: between(h.rng, 10*time.Millisecond, 200*time.Millisecond), Matches: func(from, to netip.Addr) bool {
 		return h.isNode(from) && (to == h.victims[0].ip || toAll && h.isNode(to))
 	}})()
 	<-ctx.Done()
 }
 
 func (h *injection) poorLinks(ctx context.Context) {
-	defer h.net.Spoil(simnet.Fault{Loss: 0.3 * h.rng.Float64(), Hits: func(netip.Addr, netip.Addr) bool { return true }})()
+	defer h.net.Inject(simnet.Fault{Loss: 0.3 * h.rng.Float64(), Matches: func(netip.Addr, netip.Addr) bool { return true }})()
 	<-ctx.Done()
 }
 
@@ -176,7 +176,7 @@ func (h *injection) resets(ctx context.Context) {
 func (h *injection) lostAnswers(ctx context.Context) {
 	answers := func(from, to netip.Addr) bool { return h.isNode(from) && !h.isNode(to) }
 	for async.Sleep(ctx, between(h.rng, 0, 500*time.Millisecond)) {
-		restore := h.net.Spoil(simnet.Fault{Cut: true, Hits: answers})
+		restore := h.net.Inject(simnet.Fault{Cut: true, Matches: answers})
 		async.Sleep(ctx, between(h.rng, 0, 500*time.Millisecond))
 		h.net.Reset(answers)
 		restore()

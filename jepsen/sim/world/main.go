@@ -46,9 +46,9 @@ func Environment() []string {
 	return []string{"GOMAXPROCS=1", "GOGC=off", "GOMEMLIMIT=3GiB", "GODEBUG=asyncpreemptoff=1,tlsmlkem=0", "TMPDIR=.", "TZ=UTC"}
 }
 
-// MostTime returns the CPU time after which a run is killed as an infinite loop. A wall-clock limit
+// MaxCPUTime returns the CPU time after which a run is killed as an infinite loop. A wall-clock limit
 // would be unreliable on a busy machine.
-func MostTime(plan Plan) time.Duration { return time.Minute + 3*plan.Duration }
+func MaxCPUTime(plan Plan) time.Duration { return time.Minute + 3*plan.Duration }
 
 // Main runs a plan and exits. The program must have been built with [goruntime.Link]. Main prints
 // the [Result] as JSON, logs to standard error, and writes history.jsonl and visualizations of
@@ -57,7 +57,7 @@ func Main(plan Plan, profile bool) {
 	if !goruntime.IsLinked() {
 		exitOn(errors.New("a world needs the runtime of jepsen/sim/goruntime"))
 	}
-	most := uint64(MostTime(plan).Seconds())
+	most := uint64(MaxCPUTime(plan).Seconds())
 	exitOn(syscall.Setrlimit(syscall.RLIMIT_CPU, &syscall.Rlimit{Cur: most, Max: most}))
 	async.VirtualTime = true
 	if profile {

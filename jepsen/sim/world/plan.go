@@ -35,8 +35,8 @@ type Plan struct {
 // DefaultPace makes clients use about as much CPU time as idle nodes.
 const DefaultPace = 8
 
-// MostDrift is the Drift of every second seed. Leases are safe while clocks differ by less than 10 %.
-const MostDrift = 9
+// MaxDrift is the Drift of every second seed. Leases are safe while clocks differ by less than 10 %.
+const MaxDrift = 9
 
 // Fault is a fault that starts At after the clients, and lasts For. Its random choices depend only
 // on the seed and At, so removing other faults does not change them.
@@ -100,7 +100,7 @@ func Draw(seed uint64, duration time.Duration, workloads, kindNames []string) Pl
 			at = max(at, second.At+second.For)
 		}
 	}
-	p.Drift = pick(rng, 0, MostDrift)
+	p.Drift = pick(rng, 0, MaxDrift)
 	return p
 }
 

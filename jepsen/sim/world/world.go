@@ -51,7 +51,7 @@ type world struct {
 
 	net      *simnet.Net
 	nodes    []*node
-	trial    *runner.Trial
+	trial    *runner.Runner
 	recorder *history.Recorder
 	log      *slog.Logger
 	// syncTime is the max duration of a sync on a healthy disk.
@@ -114,7 +114,7 @@ func (w *world) start(ctx context.Context) error {
 	w.syncTime = pick(rng, 0, time.Millisecond, 5*time.Millisecond)
 	clients := pick(rng, minClients, minClients, 2*minClients)
 	w.log.Info("tuning", "clients", clients, "latency", latency, "sync", w.syncTime, "commit", tuning.Raft.Commit, "short_log", tuning.Retention.KeepBytes != 0)
-	w.net.Spoil(simnet.Fault{Delay: latency, Hits: func(netip.Addr, netip.Addr) bool { return true }})
+	w.net.Inject(simnet.Fault{Delay: latency, Matches: func(netip.Addr, netip.Addr) bool { return true }})
 	for i := range size {
 		w.nodes = append(w.nodes, newNode(w, i, tuning, rng))
 	}
@@ -131,8 +131,8 @@ func (w *world) start(ctx context.Context) error {
 	go fencedresource.Server(w.recorder, load, store).Serve(listener) //nolint:errcheck // until the process ends
 
 	site := workload.Site{Resource: resourceAddr, Connect: w.connect}
-	w.trial = &runner.Trial{
-		Seed: w.Seed, Cluster: w, Recorder: w.recorder, Log: w.log, Site: site, Clients: clients, Crewed: true, Samples: 30,
+	w.trial = &runner.Runner{
+		Seed: w.Seed, Cluster: w, Recorder: w.recorder, Log: w.log, Site: site, Clients: clients, ExternalClients: true, Samples: 30,
 		Workloads: w.workloads(site),
 	}
 	return nil
@@ -142,7 +142,7 @@ func (w *world) try(ctx context.Context) error {
 	starting, cancel := context.WithTimeout(ctx, runner.RecoverTime)
 	defer cancel()
 	if err := w.Ready(starting); err != nil {
-		return &runner.ShownError{What: "the cluster does not begin", Err: err}
+		return &runner.BehaviorError{What: "the cluster does not begin", Err: err}
 	}
 	// The metrics of libraries would take a thirtieth of the time.
 	if _, err := gometrics.NewGlobal(new(gometrics.Config), new(gometrics.BlackholeSink)); err != nil {
@@ -185,9 +185,9 @@ func (w *world) inject(ctx context.Context) error {
 	return nil
 }
 
-// report records a failure that the checkers cannot see. A *runner.ShownError overrides name.
+// report records a failure that the checkers cannot see. A *runner.BehaviorError overrides name.
 func (w *world) report(name string, err error) {
-	if shown, ok := errors.AsType[*runner.ShownError](err); ok {
+	if shown, ok := errors.AsType[*runner.BehaviorError](err); ok {
 		name = shown.What
 	}
 	w.log.Error("finding", "name", name, "error", err)

@@ -148,7 +148,7 @@ Example:
 			dirFlag(), validFlag("90d"), &cli.BoolFlag{Name: flagIfMissing, Usage: "keep an existing certificate, and succeed"},
 		}, authorityFlags()...),
 		Action: func(c *cli.Context) error {
-			dir := config.InHome(c.String(cmdutil.FlagDir))
+			dir := config.ExpandHome(c.String(cmdutil.FlagDir))
 			if own, _ := certificateFiles(c.Args().First()); c.Bool(flagIfMissing) && fileExists(filepath.Join(dir, own)) {
 				return nil
 			}
@@ -161,7 +161,7 @@ Example:
 				return err
 			}
 			if trusted := filepath.Join(dir, caFile); !fileExists(trusted) {
-				text, err := os.ReadFile(config.InHome(c.String(flagCA)))
+				text, err := os.ReadFile(config.ExpandHome(c.String(flagCA)))
 				if err == nil {
 					err = writeNew(trusted, text)
 				}
@@ -197,7 +197,7 @@ func openAuthority(c *cli.Context) (*tlsutil.Authority, time.Duration, error) {
 	if err != nil {
 		return nil, 0, err
 	}
-	signer, err := tlsutil.OpenAuthority(config.InHome(c.String(flagCA)), config.InHome(c.String(flagCAKey)))
+	signer, err := tlsutil.OpenAuthority(config.ExpandHome(c.String(flagCA)), config.ExpandHome(c.String(flagCAKey)))
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil, 0, cmdutil.WithHint(err, "make an authority with \"hawser cert create-ca\", or name its files with --%s and --%s", flagCA, flagCAKey)
 	}
@@ -227,9 +227,9 @@ type newCertificateView struct {
 
 // writeCertificate writes the certificate and its key to new files, and prints next as the next
 // step. It leaves no file behind if it fails.
-func writeCertificate(env *cmdutil.Env, c *cli.Context, name string, made tlsutil.Made, next string) error {
+func writeCertificate(env *cmdutil.Env, c *cli.Context, name string, made tlsutil.Issued, next string) error {
 	certFile, keyFile := certificateFiles(name)
-	dir := config.InHome(c.String(cmdutil.FlagDir))
+	dir := config.ExpandHome(c.String(cmdutil.FlagDir))
 	certFile, keyFile = filepath.Join(dir, certFile), filepath.Join(dir, keyFile)
 	if err := writeNew(keyFile, made.Key); err != nil {
 		return fmt.Errorf("write the key: %w", err)
@@ -270,7 +270,7 @@ func certShowCommand(env *cmdutil.Env) *cli.Command {
 Example:
    hawser cert show ci-runner.pem`,
 		Action: func(c *cli.Context) error {
-			certificates, err := tlsutil.Certificates(config.InHome(c.Args().First()))
+			certificates, err := tlsutil.Certificates(config.ExpandHome(c.Args().First()))
 			if err != nil {
 				return err
 			}

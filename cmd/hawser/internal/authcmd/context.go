@@ -72,7 +72,7 @@ func contextFromFlags(c *cli.Context) (map[string]string, error) {
 			continue
 		}
 		if isFile := flag == cmdutil.FlagTLSCA && value != "system" || flag == cmdutil.FlagClientCert || flag == cmdutil.FlagClientKey || flag == cmdutil.FlagTokenFile; isFile {
-			path, err := filepath.Abs(config.InHome(value))
+			path, err := filepath.Abs(config.ExpandHome(value))
 			if err != nil {
 				return nil, err
 			}

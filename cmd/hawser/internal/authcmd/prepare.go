@@ -55,7 +55,7 @@ func runPrepare(env *cmdutil.Env, c *cli.Context) error {
 	if err != nil {
 		return err
 	}
-	dir := config.InHome(c.Args().First())
+	dir := config.ExpandHome(c.Args().First())
 	if err := os.MkdirAll(dir, 0o700); err != nil {
 		return err
 	}
@@ -105,7 +105,7 @@ func writeIfMissing(path string, write func() error) error {
 
 // writePair writes the key before the certificate, so that an existing certificate always has a
 // key.
-func writePair(certFile, keyFile string, made tlsutil.Made, err error) error {
+func writePair(certFile, keyFile string, made tlsutil.Issued, err error) error {
 	if err != nil {
 		return err
 	}

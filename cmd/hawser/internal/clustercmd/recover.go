@@ -135,7 +135,7 @@ func runRecover(env *cmdutil.Env, c *cli.Context) (err error) {
 			}
 		}
 		name := cmp.Or(c.String(cmdutil.FlagName), membership.NodeName(found.Best().ID))
-		created, err := found.Found(into, cmdutil.NodeName(name))
+		created, err := found.Bootstrap(into, cmdutil.NodeName(name))
 		if err != nil {
 			return err
 		}

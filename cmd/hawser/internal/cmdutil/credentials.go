@@ -42,7 +42,7 @@ func ReadCredentials(c *cli.Context) (Credentials, error) {
 		if token, _ := c.App.Metadata[MetadataEnvToken].(string); token != "" {
 			return Credentials{token: config.Clean(token)}, nil
 		}
-		return Credentials{file: config.InHome(file)}, nil
+		return Credentials{file: config.ExpandHome(file)}, nil
 	}
 	token, _ := c.App.Metadata[metadataStdinToken].(string)
 	if token == "" {

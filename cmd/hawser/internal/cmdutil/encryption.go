@@ -34,7 +34,7 @@ func KeyArguments(c *cli.Context) []string {
 
 // ReadKeys returns the encryption keys from the flags, or nil if no flag is set.
 func ReadKeys(c *cli.Context) (encryption.Secrets, error) {
-	source := encryption.Source{File: config.InHome(c.String(FlagEncryptionKeyFile)), Command: c.String(FlagEncryptionKeyCommand)}
+	source := encryption.Source{File: config.ExpandHome(c.String(FlagEncryptionKeyFile)), Command: c.String(FlagEncryptionKeyCommand)}
 	if source.File != "" && source.Command != "" {
 		return nil, UsageErrorf("--%s and --%s exclude each other", FlagEncryptionKeyFile, FlagEncryptionKeyCommand)
 	}

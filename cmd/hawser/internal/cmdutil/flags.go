@@ -139,7 +139,7 @@ func OpenBackupStore(address string) (backupstore.Place, error) {
 		}
 		return bucket, nil
 	}
-	return backupstore.Directory(config.InHome(address)), nil
+	return backupstore.Directory(config.ExpandHome(address)), nil
 }
 
 // ParseRequestID parses --request-id, and checks that the ID belongs to the given kind of request and

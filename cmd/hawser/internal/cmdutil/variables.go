@@ -15,7 +15,7 @@ import (
 // ParseEnvValue converts the value of an environment variable to a value for f.
 func ParseEnvValue(f cli.Flag, value string) string {
 	if IsBoolFlag(f) {
-		return config.Truth(value)
+		return config.Bool(value)
 	}
 	return config.Text(value)
 }

@@ -92,32 +92,32 @@ func serverFlags() []cli.Flag {
 
 func serverConfig(c *cli.Context) cluster.Config {
 	return cluster.Config{
-		DataDir:         config.InHome(c.String(cmdutil.FlagDataDir)),
+		DataDir:         config.ExpandHome(c.String(cmdutil.FlagDataDir)),
 		Name:            cmdutil.NodeName(c.String(cmdutil.FlagName)),
 		ClientAddr:      c.String(flagClientAddr),
 		PeerAddr:        c.String(flagPeerAddr),
 		GossipAddr:      c.String(flagGossipAddr),
 		HTTPAddr:        c.String(flagHTTPAddr),
 		AdvertiseHost:   c.String(flagAdvertiseHost),
-		SecretFile:      config.InHome(c.String(cmdutil.FlagSecretFile)),
+		SecretFile:      config.ExpandHome(c.String(cmdutil.FlagSecretFile)),
 		BootstrapExpect: c.Int(flagBootstrapExpect),
 		AwaitArchive:    c.Bool(flagAwaitArchive),
 		Join:            config.Addresses(c.StringSlice(flagJoin)...),
 		LogStore:        c.String(flagLogStore),
 		Voters:          c.Int(flagVoters),
 		MinFreeDisk:     c.Int64(flagMinFreeDisk),
-		TLSCert:         config.InHome(c.String(cmdutil.FlagTLSCert)),
-		TLSKey:          config.InHome(c.String(cmdutil.FlagTLSKey)),
-		TLSClientCA:     config.InHome(c.String(flagTLSClientCA)),
+		TLSCert:         config.ExpandHome(c.String(cmdutil.FlagTLSCert)),
+		TLSKey:          config.ExpandHome(c.String(cmdutil.FlagTLSKey)),
+		TLSClientCA:     config.ExpandHome(c.String(flagTLSClientCA)),
 
 		TLSClientRequired: c.Bool(flagTLSClientNeeded),
 
-		EncryptionKeyFile: config.InHome(c.String(cmdutil.FlagEncryptionKeyFile)), EncryptionKeyCommand: c.String(cmdutil.FlagEncryptionKeyCommand),
+		EncryptionKeyFile: config.ExpandHome(c.String(cmdutil.FlagEncryptionKeyFile)), EncryptionKeyCommand: c.String(cmdutil.FlagEncryptionKeyCommand),
 
 		Insecure:       c.Bool(flagInsecure),
-		AdminTokenFile: config.InHome(c.String(cmdutil.FlagAdminTokenFile)),
+		AdminTokenFile: config.ExpandHome(c.String(cmdutil.FlagAdminTokenFile)),
 		OpenProbes:     c.Bool(flagOpenProbes),
-		WebhookFile:    config.InHome(c.String(flagWebhookFile)),
+		WebhookFile:    config.ExpandHome(c.String(flagWebhookFile)),
 	}
 }
 

@@ -46,7 +46,7 @@ func ReadSettings(env *cmdutil.Env, c *cli.Context) []error {
 }
 
 func readConfigFile(env *cmdutil.Env, c *cli.Context) []error {
-	path := config.InHome(c.String(flagConfig))
+	path := config.ExpandHome(c.String(flagConfig))
 	if path == "" {
 		return nil
 	}
@@ -89,7 +89,7 @@ func applySetting(c *cli.Context, s configfile.Setting) string {
 	}
 	for _, value := range s.Values {
 		if cmdutil.IsBoolFlag(known[i]) {
-			value = config.Truth(value)
+			value = config.Bool(value)
 		}
 		if c.Set(s.Name, value) != nil {
 			return s.Name + " must be " + expectedValue(known[i])

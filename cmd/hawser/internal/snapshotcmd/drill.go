@@ -62,7 +62,7 @@ Examples:
 			if err != nil {
 				view.Error = err.Error()
 			}
-			if path := config.InHome(c.String(flagTextfile)); path != "" && c.Err() == nil {
+			if path := config.ExpandHome(c.String(flagTextfile)); path != "" && c.Err() == nil {
 				err = errors.Join(err, writeTextfile(path, view.metrics(begun)))
 			}
 			if cmdutil.WantsJSON(c) {

@@ -95,7 +95,7 @@ const maxVerifiers = 8
 func dryRunImport(ctx context.Context, a *snapshot.Archive) (refusal, err error) {
 	h, s := a.Header(), a.Summary()
 	start := &history.ImportStart{Archive: a.SHA256(), Generation: uint64(h.Generation), Revision: uint64(h.Revision)}
-	r, refusal := history.Rehearse(start, fsm.MaxLevel, time.Now().UnixNano())
+	r, refusal := history.NewDryRunImporter(start, fsm.MaxLevel, time.Now().UnixNano())
 	for item, err := range a.Encoded() {
 		if err := errors.Join(err, ctx.Err()); err != nil {
 			return nil, err
