@@ -16,6 +16,7 @@ import (
 
 	"github.com/hawserdb/hawser"
 	hawserv1 "github.com/hawserdb/hawser/api/hawser/v1"
+	"github.com/hawserdb/hawser/internal/config"
 	"github.com/hawserdb/hawser/internal/rpc/wire"
 )
 
@@ -143,6 +144,8 @@ type Reporter struct {
 // Set queues a report, which is sent once, within about a second. It replaces any unsent report.
 // Long texts are truncated, and metrics without a name or a finite value are dropped.
 func (r *Reporter) Set(report hawser.HealthReport) {
+	// Redact first: a secret that is cut off may not be recognizable.
+	report.Problem, report.WaitsFor = config.RedactError(report.Problem), config.RedactError(report.WaitsFor)
 	report.Problem, report.LastOdd = truncate(report.Problem, hawser.MaxProblem), truncate(report.LastOdd, hawser.MaxProblem)
 	report.WaitsFor = truncate(report.WaitsFor, hawser.MaxProblem)
 	report.Metrics = reportable(report.Metrics)

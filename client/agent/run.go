@@ -20,6 +20,7 @@ import (
 	"github.com/hawserdb/hawser/client/internal/transient"
 	"github.com/hawserdb/hawser/client/internal/watchdog"
 	"github.com/hawserdb/hawser/internal/async"
+	"github.com/hawserdb/hawser/internal/config"
 )
 
 // Done is returned by a step to indicate that it was the agent's last. The step's changes are
@@ -283,7 +284,11 @@ func (r *runner[S]) emit(e Event) {
 		attrs = append(attrs, "version", e.Version)
 	}
 	if e.Err != nil {
-		attrs = append(attrs, "error", e.Err)
+		logged := e.Err
+		if text := config.RedactError(logged.Error()); text != logged.Error() {
+			logged = errors.New(text)
+		}
+		attrs = append(attrs, "error", logged)
 	}
 	r.cfg.Logger.Log(context.Background(), e.Kind.level(), "agent: "+e.Kind.String(), attrs...) //nolint:sloglint // the set of messages is small and fixed
 	if r.cfg.OnEvent != nil {

@@ -52,9 +52,15 @@ func trimMark(text string) string {
 	return strings.TrimLeftFunc(text, func(r rune) bool { return r == '\ufeff' || r == utf8.RuneError })
 }
 
+// bearerPrefix matches the part of an HTTP header that precedes a token.
+var bearerPrefix = regexp.MustCompile(`(?i)^(authorization:\s*)?bearer\s`)
+
 // Token returns the token in text, or "" if text has none. Its error does not quote text.
 func Token(text string) (string, error) {
 	token := Clean(text)
+	if bearerPrefix.MatchString(token) {
+		return "", errors.New(`does not hold one token alone: remove "Bearer" and everything before it`)
+	}
 	if !tokenForm.MatchString(token) {
 		return "", errors.New("does not hold one token alone: it contains spaces, several lines, a stray quote or characters outside ASCII")
 	}

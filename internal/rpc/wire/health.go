@@ -15,6 +15,7 @@ import (
 
 	"github.com/hawserdb/hawser"
 	hawserv1 "github.com/hawserdb/hawser/api/hawser/v1"
+	"github.com/hawserdb/hawser/internal/config"
 )
 
 // HealthReport is a health report together with the reporting instance.
@@ -45,8 +46,8 @@ func HealthReportToProto(r HealthReport) *hawserv1.HealthReport {
 	return m
 }
 
-// HealthReportFromProto returns the report in a request. Errors match
-// hawser.ErrInvalid.
+// HealthReportFromProto returns the report in a request, without recognizable secrets. Errors
+// match hawser.ErrInvalid.
 func HealthReportFromProto(m *hawserv1.HealthReport) (HealthReport, error) {
 	lease, err := LeaseFromProto(m.GetLease())
 	if err != nil {
@@ -60,6 +61,11 @@ func HealthReportFromProto(m *hawserv1.HealthReport) (HealthReport, error) {
 	r.Lease, r.Agent = lease, agent
 	if why := badReport(&r.HealthReport); why != "" {
 		return HealthReport{}, &hawser.Error{Code: hawser.CodeInvalid, Op: "health report", Key: agent.String(), Msg: why}
+	}
+	// These texts quote errors of the application, and reach logs, events and the webhook.
+	for _, text := range [...]*string{&r.Problem, &r.WaitsFor} {
+		redacted := config.RedactError(*text)
+		*text = strings.ToValidUTF8(redacted[:min(len(redacted), hawser.MaxProblem)], "")
 	}
 	return r, nil
 }
