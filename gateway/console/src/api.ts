@@ -56,7 +56,7 @@ export function introduce(identity: string): void {
   self = /^[\x21-\x7e]{1,100}$/.test(identity) ? `${identity}@console` : "console";
 }
 
-/** Returns a path of the API, with a name at its end. */
+/** Returns the API path for a route, with the name appended. */
 export function path(route: string, name: string): string {
   return `${route}/${name.split("/").map(encodeURIComponent).join("/")}`;
 }
@@ -205,13 +205,16 @@ export interface Version {
   derived_from?: Ref[];
   pinned: boolean;
   txn?: string;
-  /** Whether its save consumed messages of the agent's inbox, or sent some. */
+  /** Whether the save of this version consumed or sent messages. */
   moved_messages?: boolean;
 }
 
 export interface Agent {
   agent: string;
-  /** The highest number in use. After an undelete it is the number of the delete, and not of a version. */
+  /**
+   * The highest version number in use. A delete also uses a number, so after an undelete no version
+   * has this number.
+   */
   head: number;
   versions: number;
   stored_size: number;

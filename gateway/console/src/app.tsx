@@ -106,8 +106,8 @@ function Elsewhere({ nodes }: { nodes: readonly Member[] }) {
     return () => removeEventListener("hawser-unreachable", hear);
   }, []);
   const others = nodes.filter((node) => node.http_address && node.http_address !== location.host);
-  // A page below a path was served by a reverse proxy, so the browser should not use the nodes' own
-  // addresses.
+  // If the page's path is not "/", a reverse proxy served the page, and the browser should not use
+  // the nodes' own addresses.
   if (!isNeeded || others.length === 0 || location.pathname !== "/") return null;
   return (
     <p class="failure" role="alert">
@@ -209,7 +209,7 @@ function SignIn({ again }: { again: () => void }) {
   const [token, setToken] = useState("");
   const [error, setError] = useState<Error>();
   const input = useRef<HTMLInputElement>(null);
-  useEffect(() => input.current?.focus(), []); // there is nothing else to do here
+  useEffect(() => input.current?.focus(), []); // the token is the only input on this screen
   const submit = async (event: Event) => {
     event.preventDefault();
     signIn(token.trim());

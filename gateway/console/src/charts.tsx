@@ -1,7 +1,7 @@
 // Copyright 2026 The Hawser Authors
 // SPDX-License-Identifier: Apache-2.0
 
-// Saves, their latency and the disk over the last day.
+// Charts of the saves, the save latency and the disk usage over the last day.
 
 import { useState } from "preact/hooks";
 import { ask, type Member, may } from "./api";

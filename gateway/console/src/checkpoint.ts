@@ -44,7 +44,7 @@ function partsOf(head: Head, begin: number): Part[] {
   return parts;
 }
 
-/** Returns a value, undefined for one that is encrypted or too long. */
+/** Returns the value of a part, or undefined if the value is encrypted or too long. */
 async function read({ kind, at, length }: Part, state: Uint8Array, get: Get): Promise<unknown> {
   if (length > maxLoad || (kind !== "json" && kind !== "msgpack")) return undefined;
   const bytes = at + length <= state.length ? state.subarray(at, at + length) : await get(at, at + length);
@@ -70,13 +70,14 @@ export interface Thread {
   /** LangGraph's thread id. */
   id: string;
   isPython: boolean;
-  /** Undefined if they are encrypted. */
+  /** The thread's questions, or undefined if they are encrypted. */
   interrupts: Interrupt[] | undefined;
 }
 
 /**
- * Returns the id of the thread that an agent stores. In a fork the stored id names the original, so it is used only if
- * the agent's name is its hash. The hash itself also works as the id.
+ * Returns the id of the thread that an agent stores. A fork stores the id of the original thread,
+ * so the stored id is used only if its hash matches the agent's name. The hash itself also works as
+ * a thread id.
  */
 async function threadId(agent: string, stored: string): Promise<string> {
   const segment = agent.slice(agent.lastIndexOf("/") + 1);
@@ -111,7 +112,7 @@ export async function loadThread(namespace: string | undefined, agent: string, s
   };
   let found = await open();
   if (!found.isThread) return undefined;
-  // A write to an older checkpoint may have come last.
+  // The newest version may hold an older checkpoint that received a late write.
   if (found.head.id !== found.head.newest) found = await open(`checkpoint=${found.head.newest}`);
   const writes = partsOf(found.head, found.begin).filter(({ about }) => about[0] === "write");
   const finished = new Set(writes.filter(({ about }) => Number(about[2]) >= 0).map(({ about }) => about[1]));

@@ -196,10 +196,10 @@ export function Pending({ error }: { error: Error | undefined }) {
  * read.
  */
 export function useSeesAll(namespace: string | undefined, prefix: string): boolean | undefined {
-  return useLoad((signal) => may("verify", signal, namespace, prefix), [namespace, prefix], 30_000).data; // this action requires access to all of them
+  return useLoad((signal) => may("verify", signal, namespace, prefix), [namespace, prefix], 30_000).data; // "verify" requires access to every agent below the prefix
 }
 
-/** Shows a load error or, without one, a notice if the user's role hides some data. */
+/** Shows the load error, if any. Otherwise it shows a notice if the user's role hides some data. */
 export function LoadNotice({ error, seesAll }: { error: Error | undefined; seesAll: boolean | undefined }) {
   return !error && seesAll === false ? <Allowed /> : <Failure error={error} />;
 }

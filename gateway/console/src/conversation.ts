@@ -13,7 +13,7 @@ export interface Turn {
 /** A part of a message. */
 export interface Piece {
   kind: "text" | "thought" | "call" | "result";
-  /** The tool that is called, "" for none. */
+  /** The name of the called tool, or "" for none. */
   name: string;
   text: string;
 }
@@ -137,7 +137,7 @@ function word(value: unknown): string {
   return typeof value === "string" ? value : "";
 }
 
-/** Returns a value as text: text as it is, all else as JSON. */
+/** Returns a string unchanged, and any other value as JSON. */
 function plain(value: unknown): string {
   if (value === undefined || value === null) return "";
   if (typeof value === "string") return value;

@@ -18,12 +18,12 @@ export function readText(bytes: Uint8Array): string | undefined {
   }
 }
 
-/** A number that JavaScript cannot hold, as it was written. */
+/** A number that JavaScript cannot represent exactly. It keeps the digits of the JSON text. */
 export class Exact {
   constructor(readonly digits: string) {}
 }
 
-/** Reads JSON, or lines of JSON as a list. Returns undefined for all else. */
+/** Parses JSON, or parses JSON Lines into a list. Returns undefined for any other text. */
 export function parse(text: string): unknown {
   try {
     return JSON.parse(text, exact);

@@ -15,7 +15,7 @@ export function digits(n: number): string {
   return n.toLocaleString("en");
 }
 
-/** Returns a text with a capital letter at its beginning. */
+/** Capitalizes the first letter of a text. */
 export function capital(text: string): string {
   return text.charAt(0).toUpperCase() + text.slice(1);
 }
@@ -25,7 +25,7 @@ export function count(n: number, one: string, many = `${one}s`): string {
   return `${inWords(n)} ${n === 1 ? one : many}`;
 }
 
-/** Returns "Two things", or "At least two things" if not all are known. */
+/** Returns a count such as "Two things", or "At least two things" if the count is incomplete. */
 export function things(n: number, isWhole: boolean): string {
   return capital(`${isWhole ? "" : "at least "}${count(n, "thing")}`);
 }
@@ -61,7 +61,7 @@ export function who(instance: string): string {
   return instance === "" || instance === "http" ? "Somebody without a name" : instance;
 }
 
-/** Returns the time zone of the person at a time: "UTC+2". */
+/** Returns the user's time zone at the given time, such as "UTC+2". */
 export function zone(at: number): string {
   const parts = new Intl.DateTimeFormat("en", { timeZoneName: "shortOffset" }).formatToParts(at);
   return (parts.find(({ type }) => type === "timeZoneName")?.value ?? "").replace(/GMT(\+0)?/, "UTC");
@@ -76,8 +76,8 @@ export function clock(at: string | number, now = Date.now()): string {
 }
 
 /**
- * Escapes bidirectional control characters. An unterminated one would also reverse the text that
- * follows, in any element.
+ * Escapes bidirectional control characters. An unterminated control character would reverse the
+ * text that follows, even in other elements.
  */
 export function escapeBidi(text: string): string {
   return text.replace(/[\u202a-\u202e\u2066-\u2069]/g, (sign) => `\\u${sign.charCodeAt(0).toString(16)}`);
@@ -92,8 +92,9 @@ export function command(...words: string[]): string {
 }
 
 /**
- * A run of characters that a terminal does not only display. Joiners are part of ordinary words.
- * Command substitution removes trailing newlines, so a newline takes the next character with it.
+ * Matches a run of characters that a terminal may interpret instead of displaying. Joiners are
+ * excluded, because ordinary words contain them. Command substitution removes trailing newlines, so
+ * the match includes the character after a newline.
  */
 const unprintable = /((?:\n+[^\n]|(?![\u200c\u200d])[\p{Cc}\p{Cf}\p{Zl}\p{Zp}])+)/u;
 
@@ -105,7 +106,8 @@ function quote(word: string): string {
   while (word[end - 1] === "\n") end--;
   const parts = word.slice(0, end).split(unprintable);
   const quoted = parts.map((part, i) => (i % 2 === 1 ? printf(part) : part && `'${part.replaceAll("'", "'\\''")}'`));
-  // A shell starts with space, tab and newline in IFS. dash has no $'\n'.
+  // Trailing newlines are taken from IFS, which a shell initializes to space, tab and newline. dash
+  // does not support $'\n'.
   return quoted.join("") + `"\${IFS#??}"`.repeat(word.length - end);
 }
 

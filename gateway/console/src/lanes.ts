@@ -7,7 +7,7 @@ import type { Effect, Version } from "./api";
 
 /** Neighbouring columns that belong together. */
 export interface Span {
-  /** The first column, from 0, and the one after the last. */
+  /** The index of the first column, starting at 0. `end` is exclusive. */
   first: number;
   end: number;
   text: string;
@@ -29,8 +29,8 @@ export function owners(versions: readonly Version[]): Span[] {
 }
 
 /**
- * Returns an effect's column: that of the first version saved after the effect ended, or the column
- * after all versions if there is none yet.
+ * Returns the column of the first version that was saved after an effect ended. If there is no such
+ * version yet, it returns the column after the last version.
  */
 export function columnOf(effect: Effect, versions: readonly Version[]): number {
   if (effect.finished_at === undefined) return versions.length;

@@ -56,7 +56,7 @@ export interface Past {
 export async function load({ namespace, agent, from, to }: Span, signal: AbortSignal): Promise<Past> {
   const members = ask<Cluster>("cluster", { signal }).then(
     (cluster) => cluster.members,
-    () => [], // without names, ids are shown
+    () => [], // if the members cannot be loaded, nodes are shown by id
   );
   const query = {
     namespace: agent ? namespace : undefined,
@@ -74,7 +74,10 @@ export async function load({ namespace, agent, from, to }: Span, signal: AbortSi
   return { moments: order(nameNodes(entries, await members)), isCut };
 }
 
-/** Returns the moments that have every word of a text, in any case. A word with a minus before it must be missing. */
+/**
+ * Returns the moments that contain every word of `find`, ignoring case. A word that starts with a
+ * minus sign excludes the moments that contain it.
+ */
 export function matching(moments: readonly Moment[], find: string): Moment[] {
   const words = find.toLowerCase().split(/\s+/).filter(Boolean);
   return moments.filter(({ text, kind, namespace, agent, node }) => {
@@ -185,7 +188,7 @@ export interface Lane {
 
 /** The moments of one time slot in a lane. */
 export interface Mark {
-  /** Where it begins and how long it is, from 0 to 1. */
+  /** The start of the mark. The start and the length are fractions of the axis, from 0 to 1. */
   at: number;
   length: number;
   moments: Moment[];
@@ -194,7 +197,10 @@ export interface Mark {
 const slots = 160; // maximum marks per lane
 const agentLanes = 8;
 
-/** Returns the axis: a lane for each node, for the agents with most moments, and for all other agents. */
+/**
+ * Returns the lanes of the time axis. Each node and each of the agents with the most moments gets
+ * its own lane. All other agents share one lane.
+ */
 export function lanes(moments: readonly Moment[], from: number, to: number): Lane[] {
   const byName = new Map<string, Moment[]>();
   for (const moment of moments) {

@@ -5,7 +5,7 @@
 
 const deepest = 100;
 
-/** Returns the value that bytes hold, or throws a RangeError if they hold none. */
+/** Decodes a MessagePack value, or throws a RangeError if the bytes are malformed. */
 export function unpack(bytes: Uint8Array): unknown {
   return new Reader(bytes).value(0);
 }

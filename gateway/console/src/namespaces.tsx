@@ -1,7 +1,8 @@
 // Copyright 2026 The Hawser Authors
 // SPDX-License-Identifier: Apache-2.0
 
-// The storage used by each namespace, so that one that fills the disk is visible from any other.
+// Shows the storage used by each namespace, so that a user in any namespace can see which namespace
+// fills the disk.
 
 import { useState } from "preact/hooks";
 import { ask } from "./api";
@@ -53,8 +54,8 @@ export function Larger({ current = "default" }: { current: string | undefined })
 }
 
 /**
- * Lists the namespaces that the user may read in full, largest first. It shows nothing if there is
- * only the current one.
+ * Lists the namespaces that the user may read in full, largest first. It shows nothing if the list
+ * would contain only the current namespace.
  */
 export function Namespaces({ current = "default" }: { current: string | undefined }) {
   const sizes = useLoad(load, [], 30_000).data ?? [];

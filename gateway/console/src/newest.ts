@@ -3,7 +3,10 @@
 
 // Finds the newest entries of a list that nodes can page only from oldest to newest.
 
-/** Returns up to limit entries after a sequence, the oldest first, and whether more follow. */
+/**
+ * Returns up to `limit` entries after the sequence number `after`, oldest first, and reports
+ * whether more entries follow.
+ */
 export type Pager<T> = (after: number | undefined, limit: number) => Promise<{ entries: T[]; more: boolean }>;
 
 const pageSize = 1000;
@@ -41,7 +44,8 @@ export async function newest<T extends { sequence: number }>(
   }
   const start = Math.max(0, high - (pages - 1) * pageSize); // reserve one page for entries added meanwhile
   const latest = await from(start);
-  // Sequences have gaps, so the first reading may still hold some of the newest entries.
+  // Sequence numbers have gaps, so the pages that were loaded first may contain some of the newest
+  // entries.
   const overlaps = start <= (entries.at(-1)?.sequence ?? 0);
   const all = [...entries.filter(({ sequence }) => overlaps && sequence <= start), ...latest.entries];
   return { entries: all.slice(-pages * pageSize), isCut: true };

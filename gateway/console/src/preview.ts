@@ -17,7 +17,7 @@ export interface Preview {
   text: string | undefined;
   /** The state as a value, if it is JSON or lines of JSON, and was loaded whole. */
   value: unknown;
-  /** The conversation that it holds, undefined for none. */
+  /** The conversation in the state, or undefined if there is none. */
   turns: Turn[] | undefined;
 }
 

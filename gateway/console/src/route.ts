@@ -11,9 +11,9 @@ export type Query = Record<string, string | undefined>;
 
 /** A place in the console, such as #/agent/crew/writer?at=41. */
 export interface Place {
-  /** The screen, "" for the first one. */
+  /** The screen's id, or "" for the start screen. */
   readonly screen: string;
-  /** The agent or prefix that it is about, "" for none. */
+  /** The agent or prefix that the screen shows, or "" for none. */
   readonly name: string;
   readonly query: Query;
 }
@@ -41,7 +41,10 @@ export function href(screen: string, name = "", query: Query = {}): string {
   return `#/${path}${search.size > 0 ? `?${search}` : ""}`;
 }
 
-/** Returns the address of a place with some of its query changed; undefined removes. */
+/**
+ * Returns the address of a place with the given query parameters changed. A value of undefined
+ * removes the parameter.
+ */
 export function change(place: Place, query: Query): string {
   return href(place.screen, place.name, { ...place.query, ...query });
 }

@@ -10,7 +10,7 @@ import { useEffect, useRef, useState } from "preact/hooks";
 const height = 48;
 const spare = 12; // extra rows above and below the viewport
 
-/** The body of a table. It calls more when the last rows are near. */
+/** Renders the body of a table. It calls `more` when the user scrolls near the last row. */
 export function Rows<T>({
   items,
   row,

@@ -14,11 +14,11 @@ import { answerThread, type Operation, resumption, type Waiting } from "./waitin
 interface Props {
   namespace: string | undefined;
   one: Waiting;
-  /** Called when it was answered. */
+  /** Called after the user has answered the thread. */
   done: (operation: Operation) => void;
 }
 
-/** Shows what a thread asks, and takes the answer where one can be given here. */
+/** Shows a thread's questions, with a form for the answer if the console can submit it. */
 export function ThreadForm({ namespace, one, done }: Props) {
   const found = useLoad(
     async (signal) => ({ thread: await loadThread(namespace, one.agent, signal) }),
@@ -43,7 +43,10 @@ export function ThreadForm({ namespace, one, done }: Props) {
   return actions ? <Approval key={first.id} {...props} actions={actions} /> : <Question key={first.id} {...props} />;
 }
 
-/** LangGraph takes the answers to several questions only together, and only from the program. */
+/**
+ * Shows a thread with several questions. LangGraph accepts their answers only together, and only
+ * from the program.
+ */
 function Several({ thread, interrupts }: { thread: Thread; interrupts: readonly Interrupt[] }) {
   const answers = interrupts.map(({ id }) => `${JSON.stringify(id)}: ANSWER`);
   return (

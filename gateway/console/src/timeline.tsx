@@ -9,10 +9,10 @@ import type { Effect, Version } from "./api";
 import { bytes, capital, clock, count, duration, escapeBidi } from "./format";
 import { barHeight, columnOf, owners, pauses } from "./lanes";
 
-const columnWidth = 19; // pixels, at least
+const columnWidth = 19; // minimum width in pixels
 const labels = 90;
 
-/** Returns how many versions fit beside each other. */
+/** Returns the number of versions that fit side by side. */
 export function useColumns(): number {
   const fitting = () => Math.max(10, Math.min(56, Math.floor((document.body.clientWidth - labels - 32) / columnWidth)));
   const [columns, setColumns] = useState(fitting);
@@ -25,10 +25,13 @@ export function useColumns(): number {
 }
 
 interface Props {
-  /** The oldest first. */
+  /** The displayed versions, oldest first. */
   versions: readonly Version[];
   effects: readonly Effect[];
-  /** How many messages wait, undefined where the newest version is not among versions. */
+  /**
+   * The number of messages in the inbox, or undefined if `versions` does not include the newest
+   * version.
+   */
   waiting: number | undefined;
   /** The selected version, and the version that it is compared with. */
   at: number;

@@ -15,10 +15,10 @@ import { versionAt } from "./versions";
 const maxAgents = 250; // agents, the same limit as for a cut
 const concurrency = 4; // concurrent requests, of the browser's six connections
 
-/** An agent that has changed, and the version that it had. */
+/** An agent that has changed since the chosen time, with its version at that time. */
 interface Step {
   agent: string;
-  /** Undefined for an agent that is younger than the time. */
+  /** The version at the chosen time, or undefined if the agent was created later. */
   was: Version | undefined;
   later: number;
 }

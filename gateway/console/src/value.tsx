@@ -9,7 +9,7 @@ import { Exact } from "./decode";
 import { digits } from "./format";
 
 const shown = 100; // items shown initially; strings show ten times as many characters
-const open = 2; // levels
+const open = 2; // levels that are expanded initially
 
 /** Shows a value. */
 export function Value({ value, depth = 0 }: { value: unknown; depth?: number }) {

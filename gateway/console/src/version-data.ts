@@ -15,9 +15,9 @@ const ofRun = 4_000_000; // bytes of a run that are loaded without confirmation:
 /** The user's selection. */
 export interface ViewRequest {
   version: Version;
-  /** The version that it is compared with, 0 for none. */
+  /** The number of the version to compare with, or 0 for none. */
   before: number;
-  /** The view, undefined for the one that suits the state. */
+  /** The selected view. If it is undefined, the view is chosen to suit the state. */
   show: string | undefined;
   /**
    * The number of bytes that the user has requested, or 0. Any positive number also confirms
@@ -32,7 +32,7 @@ export interface Reading extends ViewRequest {
   preview: Preview | undefined;
   /** Undefined if the states are too large to compare without confirmation. */
   difference?: Difference;
-  /** Which messages the version before did not have. */
+  /** For each message, whether it is new since the previous version. */
   fresh?: boolean[];
 }
 

@@ -20,10 +20,10 @@ import { hasSteps, type Reading, read } from "./version-data";
 const turnsShown = 30;
 const turnsBefore = 2; // old messages shown before the new ones
 
-/** A version with what belongs to it. */
+/** The selected version, with its effects and the version to compare with. */
 export interface Chosen {
   version: Version;
-  /** The version that it is compared with, 0 for none. */
+  /** The number of the version to compare with, or 0 for none. */
   before: number;
   /** The effects that the agent made before it saved the version. */
   effects: readonly Effect[];
@@ -48,7 +48,10 @@ interface Props {
   actions: (version: Version) => ComponentChildren;
 }
 
-/** Shows a version, and what differs from the one before. While it follows, a version stays until the next one is loaded. */
+/**
+ * Shows a version and its differences from an earlier version. While the view follows new saves,
+ * the displayed version stays on screen until the next version has loaded.
+ */
 export function VersionView({ place, chosen, head, isFollowing, hold, actions }: Props) {
   const { ns: namespace, show: asked, from } = place.query;
   const number = chosen.version.version;
@@ -270,7 +273,7 @@ function Changes({ reading: { version, before, difference: data }, compare }: { 
   );
 }
 
-/** Draws messages. Those that the version before did not have are marked. */
+/** Shows a conversation, and marks the messages that are new since the previous version. */
 function Conversation({ reading: { preview, fresh } }: { reading: Reading }) {
   const [shown, setShown] = useState(0); // the number of messages that the user has requested
   const turns = preview?.turns;

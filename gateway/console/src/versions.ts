@@ -5,7 +5,10 @@
 
 import { ask, path, type Version } from "./api";
 
-/** Returns the newest version that was there at a time, undefined if there was none, and the number of the next one. */
+/**
+ * Finds the version that was an agent's newest at the time `when`. `found` is undefined if the
+ * agent had no version then. `next` is the number of the following version.
+ */
 export async function versionAt(
   namespace: string | undefined,
   name: string,

@@ -9,7 +9,7 @@ import type { Thread } from "./checkpoint";
 import { about, command } from "./format";
 import { useLoad } from "./hooks";
 
-const maxPages = 500; // each takes about a second at most
+const maxPages = 500; // a page takes about a second at most
 const maxFound = 2000;
 
 /** An item that is blocked until a person acts. */
@@ -18,7 +18,7 @@ export interface Waiting {
   agent: string;
   /** The effect or transaction. */
   id?: string;
-  /** The message, or the version that asks. */
+  /** The number of the message, or of the version that contains the question. */
   number?: number;
   since: string;
   text?: string;
@@ -36,7 +36,7 @@ export interface Known {
   all: readonly Waiting[];
   /** The last agent scanned, or undefined once the scan is complete. */
   lookedTo: string | undefined;
-  /** Whether the search has ended early, because it has found enough. */
+  /** Whether the scan ended early because it reached the limit on items. */
   isCut: boolean;
 }
 
@@ -100,11 +100,14 @@ export interface Operation {
   /** Any remaining step, shown with the commands. */
   next?: string;
   commands: string[];
-  /** Undefined for what only a terminal can do. */
+  /** The API call, or undefined if the operation can be performed only in a terminal. */
   call?: { method: string; route: string; body: unknown };
 }
 
-/** Reports whether an agent is a durable run, whose state has its questions. Others ask by a label. */
+/**
+ * Reports whether an agent is a durable run. A run stores its questions in its state, whereas other
+ * agents store their question in a label.
+ */
 export function isRun(agent: string): boolean {
   return agent.startsWith("runs/");
 }

@@ -9,7 +9,10 @@ import { type Browser, type BrowserContext, type BrowserContextOptions, chromium
 
 const programs = [process.env.CHROMIUM, "/usr/bin/chromium", "/usr/bin/chromium-browser", "/usr/bin/google-chrome"];
 
-/** Returns which Chromium to start, and how. Without root its own sandbox works; root has to do without. */
+/**
+ * Returns the launch options for Chromium. The sandbox is disabled only for root, for which it does
+ * not work.
+ */
 function launching() {
   const executablePath = programs.find((program) => program && existsSync(program));
   if (!executablePath)
@@ -65,7 +68,8 @@ async function watch(context: BrowserContext, url: string, address: string): Pro
   const faults: string[] = [];
   page.on("pageerror", (error) => faults.push(`error: ${error.message}`));
   page.on("console", (message) => {
-    // A refused call is an answer that the console shows; Chromium reports it as well.
+    // Chromium logs every error response. The console displays those responses, so they are not
+    // faults.
     if (message.type() === "error" && !message.text().startsWith("Failed to load resource"))
       faults.push(`console: ${message.text()}`);
   });

@@ -1,7 +1,7 @@
 // Copyright 2026 The Hawser Authors
 // SPDX-License-Identifier: Apache-2.0
 
-// The console while much happens: busy agents, runs, long lists.
+// Tests the console with busy agents, durable runs and long lists.
 
 import assert from "node:assert/strict";
 import { after, before, test } from "node:test";
@@ -26,7 +26,7 @@ after(async () => {
 const body = (value: unknown) => new TextEncoder().encode(JSON.stringify(value));
 const version = (page: Page, number: number) => page.getByRole("region", { name: `Version ${number}`, exact: true });
 
-/** Returns a function that makes an agent talk for `steps` more steps. */
+/** Returns a function that extends an agent's conversation by `steps` steps. */
 function talker(name: string): (steps: number) => Promise<void> {
   const agent = hawser.agent(name);
   const messages: unknown[] = [];
@@ -102,7 +102,7 @@ test("a busy agent can be read", async () => {
         return [top, list.textContent, String(getSelection()), list.querySelectorAll("[open]").length];
       }, way);
     const before = await look();
-    await talk(70); // more than the timeline has
+    await talk(70); // more versions than the timeline shows
     await page.getByText("The agent is at version 72.").waitFor();
     await page.getByRole("button", { name: "Version 30," }).waitFor();
     assert.deepEqual(await look(), before, way);
@@ -158,7 +158,7 @@ test("what happened has the newest first, and a filter", async () => {
   const level = async () =>
     ((await hawser.call("GET", "cluster", { query: { namespace: undefined } })).json() as { feature_level: number })
       .feature_level;
-  for (let i = 0; i < 300 && (await level()) < 2; i++) await new Promise((resolve) => setTimeout(resolve, 100)); // a new cluster learns it
+  for (let i = 0; i < 300 && (await level()) < 2; i++) await new Promise((resolve) => setTimeout(resolve, 100)); // a new cluster starts at feature level 1
   for (const name of ["first", "second", "third"]) await quarantine(`order/${name}`);
   const { page, faults } = await openConsole(browser, hawser.url, "#/history/order");
   const items = page.locator(".moments > li");

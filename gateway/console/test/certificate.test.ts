@@ -1,7 +1,8 @@
 // Copyright 2026 The Hawser Authors
 // SPDX-License-Identifier: Apache-2.0
 
-// Signing in by a certificate, which Chromium takes from a database and settings of its own.
+// Tests sign-in with a client certificate. Chromium reads the certificate from its own database and
+// settings.
 
 import assert from "node:assert/strict";
 import { execFileSync, spawn } from "node:child_process";

@@ -66,7 +66,7 @@ async function makeAgent(hawser: Server, name: string, leases: { instance: strin
       { role: "tool", name: "search", content: "Nord: 412 EUR, Thursday\nSüd: 388 EUR, Friday" },
       { role: "assistant", content: answers[turn] },
     );
-    if (step === 13) messages.splice(0, messages.length - 8); // it forgets the beginning
+    if (step === 13) messages.splice(0, messages.length - 8); // the agent drops its oldest messages
     const state = { step, budget: 5000 - 11 * step, messages };
     const headers = {
       "Content-Type": "application/json",
@@ -86,7 +86,7 @@ async function call(hawser: Server, name: string, id: string, fence: string, isK
   if (isKnown) await hawser.call("PUT", `effects/${name}`, { query: { id }, headers, body: new TextEncoder().encode("receipt") });
 }
 
-/** Makes one of each thing that waits for a person. */
+/** Creates one item of each kind that waits for a person. */
 export async function makeWaiting(hawser: Server): Promise<void> {
   const save = (name: string, state: string, labels: Record<string, string> = {}) =>
     hawser.call("PUT", `state/${name}`, {

@@ -27,8 +27,8 @@ after(async () => {
   await hawser?.stop();
 });
 
-// Claim: a person answers a run, records how an effect ended and releases an agent from quarantine, each after
-// reading what follows, and hostile text stays text.
+// Claim: a user can answer a run, record an effect's outcome and release an agent from quarantine.
+// Each form first shows the consequences. Untrusted input is displayed as plain text.
 test("what waits is settled", async () => {
   const run = { workflow: "order", input: [], questions: { "Ship it?": { choices: ["yes", "no"] } }, steps: {} };
   await call("PUT", "state/runs/17", run, { "Hawser-Label": "run=waiting" });
@@ -68,8 +68,9 @@ test("what waits is settled", async () => {
   assert.deepEqual(faults, []);
 });
 
-// Claim: a graph's question is shown, and its thread keeps the answer as LangGraph keeps it. A tool's call is shown with
-// its arguments, and approved. Several questions at once are left to the program, with the call that answers them.
+// Claim: the console shows a graph's question, and stores the answer in the thread in LangGraph's
+// format. It shows a tool call with its arguments for approval. For several simultaneous questions,
+// it shows the code with which the program answers them.
 test("a LangGraph thread is answered", async () => {
   const approval = {
     action_requests: [{ name: "pay", args: { amount: 388 } }],
@@ -87,7 +88,7 @@ test("a LangGraph thread is answered", async () => {
   await item("t1").getByText('await graph.invoke(null, { configurable: { thread_id: "t1" } })').waitFor();
   await item("t1").getByRole("button", { name: "Answer" }).click();
   await item("t1").waitFor({ state: "detached" });
-  await page.getByRole("status").getByText('thread_id: "t1"').waitFor(); // which may be left to do
+  await page.getByRole("status").getByText('thread_id: "t1"').waitFor(); // the confirmation shows how to resume the thread
   const state = await (await call("GET", "state/langgraph/t1")).text();
   assert.match(state, /"__resume__","","json",\d+\].*\n\{\}\{"decisions":\[\{"type":"approve"\}\]\}/);
   await item("t2").getByText("Ship <b>it</b>?").waitFor();
@@ -107,7 +108,8 @@ test("a forked LangGraph thread is resumed under its own id", async () => {
   assert.deepEqual(faults, []);
 });
 
-// Claim: a decision is acknowledged in the place of an agent that is gone, after a reason was given.
+// Claim: after entering a reason, a user can acknowledge a transaction's decision on behalf of an
+// agent that no longer runs.
 test("a transaction is acknowledged", async () => {
   const lease = crypto.randomUUID().replaceAll("-", "");
   await call("PUT", "state/teller", {});
@@ -130,9 +132,9 @@ test("a transaction is acknowledged", async () => {
   assert.deepEqual(faults, []);
 });
 
-// Claim: when a leader dies, another node's screens report it with its consequence and remedy, and
-// the dead node's console links there. A moment has a permanent link. The post-mortem matches the
-// screen.
+// Claim: when the leader dies, another node's console reports the failure with its consequence and
+// remedy. The dead node's open page links to that console. A moment has a permanent link, and the
+// post-mortem matches the screen.
 test("a leader is killed while somebody looks", async () => {
   const { members } = await (await call("GET", "cluster")).json();
   const leader = members.find((member: { leader: boolean }) => member.leader);
@@ -178,7 +180,7 @@ test("a leader is killed while somebody looks", async () => {
     .filter({ hasText: `in place of ${leader.name}` })
     .waitFor();
 
-  // A time is typed digit by digit, and shown once it is whole.
+  // The user types a time digit by digit. The screen applies the time only once it is complete.
   const address = page.url();
   await page.getByLabel("Around").focus();
   await page.keyboard.type("0312AM");
@@ -207,7 +209,8 @@ const one = (sequence: number, kind: string, seconds: number, more: Partial<Mome
   ...more,
 });
 
-// Claim: a machine with 5,000 agents that dies is one line, and the axis stays small.
+// Claim: the failure of a machine with 5,000 agents is shown as one line, and the time axis stays
+// small.
 test("many agents are one incident", () => {
   const lost = Array.from({ length: 5000 }, (_, i) =>
     one(i + 2, "CLAIM_LOST", 60 + i / 1000, { agent: `crew/${i}`, instance: "i-1" }),
@@ -228,7 +231,8 @@ test("many agents are one incident", () => {
   assert.ok(axis.reduce((sum, lane) => sum + lane.marks.length, 0) < 100);
 });
 
-// Claim: nodes have the names that people gave them, unless two had the same. Texts of agents stay as they are.
+// Claim: nodes are shown by name, unless two nodes share a name. Text that comes from agents is not
+// changed.
 test("nodes are called by their names", () => {
   const members = [
     { id: "n1-0c03f013", name: "n1" },

@@ -41,12 +41,12 @@ after(async () => {
 });
 
 const bytes = (value: unknown) => new TextEncoder().encode(typeof value === "string" ? value : JSON.stringify(value));
-/** Returns a text as short names may have it: nodes refuse control characters there. */
+/** Truncates a text and replaces its control characters, which nodes reject in short names. */
 const short = (text: string, length = 30) => text.replace(/\p{Cc}/gu, " ").slice(0, length);
 /** Returns a short text as the bytes of a header. */
 const header = (text: string) => Buffer.from(short(text)).toString("latin1");
 
-/** Gives an agent hostile text wherever it can have some. */
+/** Creates an agent with hostile text in every field that accepts text. */
 async function make(name: string, text: string): Promise<void> {
   const label = `${encodeURIComponent(short(text))}=${encodeURIComponent(short(text.repeat(9)))}`;
   const lease = randomBytes(16).toString("hex");

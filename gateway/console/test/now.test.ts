@@ -70,7 +70,8 @@ test("the last day has charts", async () => {
   assert.deepEqual(faults, []);
 });
 
-// Claim: the namespace that stores most is named in every other namespace, and leads to its largest agents.
+// Claim: the console names the largest namespace in every other namespace, and links to its largest
+// agents.
 test("the namespace that fills the disk is seen", async () => {
   await hawser.call("PUT", "state/crawler", { query: { namespace: "research" }, body: Uint8Array.from(randomBytes(300_000)) });
   const { page, faults } = await openConsole(browser, hawser.url);
@@ -82,7 +83,8 @@ test("the namespace that fills the disk is seen", async () => {
   assert.deepEqual(faults, []);
 });
 
-// Claim: an unknown effect of an agent without a version shows on the agent's screen, which leads to its form.
+// Claim: if an agent without a version has an effect with an unknown outcome, the agent's screen
+// links to the form that resolves the effect.
 test("an effect in the first step is seen", async () => {
   const lease = randomBytes(16).toString("hex");
   await hawser.call("PUT", `leases/${lease}`, { query: { namespace: undefined, ttl_ms: "60000", instance: "host-3" } });
@@ -96,7 +98,8 @@ test("an effect in the first step is seen", async () => {
   await page.getByRole("heading", { name: "Nothing waits for you." }).waitFor();
 });
 
-// Claim: the first screen names an agent that waits for a service, and claims nothing while a node has not reported.
+// Claim: the first screen names an agent that waits for a service, and does not report the cluster
+// as healthy while a node's status is missing.
 test("a wait for a service and a silent node are not healthy", async () => {
   const { page } = await openConsole(browser, hawser.url);
   const calm = page.getByText("Nothing needs you.");
@@ -135,7 +138,7 @@ test("a token signs in", async () => {
   await call("PUT", "access/enforced", { enforced: true }, alice.token);
   try {
     const { page, faults } = await openConsole(browser, hawser.url);
-    await page.locator("input:focus").waitFor(); // one can type at once
+    await page.locator("input:focus").waitFor(); // the token field has the focus
     await page.keyboard.type("hawser-wrong");
     await page.getByRole("button", { name: "Sign in" }).click();
     await page.getByRole("alert").waitFor();
@@ -150,11 +153,11 @@ test("a token signs in", async () => {
     restricted.page.on("request", (request) => asked.push(new URL(request.url()).pathname));
     await restricted.page.getByLabel("Your token").fill(bob.token);
     await restricted.page.keyboard.press("Enter");
-    await restricted.page.getByRole("link", { name: "Hawser" }).click(); // the first screen knows only a part
+    await restricted.page.getByRole("link", { name: "Hawser" }).click(); // the first screen has only the data that this user may read
     await restricted.page.getByRole("alert").first().waitFor();
     assert.equal(await restricted.page.getByText("Nothing needs you").count(), 0);
     await restricted.page.getByRole("link", { name: "Agents", exact: true }).click();
-    await restricted.page.getByRole("link", { name: "crew/writer" }).waitFor(); // the list has the part that he may read
+    await restricted.page.getByRole("link", { name: "crew/writer" }).waitFor(); // the list contains the agents that this user may read
     await restricted.page.getByRole("alert").first().getByRole("link", { name: "crew" }).click();
     const judged = restricted.page.waitForResponse(/action=fork/);
     await restricted.page.getByRole("link", { name: "crew/writer" }).click();

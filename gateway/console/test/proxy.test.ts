@@ -31,12 +31,15 @@ async function serve(listener: RequestListener): Promise<string> {
   return `http://127.0.0.1:${(site.address() as AddressInfo).port}`;
 }
 
-/** Returns a site that has the node below a path, and a blank page elsewhere. */
+/**
+ * Returns a handler that proxies one path prefix to the node, and serves a blank page for other
+ * paths.
+ */
 function proxy(keepsHost: boolean): RequestListener {
   return (asked, answer) => {
     if (!asked.url?.startsWith(`${below}/`)) return void answer.writeHead(200, { "Content-Type": "text/html" }).end("<p>A page");
     const headers = { ...asked.headers, ...(!keepsHost && { host: new URL(url).host }) };
-    delete headers["sec-fetch-site"]; // browsers send it by plain HTTP only to loopback
+    delete headers["sec-fetch-site"]; // over plain HTTP, browsers send this header only to loopback addresses
     const passed = request(url + asked.url.slice(below.length), { method: asked.method, headers }, (got) => {
       got.pipe(answer.writeHead(got.statusCode ?? 502, got.headers));
     });
@@ -69,8 +72,9 @@ after(async () => {
   await stop();
 });
 
-// Claim: below a path the console reads, follows and writes, and asks for nothing outside of that path. The proxy either
-// passes on the header Host, or has an origin that the node allows.
+// Claim: behind a proxy's path prefix, the console can read, follow events and write, and requests
+// nothing outside the prefix. The proxy either forwards the Host header, or has an origin that the
+// node allows.
 for (const keepsHost of [true, false]) {
   test(`the console works below a path, if the proxy ${keepsHost ? "keeps" : "replaces"} Host`, async () => {
     const name = `crew/${keepsHost}`;
@@ -93,8 +97,8 @@ for (const keepsHost of [true, false]) {
   });
 }
 
-// Claim: a page of an origin that the node allows saves with headers of its own, and reads answers with their headers.
-// Another page does neither.
+// Claim: a page from an allowed origin can save with custom headers, and can read the responses and
+// their headers. A page from any other origin can do neither.
 test("only pages of allowed origins call", async () => {
   const save = async (origin: string) => {
     const page = await browser.newPage();

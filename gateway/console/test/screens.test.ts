@@ -56,7 +56,8 @@ test("hostile agents stay text", async () => {
   assert.deepEqual(faults, []);
 });
 
-// Claim: a list shows what was saved without being loaded again, and finds names by a part of them.
+// Claim: the list of agents shows new saves without a reload, and its search matches substrings of
+// names.
 test("the list of agents is live", async () => {
   await hawser.agent("live/first").save(1);
   const { page, faults } = await openConsole(browser, hawser.url, "#/agents/live");
@@ -90,12 +91,13 @@ test("versions by keyboard", async () => {
   assert.deepEqual(faults, []);
 });
 
-// Claim: a message that was taken from the inbox stays in the lane, with the agent that sent it. The node keeps no more.
+// Claim: a consumed message stays in the timeline, with the agent that sent it. The node keeps no
+// other details of the message.
 test("old messages stay in their lane", async () => {
   const level = async () =>
     ((await hawser.call("GET", "cluster", { query: { namespace: undefined } })).json() as { feature_level: number })
       .feature_level;
-  for (let i = 0; i < 300 && (await level()) < 2; i++) await new Promise((resolve) => setTimeout(resolve, 100)); // a new cluster learns it
+  for (let i = 0; i < 300 && (await level()) < 2; i++) await new Promise((resolve) => setTimeout(resolve, 100)); // a new cluster starts at feature level 1
   const reader = hawser.agent("mail/reader");
   await reader.save(1);
   await hawser.agent("mail/writer").save(1, { send: [["mail/reader", "hello"]] });
@@ -127,7 +129,7 @@ test("an undeleted agent shows its newest version, and rolls back", async () => 
   await awaitUndelete(hawser);
   const agent = hawser.agent("back/a");
   for (const word of ["good", "bad"]) await agent.save({ word });
-  await agent.delete(); // which uses the number 3
+  await agent.delete(); // the delete uses version number 3
   await agent.undelete();
   const { page, faults } = await openConsole(browser, hawser.url, "#/agents/back");
   await page.getByRole("table").getByText("#2").waitFor();
@@ -197,7 +199,8 @@ test("why an agent stopped", async () => {
   assert.deepEqual(faults, []);
 });
 
-// Claim: the messages of a LangGraph checkpoint are drawn, although the checkpoint is no JSON.
+// Claim: the console shows the messages of a LangGraph checkpoint, although the checkpoint is not
+// JSON.
 test("a LangGraph checkpoint is a conversation", async () => {
   const message = (kind: string, content: string) =>
     extension(5, pack(["langchain_core.messages", kind, { type: kind, content }]));
@@ -226,7 +229,7 @@ function extension(code: number, data: Buffer): Buffer {
   return Buffer.concat([Buffer.of(0xc7, data.length, code), data]);
 }
 
-// Claim: a state that is longer than what is shown is not loaded whole.
+// Claim: the console loads only the displayed part of a long state.
 test("long states are loaded in pieces", async () => {
   await hawser.agent("long").save("0123456789".repeat(300_000), { contentType: "text/plain" });
   const { page, faults } = await openConsole(browser, hawser.url, "#/agent/long?show=state");

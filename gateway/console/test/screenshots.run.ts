@@ -10,7 +10,10 @@ import type { Cluster } from "../src/api";
 import { openBrowser, openConsole } from "./browser";
 import { makeCrew, makeWaiting } from "./crew";
 
-/** Returns a day for the charts, since the cluster of the pictures is a minute old. */
+/**
+ * Returns a day of made-up data for the charts, because the cluster in the screenshots is only a
+ * minute old.
+ */
 function madeUpDay() {
   const step = 300_000;
   const points = Array.from({ length: 288 }, (_, i) => {
@@ -50,7 +53,7 @@ try {
     { name: "run", address: "#/agent/runs/order-17", ready: ".steps td", viewport: { width: 1180, height: 920 } },
     { name: "phone", address: "#/agents/crew", ready: ".agents tbody th", viewport: { width: 390, height: 780 } },
     { name: "waiting", address: "#/waiting", ready: ".deed label", viewport: { width: 1180, height: 1090 } },
-    // After all others: the leader is killed for it.
+    // This screenshot comes last, because it kills the leader.
     {
       name: "history",
       address: "#/history?last=hour",

@@ -18,7 +18,8 @@ function told(value: unknown): string {
     .join(" | ");
 }
 
-// Claim: the messages of these frameworks are found in their states, and mean the same.
+// Claim: the console finds the messages in each framework's state, and converts them to the same
+// conversation.
 test("conversations of many frameworks", () => {
   const want = 'Person: text hi | Agent: call search{"q":1} | Tool: result search7';
   const call = '{"q":1}';
@@ -94,7 +95,8 @@ test("conversations of many frameworks", () => {
   assert.equal(told({ items: responses }), "Person: text hi | Agent: call ls{} | Tool: result 7 | Agent: text bye");
 });
 
-// Claim: for any state, the search for messages neither fails nor finds false ones.
+// Claim: the search for messages never throws, and finds no messages in a state without a
+// conversation.
 test("states without a conversation", () => {
   const strange = [
     null,
@@ -129,7 +131,7 @@ test("new messages", () => {
 test("MessagePack", () => {
   const read = (...bytes: number[]) => unpack(Uint8Array.from(bytes));
   assert.deepEqual(read(0x82, 0xa1, 97, 0x93, 1, 0xff, 0xc3, 0xa1, 98, 0xc0), { a: [1, -1, true], b: null });
-  // An object of Python: module, class, fields.
+  // A Python object is encoded as its module, class and fields.
   assert.deepEqual(read(0xc7, 9, 5, 0x93, 0xa1, 109, 0xa1, 67, 0x81, 0xa1, 120, 7), { x: 7 });
   assert.throws(() => read(0x92, 1), RangeError);
   assert.throws(() => read(...Array(500).fill(0x91)), RangeError);
@@ -162,12 +164,12 @@ test("lanes", () => {
   assert.equal(columnOf(effect, versions), 4);
 });
 
-// Claim: a list follows events as if it were loaded again.
+// Claim: applying events to a list gives the same rows as reloading the list.
 test("rows follow events", () => {
   const row = (agent: string): Row => ({ agent, head: 3, savedAt: "", owner: "", inbox: 1, sizes: [1], stored: 1 });
   const event = { revision: 1, time: "t", namespace: "default" };
   const events = [
-    { ...event, kind: "VERSION_SAVED", name: "b", number: 3, size: 9 }, // known already
+    { ...event, kind: "VERSION_SAVED", name: "b", number: 3, size: 9 }, // the row already has this version
     { ...event, kind: "VERSION_SAVED", name: "b", number: 4, size: 2 },
     { ...event, kind: "MESSAGE_CONSUMED", name: "b", number: 1, last: 1 },
     { ...event, kind: "CLAIM_GRANTED", name: "d", instance: "host" },

@@ -1,14 +1,15 @@
 // Copyright 2026 The Hawser Authors
 // SPDX-License-Identifier: Apache-2.0
 
-// The other tests, on a machine that lacks what they need.
+// Checks how the other test files behave on a machine without a working Chromium.
 
 import assert from "node:assert/strict";
 import { spawnSync } from "node:child_process";
 import { test } from "node:test";
 import { fileURLToPath } from "node:url";
 
-// Claim: without a working Chromium a test file fails and ends. Nodes that it left running would keep it alive.
+// Claim: without a working Chromium, each test file fails and exits. A node that was left running
+// would prevent the exit.
 test("tests end if Chromium does not start", () => {
   for (const name of ["busy", "events", "hostile", "now", "screens"]) {
     const file = fileURLToPath(new URL(`${name}.test.js`, import.meta.url));

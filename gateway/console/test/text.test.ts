@@ -57,7 +57,8 @@ test("the direction of writing stays", () => {
   assert.equal(command("x", "a\u202eb"), `x 'a'"$(printf '\\342\\200\\256')"'b'`);
 });
 
-// Claim: any text after the # is a place, and an address leads back to what it was made of.
+// Claim: any URL fragment parses as a place, and parsing an address returns the place from which it
+// was built.
 test("addresses", () => {
   assert.deepEqual(parse(""), { screen: "", name: "", query: {} });
   assert.deepEqual(parse("#/agent/a%2Fb/c%3F?at=4&ns=x%26y"), { screen: "agent", name: "a/b/c?", query: { at: "4", ns: "x&y" } });
@@ -100,7 +101,7 @@ test("the sentence about nodes", () => {
   assert.equal(nodes("a"), "One node works; if it fails, agents wait.");
 });
 
-// Claim: events are put together however the stream is cut.
+// Claim: events are parsed correctly wherever the stream is split into chunks.
 test("events come in batches", () => {
   const text = 'event: A\ndata: {"kind":"A"}\n\nid: 7\nevent: B\ndata: {"kind":"B"}\n\nid: 8\n\n';
   for (let size = 1; size <= text.length; size++) {

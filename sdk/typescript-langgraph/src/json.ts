@@ -2,8 +2,8 @@
 // SPDX-License-Identifier: Apache-2.0
 
 // A fast reader for the JSON of LangGraph's serializer. LangGraph's own reader makes several passes
-// over each message, and is about 20 times slower. Values other than plain data and messages are
-// left to it.
+// over each message, and is about 20 times slower. LangGraph's reader still decodes all values
+// other than plain data and messages.
 
 import * as messages from "@langchain/core/messages";
 
@@ -28,7 +28,7 @@ let lastScanned = new WeakRef<Uint8Array>(new Uint8Array()); // the last value w
  */
 function isSimple(data: Uint8Array): boolean {
   const last = lastScanned.deref() ?? new Uint8Array();
-  const end = Math.min(data.length, last.length) - 1; // a list that grew has a comma there
+  const end = Math.min(data.length, last.length) - 1; // skip the last byte: in a list that grew, "]" has become ","
   const isSame = end > maxLength && Buffer.compare(data.subarray(0, end), last.subarray(0, end)) === 0;
   const rest = data.subarray(isSame ? end - maxLength : 0);
   if (others.test(Buffer.from(rest.buffer, rest.byteOffset, rest.length).toString("latin1"))) return false;

@@ -10,7 +10,7 @@ import type { Record } from "./record.js";
 
 const maxLength = 128; // characters; a label has up to 512 bytes
 const metadataLabel = "metadata"; // contains a digest of each string and integer in the metadata
-const maxDigests = 42; // the number that fits into a label
+const maxDigests = 42; // the number of digests that fit into a label
 
 /** Matches control characters and lone surrogates, which a label cannot contain. */
 export const refused = /[\p{Cc}\p{Cs}]/gu;
@@ -18,7 +18,10 @@ export const refused = /[\p{Cc}\p{Cs}]/gu;
 /** Metadata, or a filter of it. */
 export type Metadata = { [key: string]: unknown };
 
-/** Returns the labels for a checkpoint's metadata. Secret metadata gets no digests, because they allow guessing. */
+/**
+ * Returns the labels for a checkpoint's metadata. Secret metadata gets no digests, because a digest
+ * would let a reader test guesses of the value.
+ */
 export function labelsOf(metadata: Metadata, runId: unknown, isSecret: boolean): Record["labels"] {
   const shown = Object.entries({ step: metadata.step, source: metadata.source, run: runId });
   const labels = Object.fromEntries(shown.flatMap(([key, value]) => (value == null ? [] : [[key, labelOf(value)]])));

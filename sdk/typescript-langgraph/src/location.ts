@@ -46,8 +46,9 @@ export class ThreadLocation {
   }
 
   /**
-   * Replaces each hash in this location with the id from `hint`, if that id has the hash. A state
-   * may have been copied from another agent, so the ids in it are only a hint.
+   * Replaces each hashed id in this location with the corresponding id from `hint`, if the hashes
+   * match. The ids in a state are only a hint, because the state may have been copied from another
+   * agent.
    */
   resolve(hint: ThreadLocation): ThreadLocation {
     const resolve = (text: string, other: string) => (text.startsWith(hashed) && short(other) === text ? other : text);

@@ -40,8 +40,8 @@ export function withMark(record: Record, isRunning: boolean): Record {
 }
 
 /**
- * Reports whether a run continues after these writes. An interrupt or an error stops it, a resume
- * restarts it, and other writes return `undefined`.
+ * Reports whether a run continues after these writes. It returns false for an interrupt or an
+ * error, true for a resume, and `undefined` for other writes.
  */
 export function continuesAfter(writes: { channel: string }[]): boolean | undefined {
   if (writes.some(({ channel }) => channel === ERROR || channel === INTERRUPT)) return false;

@@ -32,8 +32,8 @@ import { continuesAfter, hasWork, isInProgress, runEnded, unmarkOnAbort, withMar
 import { ThreadLog } from "./thread-log.js";
 import { load, readerOf, seal } from "./values.js";
 
-// A key in a run's config: whether the run started at the newest checkpoint, as opposed to an
-// explicit one. It is missing if there was no checkpoint.
+// The config key that records whether a run started at the newest checkpoint, rather than at an
+// explicitly chosen checkpoint. The key is missing if the thread had no checkpoint.
 const followsKey = "__hawser_follows";
 const replaysKey = "__pregel_replay_state"; // in the config of a subgraph whose thread continues from an old checkpoint
 
@@ -277,7 +277,7 @@ export class HawserSaver extends BaseCheckpointSaver {
 
     const log = await this.#log(place);
     await log.change(id, async (record) => {
-      if (!record && id <= log.deleted) return undefined; // it would recreate a deleted thread
+      if (!record && id <= log.deleted) return undefined; // saving the writes would recreate a deleted thread
       // The input of a delta channel is written before its checkpoint.
       if (isInProgress(record) && taskId === uuid5("__input__", id)) await this.#admitInput(log);
       const values = await Promise.all(dumped);
@@ -386,10 +386,10 @@ export class HawserSaver extends BaseCheckpointSaver {
   }
 
   /**
-   * Yields the threads whose questions were answered in the console: first those already answered,
-   * then each new one, until the signal aborts. The graph finds the answer in the thread. Resume
-   * them from one process: `for await (const config of saver.answered()) await graph.invoke(null,
-   * config)`.
+   * Yields the threads whose questions were answered in the console, until the signal aborts.
+   * Threads that already have an answer come first. The answer is stored in the thread, where the
+   * graph finds it. Resume the threads from one process: `for await (const config of
+   * saver.answered()) await graph.invoke(null, config)`.
    */
   async *answered({ signal }: { signal?: AbortSignal } = {}): AsyncGenerator<RunnableConfig> {
     const events = await this.hawser.watch({ prefix: this.#prefix, kinds: ["VERSION_SAVED"], ...(signal && { signal }) });
@@ -411,7 +411,7 @@ export class HawserSaver extends BaseCheckpointSaver {
       if (!version?.labels[answeredLabel] || !place || place.ns) return;
       yield { configurable: { thread_id: place.resolve(unpack(await agent.load<Uint8Array>()).place).thread } };
     } catch (error) {
-      if (!hasCode(error, "not_found")) throw error; // it was deleted
+      if (!hasCode(error, "not_found")) throw error; // the thread was deleted
     }
   }
 
@@ -432,7 +432,10 @@ export class HawserSaver extends BaseCheckpointSaver {
     }
   }
 
-  /** Removes all checkpoints of threads except the newest one, or with `"delete"` all of them. */
+  /**
+   * Removes all but the newest checkpoint of each thread. With the strategy `"delete"`, it removes
+   * all checkpoints.
+   */
   async prune(threadIds: string[], { strategy = "keep_latest" }: { strategy?: "keep_latest" | "delete" } = {}): Promise<void> {
     if (strategy !== "keep_latest" && strategy !== "delete") {
       throw new TypeError(`strategy is "keep_latest" or "delete", not ${strategy}`);
@@ -479,8 +482,9 @@ export class HawserSaver extends BaseCheckpointSaver {
 
   /**
    * Owns a thread while `work` runs, so that other workers wait. If this process dies or stalls for
-   * `ttl` ms, the next worker gets the thread, `signal` aborts, and this process's writes are
-   * rejected. Once a thread has been owned, it and its subgraphs accept writes only from an owner.
+   * `ttl` ms, the next worker gets the thread. `signal` then aborts, and this process's writes are
+   * rejected. Once a thread has had an owner, the thread and its subgraphs accept writes only from
+   * an owner.
    */
   async own<T>(threadId: string, work: (signal: AbortSignal) => Promise<T>, options?: ClaimOptions): Promise<T> {
     return (await this.#log(new ThreadLocation(idOf(threadId, "the id of the thread")))).own(work, options);
@@ -506,8 +510,8 @@ function early(id: string, newest: Record | undefined): Record {
 }
 
 /**
- * Reports whether a checkpoint is complete without its parent: its run has read the parent, and it
- * has all values.
+ * Reports whether a checkpoint is complete without its parent. That requires that the run has read
+ * the parent, and that the checkpoint contains all values.
  */
 function isSelfContained(checkpoint: Checkpoint, metadata: CheckpointMetadata, newVersions: ChannelVersions): boolean {
   const names = Object.keys(checkpoint.channel_versions);

@@ -266,7 +266,7 @@ function plain(value: unknown): unknown {
   if (typeof value !== "object" || value === null) return value;
   if ("toJSON" in value && typeof value.toJSON === "function") return plain(value.toJSON(""));
   if (Array.isArray(value)) return value.map(plain);
-  if (Object.prototype.toString.call(value) !== "[object Object]") return value; // the save rejects it, and reports its path
+  if (Object.prototype.toString.call(value) !== "[object Object]") return value; // the save rejects such a value, and reports its path
   return Object.fromEntries(
     Object.entries(value).flatMap(([key, item]) => (item === undefined ? [] : [[key.toWellFormed(), plain(item)]])),
   );

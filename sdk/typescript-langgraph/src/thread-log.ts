@@ -81,7 +81,7 @@ export class ThreadLog extends Remembered {
       for (const other of group) this.#changes.splice(this.#changes.indexOf(other), 1);
       try {
         await this.#saveTogether(group);
-        if (this.#changes.length === 0) await this.#resaveNewest(); // otherwise the last queued change does it
+        if (this.#changes.length === 0) await this.#resaveNewest(); // otherwise the last queued change saves the newest checkpoint again
       } catch (error) {
         this.#isKnown = false;
         for (const other of group) other.error ??= error;
@@ -124,7 +124,7 @@ export class ThreadLog extends Remembered {
       if (record) await this.#save(record);
     } catch (error) {
       if (!hasCode(error, "conflict")) throw error;
-      this.#isKnown = this.#isCovered = false; // the process that won the conflict does it
+      this.#isKnown = this.#isCovered = false; // the process that won the conflict saves the newest checkpoint again
     }
   }
 
@@ -179,7 +179,10 @@ export class ThreadLog extends Remembered {
     return found.place.path("") === this.place.path("") ? found : { ...found, record: withMark(found.record, false) };
   }
 
-  /** Falls back to the newest checkpoint that exists. A fork, or retention, can omit the one that the state names. */
+  /**
+   * Falls back to the newest checkpoint that exists. The checkpoint that the state names as the
+   * newest may be missing after a fork or after retention.
+   */
   async #checkNewest(): Promise<void> {
     if (!this.newest || (await this.find(this.newest))) return;
     let newest = "";
@@ -212,7 +215,7 @@ export class ThreadLog extends Remembered {
   async read(id: string): Promise<Record | undefined> {
     return this.inTurn(async () => {
       await this.#refresh();
-      if (id !== this.newest) this.#records.delete(id); // it may have been removed, which creates no version
+      if (id !== this.newest) this.#records.delete(id); // the record may have been removed, and a removal creates no version
       if (!id) await this.#checkNewest();
       const record = await this.find(id || this.newest);
       return record?.checkpoint && record;
@@ -253,8 +256,9 @@ export class ThreadLog extends Remembered {
   }
 
   /**
-   * Runs `work`, which writes. An agent that was ever claimed accepts writes only from its owner,
-   * so this claims it if needed, and fails if another process owns it.
+   * Runs `work`, which writes to the agent. An agent that was ever claimed accepts writes only from
+   * its owner, so this method claims the agent if needed. It fails if another process owns the
+   * agent.
    */
   async #asOwner(work: () => Promise<void>): Promise<void> {
     try {

@@ -47,7 +47,10 @@ function chain(checkpointer: HawserSaver, work: (log: string[]) => unknown = () 
     .compile({ checkpointer });
 }
 
-/** Runs the graph of one saver while that of another is in its first node, and returns how the latter ends. */
+/**
+ * Runs `fast`'s graph while `slow`'s graph is in its first node, and returns the outcome of the
+ * slow run.
+ */
 async function overtake(slow: HawserSaver, fast: HawserSaver): Promise<unknown> {
   const events = new EventEmitter();
   const reached = once(events, "reached");
@@ -111,7 +114,7 @@ it("refuses the run that is late if there is to be one", async () => {
   const began = Date.now();
   const first = chain(one, work).invoke({ log: ["first"] }, { ...thread, durability: "sync" });
   await reached;
-  now.mockReturnValue(began + 29_000); // however long this machine has taken
+  now.mockReturnValue(began + 29_000); // a fixed time, independent of this machine's speed
   await expect(chain(other).invoke({ log: ["late"] }, { ...thread, durability: "sync" })).rejects.toThrow(ConcurrentRun);
   now.mockRestore();
   events.emit("refused");

@@ -84,7 +84,7 @@ it("takes any id and any question", async () => {
 it("escapes a space at the end of a name as Python does, unless the agent exists", async () => {
   const names = async () => (await all(hawser.agents({ prefix }))).map(({ agent }) => agent.slice(prefix.length + 1)).sort();
   const store = new HawserStore({ hawser, prefix: `${prefix}/store` });
-  await hawser.agent(`${prefix}/store/Old `).save({}, { labels: { "hawser.archive": "old" } }); // nodes take such names
+  await hawser.agent(`${prefix}/store/Old `).save({}, { labels: { "hawser.archive": "old" } }); // this label lets a new agent's name end in a space
   for (const user of ["Anna ", "Old "]) await store.put([user], "key", { a: 1 });
   await remembering(saver()).invoke(hello, at("Anna "));
   expect(await names()).toEqual(["Anna /sub", "Anna%20", "store/Anna%20", "store/Old "]);
@@ -126,7 +126,7 @@ it("continues from no checkpoint that is gone, and keeps what the newest one nee
   const old = (await all(one.list(at())))[1]?.config as ReturnType<typeof at>;
   await one.putWrites(old, [["other", "late"]], "task");
   const agent = hawser.agent(`${prefix}/t`);
-  await agent.remove(...(await all(agent.versions())).slice(1).map(({ version }) => version)); // as retention may
+  await agent.remove(...(await all(agent.versions())).slice(1).map(({ version }) => version)); // retention can remove the same versions
   const idle = echo(one, () => expect.unreachable());
   await expect(idle.invoke(hello, old)).rejects.toThrow(CheckpointGone);
   await expect(idle.updateState(old, hello, "node")).rejects.toThrow(CheckpointGone);

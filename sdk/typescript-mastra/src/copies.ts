@@ -14,7 +14,7 @@ export function storedId([table, key, value]: Row): string {
   return table === "workflows" ? (value as StorageWorkflowRun).run_id : key;
 }
 
-/** Returns a row as a row of the document `id`. */
+/** Rewrites the ids in a row so that the row belongs to the document `id`. */
 export function adopt(row: Row, id: string): Row {
   const [table, key, value] = row;
   const original = storedId(row);
@@ -62,7 +62,10 @@ function adoptObservations(record: ObservationalMemoryRecord, owner: string): Ob
   return { ...copy, scope: "thread", threadId: id };
 }
 
-/** Renames, in place, the nested runs to which a snapshot refers. Otherwise resuming a copy resumes those of the original. */
+/**
+ * Renames, in place, the nested runs to which a snapshot refers. Otherwise, resuming a copy would
+ * resume the original's nested runs.
+ */
 function renameNestedRuns(value: unknown, rename: (id: string) => string, parent = "", isId = false): void {
   if (typeof value !== "object" || value === null || value instanceof Uint8Array) return;
   for (const [key, item] of Object.entries(value)) {

@@ -27,12 +27,17 @@ export class Documents extends Rows<Row> {
     return fill((await this.read(id)).map((row) => adopt(row, id)));
   }
 
-  /** Returns one database with the rows that `keep` accepts, of the documents with these ids. */
+  /**
+   * Loads the documents with these ids into one database, omitting the rows that `keep` rejects.
+   */
   loadAll(ids: string[], keep: (row: Row) => boolean = () => true): Promise<InMemoryDB> {
     return this.#loadAgents(new Map(ids.map((id) => [this.nameOf(id), id])), keep);
   }
 
-  /** Does what `loadAll` does for agents from `list`. It skips the agents to which no known id maps. */
+  /**
+   * Like `loadAll`, but takes agents that `list` returned. It skips an agent whose document id
+   * cannot be determined.
+   */
   loadListed(agents: RowsOf[], keep: (row: Row) => boolean): Promise<InMemoryDB> {
     return this.#loadAgents(new Map(agents.map(({ name }) => [name, undefined])), keep);
   }

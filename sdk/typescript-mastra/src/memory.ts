@@ -157,7 +157,7 @@ export class HawserMemory extends Observations {
         const before = new Map(Array.from(db.messages, ([id, row]) => [id, { ...row }]));
         const messages = await store.updateMessages(args);
         const leaving = [...db.messages.values()].filter((row) => row.thread_id !== threadId);
-        for (const { id } of leaving) db.messages.set(id, before.get(id) as StorageMessageType); // keep it until its new thread has it
+        for (const { id } of leaving) db.messages.set(id, before.get(id) as StorageMessageType); // keep the message until it is saved in its new thread
         return [messages, leaving] as const;
       });
       updated.push(...messages);

@@ -8,7 +8,7 @@ import { createStep, createWorkflow } from "@mastra/core/workflows";
 import { Memory } from "@mastra/memory";
 import { z } from "zod";
 
-/** Answers with all that the user has said in the prompt. */
+/** A model that replies with all user messages in the prompt. */
 const model = {
   specificationVersion: "v2" as const,
   provider: "test",
@@ -26,7 +26,7 @@ export const guide = new Agent({ id: "guide", name: "guide", instructions: "Expl
 
 const nothing = { inputSchema: z.object({}), outputSchema: z.object({}) };
 
-/** Never ends in a process whose $HANG is its id. */
+/** Returns a step, which hangs forever if $HANG is the step's id. */
 const step = (id: string) =>
   createStep({
     id,

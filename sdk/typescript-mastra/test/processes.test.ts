@@ -15,7 +15,7 @@ import { HawserStore } from "../src/index.js";
 assert.ok(process.env.HAWSER_URL, "run this by npm test");
 const root = fileURLToPath(new URL("../..", import.meta.url));
 
-/** Starts a worker. `did` gets the steps that it does. */
+/** Starts a worker, and appends each step that the worker runs to `did`. */
 function worker(t: TestContext, prefix: string, did: string[] = [], env = {}) {
   const options = { env: { ...process.env, ...env } };
   const started = spawn(process.execPath, [`${root}/dist/test/worker.js`, prefix], {
@@ -26,7 +26,10 @@ function worker(t: TestContext, prefix: string, did: string[] = [], env = {}) {
   const kill = () => started.kill("SIGKILL") && ended;
   t.after(kill);
   const lines = createInterface({ input: started.stdout })[Symbol.asyncIterator]();
-  /** Returns how a command ended, or returns when it has begun the step `until`. */
+  /**
+   * Sends a command to the worker, and returns its outcome. With `until`, it returns as soon as the
+   * worker begins that step.
+   */
   async function ask(command: string, until?: string): Promise<string> {
     started.stdin.write(`${command}\n`);
     for (;;) {

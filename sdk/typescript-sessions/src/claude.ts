@@ -122,7 +122,7 @@ export class HawserSessionStore implements SessionStore {
    * transcripts.
    */
   async delete(key: SessionKey): Promise<void> {
-    if (key.subpath === "") return; // it names no subagent, and must not mean all of them
+    if (key.subpath === "") return; // an empty subpath names no subagent, and must not select all subagents
     const name = this.#nameOf(key);
     const names = [name];
     if (!key.subpath) for await (const { version } of this.#below(name)) names.push(version.agent);

@@ -56,7 +56,7 @@ test("summaries are those of the SDK, also of long texts", async () => {
   await other.append(key, entries.slice(1));
   const [summary] = await store.listSessionSummaries(key.projectKey);
   assert.deepEqual(summary?.data, foldSessionSummary(undefined, key, entries).data);
-  await store.append(key, [{ type: "x", customTitle: "t".repeat(5000) }]); // which the SDK reads from the transcript
+  await store.append(key, [{ type: "x", customTitle: "t".repeat(5000) }]); // too long for labels, so the SDK reads it from the transcript
   assert.deepEqual(await store.listSessionSummaries(key.projectKey), []);
   assert.equal((await store.listSessions(key.projectKey)).length, 1);
 });

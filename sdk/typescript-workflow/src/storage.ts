@@ -50,7 +50,10 @@ class Run extends Lines {
     return structuredClone(pick(this.logOf(runId, lines ?? [])));
   }
 
-  /** Appends the events of a request. With `rival`, that run holds the token of the hook to create. */
+  /**
+   * Appends the events of a request. `rival` is the run, if any, that already holds the token of
+   * the hook to create.
+   */
   async append(runId: string, request: AnyEventRequest, params: CreateEventParams, rival?: string) {
     let result: EventResult = {};
     let freed: Hook[] = [];
@@ -99,9 +102,9 @@ export function createStorage(hawser: Hawser, prefix: string): Storage {
   const hookOf = (holder?: Holder) => holder && look(holder.runId, (log) => log.hooks.get(holder.hookId));
 
   /**
-   * Reserves a token before its hook is created, or returns the run that holds it. A holder loses
-   * the token when its hook or its run ends. Neither can be undone, so no two resumable hooks share
-   * a token.
+   * Reserves a token before its hook is created, or returns the run that holds the token. A holder
+   * loses the token when its hook or its run ends. An ended hook or run never resumes, so no two
+   * resumable hooks share a token.
    */
   async function reserve(wanted: Holder): Promise<string | undefined> {
     let rival: string | undefined;
@@ -201,7 +204,10 @@ export function createStorage(hawser: Hawser, prefix: string): Storage {
   } as Storage;
 }
 
-/** Returns the events that a writer has not seen: all after its cursor, or those between its count and its new event. */
+/**
+ * Returns the events that a writer has not seen. These are the events after the writer's cursor, or
+ * the events between the writer's event count and its new event.
+ */
 function unseen(runId: string, lines: readonly string[], params: CreateEventParams) {
   const { sinceCursor, eventCount = lines.length } = params;
   const events = sinceCursor ? lines.slice(requireEventSlot(sinceCursor)) : lines.slice(eventCount, -1);

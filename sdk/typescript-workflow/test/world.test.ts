@@ -1,7 +1,8 @@
 // Copyright 2026 The Hawser Authors
 // SPDX-License-Identifier: Apache-2.0
 
-// The contract of a World, with two Worlds as two processes. The folder trial has the tests with the runtime.
+// Tests the contract of a World, with two Worlds that simulate two processes. The tests that use
+// the runtime are in the `trial` directory.
 
 import assert from "node:assert/strict";
 import { once } from "node:events";

@@ -47,8 +47,9 @@ export function segmentOf(text: string): string {
 }
 
 /**
- * Returns the name under which an agent is saved. Nodes refuse a new name that ends in a space, so that
- * space becomes %20, unless an earlier release has saved the agent. Python has the same rule.
+ * Returns the name under which an agent is saved. Nodes reject a new name that ends in a space, so
+ * a trailing space becomes %20. The space is kept if an earlier release has already saved the agent
+ * under that name. Python has the same rule.
  */
 export async function savable(hawser: Hawser, name: string): Promise<string> {
   if (!name.endsWith(" ")) return name;

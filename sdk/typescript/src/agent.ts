@@ -487,7 +487,10 @@ export class Owned extends Agent {
   readonly hold: Hold;
   /** @internal Ends a wait for messages. */
   stop: AbortSignal;
-  /** @internal A version that a transaction created, and its `lastSave`. */
+  /**
+   * @internal The number of a version that a transaction created, and the value of `lastSave` at
+   *   that version.
+   */
   byTxn: [version: number, lastSave: number];
 
   /** @internal */

@@ -71,7 +71,8 @@ export async function loadAll(db: Hawser, wanted: VersionRef[]): Promise<unknown
       state = delta ? apply(state, sent) : sent;
       if (hex(await sha256(state)) === found.sha256) states.push(isJson(found.content_type) ? decodeJson(state) : state);
       else if (!delta) throw corrupt(found.version, found.agent);
-      // The node does not verify deltas. For a whole state, it searches for an intact copy.
+      // The node does not verify deltas, so request the whole state. The node then searches for an
+      // intact copy.
       else states.push(...(await loadAll(db, [{ agent: found.agent, version: found.version }])));
     } else if (problem.code === "not_found" || problem.code === "version_gone") {
       states.push(undefined);

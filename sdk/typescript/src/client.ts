@@ -20,7 +20,7 @@ import type { AgentInfo, Version, VersionRef } from "./version.js";
 import { type TransactOptions, transact } from "./votes.js";
 import { Watch, type WatchOptions } from "./watch.js";
 
-const askerTtl = 30_000; // ms that a program may stall without losing its answer
+const askerTtl = 30_000; // ms that the caller of `ask` may stall without losing the answer
 
 /** Options for connecting to a cluster. */
 export interface HawserOptions {

@@ -176,7 +176,7 @@ function parse(data: Uint8Array): object {
   try {
     value = JSON.parse(text);
   } catch (cause) {
-    // The parser's message may quote the text.
+    // Omit the parser's message, because it may quote secrets from the text.
     throw new Error(`the text is not valid JSON${/ at position \d+/.exec(String(cause))?.[0] ?? ""}`);
   }
   const open: Set<string>[] = []; // the keys seen in each enclosing object

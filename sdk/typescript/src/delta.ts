@@ -74,7 +74,10 @@ export function apply(base: Bytes, delta: Bytes): Bytes {
   return state;
 }
 
-/** Returns where in base the next copy begins, how much to insert before it, and its length. */
+/**
+ * Finds the next range to copy from `base`. Returns its start, its length, and the number of bytes
+ * to insert before it.
+ */
 function nextCopy(base: Bytes, at: number, state: Bytes, done: number, probes: { left: number }) {
   const same = commonPrefix(base, at, state, done);
   if (same > 0) return { start: at, insert: 0, same };

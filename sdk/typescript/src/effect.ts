@@ -17,7 +17,7 @@ import { decodeJson, stringify } from "./state.js";
 const recordTimeout = 300_000;
 const maxResult = 1_000_000;
 const maxReason = 256;
-/** Recorded in place of a result. */
+/** The marker that the journal stores in place of a result that cannot be kept. */
 const notKept = "hawser: this effect has happened, and its result is not kept";
 /** The receipts of each client. */
 const receipts = new WeakMap<object, Receipts>();
@@ -44,7 +44,7 @@ export interface ParsedEffectOptions<T, R> extends EffectOptions {
 /** The options of any overload of `effect`. */
 export type AnyEffectOptions = EffectOptions & { parse?: (recorded: never) => unknown };
 
-/** The effect that an error with the code `effect_unknown` is about. */
+/** Maps each error with the code `effect_unknown` to its effect. */
 export const unknownEffects = new WeakMap<object, { agent: Agent; id: string }>();
 
 /** The outcome of an effect, as determined by an operator or a program. */

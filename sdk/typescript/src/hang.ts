@@ -27,8 +27,8 @@ const unproven = 3; // the number of a new owner's steps that get the long thres
 export type Silence = readonly [since: number, due: number];
 
 /**
- * Describes the hang of a step, or returns "". `byHabit` means that the program has set no limit.
- * Supervisors then match the words "seems to hang".
+ * Describes the hang of a step, or returns "" if there is none. `byHabit` means that the program
+ * has set no limit. In that case the text ends in "seems to hang", which supervisors match.
  */
 export function hang(silence: Silence | undefined, byHabit = false): string {
   const [at] = now();
@@ -37,8 +37,8 @@ export function hang(silence: Silence | undefined, byHabit = false): string {
 }
 
 /**
- * Converts a report to its wire form, adding any hang as its problem. This lets the renewer report
- * a blocked event loop.
+ * Converts a report to its wire form, and sets the report's problem if a step hangs. This lets the
+ * renewer thread report a blocked event loop.
  */
 export function wireReport({ silence, byHabit, ...report }: { silence?: Silence; byHabit?: boolean }): object {
   const problem = hang(silence, byHabit);
@@ -47,11 +47,14 @@ export function wireReport({ silence, byHabit, ...report }: { silence?: Silence;
 
 /** Tracks the progress of one agent's steps in this process. */
 export class HangDetector {
-  /** Undefined while no progress is expected. */
+  /** The current silence, or undefined while no progress is expected. */
   silence: Silence | undefined;
   /** Called when the hang deadline has moved by more than a second. */
   changed = () => {};
-  /** A silence that ends after the claim was lost does not count as having ended normally. */
+  /**
+   * Reports whether this process still owns the agent. A silence that ends after the claim was lost
+   * does not count as having ended normally.
+   */
   isOwner = () => true;
   readonly #limit: number | undefined;
   /**
@@ -80,8 +83,8 @@ export class HangDetector {
   }
 
   /**
-   * Starts a claim. Each earlier claim that ended without a save, or in this process without a
-   * completed step, doubles the long threshold.
+   * Starts tracking a new claim. The long threshold doubles for each earlier claim that ended
+   * without a save, or that ended in this process without a completed step.
    */
   own(epoch: number, savedUnder: number): void {
     this.#longLimit = rule.patient * 2 ** Math.min(Math.max(epoch - savedUnder - 1, this.#claimsWithoutStep), maxDoublings);
@@ -147,7 +150,10 @@ export class HangDetector {
     return this.silence;
   }
 
-  /** Expects no progress during a `wait`, and uses the long limit during an `effect`. */
+  /**
+   * Runs `work`. During a `wait`, no progress is expected. During an `effect`, the long threshold
+   * applies.
+   */
   async during<T>(what: "wait" | "effect", work: () => Promise<T>): Promise<T> {
     this.#during[what]++;
     this.touch();

@@ -152,7 +152,7 @@ export class HealthMonitor {
     return this.#runners.flatMap(({ check, problem }) => (problem && !check.readyOnly ? [problem] : [])).join("; ");
   }
 
-  /** Returns the part of a report by which the leader decides on failover. */
+  /** Returns the fields of a health report that the leader uses to decide on failover. */
   report(): object {
     const metrics = Object.fromEntries(this.#runners.flatMap((watch) => watch.metrics).slice(0, limits.metrics));
     const problem = truncate(this.#problem(), limits.problem);
@@ -180,7 +180,7 @@ export class HealthMonitor {
     }
   }
 
-  /** Holds a claim under which nothing runs, only to report the hang. */
+  /** Claims the agent only to report the hang. No step runs under this claim. */
   async #claimToReportHang(signal: AbortSignal): Promise<void> {
     const { db, name } = this.#agent;
     const { silence } = this.pulse;

@@ -108,7 +108,7 @@ export class Transport {
   async call(method: string, path: string, call: Call = {}): Promise<Answer> {
     const segments = path.split("/");
     if (segments.includes(".") || segments.includes("..")) {
-      // fetch would resolve them, and reach another agent
+      // fetch would resolve these segments, and the request would reach another agent.
       throw invalid(`${JSON.stringify(path)}: a name has no segment "." or ".."`);
     }
     const target = `/v1/${segments.map(encodeURIComponent).join("/")}${search(call.query ?? {})}`;
@@ -149,8 +149,8 @@ export class Transport {
         this.#credentials,
       );
       end += idleTimeout.blocked;
-      // Charge every attempt part of the timeout, or transfers that keep breaking could be retried
-      // forever.
+      // Every attempt uses up part of the timeout. Otherwise a transfer that keeps failing could be
+      // retried forever.
       if (call.timeout === undefined) end += Math.max(idleTimeout.lasted - timeout / 4, 0);
       if (answer) return answer;
       if (error.retry === "never") throw error;
@@ -196,7 +196,10 @@ export class Transport {
   }
 }
 
-/** @internal Returns the ms, in whole seconds, that a node may work on a state of that size before it answers. */
+/**
+ * @internal Returns the time in ms that a node may spend on a state of `size` bytes before it
+ *   responds. The result is a whole number of seconds.
+ */
 export function timeFor(size: number): number {
   return 1000 * Math.floor((2 * size) / bytesPerMs / 1000);
 }
@@ -282,9 +285,9 @@ async function fetchIdleTime(
 }
 
 /**
- * Aborts a request that is idle for too long, or when an outer signal aborts. After the event loop
- * was blocked, it runs timers before it reads responses. The timeout is therefore counted in
- * slices, and a late slice counts as only one.
+ * Aborts a request that is idle for too long, or when an outer signal aborts. An event loop that
+ * was blocked runs timers before it reads responses. The timeout is therefore counted in slices,
+ * and a slice that ends late still counts as one slice.
  */
 class IdleTimeout {
   readonly limit: number;

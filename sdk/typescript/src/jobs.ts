@@ -40,7 +40,10 @@ export interface JobsOptions {
   ttl?: number | undefined;
   /** The number of jobs that `follow` handles concurrently. Default: 100. */
   concurrency?: number | undefined;
-  /** @internal How many due jobs `follow` keeps in memory, and how many later ones. */
+  /**
+   * @internal The maximum number of due jobs that `follow` keeps in memory. The same limit applies
+   *   separately to jobs that are due later.
+   */
   remembered?: number | undefined;
   /** Called with each error that causes a retry. */
   onError: (error: unknown) => void;

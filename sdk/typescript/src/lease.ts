@@ -73,7 +73,7 @@ export class Hold {
   fence = "";
   /** The newest version of the agent when it was granted. */
   version: Version | undefined;
-  /** The agent's newest number when it was granted, for `Hawser-Seen`. */
+  /** The value for the `Hawser-Seen` header, as of the time when the claim was granted. */
   seen: string | null = null;
   /** What the work is waiting for, for health reports. */
   waitsFor = "";
@@ -120,7 +120,7 @@ export class Hold {
   readonly progress = (ms = Number.POSITIVE_INFINITY): void => {
     const [steady, wall] = now();
     this.times.set("due", [steady + ms, wall + ms]);
-    this.resendReport?.(); // or the renewer would report a wait during the work that follows
+    this.resendReport?.(); // otherwise the renewer would still report the work as waiting
   };
 
   /**
@@ -156,7 +156,7 @@ export class Hold {
 
   /** Records that the renewal sent at `sent` was confirmed. */
   renewed(sent: Moment): void {
-    if (sent[0] >= this.times.get("confirmed")[0]) this.times.set("confirmed", sent); // the other thread may have a newer one
+    if (sent[0] >= this.times.get("confirmed")[0]) this.times.set("confirmed", sent); // the other thread may have recorded a later renewal
   }
 }
 
@@ -189,7 +189,7 @@ async function borrow(db: Hawser, name: string, options: HoldOptions): Promise<H
   const held = new Hold(name, options.ttl ?? 3000);
   options.attend?.(held);
   held.fence = holder.fence;
-  held.renewed([Number.POSITIVE_INFINITY, Number.POSITIVE_INFINITY]); // the command stops this process when the claim ends
+  held.renewed([Number.POSITIVE_INFINITY, Number.POSITIVE_INFINITY]); // `hawser agent run` stops this process when the claim ends
   try {
     const answer = await db.call("GET", `agents/${name}`);
     held.version = (answer.json() as { version?: Version }).version;
@@ -246,7 +246,7 @@ async function acquire(db: Hawser, path: string, name: string, options: HoldOpti
   }
 }
 
-/** Warns if this process holds what it waits for. */
+/** Warns if this process is waiting for a claim or lock that it already holds. */
 async function warnOfSelfDeadlock(db: Hawser, path: string, name: string, signal: AbortSignal | undefined): Promise<void> {
   const answer = await db.call("GET", path, { signal }).catch(() => undefined); // on failure, keep waiting without a warning
   const { holders } = (answer?.json() ?? { holders: [] }) as { holders: { instance: string }[] };
@@ -270,7 +270,7 @@ async function open(db: Hawser, name: string, ttl: number): Promise<Hold> {
  * Releases a hold, or stops waiting for it. If no node responds, the lease expires after its TTL.
  */
 async function release(db: Hawser, held: Hold): Promise<void> {
-  held.lose(releasedReason); // before the next process can get it
+  held.lose(releasedReason); // abort the signal before another process can become the owner
   if (!held.lease) return;
   db.keeper.remove(held);
   const call = { query: { namespace: undefined }, timeout: held.ttl };
@@ -369,7 +369,7 @@ export class LeaseKeeper {
     const final = { lease, ...wireReport(last), problem: hang([last.silence[0], 0]), yield: true };
     const body = JSON.stringify({ leases: [lease], reports: Array(unhealthyAfter).fill(final) });
     const call = { body, headers: { "Content-Type": json }, timeout: ttl / 3 };
-    await this.#transport.call("POST", "renew", call).catch(() => {}); // the lease ends without the reason
+    await this.#transport.call("POST", "renew", call).catch(() => {}); // on failure, the lease ends without a recorded reason
   }
 
   /** Renews leases in one request, whose timeout is short enough to notice an expiry in time. */

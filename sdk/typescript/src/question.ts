@@ -21,8 +21,8 @@ const maxConsumed = 100; // messages per save
  * The questions that an agent asks between two saves.
  *
  * A question's id is derived from the step's base version, the question, and the number of
- * identical questions answered since that version. A process that repeats the step therefore finds
- * the question of the process that died. All languages use the same labels, but not the same ids.
+ * identical questions answered since that version. If a process dies, the process that repeats the
+ * step therefore derives the same id. All languages use the same labels, but not the same ids.
  */
 export class Questions {
   readonly #own: Owned;

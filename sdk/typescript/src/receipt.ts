@@ -39,8 +39,9 @@ export class Receipts {
   #characters = 0;
 
   /**
-   * Calls `work` with an effect's receipt. It first waits for a concurrent call: without limit
-   * while that call records the outcome, and with a timeout while it runs.
+   * Calls `work` with an effect's receipt, after waiting for any concurrent call of the same
+   * effect. The wait has a timeout while the other call runs, and no timeout while the other call
+   * records its outcome.
    */
   async use<T>(effect: string, work: (receipt: Receipt) => Promise<T>): Promise<T> {
     const end = performance.now() + waitTimeout;

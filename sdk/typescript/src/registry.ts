@@ -220,8 +220,9 @@ export class Service {
   }
 
   /**
-   * Calls `work` with an instance, and with another instance if that fails: see `CallPolicy.call`. The same `key`
-   * gets the same instance, in all languages. Without a key the less busy of two is chosen.
+   * Calls `work` with an instance, and with another instance if that fails: see `CallPolicy.call`.
+   * The same `key` selects the same instance, in all languages. Without a key, the less busy of two
+   * instances is chosen.
    */
   async call<T>(
     work: (instance: Instance, signal: AbortSignal) => Promise<T> | T,
@@ -306,7 +307,10 @@ export class Service {
     return two.sort((a, b) => busy(a) - busy(b) || a.shed - b.shed)[0] as Instance;
   }
 
-  /** An instance that fails is skipped for 1 s, 2 s, up to 30 s. */
+  /**
+   * Records the outcome of a call. A failing instance is skipped for 1 s, and the period doubles
+   * with further failures, up to 30 s.
+   */
   #recordOutcome({ id }: Instance, isHealthy: boolean): void {
     const { until, pause: last } = this.#ejected.get(id) ?? { until: 0, pause: minEjection / 2 };
     const pause = Math.min(2 * last, maxEjection);
@@ -333,7 +337,10 @@ export class Service {
     this.#ejected = new Map([...this.#ejected].filter(([id]) => found.some((i) => i.id === id)));
   }
 
-  /** Returns an instance by its record, `undefined` if this registration has no usable record. */
+  /**
+   * Loads an instance from its record, or returns `undefined` if this registration has no usable
+   * record.
+   */
   async #locate(agent: string, fence: string): Promise<Instance | undefined> {
     try {
       const version = await this.#db.agent(agent).newest();

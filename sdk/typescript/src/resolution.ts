@@ -14,7 +14,10 @@ export interface UnknownEffect {
   id: string;
 }
 
-/** Returns the unknown effect that an error is about, also if the error wraps it or is an `AggregateError`. */
+/**
+ * Returns the effect with an unknown outcome that caused an error. It also searches wrapped errors
+ * and the members of an `AggregateError`.
+ */
 export function unknownEffect(error: unknown, depth = 10): UnknownEffect | undefined {
   for (const cause of causes(error)) {
     const members: unknown[] = depth > 0 && cause instanceof AggregateError ? cause.errors : [];
@@ -25,11 +28,13 @@ export function unknownEffect(error: unknown, depth = 10): UnknownEffect | undef
 }
 
 /**
- * Returns what the owner of an agent does next about an unknown effect. After `repeat` the step gets the outcome.
+ * Checks an effect with an unknown outcome, and returns the owner's next action. `repeat` means
+ * that the owner runs the step again, which then gets the outcome.
  *
- * The cluster refuses a resolution while the claim that began the effect lasts, so that claim must be released. Other
- * effects finish first, because a new claim would reject their results. The claim of `hawser agent run` has no lease in
- * this process, and cannot be released.
+ * The cluster rejects a resolution while the claim that began the effect is held, so the owner must
+ * release that claim. The owner first lets other effects finish, because a new claim would reject
+ * their results. A claim held by `hawser agent run` has no lease in this process, and cannot be
+ * released.
  */
 export async function poll(own: Owned, { agent, id }: UnknownEffect): Promise<"wait" | "repeat" | "release"> {
   try {

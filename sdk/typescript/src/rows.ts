@@ -11,8 +11,9 @@ import { Lines, nameOf } from "./lines.js";
 const batchSize = 100; // states per request
 
 /**
- * Returns a value as one line of JSON. Dates, bytes and bigints become strings that begin with "~D", "~B"
- * and "~I", and a string that begins with "~" gets a second one. All else is as in `JSON.stringify`.
+ * Returns a value as one line of JSON. Dates, bytes and bigints become strings that begin with
+ * "~D", "~B" and "~I". A string that begins with "~" is escaped with a second "~". Other values are
+ * encoded as by `JSON.stringify`.
  */
 export function encodeRow(row: unknown): string {
   return JSON.stringify(row, function (this: Record<string, unknown>, key, value) {
@@ -107,7 +108,7 @@ export class Rows<T> {
     for await (const [, rows] of this.readNamed(names)) yield rows;
   }
 
-  /** Yields what `readAll` yields, each with the name of its agent. */
+  /** Like `readAll`, but also yields the name of each agent. */
   async *readNamed(names: string[]): AsyncGenerator<[name: string, rows: T[]]> {
     for (let at = 0; at < names.length; at += batchSize) {
       const states = await this.#hawser.loadAll(names.slice(at, at + batchSize).map((agent) => ({ agent, version: 0 })));

@@ -102,13 +102,13 @@ export interface RunOptions<S> extends HealthOptions {
 const minBackoff = 50;
 const maxBackoff = 3000;
 const pollEvery = 1000; // ms between two polls of an unknown effect
-const prepareTimeout = 30_000; // a prepare that hangs must not keep the steps from the state
+const prepareTimeout = 30_000; // ms; keeps a hung `prepare` from blocking the steps
 const maxReason = 80; // characters of an error in a health report
 
-/** This process may no longer own the agent. */
+/** Thrown when this process may no longer own the agent. */
 class OwnershipMoved extends Error {}
 
-/** The claim must be released, so that an effect that began under it can be resolved. */
+/** Thrown to release the claim, so that an effect that began under the claim can be resolved. */
 class Reclaim extends Error {}
 
 /** The context of one step. It is valid until the step returns. */
@@ -119,7 +119,10 @@ export class Turn<S> {
   readonly signal: AbortSignal;
   /** @internal Votes while the step waits. */
   voter: Voter | undefined;
-  /** @internal After a failure, an effect that is still running must not set a deadline for the pause. */
+  /**
+   * @internal Whether the step has failed. An effect that is still running must then not set a
+   *   progress deadline, which would apply to the pause before the retry.
+   */
   hasFailed = false;
   #announced = 0;
   #state: S;
@@ -201,7 +204,10 @@ export class Turn<S> {
     }
   }
 
-  /** Counts as progress, and keeps a longer limit that the step has announced. */
+  /**
+   * Records progress. If the step has announced a longer limit than `stepLimit`, the longer limit
+   * stays in force.
+   */
   #renew(): void {
     if (!this.hasFailed) this.agent.hold.progress(this.#limit && Math.max(this.#limit, this.#announced));
   }
@@ -263,8 +269,8 @@ export class Turn<S> {
   }
 
   /**
-   * Allows transactions while `work` runs. `isOperand` means that the result may be the operand of
-   * a `+=`.
+   * Allows transactions while `work` runs. `isOperand` means that the step may combine the result
+   * with state that it read earlier, as in `turn.state.n += await turn.wait(f)`.
    */
   async #allowTransactions<T>(work: () => Promise<T> | T, isOperand = true): Promise<T> {
     this.voter?.open(this.state, isOperand);
@@ -563,8 +569,8 @@ export class Runner<S> {
   }
 
   /**
-   * Reports whether the agent has finished since this process began to wait or, with `once`, at any
-   * time.
+   * Reports whether the agent has finished since this process began to wait. With the option
+   * `once`, an earlier finish also counts.
    */
   #isFinished({ labels, origin, version }: Version, before: number): boolean {
     return finished in labels && !origin && (this.#options.once || version > before);
@@ -621,8 +627,8 @@ export class Runner<S> {
   }
 
   /**
-   * Distinguishes cancellation by the program from a timeout: an aborted signal throws the same
-   * error object again.
+   * Reports whether an error is a cancellation by the program rather than a timeout. An aborted
+   * signal throws the same error object on every retry, which identifies a cancellation.
    */
   #isCancelled(error: unknown): boolean {
     const before = this.#aborted;
@@ -638,7 +644,8 @@ export class Runner<S> {
    * Waits before a retry, with exponential backoff, and at least as long as the service requests.
    */
   async #backOff(error: unknown, own?: Owned): Promise<void> {
-    // The health report reaches signals and the webhook.
+    // Remove secrets, because the reason goes into the health report, and from there to signals and
+    // the webhook.
     const reason = scrub(error instanceof Error ? String(error.message || error.name) : String(error));
     const requested = retryAfterMs(error);
     this.#log(`it goes on in ${requested > maxBackoff ? `${Math.round(requested / 1000)} s` : "a moment"}: ${reason}`);

@@ -12,7 +12,7 @@ const name =
   "|(?:api|access|secret|private|account|subscription)[ _-]?key)";
 const secretName = new RegExp(`(?:${name}|_key)$`, "i");
 
-/** The first group of each pattern stays. */
+/** Patterns that match secrets. The text of each pattern's first group is not hidden. */
 const secrets = [
   /()-----BEGIN [A-Z ]*PRIVATE KEY-----.*?(?:-----END [A-Z ]*-----|$)/gs,
   /(:\/\/[^\s/:@]*:)[^\s/]+(?=@)/g,

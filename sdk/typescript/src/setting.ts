@@ -23,7 +23,7 @@ const unquote = (text: string) => text.replace(/^(["'])(.*)\1$/s, "$2");
 function clean(text: string): string {
   const lines = text
     .replaceAll("\0", "")
-    .replace(/^[\uFEFF\uFFFD]+/, "") // U+FFFD is the mark of UTF-16, decoded as UTF-8
+    .replace(/^[\uFEFF\uFFFD]+/, "") // a UTF-16 byte order mark becomes U+FFFD when decoded as UTF-8
     .split(/[\r\n]/)
     .map((line) => /^("[^"]*"|'[^']*')\s*([#;].*)?$/s.exec(line.trim())?.[1] ?? line.replace(/(^|\s)[#;].*/s, "").trim());
   return unquote(lines.filter(Boolean).join("\n")).trim();
@@ -67,7 +67,7 @@ function exists(path: string): boolean {
 /** Returns an environment variable without surrounding quotes and white space, unless a file has that exact name. */
 export function setting(name: string): string | undefined {
   const value = variable(name) ?? "";
-  let trimmed = value.trim(); // which includes a byte order mark
+  let trimmed = value.trim(); // trim also removes a byte order mark
   if (!/["']\s+[#;]/.test(trimmed)) trimmed = unquote(trimmed); // else the last quote is part of a comment
   return (trimmed !== value && !secretForm.test(value) && exists(value) ? value : trimmed) || undefined;
 }

@@ -8,9 +8,12 @@ import type { HawserError } from "./errors.js";
 import { hang } from "./hang.js";
 import { releasedReason } from "./lease.js";
 
-/** ms for each lookup: a log line must not hold up the agent. */
+/** The timeout of each lookup, in ms. Logging must not delay the agent. */
 const timeout = 2000;
-/** ms before an owner's last renewal, in which a problem explains its silence. */
+/**
+ * The period in ms before an owner's last renewal that is searched for a problem that explains why
+ * the renewals stopped.
+ */
 const lookback = 10_000;
 
 /** An entry of the cluster's history. */
@@ -23,7 +26,9 @@ interface Moment {
   reason?: string;
 }
 
-/** Logs the loss of a claim at once. A step that hangs never notices the loss. */
+/**
+ * Logs the loss of a claim as soon as it happens, because a step that hangs never notices the loss.
+ */
 export function logLoss({ hold, signal }: Owned, log: (message: string) => void): void {
   signal.addEventListener("abort", () => {
     const { detail } = signal.reason as HawserError;

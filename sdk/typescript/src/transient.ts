@@ -8,7 +8,8 @@ import { isNetworkError } from "./http.js";
 import { delayIn, header, maxRetryAfter, toMs } from "./retry-after.js";
 
 export const notExecuted = [408, 425, 429];
-// An AbortError is the timeout of Google's SDK and of many calls of fetch. The last two are of OpenAI and Anthropic.
+// The names of transient errors. Google's SDK and many fetch calls report a timeout as an
+// AbortError. The last two names come from the OpenAI and Anthropic SDKs.
 const names = ["TimeoutError", "AbortError", "APIConnectionError", "APIConnectionTimeoutError"];
 const codes = ["ECONNABORTED", "ERR_NETWORK", "ConnectionRefused", "ConnectionClosed", "FailedToOpenSocket"]; // axios, Bun
 const http2 = /^ERR_HTTP2_(STREAM_ERROR|STREAM_CANCEL|SESSION_ERROR|GOAWAY_SESSION)$/;
@@ -25,7 +26,7 @@ const statusOfKind = new Map(kinds.flatMap(([status, names]) => names.split(" ")
 // succeed. AWS throttles with 400, and Anthropic reports missing credit with 400 or 402.
 const tooLarge = /request too large/i;
 const throttled = /ThrottlingException|credit balance is too low|billing_error/;
-const inText = /\b(?:HTTP(?: error)?|status(?: code)?)\W{1,3}([45]\d\d)\b/i; // fetch leaves the error to the program
+const inText = /\b(?:HTTP(?: error)?|status(?: code)?)\W{1,3}([45]\d\d)\b/i; // fetch does not throw for a status, so programs put the status in their own message
 const phrases =
   /service unavailable|too many requests|bad gateway|gateway time-?out|rate limit (exceeded|reached)|(is|are|currently|server|model|service) overloaded/i;
 const cutShort = /^(error sending request|error reading a body|stream has been aborted)/; // Deno, axios
@@ -71,7 +72,7 @@ export function verdict(error: unknown): boolean | undefined {
     if (status === 413) return false; // the cause may be the same response with the status 429
     // The value "false" is ignored: it does not mean that an outage is permanent.
     if (isBusy(status) || header(headersOf(cause), "x-should-retry") === "true" || isBroken(cause)) return true;
-    if (cause instanceof AggregateError && cause.errors.length > 0) return cause.errors.some(isTransient); // of Promise.any
+    if (cause instanceof AggregateError && cause.errors.length > 0) return cause.errors.some(isTransient); // Promise.any throws an AggregateError
     if (status >= 400 || isGrpc(cause)) found = false;
   }
   return found;

@@ -130,10 +130,13 @@ export class Voter {
   #before: Encoded | undefined;
   /** Whether the step may combine the wait's result with a value that it read before the wait. */
   #isOperand = false;
-  /** The state before and after such a wait, until the step reads it. */
+  /**
+   * The state before and after a wait for which `#isOperand` was set. It is cleared when the step
+   * reads the state.
+   */
   #unread: [Encoded, Encoded] | undefined;
   #isOpen = false;
-  /** Whether a transaction holds the states or is waiting for them. */
+  /** Whether a transaction is using the saved and unsaved states, or is waiting to use them. */
   #isWanted = false;
   #failure: unknown;
   #waiting: (() => void)[] = [];
@@ -168,7 +171,7 @@ export class Voter {
     const { state } = step;
     if (this.#before && !isSame(this.#unsaved, this.#before)) {
       const detail = "the step changed its state while it waited, and so did a transaction";
-      // A step that catches this gets it again before any save.
+      // If the step catches this error, the error is thrown again before any save.
       if (!isSame(encode(state), this.#before)) throw new HawserError({ code: "conflict", retry: "backoff", detail });
       step.state = patch(state, this.#run.decode(this.#unsaved));
       if (this.#isOperand) this.#unread = [this.#before, this.#unsaved];
@@ -176,7 +179,10 @@ export class Voter {
     this.#before = undefined;
   }
 
-  /** Fails a step that has changed a transaction's value without reading it, as `turn.state.n += await turn.wait(f)` does. */
+  /**
+   * Throws if the step has overwritten a value that a transaction changed, without reading the new
+   * value. An example is `turn.state.n += await turn.wait(f)`.
+   */
   read(state: unknown): void {
     if (!this.#unread) return;
     const [before, after, now] = [...this.#unread, encode(state)].map(({ data, type }) => decode(data, type));
@@ -184,7 +190,10 @@ export class Voter {
     this.#unread = undefined;
   }
 
-  /** Fails a step that replaces a state which it has not read since a transaction, as `turn.state += await turn.wait(f)` does. */
+  /**
+   * Throws if the step replaces the state without having read it since a transaction changed it. An
+   * example is `turn.state += await turn.wait(f)`.
+   */
   assign(): void {
     if (this.#unread) throw overwritten();
   }
@@ -253,7 +262,10 @@ export class Voter {
     return duties;
   }
 
-  /** Waits for the states, and holds them from the vote until the decision. */
+  /**
+   * Waits until the step allows transactions, and then votes. The step cannot use the state again
+   * until the transaction is decided.
+   */
   async #takeTurn(): Promise<void> {
     this.#isWanted = true;
     await this.#await(() => this.#isOpen);
@@ -357,8 +369,8 @@ function reasonOf(text: string): string {
 }
 
 /**
- * Returns `next`, reusing the arrays and objects of `old`, because `turn.state.log.push(await
- * turn.receive())` holds a reference to one.
+ * Returns a value equal to `next` that reuses the arrays and objects of `old`. A waiting step may
+ * hold a reference to them, as in `turn.state.log.push(await turn.receive())`.
  */
 function patch(old: unknown, next: unknown): unknown {
   if (Array.isArray(old) && Array.isArray(next)) {
@@ -375,7 +387,10 @@ function patch(old: unknown, next: unknown): unknown {
   return old;
 }
 
-/** Reports whether a number or text that a transaction has changed was changed again. Arrays are changed in place. */
+/**
+ * Reports whether the step has overwritten a number or string that a transaction changed. Arrays
+ * are changed in place.
+ */
 function overwrites(before: unknown, after: unknown, now: unknown): boolean {
   if (!(isRecord(before) && isRecord(after) && isRecord(now)))
     return typeof after !== "object" && before !== after && after !== now;

@@ -156,5 +156,5 @@ test("an effect happens once", async () => {
   await assert.rejects(agent.effect("pay order-4", refuse), { name: "NotDone" });
   await assert.rejects(agent.effect("pay order-4", pay), { code: "effect_failed", message: /no money/ });
   const at = () => agent.effect<unknown>("ask the time", () => new Date(0));
-  assert.deepEqual([await at(), await at()], Array(2).fill("1970-01-01T00:00:00.000Z")); // as JSON keeps it
+  assert.deepEqual([await at(), await at()], Array(2).fill("1970-01-01T00:00:00.000Z")); // JSON stores a Date as a string
 });

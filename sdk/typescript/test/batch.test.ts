@@ -98,7 +98,7 @@ test("states are asked for again when a node stops between them", async () => {
   client.call = async (...request) => {
     const answer = await call(...request);
     if (++calls > 1) return answer;
-    const second = answer.body.indexOf(10) + 1 + 1; // after the line and the state of the first
+    const second = answer.body.indexOf(10) + 1 + 1; // skips the first version's header line and state
     const stopping = new TextEncoder().encode(`${JSON.stringify({ agent: "stops", version: 2, size: 0, problem })}\n`);
     answer.body = Uint8Array.from([...answer.body.subarray(0, second), ...stopping]);
     return answer;
@@ -180,7 +180,7 @@ test("messages belong to saves", async () => {
   assert.deepEqual([task.json(), task.labels, task.from], [{ topic: "🪢" }, { kind: "task" }, undefined]);
   const bytes = await poet.receive();
   assert.deepEqual(bytes.payload, new Uint8Array([255]));
-  assert.deepEqual(await hawser.agent("crew/poet").receive(), task); // until a save consumes it
+  assert.deepEqual(await hawser.agent("crew/poet").receive(), task); // the message stays in the inbox until a save consumes it
   await poet.save(1, {
     consume: [task, bytes],
     send: [
@@ -230,7 +230,7 @@ test("a lost answer repeats no message and no save", { timeout: 60_000 }, async 
   await cutOff(/outcome_unknown/, ["lose"], () => mine.save(1, { send: [["inbox", 4]] }));
   assert.equal((await mine.save(1, { send: [["inbox", 4]] })).version, 2);
   await cutOff(/outcome_unknown/, ["lose"], () => mine.save(2));
-  assert.equal((await mine.save(3)).version, 4); // on top of the one whose answer was lost
+  assert.equal((await mine.save(3)).version, 4); // based on the save whose response was lost
   const received: unknown[] = [];
   for (let message = await agent.receive({ timeout: 0 }); message; message = await agent.receive({ timeout: 0 }))
     received.push(message.json());
@@ -295,7 +295,7 @@ test("a refused message does not hold up the next", async () => {
     ["one", "two"],
   );
   const [first, second] = found.map((message) => message.id.replace(/-\d+$/, ""));
-  assert.equal(first, second); // one session: the cluster keeps each for a day
+  assert.equal(first, second); // both use the same session; the cluster keeps each session for a day
 });
 
 test("an owner creates an agent again though an answer is lost", async () => {

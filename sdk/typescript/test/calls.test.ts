@@ -134,7 +134,7 @@ test("lists who is registered, also after the claim was lost", async () => {
   const registration = await register("listed", "a/b:c (1)", { labels: { zone: "x" } });
   const [first] = await service.instances();
   assert.deepEqual([first?.name, first?.labels], ["a/b:c (1)", { zone: "x" }]);
-  await hawser.call("POST", "open/listed/a%2Fb:c%20%281%29", { body: '{"reason":"a test"}' }); // as Go names it
+  await hawser.call("POST", "open/listed/a%2Fb:c%20%281%29", { body: '{"reason":"a test"}' }); // the Go client uses the same agent name
   await until(async () => (await service.instances()).some((instance) => instance.id !== first?.id));
   await registration.close();
   await until(async () => (await service.instances()).length === 0);
@@ -146,9 +146,9 @@ test("a key stays with its instance until that fails or freezes", async () => {
   const registrations = await Promise.all(["a", "b", "c"].map((name) => register("keyed", name)));
   const service = hawser.service("keyed");
   const names = await Promise.all(Array.from({ length: 12 }, (_, key) => service.call((i) => i.name, { key: String(key) })));
-  assert.equal(names.join(""), "bcccbbccbbac"); // as in Go
+  assert.equal(names.join(""), "bcccbbccbbac"); // the Go client selects the same instances
   const reset = ({ name }: Instance) => (name === "b" ? Promise.reject(like({ code: "ECONNRESET" })) : name);
-  await assert.rejects(service.call(reset, { key: "0" }), { code: "call_failed" }); // it may have happened
+  await assert.rejects(service.call(reset, { key: "0" }), { code: "call_failed" }); // no retry, because the call may have been executed
   const twice = () => hawser.service("keyed", { idempotent: true, attempts: 1, timeout: 600_000 });
   const other = await twice().call(reset, { key: "0" });
   let frozen: AbortSignal | undefined;

@@ -51,7 +51,7 @@ test("proves who calls by https, from options, variables and contexts", async ()
       await given.call("GET", "cluster");
       return seen.pop() === "Bearer hwt_two of ci";
     });
-    await assert.rejects(new Hawser({ url, timeout: 100 }).call("GET", "cluster"), { code: "unavailable" }); // an unknown authority
+    await assert.rejects(new Hawser({ url, timeout: 100 }).call("GET", "cluster"), { code: "unavailable" }); // the client does not trust the node's CA
 
     mkdirSync(file("hawser"));
     const said = { url, tls_ca: file("ca.pem"), token_file: file("token") };

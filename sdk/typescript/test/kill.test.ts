@@ -27,12 +27,12 @@ function run(url: string, namespace: string, onLine: (line: string) => void) {
 /** Kills the example at a random time, lets another process finish, and returns the counts. */
 async function survive(hawser: Server, namespace: string, onLine: () => void): Promise<{ killed: number; repeated: number }> {
   const lines: string[] = [];
-  const moment = 1 + chance(2 * topics.length - 1); // in lines; the last search prints one more
+  const moment = 1 + chance(2 * topics.length - 1); // counted in lines of output; the last search prints one more line
   const first = run(hawser.url, namespace, (line) => {
     onLine();
     if (lines.push(line) === moment) setTimeout(() => first.started.kill("SIGKILL"), chance(30));
   });
-  const [, signal] = await first.exit; // none if it was faster
+  const [, signal] = await first.exit; // no signal if the process finished before the kill
   const second = run(hawser.url, namespace, (line) => {
     onLine();
     lines.push(line);

@@ -63,7 +63,7 @@ test("who is cut off writes nothing", { timeout: 60_000 }, async () => {
       assert.throws(() => own.check(), { code: "ownership_lost" }); // before another process gets the agent
       await successor.save(2);
     });
-    await until(() => other.signal.aborted); // without a call
+    await until(() => other.signal.aborted); // the signal aborts although the owner makes no call
     relay.faults = [];
     await assert.rejects(own.save(3), { code: "ownership_lost", message: /no renewal was confirmed/ });
   };

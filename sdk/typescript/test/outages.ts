@@ -11,7 +11,7 @@ import { readFileSync } from "node:fs";
 import { setTimeout as sleep } from "node:timers/promises";
 import { startServer } from "../src/testing.js";
 
-const period = 5000; // ms from the return of a node to the next kill
+const period = 5000; // ms between a node's restart and the next kill
 
 const cluster = await startServer({ nodes: 3 });
 const [urls, pids] = [cluster.url.split(","), [...cluster.pids]];
@@ -19,7 +19,7 @@ const restarted = new Map<number, ChildProcess>();
 const [program, ...args] = process.argv.slice(2) as [string, ...string[]];
 const command = spawn(program, args, { stdio: "inherit", env: { ...process.env, HAWSER_URL: cluster.url } });
 const isRunning = () => command.exitCode === null && command.signalCode === null;
-for (const signal of ["SIGINT", "SIGTERM"]) process.once(signal, () => command.kill()); // and the nodes end below
+for (const signal of ["SIGINT", "SIGTERM"]) process.once(signal, () => command.kill()); // the code below then stops the nodes
 
 /** Returns the index of the leader, or -1 unless all nodes are ready. */
 async function leader(): Promise<number> {
@@ -37,7 +37,7 @@ for (await sleep(period); isRunning(); await sleep(period)) {
   process.kill(pids[node] as number, "SIGKILL");
   kills++;
   await sleep(500); // until its ports and its folder are free
-  const again = spawn(hawser as string, flags, { stdio: ["pipe", "ignore", "ignore"] }); // it ends with its input
+  const again = spawn(hawser as string, flags, { stdio: ["pipe", "ignore", "ignore"] }); // the node exits when its stdin closes
   restarted.set(node, again);
   pids[node] = again.pid as number;
 }

@@ -40,7 +40,10 @@ function unpack(recording: string, folder: string): string[] {
   return entries;
 }
 
-/** Returns the compiler's errors for a program that uses all of a recording with the package as it is. */
+/**
+ * Compiles a program that uses every recorded declaration against the current package, and returns
+ * the compiler's errors.
+ */
 export function breaks(folder: string, recording: string): string {
   const work = join(folder, "dist/released", String(process.pid));
   const programs = unpack(recording, join(work, "was"));

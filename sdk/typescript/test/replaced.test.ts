@@ -12,7 +12,7 @@ import { startServer } from "../src/testing.js";
 
 test("an agent ends when its cluster is replaced", { timeout: 240_000 }, async (t) => {
   const old = await startServer();
-  await sleep(1100); // a generation is the second in which its cluster was made
+  await sleep(1100); // a cluster's generation is its creation time in seconds
   const next = await startServer();
   let target = old.url;
   const address = createServer((from, to) => {

@@ -1,7 +1,7 @@
 // Copyright 2026 The Hawser Authors
 // SPDX-License-Identifier: Apache-2.0
 
-// Tokens and addresses in the forms of the table that Go and Python also test against.
+// Tests the parsing of tokens and addresses against a table of cases that Go and Python also use.
 
 import assert from "node:assert/strict";
 import { once } from "node:events";

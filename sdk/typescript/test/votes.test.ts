@@ -1,7 +1,7 @@
 // Copyright 2026 The Hawser Authors
 // SPDX-License-Identifier: Apache-2.0
 
-// Owners that vote, and steps that stay atomic meanwhile.
+// Tests that owners vote in transactions, and that their steps stay atomic.
 
 import assert from "node:assert/strict";
 import { after, before, test } from "node:test";
@@ -86,7 +86,7 @@ test("a vote saves nothing of the step that waits", async () => {
   await hawser.agent("boss").send("order");
   const seen: unknown[] = [];
   const outside = async () => {
-    await assert.rejects(hawser.transact({ boss: -60 }, long), { reason: "no funds" }); // the step has spent them
+    await assert.rejects(hawser.transact({ boss: -60 }, long), { reason: "no funds" }); // the step has spent the funds
     await hawser.transact({ boss: -10 }, long);
     seen.push(await hawser.agent("boss").load());
     return "answer";

@@ -19,9 +19,9 @@ import { type Chosen, VersionView } from "../version";
 import { versionAt } from "../versions";
 import { useWaiting } from "../waiting";
 
-const lately = 3; // moments
+const lately = 3; // recent events that are listed
 const longest = 80; // the longest name that is shown in a large font
-const listed = 100; // messages
+const listed = 100; // inbox messages that are listed
 const lineLength = 300; // characters shown per message
 
 interface Shown {
@@ -41,7 +41,7 @@ export function AgentScreen({ place }: { place: Place }) {
 
   const columns = useColumns();
   const head = agent.data?.version?.version ?? 0;
-  const next = (agent.data?.head ?? 0) + 1; // an undone delete has used a number too
+  const next = (agent.data?.head ?? 0) + 1; // a delete uses a version number too, even if it was undone
   const asked = Number(place.query.at) || 0;
   const end = Number(place.query.end) || (asked > 0 && asked <= head - columns ? asked + Math.floor(columns / 2) : 0);
   const isLive = end === 0 || end >= head;
@@ -94,7 +94,8 @@ export function AgentScreen({ place }: { place: Place }) {
     held.current = read;
     go(change(here(), { at: String(read.version.version) }), true);
   };
-  // Wait for all parts: a late one would shift the versions under the pointer.
+  // Wait until all parts have loaded, because a late part would shift the versions under the
+  // pointer.
   const parts = [shown, claim, inbox, odd, ...(versions.length > 0 ? [past] : [])];
   const isWhole = head === 0 || parts.every(({ data, error }) => data || error);
   const pick = (at: number, from?: number) => {
@@ -218,7 +219,10 @@ interface TimedHistory extends Past {
   to: number;
 }
 
-/** Loads what happened to the agent since the first version that is shown, up to now or the last one. */
+/**
+ * Loads the agent's history for the period of the displayed versions. The period ends at the last
+ * displayed version, or at the current time.
+ */
 function usePast({ name, query }: Place, versions: readonly Version[], end: number) {
   const [first, last] = [versions[0]?.created_at, versions.at(-1)?.created_at];
   return useLoad<TimedHistory | undefined>(
@@ -293,7 +297,10 @@ function HistorySlider({ place, head, end, columns }: { place: Place; head: numb
   );
 }
 
-/** Loads the versions up to end, 0 for the newest, and the effects of that time. */
+/**
+ * Loads the versions up to `end`, and the effects of the same period. An `end` of 0 means the
+ * newest version.
+ */
 async function around(
   namespace: string | undefined,
   name: string,
@@ -310,7 +317,10 @@ async function around(
   return { versions, effects };
 }
 
-/** Links to what waits for a person at an agent that has no version, and so no timeline for its effects. */
+/**
+ * Links to the agent's items that wait for a person. It is shown for an agent without a version,
+ * which has no timeline to display its effects.
+ */
 function Blocked({ namespace, name }: { namespace: string | undefined; name: string }) {
   const { known } = useWaiting(namespace, name, 5000);
   const waiting = known?.all.filter((one) => one.agent === name).length ?? 0;

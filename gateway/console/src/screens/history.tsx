@@ -243,7 +243,7 @@ function Axis({ place, moments, from, to }: ListProps) {
   );
 }
 
-/** Kinds that are no cause for worry. */
+/** The kinds of moments that do not indicate a problem. */
 const calm = new Set([
   "NODE_STARTED",
   "NODE_JOINED",
@@ -321,7 +321,7 @@ function Narrow({ place, moment }: { place: Place; moment: Moment }) {
   );
 }
 
-/** Links to the agent's version at that time. */
+/** Links to the version that the agent had at the time of a moment. */
 function Then({ moment }: { moment: Moment }) {
   if (!moment.agent) return null;
   return (

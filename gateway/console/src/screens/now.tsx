@@ -19,8 +19,8 @@ import { type Known, useWaiting } from "../waiting";
 const maxAgents = 20; // unhealthy agents that are listed individually
 const maxNames = 5; // agents named per process that lost them
 const day = 86_400_000; // ms
-const stalledReason = "service-unavailable"; // starts a reason of an owner whose wait for a service is a signal
-const noStatusNote = "did not report its status"; // in a node's note about another member
+const stalledReason = "service-unavailable"; // prefix of the health reason of an owner that has waited long for a service
+const noStatusNote = "did not report its status"; // text in a node's note about a member whose status is missing
 const lagging = 1000; // log entries that a node may lag and still show as up to date
 
 /** The first screen. */
@@ -36,7 +36,7 @@ export function Now({ place }: { place: Place }) {
   const odd = useAnomalies(namespace);
   const seesAll = useSeesAll(namespace, "");
   const past = useLoad(lastDay, [], 30_000);
-  useEffect(past.reload, [cluster.data?.leader, cluster.data?.conditions.length]); // the history has changed
+  useEffect(past.reload, [cluster.data?.leader, cluster.data?.conditions.length]); // a new leader or condition adds to the history
   useEvents({ namespace, kinds: ["HEALTH_CHANGED"] }, health.reload, health.reload);
   if (!cluster.data) return <Pending error={cluster.error} />;
 
