@@ -451,3 +451,31 @@ def test_a_much_longer_sleep_from_the_same_line_does_not_end_with_a_removed_one(
     advance(db, trial, "a")
     del naps[0]
     assert (advance(db, trial, "a", 13).state, advance(db, trial, "a", 15)) == ("sleeping", "ended")
+
+
+def test_a_race_that_the_failure_of_another_branch_has_ended_is_run_again(db):
+    is_broken, loser_cancelled = [True], threading.Event()
+
+    async def check():
+        if is_broken[0]:
+            raise ValueError
+
+    @durable.workflow
+    async def both(run):
+        async def race():
+            step = asyncio.ensure_future(run.step("quote", loser_cancelled.wait, 120))
+            deadline = asyncio.ensure_future(run.sleep(DAY))
+            await asyncio.wait([step, deadline], return_when=asyncio.FIRST_COMPLETED)
+            for task in (step, deadline):
+                task.cancel()
+            await asyncio.gather(step, deadline, return_exceptions=True)
+            loser_cancelled.set()
+            return step.result()
+
+        return await asyncio.gather(race(), run.step("check", check))
+
+    with pytest.raises(ValueError, match=r"^$"):
+        advance(db, both, "a")
+    is_broken[0] = False
+    durable.retry("a")
+    assert advance(db, both, "a") == [True, None]

@@ -241,7 +241,7 @@ class AsyncStep(Step):
     def cancel(self) -> None:
         """Record that the program has cancelled the caller, and stop the call if that is safe."""
         execution = self._execution
-        if self._is_cancelled or execution.is_stopped or self._journal.claim.over.done():
+        if self._is_cancelled or execution.has_raised_stopped or self._journal.claim.over.done():
             return  # the end of an execution cancels its branches, but lets their steps finish
         self._is_cancelled, self._moves = True, False
         with execution.lock:

@@ -104,6 +104,7 @@ class Execution:
         """Done when the run has passed the place where its last process died."""
         self.has_ended = False  # the workflow has returned or failed
         self.is_stopped = False  # Stopped was raised before that
+        self.has_raised_stopped = False  # at any time, also in a branch that the workflow has left behind
         self.is_waiting = False  # the run waits for a person
         self.wake = math.inf  # when the run is to continue by itself
         self.clock = Clock()
@@ -161,6 +162,7 @@ class Execution:
 
     def stop(self, error: Exception | None = None) -> NoReturn:
         """End the execution. No more steps begin, even if the program catches this or has a finally block."""
+        self.has_raised_stopped = True
         if not self.has_ended:  # a step that the workflow has left behind does not change its end
             self.is_stopped, self.error = True, self.error or error
         fire(self.closed)
