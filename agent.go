@@ -118,9 +118,9 @@ func checkName(name string) error {
 // isJoiner reports whether r is the zero-width non-joiner or joiner.
 func isJoiner(r rune) bool { return r == '\u200c' || r == '\u200d' }
 
-// joins reports whether a joiner between before and after has a visible effect. That requires a
-// character on each side, at least one of them non-Latin. Anywhere else the joiner is invisible,
-// and two different names would look the same.
+// joins reports whether a zero-width joiner between the strings before and after has a visible
+// effect. The joiner needs a character on each side, and at least one of the two must be non-Latin.
+// Anywhere else the joiner is invisible, so two different names would look the same.
 func joins(before, after string) bool {
 	const beyondLatin = 0x300
 	left, _ := utf8.DecodeLastRuneInString(before)
@@ -205,8 +205,8 @@ type Version struct {
 	// Origin is the version whose content this version copies: a version of the same agent after a
 	// rollback, or of another agent after a fork. It is zero for a save.
 	Origin VersionRef
-	// DerivedFrom lists the versions from which this version was computed: those that the writer
-	// declared, and those that sent the messages that it consumed.
+	// DerivedFrom lists the versions from which this version was computed. It contains the versions
+	// that the writer declared, and the sender's version for each message that the save consumed.
 	DerivedFrom []VersionRef
 	// Pinned versions are not removed by retention.
 	Pinned bool
@@ -249,8 +249,8 @@ type Agent struct {
 	Fenced bool
 }
 
-// Fence is the proof with which a holder shows that it still has a claim or a lock. Tokens are
-// comparable only within one resource, where the higher token is newer.
+// Fence proves that its holder still has a claim or a lock. Tokens are comparable only within one
+// resource, where the higher token is newer.
 type Fence struct {
 	Resource string
 	// Token is generation<<32 | epoch for a claim, generation<<32 | grant
@@ -258,10 +258,11 @@ type Fence struct {
 	Token uint64
 }
 
-// DeletedAgent summarizes the deleted agents with one name that can still be undeleted.
+// DeletedAgent summarizes the deleted agents that shared one name and can still be undeleted.
 type DeletedAgent struct {
 	ID AgentID
-	// Versions counts their versions. StoredSize is the number of bytes stored for these versions.
+	// Versions is the number of versions of the deleted agents. StoredSize is the number of bytes
+	// stored for these versions.
 	Versions   uint64
 	StoredSize int64
 	// DeletedAt is the time of the most recent delete.

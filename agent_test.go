@@ -128,14 +128,15 @@ func TestNewPrefix(t *testing.T) {
 	}
 }
 
-// Claim: a prefix in any spelling finds the canonical names.
+// Claim: NewPrefix normalizes a prefix, so every Unicode spelling of it matches the canonical
+// names.
 func TestNewPrefix_IsCanonical(t *testing.T) {
 	if got, err := hawser.NewPrefix("cafe\u0301/"); err != nil || got != "caf\u00e9/" {
 		t.Errorf("got %q, %v", got, err)
 	}
 }
 
-// Claim: whatever is accepted obeys the rules and is canonical.
+// Claim: every name that NewAgentID accepts obeys the naming rules and is in canonical form.
 func FuzzNewAgentID(f *testing.F) {
 	for _, name := range []string{"a", "crew/a", "cafe\u0301", "../a", "a\xff", "\u0958", "\u0646\u200d\u0646", ""} {
 		f.Add("default", name)

@@ -68,8 +68,8 @@ type RollbackReport struct {
 	Time     time.Time
 	// Agents is sorted by name.
 	Agents []AgentRollback
-	// Problem is set by a dry run if the whole rollback would be rejected for a reason other than
-	// the problems of individual agents.
+	// Problem is set only by a dry run. It explains why the cluster would reject the rollback as a
+	// whole. The problems of individual agents are in Agents.
 	Problem string
 }
 

@@ -87,8 +87,9 @@ type Effect struct {
 	Input       Hash
 	// Attempts counts how many times a caller was allowed to run the effect.
 	Attempts uint32
-	// Instance is the process that last began the effect. Epoch (0 without a claim), Head and
-	// BegunAt are the agent's epoch, its newest version and the time at that point.
+	// Instance is the process that last began the effect, and BegunAt is the time when it did so.
+	// Epoch is the agent's epoch at that time, or 0 without a claim. Head is the agent's newest
+	// version at that time.
 	Instance string
 	Epoch    uint64
 	Head     uint64
@@ -100,9 +101,9 @@ type Effect struct {
 	// Reason explains why the effect failed or, if Resolved is set, why it was resolved manually.
 	Reason   string
 	Resolved bool
-	// Result is the recorded result. It is nil if it was not requested. In the list of a
-	// [Version]'s effects, it is also nil once the results exceed [MaxEffectResults] in total.
-	// ResultSize is always the result's length.
+	// Result is the recorded result, or nil if the caller did not request results. In the list of a
+	// [Version]'s effects, Result is also nil once the results exceed [MaxEffectResults] in total.
+	// ResultSize is the result's length, even if Result is nil.
 	Result     []byte
 	ResultSize int64
 	// ResultGone is set if the effect is done but the journal lacks its result, because the result
@@ -127,8 +128,9 @@ const (
 	MaxLongEffectResult = 1_000_000
 	// MaxEffectsPerSave is the maximum number of effect outcomes that one save records.
 	MaxEffectsPerSave = 16
-	// MaxEffects is the number of recent effects that a journal always retains, and the maximum
-	// number that a restore lists. Older effects are retained while a rollback can reach them.
+	// MaxEffects is the number of recent effects that a journal always retains. It is also the
+	// maximum number of effects that a restore lists. A journal retains older effects for as long
+	// as a rollback can reach them.
 	MaxEffects = 10_000
 	// MaxEffectResults is the total size in bytes of the results that a journal retains. Beyond
 	// this size, the journal evicts the oldest results.

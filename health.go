@@ -74,8 +74,9 @@ const (
 
 // HealthReport is the status that an instance sends with its lease renewals.
 type HealthReport struct {
-	// Steps counts the steps that the agent has completed. Waiting is set while no step is
-	// expected. Otherwise, Limit is the maximum time without a step; 0 means no limit.
+	// Steps counts the steps that the agent has completed. Waiting is set while the agent is not
+	// expected to complete a step. If Waiting is not set, Limit is the maximum time allowed between
+	// steps; 0 means no limit.
 	Steps   uint64
 	Waiting bool
 	Limit   time.Duration
@@ -91,8 +92,8 @@ type HealthReport struct {
 	// anomalies among them. LastOdd describes the last anomaly.
 	Observed, Odd uint64
 	LastOdd       string
-	// Yield requests that the agent be handed over to a healthy waiting instance while this
-	// instance is unhealthy. A fresh sign of life vetoes the handover.
+	// Yield asks the leader to hand the agent over to a healthy waiting instance when this instance
+	// is unhealthy. The leader skips the handover if this instance shows signs of recovery.
 	Yield bool
 }
 

@@ -5,10 +5,11 @@ package hawser
 
 import "time"
 
-// Limits. Each limit is checked on entry (in the client and in the node), and again wherever a
-// violation could cost memory or disk space. Lowering a limit breaks programs. Raising one is
-// compatible, but takes effect only up to the state machine's own limits in package fsm. All
-// replicas must share those limits, so they rise only with a new feature level.
+// Limits of requests and stored data. The client and the node check each limit when they receive a
+// request, and again wherever a violation could cost memory or disk space. Lowering a limit breaks
+// programs. Raising a limit is compatible, but takes effect only up to the state machine's own
+// limit in package fsm. All replicas must enforce the same limits, so the limits in fsm rise only
+// with a new feature level.
 const (
 	// MaxAgentName is the maximum length of an agent name in bytes. The name is part of every key
 	// of the agent, so it must be much smaller than a disk block.
@@ -40,9 +41,9 @@ const (
 	// caller sets no limit.
 	MaxPage     = 1000
 	DefaultPage = 100
-	// IdempotencyWindow is the number of an agent's most recent version numbers that are searched
-	// to detect a retried request. An older retry fails with [ErrRequestExpired] and is never
-	// executed again.
+	// IdempotencyWindow limits how far back the cluster searches an agent's history to detect a
+	// retried request, counted in version numbers. An older retry fails with [ErrRequestExpired]
+	// and is never executed again.
 	IdempotencyWindow = 64
 	// MaxMessage is the maximum size of a message payload in bytes. Save larger data as a state,
 	// and refer to its version in the message.
@@ -69,12 +70,12 @@ const MaxLimited = 1_000
 // Limits restricts the resources that an identity, or the callers of a namespace, may use. A zero
 // field means no limit.
 type Limits struct {
-	// Bytes, Agents and Versions are storage quotas: the total size of all versions, as
-	// Agent.StoredSize counts it, the number of agents, and the total number of versions. They
-	// apply only to namespaces.
+	// Bytes, Agents and Versions are storage quotas, which apply only to namespaces. Bytes limits
+	// the total size of all versions, as Agent.StoredSize counts it. Agents limits the number of
+	// agents, and Versions limits the total number of versions.
 	Bytes, Agents, Versions uint64
-	// Requests and Traffic limit the calls and the bytes (in both directions) per second on each
-	// node. Streams limits the open streams on each node.
+	// Requests limits the calls per second on each node. Traffic limits the bytes per second on
+	// each node, counting both directions. Streams limits the open streams on each node.
 	Requests, Traffic, Streams uint64
 	// Saves limits each agent's saves per second across the cluster. Votes in transactions do not
 	// count. This limit requires feature level 3.

@@ -66,9 +66,9 @@ type Message struct {
 	// Number is the message's position in the inbox. Numbers are consecutive and never reused, even
 	// if the agent is deleted and recreated.
 	Number uint64
-	// From is the version whose save sent the message. It is zero for a message sent in a session,
-	// which has an ID instead. A question from an agent has both, and From is the agent's head at
-	// the time.
+	// From is the version whose save sent the message. A message sent in a session has an ID
+	// instead, and From is zero. A question from an agent has both fields set, and From is the
+	// agent's head when it asked.
 	From VersionRef
 	ID   MessageID
 	// Instance is the process that sent the message.

@@ -24,7 +24,8 @@ const (
 	RequestRollback
 	// RequestFork creates an agent from a version of another agent.
 	RequestFork
-	// RequestTxn is the vote that staged the state that a transaction committed.
+	// RequestTxn is a yes vote in a transaction. The vote stages a state, which becomes a version
+	// when the transaction commits.
 	RequestTxn
 	// RequestCutRollback rolls several agents back to a cut. In its [RequestID], Agent is the cut's
 	// name, Expect is the revision at which the cut was created, and Seen is the number of earlier

@@ -27,8 +27,8 @@ func requestIDs() []hawser.RequestID {
 	}
 }
 
-// Claim: the printed form holds the whole request id, in characters that
-// survive a shell and a double click.
+// Claim: the string form contains the whole request id. It needs no quoting in a shell, and a
+// double click selects all of it.
 func TestRequestID_RoundTrip(t *testing.T) {
 	for _, id := range requestIDs() {
 		printed := id.String()

@@ -50,7 +50,8 @@ func quote(word string) string {
 			rest = rest[n:]
 			continue
 		}
-		// Command substitution removes trailing newlines, so a newline takes the next character with it.
+		// Command substitution removes trailing newlines, so put the character after a newline into
+		// the same substitution.
 		for n < len(rest) && (n == 0 || rest[n-1] == '\n' || printablePrefix(rest[n:min(n+utf8.UTFMax, len(rest))]) == 0) {
 			_, size := utf8.DecodeRuneInString(rest[n:])
 			n += size
@@ -62,11 +63,13 @@ func quote(word string) string {
 		quoted.WriteString(`')"`)
 		rest = rest[n:]
 	}
-	// A shell starts with space, tab and newline in IFS. dash has no $'\n'.
+	// Take each trailing newline from IFS, which a shell initializes to space, tab and newline. The
+	// shorter form $'\n' does not work in dash.
 	return quoted.String() + strings.Repeat(`"${IFS#??}"`, len(word)-len(body))
 }
 
-// printablePrefix returns the length of the longest prefix of s that a terminal only displays.
+// printablePrefix returns the length of the longest prefix of s that a terminal displays as text
+// without interpreting it.
 func printablePrefix(s string) int {
 	for i, r := range s {
 		isInvalid := r == utf8.RuneError && !strings.HasPrefix(s[i:], string(utf8.RuneError))
@@ -82,8 +85,9 @@ func needsQuotes(r rune) bool {
 	return !isPlain
 }
 
-// InText returns the command for the middle of a sentence: in double quotes, unless it has quotes of its
-// own. If a person pasted the double quotes too, a shell would ignore the quotes within them.
+// InText formats the command for use inside a sentence. It encloses the command in double quotes,
+// unless the command already contains quotes. A person might paste the enclosing quotes too, and a
+// shell would then ignore the inner quotes.
 func (s Suggestion) InText() string {
 	if strings.ContainsAny(string(s), `'"`) {
 		return string(s)

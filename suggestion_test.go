@@ -18,8 +18,8 @@ import (
 	"github.com/hawserdb/hawser"
 )
 
-// Claim: a suggestion is plain for plain names, and else has quotes and "--". The tests of the command
-// give such suggestions to a shell.
+// Claim: Suggest leaves plain names unquoted, and adds quotes and "--" where other names need them.
+// The tests of the hawser command run such suggestions in a real shell.
 func TestSuggest(t *testing.T) {
 	for name, want := range map[string]string{
 		"crew/a":       `"hawser agent show crew/a --stale"`,
@@ -35,11 +35,12 @@ func TestSuggest(t *testing.T) {
 	}
 }
 
-// byHand matches a text in which a value follows the words of a command.
+// byHand matches a format string that inserts a value into a hawser command.
 var byHand = regexp.MustCompile(`(^|[ "(])hawser (%[sqv] -|[a-z]+ ([a-zA-Z-]+ )*(--%s )*%[sqv])`)
 
-// Claim: no code puts a value into a suggested command except through Suggest. Method: every string of the
-// product that has a format verb in a command, or ends in a command and is joined with something that is no literal.
+// Claim: only Suggest inserts values into a suggested command. Method: the test searches the string
+// literals of the product. It flags a command that contains a format verb, and a command that is
+// concatenated with a value other than a literal.
 func TestSuggest_BuildsEveryCommand(t *testing.T) {
 	files, looked := token.NewFileSet(), 0
 	check := func(literal ast.Expr, suffix string) {

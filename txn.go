@@ -139,7 +139,8 @@ type TxnInfo struct {
 	State TxnState
 	// Done is set once every participant has acknowledged the decision.
 	Done bool
-	// Manual is set when the initiator decides.
+	// Manual is set if the initiator decides whether to commit after all participants have voted
+	// yes.
 	Manual bool
 	// BegunAt, DeadlineAt and DecidedAt are cluster times. A transaction that is undecided at its
 	// deadline is aborted.

@@ -181,9 +181,9 @@ func (a *Access) Enforce(ctx context.Context, on bool) error {
 	return err
 }
 
-// EnforceRestored turns access control on in a cluster that was restored with [Client.Import],
-// relying on the administrators in the archive. Unlike [Access.Enforce], it may lock this client
-// out.
+// EnforceRestored turns access control on in a cluster that was restored with [Client.Import]. It
+// assumes that an administrator from the archive can still authenticate. Unlike [Access.Enforce],
+// it may lock this client out.
 func (a *Access) EnforceRestored(ctx context.Context) error {
 	_, err := a.change("enforce rules", "").Enforce(ctx, &hawserv1.EnforceRequest{On: true, Restored: true})
 	return err
@@ -231,8 +231,8 @@ func (a *Access) Explain(ctx context.Context, identity, action, agent string) (A
 }
 
 // Strangers lists the callers of the last hour that the rules would reject, most recent first and
-// without duplicates. It queries every node. The result silent holds the ids of the nodes that did
-// not respond; callers that used only those nodes are missing from the list.
+// without duplicates. It queries every node, and returns the ids of the nodes that did not respond
+// in silent. Callers that used only those nodes are missing from the list.
 func (a *Access) Strangers(ctx context.Context) (found []Stranger, silent []string, err error) {
 	resp, err := a.read("strangers", "").ListStrangers(ctx, &hawserv1.ListStrangersRequest{})
 	return convert(resp.GetStrangers(), func(m *hawserv1.Stranger) Stranger {

@@ -33,8 +33,8 @@ type Agent struct {
 	// isInherited is set if the handle was created with the value of HAWSER_AGENT.
 	isInherited bool
 
-	// sem is the handle's lock, held by any call that moves pos. It is a channel so that waiting
-	// can be canceled.
+	// sem is the handle's lock. Every call that changes pos holds it. It is a channel so that
+	// waiting can be canceled.
 	sem chan struct{}
 
 	mu  sync.Mutex
@@ -46,11 +46,10 @@ type position struct {
 	// head is the number of the head that was last restored or saved. It is 0 if the agent does not
 	// exist or has not been read.
 	head uint64
-	// seen is the highest version number observed. It exceeds head after a delete, which also uses
-	// up a number.
+	// seen is the highest version number that the handle has observed. It exceeds head after a
+	// delete, because a delete also uses up a number.
 	seen uint64
-	// byTxns is the number of versions by which transactions have advanced head since the agent's
-	// own last save.
+	// byTxns counts the versions that transactions have created since the agent's own last save.
 	byTxns uint64
 	// generation is the generation of head and seen, or 0 if nothing has been observed.
 	generation hawser.Generation
@@ -140,12 +139,12 @@ func positionAt(v hawser.Version, generation hawser.Generation) position {
 	return p
 }
 
-// labelLastSave labels the versions that an owner voted for. Its value is [position.lastSave] at
-// the time of the vote.
+// labelLastSave is the label of a version that an owner staged with a vote in a transaction. The
+// label's value is [position.lastSave] at the time of the vote.
 const labelLastSave = "hawser.last-save"
 
-// lastSave returns the highest version number that was not created by a transaction. A re-executed
-// step therefore starts from the same number, whatever transactions committed in between.
+// lastSave returns the highest version number that was not created by a transaction. A step that
+// runs again gets the same number, even if transactions have committed in between.
 func (p position) lastSave() uint64 { return p.seen - p.byTxns }
 
 // newRequestID returns the id of a new request with the condition in o.
@@ -226,7 +225,7 @@ func SaveJSON[T any](ctx context.Context, a *Agent, value T, opts ...SaveOption)
 	return saveJSON(ctx, a.id, a.Save, value, opts)
 }
 
-// SaveJSON is the function [SaveJSON] under the claim.
+// SaveJSON is like the function [SaveJSON], but saves under the claim.
 func (c *Claim) SaveJSON(ctx context.Context, value any, opts ...SaveOption) (hawser.Version, error) {
 	return saveJSON(ctx, c.agent.id, c.Save, value, opts)
 }
@@ -290,7 +289,7 @@ func Finished(v hawser.Version) bool {
 
 // Follow tracks an agent that another process owns. It yields the newest state, and yields again
 // after each save. A slow reader skips intermediate states. If the same Client is also waiting in
-// Claim, it gets the agent before waiters of equal priority that are further behind.
+// Claim, it gets the agent before waiters of equal priority that have cached an older state.
 //
 // Follow yields nothing while the agent does not exist. It stops when ctx ends or an error occurs.
 func (a *Agent) Follow(ctx context.Context) iter.Seq2[Checkpoint, error] {

@@ -123,8 +123,8 @@ func TestAgent_Delete(t *testing.T) {
 	})
 }
 
-// However far the history has advanced since the handle last read it, a write either conflicts or
-// succeeds. The caller never sees the idempotency window.
+// A write either conflicts or succeeds, however far the history has advanced since the handle last
+// read it. Exceeding the idempotency window never causes an error for the caller.
 func TestAgent_FarBehind(t *testing.T) {
 	bubble(t, func(t *testing.T) {
 		ctx := t.Context()

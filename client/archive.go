@@ -32,8 +32,8 @@ type ExportStart struct {
 	// index that the node knows to be committed. Both are 0 without [LastCopy], and from nodes of
 	// older releases.
 	Committed, Last uint64
-	// Work is set if the agents are followed by their pending work; see [Client.ExportAll]. An
-	// archive of these items must set the same flag in its header.
+	// Work is set if the export contains the agents' pending work after the agents; see
+	// [Client.ExportAll]. An archive of these items must set the same flag in its header.
 	Work bool
 	// Access is set if the items begin with tokens and rules; see [WithAccess]. The archive's
 	// header must set the same flag. AccessWithheld is set if they were omitted because the caller
@@ -131,7 +131,7 @@ type Imported struct {
 // that too, even if the cluster has been written to since.
 func (c *Client) Import(ctx context.Context, start ImportStart, items iter.Seq2[[]byte, error]) (Imported, error) {
 	var resp *hawserv1.ImportResponse
-	var broken, refused error // from the node, and from items
+	var broken, refused error // broken comes from the node, and refused comes from items
 	var ended bool            // the node may have received everything
 	cl := c.change("import", "")
 	cl.risk.creates, cl.shape = true, listens
@@ -187,7 +187,7 @@ func (c *Client) Continue(ctx context.Context, cluster string) error {
 // importStream is the client side of an import stream.
 type importStream struct {
 	stream grpc.ClientStreamingClient[hawserv1.ImportRequest, hawserv1.ImportResponse]
-	// taken is set once iteration over the items has begun. It cannot be restarted.
+	// taken is set once the import has begun to read the items. The iteration cannot be restarted.
 	taken bool
 	// ended is set once the final message may have been sent.
 	ended bool

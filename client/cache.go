@@ -35,8 +35,8 @@ type cachedState struct {
 	users int // guarded by the cache's mutex
 }
 
-// matchesHash reports whether state, which was copied from h, has the SHA-256 sha. It checks only
-// the CRC, to avoid hashing again.
+// matchesHash reports whether state, which was copied from h, has the SHA-256 hash sha. To avoid
+// computing the SHA-256 again, it verifies state by its CRC.
 func (h *cachedState) matchesHash(state []byte, sha hawser.Hash) bool {
 	return h.crc != 0 && h.sha == sha && h.crc == record.Checksum(state)
 }
@@ -48,8 +48,8 @@ func (h *cachedState) cost() int64 { return int64(cap(h.state)) + 512 }
 // saved or restored.
 type cache struct {
 	max int64 // in bytes; 0 disables the cache
-	// copyMu serializes the copying of large states, because a copy counts toward size only when
-	// it is complete.
+	// copyMu allows only one large state to be copied at a time, because the cache counts a copy
+	// toward its size only when the copy is complete.
 	copyMu sync.Mutex
 
 	mu      sync.Mutex // guards the fields below and each entry's users

@@ -51,7 +51,7 @@ func TestCache_IsBounded(t *testing.T) {
 	for _, name := range []string{"a", "b", "c"} {
 		c.put(at(name, 1), make([]byte, 2000))
 	}
-	if c.peek("a") == 0 { // used: b is the oldest now
+	if c.peek("a") == 0 { // reading a makes b the least recently used entry
 		t.Fatal("a is gone")
 	}
 	c.put(at("d", 1), make([]byte, 2400))
@@ -106,7 +106,7 @@ func TestCache_ReusesMemory(t *testing.T) {
 	if allocs := testing.AllocsPerRun(100, func() {
 		number++
 		c.put(at("a", number), state)
-	}); allocs > 3 { // the entry, not the content
+	}); allocs > 3 { // allocations for the cache entry, but none for the content
 		t.Errorf("%v allocations", allocs)
 	}
 	c.fork(at("a", 0).agent, at("b", number))
@@ -121,7 +121,8 @@ func TestCache_ReusesMemory(t *testing.T) {
 	}
 }
 
-// Claim: a cached state skips hashing only if it is unchanged since the client hashed it.
+// Claim: the client reuses the hash of a cached state only if the state is unchanged since the
+// client hashed it.
 func TestCachedState_MatchesHashOnlyIfIntact(t *testing.T) {
 	state, v := []byte("a state"), at("a", 1)
 	if (&cachedState{versionMeta: v}).matchesHash(nil, v.sha) {

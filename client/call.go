@@ -28,11 +28,13 @@ type call struct {
 	shape   callShape
 	// id is the request id of a deduplicated call.
 	id hawser.RequestID
-	// repeat is set if any process sent the request before this call.
+	// repeat is set if this or another process has already sent a request with the same id.
 	repeat bool
-	// settledBy is an error that proves that no attempt was executed. It may be nil.
+	// settledBy is optional. If the call's final error matches settledBy, none of its attempts was
+	// executed.
 	settledBy error
-	// amend modifies the request after a rejection, and reports whether it did. It may be nil.
+	// amend is optional. It may modify the request after a node has rejected it with err, and
+	// reports whether it did.
 	amend func(err error) bool
 
 	// order tracks the endpoints that the call has tried.
@@ -40,16 +42,18 @@ type call struct {
 	// aboutNode is set if the call queries the responding node itself, which need not belong to a
 	// cluster.
 	aboutNode bool
-	// risk describes how the call could do harm while the client's cluster is unconfirmed.
+	// risk describes what the call may create. The client delays such calls until it is sure that
+	// it is connected to the right cluster; see [unconfirmedCluster].
 	risk creationRisk
-	// throttled is set for calls that many agents make at once. Unless they are large, such calls wait
-	// for a permit from the window.
+	// throttled is set for calls that many agents make at once. Unless such a call is large, it
+	// waits for a permit from the client's congestion [window].
 	throttled bool
 	// bytes is the size of the request or of the expected response.
 	bytes int
 	// workTime is the expected processing time on the node. It is added to the timeout of each attempt.
 	workTime time.Duration
-	// fromCache is [Call.FromCopy].
+	// fromCache is set if the call sent or fetched only a delta against the cached state. It is
+	// reported as [Call.FromCopy].
 	fromCache bool
 
 	progress
@@ -59,11 +63,11 @@ type call struct {
 type callKind uint8
 
 const (
-	readOnly     callKind = iota // no effect
-	idempotent                   // harmless
+	readOnly     callKind = iota // a second execution has no effect
+	idempotent                   // a second execution is harmless
 	deduplicated                 // the cluster detects the request id and executes the call once
-	reconfigures                 // harmless right away, but the membership may change in between
-	onlyOnce                     // harmful, so the call ends as soon as it may have been executed
+	reconfigures                 // an immediate retry is harmless, but the membership may change between attempts
+	onlyOnce                     // a second execution is harmful, so the call ends as soon as it may have been executed
 )
 
 // callShape describes the messages of an attempt, which determines how its time is limited.
@@ -111,9 +115,9 @@ func (cl *call) Invoke(ctx context.Context, method string, req, resp any, opts .
 	})
 }
 
-// explainUnsent turns the error of a request that cannot be encoded into a rejection. gRPC reports
-// it as an internal error, which the client would retry until the deadline and then report as an
-// unknown outcome.
+// explainUnsent returns a final rejection if err occurred because req cannot be encoded. gRPC
+// reports an encoding failure as an internal error. The client would otherwise retry the call until
+// the deadline, and then report an unknown outcome.
 func (cl *call) explainUnsent(req any, err error) error {
 	if m, ok := req.(proto.Message); ok && status.Code(err) == codes.Internal {
 		if _, why := proto.Marshal(m); why != nil {

@@ -65,8 +65,8 @@ func TestRoute_AttemptTimeGrows(t *testing.T) {
 	})
 }
 
-// Claim: an Impact query on a long history can take a loaded node more than a second. The client
-// does not move to another node meanwhile, which would have to start over.
+// Claim: the client waits for a slow Impact query instead of restarting it on another node. On a
+// long history, the query can take a loaded node more than a second.
 func TestImpact_IsAskedOnce(t *testing.T) {
 	bubble(t, func(t *testing.T) {
 		cluster, c := start(t, 3)
@@ -153,7 +153,7 @@ func TestRoute_CancellationIsNoFailure(t *testing.T) {
 	})
 }
 
-// A call that times out while it is being rejected reports the reason for the rejection.
+// If nodes reject a call until it times out, the error includes the reason for the last rejection.
 func TestCall_ReportsLastRejection(t *testing.T) {
 	bubble(t, func(t *testing.T) {
 		cluster, c := start(t, 1)

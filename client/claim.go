@@ -154,8 +154,9 @@ func (a *Agent) Owner(ctx context.Context) (hawser.Holding, error) {
 	return a.client.holding(ctx, claimOf(a.id))
 }
 
-// local returns the name of an agent within the client's namespace. That is name itself, except
-// for the value of HAWSER_AGENT under "hawser agent run", which begins with the namespace.
+// local returns the name of an agent within the client's namespace. It usually returns name
+// unchanged. Under "hawser agent run", the value of HAWSER_AGENT begins with the namespace, and
+// local removes that prefix.
 func (c *Client) local(name string) string {
 	rest, ok := strings.CutPrefix(name, c.cfg.Namespace+"/")
 	if ok && c.cfg.inherited.Resource == hawser.ResourceClaim.String()+":"+name {
@@ -165,8 +166,8 @@ func (c *Client) local(name string) string {
 }
 
 // inherit returns the claim that "hawser agent run" holds for this process, or nil if that claim
-// has ended. Queuing for the agent instead would deadlock. The returned claim has no lease: the
-// parent process renews it, and stops this process if it is lost.
+// has ended. Waiting for a new claim instead would deadlock. The returned claim has no lease of its
+// own. The parent process renews the claim, and stops this process if the claim is lost.
 func (a *Agent) inherit(ctx context.Context) (*Claim, error) {
 	found, err := a.Owner(ctx)
 	if err != nil || len(found.Holders) == 0 || found.Holders[0].Token != a.token || found.Holders[0].Ending {
@@ -207,7 +208,7 @@ func (a *Agent) ReleaseDead(ctx context.Context, instance string) (owned bool, e
 	return false, nil
 }
 
-// endLease ends a lease of any process.
+// endLease ends the lease with the given id, which may belong to another process.
 func (c *Client) endLease(ctx context.Context, id hawser.LeaseID) error {
 	_, err := hawserv1.NewCoordinationClient(c.change("end lease", id.String())).EndLease(ctx, &hawserv1.EndLeaseRequest{Lease: id[:], Generation: c.generation.Load()})
 	return err

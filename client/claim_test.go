@@ -36,8 +36,8 @@ type member struct {
 	lease  *client.Lease
 }
 
-// under returns the option for a new hold: a dedicated lease, or the member's shared lease, which
-// is opened with the first ttl.
+// under returns the option for a new hold. The option selects either a dedicated lease or the
+// member's shared lease. The first call opens the shared lease with its ttl.
 func (m *member) under(t *testing.T, ttl time.Duration) client.HoldOption {
 	t.Helper()
 	if !m.shared {

@@ -22,7 +22,8 @@ type Client struct {
 
 	// senders is the pool that [Client.Send] uses.
 	senders *senderPool
-	// borrowed is set for a client from [Client.As], which does not own shared.
+	// borrowed is set for a client created by [Client.As]. Such a client uses the shared state but
+	// does not own it.
 	borrowed bool
 }
 
@@ -33,7 +34,8 @@ type shared struct {
 	cache     *cache
 	keepAlive *keepAlive
 	effects   effectGate
-	// receipts outlive claims, because this client may own the agent again.
+	// receipts records what the client knows about effects that the journal lacks. The receipts
+	// outlive a claim, because this client may own the agent again.
 	receipts receipts
 }
 
@@ -59,7 +61,7 @@ func Dial(cfg Config) (*Client, error) {
 	if err != nil {
 		return nil, err
 	}
-	cfg.Token = "" // only the connections need it, and fmt prints the fields of a Client
+	cfg.Token = "" // only the connections need the token, and printing a Client must not reveal it
 	c := &Client{cfg: cfg, shared: &shared{conn: conn, cache: newCache(cfg.MaxCachedBytes)}}
 	c.keepAlive, c.senders = newKeepAlive(c), newSenderPool(c)
 	c.onSwitch = c.keepAlive.loseAll

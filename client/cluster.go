@@ -195,9 +195,9 @@ type Status struct {
 	// Conditions lists the current problems of the cluster and of the reachable nodes. Nodes of
 	// older releases report none.
 	Conditions []Condition
-	// LastIndex and LastTerm identify the last entry of the node's log. Among nodes without a
-	// leader, the most up-to-date one has the highest term, and then the highest index. Nodes of
-	// older releases report 0.
+	// LastIndex and LastTerm identify the last entry of the node's log. To find the most up-to-date
+	// node of a cluster without a leader, compare LastTerm first and then LastIndex. Nodes of older
+	// releases report 0.
 	LastIndex, LastTerm uint64
 	// Leaderless is the time for which the node has had no leader, or 0 if it has one.
 	Leaderless time.Duration

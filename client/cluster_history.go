@@ -28,13 +28,13 @@ type Moment struct {
 	// Node and Agent identify the affected node and agent.
 	Node  string
 	Agent hawser.AgentID
-	// Instance is the instance that owns the agent, lost it, or had a write rejected. Other is its
-	// predecessor, its successor, or the actual owner. For an election, Other is the previous
-	// leader.
+	// Instance is the instance that owns the agent, lost the agent, or had a write rejected.
+	// Depending on Kind, Other is the previous owner, the next owner or the actual owner. For an
+	// election, Other is the previous leader.
 	Instance, Other string
 	// Name is the name of a condition, or a node's software version.
 	Name string
-	// Number is a term, a feature level or a version.
+	// Number is a Raft term, a feature level or a version number, depending on Kind.
 	Number uint64
 	// Since is the start of an event that has a duration, and otherwise zero.
 	Since  time.Time

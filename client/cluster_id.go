@@ -20,14 +20,15 @@ import (
 	"github.com/hawserdb/hawser/internal/rpc/wire"
 )
 
-// discoveryTimeout limits how long the first calls wait for more endpoints while fewer than half
-// have responded.
+// discoveryTimeout limits how long a new client waits for more endpoints to report their cluster
+// id, if fewer than half have responded.
 const discoveryTimeout = 2 * time.Second
 
 // discoverCluster determines the client's cluster before its first call. With several endpoints, it
-// chooses the cluster of the majority rather than that of the first responder. round is the number
-// of earlier attempts. If noWait is set, it does not wait for more endpoints; calls about nodes set
-// it, because operators make them while most nodes are down.
+// chooses the cluster to which most of them belong, not the cluster that responds first. round is
+// the number of earlier attempts. If noWait is set, discoverCluster does not wait for more
+// endpoints to respond. Calls that query a node's own state set noWait, because operators make
+// these calls while most nodes are down.
 func (c *conn) discoverCluster(ctx context.Context, round int, noWait bool) error {
 	if !c.router.cluster().IsZero() {
 		return nil
@@ -86,8 +87,8 @@ type clusterPoll struct {
 	distinctNames bool
 	// answers holds the responses of the nodes that belong to a cluster.
 	answers []clusterReply
-	// silent lists the endpoints that did not respond, errs holds their errors, and lastErr is the
-	// last of those errors. answered is set if any node responded.
+	// silent lists the endpoints that did not respond, and errs holds their errors. lastErr is the
+	// last error in errs. answered is set if any node responded.
 	silent   []*endpoint
 	answered bool
 	lastErr  error
@@ -154,8 +155,8 @@ func (b *clusterPoll) count() (first wire.ClusterID, votes, second int) {
 func (b *clusterPoll) votes(id wire.ClusterID) int { return b.tally()[id] }
 
 // tally counts the votes for each cluster. A cluster gets one vote for each of its responding
-// nodes, and for each silent endpoint that no other cluster lists as a member. It also gets the
-// votes of a cluster that it replaces.
+// nodes. It also gets one vote for each unresponsive endpoint that only this cluster lists as a
+// member. The votes of a replaced cluster go to its replacement.
 func (b *clusterPoll) tally() map[wire.ClusterID]int {
 	successor := map[wire.ClusterID]wire.ClusterID{}
 	for _, a := range b.answers {
@@ -187,8 +188,8 @@ func (b *clusterPoll) tally() map[wire.ClusterID]int {
 	return all
 }
 
-// unconfirmed returns the details of an unconfirmed choice of cluster id. It returns nil if votes is a
-// majority, or if all endpoints share one name.
+// unconfirmed returns an [unconfirmedCluster] if the votes are too few to be sure that id is the
+// right cluster. It returns nil if the votes are a majority, or if all endpoints share one name.
 func (b *clusterPoll) unconfirmed(id wire.ClusterID, votes int) *unconfirmedCluster {
 	if 2*votes > b.asked || !b.distinctNames {
 		return nil
@@ -230,9 +231,10 @@ func (b *clusterPoll) tieError() error {
 	}
 }
 
-// verifyEndpoint returns nil if the node at e belongs to the client's cluster. It queries the node on each
-// new connection, because an address can be reassigned to another machine, and nodes of earlier
-// releases execute calls that name another cluster.
+// verifyEndpoint returns nil if the node at e belongs to the client's cluster. It queries the node
+// on each new connection, because an address can be reassigned to another machine. The client
+// cannot leave this check to the node: nodes of earlier releases execute calls that name another
+// cluster.
 func (c *conn) verifyEndpoint(ctx context.Context, e *endpoint) error {
 	if c.router.isVerified(e) {
 		return nil
@@ -298,8 +300,8 @@ func (r *router) cluster() wire.ClusterID {
 	return r.own
 }
 
-// setCluster sets the client's cluster unless it already has one, and reports whether it did. d is
-// non-nil if the choice is unconfirmed.
+// setCluster sets the client's cluster unless the client already has one, and reports whether it
+// did. d is non-nil if too few endpoints have confirmed the choice.
 func (r *router) setCluster(id wire.ClusterID, d *unconfirmedCluster) bool {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -326,10 +328,10 @@ func (r *router) isVerified(e *endpoint) bool {
 	return e.verifiedAt == handshakes+1 && e.foreign.IsZero() && e.ready()
 }
 
-// checkCluster compares the cluster in a response from e with the client's cluster. If the
-// responding cluster replaces the client's, the client switches to it and moved is true. For any
-// other foreign cluster, own is the client's cluster, and isNew reports whether the mismatch is
-// new. Otherwise own is zero.
+// checkCluster compares the cluster id in a response from e with the client's cluster. If the
+// responding cluster has replaced the client's cluster, the client switches to it and moved is
+// true. If e belongs to an unrelated cluster, own is the client's cluster id, and isNew reports
+// whether e has not reported that unrelated cluster before. In all other cases, own is zero.
 func (r *router) checkCluster(e *endpoint, h *hawserv1.Header) (moved bool, own wire.ClusterID, isNew bool) {
 	id := wire.ClusterFromProto(h.GetClusterId())
 	if id.IsZero() {

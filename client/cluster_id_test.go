@@ -16,8 +16,8 @@ import (
 	"github.com/hawserdb/hawser/internal/testutil/fakecluster"
 )
 
-// twoClusters returns a cluster of n nodes, and another cluster that has taken over its last foreign
-// addresses.
+// twoClusters returns a cluster of n nodes and a second cluster. The second cluster has taken over
+// the last addresses of the first; the parameter foreign specifies how many.
 func twoClusters(t *testing.T, n, foreign int) (own, other *fakecluster.Cluster) {
 	t.Helper()
 	own, other = fakecluster.Start(t, n), fakecluster.Start(t, max(foreign, 1))
@@ -27,9 +27,9 @@ func twoClusters(t *testing.T, n, foreign int) (own, other *fakecluster.Cluster)
 	return own, other
 }
 
-// A client stays with its cluster if the only responding address belongs to another cluster.
-// Nothing is executed there, its "not found" is not trusted, and the log and the error name the
-// address.
+// A client stays with its cluster if the only responding address belongs to another cluster. The
+// client executes nothing in the other cluster, and does not trust a "not found" from it. The log
+// and the error both contain the address.
 func TestIdentity_StaysWithItsCluster(t *testing.T) {
 	bubble(t, func(t *testing.T) {
 		own, other := twoClusters(t, 4, 1)

@@ -13,7 +13,7 @@ import (
 	"github.com/hawserdb/hawser/internal/testutil/fakecluster"
 )
 
-// Status and members arrive as plain values.
+// Status and Members convert the node's response into the client's own types.
 func TestCluster_StatusAndMembers(t *testing.T) {
 	bubble(t, func(t *testing.T) {
 		cluster, c := start(t, 3)
@@ -63,8 +63,8 @@ func TestCluster_TransferWithoutTargetIsNotRetried(t *testing.T) {
 	})
 }
 
-// If the response to a removal by name is lost and the retry finds no such node, the call is not
-// reported as failed, because the first attempt may have removed it.
+// A removal by name has an unknown outcome if its response is lost and the retry finds no such
+// node. The first attempt may have removed the node, so the call must not be reported as failed.
 func TestCluster_RejectedRetryIsUnknown(t *testing.T) {
 	bubble(t, func(t *testing.T) {
 		cluster, c := start(t, 3)

@@ -30,7 +30,8 @@ type unconfirmedCluster struct {
 	silent, foreign []string
 }
 
-// creationRisk describes how a call could do harm in the wrong cluster.
+// creationRisk describes what a call may create. Creating anything is harmful if the client is
+// connected to the wrong cluster.
 type creationRisk struct {
 	// creates is set if the call always creates something. needs lists the agents that the call
 	// creates if they are missing.
@@ -40,8 +41,8 @@ type creationRisk struct {
 	missingIsNew bool
 }
 
-// unconfirmedFor returns the details of the client's unconfirmed cluster. It returns nil if the cluster
-// is confirmed, or if ctx marks the call as harmless.
+// unconfirmedFor returns the client's [unconfirmedCluster] record. It returns nil if the client is
+// sure of its cluster, or if ctx marks the call as harmless in any cluster.
 func (c *conn) unconfirmedFor(ctx context.Context) *unconfirmedCluster {
 	if d := c.router.unconfirmed.Load(); d != nil && !harmless.Is(ctx) {
 		return d
@@ -69,7 +70,8 @@ func (cl *call) unconfirmedError(d *unconfirmedCluster) error {
 	return cl.last
 }
 
-// checkCreate rejects a call that would create something while the client's cluster is unconfirmed.
+// checkCreate returns an error if the call would create something while the client may be using the
+// wrong cluster.
 func (cl *call) checkCreate(ctx context.Context) error {
 	d := cl.conn.unconfirmedFor(ctx)
 	if d == nil {
@@ -102,7 +104,8 @@ func (cl *call) acquires(of hawser.Resource) {
 	}
 }
 
-// mayCreate returns the agent of a save if the save could create the agent, and otherwise nil.
+// mayCreate returns a list with the agent of the save that id identifies, if the save could create
+// that agent. Otherwise it returns nil.
 func mayCreate(id hawser.RequestID) []hawser.AgentID {
 	if id.Expect != nil && *id.Expect != 0 {
 		return nil
@@ -116,7 +119,8 @@ const (
 	maxConfirmPause   = 3 * time.Second
 )
 
-// confirmCluster polls all endpoints until the client's cluster is confirmed or the client is closed.
+// confirmCluster polls all endpoints until enough of them agree on the client's cluster, or until
+// the client is closed.
 func (c *conn) confirmCluster() {
 	for pause := firstConfirmPause; c.router.unconfirmed.Load() != nil; pause = min(2*pause, maxConfirmPause) {
 		if !async.Sleep(c.ctx, pause) {
@@ -166,8 +170,8 @@ func (c *conn) switchCluster(to wire.ClusterID, b *clusterPoll) {
 	c.onSwitch("the client has gone over to cluster " + to.String() + ", to which more of its endpoints belong")
 }
 
-// resetEndpointsLocked replaces the endpoints in use by fresh endpoints, and forgets the addresses that it
-// learned from nodes. It returns the old endpoints, which the caller closes.
+// resetEndpointsLocked replaces the endpoints in use with new endpoints, and forgets the addresses
+// that nodes have advertised. It returns the old endpoints, which the caller must close.
 func (r *router) resetEndpointsLocked() (left []*endpoint) {
 	r.endpoints = slices.DeleteFunc(r.endpoints, func(e *endpoint) bool {
 		if !e.configured {

@@ -14,8 +14,9 @@ import (
 	"github.com/hawserdb/hawser/client"
 )
 
-// A new client that can reach only a foreign endpoint creates nothing there, and does not trust its
-// "not found". It switches to its own nodes when they return.
+// If a new client can reach only an endpoint of another cluster, it creates nothing there and does
+// not trust a "not found" from that endpoint. The client switches to its own nodes when they
+// return.
 func TestUnconfirmedCluster_CreatesNothing(t *testing.T) {
 	for name, n := range map[string]int{"one of four answers": 4, "one of two answers": 2} {
 		t.Run(name, func(t *testing.T) {
@@ -83,8 +84,8 @@ func TestUnconfirmedCluster_CreatesNothing(t *testing.T) {
 	}
 }
 
-// With mostly dead endpoints, existing agents are served without delay after the first call.
-// Creating an agent requires a confirmed cluster.
+// If most endpoints are dead, only the first call for an existing agent is delayed. The client
+// creates an agent only when it is sure that it uses the right cluster.
 func TestUnconfirmedCluster_DeadAddresses(t *testing.T) {
 	bubble(t, func(t *testing.T) {
 		own, c := start(t, 1)

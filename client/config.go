@@ -88,8 +88,8 @@ type Config struct {
 	// DialOptions are appended to the client's own gRPC dial options.
 	DialOptions []grpc.DialOption
 
-	// trusted is the TLS configuration that [ConfigFromEnv] built from Files.CA. If the program has
-	// replaced TLS since, its value takes precedence over Files.CA.
+	// trusted is the TLS configuration that [ConfigFromEnv] built from Files.CA. If the program
+	// later sets the TLS field to another value, that value takes precedence over Files.CA.
 	trusted *tls.Config
 	// inherited is the fence that "hawser agent run" passed to this process.
 	inherited hawser.Fence
@@ -109,7 +109,7 @@ type Files struct {
 
 // String returns the fields of cfg with the token hidden, so that cfg can be logged.
 func (cfg Config) String() string {
-	type fields Config // without this method
+	type fields Config // has no String method, so formatting it does not recurse
 	if cfg.Token != "" {
 		cfg.Token = config.Hidden
 	}
@@ -260,8 +260,8 @@ func fenceFrom(getenv func(string) string) (hawser.Fence, error) {
 	return hawser.Fence{Resource: hawser.ResourceClaim.String() + ":" + agent, Token: token}, nil
 }
 
-// inheritedFence returns the given fence, or else the fence of the environment: a program may
-// use HAWSER_AGENT without ConfigFromEnv.
+// inheritedFence returns the given fence or, if that is zero, the fence in the environment
+// variables. A program may use HAWSER_AGENT without calling ConfigFromEnv.
 func inheritedFence(given hawser.Fence) hawser.Fence {
 	if given.Resource == "" {
 		given, _ = fenceFrom(os.Getenv) //nolint:forbidigo // ConfigFromEnv reports a bad value

@@ -13,8 +13,9 @@ import (
 	"github.com/hawserdb/hawser/internal/rpc/wire"
 )
 
-// conn is a client's connection to its cluster, which every [call] uses. Its router chooses the
-// nodes. [conn.discoverCluster], [conn.verifyEndpoint] and [unconfirmedCluster] ensure that they all belong to one cluster.
+// conn is a client's connection to its cluster. Every [call] uses it. Its router chooses the node
+// for each attempt. [conn.discoverCluster], [conn.verifyEndpoint] and [unconfirmedCluster] ensure
+// that all chosen nodes belong to one cluster.
 type conn struct {
 	cfg    Config
 	router *router
@@ -26,7 +27,8 @@ type conn struct {
 	generation atomic.Uint64
 	// clock estimates the cluster time.
 	clock clock
-	// window limits the in-flight calls of the kinds that many agents make at once.
+	// window limits the number of calls in flight. It applies only to calls that many agents make
+	// at once.
 	window *window
 	// onSwitch is called with the reason when the client switches to another cluster.
 	onSwitch func(why string)

@@ -18,8 +18,9 @@ import (
 )
 
 // Claim: saves and restores of small states use no more messages, bytes and allocations than the
-// committed counts, for the client and gRPC at both ends. Method: a second client repeats the calls
-// of the first and gets the recorded responses, so that the node's work is not counted.
+// counts checked into the repository. The counts cover the client, and gRPC at both ends. Method: a
+// second client repeats the calls of the first and gets the recorded responses, so that the node's
+// work is not counted.
 func TestCosts(t *testing.T) {
 	bubble(t, func(t *testing.T) {
 		cluster := fakecluster.Start(t, 1)

@@ -86,7 +86,7 @@ func (r reloadingCredentials) current() credentials.TransportCredentials {
 	defer r.last.mu.Unlock()
 	if secured, err := r.cfg.tlsConfig(); err == nil {
 		r.last.creds = credentials.NewTLS(secured)
-	} else if r.last.creds == nil { // invalid since readFiles; never fall back to other roots
+	} else if r.last.creds == nil { // the files became invalid after readFiles; never fall back to other root certificates
 		r.last.creds = failingCredentials{credentials.NewTLS(nil), err}
 	}
 	return r.last.creds
@@ -94,7 +94,7 @@ func (r reloadingCredentials) current() credentials.TransportCredentials {
 
 // ClientHandshake implements credentials.TransportCredentials.
 func (r reloadingCredentials) ClientHandshake(ctx context.Context, authority string, conn net.Conn) (net.Conn, credentials.AuthInfo, error) {
-	return r.current().ClientHandshake(ctx, authority, conn) //nolint:wrapcheck // gRPC reads it
+	return r.current().ClientHandshake(ctx, authority, conn) //nolint:wrapcheck // gRPC inspects the error
 }
 
 // ServerHandshake implements credentials.TransportCredentials.

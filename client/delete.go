@@ -100,8 +100,8 @@ func (a *Agent) newDeleteID(ctx context.Context, o *writeOptions) (hawser.Reques
 	return id, nil
 }
 
-// describeExpired converts ErrRequestExpired into a ConflictError. On a first attempt, that error
-// means that the expected head is far behind the actual one.
+// describeExpired converts ErrRequestExpired into a ConflictError. On a first attempt,
+// ErrRequestExpired means that the expected head is far behind the actual head.
 func (a *Agent) describeExpired(ctx context.Context, id hawser.RequestID, err error) error {
 	if !errors.Is(err, hawser.ErrRequestExpired) {
 		return err

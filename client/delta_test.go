@@ -52,7 +52,8 @@ func watchSaves(saves *recorder[sent], fault fakecluster.Fault) fakecluster.Faul
 	}
 }
 
-// edit changes a state as agents do: mostly at the end, sometimes within.
+// edit modifies a state the way agents typically do: usually at the end, and sometimes in the
+// middle.
 func edit(rng *rand.Rand, state []byte) []byte {
 	state = slices.Clone(state)
 	some := fmt.Appendf(nil, `{"n":%d,"text":"%x"}`, rng.IntN(1000), rng.Uint64())
@@ -263,8 +264,8 @@ func TestDelta_KeyframeNeededAtAnyMoment(t *testing.T) {
 	}
 }
 
-// If a node requests the full state and reports that an earlier attempt may still be executed, a
-// later rejection is an unknown outcome. Without that report, it is a plain failure.
+// A node requests the full state and then rejects the save. The outcome is unknown if the node
+// reported that an earlier attempt may still be executed. Otherwise the save has definitely failed.
 func TestDelta_KeyframeNeededWhileOpen(t *testing.T) {
 	for name, open := range map[string]bool{"after a lost attempt of the node": true, "at once": false} {
 		t.Run(name, func(t *testing.T) {

@@ -17,8 +17,8 @@ import (
 // markInterval is the number of bytes between two marks.
 const markInterval = 64 << 10
 
-// marks are the intermediate checksums of a state, one after every markInterval bytes. Marks are never
-// changed. To hash another state with the same beginning, digest resumes from a clone of a mark.
+// marks are the intermediate checksums of a state, one after every markInterval bytes. They are
+// immutable. To hash another state with the same prefix, digest resumes from a clone of a mark.
 type marks []mark
 
 type mark struct {
@@ -60,7 +60,7 @@ func digest(state []byte, base *cachedState) (hawser.Hash, uint32, *marks) {
 func clone(h hash.Hash) hash.Cloner {
 	c, err := h.(hash.Cloner).Clone()
 	if err != nil {
-		panic("client: SHA-256 cannot be cloned: " + err.Error()) // the standard library's SHA-256 always can
+		panic("client: SHA-256 cannot be cloned: " + err.Error()) // the standard library's SHA-256 can always be cloned
 	}
 	return c
 }

@@ -43,10 +43,11 @@ func EffectInput(input []byte) EffectOption {
 	return effectOption(func(o *effectOptions) { o.input = sha256.Sum256(input) })
 }
 
-// EffectNonce is for proxies that forward the calls of other processes. A second
-// [Agent.BeginEffect] with the same nonce is a retry, and is allowed to run the effect if the first
-// call was. [Agent.FinishEffect] and [Agent.FailEffect] with that nonce succeed even after the
-// claim has ended, unless the agent was claimed again.
+// EffectNonce identifies a call by a nonce that the caller chose. It is meant for proxies that
+// forward the calls of other processes. A second [Agent.BeginEffect] with the same nonce counts as
+// a retry, and may run the effect if the first call was allowed to. [Agent.FinishEffect] and
+// [Agent.FailEffect] with that nonce succeed even after the claim has ended, unless the agent was
+// claimed again.
 func EffectNonce(nonce hawser.Nonce) EffectOption {
 	return effectOption(func(o *effectOptions) { o.nonce = nonce })
 }
@@ -226,8 +227,9 @@ func (a *Agent) finishEffect(ctx context.Context, end *hawserv1.EffectEnd, o eff
 	return wire.EffectFromProto(resp.GetEffect()), err
 }
 
-// effectPiece is the number of bytes of a large result that one call carries. Nodes that do not
-// support pieces reject the first one, because it exceeds hawser.MaxEffectResult.
+// effectPiece is the number of bytes of a large result that one call carries. A node that does not
+// support results in pieces rejects the first piece, because the piece exceeds
+// hawser.MaxEffectResult.
 const effectPiece = 256 << 10
 
 // finishInPieces sends a request with a large result as several calls.

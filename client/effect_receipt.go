@@ -22,8 +22,8 @@ const (
 	maxReceiptBytes = 64 << 20
 )
 
-// receiptStage describes what a client knows about an effect that the journal does not. Later
-// stages are more costly to lose.
+// receiptStage describes what information about an effect the client has and the journal lacks. The
+// higher the stage, the more harmful it is to lose the receipt.
 type receiptStage uint8
 
 const (
@@ -31,14 +31,15 @@ const (
 	nothingKnown receiptStage = iota
 	// notKept means that the effect is recorded without its result.
 	notKept
-	// notCalled means that the journal may have the effect as begun, but its function has not run.
+	// notCalled means that the journal may show the effect as begun, although the effect's function
+	// has not run.
 	notCalled
 	// notRecorded means that the function has run, but the journal may lack its outcome.
 	notRecorded
 )
 
-// receipt holds a client's knowledge of an effect that the journal lacks. It belongs to the call
-// that has entered the [effectGate].
+// receipt holds the information about an effect that the client has and the journal lacks. Only the
+// call that has entered the [effectGate] may use it.
 type receipt struct {
 	stage receiptStage
 	// nonce is the nonce that began the effect. end is its outcome, or nil before the function has
@@ -124,8 +125,9 @@ func (s *receipts) takeLocked(effect string) *receipt {
 	return r
 }
 
-// put stores r unless it is empty. At the size limits, it evicts the oldest receipt of the lowest
-// stage. That effect's policy then decides, as after a crash.
+// put stores r unless it is empty. At the size limits, put evicts the oldest receipt of the lowest
+// stage. The next call for an evicted effect follows its policy for unknown outcomes, as after a
+// crash.
 func (s *receipts) put(effect string, r *receipt) {
 	if r.stage == nothingKnown {
 		return

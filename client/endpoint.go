@@ -48,8 +48,8 @@ type endpoint struct {
 	// mux multiplexes short calls on one stream.
 	mux mux.Client
 	traffic
-	// verifiedAt is 1 plus the handshake count at the last check of the node's cluster id, or 0 if it was
-	// never checked.
+	// verifiedAt identifies the connection on which the client last checked the node's cluster id.
+	// It is the handshake count at that time plus 1, or 0 before the first check.
 	verifiedAt uint64
 	// foreign is the node's cluster if that differs from the client's, and otherwise zero.
 	foreign wire.ClusterID
@@ -162,8 +162,8 @@ type host struct {
 	name, port string
 	// index selects the address. Each endpoint of the name has a different index.
 	index int
-	// onResolve is called on each connection with the number of addresses. It reports whether it added
-	// endpoints.
+	// onResolve is called for each new connection, with the number of addresses to which the name
+	// resolved. It reports whether it added endpoints.
 	onResolve func(n int) bool
 	lookup    func(ctx context.Context, name string) ([]string, error)
 	dial      func(ctx context.Context, network, address string) (net.Conn, error)
@@ -183,8 +183,8 @@ func isNamed(address string) bool {
 	return err == nil && proxy == nil
 }
 
-// errMoreAddresses fails the connection attempt that discovered more addresses. The waiting call can then
-// retry on any of them, instead of waiting for this one.
+// errMoreAddresses ends a connection attempt that has discovered more addresses for its host name.
+// The waiting call can then retry on any of the addresses, instead of waiting for this connection.
 var errMoreAddresses = errors.New("the name has several addresses, and each is an endpoint from now on")
 
 func newHost(address string, index int, found func(int) bool) *host {
@@ -267,10 +267,11 @@ func (r *router) addAddresses(address string, n int) (more bool) {
 // traffic records when an endpoint has connected and when its node last sent bytes. It is safe for concurrent use.
 type traffic struct {
 	created time.Time
-	// handshakes counts the connections. After a new one the client asks the node for its cluster again.
+	// handshakes counts the connections. After each new connection, the client checks the node's
+	// cluster id again.
 	handshakes atomic.Uint64
-	// received is the time from created to the latest received bytes. Any bytes show that a slow
-	// connection is alive.
+	// received is the time at which bytes last arrived, as an offset from created. Any received
+	// bytes show that a slow connection is alive.
 	received atomic.Int64
 }
 
@@ -287,7 +288,7 @@ type recordingCredentials struct {
 // ClientHandshake implements credentials.TransportCredentials.
 func (c recordingCredentials) ClientHandshake(ctx context.Context, authority string, conn net.Conn) (net.Conn, credentials.AuthInfo, error) {
 	c.seen.handshakes.Add(1)
-	return c.TransportCredentials.ClientHandshake(ctx, authority, recordingConn{conn, c.seen}) //nolint:wrapcheck // gRPC reads it
+	return c.TransportCredentials.ClientHandshake(ctx, authority, recordingConn{conn, c.seen}) //nolint:wrapcheck // gRPC inspects the error
 }
 
 // Clone implements credentials.TransportCredentials.
@@ -307,5 +308,5 @@ func (c recordingConn) Read(b []byte) (int, error) {
 	if n > 0 {
 		c.seen.received.Store(int64(time.Since(c.seen.created)))
 	}
-	return n, err //nolint:wrapcheck // gRPC reads it
+	return n, err //nolint:wrapcheck // gRPC inspects the error
 }

@@ -47,7 +47,8 @@ func TestHost_Connect(t *testing.T) {
 	}
 }
 
-// An address that never answers leaves time for the one of the other family.
+// If a node's address in one IP family never answers, the client still has time to connect to its
+// address in the other family.
 func TestHost_ConnectPastSilence(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		h := &host{

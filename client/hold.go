@@ -26,9 +26,9 @@ type holdOptions struct {
 	under    *Lease
 }
 
-// TTL sets how long the claim or lock outlives this process, from 500 ms to one hour. The default
-// is 3 s. The client renews the lease six times per TTL, and considers it lost a tenth of the TTL
-// earlier than the cluster does.
+// TTL sets how long the claim or lock lasts after this process stops renewing it, from 500 ms to
+// one hour. The default is 3 s. The client renews the lease six times per TTL. The client considers
+// the lease lost a tenth of the TTL earlier than the cluster does.
 func TTL(ttl time.Duration) HoldOption { return func(o *holdOptions) { o.ttl = ttl } }
 
 // Priority queues the caller ahead of waiters with a lower priority. The default is 0.
@@ -65,10 +65,12 @@ type hold struct {
 	mu sync.Mutex
 	// token is the fencing token, or 0 before the grant.
 	token uint64
-	// active and ack are like the fields of [lease], for a hold under a shared lease.
+	// active counts the functions that are running under a hold of a shared lease. ack is set if
+	// the last of them to return must notify the cluster that the hold has ended.
 	active int
 	ack    bool
-	// outcomeUnknown is set if the last acquire request may have been executed, or may still be.
+	// outcomeUnknown is set if the cluster may have executed the last acquire request, or may still
+	// execute it.
 	outcomeUnknown bool
 }
 
@@ -88,7 +90,8 @@ func (c *Client) acquire(ctx context.Context, name hawser.Resource, o holdOption
 		return nil, err
 	}
 	h := l.newHold(name)
-	// Stop waiting if the lease ends, because that also removes it from the queue.
+	// Stop waiting if the lease ends, because the cluster then removes the lease from the wait
+	// queue.
 	waiting, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
 	defer context.AfterFunc(h.ctx, func() { cancel(context.Cause(h.ctx)) })() //nolint:contextcheck // follows the lease's context
@@ -168,8 +171,8 @@ func waitEnded(op, key string, cause error) error {
 	return notStarted(op, key, cause)
 }
 
-// isRetryable reports whether err may be resolved by a retry on another node or after a delay.
-// CodeWrongCluster is not transient here, because the caller must learn that all nodes belong to
+// isRetryable reports whether a retry on another node or after a delay may resolve err.
+// CodeWrongCluster is not retryable here, because the caller must learn that all nodes belong to
 // another cluster.
 func isRetryable(err error) bool {
 	code := hawser.CodeOf(err)

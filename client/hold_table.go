@@ -22,8 +22,9 @@ const (
 	lateAcquireWindow = 5 * time.Second
 )
 
-// holdTable lists the holds of a shared lease that are granted, waiting, or released without the
-// cluster's confirmation. A resource has at most one hold at a time.
+// holdTable lists the holds of a shared lease. It contains the holds that are granted, the holds
+// that are waiting, and the holds whose release the cluster has not confirmed yet. A resource has
+// at most one hold at a time.
 type holdTable struct {
 	lease *lease
 
@@ -37,8 +38,8 @@ type holdTable struct {
 	removed map[hawser.Resource]uint64
 }
 
-// pendingRelease is a pending release. It is retried until the cluster confirms it at or after the time
-// until.
+// pendingRelease is a release that the client still has to retry. The retries end with the first
+// confirmation that arrives at or after the time in the field until.
 type pendingRelease struct {
 	*hold
 

@@ -159,9 +159,9 @@ type Impact struct {
 // Affected is an agent that has versions derived from a given version.
 type Affected struct {
 	Agent hawser.AgentID
-	// Versions holds up to 1,000 of their numbers, in ascending order.
+	// Versions holds the numbers of up to 1,000 derived versions, in ascending order.
 	Versions []uint64
-	// Via is the version from which the first of them was computed.
+	// Via is the version from which the agent's first derived version was computed.
 	Via hawser.VersionRef
 }
 

@@ -20,7 +20,8 @@ import (
 const (
 	// renewalsPerTTL is the number of renewals per TTL.
 	renewalsPerTTL = 6
-	// maxFollowed limits the hints in one message, which must not exceed 512 KiB.
+	// maxFollowed limits how many cached versions one renewal message reports, because a message
+	// must not exceed 512 KiB.
 	maxFollowed = 256
 	// renewTimeout is the initial timeout of a renewal; see [keepAliveStream.timeout]. renewPause is
 	// the pause after a failed renewal.
@@ -47,7 +48,7 @@ func newKeepAlive(c *Client) *keepAlive {
 	return &keepAlive{client: c, wake: make(chan struct{}, 1), leases: make(map[hawser.LeaseID]*lease)}
 }
 
-// add starts renewing l, which is valid for the duration confirmed.
+// add starts renewing l. confirmed is the time for which l remains valid without a renewal.
 func (r *keepAlive) add(l *lease, confirmed time.Duration) error {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -153,8 +154,9 @@ func (r *keepAlive) run() {
 	}
 }
 
-// pauseAfter returns the pause after a failed renewal. An unresponsive node can cost a lease, so
-// the next node is tried soon. After an authorization error, a quick retry would be useless.
+// pauseAfter returns the pause after a failed renewal. The pause is usually short, because waiting
+// for an unresponsive node can make a lease expire. After an authorization error, a quick retry
+// would be useless.
 func pauseAfter(err error, interval time.Duration) time.Duration {
 	if isAuthError(err) {
 		return interval
@@ -176,9 +178,9 @@ type keepAliveStream struct {
 	spare *endpoint
 }
 
-// timeout returns the timeout of one renewal. It starts short, so that a frozen node does not cost
-// a lease. It doubles after every two timeouts, up to a third of the shortest TTL, so that a slow
-// cluster does not cost all leases.
+// timeout returns the timeout of one renewal. The timeout starts short, so that leases do not
+// expire while the client waits for a frozen node. It doubles after every two timeouts, up to a
+// third of the shortest TTL, so that renewals still succeed in a slow cluster.
 func (r *keepAliveStream) timeout(leases []*lease) time.Duration {
 	limit := hawser.MaxTTL
 	for _, l := range leases {
@@ -215,7 +217,7 @@ func (r *keepAliveStream) renew(ctx context.Context, leases []*lease) (again []*
 		}
 		asked = append(asked, l)
 		req.Leases = append(req.Leases, l.id[:]...)
-		// These are only hints, so they must not make the message too large.
+		// The cached versions are only hints, so omit any that would make the message too large.
 		for id, version := range l.cachedVersions {
 			if len(req.GetFollowed()) == maxFollowed {
 				break

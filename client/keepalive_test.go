@@ -109,9 +109,9 @@ func (s cloggedStream) RecvMsg(m any) error {
 	return err
 }
 
-// Claim: a transfer that saturates its connection does not cost a claim. Method: a restore lasts
-// until a renewal is answered on another connection, and no renewal is answered on the restore's
-// connection.
+// Claim: the client keeps its claim while a transfer saturates its connection. Method: the test
+// blocks the responses to renewals on the connection of a restore. The restore lasts until a
+// renewal is answered on another connection.
 func TestClaim_LastsWhileATransferFillsTheConnection(t *testing.T) {
 	testutil.Medium(t)
 	t.Parallel()

@@ -122,9 +122,9 @@ func (l *Lease) askAny(ctx context.Context, prefix string, known, n int) (*hawse
 // endTimeout is the timeout for ending a lease or session in the background.
 const endTimeout = 2 * time.Second
 
-// lease is a lease of this process. It is valid until its deadline, which is the send time of the
-// last confirmed renewal plus 90% of the TTL. The cluster expires it later, because it counts the
-// full TTL from when it received the renewal.
+// lease is a lease of this process. The client considers it valid until its deadline, which is the
+// send time of the last confirmed renewal plus 90% of the TTL. The lease expires later in the
+// cluster, because the cluster counts the full TTL from the arrival of the renewal.
 type lease struct {
 	client     *Client
 	id         hawser.LeaseID
@@ -145,14 +145,15 @@ type lease struct {
 	ack    bool
 	// awaited is the set of agents that this process is waiting for under the lease.
 	awaited map[hawser.AgentID]struct{}
-	// holds is the table of a shared lease; nil for a lease of one hold, which ends with that hold.
+	// holds is the table of a shared lease. It is nil for a lease that is dedicated to one hold and
+	// ends with that hold.
 	holds *holdTable
 	// reporting lists the reporters whose reports are sent with the renewals.
 	reporting []*agentReporter
 }
 
-// openLease opens a lease and starts renewing it. The lease is dedicated to the resource of, or
-// shared by many holds if of is nil.
+// openLease opens a lease and starts renewing it. If the parameter of is non-nil, the lease is
+// dedicated to that resource. Otherwise many holds may share the lease.
 func (c *Client) openLease(ctx context.Context, ttl time.Duration, of *hawser.Resource) (*lease, error) {
 	if ttl < hawser.MinTTL || ttl > hawser.MaxTTL {
 		return nil, &hawser.Error{
@@ -297,9 +298,9 @@ func (l *lease) live() bool {
 	return l.ctx.Err() == nil
 }
 
-// lose ends the lease locally, and reports whether no function is running under it. If any are, the
-// cluster is notified when the last one returns. Otherwise the cluster keeps the lease until it
-// expires or is released.
+// lose ends the lease locally, and reports whether the lease is idle, meaning that no function is
+// running under it. If functions are running, the client notifies the cluster when the last one
+// returns. The cluster keeps an idle lease until it expires or is released.
 func (l *lease) lose(why string) (idle bool) {
 	l.mu.Lock()
 	idle = l.active == 0
@@ -320,7 +321,7 @@ func (l *lease) enter() error {
 	}
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if l.ctx.Err() != nil { // lost since the check, by a goroutine that saw no active function
+	if l.ctx.Err() != nil { // another goroutine ended the lease since the check, and saw no running function
 		return context.Cause(l.ctx)
 	}
 	l.active++

@@ -41,7 +41,7 @@ func TestLease_HoldsEndOneByOne(t *testing.T) {
 		t.Fatal(err)
 	}
 	must[hawser.Version](t)((<-next).Save(t.Context(), []byte("bob's")))
-	if err := claims["a"].Release(t.Context()); err != nil { // again
+	if err := claims["a"].Release(t.Context()); err != nil { // a second release
 		t.Error(err)
 	}
 

@@ -227,8 +227,9 @@ type NamespaceSize struct {
 	// DeletedSize is the number of bytes stored for deleted agents that [Agent.Undelete] can
 	// restore.
 	DeletedSize int64
-	// CountedAt is up to a minute old in a cluster with more than 10,000 agents. It is zero if the size
-	// is unknown: the caller may not read the whole namespace, or the node is of an older release.
+	// CountedAt is the time of the count. In a cluster with more than 10,000 agents, the count is
+	// up to a minute old. CountedAt is zero if the size is unknown, because the caller lacks
+	// permission to read the whole namespace or the node runs an older release.
 	CountedAt time.Time
 }
 

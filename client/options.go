@@ -110,7 +110,7 @@ type readOptions struct {
 	rest        *string
 	onProgress  func(to string) bool
 	noMessages  bool
-	isForCache  bool // the caller drops the state
+	isForCache  bool // the caller only wants the state cached, and discards the result
 	labels      map[string]string
 	before      uint64       // 0 for all
 	base        *cachedState // the version that the caller has
@@ -226,9 +226,9 @@ func Schema(schema string) SaveOption {
 	return saveOption(func(o *saveOptions) { o.schema = schema })
 }
 
-// ExpectSHA256 makes a save fail with hawser.ErrInvalid, before it sends anything, if the state has
-// a different SHA-256. A caller that received the hash with the state then need not verify it
-// separately. The zero hash matches any state.
+// ExpectSHA256 makes a save fail with hawser.ErrInvalid if the state's SHA-256 differs from sha.
+// The check happens before anything is sent, so a caller that received the hash with the state need
+// not verify it separately. The zero hash matches any state.
 func ExpectSHA256(sha hawser.Hash) SaveOption {
 	return saveOption(func(o *saveOptions) { o.sha = sha })
 }
@@ -264,9 +264,9 @@ func Stale() ReadOption {
 	return readOption(func(o *readOptions) { o.stale = true })
 }
 
-// LastCopy is like [Stale], for a node that may be the last survivor of its cluster.
-// [Client.Export] then also includes the entries in the node's log that may have been committed
-// without the node's knowledge.
+// LastCopy is like [Stale], but is meant for a node that may be the last survivor of its cluster.
+// With this option, [Client.Export] also includes the node's log entries that it does not know to
+// be committed, because the cluster may have committed them.
 func LastCopy() ReadOption {
 	return readOption(func(o *readOptions) { o.stale, o.lastCopy = true, true })
 }

@@ -16,10 +16,11 @@ import (
 	"github.com/hawserdb/hawser/internal/rpc/wire"
 )
 
-// Participant holds the callbacks with which an agent takes part in transactions. They are called
-// one at a time. Each may be called again for the same transaction, by this process or by the
-// agent's next owner, so it must be idempotent for a transaction id. An error that causes a retry
-// is logged to Config.Logger as a warning, because it blocks the agent's next transaction.
+// Participant holds the callbacks with which an agent takes part in transactions. The client calls
+// them one at a time. This process or the agent's next owner may call a callback again for the same
+// transaction, so each callback must be idempotent for a transaction id. If a callback's error
+// causes a retry, the client logs it to Config.Logger as a warning, because the retries block the
+// agent's next transaction.
 type Participant struct {
 	// Prepare does the reversible part of the agent's work, and returns the state that the agent
 	// gets if the transaction commits. A nil state means no change. Return [VoteNo] to vote no.
@@ -110,8 +111,8 @@ func (a *Agent) participate(ctx context.Context, p Participant, fence uint64) er
 	return err
 }
 
-// participantRunner runs a [Participant] for one agent. Its methods listen and [participantRunner.run] each run
-// in their own goroutine.
+// participantRunner runs a [Participant] for one agent. It uses one goroutine for
+// [participantRunner.listen] and another for [participantRunner.run].
 type participantRunner struct {
 	agent       *Agent
 	fence       uint64
@@ -124,7 +125,8 @@ type participantRunner struct {
 	// vote, or nil.
 	voted  txnKey
 	staged *stagedState
-	// finished is the set of acknowledged decisions that updates may still list.
+	// finished is the set of transactions whose decisions the agent has acknowledged, but which
+	// updates from the cluster may still list.
 	finished map[txnKey]bool
 }
 
@@ -301,10 +303,12 @@ func (w *participantRunner) vote(ctx context.Context, m *hawserv1.ParticipateRes
 	return w.rollbackIfAborted(ctx, t.ID, b.generation)
 }
 
-// rollbackIfAborted handles a transaction in which no vote is known to have been accepted. If the transaction
-// was aborted without this agent's vote, settle rolls back the prepared work. But the response to
-// the vote may have been lost, or a previous owner may have voted. That yes vote is binding, so
-// settle must not roll back, and the decision arrives as a normal update.
+// rollbackIfAborted waits for the outcome of a transaction in which the agent has no confirmed
+// vote. It rolls back the prepared work if the transaction was aborted or no longer exists.
+//
+// The cluster may have accepted a yes vote after all: the response may have been lost, or a
+// previous owner may have voted. Such a vote is binding, so rollbackIfAborted keeps the work, and
+// the decision arrives as a normal update.
 func (w *participantRunner) rollbackIfAborted(ctx context.Context, id hawser.TxnID, generation hawser.Generation) error {
 	aborted := false
 	err := retry(ctx, isRetryable, func() error {

@@ -81,7 +81,7 @@ func (o *saveOptions) dropAnswers(namespace string, err error) bool {
 // [agent]: https://pkg.go.dev/github.com/hawserdb/hawser/client/agent
 type Questions struct {
 	claim *Claim
-	// base is the number of the agent's last save when the first question was asked.
+	// base is the version number of the agent's last save at the time of the first question.
 	base uint64
 	// scanSem is a lock that is held while the inbox is scanned.
 	scanSem chan struct{}
@@ -171,8 +171,8 @@ func (q *Questions) ask(ctx context.Context, m *outgoingMessage) (hawser.Message
 	return answer, nil
 }
 
-// scanInbox scans the inbox once, before the first question, for answers to the questions of a dead
-// process and to abandoned questions.
+// scanInbox scans the inbox once, before the first question. It looks for answers to questions that
+// a dead process asked, and for late answers to abandoned questions.
 func (q *Questions) scanInbox(ctx context.Context) error {
 	select {
 	case q.scanSem <- struct{}{}:
@@ -267,8 +267,8 @@ func settlements(opts []SaveOption) (all []*Questions) {
 	return all
 }
 
-// addAnswers appends the numbers of the answers to consume, up to the limit of a save. The next
-// save consumes the rest as late answers.
+// addAnswers appends the message numbers of the received answers, up to the number of messages that
+// one save may consume. The next save consumes the remaining answers.
 func (q *Questions) addAnswers(to []uint64) []uint64 {
 	q.mu.Lock()
 	defer q.mu.Unlock()
@@ -328,9 +328,9 @@ type notRunningError struct{ error }
 func (notRunningError) Transient() bool { return true }
 func (e notRunningError) Unwrap() error { return e.error }
 
-// checkRecipient returns an error if a question to the agent will never be answered: the agent does
-// not exist or has finished, and it has no owner or waiter. It returns nil if it cannot determine
-// that.
+// checkRecipient returns an error if the agent will never answer a question. That is the case if
+// the agent has no owner or waiter, and either does not exist or has finished. checkRecipient
+// returns nil if it cannot determine the agent's state.
 func (c *Client) checkRecipient(ctx context.Context, to hawser.AgentID) error {
 	a := c.Agent(to.Name)
 	why := "there is no such agent, and nobody runs it"

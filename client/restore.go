@@ -33,8 +33,8 @@ type Checkpoint struct {
 	Messages     []hawser.Message
 	MoreMessages bool
 	// Effects holds the agent's open effects, whose outcome is unknown. It also holds the finished
-	// effects, with their results, that the version does not reflect because they finished later or
-	// were rolled back.
+	// effects that the restored state does not reflect, with their results. Such effects finished
+	// after the version was saved, or belong to versions that were rolled back.
 	Effects []hawser.Effect
 }
 
@@ -83,11 +83,10 @@ func FromBase(cp Checkpoint) RestoreOption {
 	})
 }
 
-// DeltaFrom is for proxies whose downstream receiver already has version v. The restore of a later
-// version then returns a delta against v in Checkpoint.Delta, in format 0x10
-// (internal/codec/delta/FORMAT.md). The delta is unverified, so the receiver must check the SHA-256
-// of the result. If the cluster has no deltas from v, or too many, the restore returns the full
-// state.
+// DeltaFrom makes the restore of a version after v return a delta against v in Checkpoint.Delta. It
+// is meant for proxies whose receiver already has v. The delta has format 0x10
+// (internal/codec/delta/FORMAT.md). It is unverified, so the receiver must check the SHA-256 of the
+// result. If the cluster has no deltas from v, or too many, the restore returns the full state.
 func DeltaFrom(v hawser.Version) RestoreOption {
 	return restoreOption(func(o *readOptions) {
 		o.base = &cachedState{versionMeta: versionMeta{agent: v.Agent, number: v.Number, sha: v.SHA256}}
@@ -95,8 +94,8 @@ func DeltaFrom(v hawser.Version) RestoreOption {
 	})
 }
 
-// nearest returns the best base for a restore: kept, which is the cached version, the version that
-// the caller supplied, or nil.
+// nearest chooses the base for a restore. The candidates are the cached version kept and the
+// version that the caller supplied. It returns nil if neither is usable.
 func (o readOptions) nearest(agent hawser.AgentID, kept *cachedState) *cachedState {
 	fits := func(h *cachedState) bool {
 		return h != nil && h.agent == agent && (o.version == 0 || h.number <= o.version)
@@ -119,7 +118,7 @@ func (a *Agent) restore(ctx context.Context, o readOptions) (Checkpoint, hawser.
 	var t attemptOrder
 	cp, at, err := a.fetch(ctx, o, base, &t)
 	if base != nil && errors.Is(err, hawser.ErrCorrupt) {
-		a.client.cache.evict(base) // either side may be corrupt, and a full fetch needs no base
+		a.client.cache.evict(base) // the base or the deltas may be corrupt, and a full fetch needs no base
 		t = attemptOrder{}
 		cp, at, err = a.fetch(ctx, o, nil, &t)
 	}
@@ -221,9 +220,9 @@ func (o readOptions) proto() *hawserv1.ReadOptions {
 	return m
 }
 
-// fetchFromOtherNodes fetches a version from the other nodes in turn, after the last endpoint in t
-// returned corrupt content. Each node has its own copy. If no copy is intact, it returns damage,
-// the first node's error.
+// fetchFromOtherNodes tries to fetch a version from each of the other nodes, after the last
+// endpoint in t has returned corrupt content. Each node has its own copy. If no copy is intact, it
+// returns the first node's error, which the caller passes as damage.
 func (a *Agent) fetchFromOtherNodes(ctx context.Context, o readOptions, t *attemptOrder, damage error) (cp Checkpoint, at versionMeta, err error) {
 	c := a.client
 	asked := t.last()

@@ -37,7 +37,8 @@ type restoreReceiver struct {
 	// the version that the client named as its base.
 	chain []record.Content
 	based bool
-	// last is the index in chain of the newest content with parts. left counts its missing parts.
+	// last is the index in chain of the newest content that arrives in parts. left is the number of
+	// its parts that have not arrived yet.
 	last int
 	left uint32
 	// effects are the effects that the node sent with the version.
@@ -111,8 +112,8 @@ func (in *restoreReceiver) memory() (state, work int) {
 	return state, work + max(int(min(keyframe.Size, hawser.MaxStateSize))-state, 0)
 }
 
-// end releases the reserved memory. If keeps is set, the caller keeps the state's share. in may be
-// nil.
+// end releases the reserved memory. If keeps is set, the memory for the state stays reserved for
+// the caller. The receiver may be nil.
 func (in *restoreReceiver) end(keeps bool) {
 	if in != nil && in.done != nil {
 		in.done(keeps)
@@ -167,8 +168,8 @@ func (in *restoreReceiver) part(part []byte) {
 	in.left--
 	c := &in.chain[in.last]
 	if len(c.Data)+len(part) > cap(c.Data) {
-		// Double the buffer, up to the announced size. Allocate the whole announced size only if
-		// room has granted it, because the announcement may be false.
+		// Double the buffer, up to the announced size. The announced size may be false, so allocate
+		// all of it at once only if the memory budget has granted that much.
 		size := int(c.Parts) * record.PartSize
 		if in.done == nil {
 			size = min(max(2*len(c.Data), initialPartsBuffer), size)

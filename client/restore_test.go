@@ -222,8 +222,8 @@ func TestSave_ReadBase(t *testing.T) {
 	})
 }
 
-// Claim: a command that saves a small state onto a long history gets a definite result, even if the
-// first attempt is interrupted.
+// Claim: a command that saves a small state for an agent with a long history learns the outcome of
+// the save, even if the first attempt is interrupted.
 func TestReadBase_RepeatsOverALongHistory(t *testing.T) {
 	bubble(t, func(t *testing.T) {
 		cluster, c := start(t, 1)

@@ -51,12 +51,12 @@ const (
 
 // progress holds the outcome of a call's attempts so far.
 type progress struct {
-	// permit is the call's permit from the window. It is held from the queued state to the end of
-	// the attempt.
+	// permit is the call's permit from the congestion [window]. The call holds it from the queued
+	// state until the attempt ends.
 	permit permit
-	// at is the current attempt. It is nil except in the state sending.
+	// at is the current attempt. It is nil except in the state callSending.
 	at *attempt
-	// attempts counts the attempts that have ended, and pauses the backoffs between them.
+	// attempts counts the attempts that have ended. pauses counts the backoffs between them.
 	attempts, pauses uint32
 	// verdict classifies the error of the latest failed attempt.
 	verdict errorClass
@@ -68,7 +68,8 @@ type progress struct {
 	stalled bool
 	// done is set if the call has succeeded.
 	done bool
-	// unconfirmed is set if last reports that the client's cluster is unconfirmed; see [unconfirmedCluster].
+	// unconfirmed is set if the error in the field last reports that the client may be using the
+	// wrong cluster; see [unconfirmedCluster].
 	unconfirmed bool
 	// final is a rejection that ends the call. last is the most informative error so far.
 	final, last error
@@ -79,13 +80,13 @@ type attempt struct {
 	endpoint *endpoint
 	// alone is set if there is no other endpoint to try.
 	alone bool
-	// peer has an address once the attempt has reached a connection. gRPC may write it late.
+	// peer has an address once the attempt has reached a connection. gRPC may set the address late.
 	peer peer.Peer
 	// unfinished is set while a request stream lacks its last message, so the node cannot have
 	// executed it.
 	unfinished bool
-	// countdown limits a stream, and is nil for a unary call. stallTimeout limits a stall of the
-	// stream.
+	// countdown is the time limit of a streaming attempt, and is nil for a unary call. stallTimeout
+	// limits the time for which the stream may make no progress.
 	countdown    *countdown
 	stallTimeout time.Duration
 	// unlisten stops [conn.listen]. It is nil unless the attempt is a receive-only stream.
@@ -96,8 +97,9 @@ type attempt struct {
 // acts as the connection to one node during the attempt.
 type sendFunc func(ctx context.Context) (*hawserv1.Header, error)
 
-// do runs the call through its states. It uses ctx as the budget if ctx is the budget of an
-// operation, and otherwise starts a new budget. The error is a Hawser error.
+// do runs the call through the states of [callState], and returns a Hawser error on failure. If ctx
+// is already the time budget of an operation, the call shares that budget. Otherwise do starts a
+// new budget.
 //
 //nolint:contextcheck // the budget derives from ctx
 func (cl *call) do(ctx context.Context, f sendFunc) error {
@@ -143,8 +145,8 @@ func (cl *call) queue(ctx context.Context) callState {
 	return callChecking
 }
 
-// check determines the client's cluster with [conn.discoverCluster]. It delays a call that would create
-// something while that cluster is unconfirmed.
+// check determines the client's cluster with [conn.discoverCluster]. While the client may be using
+// the wrong cluster, check delays any call that would create something.
 func (cl *call) check(ctx context.Context) callState {
 	err := cl.conn.discoverCluster(ctx, int(cl.attempts), cl.aboutNode)
 	if err == nil {
@@ -225,8 +227,9 @@ func (cl *call) send(budget *countdown, f sendFunc) callState {
 	return callFailed
 }
 
-// exchange runs f if the attempt's node belongs to the client's cluster. The request names the
-// cluster, so a node of another cluster rejects it. If met is false, nothing was sent.
+// exchange runs f if the attempt's node belongs to the client's cluster. The request also carries
+// the cluster id, so a node of another cluster rejects it. The result met is false if nothing was
+// sent.
 func (cl *call) exchange(budget *countdown, f sendFunc) (h *hawserv1.Header, met bool, err error) {
 	c, e := cl.conn, cl.at.endpoint
 	ctx, cancel := cl.attemptContext(budget)
@@ -258,8 +261,8 @@ func (cl *call) decide(ctx context.Context) callState {
 	v, router := cl.verdict, cl.conn.router
 	code, isSure := hawser.CodeOf(v.err), router.unconfirmed.Load() == nil
 	cl.responded = cl.responded || v.answered
-	// Keep an earlier response or an unconfirmed-cluster error as the last error. Both are more
-	// informative than a timeout.
+	// Do not let a timeout overwrite an earlier error from a node, or the error that the cluster
+	// may be the wrong one. Both are more informative.
 	if cl.last == nil || ctx.Err() == nil && (isSure || !cl.unconfirmed) && code != hawser.CodeDeadline && code != hawser.CodeCanceled {
 		cl.last = v.err
 	}
@@ -315,7 +318,8 @@ func (cl *call) result(ctx context.Context) error {
 	return &hawser.Error{Code: code, Op: cl.op, Key: cl.key, Msg: msg, Err: cause}
 }
 
-// isSettled reports whether the final rejection also decides the outcome of the earlier attempts.
+// isSettled reports whether the error that ended the call takes precedence over earlier attempts
+// whose outcome is unknown.
 func (cl *call) isSettled() bool {
 	return cl.kind == deduplicated && wire.Settles(cl.id.Kind, cl.final) || errors.Is(cl.final, cl.settledBy) ||
 		cl.repeat && errors.Is(cl.final, hawser.ErrRequestExpired)
@@ -353,7 +357,7 @@ func classify(err error, sent bool) errorClass {
 	v := errorClass{err: wire.FromStatus(err), answered: wire.Detailed(err), executed: wire.HasUnknownOutcome(err)}
 	code, transport := hawser.CodeOf(v.err), status.Code(err)
 	switch {
-	case v.answered && (code == hawser.CodeOutcomeUnknown || code == hawser.CodeInternal): // a bug may strike after the execution
+	case v.answered && (code == hawser.CodeOutcomeUnknown || code == hawser.CodeInternal): // an internal error may occur after the execution
 		v.retry, v.executed = code.Retry(), true
 	case v.answered && (code == hawser.CodeDeadline || code == hawser.CodeCanceled): // the attempt timed out, not the call
 		v.retry = hawser.RetryBackoff
@@ -369,10 +373,12 @@ func classify(err error, sent bool) errorClass {
 	return v
 }
 
-// isPermanent reports whether err persists until a certificate or a setting changes, so that retries
-// are useless. It matches text because gRPC preserves nothing else of such errors. A node that
-// closes each new connection may require TLS, but a proxy does the same while its node is starting,
-// so that error is retried.
+// isPermanent reports whether err persists until a certificate or a setting changes, so that
+// retries are useless. It matches the error's text, because gRPC preserves nothing else of such
+// errors.
+//
+// An immediately closed connection does not count as permanent. It may mean that the node requires
+// TLS, but a proxy also closes connections while its node is starting.
 func isPermanent(err error) bool {
 	text := err.Error()
 	if !strings.Contains(text, "connection error: ") {
@@ -381,14 +387,15 @@ func isPermanent(err error) bool {
 	return strings.Contains(text, "x509: ") || strings.Contains(text, "first record does not look like a TLS handshake")
 }
 
-// permanentError is the error of a first contact in which every endpoint failed with a permanent
-// connection error.
+// permanentError reports that the client could not discover its cluster, because every endpoint
+// failed with a permanent connection error.
 type permanentError struct{ error }
 
 // Unwrap returns the error of one endpoint.
 func (l *permanentError) Unwrap() error { return l.error }
 
-// notStarted returns the error for a call that ended before it sent anything executable.
+// notStarted returns the error for a call that ended before it sent any request that a node could
+// execute.
 func notStarted(op, key string, cause error) error {
 	code := hawser.CodeCanceled
 	if errors.Is(cause, context.DeadlineExceeded) {

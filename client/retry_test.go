@@ -112,8 +112,8 @@ func TestSave_UnknownOutcome(t *testing.T) {
 	}
 }
 
-// A conflict that a later state of the agent may resolve does not decide an unknown outcome, and
-// the error does not match ErrConflict.
+// If a response is lost and the retry gets a conflict that could disappear later, the outcome stays
+// unknown. The error does not match ErrConflict.
 func TestSave_TransientConflictAfterLostResponse(t *testing.T) {
 	bubble(t, func(t *testing.T) {
 		cluster, c := start(t, 3)

@@ -28,7 +28,8 @@ type router struct {
 	dial dialFunc
 	// only is [Config.OnlyEndpoints].
 	only bool
-	// unconfirmed is nil if the client's cluster is confirmed or not yet chosen.
+	// unconfirmed is non-nil while the client has chosen a cluster that too few endpoints have
+	// confirmed.
 	unconfirmed atomic.Pointer[unconfirmedCluster]
 	// transfers counts the in-flight attempts that stream a state.
 	transfers atomic.Int32
@@ -38,8 +39,8 @@ type router struct {
 	// own is the client's cluster, or zero while it is unknown.
 	own    wire.ClusterID
 	leader *endpoint // nil while unknown
-	// generation and term are those of the response that named leader. Older responses do not
-	// change it.
+	// generation and term come from the response that identified the current leader. The router
+	// ignores the leader in older responses.
 	generation uint64
 	term       uint64
 	next       int // where the next round robin begins
@@ -187,7 +188,7 @@ func (r *router) succeeded(e *endpoint, h *hawserv1.Header, silenced bool) {
 		return
 	}
 	if leader != r.leader || h.GetTerm() != r.term {
-		// Failures from before the node became the leader do not count against it.
+		// Forget the failures from before the node became the leader.
 		leader.failures, leader.penaltyUntil = 0, time.Time{}
 	}
 	r.leader, r.generation, r.term = leader, h.GetGeneration(), h.GetTerm()
@@ -247,8 +248,8 @@ func (r *router) lookupLocked(leader wire.Leader) *endpoint {
 	return e
 }
 
-// evictHintedLocked evicts an unused learned endpoint if their number is at the limit. It reports
-// whether another can be added.
+// evictHintedLocked evicts an unused advertised endpoint if the router already has maxHinted
+// endpoints that nodes have advertised. It reports whether another such endpoint can be added.
 func (r *router) evictHintedLocked() bool {
 	hinted := 0
 	unused := -1

@@ -159,7 +159,7 @@ func redirectFrom(node int, address string) fakecluster.Fault {
 	}
 }
 
-// A hanging endpoint costs the first call one attempt timeout, and later calls nothing.
+// A hanging endpoint delays the first call by one attempt timeout, and does not delay later calls.
 func TestRoute_FailedEndpointIsTriedLast(t *testing.T) {
 	bubble(t, func(t *testing.T) {
 		cluster, c := start(t, 3)

@@ -156,7 +156,7 @@ func (a *Agent) saveRequest(o *saveOptions) *hawserv1.SaveRequest {
 	}
 }
 
-// sendState sends out under id, with retries.
+// sendState sends the state out with the given request id, and retries if necessary.
 func (a *Agent) sendState(
 	ctx context.Context, out *outgoingState, req *hawserv1.SaveRequest, id hawser.RequestID, repeat bool,
 ) (resp *hawserv1.SaveResponse, err error) {
@@ -186,7 +186,7 @@ func (a *Agent) sendState(
 	return resp, err
 }
 
-// sendSave saves out under id.
+// sendSave saves the state out with the given request id.
 func (a *Agent) sendSave(ctx context.Context, out *outgoingState, req *hawserv1.SaveRequest, id hawser.RequestID, repeat bool) (hawser.Version, error) {
 	resp, err := a.sendState(ctx, out, req, id, repeat)
 	v := wire.VersionFromProto(resp.GetVersion())
@@ -221,8 +221,8 @@ func checkSaved(out *outgoingState, agent hawser.AgentID, id hawser.RequestID, v
 	}}
 }
 
-// maxPrecompressed is the size of the largest state that is compressed before it is sent. A larger state
-// is compressed while it is sent, again in each attempt, so that it is never in memory twice.
+// maxPrecompressed is the size of the largest state that the client compresses before sending. Each
+// attempt compresses a larger state while sending it, so that the state is never in memory twice.
 const maxPrecompressed = 4 << 20
 
 // outgoingState is a state that is being saved. It is hashed and encoded once for all attempts. Only the
@@ -292,8 +292,8 @@ func (o *outgoingState) fill(cl *call, req *hawserv1.SaveRequest) {
 	}
 }
 
-// payload returns the payload of an attempt. If it has no data and the state is not empty, the
-// state must be compressed while it is sent.
+// payload returns the payload of an attempt. If the payload has no data although the state is not
+// empty, the caller must compress the state while sending it.
 func (o *outgoingState) payload() *hawserv1.Payload {
 	switch {
 	case o.delta != nil:
@@ -317,10 +317,10 @@ const (
 	baseTimeout = 2 * time.Second
 )
 
-// ReadBase makes a save first read the preceding version, unless the client has it cached, so that
-// only a delta is sent and stored. For a small state it reads only the version number, which makes
-// the save safe to retry. Use it in a client that has not restored the agent, such as a command
-// that saves one state and exits.
+// ReadBase makes a save first read the preceding version, unless the client has that version
+// cached. The save then sends and stores only a delta. For a small state, the save reads only the
+// version number, which makes it safe to retry. Use ReadBase in a client that has not restored the
+// agent, such as a command that saves one state and exits.
 func ReadBase() SaveOption {
 	return saveOption(func(o *saveOptions) { o.readBase = true })
 }
@@ -339,9 +339,9 @@ func (a *Agent) base(o *writeOptions) (number uint64, known bool) {
 	return 0, false
 }
 
-// fetchBase implements [ReadBase]: it caches the version that a save follows. If that fails, the
-// save sends the full state. For a small state, it only reads the highest version number, unless
-// that is known. The caller holds the handle's lock.
+// fetchBase implements [ReadBase] by caching the version that precedes a save. If the fetch fails,
+// the save sends the full state. For a small state, fetchBase reads only the highest version
+// number, and only if the handle does not know it. The caller holds the handle's lock.
 func (a *Agent) fetchBase(ctx context.Context, o *saveOptions, size int) {
 	number, known := a.base(&o.writeOptions)
 	if !o.readBase || known && (size < minDeltaSize || number <= a.Copied()) {

@@ -15,8 +15,8 @@ import (
 	"github.com/hawserdb/hawser/internal/rpc/wire"
 )
 
-// Saver is the target of a save in [Client.SaveAll]: an [Agent], or a [Claim], whose fence the save
-// then carries.
+// Saver is the target of a save in [Client.SaveAll]. It is an [Agent] or a [Claim]. A save to a
+// Claim carries the claim's fence.
 type Saver interface {
 	saver() (a *Agent, fence uint64, err error)
 }
@@ -169,8 +169,9 @@ func (j *jointSave) unlock() {
 	}
 }
 
-// write sends the saves under the ids from the options, or else under generated ids, which it
-// replaces when that is safe. The caller holds the locks of all handles.
+// write sends the saves with the request ids from the options, or else with generated ids. After a
+// rejection, it resends them if [Agent.shouldReissue] allows that for the rejected save. The caller
+// holds the locks of all handles.
 func (j *jointSave) write(ctx context.Context) ([]hawser.Version, error) {
 	for _, p := range j.parts {
 		if p.o.id == nil && p.o.condition == conditionHandle {

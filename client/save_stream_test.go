@@ -113,8 +113,8 @@ func receiveAll(fault fakecluster.Fault) fakecluster.Fault {
 	}
 }
 
-// A save whose end was never sent was not executed, and one whose end was sent
-// may have been.
+// A streamed save has an unknown outcome only if the client has sent its final message. Before that
+// message, the save is known not to have been executed.
 func TestParts_UnknownOnlyOnceTheEndWasSent(t *testing.T) {
 	state := noise(5 << 20)
 	for name, tc := range map[string]struct {

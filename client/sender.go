@@ -35,8 +35,8 @@ type Sender struct {
 	generation uint64
 	// sequence is the number of the last message that was sent.
 	sequence uint64
-	// pending is the digest of a message that may have been sent with the next sequence number, or
-	// zero.
+	// pending is the digest of the last message if its outcome is unknown, and otherwise zero. That
+	// message may have used the next sequence number.
 	pending hawser.Hash
 }
 
@@ -210,9 +210,9 @@ func (c *Client) closeSession(ctx context.Context, session hawser.SessionID, gen
 	return err
 }
 
-// sendOnce sends m as the only message of a session, and retries until it is sent or ctx ends.
-// Repeating the call, from any process, sends nothing. If the session is already closed, the
-// message counts as sent.
+// sendOnce sends m as the only message of a session, and retries until m is sent or ctx ends.
+// Repeating the call, from any process, does not duplicate the message. If the session is already
+// closed, the message counts as sent.
 func (c *Client) sendOnce(ctx context.Context, m *outgoingMessage, session hawser.SessionID) error {
 	for attempts := 0; ; attempts++ {
 		if attempts > 0 || c.clock.now().IsZero() {
@@ -284,8 +284,8 @@ func (s *Sender) Close(ctx context.Context) error {
 const (
 	// maxSenders is the maximum number of messages that [Client.Send] sends concurrently.
 	maxSenders = 8
-	// maxUnresolved is the maximum number of sessions that stay open for the retry of a message with
-	// an unknown outcome.
+	// maxUnresolved limits how many sessions the pool keeps open so that callers can retry messages
+	// with an unknown outcome.
 	maxUnresolved = 64
 )
 

@@ -20,8 +20,9 @@ import (
 	"github.com/hawserdb/hawser/internal/testutil/lossy"
 )
 
-// Claim: after a lost response, resending the same message does not duplicate it. A different
-// message replaces or follows it, and is never overtaken by it.
+// Claim: after a lost response, resending the same message does not duplicate it. If the caller
+// sends a different message instead, the first message is either dropped or delivered before the
+// second.
 func TestSender_UnknownOutcomes(t *testing.T) {
 	c := hawsertest.Start(t)
 	a := c.Agent("a")
@@ -39,7 +40,7 @@ func TestSender_UnknownOutcomes(t *testing.T) {
 		ctx, cancel := context.WithTimeout(t.Context(), time.Duration(i%20)*150*time.Microsecond)
 		_, err := s.Send(ctx, "a", payload)
 		cancel()
-		if err != nil && i%2 == 0 { // the same again
+		if err != nil && i%2 == 0 { // resend the same message
 			_, err = s.Send(t.Context(), "a", payload)
 		}
 		var unknown *hawser.UnknownMessageError

@@ -23,7 +23,7 @@ import (
 )
 
 // readSlowly makes a node pause before it reads each message of a save. After the given number of
-// messages, it runs the fault then.
+// messages, the node runs the fault passed as then.
 func readSlowly(pause time.Duration, messages int, then fakecluster.Fault) fakecluster.Fault {
 	return func(ctx context.Context, call fakecluster.Call) (any, error) {
 		for range messages {

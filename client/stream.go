@@ -33,9 +33,9 @@ type message[M any] interface {
 type opener[Q, M any] = func(context.Context, *Q, ...grpc.CallOption) (grpc.ServerStreamingClient[M], error)
 
 // resume yields the messages of a stream until ctx ends. If the stream ends or breaks, resume
-// reopens it with req, on another node if necessary, so the caller must keep its position in req up
-// to date. The last item is the error that stopped the iteration: a permanent error, or one listed
-// in final.
+// reopens it with req, on another node if necessary. The caller must therefore keep the stream
+// position in req up to date. A permanent error, or an error listed in final, stops the iteration
+// and is yielded as the last item.
 func resume[Q, M any, P message[M]](ctx context.Context, cl *call, open opener[Q, M], req *Q, final ...error) iter.Seq2[P, error] {
 	return func(yield func(P, error) bool) {
 		for ctx.Err() == nil {
@@ -119,8 +119,9 @@ const (
 	probeTimeout = 2 * time.Second
 )
 
-// listen calls end when the node at e stops responding. The returned function cancels that, and
-// reports whether end was called. One goroutine probes the node for all streams.
+// listen arranges for end to be called when the node at e stops responding. The returned function
+// cancels the arrangement, and reports whether end was called. One goroutine probes the node for
+// all streams.
 func (c *conn) listen(e *endpoint, end func()) (unlisten func() (silenced bool)) {
 	c.router.mu.Lock()
 	defer c.router.mu.Unlock()

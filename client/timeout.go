@@ -15,7 +15,8 @@ import (
 const (
 	// statusTimeout is the timeout for an endpoint to report its own status.
 	statusTimeout = 500 * time.Millisecond
-	// responseMargin is the margin by which a node responds before the deadline of an attempt.
+	// responseMargin allows for nodes that give up and respond shortly before an attempt's
+	// deadline. An attempt that fails within this margin of its timeout counts as timed out.
 	responseMargin = 60 * time.Millisecond
 	// bytesPerSecond is the slowest rate at which a client or a node is expected to process a state.
 	bytesPerSecond = 10 << 20
@@ -82,15 +83,17 @@ func (cl *call) attemptContext(budget *countdown) (context.Context, context.Canc
 		if cl.shape == transfers {
 			cl.conn.router.transfers.Add(-1)
 		}
-		// Resume the budget, and refund the time of the transfer except a quarter of the timeout.
-		// With a full refund, a call whose attempts all make progress and then fail would never end.
+		// Resume the budget. Add the duration of the transfer back to it, minus a quarter of the
+		// timeout. Without that deduction, a call would never end if each of its attempts made
+		// progress and then failed.
 		budget.extend(max(at.countdown.progressTime()-cl.conn.cfg.RequestTimeout/4, 0) - forever)
 		at.countdown.stop()
 	}
 }
 
-// receiving records that a state of the given size has begun to arrive, and extends the attempt for
-// it. The call releases its permit now, because the rest of the transfer may take long.
+// receiving records that a state of the given size has begun to arrive, and extends the attempt's
+// time limit accordingly. It also releases the call's permit from the congestion window, because
+// the rest of the transfer may take long.
 func (cl *call) receiving(size int64) {
 	cl.permit.answered = true
 	cl.permit.release()
@@ -114,9 +117,10 @@ func (cl *call) listening() {
 type countdown struct {
 	context.Context //nolint:containedctx // a countdown is a context
 	began           time.Time
-	// node is the traffic at the endpoint of an attempt; nil for a budget. A stream does not show
-	// that the last parts of a save are leaving the buffers, or that a long message is arriving. So
-	// any bytes from the node count as progress too, for the duration grace after each message.
+	// node records the traffic at the attempt's endpoint, and is nil for a budget. A stream reports
+	// no progress while the last parts of a save leave the buffers, or while a long message
+	// arrives. Any bytes from the node therefore also count as progress, until grace has elapsed
+	// since the last message.
 	node  *traffic
 	grace time.Duration
 	// spare is the budget that remains beyond the limit of the attempt.

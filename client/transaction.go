@@ -38,9 +38,9 @@ type Txn struct {
 	Timeout time.Duration
 	// Deadline replaces Timeout with an absolute cluster time; see [Client.Now]. Use it if another
 	// process may need to resume the transaction, and persist it with the id before the first
-	// attempt. After the deadline, nothing is begun and the error matches hawser.ErrRequestExpired.
-	// The transaction then either has already ended, which the participants' versions show
-	// (Version.Txn), or never began.
+	// attempt. After the deadline, a call begins nothing and fails with hawser.ErrRequestExpired.
+	// The transaction has then either ended or never begun. If it committed, Version.Txn in the
+	// participants' new versions holds its id.
 	Deadline time.Time
 	// Decide, if set, is called once all participants have voted yes. Returning nil commits the
 	// transaction, and returning an error aborts it with that reason. Decide may be called again
@@ -240,9 +240,9 @@ func (x *initiator) failure(ctx context.Context, err error) error {
 	return &hawser.UnknownTxnError{ID: x.id, Err: joinCause(ctx.Err(), err)}
 }
 
-// followsUnattended reports whether the id is free again, or belongs to a transaction that was
-// aborted because a participant was not running. Such an id becomes free soon after that
-// transaction's deadline.
+// followsUnattended reports whether the transaction id is available or will soon be. An id will
+// soon be available if its previous transaction was aborted because a participant was not running.
+// The cluster frees such an id shortly after that transaction's deadline.
 func (x *initiator) followsUnattended(ctx context.Context) bool {
 	before, err := x.client.showTxn(ctx, x.id.ID, &hawserv1.ShowTransactionRequest{Past: true, Read: &hawserv1.ReadOptions{}})
 	return errors.Is(err, hawser.ErrNotFound) || transient.Is(err) || err == nil && transient.Unattended(before)

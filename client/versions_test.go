@@ -31,7 +31,7 @@ func TestAgent_Rollback(t *testing.T) {
 		save(t, a, []byte("two"))
 		_, err := behind.Rollback(ctx, 1)
 		wantError(t, err, hawser.ErrConflict)
-		_, err = c.Agent("a").Rollback(ctx, 1) // has seen nothing
+		_, err = c.Agent("a").Rollback(ctx, 1) // a new handle has observed no version
 		wantError(t, err, hawser.ErrConflict)
 		v, err := a.Rollback(ctx, 1)
 		wantNumber(t, v, err, 3)

@@ -11,7 +11,8 @@ import (
 )
 
 const (
-	// The weight of a call is its size in bytes plus callWeight.
+	// callWeight is the fixed cost of a call. A call occupies its size in bytes plus callWeight in
+	// the window.
 	callWeight = 16 << 10
 	// A window initially admits 16 small calls. It can shrink to 4, and grow to the maximum that a
 	// node accepts.
@@ -23,9 +24,9 @@ const (
 	fastResponse = 200 * time.Millisecond
 )
 
-// window is a congestion window for the calls that many agents make at once. Excess calls wait in
-// the client. On the nodes they would time out, be resent and delay all other calls. As in TCP, the
-// window grows with each response and halves after a timeout.
+// window is a congestion window for the calls that many agents make at once. Calls that do not fit
+// wait in the client. If they waited on the nodes instead, they would time out, be resent and delay
+// all other calls. As in TCP, the window grows with each response and halves after a timeout.
 type window struct {
 	mu         sync.Mutex
 	size, used int64

@@ -19,8 +19,9 @@ const maxReissues = 3
 // writeFunc sends one request under id, with retries. repeat indicates that the id was sent before.
 type writeFunc func(ctx context.Context, id hawser.RequestID, repeat bool) (hawser.Version, error)
 
-// write sends a request that creates a version. It uses the id from the options, or else generates
-// one, which it replaces when [Agent.shouldReissue] allows that. The caller holds the handle's lock.
+// write sends a request that creates a version. It uses the request id from the options, or else
+// generates one. After a rejection, write resends the request with a new id if
+// [Agent.shouldReissue] allows that. The caller holds the handle's lock.
 func (a *Agent) write(ctx context.Context, kind hawser.RequestKind, o *writeOptions, send writeFunc) (hawser.Version, error) {
 	if o.id == nil && o.condition == conditionHandle {
 		if err := a.resolvePending(ctx, kind.String()); err != nil {
@@ -46,8 +47,9 @@ func (a *Agent) write(ctx context.Context, kind hawser.RequestKind, o *writeOpti
 	}
 }
 
-// shouldReissue reports whether a write that failed with err should be resent under a new id, or under the
-// caller's id with an updated Seen. It refreshes the state from which the id is built.
+// shouldReissue reports whether to resend a write that failed with err. A resent write gets a new
+// request id or, if the caller supplied the id, an updated Seen field. shouldReissue also refreshes
+// the information from which the id is built.
 func (a *Agent) shouldReissue(ctx context.Context, kind hawser.RequestKind, o *writeOptions, err error) (bool, error) {
 	if errors.Is(err, hawser.ErrOutcomeUnknown) {
 		return false, nil
@@ -76,9 +78,11 @@ func (a *Agent) shouldReissue(ctx context.Context, kind hawser.RequestKind, o *w
 	return false, nil
 }
 
-// shouldReissueGiven is [Agent.shouldReissue] for an id that the caller supplied. The first attempt to create an
-// agent is based on no version number. That can be too old if an agent with the same name was
-// deleted, so the id then gets the highest number. A retry with the original id still finds the
+// shouldReissueGiven is [Agent.shouldReissue] for a request id that the caller supplied.
+//
+// A first attempt to create an agent has seen no version number. If an agent with the same name was
+// deleted earlier, the cluster may reject that id as expired. shouldReissueGiven then sets the id's
+// Seen field to the agent's highest version number. A retry with the original id still finds the
 // write by its nonce.
 func (a *Agent) shouldReissueGiven(ctx context.Context, o *writeOptions, err error) (bool, error) {
 	id := *o.id
@@ -135,10 +139,10 @@ func (a *Agent) recordPending(id hawser.RequestID, err error) {
 	a.setPosition(p)
 }
 
-// resolvePending queries the outcome of the handle's unresolved write, if there is one. If the write was
-// executed, the position moves to its result. Otherwise the position stays and the write remains
-// unresolved. If it arrives later, it has the same condition as the next write, so only one of them
-// is executed.
+// resolvePending queries the outcome of the handle's last write, if that outcome is unknown. If the
+// write was executed, the handle moves to the write's result. Otherwise the handle keeps its
+// position, and the write stays pending. The pending write may still arrive, but it has the same
+// condition as the next write, so the cluster executes only one of the two.
 //
 // An error means that the query failed, and that the operation op was not sent.
 func (a *Agent) resolvePending(ctx context.Context, op string) error {
@@ -170,7 +174,8 @@ func (a *Agent) resolvePending(ctx context.Context, op string) error {
 	return nil
 }
 
-// applyOutcome moves the position to the result of the write open.
+// applyOutcome moves the handle's position to the result of the pending write, whose request id is
+// open.
 func (a *Agent) applyOutcome(open hawser.RequestID, out Outcome) {
 	if !open.Kind.MakesVersion() {
 		a.setPosition(position{seen: out.Number, generation: out.Generation})

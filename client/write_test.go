@@ -25,8 +25,8 @@ import (
 	"github.com/hawserdb/hawser/internal/testutil/fakecluster"
 )
 
-// The save after an unknown outcome neither loses a step nor conflicts with its own handle, whether
-// and whenever the earlier save is executed.
+// After a save with an unknown outcome, the handle's next save loses no step and does not conflict
+// with the earlier save. This holds whenever the earlier save is executed, and also if it never is.
 func TestSave_AfterAnUnknownOutcome(t *testing.T) {
 	type late int
 	const (
@@ -93,7 +93,8 @@ func TestSave_AfterAnUnknownOutcomeStillConflicts(t *testing.T) {
 	})
 }
 
-// A delete with an unknown outcome is settled in the same way.
+// After a delete with an unknown outcome, the handle's next write resolves that outcome, as it does
+// after a save.
 func TestDelete_UnknownOutcome(t *testing.T) {
 	bubble(t, func(t *testing.T) {
 		cluster, c := start(t, 3)

@@ -121,13 +121,13 @@ func (c *Config) validate() error {
 	return nil
 }
 
-// memberlistConfig returns the memberlist configuration. With up to ten nodes, it detects a dead
-// node in about 0.75 s on average and 1.2 s at worst.
+// memberlistConfig returns the memberlist configuration. With these settings and up to ten nodes,
+// memberlist detects a dead node in about 0.75 s on average and 1.2 s at worst.
 func (c *Config) memberlistConfig(d *delegate) *memberlist.Config {
 	m := memberlist.DefaultLANConfig()
 	m.Name = c.ID
 	m.Label = c.ClusterLabel
-	m.EnableCompression = false // its decoder has no limit in this version
+	m.EnableCompression = false // this version of memberlist does not limit the decompressed size
 	m.ProbeInterval = probeInterval
 	m.ProbeTimeout = 80 * time.Millisecond // direct and indirect probe fit into one interval
 	m.SuspicionMult = 2

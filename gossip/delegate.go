@@ -81,8 +81,8 @@ func (d *delegate) NotifyUpdate(n *memberlist.Node) { d.table.put(n) }
 // NotifyLeave implements memberlist.EventDelegate.
 func (d *delegate) NotifyLeave(n *memberlist.Node) { d.table.gone(n) }
 
-// NotifyPingComplete implements memberlist.PingDelegate: the answer was direct and
-// came within the probe timeout.
+// NotifyPingComplete implements memberlist.PingDelegate. memberlist calls it when a node answers a
+// direct probe within the probe timeout.
 func (d *delegate) NotifyPingComplete(n *memberlist.Node, _ time.Duration, _ []byte) {
 	d.table.answered(n.Name)
 }
@@ -97,7 +97,7 @@ var errOtherCluster = errors.New("it belongs to another cluster")
 func (d *delegate) NotifyAlive(n *memberlist.Node) error {
 	theirs, _, err := decodeMeta(n.Meta)
 	if err != nil {
-		return nil // shown without its metadata: it may come from a newer binary
+		return nil // list the node without its metadata, which may come from a newer binary
 	}
 	d.mu.Lock()
 	defer d.mu.Unlock()

@@ -10,8 +10,8 @@ import (
 	"time"
 )
 
-// Claim: a pool with two keys accepts both, and a pool with only one of them accepts its messages
-// once it sends with that key.
+// Claim: a pool with two keys accepts messages encrypted with either key. A pool with only one of
+// the keys accepts the first pool's messages once the first pool sends with that key.
 func TestPool_TwoKeys(t *testing.T) {
 	other := bytes.Repeat([]byte{8}, 32)
 	var useOther atomic.Bool

@@ -51,10 +51,11 @@ type Member struct {
 	// Meta is zero.
 	Meta      Meta
 	MetaKnown bool
-	// Answered estimates the fraction, from 0 to 1, of this node's last ten probes that the member
-	// answered directly and in time. It uses fewer probes for a member that recently became alive.
-	// It is 1 for a new, dead or departed member and for this node itself. If this node is short of
-	// CPU, it probes less often and the value drops for all members.
+	// Answered estimates how reliably the member responds, from 0 to 1. It is the fraction of this
+	// node's last ten probes that the member answered directly and in time. The estimate uses fewer
+	// probes for a member that recently became alive. It is 1 for a new, dead or departed member
+	// and for this node itself. If this node is short of CPU, it probes less often and the value
+	// drops for all members.
 	Answered float64
 }
 
@@ -63,7 +64,7 @@ type Member struct {
 const probeWindow, minProbes = 10, 5
 
 const (
-	// Dead and departed members stay listed for keepGone, up to maxGone of them.
+	// The table keeps at most maxGone dead and departed members, each for the duration keepGone.
 	keepGone = time.Hour
 	maxGone  = 64
 )

@@ -48,8 +48,8 @@ func TestMeta_FitsByConstruction(t *testing.T) {
 	}
 }
 
-// Claim: every truncation, another format and impossible values are errors;
-// bytes after the known fields are not.
+// Claim: the decoder rejects truncated input, an unknown format and invalid values. It accepts
+// extra bytes after the known fields.
 func TestMeta_DecodeRefuses(t *testing.T) {
 	b := appendMeta(nil, Meta{PeerAddress: "a:1", Term: 300, Version: "v1"}, false)
 	for n := range b {

@@ -30,16 +30,16 @@ type Pool struct {
 	log     *gate
 
 	// sem has capacity 1 and serializes updates, Leave and Close, which memberlist cannot run
-	// concurrently. It is a channel because its holder waits for the network, and blocking on a
-	// mutex would stop virtual time.
+	// concurrently. Its holder waits for the network. sem is a channel because virtual time in
+	// tests does not advance while a goroutine is blocked on a mutex.
 	sem chan struct{}
 	// left and closed are set once.
 	left, closed bool
 }
 
-// Open starts to gossip. It does not wait for any other node. Errors match
-// [hawser.ErrInvalid], or [hawser.ErrUnavailable] when the address cannot be
-// bound, and name it.
+// Open starts to gossip. It does not wait for any other node. If the address cannot be bound, the
+// error matches [hawser.ErrUnavailable] and includes the address. Other errors match
+// [hawser.ErrInvalid].
 func Open(cfg Config) (*Pool, error) {
 	if err := cfg.validate(); err != nil {
 		return nil, err

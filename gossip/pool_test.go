@@ -203,14 +203,14 @@ func TestPool_DistinguishesDeadFromLeft(t *testing.T) {
 	within(t, 3*time.Second, "a is alone", func() bool { return sees(a, "a") })
 }
 
-// Claim: a node that comes back under its id on another address is taken in
-// again, and listed once.
+// Claim: a node that restarts with the same id on another address rejoins the pool, and is listed
+// once.
 func TestPool_ReturnsOnAnotherAddress(t *testing.T) {
 	a, b, _ := three(t)
 	old := b.Address()
 	_ = b.Close()
 	within(t, 3*time.Second, "b is dead", func() bool { return member(a, "b").Liveness == Dead })
-	// The old address stays taken, so that port 0 gives another one.
+	// Occupy the old address, so that binding port 0 picks a different port.
 	l, err := net.Listen("tcp", old)
 	if err != nil {
 		t.Fatal(err)
@@ -226,8 +226,9 @@ func TestPool_ReturnsOnAnotherAddress(t *testing.T) {
 	}
 }
 
-// Claim: a node that restarts with the same ID and address is alive with its new metadata within
-// seconds, after an undetected crash, a detected crash or a departure.
+// Claim: if a node restarts with the same ID and address, other nodes list it as alive with its new
+// metadata within seconds. The test covers an undetected crash, a detected crash and an announced
+// departure.
 func TestPool_RestartsInPlace(t *testing.T) {
 	for name, end := range map[string]func(t *testing.T, a, b *Pool){
 		"unnoticed": func(_ *testing.T, _, b *Pool) { _ = b.Close() },
@@ -284,8 +285,8 @@ func TestPool_RejectsForeignNodes(t *testing.T) {
 	}
 }
 
-// Claim: two groups that do not know each other become one when a seed of the
-// other side appears, without any pool being restarted.
+// Claim: two separate groups of nodes merge when one group gets a seed address from the other,
+// without a restart of any pool.
 func TestPool_RejoinHealsASplit(t *testing.T) {
 	var bridge atomic.Pointer[[]string]
 	bridge.Store(new([]string))
@@ -356,8 +357,8 @@ func TestPool_IgnoresGarbage(t *testing.T) {
 	}
 }
 
-// Claim: two running nodes with one id are reported with both addresses, and
-// the first stays.
+// Claim: if two running nodes have the same id, the pool reports the conflict with both addresses
+// and keeps the first node.
 func TestPool_ReportsConflict(t *testing.T) {
 	var out lines
 	logger := slog.New(slog.NewTextHandler(&out, nil))
@@ -374,8 +375,8 @@ func TestPool_ReportsConflict(t *testing.T) {
 	}
 }
 
-// Claim: a member whose metadata this binary cannot read is listed all the
-// same, and updates of it too.
+// Claim: the pool lists a member even if this binary cannot decode the member's metadata, also
+// after the member updates its metadata.
 func TestPool_ShowsUnreadableMetadata(t *testing.T) {
 	a, b, _ := three(t)
 	b.delegate.mu.Lock()
@@ -443,7 +444,7 @@ func TestPool_Advertises(t *testing.T) {
 	}
 }
 
-// goroutines counts those that run code of gossip or memberlist.
+// goroutines counts the goroutines that are running code of this package or of memberlist.
 func goroutines() int {
 	buf := make([]byte, 1<<20)
 	buf = buf[:runtime.Stack(buf, true)]
@@ -499,8 +500,8 @@ func TestPool_CloseLeavesNothingBehind(t *testing.T) {
 	within(t, 5*time.Second, "goroutines end", func() bool { return goroutines() == 0 })
 }
 
-// Claim: dead and left members are bounded in number, the newest stay; alive
-// ones are never dropped.
+// Claim: the table limits the number of dead and departed members, and keeps the most recent ones.
+// It never drops live members.
 func TestTable_LimitsDeadMembers(t *testing.T) {
 	tab := newTable("self")
 	for i := range 3 * maxGone {

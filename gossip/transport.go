@@ -42,8 +42,8 @@ type transport struct {
 // errorPause is the delay after a socket error, such as too many open files.
 const errorPause = 50 * time.Millisecond
 
-// maxStreams bounds the open streams of both directions; an inbound one above
-// it is closed at once.
+// maxStreams limits the total number of open inbound and outbound streams. An inbound stream beyond
+// the limit is closed immediately.
 const maxStreams = 128
 
 type stream struct {
@@ -70,7 +70,8 @@ func newTransport(s sockets, keys *keys, cfg *Config, log *log.Logger) *transpor
 	return t
 }
 
-// track registers c, or closes it and returns nil.
+// track registers c as an open stream and returns it wrapped. If the transport is closed or has
+// maxStreams open streams, track closes c and returns nil.
 func (t *transport) track(c net.Conn) net.Conn {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -130,7 +131,7 @@ func (t *transport) StreamCh() <-chan net.Conn { return t.streams }
 // PacketCh implements memberlist.Transport.
 func (t *transport) PacketCh() <-chan *memberlist.Packet { return t.received }
 
-// FinalAdvertiseAddr implements memberlist.Transport. The pool always names the address.
+// FinalAdvertiseAddr implements memberlist.Transport. The pool always supplies an explicit address.
 func (t *transport) FinalAdvertiseAddr(ip string, port int) (net.IP, int, error) {
 	addr, err := netip.ParseAddr(ip)
 	return addr.Unmap().AsSlice(), port, err

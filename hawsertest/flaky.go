@@ -121,8 +121,8 @@ func (f *Flaky) take() (Trouble, <-chan struct{}) {
 	return t, f.over
 }
 
-// await takes the next fault, waits if it is Slow or Frozen, and returns the fault that remains to
-// be injected. Its only error is ctx.Err().
+// await takes the next fault. For Slow or Frozen, it waits as the fault requires. It returns the
+// fault that the caller must still inject. Its only error is ctx.Err().
 func (f *Flaky) await(ctx context.Context) (Trouble, error) {
 	t, over := f.take()
 	var slow <-chan time.Time

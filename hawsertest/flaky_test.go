@@ -79,7 +79,7 @@ func post(ctx context.Context, c *http.Client, url string) (int, error) {
 	return resp.StatusCode, resp.Body.Close()
 }
 
-// Claim: the same holds for gRPC.
+// Claim: each fault has the documented effect on a gRPC call.
 func TestFlaky_GRPC(t *testing.T) {
 	for _, c := range []struct {
 		trouble hawsertest.Trouble

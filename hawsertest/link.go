@@ -209,8 +209,8 @@ func (c *linkConn) Write(b []byte) (int, error) {
 	}
 }
 
-// buffer buffers b if a link is cut and b fits, and reports whether it did. If no link is cut, it
-// flushes the buffer.
+// buffer stores b for later delivery if a link is cut and b fits, and reports whether it did. If no
+// link is cut, it sends the data stored so far.
 func (c *linkConn) buffer(b []byte) (taken bool, err error) {
 	c.writeMu.Lock()
 	defer c.writeMu.Unlock()

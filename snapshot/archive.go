@@ -213,7 +213,7 @@ func (c *cache) frame(a *Archive, offset, end int64) (cachedFrame, error) {
 	return f, nil
 }
 
-// addSection caches the index of a section. If the cache is full, keep clears it first.
+// addSection caches the index of a section. If the cache is full, addSection clears it first.
 func (c *cache) addSection(offset int64, runs []run) {
 	n := contentsIn(runs)
 	if n > cachedContents {

@@ -89,8 +89,8 @@ func TestTable_LongNames(t *testing.T) {
 	}
 }
 
-// Segments weigh more than contents in the index limit, and empty segments use no memory. The
-// writer enforces the same limit as the reader.
+// A segment counts more toward the index limit than a content does, and empty segments use no
+// memory. The writer enforces the same limit as the reader.
 func TestHostile_ManySegments(t *testing.T) {
 	var r runBuilder
 	for i := range uint64(1000) {
@@ -128,7 +128,7 @@ func TestHostile_ManySegments(t *testing.T) {
 	}
 }
 
-// An oversized content loses its version but allocates little memory.
+// An oversized content makes its version unreadable, but the reader allocates little memory for it.
 func TestHostile_BombsInContents(t *testing.T) {
 	enc, err := zstd.NewWriter(nil, zstd.WithSingleSegment(true), zstd.WithEncoderCRC(false))
 	if err != nil {

@@ -21,8 +21,8 @@ const Format = 1
 const workFormat, accessFormat = 2, 3
 
 const (
-	// magic reveals a file that was transferred in text mode: its first byte is not ASCII, and its
-	// line breaks would be converted.
+	// magic is the first bytes of every archive. It contains a non-ASCII byte and line breaks, so
+	// that readers detect a file that a text-mode transfer has altered.
 	magic = "\x89HAWS\r\n\x1a"
 	// minHeader is the size of the header's fixed prefix. maxHeader keeps the first read small.
 	minHeader, maxHeader = 8 + 2 + 2 + 4, 16 << 10

@@ -43,8 +43,9 @@ type run struct {
 }
 
 const (
-	// maxContents limits the index of an agent's own section, and separately that of all other
-	// sections it needs, to 256 MiB each. A segment counts as segmentWeight contents.
+	// maxContents limits the number of contents in an index, which bounds its size to 256 MiB. The
+	// limit applies once to an agent's own section, and once to all other sections that the agent
+	// needs. A segment counts as segmentWeight contents.
 	maxContents    = 1 << 25
 	segmentWeight  = 8
 	tooManyInIndex = "more than %d contents, of which a segment counts as %d,"
@@ -70,9 +71,9 @@ func (a *Archive) History(e Entry) (*History, error) {
 	return h, nil
 }
 
-// history is like History, but continues past corruption where it can. It calls damaged with each
-// corruption and the offset of its frame, except for sections that are already cached. It returns
-// only errors from the underlying reader.
+// history is like History, but continues past corruption where it can. It reports each corruption
+// to the callback damaged, with the offset of the frame. It does not report corruption in sections
+// that are already cached. It returns only errors from the underlying reader.
 func (a *Archive) history(e Entry, c *cache, damaged func(offset int64, err error)) (*History, error) {
 	h := &History{archive: a, entry: e, cache: c}
 	total := 0
@@ -201,7 +202,7 @@ func (r *runBuilder) content(c *Content, p itemPos) {
 	last.contents = append(last.contents, p)
 }
 
-// contentsIn returns the memory weight of an index, in contents.
+// contentsIn estimates the memory that an index uses, in units of one content entry.
 func contentsIn(runs []run) int {
 	n := len(runs) * segmentWeight
 	for i := range runs {

@@ -129,7 +129,7 @@ func TestVerify_NamesTheDamage(t *testing.T) {
 	}
 }
 
-// The frames after a damaged one of the same agent are still read.
+// After a damaged frame, verification still reads the later frames of the same agent.
 func TestVerify_ContinuesPastDamage(t *testing.T) {
 	s := newSample()
 	a := s.agent("zzz", 12)
@@ -301,7 +301,8 @@ func TestHostile_Names(t *testing.T) {
 	}
 }
 
-// Missing or cyclic segment parents cost a bounded number of steps.
+// The reader takes a bounded number of steps if the parents of segments are missing or form a
+// cycle.
 func TestHostile_Cycles(t *testing.T) {
 	delta := func(segment uint64, position uint32) *Content {
 		c, _ := record.EncodeDelta([]byte("abcdef"), []byte("abcdefg"))

@@ -90,8 +90,9 @@ func encodeTable(entries []Entry) []byte {
 	return dst
 }
 
-// parseTable decodes block b. sections is the end offset of the block's sections, first is the
-// offset of the archive's first section, and after is the first key of the next block, or "".
+// parseTable decodes table block b. The parameter sections is the offset at which the block's last
+// section ends. The parameter first is the offset of the archive's first section. The parameter
+// after is the first key of the next block, or "" for the last block.
 func parseTable(payload []byte, b block, sections, first int64, after string) ([]Entry, error) {
 	r := &itemReader{b: payload}
 	n := r.count(6)

@@ -54,8 +54,8 @@ const MaxItem = record.PartSize + 64<<10
 // Policy is a retention policy.
 type Policy struct{ hawser.Policy }
 
-// Floor is the number and epoch above which new agents of a namespace start, because the tombstones
-// of deleted agents were removed.
+// Floor is the lower bound for the version numbers and epochs of new agents in a namespace. It
+// prevents the reuse of numbers after the tombstones of deleted agents have been removed.
 type Floor struct {
 	Namespace string
 	// Number and Epoch are the highest number and epoch that any of the removed agents may have
@@ -76,9 +76,9 @@ type Agent struct {
 	Created, Deleted int64
 }
 
-// Segment is a run of contents at consecutive positions; its Content items follow it. A shared
-// segment appears again with a later agent that needs more of it, followed only by the additional
-// contents.
+// Segment is a run of contents at consecutive positions. Its Content items follow it. If a later
+// agent needs more contents of a shared segment, the Segment item appears again with that agent,
+// followed only by the additional contents.
 type Segment struct {
 	// ID orders segments: a parent's ID is lower than its child's.
 	ID uint64

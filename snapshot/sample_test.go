@@ -21,9 +21,9 @@ var testHeader = Header{
 	CreatedAt: time.Date(2026, 3, 1, 12, 0, 0, 5, time.UTC),
 }
 
-// sample makes the items of a small cluster: histories with deltas, a fork, an
-// agent whose contents come with its fork, a state in parts, a deleted agent, a
-// version that is marked as bad.
+// sample builds the items of a small cluster. They include histories with deltas, a fork, a state
+// in parts, a deleted agent and a version that is marked as bad. One agent's contents are stored in
+// the section of its fork.
 type sample struct {
 	items  []Item
 	states map[hawser.VersionRef][]byte

@@ -46,7 +46,7 @@ const (
 	// blockTarget is the uncompressed size at which a table block is closed.
 	blockTarget = 48 << 10
 	// maxNeeds limits the number of other sections that an agent may depend on. Only forks share
-	// contents, so it suffices that the limit exceeds the length of a version's delta chain.
+	// contents, so any limit above the maximum length of a delta chain is large enough.
 	maxNeeds = 1024
 	maxKey   = 2*maxName + 1
 	// maxBlockKeys limits the total length of a block's keys. Keys are prefix-compressed, so a

@@ -193,9 +193,10 @@ func (o *orderChecker) add(item Item) error {
 }
 
 // CheckNames returns an error that matches hawser.ErrCorrupt unless the names in item are valid and
-// normalized as the API requires. A cluster imports no other names. The check is separate from
-// [ParseItem], on which replicas must agree, because normalization depends on the Unicode tables
-// that a program was built with.
+// normalized as the API requires. A cluster refuses to import an item that fails this check.
+//
+// The check is not part of [ParseItem], because all replicas must get the same result from
+// ParseItem. Normalization depends on the Unicode tables that a program was built with.
 func CheckNames(item Item) error {
 	switch item := item.(type) {
 	case *Policy:

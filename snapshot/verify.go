@@ -46,7 +46,8 @@ type Damage struct {
 // BadVersion is a version that cannot be restored from the archive.
 type BadVersion struct {
 	Agent hawser.AgentID
-	// Number is 0 if the versions cannot be identified; Err then gives their count.
+	// Number is the version's number. It is 0 if the entry represents versions whose numbers are
+	// unreadable, and Err then states how many they are.
 	Number uint64
 	Err    error
 }
@@ -79,7 +80,8 @@ func (r *Report) Err() error {
 type verifier struct {
 	shared *verification
 	report Report
-	// unplaced is the location of the first bad version found before any other damage, or nil.
+	// unplaced describes the first bad version, if the verifier found it before any other damage.
+	// Otherwise unplaced is nil.
 	unplaced *Damage
 	counted  Summary
 	cache    *cache
@@ -274,8 +276,8 @@ func (v *verifier) version(h *History, version *Version) error {
 	return nil
 }
 
-// badFrom calls bad for a readable agent. It also records the agent's location if no damage has
-// been found yet.
+// badFrom records versions of a readable agent that cannot be restored, like [verifier.bad]. If no
+// damage has been found yet, it also records the location of the agent's section.
 func (v *verifier) badFrom(h *History, number, versions uint64, err error) {
 	v.bad(h.entry.ID, number, versions, err)
 	if v.report.First != nil || v.unplaced != nil {

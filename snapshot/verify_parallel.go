@@ -9,7 +9,8 @@ import (
 )
 
 const (
-	// taskBytes is the number of file bytes at which a task stops taking further agents.
+	// taskBytes is the target size of a task in bytes of the file. A task that has reached this
+	// size gets no further agents.
 	taskBytes = 1 << 20
 	// largeState is the mean version size above which an agent counts as large. Only one large
 	// agent is rebuilt at a time.
@@ -87,7 +88,8 @@ func newVerifyTask(check func(*verifier) error) *verifyTask {
 	return &verifyTask{check: check, done: make(chan struct{})}
 }
 
-// divide splits the archive into tasks and dispatches them. The first task bypasses x.order.
+// divide splits the archive into tasks and sends them to the workers. It also sends every task
+// except the first to x.order.
 func (x *verification) divide(first *verifyTask) {
 	defer close(x.order)
 	defer close(x.tasks)

@@ -14,10 +14,11 @@ import (
 	"github.com/hawserdb/hawser"
 )
 
-// Without writes a copy of the archive to out, omitting the agents for which gone returns true,
-// along with their versions, messages and effects. The copy has the same revision. It keeps the
-// contents and inherited effects that forks of those agents need. Other agents and cuts may still
-// refer to them by name. New agents in their namespaces start above their numbers.
+// Without writes a copy of the archive to out. The copy omits the agents for which gone returns
+// true, along with their versions, messages and effects. It has the same revision as the original.
+// It keeps the contents and inherited effects that forks of the omitted agents need. Other agents
+// and cuts may still refer to omitted agents by name. New agents in the same namespaces start above
+// the omitted agents' version numbers.
 //
 // The archive must be intact. Any damage causes an error that matches hawser.ErrCorrupt, and the
 // output is then not a valid archive. Without needs the memory of one reader and one writer.
@@ -50,8 +51,9 @@ type remover struct {
 	floors  map[string]*Floor
 	inboxes map[string]uint64
 
-	// borrowed indexes, by segment, the contents of removed sections that remaining agents need. For
-	// each such segment, next is the position after the last content written.
+	// borrowed indexes the contents that are in removed sections but that remaining agents need.
+	// next holds the position after the last such content that has been written. Both maps are
+	// keyed by segment.
 	borrowed map[uint64][]run
 	next     map[uint64]uint32
 	source   *History

@@ -128,8 +128,8 @@ func (r *remover) orphans() (map[uint64]*orphan, error) {
 	}
 }
 
-// inherited writes the orphaned journal with the given number and its orphaned ancestors, oldest
-// first, for the fork that follows.
+// inherited writes the journals that the next fork inherits from but whose agents were removed. It
+// writes the journal with the given number and its orphaned ancestors, oldest first.
 func (r *remover) inherited(orphans map[uint64]*orphan, number uint64) error {
 	var chain []*orphan
 	for o := orphans[number]; o != nil && !o.done; o = orphans[o.parent] {

@@ -8,9 +8,9 @@ import "github.com/hawserdb/hawser"
 // Work items hold the messages, effects, transactions and cuts of agents. They follow the items of
 // all agents, in archives whose [Header] has Work set.
 
-// Inbox records the last message number of an agent, and follows the agent's messages. An Inbox
-// with an empty name is the floor for new inboxes of the namespace, and follows the inboxes of all
-// agents.
+// Inbox records the last message number of an agent. The item follows the agent's messages. An
+// Inbox with an empty name records the number above which new inboxes of the namespace start, and
+// follows the inboxes of all agents.
 type Inbox struct {
 	// ID.Name may be empty.
 	ID hawser.AgentID
@@ -27,8 +27,8 @@ type Session struct {
 	ID        hawser.SessionID
 	// Instance and Owner are the process and the identity that opened it.
 	Instance, Owner string
-	// Deadline is the deadline of the open request, and Touched is the time of the last use, in
-	// Unix nanoseconds.
+	// Deadline is the deadline of the request that opened the session. Touched is the time of the
+	// session's last use. Both are in Unix nanoseconds.
 	Deadline, Touched int64
 	Ended             bool
 	// Sequence is the number of the last message, or 0, and Digest identifies that message. The
@@ -69,7 +69,8 @@ type Effect struct {
 	// reflect the outcome, or 0 if the effect is unfinished.
 	Nonce hawser.Nonce
 	Since uint64
-	// Continues is set if the item repeats the previous item, with the next piece of a long result.
+	// Continues is set if the item describes the same effect as the previous item, and carries the
+	// next piece of a long result.
 	Continues bool
 }
 

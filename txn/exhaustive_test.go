@@ -15,10 +15,11 @@ import (
 // clock lists the times that matter for a deadline of 20: before it, at it and after it.
 var clock = [...]int64{10, 20, 30}
 
-// Claim: for every interleaving of inputs to one or two transactions of up to three agents, each
-// step satisfies oracle_test.go, the actions satisfy model_test.go, retries change nothing, and yes
-// votes alone always lead to a decision. Method: for every shape, visit each reachable world once
-// and try every input in it.
+// Claim: the following holds for every interleaving of inputs to one or two transactions of up to
+// three agents. Each step satisfies oracle_test.go, and its actions satisfy model_test.go. Retries
+// change nothing, and yes votes alone always lead to a decision. Method: for every test
+// configuration (shape), the test visits each reachable model state (world) once and tries every
+// input in it.
 func TestStep_AllInterleavings(t *testing.T) {
 	testutil.Medium(t)
 	all := shapes()
@@ -50,9 +51,10 @@ func TestStep_AllInterleavings(t *testing.T) {
 // exploration misses states.
 const minWorlds = 800_000
 
-// shapes returns single transactions of one to three agents, and pairs that share an agent, cross,
-// overlap or are disjoint, each in automatic and manual form. To bound the state space, pairs have
-// fewer agents that are quiet, restart or are gone; single transactions cover all of these.
+// shapes returns the configurations to explore, each in automatic and manual form. They are single
+// transactions of one to three agents, and pairs of transactions that share an agent, cross,
+// overlap or are disjoint. To bound the state space, pairs have fewer agents that are quiet,
+// restart or are gone. Single transactions cover all of these cases.
 func shapes() (all []shape) {
 	for _, agents := range []string{"a", "ab", "abc"} {
 		for _, manual := range []bool{false, true} {
@@ -113,8 +115,8 @@ func (e *explorer) checkDecidable(w world) {
 	}
 }
 
-// checkRepeats fails if retrying an accepted input has any effect. The proof is by induction: (a)
-// an immediate retry has no effect, and (b) an input without effect still has none after any other
+// checkRepeats fails if retrying an accepted input has any effect. The proof is by induction. (a)
+// An immediate retry has no effect. (b) An input that has no effect still has none after any other
 // step. An abort due to the deadline does not count as an effect of the retry.
 func (e *explorer) checkRepeats() {
 	for known := -1; known != e.steps; { // until no new steps are discovered
@@ -136,11 +138,11 @@ func (e *explorer) checkRepeatsOf(number int) {
 	for _, q := range asked {
 		a := e.answer(q)
 		if a.err == nil {
-			e.checkNothingDone(q, q, a.txn) // a
+			e.checkNothingDone(q, q, a.txn) // case (a) of the proof
 		}
 		for _, before := range taken {
 			if a.txn != number && before.clock <= q.clock {
-				e.checkNothingDone(q, before, a.txn) // b
+				e.checkNothingDone(q, before, a.txn) // case (b) of the proof
 			}
 		}
 	}

@@ -14,9 +14,9 @@ import (
 	"github.com/hawserdb/hawser/txn"
 )
 
-// explorer visits the worlds of a shape. A step depends only on the transaction, the input and the
-// time, which is checked once per step. Steps can therefore be memoized, and worlds refer to
-// transactions by number.
+// explorer visits every model state (world) that a test configuration (shape) can reach. The result
+// of a step depends only on the transaction, the input and the time; the explorer checks this once
+// for each step. It can therefore memoize steps, and worlds refer to transactions by number.
 type explorer struct {
 	t *testing.T
 	shape

@@ -12,10 +12,10 @@ import (
 	"github.com/hawserdb/hawser/txn"
 )
 
-// Claim: no input, valid or not, causes a panic, a broken invariant, an error other than a
-// rejection, a violation of oracle_test.go or model_test.go, or a changed decision, and retries
-// have no effect. Method: the bytes encode one transaction of up to three agents and its inputs,
-// four bytes each.
+// Claim: no input, valid or not, causes a panic, breaks an invariant or changes a decision. Every
+// error is a rejection, every step satisfies oracle_test.go and model_test.go, and retries have no
+// effect. Method: the bytes encode one transaction of up to three agents and its inputs, four bytes
+// each.
 func FuzzStep(f *testing.F) {
 	f.Add([]byte{2, 0, 0, 0, 1, 0, 1, 0, 1, 0, 2, 0, 1, 3, 0, 0, 0}) // all vote yes, one acknowledges
 	f.Add([]byte{5, 0, 0, 0, 1, 0, 1, 0, 1, 2, 0, 0, 1, 3, 0, 0, 1}) // manual: two yes, commit

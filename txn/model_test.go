@@ -16,7 +16,7 @@ import (
 // with a queue, a lock and a version count. The model performs actions and reports those that are
 // impossible.
 
-// plan is a transaction of a shape.
+// plan describes one transaction of a [shape].
 type plan struct {
 	agents string // a letter each, in the order of the participants
 	manual bool
@@ -53,8 +53,8 @@ func (s shape) String() string {
 	return strings.Join(parts, " and ") + "; restarts " + s.restarts + ", gone " + s.gone
 }
 
-// world is a state of the model. It is comparable, so that a map knows which
-// worlds were visited.
+// world is a state of the model. It is comparable, so that visited states can be stored as map
+// keys.
 type world struct {
 	clock  int8     // index in clock
 	txns   [2]int16 // number of each transaction's value, 0 before it is begun
@@ -91,7 +91,7 @@ func (s *set) add(agent int) error {
 
 func letter(agent int) string { return string(rune('a' + agent)) }
 
-// id is the agent of a letter or word.
+// id returns the id of the agent with the given name.
 func id(name string) hawser.AgentID {
 	return hawser.AgentID{Namespace: hawser.DefaultNamespace, Name: name}
 }

@@ -110,7 +110,7 @@ func ballotRule(t *txn.Txn, state hawser.TxnState, b txn.Ballot) (hawser.TxnStat
 	return hawser.TxnCommitted, hawser.CodeOK
 }
 
-// isCast reports whether a ballot is the vote of a participant.
+// isCast reports whether ballot b is the vote that participant p has already cast.
 func isCast(p *txn.Participant, b txn.Ballot) bool {
 	return p.Vote != hawser.VoteNone && b.Yes == (p.Vote == hawser.VoteYes) && b.Epoch == p.Epoch && b.Digest == p.Digest
 }

@@ -17,9 +17,9 @@ import (
 	"github.com/hawserdb/hawser/txn"
 )
 
-// TestScripts plays the scenarios in testdata: each directive is an input, with
-// the state, the actions and the refusal below it. After a wanted change of
-// behaviour run "go test -run TestScripts -rewrite" and read the difference.
+// TestScripts runs the scenarios in testdata. Each directive is an input, followed by the expected
+// state, actions and rejection. After an intended change of behavior, run "go test -run TestScripts
+// -rewrite" and review the diff.
 func TestScripts(t *testing.T) {
 	paths, err := filepath.Glob("testdata/*.txt")
 	if err != nil || len(paths) == 0 {

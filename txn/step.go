@@ -16,10 +16,10 @@ type Input interface {
 	apply(t *Txn, at int64) ([]Action, error)
 }
 
-// Ballot is a participant's vote. An identical vote is a retry even if Reason or Quiet differ; the
-// first vote's values apply. The caller must have checked that the voter owns the agent, that the
-// transaction is first in the agent's queue, and that the staged state is based on the agent's
-// head.
+// Ballot is a participant's vote. A second vote that differs from the first only in Reason or Quiet
+// counts as a retry, and the first vote's values apply. The caller must have checked that the voter
+// owns the agent, that the transaction is first in the agent's queue, and that the staged state is
+// based on the agent's head.
 type Ballot struct {
 	Agent hawser.AgentID
 	Yes   bool
@@ -29,7 +29,7 @@ type Ballot struct {
 	Digest hawser.Hash
 	// Reason explains a no vote.
 	Reason string
-	// Quiet is as in [Participant].
+	// Quiet indicates that the participant has nothing to do after the decision; see [Participant].
 	Quiet bool
 }
 
@@ -240,8 +240,8 @@ func (t *Txn) commit(at int64) (actions []Action) {
 // agent's name and VotedNo.
 const VotedNo = `" voted no`
 
-// abort aborts the transaction. Participants that have not voted yes need not acknowledge. A
-// participant that later finds prepared work with a missing or aborted transaction undoes the work
+// abort aborts the transaction. Participants that have not voted yes need not acknowledge. If a
+// participant later finds prepared work whose transaction is missing or aborted, it undoes the work
 // (presumed abort).
 func (t *Txn) abort(reason string, at int64) (actions []Action) {
 	t.State, t.Decided, t.Reason = hawser.TxnAborted, at, reason
