@@ -70,7 +70,8 @@ func maySignal(name string, labels alert.Labels) bool {
 	return asks || isDue && strings.HasPrefix(name, alert.Runs) || labels.IsQuarantine() && strings.HasPrefix(name, alert.Records)
 }
 
-// withInbox scans for agents with messages, for MaySignal. Such an agent may have no version.
+// withInbox finds the agents that have messages, for MaySignal. An agent can have messages without
+// having a version.
 func (v *View) withInbox(from []byte, limit int) (found []hawser.AgentID, next []byte, err error) {
 	it, err := v.Snap.Iter(from, []byte{table.PrefixInbox + 1})
 	if err != nil {

@@ -15,9 +15,10 @@ import (
 	"github.com/hawserdb/hawser/snapshot"
 )
 
-// ExportWork yields the work items of the agents selected as in [history.View.Export]: their
-// messages and effects and, if the prefix is empty, also sessions, transactions and cuts. It stops
-// at the first error from yield and returns it. yield must not retain or modify the items.
+// ExportWork yields the work items of an archive: the messages and effects of the selected agents.
+// If prefix is empty, it also yields sessions, transactions and cuts. Agents are selected as in
+// [history.View.Export]. ExportWork stops at the first error from yield and returns that error.
+// yield must not retain or modify the items.
 func ExportWork(ctx context.Context, c cut.Cuts, namespace, prefix string, yield func(snapshot.Item) error) error {
 	if c.State.Importing {
 		return table.ErrImporting()
@@ -132,9 +133,9 @@ func newestRevision(item snapshot.Item) uint64 {
 	return 0
 }
 
-// retainAgent marks an agent that was claimed but never saved as deleted now, so that its work is retained
-// for as long as a deleted agent's. Archives hold no claims, so they hold no other record of such
-// an agent.
+// retainAgent marks an agent that was claimed but never saved as deleted at the current time. The
+// agent's work items are then retained for as long as those of a deleted agent. An archive contains
+// no claims, so the work items are its only record of such an agent.
 func (m importer) retainAgent(id hawser.AgentID) (refusal, err error) {
 	if !history.Canonical(id) {
 		return fmt.Errorf("no agent can be named %q", id), nil

@@ -16,7 +16,7 @@ import (
 	"github.com/hawserdb/hawser/snapshot"
 )
 
-// packed returns the archive of all that a machine exports.
+// packed returns an archive that contains the machine's whole export.
 func packed(t *testing.T, m *fsm.Machine) *snapshot.Archive {
 	t.Helper()
 	var file bytes.Buffer
@@ -45,8 +45,9 @@ func opened(t *testing.T, file []byte) *snapshot.Archive {
 	return a
 }
 
-// checkWithout removes several halves of the agents from an archive. It fails unless each result is
-// valid, restores, and holds nothing of the removed agents and everything of the others.
+// checkWithout removes about half of the agents from an archive of m, and repeats that with
+// different halves. Each resulting archive must be valid and restorable. It must contain no data of
+// the removed agents and all data of the other agents.
 func checkWithout(t *testing.T, m *fsm.Machine) {
 	t.Helper()
 	a := packed(t, m)
@@ -92,7 +93,8 @@ func checkWithout(t *testing.T, m *fsm.Machine) {
 	}
 }
 
-// checkOthers compares the agents of an archive with those that are left.
+// checkOthers checks that the archive less equals the archive a without the agents for which gone
+// returns true.
 func checkOthers(t *testing.T, a, less *snapshot.Archive, gone func(hawser.AgentID) bool) {
 	t.Helper()
 	for change, err := range snapshot.Diff(a, less) {
@@ -132,7 +134,8 @@ func checkOthers(t *testing.T, a, less *snapshot.Archive, gone func(hawser.Agent
 	}
 }
 
-// newestNumber returns where new agents begin.
+// newestNumber returns the highest namespace floor in items. New agents are numbered above their
+// floor.
 func newestNumber(t *testing.T, items [][]byte) (n uint64) {
 	t.Helper()
 	for _, encoded := range items {

@@ -22,7 +22,7 @@ type noted struct {
 	note *audit.Note
 }
 
-// entries encodes commands as log entries of their own.
+// entries encodes each command as a separate log entry.
 func (d *driver) entries(commands ...noted) (entries []Entry) {
 	for _, c := range commands {
 		encoded := AppendCommand(nil, c.Command)
@@ -42,7 +42,8 @@ func (d *driver) apply(entries []Entry) {
 	}
 }
 
-// auditLog returns what a query finds, each entry as "action subject versions code".
+// auditLog returns the audit entries that match q, each formatted as "action subject versions
+// code".
 func (d *driver) auditLog(q audit.Query) (found []string) {
 	d.tb.Helper()
 	d.view(func(v *View) {

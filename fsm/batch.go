@@ -27,8 +27,8 @@ type Batch struct {
 	// Time is the state machine time stamped by the proposer, in Unix nanoseconds.
 	Time     int64
 	Commands []Command
-	// Notes holds the audit note of each command, or nil, at the command's index. It is nil if no
-	// command has a note.
+	// Notes[i] is the audit note of Commands[i], or nil if that command has none. Notes itself is
+	// nil if no command has a note.
 	Notes []*audit.Note
 }
 
@@ -78,9 +78,9 @@ func AppendBatch(dst []byte, id BatchID, time int64, encoded [][]byte) []byte {
 	return dst
 }
 
-// DecodeBatch decodes one log entry. The commands alias data. An error is a *halt.Error with reason
-// Level if a later version of Hawser may have written the entry, or Entry if no version can have.
-// The log checksums its entries, so the cause is not disk corruption.
+// DecodeBatch decodes one log entry. The commands alias data. An error is a *halt.Error. Its reason
+// is Level if a later version of Hawser may have written the entry, and Entry if no version could
+// have written it. The log checksums its entries, so the cause is not disk corruption.
 func DecodeBatch(data []byte) (Batch, error) {
 	f := table.Decoder(data)
 	var format byte

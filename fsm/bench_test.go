@@ -99,8 +99,8 @@ func BenchmarkDelta(b *testing.B) {
 }
 
 // BenchmarkAgents saves random 600-byte states, 16 per entry, to random agents that have two
-// versions each. Like a new client's, the requests have seen no version. A million agents take 2 GB
-// of disk and a minute or two of setup. One operation is one entry.
+// versions each. The requests have Seen set to 0, as the requests of a new client do. A million
+// agents take 2 GB of disk and a minute or two of setup. One operation is one entry.
 func BenchmarkAgents(b *testing.B) {
 	for _, agents := range []int{1_000, 100_000, 1_000_000} {
 		b.Run(fmt.Sprintf("agents=%d", agents), func(b *testing.B) { benchmarkAgents(b, agents) })
@@ -229,7 +229,7 @@ func BenchmarkPrune(b *testing.B) {
 	b.ReportMetric(float64(b.N*(versions-keep))/b.Elapsed().Seconds(), "versions/s")
 }
 
-// driver applies commands, which must all be executed.
+// driver applies commands, and fails the test if the machine rejects one.
 type driver struct {
 	b     *testing.B
 	m     *fsm.Machine

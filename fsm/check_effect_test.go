@@ -144,7 +144,7 @@ func (k *checker) checkEffects() {
 		k.equal([]uint64{j.count, j.open, j.bytes}, []uint64{uint64(len(x.effects[number])), open, bytes}, "journal %d: effects, open, bytes", number)
 		staged := uint64(0)
 		for _, p := range x.pieces[number] {
-			e := x.effects[number][p.id] // nil if it is inherited
+			e := x.effects[number][p.id] // nil if the effect is inherited
 			k.equal(e != nil && e.state.Finished(), false, "effect %q has ended and has pieces", p.id)
 			staged += p.size
 		}

@@ -33,13 +33,13 @@ func (x *messageChecker) value(key, value []byte) error {
 		f, n := table.Decoder(value), uint64(0)
 		f.Format()
 		f.Uint(&n)
-		namespace, _, _ = bytes.Cut(namespace, []byte{1}) // the pools of identities count too
+		namespace, _, _ = bytes.Cut(namespace, []byte{1}) // an identity's pool counts toward its namespace
 		x.counted[string(namespace)] += n
 		return f.End()
 	}
 	if message, _, ok := table.SplitRef(key[1:]); ok {
 		x.messages[message.Agent]++
-	} else if id, ok := table.SplitAgentKey(key); ok { // else a namespace's floor
+	} else if id, ok := table.SplitAgentKey(key); ok { // any other key is a namespace's floor
 		x.inboxes[id] = true
 	}
 	return nil

@@ -49,7 +49,7 @@ func CheckStore(t *testing.T, m *Machine) {
 	k.checkRecent(m)
 }
 
-// checkEvents counts the events, whose revisions ascend.
+// checkEvents checks the number of stored events, and that their revisions are in ascending order.
 func (k *checker) checkEvents() {
 	k.t.Helper()
 	events, last := uint64(0), k.v.State.Trimmed
@@ -222,8 +222,8 @@ func (k *checker) value(key, value []byte) (err error) {
 			k.parts[id] = map[uint32][]byte{}
 		}
 		k.parts[id][binary.BigEndian.Uint32(key[17:])] = value[5:] // after the format and a checksum
-	case key[0] == table.PrefixMetric: // TestMetrics_ counts them
-	case key[0] == table.PrefixSignal: // the tests of cluster/leader/alert count them
+	case key[0] == table.PrefixMetric: // the TestMetrics_ tests check these keys
+	case key[0] == table.PrefixSignal: // the tests of cluster/leader/alert check these keys
 	case key[0] == table.PrefixJournal:
 		return k.effects.value(key, value)
 	default:
@@ -507,7 +507,7 @@ func parseSegment(value []byte) (*storedSegment, error) {
 	var flags byte
 	var unused uint64
 	f.Format()
-	if f.Byte(&flags); flags&2 != 0 { // it has a parent
+	if f.Byte(&flags); flags&2 != 0 { // the segment has a parent
 		f.Uint(&s.parent.Segment)
 		f.Uint32(&s.parent.Position)
 		f.Uint(&unused, &unused, &unused)

@@ -110,7 +110,7 @@ func (k *checker) checkTxns() {
 		tally.past = x.tallies[namespace].past
 		tallies[namespace] = tally
 		k.equal(uint64(len(places)), min(tally.past, 10_000), "%s: places of transactions that are over", namespace)
-		for _, place := range places { // an id that was used again has two
+		for _, place := range places { // a reused transaction ID has two slots
 			if id := (hawser.TxnID{Namespace: namespace, ID: string(place[8:])}); x.past[id].DecidedRev == binary.BigEndian.Uint64(place) {
 				k.equal(x.past[id].State, hawser.TxnCommitted, "%s: state", id)
 				delete(x.past, id)
@@ -175,7 +175,7 @@ func (k *checker) checkTxn(t *table.TxnRecord) {
 	delete(x.due, due)
 }
 
-// checkMade checks that the version created for a participant is the one that it voted for.
+// checkMade checks that the version created for a participant matches the participant's vote.
 func (k *checker) checkMade(t *table.TxnRecord, i int) {
 	k.t.Helper()
 	p, number := &t.Participants[i], t.Versions[i]
@@ -187,8 +187,8 @@ func (k *checker) checkMade(t *table.TxnRecord, i int) {
 	}
 }
 
-// checkStaged checks that an agent's staged vote is a yes in the first transaction of its queue,
-// and is based on its head.
+// checkStaged checks that an agent's staged vote is a yes vote in the first transaction of the
+// agent's queue, and is based on the agent's head.
 func (k *checker) checkStaged(id hawser.AgentID, s *table.StagedVote) {
 	k.t.Helper()
 	t, a := k.txn.first[id], k.agents[id]

@@ -136,10 +136,10 @@ func (t *Continue) Apply(tx *table.Tx) (table.Result, error) {
 	return c.Result(), nil
 }
 
-// Succeed assigns the state to a new cluster that replaces the old one, so that clients switch as
-// they do after [Continue]. All data is kept, but anything bound to a generation, such as a claim,
-// ends. Succeed writes directly, without a log entry, and is only for a copy of the state on which
-// Raft is not running.
+// Succeed assigns the state to a new cluster that replaces the old cluster, so that clients switch
+// as they do after [Continue]. All data is kept, but anything bound to a generation, such as a
+// claim, ends. Succeed writes directly, without a log entry. Call it only on a copy of the state on
+// which Raft is not running.
 func (m *Machine) Succeed(cluster [16]byte, generation uint64) error {
 	m.applying.Lock()
 	defer m.applying.Unlock()

@@ -13,8 +13,8 @@ import (
 	"github.com/hawserdb/hawser/fsm/table"
 )
 
-// Only a cluster restored from an archive can replace another cluster. It can replace at most one,
-// and the setting is stored.
+// Only a cluster restored from an archive can replace another cluster. It can replace at most one
+// cluster, and the ID of the replaced cluster is stored.
 func TestContinue(t *testing.T) {
 	g := newGenerator(t, rand.New(rand.NewPCG(1, 2)))
 	g.run(0, 50)
@@ -40,7 +40,7 @@ func TestContinue(t *testing.T) {
 		continued(7, nil)
 	}
 	continued(8, hawser.ErrRefused)
-	continued(9, nil) // itself
+	continued(9, nil) // a cluster cannot replace itself
 	if info := i.m.Info(); info.Continues != ([16]byte{7}) || info.Revision != before.Revision || info.Generation != before.Generation {
 		t.Errorf("%+v after %+v", info, before)
 	}

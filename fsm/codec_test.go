@@ -200,7 +200,8 @@ func TestBatch_RoundTrip(t *testing.T) {
 	}
 }
 
-// States and log entries from unreleased builds are reported as such.
+// The error for a state or log entry from an unreleased build names the unreleased format as the
+// cause.
 func TestFormats_OfEarlierBuilds(t *testing.T) {
 	stateErr := checkFormat([]byte{1, 1, 0}, MaxLevel)
 	eventless := checkFormat([]byte{2, 1, 0}, MaxLevel)

@@ -21,7 +21,7 @@ import (
 	"github.com/hawserdb/hawser/internal/testutil"
 )
 
-// machine applies several commands per entry.
+// machine is a test helper that applies several commands in each log entry.
 type machine struct {
 	t     *testing.T
 	m     *fsm.Machine
@@ -123,8 +123,8 @@ func (m *machine) serve(name hawser.Resource, from, to int) (allocations uint64)
 	return after.Mallocs - before.Mallocs
 }
 
-// A lease with many holdings ends immediately, which invalidates all its fences. The holdings are
-// then released in batches of at most 1,000 events.
+// A lease that holds many resources ends immediately, which invalidates all its fences. The
+// resources are then released in batches of at most 1,000 events.
 func TestEndLease_InPieces(t *testing.T) {
 	const held = 1000
 	m := newMachine(t)

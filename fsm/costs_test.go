@@ -69,7 +69,7 @@ func TestCosts(t *testing.T) {
 	testutil.CheckCosts(t, "testdata/costs.txt", now)
 }
 
-// stored returns all that the machine has stored.
+// stored returns all keys and values in the machine's store.
 func stored(t *testing.T, m *fsm.Machine) map[string]string {
 	t.Helper()
 	v, err := m.View()
@@ -90,7 +90,8 @@ func stored(t *testing.T, m *fsm.Machine) map[string]string {
 	return all
 }
 
-// difference counts the keys that were set or removed, and the bytes that this takes.
+// difference returns the number of keys that were set or removed between two states, and the size
+// of those changes in bytes.
 func difference(before, after map[string]string) (keys, size int) {
 	for key, value := range after {
 		if old, ok := before[key]; !ok || old != value {

@@ -19,10 +19,10 @@ import (
 	"github.com/hawserdb/hawser/fsm/twophase"
 )
 
-// Claim: rolling back the largest cut, with an owner for each agent, emits at most 1,000 events,
-// including those of aborted transactions. With one more participant the rollback is rejected and
-// has no effect. Method: 250 claimed agents, and undecided transactions of 64 agents each, then one
-// more.
+// Claim: a rollback to the largest possible cut emits at most 1,000 events, even if every agent has
+// an owner and transactions must be aborted. With one more transaction participant, the rollback is
+// rejected and has no effect. Method: claim 250 agents, begin transactions of up to 64 agents until
+// the limit is reached, and then add one participant.
 func TestRollbackCut_EventsAreBounded(t *testing.T) {
 	m := open(t, "state", smallEngine(vfs.NewMem()))
 	index := uint64(0)
@@ -55,7 +55,8 @@ func TestRollbackCut_EventsAreBounded(t *testing.T) {
 		}
 		apply(b)
 	}
-	// 1,000 minus the rollback's own event and two per agent leaves 499, which is 7*64 + 51.
+	// Of the 1,000 events, the rollback takes one and each agent takes two. That leaves 499 for
+	// transaction participants, which is 7*64 + 51.
 	for i := range 7 {
 		begin(fmt.Sprint("t", i), 64)
 	}

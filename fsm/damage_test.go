@@ -59,7 +59,7 @@ func damageAll(t *testing.T, fs vfs.FS, dir string) {
 	}
 }
 
-// damages are the ways to damage a file.
+// damages returns functions that each corrupt a file's bytes in a different way.
 func damages(rng *rand.Rand) map[string]func([]byte) []byte {
 	flip := func(b []byte) []byte {
 		if len(b) > 0 {

@@ -83,9 +83,9 @@ type Marks struct {
 	Applied, Checked Mark
 }
 
-// CheckDigest carries the leader's replica digest at the entry of an earlier CheckDigest. The
-// machine only records its own digest at this entry, for the next check. Package cluster/digest
-// compares the digests.
+// CheckDigest is a command that lets replicas compare their digests. It carries the digest that the
+// leader had after an earlier CheckDigest entry. The machine only records its own digest at this
+// entry, for the next check. Package cluster/digest does the comparison.
 type CheckDigest struct {
 	Mark Mark
 }

@@ -99,9 +99,10 @@ func alterValues(t *testing.T, dir string, from, to []byte) {
 	}
 }
 
-// A fixed level 1 log always has the same digest, because two versions that write different data
-// for the same entry stop each other (ADR 0019). If this test fails, and neither the log generator
-// nor the compression library has changed, the change needs a feature level.
+// A fixed level 1 log must always produce the same digest. If two versions of Hawser wrote
+// different data for the same entry, the digest check would stop replicas (ADR 0019). If this test
+// fails, and neither the log generator nor the compression library has changed, your change needs a
+// feature level.
 func TestCheckDigest_SameEntriesSameWrites(t *testing.T) {
 	rng := rand.New(rand.NewPCG(1, 1))
 	r := newReplica(t, rng, newGenerator(t, rng).log(400), nil)

@@ -28,10 +28,11 @@ import (
 // they diverge, and the effects that each version reflects.
 type effectModel struct {
 	agents map[hawser.AgentID]*effectAgent
-	// heads are the newest numbers of agents that were deleted.
+	// heads holds the highest version number of each deleted agent.
 	heads map[hawser.AgentID]uint64
 	level uint32
-	// first is the number of the first of the twelve effects that steps choose from.
+	// Each step chooses among twelve consecutively numbered effects. first is the lowest of those
+	// numbers.
 	first int
 }
 
@@ -41,7 +42,7 @@ type effectAgent struct {
 	// versions holds the effects that each version reflects, or nil for a number that is not a
 	// version.
 	versions map[uint64]map[string]bool
-	pending  map[string]bool // ended on their own since the newest version
+	pending  map[string]bool // effects that finished without a save since the newest version
 	head     uint64
 }
 
@@ -50,7 +51,7 @@ type modelEffect struct {
 	result string
 	nonce  hawser.Nonce
 	key    string
-	gone   bool // the journal has dropped its result
+	gone   bool // the journal has dropped the effect's result
 }
 
 func (a *effectAgent) write(id string, e modelEffect) {
@@ -71,7 +72,7 @@ func TestEffects_Model(t *testing.T) {
 	all := []string{"begun", "known", "retried", "finished", "saved", "committed", "aborted", "rollback", "fork", "delete", "mismatch"}
 	t.Run("four agents", func(t *testing.T) { testEffectModel(t, table.Level1, names, all...) })
 	t.Run("four agents at level 3", func(t *testing.T) { testEffectModel(t, table.Level3, names, append(all, "in pieces")...) })
-	// More rollbacks of one agent than a journal records individually.
+	// This case rolls one agent back more often than a journal can record individually.
 	t.Run("one agent", func(t *testing.T) { testEffectModel(t, table.Level3, names[:1], "begun", "rollback") })
 }
 
@@ -153,7 +154,7 @@ func (x *effectModel) step(
 	a := x.agents[id]
 	q := history.Request{Nonce: nonce(fmt.Sprint("r", n))}
 	if a == nil && len(x.agents) > 0 && rng.IntN(20) > 0 {
-		return // rather a fork
+		return // prefer creating new agents by forking
 	}
 	if a == nil {
 		a = &effectAgent{effects: map[string]*modelEffect{}, mine: map[string]bool{}, versions: map[uint64]map[string]bool{}, pending: map[string]bool{}}
@@ -262,8 +263,8 @@ func (x *effectModel) step(
 	}
 }
 
-// transact makes the agent vote for a state, finishes effects before the decision, which that state
-// cannot reflect, and then commits or aborts.
+// transact makes the agent vote for a state, finishes some effects, and then commits or aborts the
+// transaction. The state was staged before the effects finished, so it cannot reflect them.
 func (a *effectAgent) transact(
 	t *testing.T, rng *rand.Rand, n, first int, id hawser.AgentID, apply func(fsm.Command) table.Result, counts map[string]int,
 ) {
@@ -322,8 +323,8 @@ func (a *effectAgent) ends(t *testing.T, got error, end effect.EffectEnd, counts
 	}
 }
 
-// next records a version that reflects the given effects and those that finished on their own
-// before it.
+// next records a new version in the model. The version reflects the given effects, and the effects
+// that finished without a save since the previous version.
 func (a *effectAgent) next(number uint64, reflects map[string]bool) {
 	all := maps.Clone(reflects)
 	maps.Copy(all, a.pending)
@@ -353,7 +354,7 @@ func (x *effectModel) compare(t *testing.T, m *fsm.Machine) {
 		}
 		for number, reflects := range a.versions {
 			if x.first > 0 && number%8 != 0 && number != a.head {
-				continue // in a long life each list is long
+				continue // check only some versions, because long runs have long lists of effects
 			}
 			told := map[string]hawser.Effect{}
 			err := v.Journals().EffectsAt(id, number, func(e hawser.Effect) error {
@@ -383,9 +384,10 @@ func (x *effectModel) compare(t *testing.T, m *fsm.Machine) {
 
 func cmpText(a, b string) int { return slices.Compare([]byte(a), []byte(b)) }
 
-// Below level 3, a journal is bounded (G10) by the number of effects and by result bytes, where an
-// open effect reserves its share. The depth of forks that begin effects is also bounded. Each limit
-// has its own error, and begun effects can still finish.
+// Below level 3, a journal is bounded (G10) by the number of effects and by the total size of their
+// results. An open effect reserves space for its result. The nesting depth of forks that begin
+// effects is also bounded. Each limit has its own error, and effects that have begun can still
+// finish.
 func TestEffects_Bounds(t *testing.T) {
 	m := open(t, "state", smallEngine(vfs.NewMem()))
 	index := uint64(0)

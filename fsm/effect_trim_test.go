@@ -55,7 +55,7 @@ func TestEffects_ModelWithTrimming(t *testing.T) {
 		r.fill(id, hawser.MaxEffects, 0)
 		r.save(id)
 		r.fill(id, 400, 0)
-		r.follow() // every version is there
+		r.follow() // no version has been removed yet
 		r.retain(id, age%2 == 0)
 		r.fill(id, 400*(age+1), 0)
 		r.follow()
@@ -84,7 +84,7 @@ func beginOf(id hawser.AgentID, call string) *effect.BeginEffect {
 	return &effect.BeginEffect{Agent: id, ID: call, Nonce: hawser.NewNonce(), Policy: hawser.OnUnknownRetry}
 }
 
-// save saves a version. It makes the agent if there is none.
+// save saves a version, and creates the agent if it does not exist.
 func (r *effectRun) save(id hawser.AgentID) {
 	a := r.agents[id]
 	if a == nil {
@@ -95,7 +95,7 @@ func (r *effectRun) save(id hawser.AgentID) {
 	delete(a.versions, 0)
 }
 
-// pay runs an effect that the model follows.
+// pay runs an effect and tracks it in the model.
 func (r *effectRun) pay(id hawser.AgentID, call string) {
 	res := r.must(beginOf(id, call), &effect.FinishEffect{Agent: id, End: effect.EffectEnd{ID: call, Result: []byte("paid")}})
 	r.agents[id].write(call, modelEffect{state: hawser.EffectDone, result: "paid", key: res[0].Effect.Key})
@@ -141,14 +141,15 @@ func (r *effectRun) view() *fsm.View {
 	return v
 }
 
-// show returns an effect as the journal has it.
+// show reads an effect from the agent's journal.
 func (r *effectRun) show(id hawser.AgentID, call string) (hawser.Effect, error) {
 	v := r.view()
 	defer v.Close()
 	return v.Journals().Effect(id, call)
 }
 
-// follow records what the journals have forgotten or dropped, and fails if that was not allowed.
+// follow updates the model with the effects that the journals have forgotten and the results that
+// they have dropped. It fails the test if a journal had to keep any of them.
 func (r *effectRun) follow() {
 	r.t.Helper()
 	for id, a := range r.agents {
@@ -159,7 +160,7 @@ func (r *effectRun) follow() {
 				r.forget(id, call)
 			case err != nil || got.State != e.state:
 				r.t.Fatalf("%s %s is %v (%v), want %v", id, call, got.State, err, e.state)
-			case !got.Inherited && !a.mine[call]: // a save has named it, and the fork has a result of its own
+			case !got.Inherited && !a.mine[call]: // a save carried the inherited effect, so the fork now has its own copy of the result
 				own := *e
 				own.gone = got.ResultGone
 				a.write(call, own)
@@ -192,7 +193,7 @@ func (r *effectRun) forget(id hawser.AgentID, call string) {
 	r.counts["forgotten"]++
 }
 
-// journal counts the effects of an agent, and sums up their results.
+// journal returns the number of an agent's effects and the total size of their results.
 func (r *effectRun) journal(id hawser.AgentID) (count int, bytes int64) {
 	v := r.view()
 	defer v.Close()
@@ -210,8 +211,9 @@ func (r *effectRun) journal(id hawser.AgentID) (count int, bytes int64) {
 	}
 }
 
-// A journal that was full before the upgrade, by count, by result bytes or by open effects, accepts
-// effects after it. It keeps the results that the next step may need, and otherwise 16 MiB.
+// A journal that was full before the upgrade accepts new effects after the upgrade, whether it was
+// full by count, by result bytes or by open effects. The journal keeps the results that the agent's
+// next step may need, and otherwise 16 MiB of results.
 func TestEffects_FullJournalContinuesAfterUpgrade(t *testing.T) {
 	testutil.Medium(t)
 	r := newEffectRun(t, table.Level2, openFullSize(t))
@@ -249,8 +251,9 @@ func TestEffects_FullJournalContinuesAfterUpgrade(t *testing.T) {
 	fsm.CheckStore(t, r.m)
 }
 
-// A journal grows while an old version or a fork can reach its effects, and then shrinks to 10,000.
-// Rolled-back effects are kept, a restore lists at most 10,000, and a quota counts the rest.
+// A journal grows while an old version or a fork can reach its effects, and then shrinks to 10,000
+// effects. Rolled-back effects are kept. A restore lists at most 10,000 effects, and the excess
+// counts toward the namespace's quota.
 func TestEffects_RememberedWhileReachable(t *testing.T) {
 	testutil.Medium(t)
 	r := newEffectRun(t, table.Level3, openFullSize(t))

@@ -66,8 +66,8 @@ func TestErase_LeavesNothing(t *testing.T) {
 	}
 }
 
-// No version gets a delta that clients and archives reject, however much the neighbors of a removed
-// version differ.
+// Erasing a version never produces a delta so long that clients and archives would reject it,
+// however much the neighboring versions differ.
 func TestErase_LongDelta(t *testing.T) {
 	testutil.Medium(t)
 	id := hawser.AgentID{Namespace: "default", Name: "a"}

@@ -14,9 +14,9 @@ import (
 // maxEvents caps the limit of [View.Events].
 const maxEvents = 10_000
 
-// Events returns the events after a revision, oldest first. It stops after the revision that
-// reaches limit, which is capped at 10,000, so it never splits a revision. Fewer than limit events
-// means that there are no more. Trimmed events are omitted; see [View.EventBounds].
+// Events returns the events after a revision, oldest first. It returns whole revisions, and stops
+// once it has at least limit events. limit is capped at 10,000. A result with fewer than limit
+// events means that there are no more. Trimmed events are omitted; see [View.EventBounds].
 func (v *View) Events(after hawser.Revision, limit int) ([]hawser.Event, error) {
 	limit = min(max(limit, 1), maxEvents)
 	events := make([]hawser.Event, 0, min(limit, int(v.State.Events)))
@@ -73,8 +73,8 @@ func (t *TrimEvents) Apply(tx *table.Tx) (table.Result, error) {
 	return res, nil
 }
 
-// loggedBelow returns the oldest revisions that have events and are less than before, up to
-// maxTrim. It includes revisions of the current batch.
+// loggedBelow returns up to maxTrim of the oldest revisions that have events and are less than the
+// argument before. It includes revisions of the current batch.
 func loggedBelow(tx *table.Tx, before uint64) ([]table.Logged, error) {
 	var revisions []table.Logged
 	err := table.ScanEvents(tx.Source, tx.State.Trimmed, func(l table.Logged, _ []hawser.Event) bool {
@@ -92,9 +92,9 @@ func loggedBelow(tx *table.Tx, before uint64) ([]table.Logged, error) {
 	return revisions, err
 }
 
-// EventsToTrim returns the Before value for a [TrimEvents] that retains at most keep events and
-// none older than before. The value is limited to what one command can remove. It is 0 if there is
-// nothing to remove.
+// EventsToTrim returns the value for [TrimEvents].Before that retains at most keep events, and no
+// event older than the given time. The value is limited to the revisions that one command can
+// remove. It is 0 if there is nothing to remove.
 func (v *View) EventsToTrim(keep uint64, before time.Time) (hawser.Revision, error) {
 	var trim uint64
 	left, revisions := v.State.Events, 0

@@ -19,7 +19,7 @@ import (
 	"github.com/hawserdb/hawser/internal/testutil"
 )
 
-// smallEngine flushes often.
+// smallEngine returns options that make the engine flush often.
 func smallEngine(fs vfs.FS) fsm.Options {
 	return fsm.Options{FS: fs, MemTableBytes: 64 << 10, CacheBytes: 1 << 20}
 }
@@ -143,8 +143,8 @@ func checkDisk(t *testing.T, disk vfs.FS, digests map[uint64]digests, durable ui
 	}
 }
 
-// Whichever write of a swap is the last, and whatever unsynced data survives, the machine opens
-// with either the old or the new state. It has the new state if Swap returned nil.
+// The disk may fail at any write of a swap, and any unsynced data may survive. The machine must
+// then open with either the old or the new state. It must have the new state if Swap returned nil.
 func TestMachine_SwapIsAtomic(t *testing.T) {
 	seed := testutil.Seed(t)
 	rng := rand.New(rand.NewPCG(seed, 0))
@@ -214,8 +214,8 @@ func indexOn(t *testing.T, disk vfs.FS) uint64 {
 	return index
 }
 
-// A swap to an earlier index, another cluster, damaged files or a state that is too new changes
-// nothing, does not stop the machine, and leaves no files behind.
+// Swap rejects a state that has an earlier index, belongs to another cluster, is damaged or is too
+// new. The rejected swap changes nothing, does not stop the machine, and leaves no files behind.
 func TestMachine_SwapRefuses(t *testing.T) {
 	build := func(t *testing.T, cluster byte, level uint32, n int) (*vfs.MemFS, fsm.Meta) {
 		t.Helper()

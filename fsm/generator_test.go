@@ -65,7 +65,7 @@ type generator struct {
 	// states holds every state that a command tried to save.
 	states map[hawser.Hash][]byte
 	sent   []fsm.Command
-	// newer enables commands of level 2. raised is set once the first of them is generated.
+	// newer enables commands of level 2. raised is set once the first such command is generated.
 	newer, raised bool
 	// marks counts the states that came with votes.
 	marks int
@@ -184,7 +184,7 @@ func (g *generator) fresh() []fsm.Command {
 	return g.save(id, a, q, expect, "")
 }
 
-// number returns a number below the head that usually exists.
+// number returns a version number below the head. The version usually exists.
 func (g *generator) number(a *modelAgent) uint64 {
 	if a.head() == 0 {
 		return 0
@@ -208,7 +208,8 @@ func (g *generator) prune(id hawser.AgentID, a *modelAgent) *history.Prune {
 	return p
 }
 
-// remove first raises the feature level to 2, and later to the newest.
+// remove generates a command that removes versions. The first call also raises the feature level to
+// 2, and later calls sometimes raise it to the newest level.
 func (g *generator) remove(id hawser.AgentID, a *modelAgent) []fsm.Command {
 	r := &history.Remove{Agent: id}
 	for n := 1 + g.number(a); len(r.Numbers) < 1+g.rng.IntN(3); n += 1 + g.rng.Uint64N(3) {
@@ -279,7 +280,7 @@ func (g *generator) replace(id hawser.AgentID, a *modelAgent) []fsm.Command {
 		return []fsm.Command{&history.Replace{Segment: g.rng.Uint64N(9), Stamp: 1 << 40, Content: record.EncodeKeyframe(nil)}}
 	}
 	at := path.Places[len(path.Places)-1]
-	info, _, err := v.Segment(at.Segment) // a lone keyframe has none
+	info, _, err := v.Segment(at.Segment) // a lone keyframe has no segment record
 	if err != nil {
 		g.t.Fatal(err)
 	}
@@ -311,8 +312,8 @@ func (g *generator) expire() *history.ExpireUploads {
 	return e
 }
 
-// stage sets dst to content, usually inline. Otherwise it returns the commands that upload the
-// parts, usually all of them.
+// stage sets dst to content. Usually the content is inline and stage returns no commands. Otherwise
+// stage returns the commands that upload the parts, and occasionally omits some.
 func (g *generator) stage(dst *record.Content, content record.Content) []fsm.Command {
 	*dst = content
 	if g.rng.IntN(8) > 0 && len(content.Data) <= record.MaxInline || len(content.Data) == 0 {
@@ -331,7 +332,7 @@ func (g *generator) stage(dst *record.Content, content record.Content) []fsm.Com
 	return parts
 }
 
-// save makes a save of a state that has a mark in it.
+// save generates the commands that save a state containing the text mark.
 func (g *generator) save(id hawser.AgentID, a *modelAgent, q history.Request, expect *uint64, mark string) []fsm.Command {
 	var base *modelNumber
 	if a.head() > 0 {

@@ -115,7 +115,7 @@ func (g *generator) voteTxn(t *modelTxn, id hawser.AgentID, generation uint64) [
 	return commands
 }
 
-// marked returns a state with a mark in it.
+// marked returns a copy of state that contains the text mark.
 func marked(state []byte, mark string) []byte {
 	if mark == "" {
 		return state

@@ -20,10 +20,10 @@ import (
 	"github.com/hawserdb/hawser/snapshot"
 )
 
-// An archive with dropped, repeated, swapped or changed items is either rejected, and leaves
-// nothing after an abort, or restored with consistent counters and an identical export. The machine
-// never panics or stops, and never returns a wrong state without an error. A dry run accepts and
-// rejects the same archives.
+// FuzzImport imports archives with dropped, repeated, swapped or changed items. A rejected archive
+// must leave no data behind after an abort. An accepted archive must be restored with consistent
+// counters and an identical export. The machine never panics or stops, and never returns a wrong
+// state without an error. A dry run accepts and rejects the same archives.
 func FuzzImport(f *testing.F) {
 	var items [][]byte
 	for word := range strings.FieldsSeq(`p::5 p:crew:3 f:default:40
@@ -142,8 +142,9 @@ func materialiseAll(t *testing.T, m *fsm.Machine, items [][]byte) {
 	}
 }
 
-// Claim: as for FuzzImport. Method: random edits of random histories, and two regression cases: a
-// segment that appears twice for one agent, and an item of an unknown type.
+// Claim: a corrupted archive is either rejected cleanly or restored consistently, as in FuzzImport.
+// Method: random edits of random histories, and two regression cases: a segment that appears twice
+// for one agent, and an item of an unknown type.
 func TestImport_Mangled(t *testing.T) {
 	for _, seed := range []uint64{testutil.Seed(t), 18323725650863098409, 14685386920476969023} {
 		testMangled(t, seed)
@@ -174,9 +175,9 @@ func testMangled(t *testing.T, seed uint64) {
 	}
 }
 
-// Work items changed as in FuzzImport are either rejected, and leave nothing after an abort, or
-// restored with consistent counters. The machine never panics or stops, even when the agents are
-// deleted afterwards.
+// FuzzImportWork corrupts work items as FuzzImport corrupts the items of agents. Rejected items
+// must leave no data behind after an abort, and accepted items must be restored with consistent
+// counters. The machine never panics or stops, even when the agents are deleted afterwards.
 func FuzzImportWork(f *testing.F) {
 	f.Add([]byte{})
 	f.Add([]byte{3, 3, 5, 1})

@@ -19,7 +19,7 @@ import (
 	"github.com/hawserdb/hawser/snapshot"
 )
 
-// parseImportCommand reads one command of a script, nil if it is another:
+// parseImportCommand parses one of these script commands, and returns nil for any other command:
 //
 //	import ARCHIVE [generation=N] [revision=N] · items ARCHIVE seq=N ITEM...
 //	end ARCHIVE [agents=N] [versions=N] · abort [ARCHIVE]
@@ -127,7 +127,7 @@ func parseContentItem(segment, position uint64, data []byte, options map[string]
 	return c
 }
 
-// askImport answers: export [NAMESPACE] · progress
+// askImport runs the script queries "export [NAMESPACE]" and "progress".
 func askImport(d *datadriven.TestData, v *fsm.View) string {
 	switch d.Cmd {
 	case "export":

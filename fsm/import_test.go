@@ -24,7 +24,7 @@ import (
 	"github.com/hawserdb/hawser/snapshot"
 )
 
-// archived returns what a machine exports, encoded.
+// archived returns the encoded items of a machine's export.
 func archived(t *testing.T, m *fsm.Machine, namespace, prefix string) (items [][]byte) {
 	t.Helper()
 	v, err := m.View()
@@ -167,7 +167,7 @@ func TestImport_MatchesExport(t *testing.T) {
 		}
 		g.model.coordination = modelCoordination{term: info.LeaderTerm} // archives hold no coordination state
 		clear(g.model.txns)
-		g.model.cuts = nil // nor of cuts
+		g.model.cuts = nil // archives of agents hold no cuts
 		for _, a := range g.model.agents {
 			for _, n := range a.numbers {
 				n.txn = ""
@@ -175,7 +175,7 @@ func TestImport_MatchesExport(t *testing.T) {
 		}
 		for _, a := range g.model.agents {
 			a.trash = nil      // archives have no deleted agents
-			if a.head() == 0 { // only ever claimed
+			if a.head() == 0 { // the agent was claimed but never saved
 				a.epoch = 0
 			}
 			a.fenced = a.epoch > 0
@@ -226,7 +226,7 @@ func TestImport_DeduplicatesRetries(t *testing.T) {
 	}
 }
 
-// newest returns when the newest version was made.
+// newest returns the creation time of the newest version in items.
 func newest(items [][]byte) (at time.Time) {
 	for _, encoded := range items {
 		if item, _ := snapshot.ParseItem(encoded); item != nil {
@@ -275,8 +275,8 @@ func (g *generator) policies() {
 	}
 }
 
-// The export of a prefix holds the agents under it, omits contents that other agents saved after
-// the shared ones, and can be restored alone.
+// The export of a prefix contains the agents under the prefix, and can be restored on its own. It
+// omits contents that other agents appended to a shared segment.
 func TestExport_Prefix(t *testing.T) {
 	i := newImporter(t, 1e18)
 	state := strings.Repeat("a long state that is worth a delta; ", 40)
@@ -368,7 +368,7 @@ func TestExport_SharedSegments(t *testing.T) {
 	}
 }
 
-// An export ends with the error of its reader or of its context.
+// An export stops with an error if its yield function fails or its context ends.
 func TestExport_Stops(t *testing.T) {
 	i := newImporter(t, 1e18)
 	for _, name := range []string{"a", "b", "c"} {

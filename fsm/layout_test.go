@@ -28,8 +28,8 @@ func firstSaves(from, to int) (saves []fsm.Command) {
 	return saves
 }
 
-// At level 3 a save writes three keys, an entry writes one key for its events unless there are
-// many, and an Apply call writes one key for the machine.
+// At level 3, a save writes three keys. An entry writes one key for its events, unless it has many
+// events. An Apply call writes one key for the machine's own record.
 func TestLayout_Keys(t *testing.T) {
 	i := newImporter(t, 1)
 	i.must(&fsm.RaiseLevel{Level: table.Level3})
@@ -158,8 +158,8 @@ func TestLayout_DamagedLoneKeyframe(t *testing.T) {
 	}
 }
 
-// A level 3 state that still has two separate machine records opens and keeps working, and a level
-// 2 binary rejects the combined record because of its level.
+// A level 3 store that still has the machine's progress and state in two separate records opens and
+// keeps working. A level 2 binary rejects the combined record because of its level.
 func TestLayout_RecordOfTheMachine(t *testing.T) {
 	fs := vfs.NewMem()
 	s := newSaver(t, open(t, "state", smallEngine(fs)))

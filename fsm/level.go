@@ -35,9 +35,9 @@ func LevelOf(c Command) uint32 {
 	return level
 }
 
-// CheckLevel returns an error if c needs a higher level than have, the cluster's level, because a
-// member that does not support c would stop. The level never decreases, so a command that passes
-// may be proposed at any later time.
+// CheckLevel returns an error if c needs a higher feature level than have, which is the cluster's
+// level. Proposing such a command would stop any member that does not support it. The level never
+// decreases, so a command that passes the check may be proposed at any later time.
 func CheckLevel(c Command, have uint32) error {
 	need := LevelOf(c)
 	if have >= need {

@@ -37,7 +37,8 @@ func (p *extendedPin) Fields(f *table.Fields) {
 	}
 }
 
-// Parts go to blob files only at level 3, which no older program opens.
+// Parts are stored in blob files only from level 3 on, because older binaries never open a store of
+// that level.
 func TestMachine_SeparatesPartsAtLevel3(t *testing.T) {
 	data := make([]byte, record.PartSize)
 	for level, want := range map[uint32]int{table.Level2: 0, table.Level3: 1} {

@@ -26,8 +26,8 @@ type Options struct {
 	// CacheBytes and MemTableBytes size the engine. Zero selects the engine's default.
 	CacheBytes, MemTableBytes int64
 	// AgentBytes is the size of the cache of agent records, in addition to the engine's cache. Zero
-	// means 128 MiB. The cache of other rows that a save reads starts at half of that size, and
-	// grows to twice that size with many agents.
+	// means 128 MiB. A second cache holds the other rows that a save reads. It starts at half of
+	// AgentBytes, and grows to twice AgentBytes if there are many agents.
 	AgentBytes int
 	// Halt, if not nil, is called when the engine fails between calls. Later calls also return the
 	// error.
@@ -45,7 +45,7 @@ type Machine struct {
 	opts Options
 	home *engine.StoreDir
 
-	// applying serialises Apply, Swap and Close; it guards recent and home.
+	// applying serialises Apply, Swap and Close. It guards cache and home.
 	applying sync.Mutex
 	cache    *table.RowCache
 
@@ -150,8 +150,9 @@ func (m *Machine) Flush() error {
 	return s.db.Flush()
 }
 
-// Preload is skipped below minPreload agents, which fit in the engine's cache. Reading preloadStep
-// records takes about a millisecond.
+// minPreload is the number of agents below which Preload does nothing, because the agents fit in
+// the engine's cache. preloadStep is the number of records that one call reads, which takes about a
+// millisecond.
 const minPreload, preloadStep = 10_000, 1000
 
 // Preload reads some agents into memory, and reports whether more remain. Without it, the first
@@ -279,7 +280,7 @@ func (m *Machine) release(s *store) error {
 		return nil
 	}
 	if err := m.home.Remove(dir); err != nil {
-		// The next start removes it.
+		// The leftover store is removed when the node next starts.
 		m.opts.Logger.Warn("cannot remove a replaced store", "dir", dir, "error", err)
 	}
 	return nil

@@ -24,8 +24,8 @@ import (
 	"github.com/hawserdb/hawser/internal/halt"
 )
 
-// Waiters wake when their index is applied and not before, in any order of
-// waiting; a context ends a wait; Close ends all.
+// A call of Wait returns when its index is applied and not earlier, in whatever order the calls
+// began. Canceling a context ends one call, and Close ends all calls.
 func TestMachine_Wait(t *testing.T) {
 	m, err := fsm.Open("state", smallEngine(vfs.NewMem()))
 	if err != nil {
@@ -162,7 +162,7 @@ func TestMachine_StopsAtUnknownEntry(t *testing.T) {
 	later := command(2, 1, &fsm.RaiseLevel{Level: 1})
 	later.Data[27]++ // the level of the command
 	unknown := command(2, 1, &fsm.RaiseLevel{Level: 1})
-	unknown.Data[26] = 99 // its kind
+	unknown.Data[26] = 99 // the kind of the command
 	format := command(2, 1)
 	format.Data[0] = 99
 	earlier := command(2, 1)
@@ -229,9 +229,8 @@ func TestMachine_RefusesInvalidCommands(t *testing.T) {
 	}
 }
 
-// Deleting an agent with many versions frees all that it occupied once it is
-// reclaimed: only the counters and the newest 64 records stay, and no event is
-// left once they are trimmed.
+// Reclaiming a deleted agent with many versions frees its storage. Only the counters and the newest
+// 64 records remain, and trimming removes all of the agent's events.
 func TestMachine_ReclaimFreesEverything(t *testing.T) {
 	m := open(t, "state", smallEngine(vfs.NewMem()))
 	index := uint64(0)

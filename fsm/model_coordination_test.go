@@ -95,7 +95,7 @@ func (m *model) force(id hawser.AgentID, forced bool) {
 // coordinate applies a command to the model and returns the expected code.
 func (m *model) coordinate(c fsm.Command, res table.Result) hawser.Code {
 	m.t.Helper()
-	m.resource(claimOf(agentID("a"))) // makes the maps
+	m.resource(claimOf(agentID("a"))) // initializes the model's maps
 	leases := m.coordination.leases
 	switch c := c.(type) {
 	case *claim.OpenLease:
@@ -190,7 +190,8 @@ func (m *model) leaveAll(c *claim.EndLease) {
 	}
 }
 
-// leave takes a lease off a resource, and serves the others.
+// leave removes a lease from the holders or the queue of a resource, and grants a freed resource to
+// the next waiters.
 func (m *model) leave(name hawser.Resource, lease hawser.LeaseID, ranking []hawser.LeaseID) bool {
 	r := m.resource(name)
 	if i := slices.IndexFunc(r.queue, func(w modelWaiter) bool { return w.lease == lease }); i >= 0 {
@@ -401,7 +402,7 @@ func (g *generator) fence(id hawser.AgentID) uint64 {
 
 func (g *generator) lease() hawser.LeaseID { return hawser.LeaseID{1 + byte(g.rng.IntN(8))} }
 
-// coordinate makes commands of instances that come and go.
+// coordinate generates a random command about leases, claims or locks.
 func (g *generator) coordinate() fsm.Command {
 	name, id := claimOf(g.name()), g.lease()
 	if g.rng.IntN(3) == 0 {

@@ -57,7 +57,7 @@ func (g *generator) several() fsm.Command {
 	return q
 }
 
-// saveAll saves up to three agents at once, whole.
+// saveAll generates a SaveAll of up to three agents, each with its content inline.
 func (g *generator) saveAll() fsm.Command {
 	all := &history.SaveAll{}
 	for _, name := range []string{"a", "b", "crew/x"}[g.rng.IntN(2):] {
@@ -245,7 +245,7 @@ func (m *model) saveAll(c *history.SaveAll, res table.Result, states map[hawser.
 		return hawser.CodeRequestMismatch, false
 	case code != hawser.CodeOK || got == hawser.CodeKeyframeNeeded:
 		if code == hawser.CodeOK {
-			code = got // no model of chains
+			code = got // the model does not track delta chains
 		}
 		return code, false
 	}

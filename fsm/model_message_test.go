@@ -258,8 +258,8 @@ func messageSave(rng *rand.Rand, model *messageModel, name string, names []strin
 	return c
 }
 
-// An agent that has voted in a transaction receives messages but cannot consume them, and neither
-// can a vote. The messages of one save count against the inbox limit together.
+// An agent that has voted in a transaction receives messages but cannot consume them. A vote cannot
+// consume messages either. The messages of one save count against the inbox limit together.
 func TestMessages_DuringTransaction(t *testing.T) {
 	testutil.Long(t)
 	m := open(t, "state", smallEngine(vfs.NewMem()))
@@ -296,9 +296,9 @@ func TestMessages_DuringTransaction(t *testing.T) {
 	save.Request.Seen = 2
 	apply(save, hawser.CodeOK)
 
-	// Nearly full: a save that sends more than fits sends nothing.
+	// The inbox is nearly full. A save that sends more messages than fit must send none.
 	sequence := uint64(2)
-	for range 10_000 - 2 { // one was consumed, one is there
+	for range 10_000 - 2 { // one message was consumed, and one is still in the inbox
 		sequence++
 		apply(&inbox.SendMessage{Agent: agentID("a"), ID: hawser.MessageID{Session: session, Sequence: sequence}}, hawser.CodeOK)
 	}

@@ -20,7 +20,8 @@ import (
 	"github.com/hawserdb/hawser/fsm/twophase"
 )
 
-// model is a simple model of the machine: every number of every agent, with its whole state.
+// model is a simple model of the machine. It stores the complete state of every version of every
+// agent.
 type model struct {
 	t          *testing.T
 	agents     map[hawser.AgentID]*modelAgent
@@ -31,8 +32,8 @@ type model struct {
 	refused      int
 	coordination modelCoordination
 	txns         map[hawser.TxnID]*modelTxn
-	// time is the newest timestamp. states holds all states sent, and committed holds those that
-	// transactions turned into versions. Outcomes are counted.
+	// time is the newest timestamp. states holds all states sent, and committed marks the states
+	// that transactions turned into versions. outcomes counts how often each outcome occurred.
 	time      int64
 	states    map[hawser.Hash][]byte
 	committed map[hawser.Hash]bool
@@ -47,16 +48,16 @@ type modelAgent struct {
 	live, floor uint64
 	// trash holds the agent's state before each delete that can be undone, oldest first.
 	trash []modelTrash
-	// numbers holds the use of each number; number n is at index n-1.
+	// numbers describes the request that took each number of the chain. Number n is at index n-1.
 	numbers []*modelNumber
-	// epoch and fenced are of its claims.
+	// epoch and fenced model the agent's claim epoch, and whether writes need a fence.
 	epoch  uint64
 	fenced bool
 }
 
 type modelTrash struct {
 	live, floor, head uint64
-	level             uint32 // at the delete
+	level             uint32 // the feature level at the time of the delete
 }
 
 type modelNumber struct {
@@ -66,7 +67,7 @@ type modelNumber struct {
 	sha    hawser.Hash
 	state  []byte
 	txn    string
-	// gone, bad and pinned are of a version.
+	// gone, bad and pinned apply only if the number is a version.
 	gone, bad, pinned bool
 }
 
@@ -101,7 +102,8 @@ func (a *modelAgent) restorable(number uint64) (*modelNumber, hawser.Code) {
 	return v, code
 }
 
-// find returns the number of the request, 0 when it is not among the 64 newest.
+// find returns the number that request q took in the chain, or 0 if q is not among the 64 newest
+// requests.
 func (a *modelAgent) find(q history.Request) uint64 {
 	for n := a.head(); n > 0 && n+64 > a.head() && n > q.Seen; n-- {
 		if a.numbers[n-1].nonce == q.Nonce {
@@ -111,8 +113,8 @@ func (a *modelAgent) find(q history.Request) uint64 {
 	return 0
 }
 
-// answered returns the expected result of the checks that precede a request. If decided is false,
-// the request proceeds.
+// answered models the checks that run before a request is executed. If decided is true, the checks
+// determine the result, which is code and number. Otherwise the request is executed.
 func (m *model) answered(id hawser.AgentID, kind hawser.RequestKind, q history.Request, fenced hawser.Code, expect *uint64, sha *hawser.Hash) (code hawser.Code, number uint64, decided bool) {
 	if q.Generation != 0 && q.Generation != m.generation {
 		return hawser.CodeWrongGeneration, 0, true
@@ -174,7 +176,7 @@ func (m *model) step(c fsm.Command, res table.Result, states map[hawser.Hash][]b
 	case *history.Delete:
 		a := m.agent(c.Agent)
 		code, number, repeated = m.answered(c.Agent, hawser.RequestDelete, c.Request, m.fence(c.Agent, c.Fence, c.Fence == 0), &c.Request.Seen, nil)
-		if code == hawser.CodeNotFound && c.Purge && c.Fence == 0 { // it was deleted before
+		if code == hawser.CodeNotFound && c.Purge && c.Fence == 0 { // the agent was already deleted
 			code, number, repeated, a.trash = hawser.CodeOK, a.head(), false, nil
 		} else if !repeated {
 			if !c.Keep || len(a.trash) > 0 && a.trash[0].level < table.Level3 {
@@ -222,7 +224,7 @@ func (m *model) step(c fsm.Command, res table.Result, states map[hawser.Hash][]b
 		code, repeated = m.transact(c, res)
 	case *cut.MakeCut, *cut.RollbackCut, *cut.DeleteCut, *history.SaveAll:
 		code, repeated = m.several(c, res, states)
-	default: // changes nothing that the model knows; the store is checked
+	default: // the model ignores other commands; the store check covers them
 		code = got
 	}
 	if got != code || res.Number != number || res.Repeated != (repeated && code == hawser.CodeOK) {
@@ -287,7 +289,7 @@ func (m *model) mayStage(a *modelAgent, c *history.Save, got hawser.Code) hawser
 	return hawser.CodeOK
 }
 
-// copy makes a version of id equal to one of source.
+// copy adds a version to agent id that equals the given version of source.
 func (m *model) copy(id, source hawser.AgentID, number uint64, n modelNumber) (hawser.Code, uint64) {
 	v, code := m.agent(source).restorable(number)
 	if v == nil {

@@ -59,7 +59,7 @@ func (m *model) queue(id hawser.AgentID) (queue []*modelTxn) {
 	return queue
 }
 
-// locked reports whether an agent has voted yes in the first of its queue.
+// locked reports whether an agent has voted yes in the first transaction of its queue.
 func (m *model) locked(id hawser.AgentID) bool {
 	queue := m.queue(id)
 	return len(queue) > 0 && queue[0].participant(id).vote == hawser.VoteYes
@@ -339,7 +339,7 @@ func (m *model) checkTxn(got *hawser.TxnInfo, want *modelTxn) {
 	}
 }
 
-// checkTxns compares every transaction, and what each agent has to do.
+// checkTxns compares every transaction, and every agent's pending transaction work, with the model.
 func (m *model) checkTxns(v *fsm.View) {
 	m.t.Helper()
 	infos, err := v.Txns().List("default", "", hawser.MaxPage)

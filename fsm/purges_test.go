@@ -90,9 +90,9 @@ func TestPurges(t *testing.T) {
 	fsm.CheckStore(t, i.m)
 }
 
-// A deleted agent can be purged before and after it stops being restorable, including by a retry
-// and from archives made just before the delete. It then cannot be undeleted, and a new agent with
-// the same name is not purged.
+// A deleted agent can be purged whether or not it is still in the trash, and a retry also purges
+// it. The purge covers archives made just before the delete. The agent then cannot be undeleted,
+// and a new agent with the same name is not purged.
 func TestPurges_DeletedBefore(t *testing.T) {
 	i := newImporter(t, 1e18)
 	i.must(&fsm.LeaderStart{Term: 1, Node: "n1-aaaaaaaa", ClusterID: [16]byte{8}, Generation: 77})
@@ -140,7 +140,7 @@ func TestPurges_Many(t *testing.T) {
 		i.apply(group...)
 	}
 	tombs := ids[:group]
-	i.must(&history.PruneTombstones{Agents: tombs, Before: 1e18}) // they are not older than that
+	i.must(&history.PruneTombstones{Agents: tombs, Before: 1e18}) // the tombstones are too recent to be pruned
 	if n := i.purged(saved, tombs...); n != group {
 		t.Errorf("%d of %d purges are remembered while there are tombs", n, group)
 	}

@@ -24,7 +24,7 @@ func saveOf(a *table.Agent, state []byte) *history.Save {
 	}
 }
 
-// agent returns an agent as it is now.
+// agent returns the current row of an agent.
 func (d *driver) agent(id hawser.AgentID) (a *table.Agent) {
 	d.tb.Helper()
 	d.view(func(v *View) {

@@ -34,8 +34,8 @@ type releasedEntry struct {
 	Digest uint64 `json:"digest"`
 }
 
-// This binary applies a release's entries and reaches the same state after each one, because both
-// run side by side during a rolling upgrade.
+// This binary must reach the same state as a release after each of that release's log entries,
+// because both binaries run side by side during a rolling upgrade.
 func TestReleased_Logs(t *testing.T) {
 	if compat.Writing() {
 		writeLogs(t)

@@ -61,7 +61,7 @@ func TestReleased_Rules(t *testing.T) {
 			lines = append(lines, fmt.Sprintf("rule %s.%s = %s", c.Pkg().Name(), name, c.Val().ExactString()))
 		}
 	}
-	for typ, kind := range kinds { // constants in the releases
+	for typ, kind := range kinds { // the releases defined the command kinds as constants
 		lines = append(lines, fmt.Sprintf("rule fsm.kind%s = %d", releasedName(typ.Elem()), kind))
 	}
 	compat.Keep(t, "rules.txt", lines)
@@ -163,10 +163,9 @@ func eachField(t reflect.Type, path []reflect.StructField, visit func([]reflect.
 	}
 }
 
-// filled sets a value to something that is not zero, and returns the struct in it, if it
-// holds one.
+// filled sets v to a non-zero value. If v contains a struct, filled returns that struct.
 func filled(v reflect.Value) reflect.Value {
-	switch v.Kind() { //nolint:exhaustive // the others are numbers, or no field has them
+	switch v.Kind() { //nolint:exhaustive // the other kinds are numbers, or are not used by any field
 	case reflect.Pointer:
 		if v.IsNil() {
 			v.Set(reflect.New(v.Type().Elem()))

@@ -140,7 +140,7 @@ func (r *replica) restart() {
 	}
 }
 
-// swapFrom puts a checkpoint of another replica in place of the state.
+// swapFrom replaces the replica's state with a checkpoint of another replica.
 func (r *replica) swapFrom(from *replica) {
 	r.t.Helper()
 	meta, err := from.m.Checkpoint("checkpoint")

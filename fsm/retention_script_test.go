@@ -16,12 +16,12 @@ import (
 	"github.com/hawserdb/hawser/fsm/history"
 )
 
-// parsePolicyCommand reads one command of a script, nil if it is another:
+// parsePolicyCommand parses one of these script commands, and returns nil for any other command:
 //
 //	retention NS PREFIX|. [last=N] [within=SECONDS] [hourly=N] [daily=N] [weekly=N] [idle=SECONDS] | remove
 //	idle AGENT HEAD [stamp=N]
 //	tombs AGENT before=SECONDS
-//	and those of parseImportCommand
+//	the commands of parseImportCommand
 func parsePolicyCommand(words []string, values map[string]uint64) fsm.Command {
 	switch words[0] {
 	case "retention":
@@ -43,10 +43,10 @@ func parsePolicyCommand(words []string, values map[string]uint64) fsm.Command {
 	return parseImportCommand(words, values)
 }
 
-// askPolicies answers:
+// askPolicies runs one of these script queries:
 //
 //	policies · retention AGENT · idle now=SECONDS · due AGENT now=SECONDS · scan now=SECONDS · tombs before=SECONDS
-//	and what askImport answers
+//	the queries of askImport
 func (s *script) askPolicies(d *datadriven.TestData, v *fsm.View) string {
 	a := args{d}
 	now := time.Unix(a.number("now", 0), 0)

@@ -20,7 +20,7 @@ import (
 	"github.com/hawserdb/hawser/internal/testutil"
 )
 
-// driver applies commands to a machine, an entry each.
+// driver applies commands to a machine, each in its own log entry.
 type driver struct {
 	tb    testing.TB
 	m     *Machine
@@ -57,7 +57,7 @@ func (d *driver) results(commands ...Command) []table.Result {
 	return out[0].Results
 }
 
-// must applies a command that is not refused.
+// must applies a command, and fails the test if the command is rejected.
 func (d *driver) must(c Command) table.Result {
 	d.tb.Helper()
 	res := d.results(c)[0]
@@ -80,7 +80,7 @@ func (d *driver) view(f func(*View)) {
 	}
 }
 
-// save saves a small state that no other save has.
+// save saves a small, unique state.
 func (d *driver) save(id hawser.AgentID) table.Result {
 	d.tb.Helper()
 	state := fmt.Appendf(nil, "state of %s after %d", id, d.index)
@@ -383,7 +383,7 @@ func BenchmarkPruneScan(b *testing.B) {
 					d.must(&history.Prune{Agent: item.Agent, Ranges: item.Ranges, Stamp: v.RetentionStamp()})
 				}
 			})
-			if err := d.m.Flush(); err != nil { // overwritten records are not what is measured
+			if err := d.m.Flush(); err != nil { // flush, so that the benchmark does not measure overwritten records
 				b.Fatal(err)
 			}
 			b.ResetTimer()

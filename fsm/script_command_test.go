@@ -115,7 +115,7 @@ func (s *script) parse(line string) fsm.Command {
 	return nil
 }
 
-// parser is one command of a script.
+// parser parses one command of a script.
 type parser struct {
 	s       *script
 	words   []string
@@ -128,7 +128,7 @@ type parser struct {
 	ends    []effect.EffectEnd
 }
 
-// options reads the words with an equals sign.
+// options parses the command's key=value words.
 func (p *parser) options() {
 	for _, word := range p.words[1:] {
 		key, value, ok := strings.Cut(word, "=")
@@ -192,7 +192,7 @@ func (p *parser) save() fsm.Command {
 	if err != nil {
 		p.s.t.Fatal(err)
 	}
-	encoded := delta.Encode(base, target) // also where a client of ours would send the whole state
+	encoded := delta.Encode(base, target) // use a delta even if a real client would send the whole state
 	content := record.Content{
 		Kind: record.Delta, Encoding: record.Raw, Size: uint64(len(encoded)), CRC32C: record.Checksum(encoded), Data: encoded,
 	}
@@ -243,7 +243,7 @@ func upload(word string) (id [16]byte) {
 	return id
 }
 
-// brief is a state as a script shows it.
+// brief formats a state for the output of a script.
 func brief(state []byte) string {
 	if len(state) <= 64 {
 		return fmt.Sprintf("%q", state)

@@ -30,7 +30,7 @@ func resource(word string) hawser.Resource {
 	return claimOf(agentID(name))
 }
 
-// fence is the token of the epoch or grant number in fence=N.
+// fence returns the fencing token for the epoch or grant number in the option fence=N.
 func (p *parser) fence() uint64 {
 	if p.texts["fence"] == "" {
 		return 0
@@ -182,7 +182,7 @@ func askLeases(v *fsm.View) string {
 	return b.String() + suffix(err) + suffix(endedErr)
 }
 
-// askFree answers free [prefix=P] [limit=N] [lease=L [skip=N]].
+// askFree runs the script query "free [prefix=P] [limit=N] [lease=L [skip=N]]".
 func askFree(v *fsm.View, a args) string {
 	limit := int(a.number("limit", 100))
 	free, agents, err := v.Claims().Free(hawser.DefaultNamespace, a.text("prefix"), limit)

@@ -20,7 +20,7 @@ func effectEnd(id, text string, failed bool) effect.EffectEnd {
 	return effect.EffectEnd{ID: id, Result: state(text)}
 }
 
-// effect reads
+// effect parses one of these script commands:
 //
 //	run AGENT ID [call=C] [policy=ask|retry|skip] [input=I] [fence=N] [generation=N]
 //	done AGENT ID RESULT · failed AGENT ID REASON [call=C] [fence=N] [generation=N]
@@ -28,7 +28,8 @@ func effectEnd(id, text string, failed bool) effect.EffectEnd {
 //	resolve-effect AGENT ID done|failed|retry [RESULT] [reason=R] [force=1]
 //	forget-effects AGENT VERSION [fence=N]
 //
-// RESULT may be word/N, as a state. ID may be word/N: so many letters.
+// RESULT may have the form word/N, as a state may. An ID of the form word/N expands to the word
+// repeated N times.
 func (p *parser) effect() fsm.Command {
 	w := []string{}
 	for _, word := range p.words {
@@ -82,7 +83,7 @@ func (p *parser) effect() fsm.Command {
 	return nil
 }
 
-// pieceOf carries the bytes of a result from one offset to another.
+// pieceOf returns a FinishEffect command that carries result[from:to].
 func pieceOf(agent hawser.AgentID, id string, result []byte, from, to, fence uint64) *effect.FinishEffect {
 	return &effect.FinishEffect{
 		Agent: agent, End: effect.EffectEnd{ID: id, Result: result[from:to]}, Fence: fence,

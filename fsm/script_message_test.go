@@ -54,7 +54,7 @@ func (p *parser) messages() fsm.Command {
 	return nil
 }
 
-// moved reads consume=N,... and emit=AGENT:PAYLOAD of a save.
+// moved parses the options consume=N,... and emit=AGENT:PAYLOAD of a save.
 func (p *parser) moved(save *history.Save) {
 	for _, word := range p.words[1:] {
 		key, value, _ := strings.Cut(word, "=")
@@ -71,7 +71,7 @@ func (p *parser) moved(save *history.Save) {
 	}
 }
 
-// describeMessage is a message as a script shows it.
+// describeMessage formats a message for the output of a script.
 func describeMessage(m hawser.Message) string {
 	from := "session " + sessionName(m.ID.Session) + " " + strconv.FormatUint(m.ID.Sequence, 10)
 	if !m.From.IsZero() {

@@ -22,9 +22,9 @@ import (
 	"github.com/hawserdb/hawser/internal/halt"
 )
 
-// TestScripts runs the protocols in testdata: each directive is one log entry
-// or one question, with the recorded answer below it. After a wanted change of
-// behaviour run "go test -run TestScripts -rewrite" and read the difference.
+// TestScripts runs the scripts in testdata. Each directive is one log entry or one query, followed
+// by its expected output. After an intended change of behaviour, run "go test -run TestScripts
+// -rewrite" and review the diff.
 func TestScripts(t *testing.T) {
 	datadriven.Walk(t, "testdata/scripts", func(t *testing.T, path string) {
 		t.Helper()
@@ -358,7 +358,7 @@ func newSave(id hawser.AgentID, state, req string) *history.Save {
 	}
 }
 
-// command is an entry with one batch of commands.
+// command returns a log entry that contains one batch of commands.
 func command(index uint64, stamp int64, commands ...fsm.Command) fsm.Entry {
 	var encoded [][]byte
 	for _, c := range commands {
@@ -367,7 +367,7 @@ func command(index uint64, stamp int64, commands ...fsm.Command) fsm.Entry {
 	return fsm.Entry{Index: index, Term: 1, Kind: fsm.EntryCommand, Data: fsm.AppendBatch(nil, fsm.BatchID{byte(index)}, stamp, encoded)}
 }
 
-// reasonOf returns why err stops a node, 0 for an error that does not.
+// reasonOf returns the halt reason of err, or 0 if err does not stop a node.
 func reasonOf(err error) halt.Reason {
 	if e, ok := errors.AsType[*halt.Error](err); ok {
 		return e.Reason

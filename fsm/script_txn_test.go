@@ -19,16 +19,16 @@ import (
 
 func txnID(id string) hawser.TxnID { return hawser.TxnID{Namespace: "default", ID: id} }
 
-// transaction reads
+// transaction parses one of these script commands:
 //
 //	begin TXN AGENT[:PAYLOAD]... [until=SECONDS] [manual=1] [ns=NAMESPACE] [many=N] [generation=N]
 //	yes TXN AGENT [STATE] [expect=N] [base=N [of=AGENT] [sha=wrong]] [quiet=1] [fence=N] [upload=U parts=N] [generation=N]
 //	no TXN AGENT [reason=R] [fence=N] · commit TXN · cancel TXN [reason=R]
 //	ack|undone TXN AGENT [fence=N] · resolve TXN AGENT [reason=R] · forget TXN · sweep TXN...
 //
-// It is until 10 seconds after the last apply, when nothing else is said. A state
-// is made from the head that is there, when nothing else is said. A payload or
-// reason may be word/N, many adds N participants.
+// The deadline defaults to 10 seconds after the last apply. The option expect defaults to the
+// agent's current head. A payload or reason may have the form word/N. The option many=N adds N
+// participants.
 func (p *parser) transaction() fsm.Command {
 	p.s.t.Helper()
 	w, generation := p.plain(), p.values["generation"]

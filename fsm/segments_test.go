@@ -20,13 +20,13 @@ import (
 	"github.com/hawserdb/hawser/internal/codec/record"
 )
 
-// chainWriter saves states of one agent, which grow by a byte a version.
+// chainWriter saves states of one agent. Each state is one byte longer than the previous state.
 type chainWriter struct {
 	t      *testing.T
 	m      *fsm.Machine
 	id     hawser.AgentID
 	index  uint64
-	states [][]byte // of version n at n-1
+	states [][]byte // the state of version n is at index n-1
 }
 
 func newChainWriter(t *testing.T, size int) *chainWriter {
@@ -113,7 +113,7 @@ func TestSave_ChainRule(t *testing.T) {
 	for name, step := range map[string]func(*chainWriter) error{
 		"one segment": (*chainWriter).step,
 		"a segment a delta": func(h *chainWriter) error {
-			// Give the head's content a successor first.
+			// First append a delta after the head's content.
 			n := uint64(len(h.states))
 			if err := h.step(); err != nil {
 				return err
@@ -229,7 +229,7 @@ func TestView_Corrupt(t *testing.T) {
 	for name, tc := range map[string]struct {
 		change     func(*history.Save)
 		part       uint32 // added to the part's checksum
-		read, load bool   // whether these fail already
+		read, load bool   // whether reading or loading the content already fails
 	}{
 		"fine":                  {change: func(*history.Save) {}},
 		"staged":                {change: staged},

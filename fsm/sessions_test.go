@@ -46,7 +46,7 @@ func TestSessions_CountPerIdentity(t *testing.T) {
 	}
 	d.must(&RaiseLevel{Level: table.Level2})
 	fill()
-	expect("other", true) // as released nodes decide
+	expect("other", true) // released nodes decide the same way
 	d.must(&RaiseLevel{Level: table.Level3})
 	fill()
 	expect("greedy", true)

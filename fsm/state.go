@@ -81,9 +81,9 @@ type Meta struct {
 	ConfigurationIndex uint64
 }
 
-// Keys of the machine's own records. From [table.Level3] on, appliedKey holds the state after the
-// progress fields, and stateKey holds only the format and level, which make older binaries reject
-// the store.
+// These are the keys of the machine's own records. From [table.Level3] on, the value of appliedKey
+// contains the progress fields followed by the cluster-wide state. The value of stateKey then
+// contains only the format and the level, which make older binaries reject the store.
 const appliedKey, configurationKey, stateKey = "mapplied", "mconfiguration", "mstate"
 
 // progress combines a machine's log position, digests and cluster-wide state.
@@ -119,7 +119,7 @@ func parseProgress(applied, configuration []byte) (p progress, err error) {
 	return p, nil
 }
 
-// load reads the stored progress, or returns that of a new machine if there is none.
+// load reads the stored progress. If none is stored, load returns the progress of a new machine.
 func load(src table.Source, maxLevel uint32) (p progress, err error) {
 	var values [3][]byte
 	for i, key := range [...]string{stateKey, appliedKey, configurationKey} {
@@ -139,9 +139,9 @@ func load(src table.Source, maxLevel uint32) (p progress, err error) {
 	return p, err
 }
 
-// put writes p, omitting records that are unchanged from stored. These writes belong to no entry,
-// so they bypass the write sum of the replica digest, which hashes the state after each entry
-// separately.
+// put writes the records of p that differ from those of stored. These writes belong to no log
+// entry, so they are left out of the write sum of the replica digest. The digest hashes the state
+// after each entry separately.
 func (p *progress) put(batch *engine.Batch, stored *progress) {
 	value := table.Encode(make([]byte, 0, 256), p)
 	batch.Set([]byte(appliedKey), value)

@@ -63,7 +63,7 @@ func (m *Machine) Swap(dir string, meta Meta) error {
 	if err := m.stopped(); err != nil {
 		return err
 	}
-	if m.store == nil { // written only while applying is held
+	if m.store == nil { // m.store is written only while m.applying is held
 		return errClosed
 	}
 	if have := m.published.Load().Index; meta.Index < have {
@@ -79,7 +79,8 @@ func (m *Machine) Swap(dir string, meta Meta) error {
 		return errors.Join(fmt.Errorf("swap: %w", err), db.Discard(), m.home.Unstage())
 	}
 	if err := m.home.Switch(); err != nil {
-		// The switch may or may not be durable. Only a restart resolves that.
+		// The switch to the new store may or may not be durable. Only a restart shows which store
+		// is current.
 		return m.stop(halt.Wrap(halt.Engine, "state directory", err))
 	}
 	m.install(newStore(db), p)

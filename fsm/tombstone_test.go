@@ -17,11 +17,10 @@ import (
 	"github.com/hawserdb/hawser/internal/testutil"
 )
 
-// Claim: no number of a namespace is given twice to one name and no request is
-// executed twice, whatever tombs are removed in between; and what becomes of
-// the commands does not depend on how they are grouped. Method: random saves,
-// deletes, reclaims, removals and late repeats, applied one at a time by one
-// machine and in random groups by another.
+// Claim: removing tombstones never causes an agent name to get the same version number twice, or a
+// request to be executed twice. The results of the commands do not depend on batching. Method:
+// generate random saves, deletes, reclaims, tombstone removals and late retries. One machine
+// applies them one at a time, and another machine applies them in random groups.
 func TestPruneTombs_NothingHappensTwice(t *testing.T) {
 	seed := testutil.Seed(t)
 	rng := rand.New(rand.NewPCG(seed, 3))

@@ -36,7 +36,7 @@ func (m *machine) at(seconds int64, commands ...fsm.Command) (results []table.Re
 	return out[0].Results
 }
 
-// try applies a command, and returns why it was refused.
+// try applies a command, and returns the error with which it was rejected, or nil.
 func (m *machine) try(seconds int64, c fsm.Command) error {
 	m.t.Helper()
 	m.index++
@@ -175,7 +175,7 @@ func TestSweepTxns_InPieces(t *testing.T) {
 	}
 	swept := uint64(0)
 	for range 1000 {
-		ids, err := m.view().DueTxns(time.Time{}, time.Unix(20, 0)) // aborted ones stay a while
+		ids, err := m.view().DueTxns(time.Time{}, time.Unix(20, 0)) // aborted transactions are not due immediately
 		if err != nil || len(ids) > 256 {
 			t.Fatal(len(ids), err)
 		}
@@ -224,8 +224,8 @@ func TestView_Voted(t *testing.T) {
 	}
 }
 
-// An archive taken while transactions are in flight holds nothing of them, nor of an agent that has
-// only been claimed. After a restore, no agent is locked or queued.
+// An archive taken while transactions are in flight contains no data of those transactions. It also
+// omits an agent that was claimed but never saved. After a restore, no agent is locked or queued.
 func TestExport_DuringTransactions(t *testing.T) {
 	m := newMachine(t)
 	m.at(1, newSave(agentID("a"), "a1", "a"), newSave(agentID("b"), "b1", "b"), newTxn("done", 10, "a", "b"))
@@ -276,8 +276,8 @@ func TestExport_DuringTransactions(t *testing.T) {
 	fsm.CheckStore(t, into.m)
 }
 
-// A caller that retries a begin can read the transaction's state from a view, but not that of
-// another transaction with the same ID.
+// A caller that retries a BeginTxn can read the transaction's state from a view. The caller is not
+// shown a different transaction that has the same ID.
 func TestTxns_Begun(t *testing.T) {
 	m := newMachine(t)
 	m.at(1, newSave(agentID("a"), "x", "a"))

@@ -74,8 +74,9 @@ func (l *recreator) undelete(versions int) {
 	})
 }
 
-// Undelete restores all versions, however often a new agent with the same name has saved, and even
-// if that agent was deleted too. Each delete expires separately, and a name keeps eight of them.
+// Undelete restores all versions of a deleted agent, however often a new agent with the same name
+// has saved, and even if the new agent was deleted too. Each delete expires separately, and the
+// trash keeps eight deletes per name.
 func TestUndelete_BeforeANewAgent(t *testing.T) {
 	t.Run("more saves than the window", func(t *testing.T) {
 		l := newRecreator(t, table.Level3)
@@ -150,7 +151,8 @@ func TestUndelete_TrashOfLevel2(t *testing.T) {
 	l.undelete(70)
 }
 
-// Claim: as TestMachine_Model, at level 3 and with many deletes and undeletes.
+// Claim: the machine matches the model, as in TestMachine_Model, at level 3 and with many deletes
+// and undeletes.
 func TestUndelete_Model(t *testing.T) {
 	testutil.Medium(t)
 	g := newGenerator(t, rand.New(rand.NewPCG(testutil.Seed(t), 0)))

@@ -22,7 +22,7 @@ import (
 	"github.com/hawserdb/hawser/internal/storage/engine"
 )
 
-// saver saves versions as a client does, by delta where the machine takes it.
+// saver saves versions as a client does: it sends a delta whenever the machine accepts one.
 type saver struct {
 	t     *testing.T
 	m     *fsm.Machine
@@ -46,7 +46,7 @@ func (s *saver) apply(c fsm.Command) table.Result {
 	return out[0].Results[0]
 }
 
-// request returns a request that has seen the agent's head.
+// request returns a request whose Seen field is the agent's head.
 func (s *saver) request(id hawser.AgentID) history.Request {
 	return history.Request{Nonce: nonce(fmt.Sprint(s.index)), Seen: s.heads[id].Number}
 }
@@ -81,7 +81,7 @@ func (s *saver) saved(id hawser.AgentID, state []byte, res table.Result) hawser.
 	return res.Version
 }
 
-// history saves n states of noise, each 40 bytes different from the one before.
+// history saves n random states. Each differs from the previous state in 40 bytes.
 func (s *saver) history(id hawser.AgentID, n int) {
 	s.t.Helper()
 	rng := rand.New(rand.NewPCG(1, uint64(len(id.Name))))
@@ -172,8 +172,8 @@ func materialise(t *testing.T, m *fsm.Machine, id hawser.AgentID, number uint64)
 	return state
 }
 
-// Claim: a keyframe in parts is verified part by part, also as the base of a
-// delta, and a wrong hash of it is found.
+// Claim: a multi-part keyframe is verified one part at a time, even if it is the base of a delta,
+// and a wrong hash is detected.
 func TestView_VerifyParts(t *testing.T) {
 	m := open(t, "state", smallEngine(vfs.NewMem()))
 	s := newSaver(t, m)
@@ -355,8 +355,9 @@ func sums(t *testing.T, m *fsm.Machine, id hawser.AgentID) []history.Sum {
 	return list
 }
 
-// The weights predict what a Replace frees, also in the segments before a branch. No dead weight
-// remains afterwards, and the remaining versions are unchanged.
+// The sizes in a Rewrite predict the bytes that a Replace frees, including bytes in the segments
+// before a branch. No unreferenced content remains afterwards, and the remaining versions are
+// unchanged.
 func TestView_Rewrites(t *testing.T) {
 	m := open(t, "state", smallEngine(vfs.NewMem()))
 	s, id := newSaver(t, m), agentID("a")
@@ -436,8 +437,8 @@ func segments(t *testing.T, m *fsm.Machine) (total int64) {
 	return total
 }
 
-// Claim: the walk over all agents finds each once, over pages and namespaces,
-// and no deleted one.
+// Claim: AgentsAfter lists each live agent exactly once, across pages and namespaces, and lists no
+// deleted agent.
 func TestView_AgentsAfter(t *testing.T) {
 	m := open(t, "state", smallEngine(vfs.NewMem()))
 	s := newSaver(t, m)

@@ -29,9 +29,10 @@ const (
 )
 
 // Waiting lists the items that need a person's attention, for the agents under prefix in a
-// namespace. It visits agents in name order, starting after the name after, and stops after the
-// agent that reaches limit. It scans at most 5,000 agents, including agents without a version. Pass
-// last as after to continue; last is empty when the scan is complete.
+// namespace. It visits agents in name order, beginning with the first name greater than after. It
+// stops between two agents once it has found at least limit items. It scans at most 5,000 agents,
+// including agents without a version. To continue, pass the returned last as after; last is empty
+// when the scan is complete.
 func (v *View) Waiting(namespace, prefix, after string, limit int) (found []hawser.Waiting, last string, err error) {
 	s, err := table.Select(namespace, prefix)
 	if err != nil {
@@ -84,8 +85,9 @@ func (w *waitingScanner) close() error {
 	return errors.Join(w.versions.Close(), w.inboxRows.Close())
 }
 
-// forwardReader reads keys of one family in ascending order. Its iterator stays at the next existing key,
-// so a lookup before that key costs no read, and any other lookup costs a short seek.
+// forwardReader reads keys of one family in ascending order. Its iterator stays at the next
+// existing key. Looking up a smaller key therefore costs no read, and any other lookup costs a
+// short seek.
 type forwardReader struct {
 	*engine.Snapshot
 	it   *engine.Iterator
@@ -220,8 +222,9 @@ func (w *waitingScanner) inboxQuestions(id hawser.AgentID) (found []hawser.Waiti
 	return found, err
 }
 
-// visitName receives an agent and reports whether to continue. rec is zero for an agent that only a
-// supervisor's record names, and isSupervised reports whether such a record exists.
+// visitName is called with an agent and reports whether the iteration should continue. isSupervised
+// reports whether a supervisor has stored a record about the agent. rec is zero if the agent is
+// known only from that record.
 type visitName func(id hawser.AgentID, rec *table.AgentRecord, isSupervised bool) (bool, error)
 
 // eachName visits the selected agents after a name, in name order. It combines the agents with a

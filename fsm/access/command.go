@@ -24,7 +24,7 @@ type AddToken struct {
 	ID       TokenID
 	Hash     auth.Hash
 	Identity string
-	// Expires is machine time, in unix nanoseconds; 0 for never.
+	// Expires is the expiry in Unix nanoseconds of machine time, or 0 if the token never expires.
 	Expires int64
 	// Admin also makes the identity an administrator.
 	Admin bool
@@ -33,7 +33,7 @@ type AddToken struct {
 // EndTokens revokes one token, or all tokens of an identity. Result.Pruned counts the revoked
 // tokens.
 type EndTokens struct {
-	// ID is zero for all tokens of Identity.
+	// ID identifies the token to revoke. If ID is zero, all tokens of Identity are revoked.
 	ID       TokenID
 	Identity string
 }

@@ -20,7 +20,8 @@ type Token struct {
 	ID       TokenID
 	Hash     auth.Hash
 	Identity string
-	// Created and Expires are machine time, in unix nanoseconds; Expires is 0 for never.
+	// Created and Expires are in Unix nanoseconds of machine time. Expires is 0 if the token never
+	// expires.
 	Created, Expires int64
 }
 

@@ -14,7 +14,7 @@ import (
 // Kind is the reason why a person is needed. The values are stored, so only append.
 type Kind uint8
 
-// The kinds, each with the meaning of [Key.Number].
+// These are the kinds of signals. The comment on each kind gives the meaning of [Key.Number].
 const (
 	Question   Kind = iota + 1 // the first version that asks the question
 	Message                    // the number of a question in an inbox
@@ -170,8 +170,8 @@ func Unsent(tx *table.Tx, limit int) (found []Signal, err error) {
 	return found, err
 }
 
-// Agents returns the agents of up to limit open signals. Pass nil as from in the first call, and
-// the returned next in later calls. next is nil when the scan is complete.
+// Agents returns the agents that have open signals, reading up to limit signals. Pass nil as from
+// in the first call, and the returned next in later calls. next is nil when the scan is complete.
 func Agents(tx *table.Tx, from []byte, limit int) (found []hawser.AgentID, next []byte, err error) {
 	if from == nil {
 		from = []byte{table.PrefixSignal, unsent}

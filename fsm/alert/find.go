@@ -21,7 +21,8 @@ const (
 	// Poll is the interval between checks of an agent whose signals can change without the leader
 	// being notified.
 	Poll = 30 * time.Second
-	// maxVersionsBetween limits the versions read to distinguish a new question from the previous one.
+	// maxVersionsBetween limits the versions that are read to determine whether an agent's question
+	// is new or still the same question.
 	maxVersionsBetween = 100
 	// The search for questions reads at most inboxMessages messages and inboxBytes bytes of an
 	// inbox.
@@ -36,7 +37,8 @@ const (
 type Found struct {
 	// Open lists the agent's stored signals, and Due lists the signals that it should have.
 	Open, Due []Signal
-	// Lock is the lock that no worker holds, if a signal of kind [NoWorker] is due.
+	// Lock is set if a signal of kind [NoWorker] is due. It names the workflow's lock, which no
+	// worker holds.
 	Lock string
 	// Owner holds the agent's claim, and is nil if no process does.
 	Owner *claim.Holder
@@ -97,7 +99,7 @@ func (f *finder) recheckAt(at time.Time) {
 	}
 }
 
-// open returns an open signal of a kind, nil for none.
+// open returns an open signal of the given kind, or nil if there is none.
 func (f *finder) open(kind Kind) *Signal {
 	if at := slices.IndexFunc(f.Open, func(s Signal) bool { return s.Kind == kind }); at >= 0 {
 		return &f.Open[at]
@@ -105,9 +107,9 @@ func (f *finder) open(kind Kind) *Signal {
 	return nil
 }
 
-// lasting adds the signal that text derives from the labels of an agent's head. An open signal
-// continues if all versions since it began yield the same text. Otherwise a person has responded in
-// between, and a new signal begins.
+// lasting adds a signal whose text the function text derives from the labels of the agent's head.
+// An open signal continues if all versions since the signal began yield the same text. Otherwise a
+// person has responded in between, and a new signal begins.
 func (f *finder) lasting(kind Kind, id hawser.AgentID, head *table.VersionRecord, text func(Labels) string) error {
 	due := clip(text(head.Labels))
 	if due == "" {
@@ -132,7 +134,7 @@ func (f *finder) lasting(kind Kind, id hawser.AgentID, head *table.VersionRecord
 
 func (f *finder) question(head *table.VersionRecord, _ *claim.Holder) error {
 	if _, asks := head.Labels[hawser.LabelAsks]; asks {
-		f.recheckAt(f.now.Add(Poll)) // the answer is an ordinary save
+		f.recheckAt(f.now.Add(Poll)) // poll, because a person answers with an ordinary save
 	}
 	return f.lasting(Question, f.id, head, func(l Labels) string {
 		if text, asks := l.Question(f.id.Name); asks {
@@ -156,8 +158,9 @@ func (f *finder) quarantine(*table.VersionRecord, *claim.Holder) error {
 	})
 }
 
-// messages finds the questions in the inbox of an agent without an owner. Their signals stay open
-// while the agent is owned, because a person claims the agent in order to answer.
+// messages finds the questions in the inbox of an agent without an owner. A signal that is already
+// open stays open while the agent has an owner, because a person claims the agent in order to
+// answer.
 func (f *finder) messages(_ *table.VersionRecord, owner *claim.Holder) error {
 	if owner != nil && f.open(Message) == nil {
 		return nil

@@ -30,10 +30,12 @@ const (
 	lineLength, lockLength = 200, 400
 )
 
-// Labels are the labels of an agent's newest version. The Python package sets those of runs.
+// Labels are the labels of an agent's newest version. For a durable run, the Python package sets
+// the labels.
 type Labels map[string]string
 
-// Question reports whether the agent asks a person, and returns the question if the labels have it.
+// Question reports whether the agent is asking a person a question. It also returns the question's
+// text if the labels contain it.
 func (l Labels) Question(name string) (text string, asks bool) {
 	if text, asks = l[hawser.LabelAsks]; asks || !strings.HasPrefix(name, Runs) || l["run"] != "waiting" {
 		return text, asks
@@ -75,8 +77,8 @@ func (l Labels) Workflow() string {
 	return strings.TrimPrefix(name, ":")
 }
 
-// WorkersLock returns the name of the lock that all workers of a run's workflow share. It returns ""
-// for a run of 0.1.0, whose workers hold no such lock.
+// WorkersLock returns the name of the lock that all workers of a run's workflow share. It returns
+// "" for a run started by release 0.1.0, whose workers hold no such lock.
 func (l Labels) WorkersLock() string {
 	workflow := l["workflow"]
 	if !strings.Contains(workflow, ":") {

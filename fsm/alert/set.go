@@ -84,7 +84,8 @@ func (s *Set) Apply(tx *table.Tx) (table.Result, error) {
 	return tx.Result(), nil
 }
 
-// stored returns the family and the value of a signal. The family is 0 if the signal is not open.
+// stored returns the key prefix (unsent or sent) and the stored value of a signal. family is 0 if
+// the signal is not open.
 func stored(tx *table.Tx, k Key) (family byte, value []byte, err error) {
 	for _, family := range []byte{unsent, sent} {
 		if value, err = tx.Get(k.in(family)); err != nil || value != nil {

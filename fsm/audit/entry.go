@@ -19,10 +19,11 @@ type Note struct {
 	Node string
 	// Action names the requested operation in a few words.
 	Action string
-	// Subject is an agent or another name, or only a namespace; zero for the cluster.
+	// Subject names the agent or other object that the action concerns. It may name only a
+	// namespace, and is zero if the action concerns the cluster.
 	Subject hawser.AgentID
 	// Versions lists the versions that the action concerns. If the command removed versions, the
-	// machine replaces the list with those.
+	// machine replaces the list with the removed versions.
 	Versions []Range
 	// Detail is additional text, which may come from users.
 	Detail string

@@ -22,16 +22,17 @@ type Fact struct {
 	// Node and Agent identify the node or agent concerned.
 	Node  string
 	Agent hawser.AgentID
-	// Instance is the instance that owns the agent, lost it, or was rejected. Other is its
-	// predecessor or successor, or the actual owner. For an election, Other is the previous leader.
+	// Instance is the instance that owns the agent, lost the agent, or had a write rejected. Other
+	// is the second instance involved: the previous owner, the next owner, or the owner at the time
+	// of the rejection. For an election, Other is the previous leader.
 	Instance, Other string
 	// Name is the name of a condition, or the version of a node's binary.
 	Name string
 	// Number is a term, a feature level or a version.
 	Number uint64
-	// Since is the start of the period that the fact ends or describes, such as a condition, an
-	// owner's silence or the time without an owner. It is in Unix nanoseconds, or 0 for an
-	// instantaneous fact.
+	// Since is the start of the period that the fact ends or describes, in Unix nanoseconds.
+	// Examples of periods are a node's condition, an owner's silence, and the time without an
+	// owner. Since is 0 for an instantaneous fact.
 	Since int64
 	// Reason is the cause, if known.
 	Reason string
@@ -72,8 +73,9 @@ func (m *Moment) Fields(f *table.Fields) {
 	m.Fact.Fields(f)
 }
 
-// openKey returns the key of the period that a fact begins or ends, or nil if it does neither. The
-// key's value is the number, in the agent queue, of the moment that began the period.
+// openKey returns the key of the period that the fact begins or ends, or nil if the fact does
+// neither. The value under the key is the number of the moment that began the period. That moment
+// is in the agent queue.
 func (x *Fact) openKey() []byte {
 	var what byte
 	var instance string
@@ -96,7 +98,7 @@ func (x *Fact) begins() bool {
 	return x.Kind == hawser.MomentClaimLost && x.Other == "" || x.Kind == hawser.MomentUnhealthy || x.Kind == hawser.MomentWriteRefused
 }
 
-// ends reports whether a fact is the end of another one.
+// ends reports whether the fact ends a period that an earlier fact began.
 func (x *Fact) ends() bool { return x.Kind == hawser.MomentTakenOver || x.Kind == hawser.MomentHealthy }
 
 // open returns the moment that began the period stored under key, and its number. The moment is nil
@@ -159,8 +161,9 @@ func AddFacts(tx *table.Tx, facts ...Fact) error {
 	return nil
 }
 
-// shouldStore reports whether m must be stored. It fills in a moment that ends a period, and adds a
-// rejected write to an existing moment if there is one.
+// shouldStore reports whether m must be stored as a new moment. If m ends a period, shouldStore
+// completes the fields of m. If m is a rejected write that already has a moment, shouldStore counts
+// m in that moment instead.
 func (m *Moment) shouldStore(tx *table.Tx) (bool, error) {
 	counts := m.Kind == hawser.MomentWriteRefused
 	if !m.ends() && !counts {

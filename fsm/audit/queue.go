@@ -94,7 +94,7 @@ func entryKey(queue int, number uint64) []byte {
 	return binary.BigEndian.AppendUint64(append(metadataKey(), byte(queue)), number)
 }
 
-// getter returns a stored value, nil for none.
+// getter returns the value stored under key, or nil if there is none.
 type getter func(key []byte) ([]byte, error)
 
 func (r getter) metadata() (*metadata, error) {
@@ -205,8 +205,8 @@ func write(tx *table.Tx, entries ...*Entry) error {
 	return nil
 }
 
-// trim removes the oldest entries of each queue while the queue is over its size or the entries are
-// expired, up to the given limit per queue. It reports whether more remain to be removed.
+// trim removes expired entries, and the oldest entries of any queue that exceeds its capacity. It
+// removes at most limit entries per queue, and reports whether more remain to be removed.
 func (b *metadata) trim(tx *table.Tx, limit int) (more bool, err error) {
 	from := getter(tx.Get)
 	for i := range b.queues {

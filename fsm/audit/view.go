@@ -48,8 +48,8 @@ func (l *Log) Stale(now int64) (bool, error) {
 
 // Query selects entries; zero fields select all.
 type Query struct {
-	// After is the sequence after which to begin. Since and Before bound the time, in unix
-	// nanoseconds.
+	// After selects the entries with a higher sequence number. Since and Before bound the time, in
+	// Unix nanoseconds.
 	After         uint64
 	Since, Before int64
 	Identity      string
@@ -187,7 +187,7 @@ func (l *Log) scanQueues(queue int, in span, limit int, take func(value []byte) 
 	return last, false, nil
 }
 
-// find returns the number of the first value in a queue that satisfies the lower bounds of in.
+// find returns the number of the first value in a queue that satisfies the query's lower bounds.
 func (l *Log) find(queue int, in span) (uint64, error) {
 	s := l.meta.queues[queue]
 	var failed error

@@ -135,7 +135,8 @@ func (c Claims) refusal(q *Acquire, r *resource, l *lease) error {
 	return nil
 }
 
-// grant makes a lease a holder, with a number above all earlier numbers for the resource.
+// grant makes a lease a holder of the resource. The hold's number is higher than the number of any
+// earlier hold on the resource.
 func (c Claims) grant(r *resource, l *lease) error {
 	h := Holder{Lease: l.id, Instance: l.Instance, TTL: l.TTL, Since: c.State.Time}
 	e := hawser.Event{Kind: hawser.EventLockGranted, Name: r.name.Name, Instance: l.Instance, Lease: l.id}
@@ -217,7 +218,7 @@ func (c Claims) grantResult(r *resource, l *lease, err error) (table.Result, err
 	return res, nil
 }
 
-// grantOf describes a hold, and the agent that is held.
+// grantOf returns the Grant for holder h. For a claim, the Grant includes the agent's head.
 func (c Claims) grantOf(r *resource, h *Holder) (grant table.Grant, err error) {
 	grant = table.Grant{Granted: true, Token: c.Token(h.Number)}
 	if r.name.Kind != hawser.ResourceClaim {

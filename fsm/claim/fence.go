@@ -10,7 +10,7 @@ import (
 
 // Authority authorizes a write to an agent that is or was claimed.
 type Authority struct {
-	// Fence is the token of the claim, 0 for none.
+	// Fence is the fencing token of the writer's claim, or 0 if the writer has no claim.
 	Fence uint64
 	// Force, used instead of Fence, ends any existing claim.
 	Force bool

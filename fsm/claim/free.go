@@ -13,11 +13,11 @@ import (
 // maxClaimed limits the agents in one [ClaimFree], because each emits an event.
 const maxClaimed = 256
 
-// ClaimFree claims, under a lease, each listed agent that is free: it has a version, no owner and
-// no waiter. It skips the other agents, and all remaining ones once the lease reaches its limit. An
-// agent that the lease already holds yields the same grant again. Result.Claims lists the named
-// agents that the lease then holds.
-type ClaimFree struct { //nolint:revive // the recordings of releases have this name
+// ClaimFree claims each listed agent that is free, under one lease. An agent is free if it has a
+// version, no owner and no waiter. The command skips agents that are not free, and skips all
+// remaining agents once the lease reaches its limit. An agent that the lease already holds yields
+// the same grant again. Result.Claims lists the requested agents that the lease holds afterwards.
+type ClaimFree struct { //nolint:revive // the compatibility recordings of releases use this name
 	Lease      hawser.LeaseID
 	Namespace  string
 	Names      []string
@@ -142,9 +142,9 @@ func (c Claims) Free(namespace, prefix string, limit int) (free []string, agents
 	return free, agents, err
 }
 
-// ClaimsOf lists the agents under prefix that a lease holds. held also counts the agents that the
-// lease waits for, and revoked claims that it has not acknowledged. The list omits the first skip
-// agents counted in held, and has at most limit entries.
+// ClaimsOf lists the agents under prefix that a lease holds. held counts those agents, the agents
+// that the lease waits for, and the revoked claims that the lease has not acknowledged. The list
+// omits the first skip agents counted in held, and has at most limit entries.
 func (c Claims) ClaimsOf(lease hawser.LeaseID, namespace, prefix string, skip, limit int) (claims []table.Claimed, held int, err error) {
 	s, err := table.Select(namespace, prefix)
 	if err != nil {

@@ -32,7 +32,7 @@ type OpenLease struct {
 	Lease    hawser.LeaseID
 	Instance string
 	TTL      time.Duration
-	// Generation is the one that the client knew; 0 for none.
+	// Generation is the cluster generation that the client knew, or 0.
 	Generation uint64
 	// Owner is the identity that opens the lease, or empty. Other identities cannot use the lease.
 	Owner string
@@ -42,9 +42,9 @@ type OpenLease struct {
 // and queue positions. If Result.More is set, the command must be repeated for the rest.
 type EndLease struct {
 	Lease hawser.LeaseID
-	// Term is 0 if the holder ends the lease. Otherwise the lease expired by the clock of this
-	// term's leader. The command is then rejected if another leader has started since, because a
-	// new leader restarts the TTL.
+	// Term is 0 if the holder ends the lease. If the lease expired, Term is the term of the leader
+	// that observed the expiry. The command is then rejected if another leader has started since,
+	// because a new leader restarts the TTL.
 	Term uint64
 	// Rankings override the order of the queue for some resources.
 	Rankings   []Ranking
@@ -221,9 +221,9 @@ type LeaseRecord struct {
 	Opened   int64
 	// Held counts the resources that the lease holds or waits for.
 	Held uint64
-	// Ended is the reason for the end, empty while the lease is open.
+	// Ended is the reason why the lease ended. It is empty while the lease is open.
 	Ended string
-	// Owner is the identity that opened it, empty for none.
+	// Owner is the identity that opened the lease, or empty.
 	Owner string
 }
 

@@ -19,7 +19,7 @@ type Release struct {
 	Lease    hawser.LeaseID
 	// Token identifies the hold. 0 matches any hold or queue position of the lease.
 	Token uint64
-	// Ranking is as in [Ranking].
+	// Ranking lists the preferred next holders; see [Ranking].
 	Ranking    []hawser.LeaseID
 	Generation uint64
 }
@@ -29,13 +29,13 @@ type Release struct {
 // period expires ([Succeed]).
 type EndClaim struct {
 	Agent hawser.AgentID
-	// Epoch is the claim's epoch. With Unclaim it is the agent's epoch, whether or not the agent is
-	// claimed.
+	// Epoch is the epoch of the claim to revoke. If Unclaim is set, Epoch is the agent's epoch,
+	// whether or not the agent is claimed.
 	Epoch uint64
 	// To is the instance that gets the agent next. It must already be waiting for the agent.
 	To string
-	// Unclaim, instead of To, opens the agent to writes without a fence until it
-	// is claimed again.
+	// Unclaim lets the agent accept writes without a fence until it is claimed again. It is an
+	// alternative to To.
 	Unclaim    bool
 	Reason     string
 	Generation uint64
@@ -174,7 +174,7 @@ func (c Claims) end(r *resource, i int, reason string) error {
 		a.Epoch++
 		a.Changed = true
 		if a.Live == 0 {
-			a.Deleted = c.State.Time // keep the tombstone, which holds the epoch, as long as any other
+			a.Deleted = c.State.Time // the tombstone stores the epoch, so keep it as long as any other tombstone
 		}
 	}
 	c.Emit(e)

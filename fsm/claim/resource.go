@@ -67,12 +67,12 @@ type Holder struct {
 
 func (r *ResourceRecord) isFree() bool { return uint64(len(r.Holders)) < r.Capacity }
 
-// holder returns the index of a lease's hold, -1 when it has none.
+// holder returns the index of a lease in r.Holders, or -1 if the lease is not a holder.
 func (r *ResourceRecord) holder(lease hawser.LeaseID) int {
 	return slices.IndexFunc(r.Holders, func(h Holder) bool { return h.Lease == lease })
 }
 
-// Live returns the owner of an agent, nil for none.
+// Live returns the holder that owns the agent, or nil if the agent has no owner.
 func (r *ResourceRecord) Live() *Holder {
 	if len(r.Holders) == 1 && r.Holders[0].Ended == "" {
 		return &r.Holders[0]

@@ -22,7 +22,7 @@ type LeaseInfo struct {
 	Held uint64
 	// Ended is set if the lease has ended but still has resources to release; see [EndLease].
 	Ended bool
-	// Owner is the identity that opened it, empty for none.
+	// Owner is the identity that opened the lease, or empty.
 	Owner string
 }
 
@@ -61,8 +61,8 @@ type Hold struct {
 	// Token is the hold's fencing token, and Reason explains a revocation.
 	Token  uint64
 	Reason string
-	// Head is the head of the agent that is held, nil when it has no version,
-	// and Seen the newest number of its chain.
+	// Head is the head version of the held agent, or nil if the agent has no version. Seen is the
+	// highest number in the agent's chain.
 	Head *hawser.Version
 	Seen uint64
 }
@@ -230,7 +230,7 @@ func (c Claims) holding(name hawser.Resource, rec *ResourceRecord) (hawser.Holdi
 }
 
 // Holdings lists up to limit resources of a kind that have holders or waiters. It covers the names
-// under prefix in a namespace, in ascending order, starting after the name after.
+// under prefix in a namespace in ascending order, beginning with the first name greater than after.
 func (c Claims) Holdings(kind hawser.ResourceKind, namespace, prefix, after string, limit int) ([]hawser.Holding, error) {
 	named := func(name string) hawser.Resource {
 		return hawser.Resource{Kind: kind, Name: hawser.AgentID{Namespace: namespace, Name: name}}

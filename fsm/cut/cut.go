@@ -28,7 +28,7 @@ const (
 // the same name is rejected with hawser.ErrRequestMismatch.
 type MakeCut struct {
 	Name hawser.AgentID
-	// Agents are names in the namespace of the cut, ascending. Each must have a
+	// Agents lists agent names in the cut's namespace, in ascending order. Each agent must have a
 	// version.
 	Agents []string
 	// ByPrefix, used instead of Agents, selects the agents under Prefix that have a version, as
@@ -39,9 +39,9 @@ type MakeCut struct {
 	Generation uint64
 }
 
-// RollbackCut appends to each agent of a cut a copy of its version in the cut. It also aborts the
-// agents' undecided transactions, ends their claims, and raises the epochs of those that were ever
-// claimed. All of this happens atomically, at one revision.
+// RollbackCut rolls each agent of a cut back by appending a copy of the version that the cut
+// recorded. It also aborts the agents' undecided transactions, ends their claims, and raises the
+// epoch of each agent that was ever claimed. All of this happens atomically, at one revision.
 type RollbackCut struct {
 	Cut hawser.AgentID
 	// Revision is the revision at which the cut was made. It distinguishes the cut from others that
@@ -137,7 +137,8 @@ type cutRecord struct {
 	revision uint64
 	// agents are in the order of their names.
 	agents []cutAgent
-	// rolledBack counts the rollbacks; rollbacks are the newest, oldest first.
+	// rolledBack counts all rollbacks to the cut. rollbacks holds the most recent rollbacks, oldest
+	// first.
 	rolledBack uint64
 	rollbacks  []cutRollback
 }

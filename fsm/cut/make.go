@@ -135,7 +135,7 @@ func (c Cuts) liveBelow(namespace, prefix string, limit int) ([]string, error) {
 			break
 		}
 		var a *table.Agent
-		if a, err = c.Agent(id); err == nil && a.Live != 0 { // else the batch has deleted it
+		if a, err = c.Agent(id); err == nil && a.Live != 0 { // Live is 0 if this batch has deleted the agent
 			found[id.Name] = true
 			stored++
 		}
@@ -228,7 +228,7 @@ func (d *DeleteCut) Apply(tx *table.Tx) (table.Result, error) {
 		if err != nil {
 			return table.Result{}, err
 		}
-		if rec == nil && of.number <= a.Floor { // below level 3 a new agent of the name has dropped it
+		if rec == nil && of.number <= a.Floor { // below level 3, a new agent with the same name may have dropped the version
 			continue
 		}
 		if rec == nil || rec.Cuts == 0 {

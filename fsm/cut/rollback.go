@@ -25,7 +25,7 @@ type cutPlan struct {
 	abortEvents int
 }
 
-// cutStep is the rollback of one agent. It does nothing if there is a problem.
+// cutStep is the rollback of one agent. The step is skipped if the agent cannot be rolled back.
 type cutStep struct {
 	a       *table.Agent
 	number  uint64
@@ -226,11 +226,15 @@ func (q *RollbackCut) execute(c Cuts, k *cutRecord, p *cutPlan) (table.Result, e
 	return res, nil
 }
 
-// rollBack rolls back one agent. It raises the epoch of an agent that has or ever had an owner,
-// because that owner's state belongs to the abandoned history. An agent that never had an owner has
-// no fence to invalidate, and a non-zero epoch would make it reject unfenced writes after a restore
-// from an archive. An agent that is already at the version also gets a new one, so that a
-// conditional save based on the old head conflicts.
+// rollBack rolls back one agent.
+//
+// If the agent has or ever had an owner, rollBack raises its epoch, because that owner's state
+// belongs to the abandoned history. An agent that never had an owner keeps epoch 0. It has no fence
+// to invalidate, and a non-zero epoch would make it reject unfenced writes after a restore from an
+// archive.
+//
+// An agent that is already at the cut's version also gets a new version, so that a conditional save
+// based on the old head conflicts.
 func (q *RollbackCut) rollBack(c Cuts, s *cutStep, why string) (number uint64, err error) {
 	epoch := s.a.Epoch
 	if err := c.Revoke(s.a, why); err != nil {
@@ -295,7 +299,7 @@ func (q *RollbackCut) repeat(c Cuts, k *cutRecord, back *cutRollback) (table.Res
 		if err != nil {
 			return table.Result{}, err
 		}
-		if rec != nil { // else it has been removed since
+		if rec != nil { // rec is nil if the version has since been removed
 			r.Agents[i].Head = rec.Parent
 		}
 	}

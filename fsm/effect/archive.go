@@ -17,10 +17,10 @@ import (
 	"github.com/hawserdb/hawser/snapshot"
 )
 
-// Export yields the journals of the selected agents, each followed by its effects and after the
-// journal that it inherits from. The journal of an unselected agent is included only as far as
-// selected forks inherit it. yield must not retain the items. Export holds in memory one entry for
-// each journal that forks inherit from.
+// Export yields the journals of the selected agents. Each journal is followed by its effects, and
+// comes after the journal that it inherits from. From the journal of an unselected agent, Export
+// yields only the part that selected forks inherit. yield must not retain the items. Export holds
+// in memory one entry for each journal that forks inherit from.
 func (c Journals) Export(s table.Selection, yield func(snapshot.Item) error) error {
 	x := exporter{c: c, yield: yield, read: map[uint64]*inheritedJournal{}}
 	if err := c.each(s, x.note); err != nil {
@@ -53,8 +53,8 @@ func (c Journals) each(s table.Selection, f func(id hawser.AgentID, journal uint
 
 // inheritedJournal tracks a journal that forks inherit from.
 type inheritedJournal struct {
-	// owner is zero if the journal's agent is not selected. Only effects with a sequence less than
-	// below are then needed.
+	// owner is the journal's agent, or zero if that agent is not selected. If owner is zero, the
+	// export needs only the effects whose sequence is less than the field below.
 	owner hawser.AgentID
 	below uint64
 	done  bool
@@ -95,7 +95,7 @@ func (x *exporter) note(id hawser.AgentID, number uint64) error {
 	return nil
 }
 
-// journal yields a journal and its effects, after the one from which it inherits.
+// journal yields a journal and its effects. It first yields the journal's parent.
 func (x *exporter) journal(number uint64, owner hawser.AgentID) error {
 	below := uint64(math.MaxUint64)
 	if read := x.read[number]; read != nil {
@@ -190,8 +190,9 @@ func (x *exporter) effect(journal uint64, id string) error {
 }
 
 // ImportJournal creates a journal. A journal without an owner must be followed by a fork that
-// inherits from it. waiting is the number of the previous journal if it had no owner, and next is
-// the value to pass as waiting in the next call.
+// inherits from it. To enforce that order, ImportJournal returns the journal's number as next if
+// the journal has no owner, and otherwise 0. The caller must pass next as waiting in the following
+// call.
 func (c Journals) ImportJournal(item *snapshot.Journal, waiting uint64) (next uint64, refusal, err error) {
 	there, err := c.Get(journalKey(item.Number))
 	if err != nil {
@@ -224,7 +225,7 @@ func (c Journals) ImportJournal(item *snapshot.Journal, waiting uint64) (next ui
 		}
 		a.Journal, a.Changed = item.Number, true
 	} else {
-		j.children, next = 1, item.Number // the fork that follows
+		j.children, next = 1, item.Number // count the fork that must follow
 	}
 	c.putJournal(item.Number, j)
 	newest, err := c.newestJournal()

@@ -21,7 +21,7 @@ type BeginEffect struct {
 	Description string
 	Input       hawser.Hash
 	Instance    string
-	// Fence is the token of the claim under which it is begun, 0 for none.
+	// Fence is the fencing token of the caller's claim, or 0 if the caller has no claim.
 	Fence      uint64
 	Generation uint64
 }
@@ -83,7 +83,7 @@ func (b *BeginEffect) Apply(tx *table.Tx) (table.Result, error) {
 		return res, err
 	case e.state == hawser.EffectRetry, e.state == hawser.EffectOpen && b.Policy == hawser.OnUnknownRetry:
 		return b.run(f, before(e, inherited), e, epoch)
-	case e.isGone(): // at every level, or old clients would accept an empty result; neither response changes the state
+	case e.isGone(): // reject at every level, or old clients would accept an empty result; neither response changes the state
 		return c.Refuse(hawser.EffectResultGoneError(b.Agent, b.ID))
 	}
 	return f.effectResult(b.ID)

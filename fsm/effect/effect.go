@@ -35,7 +35,7 @@ func (f *Effects) own() (*journalLink, error) {
 	return &f.links[0], nil
 }
 
-// newJournal returns the number of a new journal. They are never reused.
+// newJournal allocates a journal number. Journal numbers are never reused.
 func (c Journals) newJournal() (uint64, error) {
 	newest, err := c.newestJournal()
 	if err != nil {
@@ -62,8 +62,8 @@ func (c Journals) putJournal(number uint64, j *journalRecord) {
 	c.PutListed(journalKey(number), table.Encode(nil, j))
 }
 
-// put writes an effect to the agent's own journal, replacing before if that is not nil. result is
-// the result of a done effect.
+// put writes effect e to the agent's own journal. before is the record that e replaces, or nil.
+// result is the effect's result if the effect is done.
 func (f *Effects) put(id string, before *effectRecord, e effectRecord, result []byte) error {
 	j, err := f.own()
 	if err != nil {
@@ -192,9 +192,9 @@ func (f *Effects) finish(id string, e *effectRecord, inherited bool, d outcome) 
 }
 
 // sinceNow returns the number of the first version that can reflect an effect that finishes now.
-// That is normally the next version. If a vote has staged the next version, its state predates the
-// outcome, so the number is one higher. If that transaction then aborts, one extra restore reports
-// the outcome.
+// That is normally the next version. If a vote has already staged the next version, the staged
+// state predates the outcome, so the number is one higher. If the vote's transaction then aborts,
+// the outcome is reported for one more version than necessary.
 func (f *Effects) sinceNow() (uint64, error) {
 	if !f.a.Locked {
 		return f.a.Head + 1, nil

@@ -37,7 +37,7 @@ func (q *FinishEffect) FieldLevel() uint32 {
 }
 
 // EffectEnd is the outcome of an effect.
-type EffectEnd struct { //nolint:revive // the name is released: see commands.txt in internal/testutil/compat/testdata
+type EffectEnd struct { //nolint:revive // releases use this name; see commands.txt in internal/testutil/compat/testdata
 	ID string
 	// Failed is set if the effect did not happen, and Reason explains why.
 	Failed bool
@@ -61,7 +61,7 @@ func (q *FinishEffect) Fields(f *table.Fields) {
 }
 
 // Traits implements fsm.Treated. The command is accepted even if the disks are full, because the
-// call has been made and losing its outcome would be worse.
+// effect has already run and losing its outcome would be worse.
 func (q *FinishEffect) Traits() table.Traits {
 	return table.Traits{Bytes: len(q.End.Result), Write: "effect"}
 }
@@ -135,7 +135,8 @@ func (q *FinishEffect) check() error {
 }
 
 // isLate reports whether the caller ran the effect under the agent's most recent claim, which may
-// have ended. Ending a claim raises the epoch by one, and so does the next grant.
+// have ended. Ending a claim raises the epoch by one, so the caller's fence may match the current
+// epoch or the previous epoch. The next grant raises the epoch again.
 func (q *FinishEffect) isLate(c Journals, a *table.Agent, e *effectRecord) bool {
 	if e == nil || q.Nonce == (hawser.Nonce{}) || q.Nonce != e.nonce || q.Fence == 0 {
 		return false

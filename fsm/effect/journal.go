@@ -30,8 +30,8 @@ const (
 // journalRecord is the stored form of a journal, which holds the effects of one agent. A fork also
 // reads the journal of its source. A journal outlives its agent as long as forks read it.
 type journalRecord struct {
-	// owned is set while the agent exists, children counts the journals that inherit from this one.
-	// Invariant: owned or children > 0.
+	// owned is set while the journal's agent exists. children counts the journals that inherit from
+	// this journal. Invariant: owned or children > 0.
 	owned    bool
 	children uint64
 	// parent is the journal that this one inherits from, or 0. Effects with a sequence below
@@ -42,16 +42,17 @@ type journalRecord struct {
 	// inherited counts the inherited effects, and inheritedBytes is the size of their results. An
 	// open effect counts as a result of the maximum size.
 	inherited, inheritedBytes uint64
-	// next is the sequence of the next effect. shared is the highest position of any child; effects
-	// below it cannot be forgotten.
+	// next is the sequence of the next effect. shared is the highest position field of any child
+	// journal. Effects with a sequence below shared cannot be forgotten, because a child inherits
+	// them.
 	next, shared uint64
 	// count is the number of this journal's effects, open the number of open ones, and bytes the
 	// total size of the results.
 	count, open, bytes uint64
 	// last is the highest since value of any effect in this journal.
 	last uint64
-	// rewinds lists, in ascending order, the agent's rollbacks to a version before an effect's
-	// outcome or before an earlier rollback.
+	// rewinds lists the agent's rollbacks in ascending order. It includes only rollbacks whose
+	// target version predates an effect's outcome or an earlier rollback.
 	rewinds []rewind
 
 	// The following fields were added in [table.Level3].
@@ -80,9 +81,13 @@ func indexPosOf(key []byte) indexPos {
 	return indexPos{binary.BigEndian.Uint64(key[len(key)-16:]), binary.BigEndian.Uint64(key[len(key)-8:])}
 }
 
-// rewind is a rollback: version at is a copy of version to. It may summarize several rollbacks,
-// where the first created version start. In that case no version from start on counts as reflecting
-// an effect that finished between to and at, even if it does. Invariant: start <= at, and to < at.
+// rewind records a rollback. The field at is the version that the rollback created, and to is the
+// version that it copied.
+//
+// A rewind may summarize several rollbacks, and start is then the version that the first rollback
+// created. In that case, no version from start on counts as reflecting an effect that finished
+// between versions to and at, even if the version does reflect it. Invariant: start <= at, and to <
+// at.
 type rewind struct{ start, at, to uint64 }
 
 // Fields implements [table.Record].
@@ -102,9 +107,9 @@ func (j *journalRecord) Fields(f *table.Fields) {
 	f.Check((j.owned || j.children > 0) && j.next > 0 && j.open <= j.count && j.shared <= j.next)
 }
 
-// reflects reports whether the given version of the journal's agent reflects an effect's outcome:
-// it was saved after the effect finished, with no rollback in between. since is the first version
-// that could reflect the outcome.
+// reflects reports whether the given version of the journal's agent reflects an effect's outcome. A
+// version reflects the outcome if it was saved after the effect finished, with no rollback in
+// between. since is the first version that could reflect the outcome.
 func (j *journalRecord) reflects(number, since uint64) bool {
 	for _, w := range slices.Backward(j.rewinds) {
 		if w.start > number {
@@ -146,7 +151,7 @@ type effectRecord struct {
 	sequence uint64
 	state    hawser.EffectState
 	policy   hawser.EffectPolicy
-	// nonce identifies the call that began it last.
+	// nonce identifies the most recent call that began the effect.
 	nonce       hawser.Nonce
 	key         string
 	description string
@@ -267,7 +272,7 @@ func (c Journals) effect(journal uint64, id string) (*effectRecord, error) {
 	return e, nil
 }
 
-// indexed returns an effect that an index of its journal names.
+// indexed returns the effect for an ID that was found in one of the journal's indexes.
 func (c Journals) indexed(journal uint64, id string) (*effectRecord, error) {
 	e, err := c.effect(journal, id)
 	if err == nil && e == nil {
@@ -288,7 +293,8 @@ func (c Journals) result(journal uint64, id string, e *effectRecord) ([]byte, er
 	return result, err
 }
 
-// journalLink is a journal that an agent reads, limited to sequences less than below.
+// journalLink is one of the journals that an agent reads. The agent sees only the effects whose
+// sequence is less than the field below.
 type journalLink struct {
 	number uint64
 	*journalRecord

@@ -15,7 +15,7 @@ import (
 // A version reflects the effects that finished on its line of versions, and none that were rolled
 // back.
 func TestJournal_Reflects(t *testing.T) {
-	j := journalRecord{rewinds: []rewind{{10, 10, 7}, {12, 12, 4}, {15, 15, 9}}} // 13, 14 follow 4; 15 repeats 9
+	j := journalRecord{rewinds: []rewind{{10, 10, 7}, {12, 12, 4}, {15, 15, 9}}} // versions 13 and 14 continue from version 4, and version 15 is a copy of version 9
 	for _, c := range []struct {
 		number, since uint64
 		want          bool

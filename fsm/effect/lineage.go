@@ -28,9 +28,9 @@ func (c Journals) Inherit(a *table.Agent, source hawser.AgentID, from uint64) er
 	return c.link(a.Journal, j, parent, position, from)
 }
 
-// Adopt makes a journal inherit from the journal of the deleted agent that previously had the same
-// name, as a fork of that agent would. It skips a journal that has a parent or children, because
-// their depths would change.
+// Adopt makes a journal inherit from the journal of a deleted agent with the same name, as if it
+// belonged to a fork of that agent. Adopt does nothing if the journal already has a parent or
+// children, because their depths would change.
 func (c Journals) Adopt(journal uint64, earlier *table.AgentRecord) error {
 	parent, position, from, err := c.forkParentOf(earlier.Journal, earlier.Live)
 	if err != nil || parent == 0 {
@@ -70,7 +70,8 @@ func (c Journals) forkParent(source hawser.AgentID, number uint64) (parent, posi
 	return c.forkParentOf(a.Journal, number)
 }
 
-// forkParentOf is like heritage for the agent with the given journal number, which may be 0.
+// forkParentOf is like forkParent, but takes the number of the source's journal, which is 0 if the
+// source has no journal.
 func (c Journals) forkParentOf(journal, number uint64) (parent, position, from uint64, err error) {
 	if journal == 0 {
 		return 0, 0, 0, nil
@@ -101,8 +102,9 @@ func (c Journals) CheckFork(source hawser.AgentID) (refusal, err error) {
 	}, nil
 }
 
-// Rewind records a rollback that created version at as a copy of version to. It does nothing if no
-// effect has finished and no recorded rollback has happened since version to.
+// Rewind records a rollback in the agent's journal. at is the version that the rollback created,
+// and to is the version that it copied. Rewind does nothing if no effect has finished and no
+// rollback has been recorded since the copied version.
 func (c Journals) Rewind(a *table.Agent, at, to uint64) error {
 	if a.Journal == 0 {
 		return nil
@@ -127,9 +129,10 @@ func (c Journals) Rewind(a *table.Agent, at, to uint64) error {
 	return nil
 }
 
-// redate lowers the since value of effects to version at, which a rollback creates. An effect has a
-// higher value if it finished while a vote had staged a version and that transaction aborted.
-// Versions after the rollback would otherwise seem to reflect it.
+// redate caps the since value of the journal's effects at the version that a rollback creates,
+// which is the argument at. An effect has a higher value if it finished while a vote had staged a
+// version, and the vote's transaction then aborted. Without the cap, versions after the rollback
+// would seem to reflect the effect.
 func (c Journals) redate(journal uint64, j *journalRecord, at uint64) error {
 	if j.last <= at {
 		return nil

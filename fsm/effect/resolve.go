@@ -19,7 +19,7 @@ type ResolveEffect struct {
 	State  hawser.EffectState
 	Result []byte
 	Reason string
-	// Force resolves it even if the instance that began it still owns the agent.
+	// Force resolves the effect even if the instance that began it still owns the agent.
 	Force      bool
 	Generation uint64
 }

@@ -13,15 +13,19 @@ import (
 
 // Rules frozen at [table.Level3].
 const (
-	// maxUnsavedResults replaces maxEffectResults for effects that finished after the newest
-	// version, because a retried step needs their results. No state is larger than this.
+	// maxUnsavedResults limits the total size of the results of effects that finished after the
+	// newest version. It applies instead of maxEffectResults, because a retried step needs those
+	// results. No state is larger than this limit.
 	maxUnsavedResults = 256 << 20
-	// maxTrimmed limits the effects that one command visits to drop results, and separately to
-	// forget effects. A command adds only one effect, so trimming catches up with a backlog.
+	// maxTrimmed limits the effects that one command visits to drop results. The same limit applies
+	// separately to forgetting effects. A command adds only one effect, so trimming catches up with
+	// a backlog.
 	maxTrimmed = 32
-	// maxSkipped limits the removed versions past which one command advances an agent's Oldest.
+	// maxSkipped limits the removed versions that one command skips when it advances an agent's
+	// Oldest field.
 	maxSkipped = 512
-	// effectWeight is the number of bytes that an effect without its result counts toward a quota.
+	// effectWeight is the size that each effect counts toward a quota, in bytes and excluding its
+	// result.
 	effectWeight = 256
 )
 
@@ -40,10 +44,11 @@ func (f *Effects) trim(id string) (refusal, err error) {
 	if err := f.forgetUnreachable(j); err != nil {
 		return nil, err
 	}
-	return nil, f.dropResults(j) // the new effect stores the journal
+	return nil, f.dropResults(j) // the journal is stored when the new effect is written
 }
 
-// excess returns the size by which the journal exceeds the allowance that needs no quota.
+// excess returns the number of the journal's bytes that count toward a quota. A journal has a free
+// allowance, and only the bytes above it count.
 func (j *journalRecord) excess() uint64 {
 	return max(j.bytes+j.staged, maxEffectResults) - maxEffectResults + (max(j.count, maxEffects)-maxEffects)*effectWeight
 }
@@ -74,8 +79,9 @@ func (f *Effects) forgetUnreachable(j *journalLink) error {
 	})
 }
 
-// oldest returns a lower bound on the number of the agent's oldest version, or 0 if it has none.
-// Retention leaves Oldest behind at a version that was once pinned, so oldest advances it.
+// oldest returns a lower bound on the number of the agent's oldest version, or 0 if the agent has
+// none. Retention can leave the agent's Oldest field at a version that was once pinned, so this
+// function advances the field past removed versions.
 func (f *Effects) oldest() (uint64, error) {
 	a := f.a
 	for _, n := range [...]uint64{1, maxSkipped} { // usually the first one exists
@@ -117,9 +123,9 @@ func (f *Effects) dropResults(j *journalLink) error {
 	})
 }
 
-// walk visits up to maxTrimmed finished effects, starting at cursor and with a since value up to
-// last, until visit returns false. It advances the cursor past each effect for which visit returned
-// true.
+// walk calls visit for up to maxTrimmed finished effects, until visit returns false. It starts at
+// cursor, and covers only effects whose since value is at most last. It advances the cursor past
+// each effect for which visit returned true.
 func (c Journals) walk(j *journalLink, cursor *indexPos, last uint64, visit func(at indexPos, id string) (bool, error)) error {
 	if cursor.since > last {
 		return nil

@@ -42,10 +42,11 @@ func (c Journals) Unsaved(a *table.AgentRecord) (bool, error) {
 // mayRun is the time for which an effect that began without a claim counts as in flight.
 const mayRun = time.Minute
 
-// Unknown returns the oldest limit effects of an agent's own journal that a person must resolve: they
-// are open, have the policy ask, and are not in flight. An effect is in flight while owner, which may be
-// nil, holds the claim that began it. next is when an effect without a claim stops counting as in
-// flight, or zero.
+// Unknown returns up to limit effects of an agent's own journal that a person must resolve, oldest
+// first. Those effects are open, have the policy "ask", and are not in flight. An effect is in
+// flight while owner, which may be nil, holds the claim under which the effect began. An effect
+// that began without a claim counts as in flight for a minute; next is the time at which such a
+// minute ends, or zero.
 func (c Journals) Unknown(agent hawser.AgentID, owner *claim.Holder, now time.Time, limit int) (found []hawser.Effect, next time.Time, err error) {
 	a, err := c.Agent(agent)
 	if err != nil {

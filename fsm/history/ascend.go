@@ -8,10 +8,12 @@ import "slices"
 // firstChunk is the initial width of the number range that ascend loads.
 const firstChunk = 512
 
-// ascend yields the items that load finds for the numbers in [from, to], in ascending order, until
-// yield returns false or an error. The store sorts newest first, so ascend loads one range at a
-// time and reverses it. load appends a range's items, newest first, and may stop once it has more
-// than limit, which bounds memory. The range widens across gaps, so long gaps are cheap.
+// ascend yields the items for the numbers in [from, to] in ascending order, until yield returns
+// false or an error. The store sorts newest first, so ascend loads one range of numbers at a time
+// and reverses it. The range widens across gaps, so long gaps are cheap.
+//
+// load must append the items of a range, newest first. To bound memory, load may stop once it has
+// more than limit items.
 func ascend[T any](from, to uint64, limit int, load func(dst []T, from, to uint64) ([]T, error), yield func(T) (more bool, err error)) error {
 	var chunk []T
 	for width := uint64(firstChunk); from <= to; {

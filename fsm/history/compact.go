@@ -123,10 +123,13 @@ type Rewrite struct {
 // maxRewriteReads limits the records that one [View.Rewrites] call reads.
 const maxRewriteReads = 10_000
 
-// Rewrites lists the segments of an agent that hold unreferenced contents before their oldest
-// existing version, if that version belongs to the agent. It scans the numbers below before (all if
-// 0), newest first, and stops after 10,000 records. Pass next as before to continue; next is 0 when
-// the scan is complete. An agent without a version has no rewrites.
+// Rewrites lists the places where a keyframe would free storage of an agent. A segment qualifies if
+// it has unreferenced contents before its oldest existing version, and that version belongs to the
+// agent. An agent without a version has no rewrites.
+//
+// Rewrites scans the version numbers less than before, or all numbers if before is 0. It scans
+// newest first, and stops after 10,000 records. To continue, pass next as before; next is 0 when
+// the scan is complete.
 func (v *View) Rewrites(id hawser.AgentID, before uint64) (rewrites []Rewrite, next uint64, err error) {
 	return v.rewrites(id, before, maxRewriteReads)
 }
@@ -167,9 +170,10 @@ func (v *View) rewrites(id hawser.AgentID, before uint64, reads int) (rewrites [
 	return rewrites, next, nil
 }
 
-// lowest returns, for each segment, the live version at its lowest position among the numbers in
-// [from, to], sorted by number. If it stops at the limit of reads, next is the number below which
-// to continue. It may miss a lower version outside the range; rewrite detects that.
+// lowest returns the live version with the lowest position in each segment, sorted by number. It
+// considers only the numbers in [from, to], so it may miss a lower version outside that range;
+// rewrite detects this case. If lowest stops at the limit of reads, next is the number below which
+// to continue.
 func (v *View) lowest(id hawser.AgentID, from, to uint64, reads int) (order []candidate, next uint64, err error) {
 	index := map[uint64]int{}
 	s := retentionScan{v: v}

@@ -11,8 +11,8 @@ import (
 	"github.com/hawserdb/hawser/fsm/table"
 )
 
-// dedupWindow is the size of the deduplication window: the number of a chain's newest numbers that keep
-// their record even if their content is removed. It is frozen at [table.Level1].
+// dedupWindow is the size of the deduplication window. The newest dedupWindow numbers of a chain
+// keep their record even if their content is removed. It is frozen at [table.Level1].
 const dedupWindow = 64
 
 // Request makes a mutating command safe to retry. All fields except Attempt are fixed at the first
@@ -92,11 +92,13 @@ func (c Histories) checkLock(a *table.Agent) (refusal, err error) {
 	return &hawser.TxnLockedError{Agent: a.ID, Txn: id, Deadline: table.Unix(t.Deadline)}, nil
 }
 
-// deduplicate searches for an earlier attempt of the same request. It returns done if the command must
-// not be executed, because an earlier attempt was found or the request is too old to search for. It
-// also rejects a command that claims to have seen a number above the head: a retry would be
-// searched for only above that number, and so be executed twice. A delete is conditional on the
-// number that it saw. same, if not nil, reports whether a record has the request's content.
+// deduplicate searches for an earlier attempt of the same request. done is true if the command must
+// not be executed, because an earlier attempt was found or the request is too old to search for.
+// same, if not nil, reports whether a record has the request's content.
+//
+// deduplicate also rejects a request whose Seen is above the head. The search covers only numbers
+// above Seen, so a retry of such a request would be executed twice. A delete is exempt, because
+// Seen is its condition.
 func (c Histories) deduplicate(
 	a *table.Agent, kind hawser.RequestKind, q Request, expect *uint64, same func(*table.VersionRecord) bool,
 ) (res table.Result, done bool, err error) {
@@ -131,8 +133,8 @@ func (c Histories) deduplicate(
 	}
 }
 
-// isExpired reports whether the request saw a number so old that the request's own record may have
-// been dropped.
+// isExpired reports whether q.Seen is so far behind the head that the record of an earlier attempt
+// may have been dropped.
 func isExpired(a *table.AgentRecord, q Request) bool {
 	return a.Head > q.Seen && (a.Head-q.Seen > dedupWindow || q.Seen < a.MissingUpTo)
 }
@@ -247,8 +249,8 @@ const (
 	// OutcomeNotDone means that the request has not been executed so far. An attempt that is still
 	// in flight may execute it later.
 	OutcomeNotDone
-	// OutcomeExpired means that the outcome is unknown, because too many numbers follow the one
-	// that the request saw.
+	// OutcomeExpired means that the outcome is unknown, because the agent's head is too far ahead
+	// of the request's Seen.
 	OutcomeExpired
 )
 

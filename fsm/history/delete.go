@@ -176,7 +176,7 @@ const (
 	maxReclaim     = 4096
 )
 
-// Apply frees the contents of up to Limit numbers below the floor, oldest first, and drops their
+// Apply frees the contents of up to Limit deleted versions, oldest first. It also drops their
 // records if they are outside the deduplication window. It then frees up to Limit messages of the
 // inbox. None of this is visible to users, so the revision does not change.
 func (r *Reclaim) Apply(tx *table.Tx) (table.Result, error) {

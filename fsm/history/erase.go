@@ -13,11 +13,13 @@ import (
 	"github.com/hawserdb/hawser/internal/codec/record"
 )
 
-// Erase frees the bytes of versions that a [Remove] removed but that later deltas in their segment
-// are based on. The contents at positions [From, To) must be unreferenced. Each is replaced by
-// Same, a delta that changes nothing, and the content at To is replaced by Content, a delta to the
-// state before From. No version changes as a result. The segment must still have the Stamp that it
-// had when both deltas were computed.
+// Erase frees the bytes of removed versions that are still stored because later deltas in their
+// segment are based on them; see [Remove].
+//
+// The contents at positions [From, To) must be unreferenced. Erase replaces each of them with Same,
+// a delta that changes nothing. It replaces the content at To with Content, a delta whose base is
+// the state before From. No version changes as a result. The segment must still have the Stamp that
+// it had when both deltas were computed.
 type Erase struct {
 	Segment, Stamp uint64
 	From, To       uint32
@@ -142,8 +144,9 @@ func erasureKey(dst []byte, at table.Place) []byte {
 	return binary.BigEndian.AppendUint32(dst, at.Position)
 }
 
-// Erasure is a run of contents at positions [From, To) of a segment whose versions no longer exist,
-// at least one because of a [Remove]. Version Next of Agent is at position To.
+// Erasure is a run of contents at positions [From, To) of a segment whose versions no longer exist.
+// A [Remove] removed at least one of those versions. Next is the number of Agent's version at
+// position To.
 type Erasure struct {
 	Agent          hawser.AgentID
 	Segment, Stamp uint64
@@ -156,8 +159,8 @@ type Erasure struct {
 const (
 	// maxErasures limits the marks that one [View.Erasures] call reads.
 	maxErasures = 100
-	// erasureReach is the distance from a removed version's number within which its neighbors in
-	// the segment are searched. A segment has at most 65 contents.
+	// erasureReach limits the search for a removed version's neighbors in its segment to this many
+	// version numbers in each direction. A segment has at most 65 contents.
 	erasureReach = 256
 )
 

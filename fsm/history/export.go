@@ -88,8 +88,9 @@ func (v *View) selected(s table.Selection, f func(hawser.AgentID, table.AgentRec
 	return v.between(lower, table.KeyAfter(lower), f)
 }
 
-// between calls f for each live or deleted agent that has ever had a number and whose key, without
-// the prefix byte, lies in [lower, upper). A nil upper means no bound.
+// between calls f for each agent whose key, without the prefix byte, lies in [lower, upper). A nil
+// upper means no bound. It includes deleted agents, and skips agents that never had a version
+// number.
 func (v *View) between(lower, upper []byte, f func(hawser.AgentID, table.AgentRecord) error) (err error) {
 	var streams [2]agentStream
 	for i, prefix := range [...]byte{table.PrefixAgent, table.PrefixTombstone} {
@@ -152,7 +153,8 @@ type exporter struct {
 	shared map[uint64]uint32
 }
 
-// policies yields the policies of the selection, not those of shorter prefixes.
+// policies yields the retention policies within the selection. It omits the policies of shorter
+// prefixes.
 func (x *exporter) policies(s table.Selection) error {
 	all, err := x.v.Policies(s.Namespace)
 	if err != nil {

@@ -18,10 +18,10 @@ type Fork struct {
 	Agent   hawser.AgentID
 	Request Request
 	Source  hawser.AgentID
-	// Number is the source's version, 0 for its head.
+	// Number is the version of Source to copy. 0 means the head of Source.
 	Number   uint64
 	Instance string
-	// Fence is as in [Save], of Agent.
+	// Fence is the token of the caller's claim on the new agent, as in [Save].
 	Fence uint64
 }
 

@@ -19,7 +19,7 @@ type Affected struct {
 	Agent hawser.AgentID
 	// Versions lists the dependent versions that still exist, in ascending order.
 	Versions []uint64
-	// Via is the version on which the first of them directly depends.
+	// Via is the version on which Versions[0] directly depends.
 	Via hawser.VersionRef
 }
 
@@ -177,7 +177,8 @@ func (im *impact) read() bool {
 // maxLinks limits the links held in memory while iterating oldest first.
 const maxLinks = 1 << 10
 
-// link records that a number depends on the number on in the same chain. on is 0 for no dependency.
+// link records a dependency within one agent's chain. The field on is the number that the version
+// depends on, or 0 if there is no dependency.
 type link struct {
 	number, on uint64
 	gone       bool
@@ -245,8 +246,9 @@ func (im *impact) derived(ctx context.Context, id hawser.AgentID, line lineage) 
 	return it.Close()
 }
 
-// lineage records which numbers of a chain depend on the starting version. It lists some numbers in
-// ascending order. An unlisted number up to head has the value of the preceding listed one.
+// lineage records which numbers of a chain depend on the starting version. numbers is in ascending
+// order, and on[i] is set if numbers[i] depends on the starting version. A number up to head that
+// is not listed has the same value as the nearest listed number below it.
 type lineage struct {
 	numbers []uint64
 	on      []bool
@@ -273,7 +275,8 @@ func sources(c *table.VersionRecord, id hawser.AgentID, f func(source hawser.Ver
 }
 
 // deriveFromSenders marks rec as derived from the versions of other agents that sent the messages
-// it consumes. It already depends on its own agent's earlier versions.
+// that s consumes. It skips the agent's own messages, because rec already depends on the agent's
+// earlier versions.
 func (c Histories) deriveFromSenders(s *Save, rec *table.VersionRecord) error {
 	if c.State.Level < table.Level2 {
 		return nil

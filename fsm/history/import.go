@@ -36,7 +36,7 @@ const (
 type ImportStart struct {
 	// Archive is the archive's SHA-256, which names the import.
 	Archive hawser.Hash
-	// Generation and Revision are the archive's.
+	// Generation and Revision are the generation and revision that the archive records.
 	Generation, Revision uint64
 }
 
@@ -182,7 +182,8 @@ func (i *ImportItems) Apply(tx *table.Tx) (table.Result, error) {
 type Work struct {
 	// Revision is the archive's revision.
 	Revision uint64
-	// Journal is the number of an ownerless journal from which a fork must still inherit, or 0.
+	// Journal is the number of an imported journal that has no owner and still awaits the fork that
+	// inherits from it. It is 0 if there is no such journal.
 	Journal uint64
 }
 
@@ -348,8 +349,9 @@ type importRecord struct {
 	// stage and last are the type and key of the last policy, floor or agent.
 	stage importStage
 	last  string
-	// agent is the current agent. remaining counts its missing versions, which must be above number
-	// seen. inVersions is set once a version has arrived, after which segments are not allowed.
+	// agent is the agent being imported. remaining counts its versions that have not arrived yet,
+	// whose numbers must be greater than seen. inVersions is set once a version has arrived, after
+	// which segments are not allowed.
 	agent      hawser.AgentID
 	remaining  uint64
 	seen       uint64

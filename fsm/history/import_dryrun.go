@@ -14,14 +14,15 @@ import (
 	"github.com/hawserdb/hawser/snapshot"
 )
 
-// DryRunImporter runs archive items through the real import commands without storing anything, so a
-// machine would reject whatever it rejects. It holds in memory the items of one agent, the shared
-// segments, and about 50 bytes for each other segment. It is not safe for concurrent use.
+// DryRunImporter runs archive items through the real import commands without storing anything. A
+// machine would therefore reject any archive that the dry run rejects. A DryRunImporter holds in
+// memory the items of one agent, the shared segments, and about 50 bytes for each other segment. It
+// is not safe for concurrent use.
 type DryRunImporter struct {
 	c       Histories
 	archive hawser.Hash
-	// items counts the items received, and sent those applied. pending holds the rest, and size is
-	// their total length.
+	// items counts the items received, and sent counts the items applied. pending holds the items
+	// not applied yet, and size is their total length.
 	items, sent uint64
 	pending     [][]byte
 	size        int

@@ -117,8 +117,8 @@ func (m *importer) floor(f *snapshot.Floor) (refusal, err error) {
 }
 
 // Canonical reports whether id is a valid agent name. It is a frozen copy of the rules of
-// hawser.NewAgentID, without those that depend on Unicode tables, which may differ between nodes.
-// The proposer of the items checks those rules.
+// hawser.NewAgentID. It omits the rules that depend on Unicode tables, because the tables may
+// differ between nodes. The node that proposes the items checks the omitted rules.
 func Canonical(id hawser.AgentID) bool {
 	if id.Namespace == "" || len(id.Namespace) > 64 || len(id.Name) > 512 || !utf8.ValidString(id.Name) {
 		return false
@@ -175,8 +175,8 @@ func (m *importer) agent(item *snapshot.Agent) (refusal, err error) {
 	return nil, nil
 }
 
-// checkTimes rejects timestamps that are too far in the future. The machine's clock never goes back, so
-// it would stall until they had passed.
+// checkTimes rejects timestamps that are too far in the future. The machine's clock never goes
+// back, so importing such a timestamp would stall the clock until that time.
 func (m *importer) checkTimes(stamps ...int64) (refusal error) {
 	for _, stamp := range stamps {
 		if stamp-maxAhead > m.c.State.Time {
@@ -244,8 +244,9 @@ func (m *importer) addRecord(a *table.Agent, rec *table.VersionRecord) {
 	m.rec.seen, m.rec.inVersions = rec.Number, true
 }
 
-// accessibleSegment returns the segment of a place, if the current agent may refer to it: the segment must be
-// its own or shared. During an import, a segment's stamp identifies its agent.
+// accessibleSegment returns the segment of a place, if the current agent may refer to it. The
+// segment must belong to the agent or be shared. During an import, a segment's stamp identifies its
+// agent.
 func (m *importer) accessibleSegment(at table.Place) (s *segment, refusal, err error) {
 	s, err = m.c.segment(at.Segment)
 	switch {

@@ -112,7 +112,7 @@ type SegmentInfo struct {
 	Segment uint64
 	// Stamp changes whenever a content of the segment is removed or replaced.
 	Stamp uint64
-	// Shared is set when an agent was forked from a version in it.
+	// Shared is set if an agent was forked from a version in the segment.
 	Shared bool
 	// Parent and ParentPosition locate the base of the delta at First. They are 0 if that content
 	// is a keyframe.

@@ -87,7 +87,8 @@ func (c Histories) purge(id hawser.AgentID) (*purgeCounts, []byte, error) {
 }
 
 // purgeDeleted purges an agent that was already deleted. It accepts any name, because the agent may
-// exist only in archives. Those hold it only at earlier revisions, so no new revision is needed.
+// exist only in archives. Any archive that contains the agent has an earlier revision, so the purge
+// needs no new revision.
 func (c Histories) purgeDeleted(a *table.Agent) (table.Result, error) {
 	if err := c.emptyTrash(a.ID); err != nil {
 		return table.Result{}, err

@@ -17,7 +17,7 @@ import (
 // index have equal sums unless their bytes are corrupt.
 type Sum struct {
 	Segment uint64
-	// Stamp is the segment's.
+	// Stamp is the stamp of the segment.
 	Stamp    uint64
 	Position uint32
 	// Bytes is the length of the stored form, including parts, and CRC32C is its freshly computed

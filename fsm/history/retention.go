@@ -15,7 +15,7 @@ import (
 	"github.com/hawserdb/hawser/fsm/table"
 )
 
-// maxPolicies is frozen at [table.Level1].
+// maxPolicies limits the number of retention policies. It is frozen at [table.Level1].
 const maxPolicies = 1_000
 
 // SetRetention sets the retention policy of a namespace's agents whose names
@@ -117,7 +117,7 @@ func (s *SetRetention) check() error {
 	return nil
 }
 
-// putPolicy changes a stored policy; have and want are nil for none.
+// putPolicy replaces the stored policy have with want. A nil value means no policy.
 func (c Histories) putPolicy(key, have, want []byte) (refusal, err error) {
 	counter := []byte{table.PrefixPolicy}
 	value, err := c.Get(counter)
@@ -157,8 +157,8 @@ func policyKey(dst []byte, namespace, prefix string) []byte {
 // policies holds the policies of one or all namespaces, by namespace and prefix.
 type policies map[hawser.AgentID]hawser.Retention
 
-// of returns the rules that apply to an agent and their policy, which is nil for the default rules.
-// An empty name means the namespace.
+// of returns the retention rules that apply to an agent, and the policy that sets them. The policy
+// is nil if the default rules apply. An empty name means the namespace.
 func (p policies) of(id hawser.AgentID) (hawser.Retention, *hawser.Policy) {
 	for more := len(p) > 0; more; {
 		if rules, ok := p[id]; ok {
@@ -206,8 +206,9 @@ func (v *View) policies(namespace string) (policies, error) {
 	return all, err
 }
 
-// RetentionOf returns the rules that apply to an agent, which need not exist, and their policy,
-// which is nil for the default rules. The name may also be a prefix, or empty for the namespace.
+// RetentionOf returns the retention rules that apply to an agent, and the policy that sets them.
+// The policy is nil if the default rules apply. The agent need not exist. The name may also be a
+// prefix, or empty for the namespace.
 func (v *View) RetentionOf(id hawser.AgentID) (hawser.Retention, *hawser.Policy, error) {
 	all, err := v.policies(id.Namespace)
 	if err != nil {

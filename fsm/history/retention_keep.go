@@ -40,8 +40,8 @@ type retentionFilter struct {
 	restorable bool
 }
 
-// period is the state of one counting rule. It keeps a version whose slot differs from that of the
-// last version it kept.
+// period is the state of a keep-hourly, keep-daily or keep-weekly rule. The rule keeps a version if
+// its hour, day or week differs from that of the last version kept.
 type period struct {
 	left uint64
 	slot int64
@@ -56,7 +56,7 @@ func newRetentionFilter(rules hawser.Retention, now time.Time) *retentionFilter 
 	return k
 }
 
-// since returns the timestamp of d before now.
+// since returns now minus d, in Unix nanoseconds.
 func since(d time.Duration, now time.Time) int64 { return now.UnixNano() - int64(d) }
 
 // keep reports whether to keep the next older version. The newest version and the newest restorable

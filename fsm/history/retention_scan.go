@@ -32,7 +32,7 @@ type Prunable struct {
 	Versions, Bytes uint64
 }
 
-// add adds a version that is due. A dry run has no ranges.
+// add adds a prunable version to p. In a dry run it updates only the totals, not the ranges.
 func (s *retentionScan) add(p *Prunable, v candidate) {
 	p.Versions++
 	p.Bytes += v.bytes
@@ -226,8 +226,8 @@ func keepsAll(a *table.AgentRecord, rules hawser.Retention, now time.Time) bool 
 		rules.KeepWithin > 0 && a.Created >= since(rules.KeepWithin, now)
 }
 
-// dueOldest handles rules that keep every version newer than a kept one. It only needs to read the
-// oldest versions.
+// dueOldest finds the prunable versions under rules that keep only a run of the newest versions.
+// For such rules it needs to read only the oldest versions.
 func (s *retentionScan) dueOldest(p *Prunable, a table.AgentRecord, rules hawser.Retention) error {
 	restorable, err := s.newestRestorable(p.Agent, a)
 	if err != nil {

@@ -21,7 +21,8 @@ import (
 
 // Limits of a save. They are frozen at [table.Level1].
 const (
-	// maxDelta is the maximum size of a delta in bytes. Above it, a keyframe is no worse.
+	// maxDelta is the maximum size of a delta in bytes. A longer delta has no advantage over a
+	// keyframe.
 	maxDelta = 8 << 20
 	// maxDerived limits the versions that one version can be derived from.
 	maxDerived = 256
@@ -257,9 +258,9 @@ func keyframeNeeded(id hawser.AgentID, msg string) error {
 	return &hawser.Error{Code: hawser.CodeKeyframeNeeded, Op: "save", Key: id.String(), Msg: msg + "; save the whole state"}
 }
 
-// StoreContent stores the content of s, which must have been checked, and returns the record of the new
-// version. It rejects a delta that cannot follow the head. That version holds the only reference to
-// the content.
+// StoreContent stores the content of s, which must have been checked, and returns the record of the
+// new version. The new version holds the only reference to the content. StoreContent rejects a
+// delta that cannot follow the head.
 func (s *Save) StoreContent(c Histories, a *table.Agent, content Stored) (rec *table.VersionRecord, refusal, err error) {
 	if refusal, err := quota.Check(c.Tx, "save", quota.Growth{Agent: a, Bytes: content.Bytes}); err != nil || refusal != nil {
 		return nil, refusal, err
@@ -287,8 +288,9 @@ func (s *Save) record(at table.Place, bytes uint64) *table.VersionRecord {
 	}
 }
 
-// AddVersion makes rec the head of a, and fills in the fields that depend on that. rec must already
-// hold a reference to its content. If forced is true, AddVersion ends any existing claim.
+// AddVersion makes rec the head of agent a, and fills in the fields that depend on its position in
+// the chain. rec must already hold a reference to its content. If forced is true, AddVersion ends
+// any existing claim.
 func (c Histories) AddVersion(a *table.Agent, rec *table.VersionRecord, forced bool) (table.Result, error) {
 	if forced {
 		if err := c.Revoke(a, rec.Kind.String()+` by force, by "`+rec.Instance+`"`); err != nil {
@@ -334,8 +336,9 @@ func (c Histories) ChainOf(rec *table.VersionRecord) (record.Chain, error) {
 	return s.chain(rec.Position), nil
 }
 
-// assignNumber assigns the next number of a's chain to rec. It drops the record that leaves the
-// deduplication window as a result, if that version was removed.
+// assignNumber assigns the next number of the agent's chain to rec. That moves one older record out
+// of the deduplication window. If the older record's version was removed, assignNumber drops the
+// record.
 func (c Histories) assignNumber(a *table.Agent, rec *table.VersionRecord) error {
 	a.Head, a.Changed = rec.Number, true
 	a.Nonces.Add(rec.Number, rec.Nonce)
@@ -348,7 +351,7 @@ func (c Histories) assignNumber(a *table.Agent, rec *table.VersionRecord) error 
 		return err
 	}
 	if old.State != hawser.VersionGone && c.State.Level >= table.Level3 {
-		if floor, err := c.Reclaimable(a); err != nil || old.Number > floor { // it can still be undeleted
+		if floor, err := c.Reclaimable(a); err != nil || old.Number > floor { // the old version can still be undeleted
 			return err
 		}
 	}

@@ -160,8 +160,9 @@ func (c Histories) segment(number uint64) (*segment, error) {
 	return s, nil
 }
 
-// loneKeyframe returns the implied record of a lone keyframe of the given size, which only the version that
-// stored it refers to. The record is empty if the level or position rules out a lone keyframe.
+// loneKeyframe returns the implied segment record of a lone keyframe of the given size. A lone
+// keyframe is referenced only by the version that stored it, and has no stored segment record. The
+// result is empty if the level or position rules out a lone keyframe.
 func loneKeyframe(level uint32, at table.Place, bytes uint64) segmentRecord {
 	if level < table.Level3 || at.Position != 0 {
 		return segmentRecord{}
@@ -169,7 +170,8 @@ func loneKeyframe(level uint32, at table.Place, bytes uint64) segmentRecord {
 	return segmentRecord{entries: []segmentEntry{{refs: 1, bytes: bytes}}}
 }
 
-// readSegment returns the record of a segment, one without entries if there is none.
+// readSegment returns the record of a segment. If the segment has no record, the result has no
+// entries.
 func readSegment(src table.Source, number uint64) (rec segmentRecord, err error) {
 	value, ok, err := src.Get(segmentKey(nil, number))
 	if err == nil && ok && table.Decode(value, &rec) != nil {

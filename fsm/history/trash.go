@@ -27,7 +27,7 @@ const (
 // reasonUndeleted is the reason in the event for an undeleted agent.
 const reasonUndeleted = "undeleted"
 
-// trashRecord holds the deleted agents with one name that can be undeleted.
+// trashRecord holds the deleted agents that share one name and can still be undeleted.
 type trashRecord struct {
 	// agents holds the agent's record as it was before each delete, with the time of the delete,
 	// oldest first.
@@ -122,7 +122,8 @@ func (u *Undelete) Apply(tx *table.Tx) (table.Result, error) {
 	return c.undeleteResult(a)
 }
 
-// prepend gives a the versions and effects of the previous agent with the same name.
+// prepend adds the versions and effects of earlier, a deleted agent with the same name, to the
+// start of the history of agent a.
 func (c Histories) prepend(earlier, a *table.AgentRecord) error {
 	a.Live = max(a.Live, earlier.Live)
 	a.Versions, a.Stored, a.Pins = a.Versions+earlier.Versions, a.Stored+earlier.Stored, a.Pins+earlier.Pins

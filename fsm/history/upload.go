@@ -28,11 +28,12 @@ const (
 // adopts the upload, the record is deleted and the parts remain, so parts without a record belong
 // to a content.
 type uploadRecord struct {
-	// parts counts the parts, and bytes is their total size. end is one more than the highest
-	// index. short is one more than the index of the part that is smaller than partSize, or 0.
+	// parts counts the parts, and bytes is their total size. end is the highest part index plus
+	// one. If a part is smaller than partSize, short is that part's index plus one; otherwise short
+	// is 0.
 	parts, end, short uint32
 	bytes             uint64
-	// touched is the machine's time at the last part.
+	// touched is the machine time at which the last part arrived.
 	touched int64
 }
 
@@ -317,7 +318,7 @@ type Upload struct {
 	ID    [16]byte
 	Parts uint32
 	Bytes int64
-	// TouchedAt is the cluster's clock at its last part.
+	// TouchedAt is the cluster time at which the upload's last part arrived.
 	TouchedAt time.Time
 }
 

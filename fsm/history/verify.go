@@ -109,11 +109,12 @@ func (v *View) live(id hawser.AgentID, from, to uint64) ([]*table.VersionRecord,
 // is in the delta chain.
 type rebuilder struct {
 	v *View
-	// state is the state rebuilt at the place at; both may be zero. spare is a buffer for the next
-	// state. The rebuilder owns both buffers.
+	// state is the most recently rebuilt state, and the field at is its place; both may be zero.
+	// spare is a buffer for the next state. The rebuilder owns both buffers.
 	at           table.Place
 	state, spare []byte
-	// last is the content that was verified last, with the hash sha and the outcome err.
+	// last is the place of the most recently verified content. sha is the hash that it was checked
+	// against, and err is the result.
 	last table.Place
 	sha  hawser.Hash
 	err  error
@@ -173,7 +174,7 @@ func (b *rebuilder) verify(rec *table.VersionRecord, keep bool) (bytes int64, er
 	return bytes + int64(len(b.state)), nil
 }
 
-// drop forgets the state, and keeps its memory for the next.
+// drop discards the rebuilt state, and keeps its buffer for reuse.
 func (b *rebuilder) drop() {
 	if cap(b.state) > cap(b.spare) {
 		b.spare = b.state
@@ -301,9 +302,9 @@ func (v *View) deltaChain(rec *table.VersionRecord) (chain []table.Place, segmen
 	return chain, segment, nil
 }
 
-// content returns the content at a place, with Data checked against their
-// checksum if they are inline. A content that is missing or malformed is
-// hawser.ErrCorrupt, because the other replicas may have it.
+// content returns the content at a place, and verifies the checksum of inline data. For a missing
+// or malformed content it returns hawser.ErrCorrupt, because other replicas may have an intact
+// copy.
 func (v *View) content(at table.Place) (record.Content, error) {
 	raw, ok, err := v.Snap.Get(contentKey(nil, at.Segment, at.Position))
 	if err != nil {
@@ -331,16 +332,16 @@ func corruptBytes(msg string) error {
 	return &hawser.Error{Code: hawser.CodeCorrupt, Op: "content", Msg: msg}
 }
 
-// Contents verifies versions without reading their records. That is faster because a segment's
-// contents are adjacent in the store, as are new segments, while the records of many agents are
-// spread over all files. A Contents is not safe for concurrent use, and must be closed before its
-// view.
+// Contents verifies versions by reading only their contents, and not their version records. Reading
+// only contents is faster: the contents of a segment are adjacent in the store, and so are new
+// segments, while the records of many agents are spread over all files. A Contents is not safe for
+// concurrent use, and must be closed before its view.
 type Contents struct {
 	it    *engine.Iterator
 	limit int64
 	key   []byte
-	// state is the state rebuilt at the place at, which may be zero. spare is a buffer for the next
-	// state.
+	// state is the most recently rebuilt state, and the field at is its place, which may be zero.
+	// spare is a buffer for the next state.
 	at           table.Place
 	state, spare []byte
 }

@@ -22,8 +22,9 @@ type View struct {
 }
 
 // Agent describes an agent. For a deleted agent, Version is nil and Head is the number from which
-// its chain continues. The same applies to an agent that never existed or was forgotten, if its
-// namespace's floor is above 0. Otherwise the error matches hawser.ErrNotFound.
+// its chain continues. An agent that never existed or was forgotten is described like a deleted
+// agent if its namespace's floor is above 0. If the floor is 0, the error for such an agent matches
+// hawser.ErrNotFound.
 func (v *View) Agent(id hawser.AgentID) (hawser.Agent, error) {
 	rec, err := v.agent(id)
 	if err != nil {

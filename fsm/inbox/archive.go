@@ -47,7 +47,7 @@ func (c Inboxes) Export(s table.Selection, yield func(snapshot.Item) error) erro
 type exporter struct {
 	yield  func(snapshot.Item) error
 	id     hawser.AgentID // agent of the current inbox
-	box    *inboxRecord   // nil before the first
+	box    *inboxRecord   // nil before the first inbox
 	floors []*snapshot.Inbox
 }
 
@@ -112,8 +112,8 @@ func exportSession(key, value []byte, yield func(snapshot.Item) error) error {
 	})
 }
 
-// ImportInbox sets the last message number of an agent, after its messages, or the floor of a
-// namespace.
+// ImportInbox sets the last message number of an agent, or the inbox floor of a namespace. An
+// agent's messages must be imported first.
 func (c Inboxes) ImportInbox(item *snapshot.Inbox) (refusal, err error) {
 	if item.ID.Name == "" {
 		c.Put(inboxFloorKey(item.ID.Namespace), table.Encode(nil, &countRecord{item.Last}))

@@ -31,7 +31,7 @@ type Inboxes struct{ *table.Tx }
 type inboxRecord struct {
 	// last is the highest message number ever assigned. It never decreases.
 	last uint64
-	// first is the number of the oldest message, last+1 for none.
+	// first is the number of the oldest message, or last+1 if the inbox is empty.
 	first uint64
 	// count and bytes are the number and total size of the messages.
 	count, bytes uint64
@@ -101,7 +101,7 @@ func (m *messageRecord) message(id hawser.AgentID, number uint64) hawser.Message
 	}
 }
 
-// sender is the version that sent the message, zero if no agent did.
+// sender returns the version that sent the message, or zero if no agent sent it.
 func (m *messageRecord) sender(namespace string) hawser.VersionRef {
 	if m.from == "" {
 		return hawser.VersionRef{}
@@ -354,7 +354,8 @@ func (c Inboxes) Reclaim(id hawser.AgentID, limit uint64) (done bool, err error)
 	return done, nil
 }
 
-// Left reports whether an inbox has messages, and whether some are still to be reclaimed.
+// Left reports whether an inbox has pending messages, and whether it has deleted messages that have
+// not been reclaimed.
 func (c Inboxes) Left(id hawser.AgentID) (messages, garbage bool, err error) {
 	box, err := c.inbox(id)
 	return box.count > 0, box.cleared < box.floor, err

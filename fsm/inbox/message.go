@@ -17,20 +17,21 @@ import (
 // with hawser.ErrInvalid. Every inbox therefore holds a session's messages in sequence order.
 type SendMessage struct {
 	Agent hawser.AgentID
-	// ID is in a session of the agent's namespace.
+	// ID identifies the message. Its session must be in the recipient's namespace.
 	ID         hawser.MessageID
 	Labels     map[string]string
 	Payload    []byte
 	Generation uint64
-	// From is the agent that sends the message between two of its saves, "" for none, and Fence the
-	// token of its claim. The message is then from the agent's newest version.
+	// From is set if an agent sends the message outside a save, and names that agent. The message
+	// then counts as sent by the agent's newest version. Fence is the token of the sending agent's
+	// claim.
 	From  string
 	Fence uint64
 }
 
 // Emission is a message that a save sends.
 type Emission struct {
-	// Agent is in the saver's namespace.
+	// Agent is the recipient. It must be in the namespace of the agent that saves.
 	Agent   hawser.AgentID
 	Labels  map[string]string
 	Payload []byte
@@ -152,8 +153,8 @@ func (s *SendMessage) Apply(tx *table.Tx) (table.Result, error) {
 	return c.sent(s, session), nil
 }
 
-// sentFrom returns the version of the agent that sends a message, 0 for none. It refuses a fence
-// that is not the agent's.
+// sentFrom returns the version number of the sending agent, or 0 if no agent sends the message. It
+// rejects a fence that is not valid for that agent.
 func (c Inboxes) sentFrom(s *SendMessage) (version uint64, refusal, err error) {
 	if s.From == "" {
 		return 0, nil, nil

@@ -27,7 +27,7 @@ const (
 type OpenSession struct {
 	Namespace string
 	Session   hawser.SessionID
-	// Instance is the process that opens it.
+	// Instance is the process that opens the session.
 	Instance string
 	// Deadline is machine time in Unix nanoseconds, fixed at the first attempt. An attempt after
 	// the deadline is rejected. Otherwise a late retry could reopen a finished session, and its
@@ -115,7 +115,7 @@ type sessionRecord struct {
 	agent            string
 	number, revision uint64
 	sent             int64
-	// owner is the identity that opened it, empty for none.
+	// owner is the identity that opened the session, or empty.
 	owner string
 	// inOwnerPool is set if the session counts in its owner's pool. It is stored from [table.Level3]
 	// on.
@@ -147,8 +147,9 @@ func (c Inboxes) usesOwnerPool(owner string) bool {
 	return c.State.Level >= table.Level3 && table.ValidPart(owner)
 }
 
-// pool names the sessions that are counted together with s: those of its owner in the namespace. Sessions
-// without an owner, and those from before [table.Level3], count in the pool of the namespace.
+// pool returns the name of the group in which s counts toward the session limit. Each owner has one
+// pool per namespace. Sessions without an owner, and sessions from before [table.Level3], count in
+// the pool of the namespace.
 func (s *sessionRecord) pool(namespace string) string {
 	if s.inOwnerPool {
 		return namespace + "\x01" + s.owner
@@ -182,7 +183,8 @@ func splitSessionKey(key []byte) (ref SessionRef, ok bool) {
 	return ref, true
 }
 
-// OwnerOf returns the identity that opened a session, empty for none and for no session.
+// OwnerOf returns the identity that opened a session. It returns "" if the session has no owner or
+// does not exist.
 func (c Inboxes) OwnerOf(namespace string, id hawser.SessionID) (string, error) {
 	s, err := c.session(namespace, id)
 	if s == nil {

@@ -21,8 +21,9 @@ type Page struct {
 	Count, Bytes uint64
 }
 
-// List returns the messages of an agent with numbers above after: at most limit messages and size
-// bytes, but at least one message if there is any. An agent that is not there has none.
+// List returns the messages of an agent whose numbers are greater than after. It returns at most
+// limit messages and size bytes, but at least one message if there is any. An agent that does not
+// exist has no messages.
 func (c Inboxes) List(id hawser.AgentID, after uint64, limit, size int) (Page, error) {
 	if !table.ValidAgent(id) {
 		return Page{}, table.Invalid("inbox", "the agent's name is not valid")

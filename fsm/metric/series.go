@@ -46,9 +46,9 @@ type Series struct {
 	// Count counts all sets since Begun, 0 for an agent without sets.
 	Count uint64
 	Begun int64
-	// Odd counts the anomalous sets from OddSince to OddAt, a period with less than an hour between
-	// them. Why explains the last one, and Worst explains the most anomalous one, whose
-	// [Observe.Far] is stored in worstScore.
+	// Odd counts the anomalous sets from OddSince to OddAt. Within that period, consecutive
+	// anomalous sets are less than an hour apart. Why explains the latest anomalous set, and Worst
+	// explains the most anomalous set. worstScore is the [Observe.Far] of the most anomalous set.
 	Odd             uint64
 	OddSince, OddAt int64
 	Why, Worst      string

@@ -55,8 +55,9 @@ func Check(tx *table.Tx, op string, versions ...Growth) (refusal, err error) {
 	return nil, nil
 }
 
-// CheckJournal rejects a new effect if the namespace's versions plus bytes exceed its storage
-// limit. bytes is the size by which the agent's journal exceeds the allowance that needs no quota.
+// CheckJournal rejects a new effect if the size of the namespace's versions plus the argument bytes
+// exceeds the namespace's storage limit. bytes is the part of the agent's journal that counts
+// toward the quota, which is its size above the free allowance.
 func CheckJournal(tx *table.Tx, op string, a *table.Agent, bytes uint64) (refusal, err error) {
 	if tx.State.Counts == 0 || bytes == 0 {
 		return nil, nil

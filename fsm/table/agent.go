@@ -36,12 +36,12 @@ type AgentRecord struct {
 	Floor, Cleared uint64
 	// Oldest is a lower bound on the number of the oldest existing version.
 	Oldest uint64
-	// Stubs is an upper bound on the newest number above Floor whose version was pruned but whose
-	// record the deduplication window still keeps.
+	// Stubs is an upper bound on the number of the newest stub above Floor. A stub is the record of
+	// a pruned version that is kept because it is in the deduplication window.
 	Stubs uint64
-	// MissingUpTo is the number up to which records of removed versions may be missing even within the
-	// deduplication window, because the agent's tombstone was removed or the agent was imported. It
-	// is 0 if none are missing.
+	// MissingUpTo marks a gap in the deduplication window: the records of removed versions up to
+	// this number may be missing. That happens if the agent's tombstone was removed or the agent
+	// was imported. MissingUpTo is 0 if no record is missing.
 	MissingUpTo uint64
 	// Versions counts the existing versions, Stored their bytes, and Pins the pinned ones.
 	Versions, Stored, Pins uint64
@@ -53,9 +53,9 @@ type AgentRecord struct {
 	// Fenced is set if writes need a claim's fence. Busy is set if the agent is claimed or has
 	// waiters; its resource row has the details.
 	Fenced, Busy bool
-	// Queued counts the agent's undecided transactions. Turn is the revision at which the first of
-	// them began, or 0, and Locked is set if the agent has voted yes in it. Open counts the
-	// decisions that the agent has not acknowledged.
+	// Queued counts the agent's undecided transactions. Turn is the revision at which the oldest of
+	// those transactions began, or 0. Locked is set if the agent has voted yes in that transaction.
+	// Open counts the decisions that the agent has not acknowledged.
 	Queued, Turn, Open uint64
 	Locked             bool
 	// Journal is the number of the agent's effect journal, or 0.

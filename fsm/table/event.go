@@ -10,8 +10,8 @@ import (
 	"github.com/hawserdb/hawser"
 )
 
-// sharedEventBytes is the size at which a stored value stops accepting the events of further
-// revisions. It is frozen at [Level3].
+// sharedEventBytes limits how many revisions share one stored value. Once the value reaches this
+// size, the events of the next revision start a new value. It is frozen at [Level3].
 const sharedEventBytes = 16 << 10
 
 // Logged is a revision and its number of events.
@@ -26,9 +26,12 @@ func (tx *Tx) Emit(e hawser.Event) {
 	tx.events = append(tx.events, e)
 }
 
-// LogEvents stores the events of the command that was just applied, and returns them: nil for none.
-// From [Level3] on the revisions of an entry share one value under the key of the last revision:
-// an [EventsRecord] for each, followed by its revision unless it is the last.
+// LogEvents stores and returns the events of the command that was just applied. It returns nil if
+// there are none.
+//
+// From [Level3] on, the revisions of one log entry share one value, which is stored under the key
+// of the last revision. The value contains an [EventsRecord] for each revision. Every record except
+// the last is followed by its revision number.
 func (tx *Tx) LogEvents() []hawser.Event {
 	events := tx.events
 	if len(events) == 0 {

@@ -75,9 +75,10 @@ func (f *Fields) End() error {
 	return nil
 }
 
-// More guards trailing fields that a later feature level added. While encoding it returns set, and
-// while decoding it reports whether input remains. The record must then check that the fields are
-// set, because otherwise the shorter encoding is the canonical one.
+// More reports whether to process trailing fields that a later feature level added. While encoding,
+// it returns its argument, which must be true if any of those fields is set. While decoding, it
+// reports whether input remains. After decoding the fields, the record must check that one of them
+// is set, because otherwise the shorter encoding is the canonical one.
 func (f *Fields) More(set bool) bool {
 	if f.decoding {
 		return len(f.b) > 0

@@ -59,7 +59,7 @@ func TestNonces(t *testing.T) {
 		}
 		return nonce
 	}
-	chain := []hawser.Nonce{{}} // that of number n is at n
+	chain := []hawser.Nonce{{}} // the nonce of number n is at index n
 	var a Agent
 	searches, asked := 0, 0
 	for range 5000 {

@@ -20,8 +20,8 @@ type Result struct {
 	// Version is the current description of the version that a save, rollback or fork created, or
 	// that a Pin or MarkBad changed. For a retry, it is the version that the first attempt created.
 	Version hawser.Version
-	// Chain summarizes how that version, or a vote's staged state, is stored. It is zero if the
-	// version was removed.
+	// Chain summarizes the delta chain that stores Version, or a vote's staged state. It is zero if
+	// the version was removed.
 	Chain record.Chain
 	// Place is the location of a new version's content. It is zero for a retry.
 	Place Place
@@ -38,13 +38,13 @@ type Result struct {
 	Time time.Time
 	// Grant is the result of an Acquire.
 	Grant *Grant
-	// Claims lists the agents of a ClaimFree that its lease holds.
+	// Claims lists the agents that a ClaimFree requested and that its lease now holds.
 	Claims []Claimed
 	// Released is set if an existing lease, hold or queue position ended. More is set if EndLease
 	// must be repeated.
 	Released, More bool
-	// Silent is the minimum time for which the holder did not renew a lease that an EndLease
-	// expired.
+	// Silent is set if an EndLease expired a lease. It is a lower bound on the time since the
+	// holder last renewed the lease.
 	Silent time.Duration
 	// Txn is the state of the command's transaction after the command, or nil.
 	Txn *hawser.TxnInfo
@@ -161,8 +161,8 @@ func DamagedOr(err error, what string, id hawser.AgentID, number uint64) error {
 	return DamagedKey(what, id, number)
 }
 
-// OrDamaged returns err if it is not nil, and otherwise a corruption error. It is for steps that
-// were validated earlier, whose rejection shows that the state is inconsistent.
+// OrDamaged returns err if it is not nil, and otherwise a corruption error. Use it when a step
+// fails that was validated earlier, because such a failure shows that the state is inconsistent.
 func OrDamaged(err error, where string) error {
 	if err != nil {
 		return err

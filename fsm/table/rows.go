@@ -167,8 +167,8 @@ func (r *Rows[K, R]) finish(tx *Tx) {
 	}
 }
 
-// Sift replaces each row with the result of calling change on it. A row for which change returns
-// leave as true is excluded from later calls of Sift, and from writing and caching.
+// Sift calls change for each row, and replaces the row with the result. If change returns true for
+// leave, the row is no longer written, cached or passed to later calls of Sift.
 func (r *Rows[K, R]) Sift(change func(K, R) (_ R, leave bool)) {
 	r.order = slices.DeleteFunc(r.order, func(x keyedRow[K, R]) (leave bool) {
 		r.known[x.key], leave = change(x.key, x.row)

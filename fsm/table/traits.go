@@ -19,7 +19,8 @@ type Traits struct {
 	DuringImport bool
 	// SetsAccess makes every node reload the tokens and rules.
 	SetsAccess bool
-	// Write and Instance name the change and its author in the cluster's history if a fence refuses it.
+	// Write names the operation, and Instance names the process that requested it. The cluster
+	// history records both if a fence rejects the command.
 	Write, Instance string
 
 	// New is a name that the command may add to the state.
@@ -33,8 +34,8 @@ type Traits struct {
 	Session    *hawser.SessionID
 	Namespace  string
 	AnySession bool
-	// Joins is a transaction that the caller must be able to see. Decides and Cut need the caller's
-	// role for each of their agents.
+	// Joins is a transaction that the caller must be allowed to see. Decides is a transaction, and
+	// Cut is a cut, for which the caller needs the required role on every agent involved.
 	Joins, Decides *hawser.TxnID
 	Cut            *hawser.AgentID
 
@@ -46,7 +47,8 @@ type Traits struct {
 type NewName struct {
 	Op string
 	ID hawser.AgentID
-	// At most one of these is set, for a name that need not be an agent's.
+	// At most one of these fields is set. They mark the name as the name of a resource, a cut or a
+	// prefix, instead of an agent.
 	Resource        *hawser.Resource
 	IsCut, IsPrefix bool
 }

@@ -40,8 +40,8 @@ type Tx struct {
 	batch *digestBatch
 	// before is the revision before the current command.
 	before uint64
-	// agents holds every loaded agent. order holds them in load order, in which they are written
-	// after each entry. For determinism, maps are never iterated.
+	// agents holds every loaded agent. order holds the same agents in load order, and they are
+	// written in that order after each entry. For determinism, maps are never iterated.
 	agents map[hawser.AgentID]*Agent
 	order  []*Agent
 	// chain holds the written version records, or nil for a removed one.

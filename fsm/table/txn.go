@@ -126,8 +126,8 @@ func SplitTxnKey(key []byte) (hawser.TxnID, bool) {
 type StagedVote struct {
 	// Txn is the id of the transaction, in the agent's namespace.
 	Txn string
-	// Version is the agent's next version if the transaction commits, nil if the agent stays
-	// as it is.
+	// Version becomes the agent's next version if the transaction commits. It is nil if the vote
+	// leaves the agent unchanged.
 	Version *VersionRecord
 }
 

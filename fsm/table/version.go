@@ -42,7 +42,8 @@ type VersionRecord struct {
 	// in the index of derived versions.
 	Origin  hawser.VersionRef
 	Derived []hawser.VersionRef
-	// Txn is the id of the transaction that made it, in the agent's namespace.
+	// Txn is the ID of the transaction that created the version. The transaction is in the agent's
+	// namespace.
 	Txn string
 	// Moved identifies the messages that a save consumed and sent; see Save.Moved in package
 	// history.

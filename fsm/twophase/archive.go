@@ -16,8 +16,8 @@ import (
 const (
 	// reasonRestored is the reason given for transactions that an import aborts.
 	reasonRestored = "the cluster was restored from an archive that was made before the decision"
-	// restoredTime is the minimum time for which those transactions can still be queried. It is
-	// frozen at [table.Level2].
+	// restoredTime is the minimum time for which a transaction that an import aborted can still be
+	// queried. It is frozen at [table.Level2].
 	restoredTime = int64(10 * time.Minute)
 )
 

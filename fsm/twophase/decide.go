@@ -13,8 +13,9 @@ import (
 	"github.com/hawserdb/hawser/txn"
 )
 
-// maxSweep limits the transactions in one [SweepTxns]. maxSwept limits the total participants of
-// those that it aborts, because each emits up to two events. Both are frozen at [table.Level1].
+// maxSweep limits the transactions in one [SweepTxns]. maxSwept limits the total number of
+// participants in the transactions that one sweep aborts, because each participant causes up to two
+// events. Both are frozen at [table.Level1].
 const (
 	maxSweep = 256
 	maxSwept = 256
@@ -25,7 +26,7 @@ const (
 type DecideTxn struct {
 	ID     hawser.TxnID
 	Commit bool
-	// Reason of an abort.
+	// Reason explains an abort.
 	Reason     string
 	Generation uint64
 }
@@ -56,9 +57,9 @@ type ForgetTxn struct {
 	Generation uint64
 }
 
-// SweepTxns aborts undecided transactions that are past their deadline, and removes done
-// transactions that are past it. Result.Pruned counts both. Result.More is set if the command did
-// not reach all of IDs.
+// SweepTxns handles transactions that are past their deadline: it aborts the undecided transactions
+// and removes the finished transactions. Result.Pruned counts both kinds. Result.More is set if the
+// command did not process all of IDs.
 type SweepTxns struct {
 	IDs []hawser.TxnID
 }

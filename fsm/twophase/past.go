@@ -17,11 +17,13 @@ import (
 // [table.Level2].
 const maxPast = 10_000
 
-// remember keeps the decision of a committed transaction that is being removed, replacing the
-// oldest remembered one. A participant may need the decision again long after acknowledging it: if
-// its database fails over to a replica that missed the commit, the change is still prepared there.
-// Aborted transactions are not remembered, because an unknown transaction counts as aborted.
-// Neither are transactions whose participants had nothing to do after the decision.
+// remember keeps the decision of a committed transaction that is being removed, and evicts the
+// oldest remembered transaction if necessary. A participant may need the decision again long after
+// acknowledging it. For example, its database may fail over to a replica that missed the commit,
+// where the change is still prepared.
+//
+// remember skips aborted transactions, because an unknown transaction counts as aborted. It also
+// skips transactions whose participants had nothing to do after the decision.
 func (c Txns) remember(t *table.Txn) error {
 	if c.State.Level < table.Level2 || t.State != hawser.TxnCommitted ||
 		!slices.ContainsFunc(t.Participants, func(p txn.Participant) bool { return !p.Quiet }) {
@@ -45,8 +47,8 @@ func (c Txns) remember(t *table.Txn) error {
 	return nil
 }
 
-// forget removes the transaction in a slot, unless a later transaction with the same ID, which has
-// its own slot, has replaced its record.
+// forget removes the remembered transaction that a slot refers to. It keeps the record if a later
+// transaction with the same ID has replaced it, because the later transaction has its own slot.
 func (c Txns) forget(namespace string, slot []byte) error {
 	decided, id, err := parseSlot(namespace, slot)
 	if err != nil {
@@ -74,8 +76,9 @@ func parseSlot(namespace string, slot []byte) (decided uint64, id hawser.TxnID, 
 	return binary.BigEndian.Uint64(slot), hawser.TxnID{Namespace: namespace, ID: string(slot[8:])}, nil
 }
 
-// Past is like [Txns.Info], but also finds a committed transaction that was removed, if it is among
-// the newest 10,000 of its namespace whose participants had something to do after the decision.
+// Past is like [Txns.Info], but also finds committed transactions that were removed. Each namespace
+// remembers its newest 10,000 such transactions. A transaction is remembered only if its
+// participants had something to do after the decision.
 func (c Txns) Past(id hawser.TxnID) (hawser.TxnInfo, error) {
 	info, err := c.Info(id)
 	if hawser.CodeOf(err) != hawser.CodeNotFound {

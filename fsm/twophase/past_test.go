@@ -53,7 +53,7 @@ func TestRemember_Bounded(t *testing.T) {
 	}
 }
 
-// empty is a source without a value.
+// empty is a table.Source that contains no values.
 type empty struct{}
 
 func (empty) Get([]byte) ([]byte, bool, error) { return nil, false, nil }

@@ -92,8 +92,8 @@ func (c Txns) applyStep(t *table.Txn, next txn.Txn, actions []txn.Action, vote *
 	return nil
 }
 
-// openDecision records that an agent must acknowledge a decision (by is 1), or has acknowledged it
-// (by is -1).
+// openDecision updates an agent's unacknowledged decisions. If the argument by is 1, the agent must
+// acknowledge the decision of t. If it is -1, the agent has acknowledged the decision.
 func (c Txns) openDecision(id hawser.AgentID, t *table.Txn, by int64) error {
 	a, err := c.Agent(id)
 	if err != nil {

@@ -145,7 +145,8 @@ func (c Txns) Due(from, now time.Time) ([]hawser.TxnID, error) {
 	return ids, err
 }
 
-// Work lists the tasks of an agent's owner in transactions.
+// Work describes the pending transaction work of one agent: decisions to acknowledge and the next
+// transaction to vote in.
 type Work struct {
 	// Open lists up to 100 unacknowledged decisions, in the order in which they were made.
 	Open []hawser.TxnInfo
@@ -159,7 +160,7 @@ type Work struct {
 
 const maxListedDecisions = 100
 
-// Work returns the tasks of an agent's owner in transactions.
+// Work returns the pending transaction work of an agent, for the agent's owner.
 func (c Txns) Work(agent hawser.AgentID) (Work, error) {
 	switch {
 	case !table.ValidAgent(agent):

@@ -19,16 +19,16 @@ type VoteTxn struct {
 	ID    hawser.TxnID
 	Agent hawser.AgentID
 	Yes   bool
-	// Fence is the token of the claim under which it votes, 0 for none.
+	// Fence is the fencing token of the voter's claim, or 0 if the voter has no claim.
 	Fence uint64
 	// Reason explains a no.
 	Reason string
 	// Quiet indicates that the participant has nothing to do after the decision, so its vote also
 	// counts as its acknowledgement.
 	Quiet bool
-	// State becomes the agent's next version if the transaction commits; nil leaves the agent
-	// unchanged. Its Fence, Force and most of its Request are ignored. Its Expect is the head that
-	// the state is based on.
+	// State becomes the agent's next version if the transaction commits. If State is nil, the agent
+	// is unchanged. State.Expect is the head that the state is based on. State.Fence, State.Force
+	// and most of State.Request are ignored.
 	State      *history.Save
 	Generation uint64
 }
