@@ -39,8 +39,9 @@ func main() {
 	os.Exit(code)
 }
 
-// Exit codes. codeViolation means that a guarantee was violated or could not be checked, codeFailed
-// that the run itself failed, and codeUnproved that a requested fault had no visible effect.
+// These are the exit codes. codeViolation means that a guarantee was violated or could not be
+// checked. codeFailed means that the run itself failed. codeUnproved means that a requested fault
+// had no visible effect.
 const (
 	codeOK          = 0
 	codeViolation   = 1
@@ -49,7 +50,8 @@ const (
 	codeInterrupted = 130
 )
 
-// processes maps a first argument to the child process that this executable runs as.
+// processes maps a first command-line argument to the entry point of a child process. The harness
+// starts its own executable with that argument.
 var processes = map[string]func(ctx context.Context, task string, in io.Reader, out io.Writer) error{
 	clientproc.Command: clientproc.Main, fencedresource.Command: fencedresource.Main,
 }

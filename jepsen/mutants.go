@@ -76,8 +76,8 @@ func runControl(ctx context.Context, plan Plan) (err error) {
 	return err
 }
 
-// detection records whether one of a mutant's expected detectors found it, and which one. If none
-// did, text may list the other detectors that reported a problem.
+// detection records whether one of a mutant's expected detectors found the mutant, and which
+// detector did. If none did, text may list the other detectors that reported a problem.
 type detection struct {
 	found bool
 	text  string

@@ -230,15 +230,16 @@ func (r *run) choose() (*nemesis.Nemesis, error) {
 // faults starts the client processes, and injects faults until working is done.
 func (r *run) faults(ctx, working context.Context, n *nemesis.Nemesis) error {
 	err := r.startClientProcesses()
-	// The calm start gives every checker something to check, even if the faults leave no majority afterwards.
+	// The first part of the run has no faults. This gives every checker something to check, even if
+	// the faults later leave no majority.
 	if err == nil && async.Sleep(working, min(r.Duration/5, 6*time.Second)) {
 		err = n.Run(working)
 	}
 	return errors.Join(err, r.stopClientProcesses(ctx))
 }
 
-// usesClientProcesses reports whether some clients run in separate processes. Clients that share memory with
-// each other cannot.
+// usesClientProcesses reports whether some clients run in separate processes. Clients that share
+// memory with each other always run in this process.
 func (r *run) usesClientProcesses() bool {
 	return r.Clients > 1 && slices.ContainsFunc(r.runner.Workloads, func(w workload.Workload) bool {
 		_, together := w.(workload.Together)
@@ -329,8 +330,9 @@ func (r clusterAdapter) Ready(ctx context.Context) error {
 	}
 }
 
-// checkForeignCluster checks that no client wrote to the foreign cluster, even when its own cluster failed.
-// Some clients have a node of the foreign cluster in their endpoint lists.
+// checkForeignCluster checks that no client wrote to the foreign cluster, even when the client's
+// own cluster failed. The foreign cluster is a second, unrelated cluster, whose node appears in the
+// endpoint lists of some clients.
 func (r *run) checkForeignCluster(ctx context.Context) (check.Verdict, error) {
 	v := check.Verdict{Name: "clients stay with their cluster"}
 	for i := range r.runner.Workloads {

@@ -34,7 +34,8 @@ func TestPollAll_WaitsUntilTheTimeout(t *testing.T) {
 	})
 }
 
-// Answers come as they arrive. Leaving the loop cancels the other calls, and waits for them.
+// PollEach yields answers as they arrive. Leaving the loop cancels the remaining calls and waits
+// for them to return.
 func TestPollEach_EndsWithTheLoop(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var ended atomic.Int64

@@ -13,8 +13,8 @@ import (
 	"github.com/hawserdb/hawser/internal/auth"
 )
 
-// Claim: a rule covers whole segments of one namespace, and a question about a
-// prefix is a question about every agent below it.
+// Claim: a rule applies to one namespace and matches whole name segments. A rule covers a prefix
+// only if it covers every agent under that prefix.
 func TestRule_CoversWholeSegments(t *testing.T) {
 	for _, test := range []struct {
 		namespace, prefix string // of the rule
@@ -44,7 +44,7 @@ func TestRule_CoversWholeSegments(t *testing.T) {
 	}
 }
 
-// Claim: roles include those before them, for the identity of the rule only.
+// Claim: each role includes the lower roles, and a rule applies only to its own identity.
 func TestRules_DecideByRoleAndIdentity(t *testing.T) {
 	rules := auth.NewRules([]auth.Rule{
 		{Identity: "ci", Role: auth.Write, Namespace: "default", Prefix: "crew"},
@@ -75,7 +75,8 @@ func TestRules_DecideByRoleAndIdentity(t *testing.T) {
 	}
 }
 
-// Claim: the command that a refusal names makes the rule that is missing, whatever the names are.
+// Claim: the command suggested in a permission error creates the missing rule, whatever characters
+// the names contain.
 func TestRule_Grant(t *testing.T) {
 	for want, rule := range map[string]auth.Rule{
 		"hawser access grant ci write crew/a":                    {Identity: "ci", Role: auth.Write, Namespace: "default", Prefix: "crew/a"},
@@ -92,7 +93,7 @@ func TestRule_Grant(t *testing.T) {
 	}
 }
 
-// Claim: rules that could not mean what they say are refused.
+// Claim: NewRule rejects invalid and misleading rules.
 func TestNewRule_RefusesNonsense(t *testing.T) {
 	for _, test := range []struct {
 		identity  string
@@ -116,7 +117,8 @@ func TestNewRule_RefusesNonsense(t *testing.T) {
 	}
 }
 
-// Claim: tokens differ, have one form, and nothing else is hashed as one.
+// Claim: each new token is different, and HashToken rejects any text that is not in the token
+// format.
 func TestToken_HasOneForm(t *testing.T) {
 	a, b := auth.NewToken(), auth.NewToken()
 	first, ok := auth.HashToken(a)
@@ -136,8 +138,8 @@ func TestToken_HasOneForm(t *testing.T) {
 	}
 }
 
-// Claim: a certificate has the name that people expect, and one of a node is no
-// client.
+// Claim: a client certificate yields the identity that users expect, and a node certificate yields
+// no client identity.
 func TestCertificateName_TakesTheFirstName(t *testing.T) {
 	uri := func(s string) *url.URL {
 		u, err := url.Parse(s)

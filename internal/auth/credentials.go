@@ -14,7 +14,8 @@ import (
 // TokenPrefix starts every token, so that secret scanners can detect leaks.
 const TokenPrefix = "hwt_"
 
-// secretBytes makes a token too long to guess, so that a plain hash protects it at rest.
+// secretBytes is the number of random bytes in a token. A token of this length cannot be guessed,
+// so a plain hash is enough to protect it in storage.
 const secretBytes = 32
 
 var alphabet = base32.NewEncoding("abcdefghijklmnopqrstuvwxyz234567").WithPadding(base32.NoPadding)

@@ -127,8 +127,8 @@ func TestWrite(t *testing.T) {
 	}
 }
 
-// Prune removes expired archives, oldest first and one span at a time, except the three newest
-// valid ones and everything newer. It ignores other files and other clusters.
+// Prune removes expired archives, oldest first, and at most one Span of them per call. It keeps the
+// three newest valid archives and everything newer. It ignores other files and other clusters.
 func TestPrune(t *testing.T) {
 	dir := t.TempDir()
 	p := backupstore.Directory(dir)

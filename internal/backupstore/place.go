@@ -51,9 +51,9 @@ type File struct {
 	Cluster string
 	At      time.Time
 	Size    int64
-	// Unfinished identifies the upload of an incomplete file, and is empty for a complete one.
-	// Changed is when the upload last grew, by the storage's clock. Unmeasured is the error, if
-	// any, that prevented measuring the upload.
+	// Unfinished identifies the upload of an incomplete file, and is empty for a complete file.
+	// Changed is the time at which the upload last grew, according to the storage service's clock.
+	// Unmeasured is the error that prevented reading the upload's size and time, or nil.
 	Unfinished string
 	Changed    time.Time
 	Unmeasured error

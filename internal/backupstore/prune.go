@@ -14,7 +14,8 @@ import (
 const (
 	// MinKept is the number of valid archives that are kept regardless of age.
 	MinKept = 3
-	// maxChecked is the maximum number of archives that are checked to find them.
+	// maxChecked is the maximum number of archives that Prune checks while it looks for MinKept
+	// valid archives.
 	maxChecked = 10
 )
 
@@ -23,19 +24,21 @@ const (
 type Prune struct {
 	// Before is the cutoff. Archives started earlier have expired.
 	Before time.Time
-	// Span limits one call to removing archives started within Span of the oldest.
+	// Span limits how much one call of In removes: only archives that started within Span of the
+	// oldest removed archive.
 	Span time.Duration
 	// Gap is the longest normal interval between archives. An archive followed by a longer gap is
 	// the only backup for that period, so it is kept until its successor expires.
 	Gap time.Duration
-	// Check returns an error if an archive is invalid. It must verify all bytes if thorough is set,
-	// which means that few archives will remain.
+	// Check returns an error if an archive is invalid. If thorough is set, Check must verify every
+	// byte. Prune sets thorough when few archives will remain.
 	Check func(f File, thorough bool) error
 }
 
 // In removes expired archives from place, oldest first. It keeps the three newest valid archives
 // and everything newer. files must belong to one cluster, be sorted newest first, and have no
-// future dates. left counts the archives kept only because of Span.
+// future dates. The result left is the number of expired archives that In kept only because of
+// Span.
 func (p Prune) In(ctx context.Context, place Place, files []File) (removed, left int, err error) {
 	young := slices.IndexFunc(files, func(f File) bool { return f.At.Before(p.Before) })
 	if young > 0 && files[young-1].At.Sub(files[young].At) > p.Gap {
@@ -49,7 +52,7 @@ func (p Prune) In(ctx context.Context, place Place, files []File) (removed, left
 		return 0, 0, err
 	}
 	old := files[max(young, stay):]
-	var oldest time.Time // date of the oldest removed archive, so that a failed removal does not block the others
+	var oldest time.Time // date of the first archive actually removed; Span counts from here, so a failed removal blocks no others
 	for i, f := range slices.Backward(old) {
 		if removed > 0 && f.At.Sub(oldest) >= p.Span {
 			return removed, i + 1, err

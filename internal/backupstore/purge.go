@@ -57,10 +57,11 @@ func (p Purge) hasPurged(ctx context.Context, a *snapshot.Archive) (bool, error)
 	return false, nil
 }
 
-// In removes purged agents from the archive f and returns the resulting file, or f itself if it
-// contains none. It writes and verifies a new archive before removing the old one, so a complete
-// archive exists even after a crash, and calling In again finishes the work. The new name is one
-// second earlier or later, which preserves the order of archives.
+// In removes purged agents from the archive f and returns the resulting file. It returns f itself
+// if f contains no purged agent. In writes and verifies a new archive before it removes the old
+// one, so a complete archive exists even after a crash, and a second call finishes the work. The
+// time in the new archive's name is one second earlier or later, which preserves the order of
+// archives.
 func (p Purge) In(ctx context.Context, place Place, f File) (_ File, err error) {
 	a, done, err := Open(ctx, place, f.Name, p.Secrets)
 	if err != nil {
@@ -99,8 +100,9 @@ func (p Purge) In(ctx context.Context, place Place, f File) (_ File, err error) 
 	return next, place.Remove(ctx, f)
 }
 
-// next returns the file that replaces f, which has the same position in the order of archives. made
-// reports whether it already exists, written before a crash or by another node.
+// next returns the file that replaces f and takes its position in the order of archives. The result
+// made is true if that file already exists, because it was written before a crash or by another
+// node.
 func (p Purge) next(ctx context.Context, place Place, f File, of snapshot.Header) (next File, made bool, err error) {
 	complete, _, err := List(ctx, place, f.Cluster)
 	if err != nil {

@@ -21,7 +21,8 @@ func PlainText(text []byte) []byte {
 	return FromUTF16(text)
 }
 
-// FromUTF16 converts text to UTF-8 if it begins with the byte order mark of UTF-16. It returns other text as it is.
+// FromUTF16 converts text to UTF-8 if text begins with a UTF-16 byte order mark. It returns any
+// other text unchanged.
 func FromUTF16(text []byte) []byte {
 	var order binary.ByteOrder
 	switch {

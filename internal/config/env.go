@@ -15,8 +15,8 @@ import (
 )
 
 // Text returns the value of an environment variable without surrounding quotes and white space,
-// which tools such as docker --env-file leave in. If a file with the exact original name exists,
-// Text returns the value unchanged.
+// which tools such as docker --env-file leave in. If the unmodified value is the name of an
+// existing file, Text returns the value unchanged.
 func Text(value string) string {
 	tidied := tidy(value)
 	if tidied != value {
@@ -54,7 +54,7 @@ func ExpandHome(path string) string {
 	return filepath.Join(home, rest)
 }
 
-// quoteThenComment matches the end of a quoted value that a comment follows.
+// quoteThenComment matches a closing quote that is followed by a comment.
 var quoteThenComment = regexp.MustCompile(`["']\s+[#;]`)
 
 func tidy(value string) string {

@@ -47,7 +47,8 @@ func Clean(text string) string {
 	return strings.TrimSpace(unquote(strings.Join(lines, "\n")))
 }
 
-// trimMark removes a byte order mark, including that of UTF-16, which remains after "$(cat FILE)" has dropped the NUL bytes.
+// trimMark removes a leading byte order mark. It also removes a UTF-16 mark, which remains in the
+// text after "$(cat FILE)" has dropped the NUL bytes.
 func trimMark(text string) string {
 	return strings.TrimLeftFunc(text, func(r rune) bool { return r == '\ufeff' || r == utf8.RuneError })
 }
@@ -85,7 +86,8 @@ var secretInText = regexp.MustCompile(`hwt_\w{16,}|hawser-secret-1:[\w-]+|(?s:--
 // Redact returns text with every recognizable secret replaced by [Hidden].
 func Redact(text string) string { return secretInText.ReplaceAllString(text, "${1}"+Hidden+"${2}") }
 
-// MayHoldSecret reports whether an address contains a user, a query or a token, so that no error may quote it.
+// MayHoldSecret reports whether an address contains a user name, a query or a token. Errors must
+// not quote such an address.
 func MayHoldSecret(address string) bool {
 	return strings.ContainsAny(address, "@?") || secretForm.MatchString(address)
 }

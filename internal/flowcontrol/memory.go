@@ -7,8 +7,9 @@ import "context"
 
 // MemoryBudget is the memory budget for the restores that a server performs for one request.
 type MemoryBudget interface {
-	// ReserveRestore reserves state bytes for a state and work bytes for rebuilding it, or returns an
-	// error. The caller must call done after rebuilding, with keeps set if it retains the state.
+	// ReserveRestore reserves memory for one restore, or returns an error. state is the size of the
+	// restored state, and work is the additional memory needed to rebuild it, both in bytes. The
+	// caller must call done after rebuilding, with keeps set if the caller retains the state.
 	ReserveRestore(state, work int) (done func(keeps bool), err error)
 }
 

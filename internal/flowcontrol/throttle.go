@@ -12,10 +12,10 @@ import (
 )
 
 const (
-	// burst is the maximum credit that an idle Throttle accumulates.
+	// burst is the maximum idle time that a Throttle credits to later calls.
 	burst = 50 * time.Millisecond
-	// maxChunkTime caps the time between calls that counts as work. Any excess was spent waiting
-	// for something else.
+	// maxChunkTime is the maximum time between two calls that counts as work. The throttle assumes
+	// that the caller spent any further time waiting.
 	maxChunkTime = 10 * time.Millisecond
 )
 
@@ -25,7 +25,7 @@ type Throttle struct {
 	pacer *Pacer
 
 	mu   sync.Mutex
-	next time.Time // when the bytes admitted so far are paid off
+	next time.Time // when the bytes admitted so far will have passed at the configured rate
 	last time.Time // when bytes were last admitted
 }
 

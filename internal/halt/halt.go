@@ -74,10 +74,10 @@ func (r Reason) String() string {
 // ExitCode returns the process's exit code for r.
 func (r Reason) ExitCode() int { return int(r) }
 
-// Error is a reason with its cause.
+// Error is a fatal error. It holds the reason for stopping the node and the underlying cause.
 type Error struct {
 	Reason Reason
-	// Where is the file or part concerned.
+	// Where names the affected file or component.
 	Where string
 	// Hint is advice for the operator. If it is empty, Error adds standard advice for operating
 	// system errors.

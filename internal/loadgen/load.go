@@ -54,9 +54,9 @@ func (t *Tally) Err() error {
 	return nil
 }
 
-// Run has each client make calls back to back. After warmUp, it calls during and counts calls until
-// during returns or ctx is done. Calls still in flight are canceled and not counted. It returns the
-// length of the measurement.
+// Run has each client make calls back to back. After warmUp, Run calls the function during, and
+// counts the clients' calls until that function returns or ctx is done. Calls that are still in
+// flight are canceled and not counted. Run returns the duration of the measurement.
 func (t *Tally) Run(ctx context.Context, clients int, call Call, warmUp time.Duration, during func()) time.Duration {
 	ctx, cancel := context.WithCancel(ctx)
 	var group sync.WaitGroup
@@ -108,7 +108,7 @@ func Round(x float64) float64 { return math.Round(x*1000) / 1000 }
 // Millis returns d in milliseconds, rounded.
 func Millis(d time.Duration) float64 { return Round(float64(d) / float64(time.Millisecond)) }
 
-// PerSecond returns the rate of n things in the time d, rounded. It returns 0 if no time has passed.
+// PerSecond returns n divided by d in seconds, rounded. It returns 0 if no time has passed.
 func PerSecond[N int | uint64](n N, d time.Duration) float64 {
 	if d <= 0 {
 		return 0

@@ -12,8 +12,8 @@ import (
 	"time"
 )
 
-// Claim: Run counts successes and failures, except the calls that begin during the warm-up and the
-// calls that the end cuts off.
+// Claim: Run counts successes and failures. It does not count calls that begin during the warm-up,
+// or calls that are still running when the measurement ends.
 func TestTally_Run(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		refused := errors.New("refused")

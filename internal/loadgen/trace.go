@@ -18,7 +18,7 @@ const (
 	kilobyte = 1 << 10
 	// maxState is the size at which a history is always condensed.
 	maxState = 2800 * kilobyte
-	// longRun is the number of steps from which a run condenses its history.
+	// longRun is the minimum number of steps of a run that condenses its history.
 	longRun              = 100
 	minCondensations     = 3
 	maxCondensations     = 7
@@ -38,7 +38,7 @@ type history struct {
 	text     *text
 	run      uint64
 	messages [][]byte
-	size     int // of all messages
+	size     int // total size of all messages
 	// condense holds the steps after which the history is condensed.
 	condense map[int]bool
 }

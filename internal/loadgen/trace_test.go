@@ -71,8 +71,8 @@ func quantile(values []int, q float64) int {
 	return sorted[int(q*float64(len(sorted)-1))]
 }
 
-// Every state is JSON with its step in front of its history, states never grow
-// beyond the limit, and the last messages stay when the middle is cut.
+// Every state is JSON in which the step precedes the history. No state exceeds the size limit. The
+// last messages are kept when the middle of the history is cut.
 func TestGenerate_States(t *testing.T) {
 	step := 0
 	for state := range GenerateTrace(7, 400) {

@@ -20,7 +20,7 @@ func TestChanged(t *testing.T) {
 	}
 }
 
-// Claim: what is written is read as it was.
+// Claim: parse returns the counts that format wrote.
 func TestFormat(t *testing.T) {
 	counts := map[string]int{"save of 1 KiB, allocations": 12, "restore, bytes": 0}
 	if got, err := parse(format(counts)); err != nil || !maps.Equal(got, counts) {

@@ -51,7 +51,7 @@ func refused(head uint64, op history.Op) history.Op {
 	return op
 }
 
-// Claim: histories that the promise allows pass, others do not.
+// Claim: Linearizable accepts linearizable histories and rejects all others.
 func TestLinearizable(t *testing.T) {
 	for name, tt := range map[string]struct {
 		ops  []history.Op
@@ -387,7 +387,7 @@ func late(op history.Op) history.Op {
 }
 
 func TestFencing(t *testing.T) {
-	// The epochs are 1 and 3, from revision 10 to 20 and from 30 on.
+	// Epoch 1 lasts from revision 10 to 20, and epoch 3 starts at revision 30.
 	received := []history.Op{at(0, 0, hold(history.Granted, -1, 1)), at(4, 4, ended(-1, 1, "released")), at(4, 4, hold(history.Granted, -1, 3))}
 	owners := []history.Op{
 		at(0, 3, own(1, 1)), at(1, 2, saveUnder(1, 1, save("x", 1))), at(4, 7, own(2, 3)), at(5, 6, saveUnder(2, 3, save("y", 2))),

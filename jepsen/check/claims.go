@@ -49,7 +49,7 @@ func Fencing(ops []history.Op, final Final) Verdict {
 	return v
 }
 
-// fences indexes a history by which client was allowed to save when.
+// fences indexes a history, to look up which client was allowed to save at a given point.
 type fences struct {
 	ops    []history.Op
 	saved  map[string]history.Op
@@ -83,9 +83,9 @@ func (f *fences) chain(v *Verdict, node, agent string, chain Chain) (open int) {
 	return open
 }
 
-// whyNotOpen returns the reason that the agent cannot have accepted a save without a claim, or "" if it
-// can have. An unclaim that ended no claim has no known revision, so it may have taken effect at
-// any time during its call.
+// whyNotOpen explains why the agent could not have accepted a save without a claim. It returns ""
+// if the agent could have accepted the save. An unclaim that ended no claim has no known revision,
+// so it may have taken effect at any time during its call.
 func (f *fences) whyNotOpen(agent string, made Version, save history.Op) string {
 	last := f.claims.before(agent, made.Revision)
 	if last == nil {
@@ -280,8 +280,8 @@ func (t claimsByAgent) mayBeNoOp(ops []history.Op, op history.Op) bool {
 	})
 }
 
-// grantedNext reports whether the lease that op names received the claim right after claim i. It adds a
-// violation if the lease should have and did not.
+// grantedNext reports whether the lease named in op received the claim directly after claim i. It
+// adds a violation if the lease should have received the claim but did not.
 func (t claimsByAgent) grantedNext(v *Verdict, op history.Op, i int) bool {
 	list := t[op.Agent]
 	if i+1 == len(list) {

@@ -11,8 +11,8 @@ import (
 	"github.com/hawserdb/hawser/jepsen/history"
 )
 
-// Claim: for a group of a and b that is saved, cut, saved again and rolled back, exactly the
-// histories that docs/several-agents.md allows pass.
+// Claim: Cuts accepts exactly the histories that docs/several-agents.md allows. Method: agents a
+// and b form a group that is saved, cut, saved again and rolled back.
 func TestCuts(t *testing.T) {
 	group := func(kind history.Kind, value string, revision uint64, numbers ...uint64) history.Op {
 		return history.Op{

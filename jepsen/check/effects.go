@@ -73,14 +73,15 @@ const never = time.Duration(math.MaxInt64)
 // effect holds the operations on one effect of an agent.
 type effect struct {
 	agent, id string
-	// tries are the attempts to run the effect, and paid the resulting requests to the server.
+	// tries lists the attempts to run the effect. paid lists the requests that those attempts sent
+	// to the payment server.
 	tries, paid []history.Op
 	// ends are the operations that received or recorded the effect's result.
 	ends []history.Op
 	// journal is the final read of the effect.
 	journal *history.Op
-	// first is the time of the first attempt. The effect had certainly started by begun, and its
-	// result was certainly recorded by ended.
+	// first is the time of the first attempt. begun is a time by which the effect had certainly
+	// started. ended is a time by which its result was certainly recorded.
 	first, begun, ended time.Duration
 	key                 string
 }
@@ -368,7 +369,7 @@ func (j *journals) first() map[string]map[string]time.Duration {
 	return first
 }
 
-// checkRestore checks one restore of a version that existed by the time made.
+// checkRestore checks one restore. made is a time by which the restored version certainly existed.
 func (j *journals) checkRestore(op history.Op, made time.Duration, first map[string]time.Duration) {
 	j.Checked++
 	received := map[string]string{}

@@ -24,8 +24,8 @@ func of(kind history.Kind, call, end int, op history.Op) history.Op {
 	return op
 }
 
-// Claim: for a paying agent a and its fork f, exactly the histories that docs/effects.md allows
-// pass.
+// Claim: Effects accepts exactly the histories that docs/effects.md allows. Method: agent a makes
+// payments, and agent f is its fork.
 func TestEffects(t *testing.T) {
 	paid := of(history.Pay, 11, 12, history.Op{Key: "k", Value: "r"})
 	ran := of(history.Run, 10, 13, history.Op{Key: "k", Value: "r"})

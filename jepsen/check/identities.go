@@ -66,7 +66,7 @@ func Identities(ops []history.Op, final Final) Verdict {
 	return v
 }
 
-// permissions indexes a history by which identity had permission when.
+// permissions indexes a history, to look up whether an identity had permission at a given time.
 type permissions struct {
 	// changes lists the grants and revocations of each identity, in order.
 	changes map[string][]history.Op
@@ -74,8 +74,8 @@ type permissions struct {
 	saved map[uint64]time.Duration
 	// stored is the set of values in the final state of any node.
 	stored map[string]bool
-	// begun lists the times at which each node started or resumed. led lists each node's responses
-	// from when it knew a leader.
+	// begun lists the times at which each node started or resumed. led lists the operations that
+	// each node answered while it knew a leader.
 	begun map[string][]time.Duration
 	led   map[string][]history.Op
 }

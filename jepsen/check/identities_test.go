@@ -29,9 +29,9 @@ func forbidden(code hawser.Code, op history.Op) history.Op {
 	return op
 }
 
-// Claim: operations pass while the identity has permission and for two seconds after a revocation,
-// as do stale reads at a node without a leader. Any other unauthorized operation fails, as does the
-// denial of an authorized one.
+// Claim: the checker accepts operations while the identity has permission and for two seconds after
+// a revocation. It also accepts stale reads at a node without a leader. It reports any other
+// unauthorized operation, and any denial of an authorized operation.
 func TestIdentities(t *testing.T) {
 	testutil.Medium(t)
 	right := func(kind history.Kind, revision uint64) history.Op {

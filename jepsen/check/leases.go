@@ -16,8 +16,9 @@ const (
 	// expired is the end reason of a claim or lock whose lease was not renewed in time.
 	expired = "expired"
 	// lateEnd is the max delay between a lease's deadline and its observed end while the cluster is
-	// available. A leader does not count time in which it is not scheduled, and a starved leader
-	// may still serve. servesTime is the max gap between two responses of an available cluster.
+	// available. It allows for a leader that is starved of CPU time: such a leader may still serve,
+	// but does not count the time in which it is not scheduled. servesTime is the max gap between
+	// two responses of an available cluster.
 	lateEnd    = 6 * time.Second
 	servesTime = 300 * time.Millisecond
 )
@@ -43,7 +44,7 @@ func Leases(ops []history.Op) Verdict {
 			v.add("its holder still counted on it: %s\n  after %s", describe(own), describe(end))
 		}
 	}
-	for lease, last := range l.renewed { // a lease that expires despite renewals would not live this long
+	for lease, last := range l.renewed { // a lease that outlived its TTL shows that renewals work
 		if last.Call-l.opened[lease] > last.TTL {
 			v.Checked++
 		}
@@ -84,8 +85,8 @@ type term struct {
 	// before is the send time of the last request answered in an earlier term. This term had not
 	// started by then.
 	before time.Duration
-	// first is the time of the first response with this term. By the time seen, the term had
-	// certainly started, at revision or earlier.
+	// first is the time of the first response with this term. seen is a time by which the term had
+	// certainly started. The term started at revision or earlier.
 	first, seen time.Duration
 	revision    uint64
 }
@@ -158,7 +159,7 @@ func termStarts(confirmed map[uint64][]history.Op) (list []term) {
 	return list
 }
 
-// checkEarly adds a violation if the lease behind end expired too early.
+// checkEarly adds a violation if the event end shows that a lease expired too early.
 func (l *leases) checkEarly(v *Verdict, end history.Op) {
 	renewed, ok := l.renewed[end.Value]
 	if !ok {

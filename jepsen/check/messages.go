@@ -65,8 +65,9 @@ type message struct {
 	// op is the send, or the save of an existing version that sent the message.
 	op      history.Op
 	version bool
-	// number and sent are the message's inbox position and revision, or 0 if unknown. by is the
-	// version that consumed the message, and consumed is that version's revision.
+	// number is the message's inbox position, and sent is the revision at which it was sent. Both
+	// are 0 if unknown. by is the version that consumed the message, and consumed is that version's
+	// revision.
 	number, sent, consumed uint64
 	by                     string
 	left                   bool
@@ -125,8 +126,8 @@ func (p *pipeline) setPosition(is messageKey, number uint64) {
 	}
 }
 
-// find returns the message that the operation by observed at the given position. If that message
-// cannot exist, find adds a violation and returns nil.
+// find returns the message that an operation (by) observed at the inbox position number. If that
+// message cannot exist, find adds a violation and returns nil.
 func (p *pipeline) find(is messageKey, number uint64, by history.Op) *message {
 	m := p.messages[is]
 	switch {

@@ -36,8 +36,8 @@ func lost(op history.Op, outcome history.Outcome) history.Op {
 	return op
 }
 
-// Claim: for a pipeline in which a consumes x and y and sends the results to b, exactly the allowed
-// histories pass.
+// Claim: Messages accepts exactly the allowed histories. Method: agent a consumes the messages x
+// and y, and sends the results to agent b.
 func TestMessages(t *testing.T) {
 	x, y := send(1, "a", "x", 1, 10), send(1, "a", "y", 2, 20)
 	made, end := consuming("a", "v", "x", 1, "b"), consuming("b", "w", "v", 1)

@@ -256,7 +256,8 @@ func (d *Disk) sync(done func(upTo uint64)) syscall.Errno {
 	return 0
 }
 
-// syncedLocked records a sync of f, which is a lie if f matches SyncLies.
+// syncedLocked records a sync of f. If f matches SyncLies, the data is reported as durable but
+// LoseSynced can still discard it.
 func (d *Disk) syncedLocked(f *file, upTo uint64) {
 	if matches(d.faults.SyncLies, f.name) {
 		d.count.SyncLies++

@@ -271,7 +271,8 @@ func TestDisk_Changed(t *testing.T) {
 	}
 }
 
-// A program that outlives this one must not keep the disk from ending with it.
+// A child process does not inherit the FUSE device. Otherwise a child that outlives this process
+// would keep the file system alive.
 func TestDisk_IsNotInherited(t *testing.T) {
 	mount(t)
 	out, err := exec.CommandContext(t.Context(), "ls", "-l", "/proc/self/fd").Output()

@@ -5,5 +5,5 @@
 
 package faultfs
 
-// Sweep does nothing: there are no disks.
+// Sweep does nothing, because this system cannot mount faultfs disks.
 func Sweep() ([]string, error) { return nil, nil }

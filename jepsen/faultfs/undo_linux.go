@@ -26,8 +26,8 @@ type change struct {
 	// oldSize and newSize are the length of the file before and after.
 	oldSize, newSize int64
 	number           uint64
-	// promised is true if a lying sync reported the change as durable. A power failure keeps such a
-	// change.
+	// promised is true if a sync reported the change as durable although the file matches
+	// Faults.SyncLies. A power failure keeps such a change.
 	promised bool
 }
 
@@ -115,7 +115,8 @@ func (v *undoLog) synced(inode, upTo uint64) {
 	}
 }
 
-// promised records that a lying sync reported a file's changes up to upTo as durable.
+// promised records that a sync falsely reported a file's changes up to number upTo as durable; see
+// Faults.SyncLies.
 func (v *undoLog) promised(inode, upTo uint64) {
 	for i := range v.files[inode] {
 		if c := &v.files[inode][i]; c.number <= upTo {

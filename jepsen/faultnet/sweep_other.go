@@ -5,5 +5,5 @@
 
 package faultnet
 
-// Sweep does nothing: there are no networks of namespaces.
+// Sweep does nothing, because this system has no network namespaces.
 func Sweep() ([]string, error) { return nil, nil }

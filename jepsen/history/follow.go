@@ -19,10 +19,10 @@ type note struct {
 	Op     Op    `json:"op"`
 }
 
-// NewChildRecorder returns a recorder for a child process. The recorder writes each event to out before it
-// returns, so nothing is lost if the process is killed. begin is the start of the run on the
-// machine's monotonic clock. Next counts up from first, which must keep the values of different
-// processes apart.
+// NewChildRecorder returns a recorder for a child process. The recorder writes each event to out
+// immediately, so nothing is lost if the process is killed. begin is the start of the run on the
+// machine's monotonic clock. [Recorder.Next] counts up from first. The caller must choose first so
+// that the values of different processes do not overlap.
 func NewChildRecorder(out io.Writer, begin time.Duration, first int64) *Recorder {
 	r := &Recorder{clock: machineTime, begin: begin, open: map[*Op]int64{}, notes: json.NewEncoder(out)}
 	r.values.Store(first)

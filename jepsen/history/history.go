@@ -68,17 +68,19 @@ const (
 	// Vote is a yes vote by the owner of Agent in the transaction Value. The owner read version
 	// Number, and staged a state whose SHA-256 is Key.
 	Vote Kind = "vote"
-	// Total reads all accounts at one revision. Sum is the total of the versions Numbers.
+	// Total reads all accounts at one revision. Numbers holds the versions that it read, and Sum is
+	// the total of their balances.
 	Total Kind = "total"
-	// Renew opens or renews the lease Value. If it is OK, the leader of Term confirmed it.
+	// Renew opens or renews the lease Value. The outcome OK means that the leader of Term confirmed
+	// the renewal.
 	Renew Kind = "renew"
 	// Granted is a watch event: the claim or lock Agent was granted with Epoch to the lease Value
 	// of the instance To.
 	Granted Kind = "granted"
 	// Ended is a watch event: the claim or lock Agent ended, for Reason.
 	Ended Kind = "ended"
-	// Write writes Value with the fence Epoch to the resource that the lock Agent guards. It fails
-	// if the resource refuses it.
+	// Write writes Value to the external resource that is guarded by the lock Agent, with Epoch as
+	// the fencing token. The operation fails if the resource refuses the write.
 	Write Kind = "write"
 	// Decision is the resource's own record of its decision on a write.
 	Decision Kind = "judged"
@@ -97,8 +99,8 @@ const (
 	Begin Kind = "begin"
 	// Finish records Value as the result of an effect.
 	Finish Kind = "finish"
-	// Pay is a request to the payment server, with Key; Value is its receipt, ""
-	// if it was refused.
+	// Pay is a request to the payment server with the idempotency key Key. Value is the receipt, or
+	// "" if the server refused the payment.
 	Pay Kind = "pay"
 	// Journal reads an effect after the last write of the run. Value is its result, or "" if it is
 	// unfinished. Number counts how often it was begun.
@@ -111,14 +113,15 @@ const (
 	Heads Kind = "heads"
 	// Cut creates the cut named Value, which contains the versions Numbers of Agents.
 	Cut Kind = "cut"
-	// ShowCut reads the cut Value; Revision is the cut's.
+	// ShowCut reads the cut named Value. Revision is the revision of the cut.
 	ShowCut Kind = "show cut"
 	// RollbackTo rolls Agents back to the cut Value, and creates their versions Numbers.
 	RollbackTo Kind = "roll back to"
-	// Archive writes all agents below Agent to a file, as of Revision; Value names it.
+	// Archive writes all agents under the prefix Agent to a file, as of Revision. Value is the name
+	// of the archive.
 	Archive Kind = "archive"
-	// Unarchive restores version Number of Agents[0] from an archive, as the version of Agent after
-	// Expect.
+	// Unarchive reads version Number of Agents[0] from an archive, and saves it to Agent as the
+	// version after Expect.
 	Unarchive Kind = "restore from an archive"
 	// HandOver transfers the agent's claim to the instance To, which was waiting under Lease. Value
 	// is the suffix of the reason that watchers receive.
@@ -158,7 +161,8 @@ type Op struct {
 	Revision uint64 `json:"revision,omitempty"`
 	// Machine is the time of a save on the cluster's clock, in Unix nanoseconds.
 	Machine int64 `json:"machine,omitempty"`
-	// Stale is true if the read may return old data, though none older than the revision Least.
+	// Stale is true if the read may return old data. The data must still be at least as new as the
+	// revision Least.
 	Stale bool   `json:"stale,omitempty"`
 	Least uint64 `json:"least,omitempty"`
 	// Conflict is true if the operation failed because the head was Version instead of Expect.
@@ -189,9 +193,10 @@ type Op struct {
 	// Values[0]. Key is the key with which the effect ran, or "" if it did not run.
 	Effect string `json:"effect,omitempty"`
 	Key    string `json:"key,omitempty"`
-	// Values holds the messages that were read, or that a save consumes; such a save sends its own
-	// Value to Agents. For a restore, Values holds pairs of effect ID and result. Numbers holds the
-	// inbox positions of the messages, or the versions of Agents.
+	// Values holds the messages that an operation read, or that a save consumes. A save that
+	// consumes messages also sends its own Value to Agents. For a restore, Values holds pairs of
+	// effect ID and result. Numbers holds the inbox positions of the messages, or the versions of
+	// Agents.
 	Values  []string `json:"values,omitempty"`
 	Numbers []uint64 `json:"numbers,omitempty"`
 

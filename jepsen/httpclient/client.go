@@ -28,7 +28,8 @@ const (
 	attemptTimeout = time.Second
 	// retryDelay is the delay between attempts.
 	retryDelay = 20 * time.Millisecond
-	// The client drops one in every lossy responses to writes with an idempotency key.
+	// The client deliberately drops one in this many responses to writes that have an idempotency
+	// key.
 	lossy = 10
 )
 

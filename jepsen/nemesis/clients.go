@@ -52,8 +52,9 @@ func pauseClient() Fault {
 	}}
 }
 
-// pauseResource stops the process of the guarded resource with SIGSTOP. Writes wait in its sockets
-// meanwhile. The resource checks them after the writer has given up, and may have lost the lock.
+// pauseResource stops the process of the guarded resource with SIGSTOP. Meanwhile, writes wait in
+// its sockets. By the time the resource checks a write, the writer has given up and may have lost
+// the lock.
 func pauseResource() Fault {
 	return Fault{Name: "pause-judge", Inject: func(_ context.Context, r *testcluster.Cluster, _ *rand.Rand) (ActiveFault, error) {
 		if r.Resource == nil {
@@ -63,8 +64,8 @@ func pauseResource() Fault {
 	}}
 }
 
-// freeze stops a process with SIGSTOP. The fault needs no proof, because Freeze waits until the
-// process has stopped.
+// freeze stops a process with SIGSTOP. The result has no Proof function, because Freeze already
+// waits until the process has stopped.
 func freeze(p *localcluster.Process, name string) (ActiveFault, error) {
 	return ActiveFault{What: "SIGSTOP of " + name, Heal: func(context.Context) error { return p.Signal(syscall.SIGCONT) }}, testcluster.Freeze(p)
 }

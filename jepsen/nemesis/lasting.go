@@ -102,8 +102,9 @@ func linkFault(name string, leaderOutside bool, how faultnet.Quality, which link
 	}}
 }
 
-// everyWay selects the links from the outside nodes to the core (out), the reverse links (in), or
-// both. If clients is true, it includes the links to clients.
+// everyWay selects links between the core (the healthy majority) and the nodes outside it. out
+// selects the links from the outside nodes to the core, and in selects the reverse links. If
+// clients is true, the links between the outside nodes and the clients are included.
 func everyWay(out, in, clients bool) linkSelector {
 	return func(r *testcluster.Cluster, core, outside []int) [][2]int {
 		if clients {
@@ -113,8 +114,8 @@ func everyWay(out, in, clients bool) linkSelector {
 	}
 }
 
-// toAllButFirst selects the links between the outside nodes and the core, except those of the
-// core's first node, which still reaches every node.
+// toAllButFirst selects the links between the outside nodes and every core node except the first.
+// The first core node can therefore still reach every node.
 func toAllButFirst(out, in bool) linkSelector {
 	return func(_ *testcluster.Cluster, core, outside []int) [][2]int { return across(outside, core[1:], out, in) }
 }

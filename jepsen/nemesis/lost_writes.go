@@ -51,13 +51,14 @@ func lostWrites() Fault {
 	}}
 }
 
-// lyingDisk is a node whose disk lies about some files.
+// lyingDisk is a node whose disk reports successful syncs for some files without making their data
+// durable.
 type lyingDisk struct {
 	rig          *testcluster.Cluster
 	node         int
 	files        []string // patterns relative to the mount
 	undetectable bool     // the loss is undetectable
-	first        uint64   // the last log index when the lies started, or 0 if unknown
+	first        uint64   // the last log index when the false syncs started, or 0 if unknown
 	renewals     int
 	lost         int
 	outcome      string
@@ -98,8 +99,9 @@ func (l *lyingDisk) finish(ctx context.Context) error {
 	return r.RestoreMembership(ctx)
 }
 
-// awaitGrowth waits until the log has an entry written after the lies started, so that the end of the log
-// is certain to be lost. It returns false on timeout, which happens if the clients have stopped.
+// awaitGrowth waits until the log has an entry that was written after the false syncs started, so
+// that the end of the log is certain to be lost. It returns false on timeout, which happens if the
+// clients have stopped.
 func (l *lyingDisk) awaitGrowth(ctx context.Context) bool {
 	ctx, cancel := context.WithTimeout(ctx, growTimeout)
 	defer cancel()

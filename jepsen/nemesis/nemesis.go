@@ -206,7 +206,8 @@ func notInjected(format string, args ...any) (ActiveFault, error) {
 	}, nil
 }
 
-// evidence returns a Proof that fails with the text missing unless seen reports an effect.
+// evidence returns a Proof function. That function fails unless seen returns true, and missing is
+// the text of its error.
 func evidence(seen func() bool, missing string) func() error {
 	return func() error {
 		if !seen() {

@@ -13,9 +13,9 @@ import (
 	"github.com/hawserdb/hawser/jepsen/testcluster"
 )
 
-// networkFault returns a fault that degrades the links that the function which selects. Each link is a
-// pair of sender and receiver, and the clients are host r.Hosts(). If the function selects no
-// links, its text gives the reason.
+// networkFault returns a fault that degrades some links. The parameter which selects the links.
+// Each link is a pair of sender and receiver, and the clients are on host r.Hosts(). If it selects
+// no links, its result what gives the reason.
 func networkFault(name string, how faultnet.Quality, which func(ctx context.Context, r *testcluster.Cluster, rng *rand.Rand) (links [][2]int, what string)) Fault {
 	return Fault{Name: name, Network: true, Inject: func(ctx context.Context, r *testcluster.Cluster, rng *rand.Rand) (ActiveFault, error) {
 		links, what := which(ctx, r, rng)
@@ -33,7 +33,8 @@ func degradeLinks(r *testcluster.Cluster, what string, links [][2]int, how fault
 	return ActiveFault{What: what, Heal: func(context.Context) error { restore(); return nil }, Proof: proof}
 }
 
-// packetsAffected returns a Proof that links have lost or delayed a packet since this call.
+// packetsAffected returns a Proof function that checks whether any of the links has lost or delayed
+// a packet since this call.
 func packetsAffected(r *testcluster.Cluster, links [][2]int) func() error {
 	hurt := func() uint64 { return r.Network.Lost(links...) + r.Network.Delayed(links...) }
 	before := hurt()
@@ -42,7 +43,8 @@ func packetsAffected(r *testcluster.Cluster, links [][2]int) func() error {
 
 var cut = faultnet.Quality{Cut: true}
 
-// around returns the links in both directions between host i and the other hosts below hosts.
+// around returns the links in both directions between host i and every other host from 0 to
+// hosts-1.
 func around(i, hosts int) [][2]int { return across([]int{i}, hostsExcept(i, hosts), true, true) }
 
 // hostsExcept returns the hosts from 0 to hosts-1, except i.

@@ -24,8 +24,8 @@ const (
 	// node gives up on a stalled write, because a node must not give up on a write that is only
 	// slow.
 	narrowFor = 15 * time.Second
-	// A node must receive followed entries over a throttled link within followsWithin. That is a
-	// few times the size of a Raft batch.
+	// followed is the number of log entries that a node must receive over a throttled link, and
+	// followsWithin is the time limit. The number is a few times the size of a Raft batch.
 	followsWithin = 40 * time.Second
 	followed      = 64
 )
@@ -85,8 +85,8 @@ func throttleLinks() Fault {
 	}}
 }
 
-// awaitCatchUp waits until the log of node i has grown by followed entries, or has caught up with the
-// leader's.
+// awaitCatchUp waits until the log of node i has caught up with the leader's log, or has grown by
+// the number of entries in the constant followed.
 func awaitCatchUp(ctx context.Context, r *testcluster.Cluster, i int) error {
 	ctx, cancel := context.WithTimeout(ctx, followsWithin)
 	defer cancel()

@@ -14,10 +14,10 @@ import (
 	"github.com/hawserdb/hawser/jepsen/testcluster"
 )
 
-// upgrade moves a cluster from the previous version to the version under test. First some, but not
-// all, nodes run the new version beside the old one. They roll back, and then all nodes upgrade one
-// by one. That last step is irreversible: once no node is old, the cluster may raise its feature
-// level, and the old version then refuses to run.
+// upgrade moves a cluster from the previous version to the version under test. First, only some of
+// the nodes switch to the new version. Those nodes then roll back to the old version. Finally, all
+// nodes upgrade one by one. The last step is irreversible: once no node runs the old version, the
+// cluster may raise its feature level, and the old version then refuses to run.
 func upgrade() Fault {
 	return Fault{Name: "upgrade", Previous: true, Inject: func(ctx context.Context, r *testcluster.Cluster, rng *rand.Rand) (ActiveFault, error) {
 		program := r.Other()

@@ -51,8 +51,8 @@ func (t *Runner) Watch(ctx context.Context) (stop func(), err error) {
 	return stop, nil
 }
 
-// Work runs the clients for duration while it calls faults, which must return when its context is
-// done and all faults are healed. The workloads then record their final state.
+// Work runs the clients for the given duration, and calls faults meanwhile. When its context is
+// done, faults must heal all faults and return. The workloads then record their final state.
 func (t *Runner) Work(ctx context.Context, duration time.Duration, faults func(context.Context) error) error {
 	if err := t.prepare(ctx); err != nil {
 		return err
@@ -89,7 +89,8 @@ func (t *Runner) prepare(ctx context.Context) error {
 }
 
 // Member returns the ID and the endpoints of a client of workload i. Every third client has a
-// single endpoint. The others have all nodes, plus the foreign node at a varying position.
+// single endpoint. The other clients list all nodes, plus [Runner.ForeignNode] at a varying
+// position.
 func (t *Runner) Member(i, turn int) (id int, endpoints []string) {
 	endpoints = t.endpoints()
 	switch {

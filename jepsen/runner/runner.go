@@ -36,7 +36,8 @@ type Cluster interface {
 // Node is a node's name and its addresses for clients. API is "" if the node has no HTTP API.
 type Node struct{ Name, Client, API string }
 
-// Runner is one run. Call Watch, Work, Inspect and Check in this order; after an error, only Check.
+// Runner runs the clients and checkers of one test run. Call Watch, Work, Inspect and Check in this
+// order. After an error, call only Check.
 type Runner struct {
 	Seed     uint64
 	Cluster  Cluster
@@ -47,22 +48,23 @@ type Runner struct {
 	Workloads []workload.Workload
 	// Clients is the number of clients of each workload.
 	Clients int
-	// ExternalClients leaves every second client to the caller, except in workloads that are [workload.Together].
+	// ExternalClients means that the caller runs every second client, and the Runner runs the
+	// others. It does not apply to workloads that implement [workload.Together].
 	ExternalClients bool
 	// Samples is the max number of old versions to read from each node at the end. If it is 0, only
 	// time and size limit the reads.
 	Samples int
 	// Token authenticates HTTP clients. It is "" without access control.
 	Token string
-	// ForeignNode is the address of a node of a foreign cluster, which most clients have among their
-	// endpoints, or "".
+	// ForeignNode is the address of a node that belongs to another cluster, or "". Most clients
+	// have this address among their endpoints.
 	ForeignNode string
 
 	watchers map[string]*workload.Watcher
 	// last is the revision that all watchers have reached.
 	last hawser.Revision
-	// complete is true once the workloads have recorded their final state. The fields below hold as
-	// much of the subsequent inspection as succeeded.
+	// complete is true once the workloads have recorded their final state. The fields below hold
+	// the results of Inspect, which are partial if Inspect failed.
 	complete  bool
 	final     check.Final
 	delivered map[string][]check.Delivery

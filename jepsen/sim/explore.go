@@ -13,7 +13,7 @@ import (
 	"time"
 )
 
-// tally sums up runs.
+// tally accumulates the statistics of several runs.
 type tally struct {
 	runs, faults, ops int
 	virtual, cpu      time.Duration

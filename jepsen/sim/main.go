@@ -51,7 +51,8 @@ type options struct {
 	drift     int
 	duration  time.Duration
 	workloads []string
-	// If isScripted is true, the faults are script. Otherwise they are drawn from kinds.
+	// If isScripted is true, script lists the exact faults to inject. Otherwise the seed draws
+	// faults from kinds.
 	kinds      []string
 	script     []world.Fault
 	isScripted bool

@@ -50,8 +50,8 @@ func unsupported(m mutant.Mutant) string {
 	return ""
 }
 
-// extraFaults lists additional fault kinds for mutants that jepsen triggers with its load, or with
-// faults that the simulator lacks.
+// extraFaults lists additional kinds of faults that the simulator needs to trigger certain mutants.
+// Jepsen triggers those mutants with its higher load, or with faults that the simulator lacks.
 var extraFaults = map[string][]string{
 	"repeat-forgotten": {"lost-answers"}, "repeat-forgotten-by-successor": {"lost-answers", "kill-leader"},
 	"message-repeat-forgotten": {"lost-answers"}, "rollback-repeat-forgotten": {"lost-answers"}, "transfer-done-again": {"lost-answers"},
@@ -66,7 +66,8 @@ func kindsFor(m mutant.Mutant) []string {
 // detectedBy returns the name of an expected detector that found m, or "".
 func detectedBy(m mutant.Mutant, o outcome) string {
 	for _, v := range o.findings() {
-		// The name of a failure of a node starts with the node's name.
+		// The name of a verdict about a node's failure starts with the node's name, so match only
+		// the suffix.
 		is := func(by string) bool { return v.Name == by || v.Checked == 0 && strings.HasSuffix(v.Name, by) }
 		if len(v.Violations) > 0 && slices.ContainsFunc(m.By, is) {
 			return v.Name
@@ -123,7 +124,7 @@ func runMutants(ctx context.Context, o *options, r *runner, out io.Writer) error
 		if len(o.kinds) == 0 {
 			aimed.kinds = kindsFor(m)
 		}
-		if m.Name == "save-lost" { // a register sees its fiftieth version only at full load, without drawn faults
+		if m.Name == "save-lost" { // an agent reaches its fiftieth version only at full load and without random faults
 			aimed.pace, aimed.isScripted = 1, true
 		}
 		t, found, err := search(ctx, &aimed, r.run, func(got outcome) bool { return detectedBy(m, got) != "" })

@@ -22,7 +22,8 @@ import (
 	"github.com/hawserdb/hawser/jepsen/sim/world"
 )
 
-// worldCommand is the argument that makes the program run one world. The next argument is the task.
+// worldCommand is the argument that makes the program run one simulation (see package world). The
+// next argument is the task.
 const worldCommand = "world"
 
 type task struct {
@@ -30,7 +31,8 @@ type task struct {
 	Profile bool
 }
 
-// maybeRunWorld runs a world and exits if a runner started this process. Otherwise it does nothing.
+// maybeRunWorld runs one simulation and exits, if a runner started this process. Otherwise it does
+// nothing.
 func maybeRunWorld() {
 	var t task
 	if len(os.Args) == 3 && os.Args[1] == worldCommand && json.Unmarshal([]byte(os.Args[2]), &t) == nil {
@@ -84,7 +86,8 @@ func (r *runner) close(hasFailed bool) error {
 	return os.RemoveAll(r.dir)
 }
 
-// build builds the program that runs worlds, passing more to the go command.
+// build builds the program that runs simulations. more holds additional arguments for the go
+// command.
 func (r *runner) build(ctx context.Context, more ...string) (err error) {
 	if err = os.MkdirAll(r.built(), 0o700); err == nil {
 		r.program, err = goruntime.Link(ctx, r.built(), "github.com/hawserdb/hawser/jepsen/sim", more...)

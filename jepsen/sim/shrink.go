@@ -16,8 +16,8 @@ import (
 	"github.com/hawserdb/hawser/jepsen/sim/world"
 )
 
-// repeats is the number of other schedules under which a failing plan is rerun to estimate its
-// failure rate.
+// repeats is the number of times that a failing plan is rerun, each time with a different goroutine
+// schedule, to estimate its failure rate.
 const repeats = 4
 
 // explain prints a failure, how often it recurs, and the smallest failing plan found within the
@@ -35,7 +35,8 @@ func explain(ctx context.Context, failed outcome, runs int, run runFunc, out io.
 	s.smallest = failed
 	if tried > 0 && s.err == nil {
 		printf(out, "it failed again in %d of %d other orders", failures, tried)
-		// A plan that fails as often as this one is missed about once in seven times.
+		// Choose the number of tries per candidate from the measured failure rate. A candidate with
+		// the same rate then passes all tries by chance about once in seven times.
 		s.shrink(ctx, int(math.Ceil(2*float64(tried+1)/float64(failures+1)))-1)
 	}
 	if replayCommand(s.smallest.plan) != replayCommand(failed.plan) {
@@ -88,8 +89,9 @@ func (s *shrinker) fails(ctx context.Context, plan world.Plan, tries int) bool {
 	return false
 }
 
-// shrink tries to drop all faults, then halves, quarters and so on down to single faults. It then
-// tries to drop workloads, the drift, and the time after the last fault.
+// shrink removes parts of the plan as long as the failure remains. It first tries to remove all
+// faults, then half of them, then a quarter, and so on down to single faults. It then tries to
+// remove workloads, the clock drift, and the time after the last fault.
 func (s *shrinker) shrink(ctx context.Context, tries int) {
 	for n := len(s.smallest.plan.Faults); n > 0; n /= 2 {
 		for end := len(s.smallest.plan.Faults); end > 0; end -= n {

@@ -33,13 +33,13 @@ func ordered(t *testing.T, flags string) *options {
 	return o
 }
 
-// tour has faults of the network, of processes, of clocks and of disks, one at a time.
+// tour is a fault script that injects network, process, clock and disk faults, one at a time.
 const tour = "cut-leader@1s+3s,lost-answers@5s+2s,kill-leader@8s+1s,one-way-one@11s+2s,power-all@14s+1s,clock-leader@19s+2s," +
 	"pause-leader@22s+3s,pause-client@26s+2s,kill-client@29s+1s"
 
 // Claim: the cluster keeps its guarantees under the faults in tour. A seed produces the same
-// history from any program path, and another order produces a different one. Pauses stop their
-// victims, and the simulator detects a real loss.
+// history wherever the program is stored, and a different Plan.Order produces a different history.
+// A pause stops its target, and the simulator detects real data loss.
 func TestWorlds(t *testing.T) {
 	testutil.Long(t)
 	r := &runner{dir: t.TempDir(), keepAll: true}

@@ -35,8 +35,8 @@ func (r *Cluster) Safe(nodes ...int) { r.slots.safe(nodes) }
 // AtRisk returns a node reserved by Risk, or -1.
 func (r *Cluster) AtRisk() int { return r.slots.atRisk() }
 
-// Damaged records that a file of node i is damaged. The node may refuse to run until sound is
-// called or the node is replaced.
+// Damaged records that a file of node i is damaged. The node is allowed to refuse to run until the
+// caller calls the returned function, or until the node is replaced.
 func (r *Cluster) Damaged(i int) (sound func()) {
 	var renewed, at int
 	r.slots.change(i, func(p *slot) {
@@ -156,8 +156,8 @@ func (r *Cluster) fillSlots() error {
 	return nil
 }
 
-// reconcile makes the next membership change for Whole. It returns an error that describes the
-// remaining work, or nil if there is none.
+// reconcile makes the next membership change for RestoreMembership. It returns an error that
+// describes the remaining work, or nil if there is none.
 func (r *Cluster) reconcile(ctx context.Context, cluster *client.Cluster) error {
 	ids, err := r.identify(ctx)
 	if err != nil {
@@ -255,7 +255,7 @@ func (r *Cluster) stopSpare(ctx context.Context) error {
 	}
 }
 
-// BackingPath returns the backing path of a file of node i.
+// BackingPath returns the path at which the faultfs disk of node i actually stores a file.
 func (r *Cluster) BackingPath(i int, path string) string {
 	if r.WithoutDisks != "" {
 		return path

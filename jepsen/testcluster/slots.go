@@ -27,7 +27,8 @@ type slotTable struct {
 // Damage is the interval from the corruption of a file to its repair or replacement.
 type Damage struct{ Begin, End time.Time }
 
-// slot is a slot in which one node at a time runs.
+// slot is a position in the cluster. One node at a time runs in it, and a new node may replace that
+// node.
 type slot struct {
 	// id is the ID of the last known voter in this slot.
 	id string
@@ -45,8 +46,8 @@ type slot struct {
 	replaced string
 	// began holds the disk's counters at the start of the process.
 	began faultfs.Counts
-	// stops counts the active pauses of the process, and since is the start of the first one. stood
-	// is the longest time that the process has been paused.
+	// stops counts the active pauses of the process. since is the start of the first active pause.
+	// stood is the longest time that the process has been paused.
 	stops int
 	since time.Time
 	stood time.Duration
@@ -91,9 +92,9 @@ func (p slot) refusesWith(code int) bool {
 }
 
 // risk reserves nodes for a fault that destroys their data. The cluster may lose data if more than
-// a minority is affected, so risk returns false if existing reservations plus nodes exceed a
-// minority. A fault of all nodes destroys no durable data, and is allowed only without other
-// reservations.
+// a minority of nodes is affected, so risk returns false if the new and the existing reservations
+// together exceed a minority. A fault that affects all nodes destroys no durable data, and is
+// allowed only if there are no other reservations.
 func (r *slotTable) risk(nodes []int) bool {
 	r.mu.Lock()
 	defer r.mu.Unlock()

@@ -30,8 +30,8 @@ type Archives struct {
 	copies   atomic.Int64
 
 	mu sync.Mutex
-	// agents lists the existing agents, values maps the hashes of attempted saves to their values,
-	// and made holds the contents of each archive by name. All are guarded by mu.
+	// agents lists the existing agents. values maps the hash of each attempted save to its value.
+	// made holds the contents of each archive by name. All three are guarded by mu.
 	agents []string
 	values map[hawser.Hash]string
 	made   map[string]map[string]check.Chain
@@ -297,7 +297,8 @@ func rebuild(archive *snapshot.Archive, namespace, prefix string, rng *rand.Rand
 }
 
 // unarchive restores archived versions into the live cluster that they came from. It either
-// restores all of them under a new prefix, or the first on top of its agent's current head.
+// restores all versions under a new prefix, or saves the first version as the new head of its
+// original agent.
 func (a *Archives) unarchive(ctx context.Context, id int, conn *client.Client, some []archivedVersion, rng *rand.Rand) {
 	if len(some) == 0 {
 		return

@@ -12,9 +12,9 @@ import (
 	"sync"
 )
 
-// These value prefixes request incompressible content of a given size in bytes. With newOf, the
-// content differs completely from every other state. With sameOf, it is nearly identical to the
-// agent's other states of that size.
+// A value that starts with one of these prefixes requests incompressible content of a given size in
+// bytes. With newOf, the content differs completely from every other state. With sameOf, the
+// content is nearly identical to the agent's other states of that size.
 const (
 	newOf  = "new"
 	sameOf = "same"

@@ -165,7 +165,8 @@ func (c *Cuts) show(ctx context.Context, id int, conn *client.Client, group int,
 	if name == "" {
 		return
 	}
-	// The reported revision is the cut's, so it is stale.
+	// The response reports the revision of the cut and not the current revision, so record the read
+	// as stale.
 	op := c.recorder.Begin(history.Op{Client: id, Kind: history.ShowCut, Agent: c.group(group), Value: name, Stale: true})
 	defer c.recorder.End(op)
 	ctx, cancel := context.WithTimeout(ctx, callTime)

@@ -23,8 +23,8 @@ import (
 )
 
 // Dial connects a workload client, and records its lease renewals. It retries until the client has
-// reached the right cluster, because a client that first reaches the foreign node binds to the
-// foreign cluster and finds nothing there.
+// reached the cluster under test. The endpoints may include a node of another cluster, and a client
+// that reaches that node first binds to the wrong cluster and finds nothing there.
 func Dial(
 	ctx context.Context, r *history.Recorder, site Site, w Workload, id int, endpoints []string, more ...grpc.DialOption,
 ) (*client.Client, error) {
@@ -70,7 +70,8 @@ func (s Site) connect(ctx context.Context, id int, network, address string) (net
 	return new(net.Dialer).DialContext(ctx, network, address)
 }
 
-// Through returns the options with which the client id uses the site's network.
+// Through returns the dial options that connect the client with the given ID through the site's
+// network.
 func (s Site) Through(id int) []grpc.DialOption {
 	if s.Connect == nil {
 		return nil

@@ -41,7 +41,8 @@ const (
 	payers = 4
 	// maxForks is the max number of forks.
 	maxForks = 8
-	// Each agent uses a set of payments effects, and moves to a new set every paymentsLast.
+	// Each agent chooses its effects from a set of IDs, whose size is payments. The agent moves to
+	// a new set after each period of paymentsLast.
 	paymentsLast = 4 * time.Second
 	payments     = 8
 )
@@ -57,8 +58,8 @@ func policyOf(effect string) hawser.EffectPolicy {
 	return hawser.OnUnknownAsk
 }
 
-// Errors of the payment server. After errRefused it did nothing, and after errNoAnswer the outcome
-// is unknown.
+// These are the errors of the payment server. errRefused means that the server made no payment.
+// errNoAnswer means that the outcome is unknown.
 var (
 	errRefused  = errors.New("the payment was refused")
 	errNoAnswer = errors.New("the payment server did not answer")

@@ -16,7 +16,7 @@ import (
 // headerSlot holds the header of the latest response to a call.
 type headerSlot = atomic.Pointer[hawserv1.Header]
 
-// headerKey is the context key of a call's *shown.
+// headerKey is the context key of a call's *headerSlot.
 type headerKey struct{}
 
 // headerOf makes a call and returns its response header, which the client does not fully expose.

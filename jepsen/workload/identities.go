@@ -69,7 +69,7 @@ func (i *Identities) Run(ctx context.Context, id int, conn *client.Client, rng *
 	}
 }
 
-// identity is an identity.
+// identity is a caller whose permission the workload grants and revokes.
 type identity struct {
 	*Identities
 

@@ -15,13 +15,15 @@ import (
 	"github.com/hawserdb/hawser/jepsen/history"
 )
 
-// Pools is a workload in which each client owns many agents under one lease: any that are free, and
-// some that it waits for by name. Clients release agents singly or with the lease, while others
-// claim free agents and retry after lost responses.
+// Pools is a workload in which each client owns many agents under one lease. A client claims any
+// agents that are free, and also waits for some agents by name. It releases agents one by one or
+// together with the lease. Meanwhile, other clients claim free agents and retry after lost
+// responses.
 type Pools struct{ recorder *history.Recorder }
 
 const (
-	// pooled is the number of agents, which exceeds the poolWant that a client requests at once.
+	// pooled is the number of agents. It exceeds poolWant, the max number of agents that a client
+	// requests at once.
 	pooled   = 9
 	poolWant = 4
 )

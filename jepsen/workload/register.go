@@ -99,8 +99,8 @@ func (r *Register) step(ctx context.Context, id int, a *client.Agent, s *seen, r
 	return restore(ctx, r.recorder, id, a, 1+rng.Uint64N(s.head))
 }
 
-// Read implements Reader. It reads heads with a short timeout, so that a paused leader resumes to
-// find requests that arrived after it was deposed.
+// Read implements Reader. It reads head versions with a short timeout. When a paused leader
+// resumes, it then finds read requests that arrived after another node became the leader.
 func (r *Register) Read(ctx context.Context, id int, conn *client.Client, rng *rand.Rand) {
 	var readers sync.WaitGroup
 	for range readersAtOnce {

@@ -24,9 +24,9 @@ const (
 )
 
 // Restored reads the contents of the versions that a node lists, at the revision at or later. It
-// reads every head and a random sample of other versions, limited to most unless that is 0. node
-// must come from [DialNode]. Failed reads are part of the result; Restored returns an error only if
-// ctx is done before all heads are read.
+// reads the head of every agent and a random sample of the other versions. most limits the size of
+// the sample, and 0 means no limit. node must come from [DialNode]. Failed reads are part of the
+// result. Restored returns an error only if ctx is done before it has read all heads.
 func Restored(
 	ctx context.Context, node *client.Client, at hawser.Revision, lists map[string]check.Chain, most int, rng *rand.Rand,
 ) ([]check.Restored, error) {

@@ -67,7 +67,8 @@ type Site struct {
 	Nodes []string `json:"nodes,omitempty"`
 	// Cluster is the cluster ID.
 	Cluster string `json:"cluster,omitempty"`
-	// Connect opens the connections of the client id; nil uses the machine's network.
+	// Connect opens a connection for the client with the given ID. If Connect is nil, clients use
+	// the machine's network.
 	Connect func(ctx context.Context, id int, address string) (net.Conn, error) `json:"-"`
 }
 

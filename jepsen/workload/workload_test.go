@@ -108,8 +108,8 @@ func watch(t *testing.T, w *workload.Watcher) {
 	}
 }
 
-// run runs the clients, and calls happen halfway through. On a busy machine it runs longer, until
-// enough returns true.
+// run runs the clients, and calls the function happen halfway through. On a busy machine, it keeps
+// the clients running until the function enough returns true.
 func run(t *testing.T, all []workload.Workload, conn *client.Client, web []string, happen func(), enough func() bool) {
 	t.Helper()
 	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)

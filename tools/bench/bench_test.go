@@ -96,8 +96,8 @@ func TestBench(t *testing.T) {
 	}
 }
 
-// Claim: in an open loop, calls that were due while another call hung include their wait. A closed
-// loop sees only one slow call.
+// Claim: at a fixed rate, a call that was due while another call hung includes that wait in its
+// latency. Without a fixed rate, only the hung call is slow.
 func TestLoad_CountsWaits(t *testing.T) {
 	for rate, slow := range map[int]bool{0: false, 100: true} {
 		synctest.Test(t, func(t *testing.T) {

@@ -111,9 +111,10 @@ func (w workload) load(ctx context.Context, j job, duration time.Duration) (*loa
 	return l, ctx.Err()
 }
 
-// schedule returns a function that yields the start time of a client's next call, and whether that
-// is within duration. With a rate, the next idle client takes the next call when it is due, or
-// late. Latency counts from the due time, which avoids coordinated omission.
+// schedule returns a function that yields the start time of a client's next call, and reports
+// whether that time is within duration. If the workload has a fixed rate, each call has a due time,
+// and the next idle client makes the call at that time or later. Latency counts from the due time,
+// which avoids coordinated omission.
 func (w workload) schedule(begin time.Time, duration time.Duration) func() (time.Time, bool) {
 	if w.rate == 0 {
 		var once sync.Once

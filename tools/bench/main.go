@@ -136,7 +136,7 @@ func (o options) run(ctx context.Context) error {
 	return nil
 }
 
-// countFsyncs gives each system one more turn, which measures only fsyncs.
+// countFsyncs runs the workloads against each system once more, and measures only the fsyncs.
 func (o options) countFsyncs(ctx context.Context, r *report) error {
 	if !o.fsyncs {
 		r.Skipped["fsyncs"] = "they were not asked for"

@@ -13,7 +13,7 @@ import (
 	"github.com/hawserdb/hawser/internal/loadgen"
 )
 
-// workload is a workload, which is the same for all systems.
+// workload is a pattern of calls that the benchmark runs against every system.
 type workload struct {
 	name, title string
 	clients     int
@@ -36,8 +36,8 @@ type job struct {
 	calls int
 }
 
-// The histories come last, because the background work that they cause would be charged to the next
-// workload.
+// The workloads that replay agent histories come last, because the background work that they cause
+// would be charged to the next workload.
 var allWorkloads = []workload{
 	{"save-1", "save 1 KiB, 1 client", 1, 0, saves},
 	{"save-9", "save 1 KiB, 9 clients", 9, 0, saves},

@@ -22,9 +22,10 @@ const (
 	step = 2200
 )
 
-// Additional costs of a save with a million agents, compared with fewAgents. The times come from
-// deltas (make growth DELTAS=1) and the bytes from whole states (make growth), which is the worse
-// case for each. There are no measurements in between, so the full cost applies above fewAgents.
+// These are the additional costs of a save in a cluster with a million agents, compared with a
+// cluster of fewAgents. Each is the worse of two measurements: the times are for deltas (make
+// growth DELTAS=1), and the bytes are for whole states (make growth). There are no measurements
+// between the two sizes, so the model applies the full cost to any cluster above fewAgents.
 const (
 	fewAgents      = 1_000
 	manyLeaderTime = 125 * time.Microsecond
@@ -67,8 +68,8 @@ func (s save) disk() float64 {
 	return written * (s.bytes + overhead)
 }
 
-// sustains returns the rate of saves like s, per second, that three such machines sustain, and
-// whether the disk is the bottleneck.
+// sustains returns how many saves like s per second a cluster of three machines of type m can
+// sustain. It also reports whether the disk is the bottleneck.
 func (m machine) sustains(s save) (saves float64, byDisk bool) {
 	leader, _ := s.cpuTime()
 	processors := maxUtilization * float64(min(m.cores, maxCores)) / leader.Seconds()

@@ -13,7 +13,7 @@ import (
 
 var write = flag.Bool("write", false, "write the tables of the page")
 
-// Claim: the page has the tables of the model, each between two marks.
+// Claim: docs/performance.md contains the tables that the model computes, each between two markers.
 func TestPage(t *testing.T) {
 	const path = "../../docs/performance.md"
 	old, err := os.ReadFile(path)

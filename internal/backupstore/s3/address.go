@@ -35,9 +35,10 @@ type address struct {
 // hostedDomains lists vendors that reject path style: Alibaba, Tencent and Huawei.
 var hostedDomains = []string{".aliyuncs.com", ".myqcloud.com", ".myhuaweicloud.com"}
 
-// usesPathStyle reports whether to use path style for endpoint, which is empty for Amazon S3. A
-// non-empty chosen overrides the result. Path style is the default for other endpoints, because it
-// needs no DNS name per bucket.
+// usesPathStyle reports whether requests to endpoint put the bucket name in the path. endpoint is
+// empty for Amazon S3. chosen is the user's setting, which overrides the default unless it is
+// empty. Path style is the default for services other than Amazon S3, because it needs no DNS name
+// per bucket.
 func usesPathStyle(endpoint *url.URL, chosen string) (bool, error) {
 	if chosen != "" {
 		pathStyle, err := strconv.ParseBool(chosen)

@@ -41,7 +41,8 @@ func TestParseAddress(t *testing.T) {
 	}
 }
 
-// Keys come from the section of the profile, and are read again each time.
+// Keys come from the profile's section of the credentials file, and the file is read again on every
+// call.
 func TestKeySource(t *testing.T) {
 	s := keySource{file: filepath.Join(t.TempDir(), "credentials"), profile: "b"}
 	if _, err := s.read(); err == nil || !strings.Contains(err.Error(), s.file) {

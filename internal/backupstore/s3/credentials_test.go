@@ -21,7 +21,8 @@ func keysFrom(t *testing.T, env map[string]string) (keys, error) {
 	return a.keys.read()
 }
 
-// Claim: the variables accept keys in every form that a token may have.
+// Claim: the AWS environment variables accept keys in every form that is accepted for a Hawser
+// token.
 func TestKeys_VariableForms(t *testing.T) {
 	cases := append(settingtest.Load(t).Tokens, settingtest.Case[string]{Name: "password", Text: "#a;b\n", Want: "#a;b"})
 	for _, tc := range cases {

@@ -11,9 +11,9 @@ import (
 )
 
 // Apply applies delta to base and returns the target, which may be at most limit bytes. The caller
-// owns the result. It is the only allocation of that size, and is made only after the operations
-// are validated. Errors match hawser.ErrTooLarge or hawser.ErrCorrupt, the latter also if base has
-// the wrong size.
+// owns the result. Apply allocates the result only after it has validated the operations, and makes
+// no other allocation of that size. Errors match hawser.ErrTooLarge or hawser.ErrCorrupt. A base of
+// the wrong size gives hawser.ErrCorrupt.
 func Apply(base, delta []byte, limit int64) ([]byte, error) {
 	return ApplyInto(nil, base, delta, limit)
 }

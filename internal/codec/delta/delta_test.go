@@ -161,7 +161,7 @@ func TestEncodeWithin_GivesUp(t *testing.T) {
 		t.Error("noise took less than its length")
 	}
 	runtime.ReadMemStats(&after)
-	if got := after.TotalAlloc - before.TotalAlloc; got > 8<<20 { // 7 MiB of literals and table, if another thread has the pool
+	if got := after.TotalAlloc - before.TotalAlloc; got > 8<<20 { // literals and table take 7 MiB if the pooled memory belongs to another thread
 		t.Errorf("giving up allocated %d bytes", got)
 	}
 }

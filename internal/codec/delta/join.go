@@ -5,11 +5,11 @@ package delta
 
 import "sort"
 
-// These limit the number of parts, which deltas that repeatedly copy the same ranges would
-// multiply. Most states have a few parts per delta.
+// These constants limit the number of parts in a joined delta. Without a limit, deltas that
+// repeatedly copy the same ranges would multiply the parts. Most states have a few parts per delta.
 const (
 	baseMaxParts = 64
-	partSize     = 1 << 10 // target bytes per additional part allowed
+	partSize     = 1 << 10 // each partSize bytes of the target allow one more part
 )
 
 // Join combines a sequence of deltas into one, without building the intermediate states. base is

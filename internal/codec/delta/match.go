@@ -10,9 +10,10 @@ import (
 )
 
 const (
-	// minNear is the minimum length of a copy from the expected base position, whose op takes three
-	// bytes. minFar is the minimum for a copy from elsewhere, whose op takes about five. Compressed
-	// literals take about a quarter of their length.
+	// minNear is the minimum length of a copy from the expected position in the base. Such a copy
+	// is encoded in three bytes. minFar is the minimum length of a copy from any other position,
+	// which is encoded in about five bytes. For comparison, literals compress to about a quarter of
+	// their length.
 	minNear, minFar = 8, 28
 	// goodNear is the length at which a match at the expected base position ends the search.
 	goodNear = 64
@@ -31,9 +32,9 @@ const (
 	// spacing is the distance between index entries. It is increased for bases that would need more
 	// than maxEntries.
 	spacing, maxEntries = 16, 1 << 20
-	// The index covers the changed region of the base plus a margin on both sides, because new text
-	// resembles its surroundings. The margin is margin bytes per target byte to encode, up to
-	// maxMargin.
+	// The index covers the changed region of the base and some bytes on both sides, because new
+	// text resembles its surroundings. Each side gets margin bytes for every target byte that
+	// remains to be encoded, up to maxMargin bytes.
 	margin, maxMargin = 128, 256 << 10
 )
 
@@ -169,8 +170,8 @@ func (m *matcher) skip(i, last int) int {
 	return i
 }
 
-// match is a base position whose bytes equal those at a target position, for length bytes forward
-// and before bytes backward.
+// match is a position in the base whose bytes equal the bytes at a position in the target. The
+// equal bytes extend length bytes forward and before bytes backward.
 type match struct{ at, before, length int }
 
 // find returns the best match for target[i:], or a zero-length match if none is worth a copy.
@@ -204,8 +205,9 @@ func (m *matcher) find(i int) match {
 	return best
 }
 
-// near tries the two expected base positions: the end of the last copy (for an insertion), and that
-// position plus the pending literals (for a replacement of equal length).
+// near tries the two base positions where a match is most likely. After an insertion, the match is
+// at the end of the last copy. After a replacement of equal length, the match is further on by the
+// number of pending literals.
 func (m *matcher) near(i int, word uint64) match {
 	var best match
 	for _, at := range [...]int{int(m.w.next), int(m.w.next) + i - m.done} {

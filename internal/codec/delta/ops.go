@@ -8,8 +8,8 @@ import (
 	"math"
 )
 
-// op is one step of a delta: insert the next literals, then copy from the
-// base. It may insert nothing; only the last may copy nothing.
+// op is one step of a delta: it inserts the next literals, and then copies from the base. Any op
+// may insert zero bytes, but only the last op may copy zero bytes.
 type op struct {
 	insert     int64
 	from, copy int64

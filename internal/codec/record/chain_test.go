@@ -145,8 +145,8 @@ func TestMaterialise_LongChain(t *testing.T) {
 	}
 }
 
-// A chain with a damaged delta gives an error or a result of the right length. Only the state's
-// hash detects the latter.
+// A chain with a damaged delta gives an error or a state of the right length. In the second case,
+// only the state's hash can reveal the damage.
 func FuzzMaterialise(f *testing.F) {
 	base, target := text(3000), append(text(2000), noise(500)...)
 	c, ok := EncodeDelta(base, target)

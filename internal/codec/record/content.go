@@ -70,8 +70,8 @@ type Content struct {
 	Parts uint32
 	// Upload identifies the parts. It is valid only if Parts is not 0.
 	Upload [16]byte
-	// Data holds the bytes as stored and sent. For multi-part content, it is nil until the parts
-	// are loaded, and then their concatenation.
+	// Data holds the bytes as stored and sent. For multi-part content, Data is nil until the parts
+	// are loaded, and then holds the concatenated parts.
 	Data []byte
 }
 
@@ -81,7 +81,8 @@ const (
 	PartSize = 128 << 10
 	// MaxInline is the maximum size of data that is sent and stored inline.
 	MaxInline = 128 << 10
-	// MaxDelta is the maximum size of a delta in bytes. Above it, a keyframe is at least as good.
+	// MaxDelta is the maximum size of a delta in bytes. A larger delta would have no advantage over
+	// a keyframe.
 	MaxDelta = 8 << 20
 	// MaxParts is the maximum number of parts in one content. It covers the largest state plus the
 	// overhead of compressing incompressible data.

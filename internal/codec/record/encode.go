@@ -20,9 +20,9 @@ import (
 // cancels the gain.
 const minPacked = 200
 
-// maxWholly is the size of the largest state that a delta may insert entirely. A delta for a larger
-// state may insert three quarters of it. Beyond that, it is as long as a keyframe and costs more
-// time and memory.
+// maxWholly is the size of the largest state whose delta may consist entirely of inserted bytes.
+// For a larger state, inserted bytes may make up at most three quarters of the state. A delta with
+// more inserted bytes is as long as a keyframe, and costs more time and memory.
 const maxWholly = 256
 
 // EncodeKeyframe encodes a whole state, compressing it if that saves space. The result may alias
@@ -43,8 +43,9 @@ const (
 	// maxRandom is the size of the largest state that skips compression if it looks random. A
 	// larger state may still contain repetitions.
 	maxRandom = 4 << 10
-	// samples is the number of bytes sampled. A state looks random if they have more than
-	// maxDistinct distinct values. Random data averages 162, and text has fewer than 100.
+	// samples is the number of bytes that looksRandom samples. A state looks random if the sample
+	// has more than maxDistinct distinct byte values. Random data averages 162 distinct values, and
+	// text has fewer than 100.
 	samples, maxDistinct = 256, 140
 )
 
@@ -67,9 +68,9 @@ func looksRandom(state []byte) bool {
 	return distinct > maxDistinct
 }
 
-// Unrelated reports whether searching for a delta from base to target is pointless: both are small,
-// target looks random, and none of 16 evenly spaced words of target occurs in base. This is typical
-// of encrypted states.
+// Unrelated reports whether searching for a delta from base to target is pointless, as is typical
+// of encrypted states. The search is pointless if both states are small, target looks random, and
+// base contains none of 16 words sampled evenly from target.
 func Unrelated(base, target []byte) bool {
 	const words, word = 16, 8
 	if len(base) > maxRandom || !looksRandom(target) {

@@ -70,7 +70,7 @@ func TestPack_RoundTrip(t *testing.T) {
 	}
 }
 
-// An error of emit, early or late, ends packing and is returned.
+// Pack stops at the first error from emit and returns that error, whether emit fails early or late.
 func TestPack_StopsWithEmit(t *testing.T) {
 	failed := errors.New("no")
 	for name, state := range map[string][]byte{"small": text(900 << 10), "streamed": text(9 << 20), "raw": noise(1 << 20)} {
@@ -223,8 +223,8 @@ func FuzzVerifier(f *testing.F) {
 	})
 }
 
-// Content with parts is stored without them, and can be decoded once they are
-// loaded.
+// The stored form of multi-part content omits the parts. The content can be decoded once its parts
+// are loaded.
 func TestStored_Parts(t *testing.T) {
 	state := text(900 << 10)
 	loaded := pack(t, state)

@@ -211,7 +211,7 @@ func BenchmarkDecode(b *testing.B) {
 	}
 }
 
-// Kinds and encodings print as words, also those of a later version.
+// Kinds and encodings print as words, including values that only a later version defines.
 func TestStrings(t *testing.T) {
 	got := strings.Join([]string{Keyframe.String(), Delta.String(), Kind(9).String(), Raw.String(), Zstd.String(), Encoding(9).String()}, ", ")
 	if want := "keyframe, delta, kind 9, raw, zstd, encoding 9"; got != want {

@@ -124,7 +124,7 @@ func UnpackTo(w io.Writer, r io.Reader, size uint64) error {
 	return out.finish()
 }
 
-// exactWriter passes left bytes to w and rejects further writes.
+// exactWriter passes at most left more bytes to w, and rejects writes beyond that.
 type exactWriter struct {
 	w    io.Writer
 	left uint64

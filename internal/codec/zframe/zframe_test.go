@@ -101,7 +101,7 @@ func TestUnpack_RejectsNonPlainFrames(t *testing.T) {
 	}
 }
 
-// Errors of the reader and the writer come through.
+// UnpackTo returns the errors of its reader and its writer.
 func TestUnpackTo_PassesErrors(t *testing.T) {
 	failed := errors.New("no")
 	good := Pack(nil, text(300<<10), Fast)

@@ -87,7 +87,8 @@ func TestRead_Permissions(t *testing.T) {
 	}
 }
 
-// Claim: the file may have a byte order mark and keys of later versions. Another encoding and a repeated key are refused.
+// Claim: Read accepts a byte order mark, and keys that later versions add. It rejects an
+// unsupported encoding and a duplicate key.
 func TestRead_AsEditorsSaveIt(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "contexts.json")
 	for text, isGood := range map[string]bool{

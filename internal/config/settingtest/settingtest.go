@@ -15,7 +15,8 @@ import (
 //go:embed cases.json
 var table []byte
 
-// Case is a text, and either the value in it or the fact that it is invalid.
+// Case is one test case: an input text, and either the value that it should yield or a mark that
+// the text is invalid.
 type Case[T any] struct {
 	Name, Text string
 	Want       T

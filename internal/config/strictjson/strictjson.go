@@ -76,7 +76,8 @@ func (s *scanner) peek() byte {
 	return s.rest[0]
 }
 
-// value checks the next value, and reports whether it sets anything. The type is nil if it is unknown.
+// value checks the next JSON value, and reports whether that value sets anything. t is the Go type
+// that the value was decoded into, or nil if that type is unknown.
 func (s *scanner) value(t reflect.Type, isExact bool) (isSet bool, err error) {
 	for t != nil && t.Kind() == reflect.Pointer {
 		t = t.Elem()

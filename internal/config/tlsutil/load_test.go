@@ -27,7 +27,7 @@ type issued struct {
 	key         *ecdsa.PrivateKey
 }
 
-// issue returns a certificate that signer has signed, or itself if that is nil.
+// issue returns a certificate signed by signer, or a self-signed certificate if signer is nil.
 func issue(t *testing.T, name string, signer *issued) *issued {
 	t.Helper()
 	key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
@@ -75,7 +75,7 @@ func save(t *testing.T, text string) string {
 	return path
 }
 
-// saved are the ways in which people and their tools save a text.
+// saved lists the formats in which users and their tools save a text file.
 var saved = map[string]func(string) string{
 	"as it is":              func(s string) string { return s },
 	"byte order mark":       func(s string) string { return "\ufeff" + s },
@@ -128,7 +128,7 @@ func TestKeyPair_HoweverSaved(t *testing.T) {
 	check("binary", save(t, string(bytes.Join(want, nil))), save(t, key))
 }
 
-// Claim: an error names the file and what it holds instead.
+// Claim: if a file has the wrong contents, the error names the file and describes what it contains.
 func TestKeyPair_NamesTheCause(t *testing.T) {
 	leaf := issue(t, "leaf", issue(t, "root", nil))
 	certificate, key := leaf.certificatePEM(), leaf.keyPEM(t)

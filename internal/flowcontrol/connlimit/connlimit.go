@@ -240,7 +240,7 @@ func Enter(w http.ResponseWriter, r *http.Request, isStream bool) (leave func(),
 	release, err := c.listener.acquire(who, isStream)
 	if err != nil {
 		c.keep(grace)
-		w.Header().Set("Connection", "close") // it may occupy the reserve
+		w.Header().Set("Connection", "close") // the connection may be one of the reserved connections
 		return nil, err
 	}
 	return func() { release(); c.keep(grace) }, nil

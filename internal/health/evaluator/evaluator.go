@@ -27,8 +27,9 @@ type Limits struct {
 	// are 0.5 and 5 minutes.
 	Rate   float64
 	Window time.Duration
-	// MinSample is the number of results within Window needed for a rate and a trend. The default
-	// is 10, for which all successes imply a success rate of at least 0.72 with 95% confidence.
+	// MinSample is the number of results within Window that are needed to compute a rate and a
+	// trend. The default is 10. Ten successes out of ten imply a success rate of at least 0.72 with
+	// 95% confidence.
 	MinSample int
 	// ResponseTime is the duration above which a check counts as failed. The default is 5 s.
 	ResponseTime time.Duration
@@ -90,7 +91,7 @@ type Judge struct {
 	// base is the time of the first result. Results store an offset from it, which halves their
 	// size.
 	base     time.Time
-	results  []storedResult // a ring once it is full; the oldest is at next
+	results  []storedResult // a ring buffer once it is full; next is then the index of the oldest result
 	next     int
 	keep     int
 	text     int // total bytes of stored problem texts
@@ -299,8 +300,8 @@ func (b *summary) trend(minSample int) hawser.HealthTrend {
 	return t
 }
 
-// state maps the success rate to a health state. After an outage, a sample smaller than minSample
-// is enough, as it was to detect the outage.
+// state maps the success rate to a health state. After an outage, fewer than minSample results are
+// enough, just as fewer were enough to detect the outage.
 func (b *summary) state(minSample int) hawser.HealthState {
 	share := float64(b.good) / float64(max(b.sample, 1))
 	switch {

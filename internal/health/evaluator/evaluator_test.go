@@ -96,7 +96,7 @@ func TestEvaluator_Results(t *testing.T) {
 	}
 }
 
-// Claim: the newest 100 results are kept, in order, and a copy is given out.
+// Claim: the evaluator keeps the newest 100 results in order, and Results returns a copy.
 func TestEvaluator_KeepsAHundred(t *testing.T) {
 	j := noted(t, Limits{Window: time.Hour}, strings.Repeat("x", 50)+strings.Repeat(".", 100))
 	v := j.Verdict(at(149 * time.Second))

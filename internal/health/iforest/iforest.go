@@ -62,8 +62,8 @@ type Forest struct {
 	trees []tree
 	// scale is the total path length, over all trees, that gives a score of 0.5.
 	scale float64
-	// threshold is the score that at most the Contamination fraction of future vectors should
-	// exceed.
+	// threshold is the score above which a vector is anomalous. It is chosen so that at most the
+	// fraction Contamination of future vectors should exceed it.
 	threshold float64
 	medians   []float64 // by metric
 	ranges    []span    // by metric; values outside the range are novel
@@ -144,9 +144,10 @@ func (f *Forest) scores(vectors, paths, treeCounts []float64, average float64) [
 	return scores
 }
 
-// threshold returns a score that at most the fraction part of future vectors should exceed. It
-// sorts scores. The scores are only a sample: 10 of 100 may exceed a score that 15% of the
-// population does. The allowed count is therefore reduced by a one-sided 95% confidence margin.
+// threshold returns a score that at most the given fraction (part) of future vectors should exceed.
+// It sorts scores in place. The scores are only a sample: a score that 10 of 100 samples exceed may
+// be exceeded by 15% of all vectors. threshold therefore reduces the number of samples allowed
+// above the result by a one-sided 95% confidence margin.
 func threshold(part float64, scores []float64) float64 {
 	const quantile, rounding = 1.645, 1e-9
 	slices.Sort(scores)

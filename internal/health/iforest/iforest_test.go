@@ -56,8 +56,8 @@ func known() *Forest {
 	}
 }
 
-// Claim: paths, scores and causes of a forest of known splits are those that one works
-// out by hand; a value at a split belongs to the upper side.
+// Claim: a forest with known splits gives the paths, scores and causes that were computed by hand.
+// A value equal to a split value goes to the upper child.
 func TestForest_ByHand(t *testing.T) {
 	f := known()
 	for _, c := range []struct {
@@ -80,8 +80,8 @@ func TestForest_ByHand(t *testing.T) {
 			t.Errorf("%v: score %v, want %v", c.vector, got, want)
 		}
 	}
-	// With a at its median the paths of (9, 5) are 2 and 8/3 instead of 1 and 8/3; with b
-	// at its median they stay.
+	// The path lengths of (9, 5) are 1 and 8/3. Replacing a with its median changes them to 2 and
+	// 8/3. Replacing b with its median does not change them.
 	vector := []float64{9, 5}
 	causes := f.causes([]string{"a", "b"}, vector, f.score(vector))
 	drop := math.Pow(2, -(1+8.0/3)/2/(77.0/30)) - math.Pow(2, -(2+8.0/3)/2/(77.0/30))

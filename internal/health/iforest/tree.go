@@ -29,8 +29,8 @@ const leaf = -1
 
 // node is a node of an isolation tree.
 type node struct {
-	// at is the split value. In a leaf, it is the depth plus the estimated depth of the subtree cut
-	// off by the height limit.
+	// at is the split value of an inner node. In a leaf, at is the path length: the leaf's depth
+	// plus the estimated depth of the subtree that the height limit cut off.
 	at     float64
 	metric int32
 	// left is the index of the child for values below at. The right child follows it.

@@ -10,8 +10,9 @@ package fdlimit
 const (
 	maxTables, tableShare = 1000, 4
 	maxHTTP, httpShare    = 2048, 16
-	// reserved exceeds what the rest of a node ever has open: up to 150 log files, 128 gossip
-	// streams, 128 peer connections and handshakes, and a few dozen others.
+	// reserved is the number of descriptors kept for the rest of the node. It exceeds their peak
+	// use: up to 150 log files, 128 gossip streams, 128 peer connections and handshakes, and a few
+	// dozen other descriptors.
 	reserved = 448
 	// minClients is the number of client connections allowed even under a very low limit.
 	minClients = 64

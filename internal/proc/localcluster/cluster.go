@@ -23,8 +23,8 @@ type Config struct {
 	Path string
 	// Nodes is the layout of the nodes, from [Plan] or [PlanFree].
 	Nodes []Node
-	// BootstrapNodes is the number of leading nodes that bootstrap the cluster. The others join when they
-	// are started individually. Zero means all.
+	// BootstrapNodes is the number of nodes, counted from the start of Nodes, that bootstrap the
+	// cluster. The other nodes join when the caller starts them individually. Zero means all nodes.
 	BootstrapNodes int
 	// SecretFile holds the cluster secret.
 	SecretFile string

@@ -16,14 +16,15 @@ import (
 // Node holds the name, paths and addresses of one node of a local cluster.
 type Node struct {
 	Name string
-	// Dir is its data directory, Log the file with its output.
+	// Dir is the node's data directory, and Log is the file that receives its output.
 	Dir, Log string
-	// Addresses, host:port.
+	// These are the node's addresses, each as host:port.
 	Client, Peer, Gossip, HTTP string
 }
 
-// Offsets of a node's ports from its client port, matching the defaults 7420, 7421, 7422 and 7480,
-// and the distance between nodes.
+// The offsets give a node's other ports relative to its client port, and match the default ports
+// 7420, 7421, 7422 and 7480. nodeStep is the distance between the client ports of consecutive
+// nodes.
 const (
 	peerOffset   = 1
 	gossipOffset = 2

@@ -11,8 +11,8 @@ import (
 	"testing"
 )
 
-// Claim: the first node has the ports of a single server, no address of a plan
-// is given twice, and numbers out of range are refused by name.
+// Claim: the first node has the default ports of a single server, and no address appears twice in a
+// plan. The error for an out-of-range argument names that argument.
 func TestPlan_Addresses(t *testing.T) {
 	nodes, err := Plan("d", MaxPlanned, DefaultBasePort)
 	if err != nil {
@@ -41,7 +41,7 @@ func TestPlan_Addresses(t *testing.T) {
 	}
 }
 
-// Claim: every taken address is named with its node and use, TCP or UDP.
+// Claim: the error lists every TCP or UDP address that is in use, with its node and its purpose.
 func TestCheckFree_NamesWhatIsTaken(t *testing.T) {
 	nodes, err := PlanFree(t.TempDir(), 2)
 	if err != nil {
@@ -74,7 +74,7 @@ func TestCheckFree_NamesWhatIsTaken(t *testing.T) {
 	}
 }
 
-// Claim: nodes on hosts of their own have the ports of a single server there.
+// Claim: when each node has its own host, every node uses the default ports of a single server.
 func TestPlanHosts(t *testing.T) {
 	nodes := PlanHosts("d", []string{"198.18.0.1", "198.18.0.2"})
 	want := Node{

@@ -25,8 +25,8 @@ type Command struct {
 	Env []string
 	// Log is the file to which its output is appended.
 	Log string
-	// Output, if not nil, receives standard output instead. It has received everything before Done
-	// is closed.
+	// Output, if not nil, receives the child's standard output instead of Log. All output has been
+	// written to it by the time Done is closed.
 	Output io.Writer
 }
 
@@ -77,7 +77,7 @@ func (p *Process) PID() int { return p.cmd.Process.Pid }
 // Done is closed when the child has ended.
 func (p *Process) Done() <-chan struct{} { return p.done }
 
-// Running reports whether the child has not ended. A nil Process does not run.
+// Running reports whether the child is still running. It returns false for a nil Process.
 func (p *Process) Running() bool {
 	if p == nil {
 		return false

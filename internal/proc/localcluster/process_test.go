@@ -171,7 +171,7 @@ func local(t *testing.T, mode string, nodes int) *Cluster {
 	return c
 }
 
-// Claim: a cluster starts, waits past answers of "not ready", and stops.
+// Claim: a cluster starts, keeps waiting while a node reports that it is not ready, and stops.
 func TestCluster_StartsAndStops(t *testing.T) {
 	testutil.Long(t)
 	c := local(t, "graceful", 2)

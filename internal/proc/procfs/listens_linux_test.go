@@ -9,7 +9,7 @@ import (
 	"testing"
 )
 
-// Claim: a process listens while it has a listening TCP socket.
+// Claim: Listens returns true only while the process has a listening TCP socket.
 func TestListens(t *testing.T) {
 	if Listens(os.Getpid()) {
 		t.Error("it listens without a socket")

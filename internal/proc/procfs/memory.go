@@ -113,7 +113,8 @@ func (f Files) read(name string) string {
 	return string(data)
 }
 
-// number returns the number that a file holds, 0 for anything else, such as "max".
+// number returns the number in a file. It returns 0 if the file contains anything else, such as
+// "max".
 func (f Files) number(name string) uint64 {
 	n, err := strconv.ParseUint(strings.TrimSpace(f.read(name)), 10, 64)
 	if err != nil {
@@ -122,7 +123,7 @@ func (f Files) number(name string) uint64 {
 	return n
 }
 
-// field returns the number that follows a name in a text, 0 for none.
+// field returns the number that follows name in text, or 0 if there is none.
 func field(text, name string) uint64 {
 	for line := range strings.Lines(text) {
 		if words := strings.Fields(line); len(words) > 1 && words[0] == name {

@@ -59,7 +59,7 @@ func Listens(id int) bool {
 	const state, inode, listen = 3, 9, "0A" // two column indexes, and the LISTEN state
 	listening := map[string]bool{}
 	for _, table := range []string{"net/tcp", "net/tcp6"} {
-		data, _ := os.ReadFile(file(id, table)) // no table, no sockets
+		data, _ := os.ReadFile(file(id, table)) // an unreadable table counts as having no sockets
 		for line := range strings.Lines(string(data)) {
 			if fields := strings.Fields(line); len(fields) > inode && fields[state] == listen {
 				listening["socket:["+fields[inode]+"]"] = true

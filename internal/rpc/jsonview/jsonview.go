@@ -26,7 +26,8 @@ func Optional[T, V any](item *T, of func(T) V) *V {
 	return new(of(*item))
 }
 
-// Fence is the token of a claim or a lock. It is text in JSON, because it exceeds the integers of JavaScript.
+// Fence is the fencing token of a claim or a lock. It is a string in JSON, because it can exceed
+// the integers that JavaScript represents exactly.
 type Fence uint64
 
 // MarshalText implements encoding.TextMarshaler.

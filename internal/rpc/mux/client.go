@@ -36,8 +36,8 @@ type Client struct {
 	open *stream
 	// refused is when the node last rejected a stream or announced its shutdown.
 	refused time.Time
-	// unknown maps each method that the node does not multiplex, as in earlier releases, to the
-	// time of the last rejection.
+	// unknown records, by method, when the node last refused to multiplex that method. Nodes of
+	// earlier releases multiplex fewer methods.
 	unknown map[string]time.Time
 }
 
@@ -156,9 +156,9 @@ func (l *Client) roundTrip(ctx context.Context, conn *grpc.ClientConn, c *pendin
 	return !c.direct
 }
 
-// needsDirectCall reports whether the node declined to multiplex c, either because the response is
-// too large or because an earlier release does not multiplex the method. Errors from Hawser's
-// handlers differ in that they have a detail.
+// needsDirectCall reports whether the node declined to multiplex c. A node declines if the response
+// is too large, or if it runs an earlier release that does not multiplex the method. An error from
+// one of Hawser's handlers is not mistaken for such a refusal, because it carries an error detail.
 func (c *pendingCall) needsDirectCall() bool {
 	code := codes.Code(c.answer.GetStatus())
 	return (code == codes.Unimplemented || code == errTooLarge.Code()) && c.answer.GetDetail() == nil
@@ -292,8 +292,8 @@ func (s *streamingCall) RecvMsg(m any) error {
 	return s.direct.RecvMsg(m) //nolint:wrapcheck // passes gRPC's error through
 }
 
-// hasMore reports whether more messages follow the multiplexed response m. This is the case for an
-// undecided transaction, which a direct call then follows.
+// hasMore reports whether more messages follow the multiplexed response m. More messages follow if
+// m reports an undecided transaction. The client then receives them through a direct call.
 func hasMore(m any) bool {
 	t, ok := m.(*hawserv1.TransactResponse)
 	return ok && !hawser.TxnState(t.GetTransaction().GetState()).Decided()

@@ -159,7 +159,7 @@ func (s *stream) answered(m *hawserv1.ExchangeResponse, from *peer.Peer) {
 	}
 }
 
-// end fails all unanswered calls. taken indicates that the node had accepted the stream.
+// end fails all unanswered calls with err. taken is true if the node had accepted the stream.
 func (s *stream) end(err error, taken bool) {
 	isRefused := !taken && isRefusal(err)
 	if errors.Is(err, io.EOF) {
@@ -264,8 +264,8 @@ func (s *stream) next() (m *hawserv1.ExchangeRequest, last bool) {
 	return m, false
 }
 
-// bareConn opens streams without the connection's interceptors. They have already seen each
-// multiplexed call, and do not expect the Exchange method.
+// bareConn opens streams without the connection's interceptors. The interceptors have already seen
+// each multiplexed call, and do not expect the Exchange method.
 type bareConn struct{ *grpc.ClientConn }
 
 // NewStream implements grpc.ClientConnInterface.

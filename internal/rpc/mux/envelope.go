@@ -37,8 +37,9 @@ type envelope struct {
 
 var errEnvelope = status.Error(codes.Internal, "a message that makes no sense")
 
-// fields calls take for each field of m, with the tag, the whole encoded field, and the value as a
-// number and as bytes. It reports whether m is well-formed.
+// fields calls take for each field of the encoded message m. It passes the field's tag, the whole
+// encoded field, and the field's value both as a number and as bytes. fields reports whether m is
+// well-formed.
 func fields(m []byte, take func(tag uint64, whole []byte, number uint64, value []byte)) bool {
 	for len(m) > 0 {
 		field, kind, size := protowire.ConsumeField(m)

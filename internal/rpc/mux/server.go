@@ -23,7 +23,8 @@ const maxIdle = 256
 
 // Admission limits the calls in progress on a node.
 type Admission interface {
-	// Begin rejects a call, or counts it until End. ctx is the stream's context.
+	// Begin returns an error to reject a call. Otherwise the call counts as in progress until End
+	// is called. ctx is the stream's context.
 	Begin(ctx context.Context, method string) error
 	End(ctx context.Context, method string)
 }
@@ -43,7 +44,7 @@ type Server struct {
 	running sync.WaitGroup
 	// held counts the bytes of unsent responses.
 	held atomic.Int64
-	// closing closes closed, which signals that the server is draining.
+	// closing closes the channel closed, which signals that the server is draining.
 	closing func()
 	closed  <-chan struct{}
 }
@@ -155,8 +156,8 @@ var errMethod = status.New(codes.Unimplemented, "this method is not carried: cal
 const (
 	// MaxResponse is the maximum size of a multiplexed restore response.
 	MaxResponse = maxRequest
-	// maxHeld limits the total bytes of responses that wait to be sent. Above it, restores fall
-	// back to direct calls, where a slow client delays only itself.
+	// maxHeld limits the total bytes of responses that wait to be sent. Above the limit, restores
+	// fall back to direct calls, so that a slow client delays only itself.
 	maxHeld = 64 << 20
 )
 

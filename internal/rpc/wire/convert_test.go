@@ -12,7 +12,7 @@ import (
 	hawserv1 "github.com/hawserdb/hawser/api/hawser/v1"
 )
 
-// Versions, agents and request ids come back from their messages unchanged.
+// Versions, agents and request IDs round-trip through their protobuf messages.
 func TestConvert_RoundTrips(t *testing.T) {
 	agent := hawser.AgentID{Namespace: "team", Name: "a/b"}
 	v := hawser.Version{
@@ -38,7 +38,7 @@ func TestConvert_RoundTrips(t *testing.T) {
 	}
 }
 
-// The two enums of version states are the same numbers.
+// The root package and the protobuf API use the same numbers for version states.
 func TestConvert_VersionStatesAgree(t *testing.T) {
 	for state, want := range map[hawser.VersionState]hawserv1.VersionState{
 		hawser.VersionLive: hawserv1.VersionState_VERSION_STATE_LIVE,

@@ -38,7 +38,7 @@ func EffectFromProto(m *hawserv1.Effect) hawser.Effect {
 		BegunAt: timeFromProto(m.GetBegunAt()), Version: m.GetVersion(), Reason: m.GetReason(), Resolved: m.GetResolved(), Result: m.GetResult(),
 		ResultSize: int64(m.GetResultSize()), Revision: hawser.Revision(m.GetRevision()), Inherited: m.GetInherited(),
 	}
-	if m.GetResultGone() || string(e.Result) == hawser.EffectResultNotKept { // as older nodes return it
+	if m.GetResultGone() || string(e.Result) == hawser.EffectResultNotKept { // older nodes return this placeholder instead of setting ResultGone
 		e.Result, e.ResultSize, e.ResultGone = nil, 0, true
 	}
 	if len(m.GetInput()) == len(e.Input) {

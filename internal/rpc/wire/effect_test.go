@@ -12,7 +12,7 @@ import (
 	hawserv1 "github.com/hawserdb/hawser/api/hawser/v1"
 )
 
-// Claim: an effect comes back from its message as it was.
+// Claim: an effect round-trips through its protobuf message.
 func TestConvert_EffectRoundTrips(t *testing.T) {
 	at := func(s int64) time.Time { return time.Unix(1_700_000_000+s, 7).UTC() }
 	e := hawser.Effect{
@@ -44,7 +44,7 @@ func TestConvert_EffectResultGone(t *testing.T) {
 	}
 }
 
-// Claim: the enums of the root package and of the API are the same numbers.
+// Claim: the root package and the protobuf API use the same numbers for effect states.
 func TestConvert_EffectStatesAgree(t *testing.T) {
 	for s, want := range map[hawser.EffectState]hawserv1.EffectState{
 		hawser.EffectOpen: hawserv1.EffectState_EFFECT_STATE_OPEN, hawser.EffectDone: hawserv1.EffectState_EFFECT_STATE_DONE,

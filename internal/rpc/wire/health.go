@@ -22,8 +22,8 @@ import (
 type HealthReport struct {
 	Lease hawser.LeaseID
 	Agent hawser.AgentID
-	// Token is set in responses to the claim's fencing token, or 0 while the instance waits for the
-	// claim.
+	// Token is set only in responses. It is the claim's fencing token, or 0 while the instance
+	// waits for the claim.
 	Token uint64
 	hawser.HealthReport
 }

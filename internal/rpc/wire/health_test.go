@@ -25,7 +25,8 @@ func sampleReport() HealthReport {
 	}
 }
 
-// Claim: a node hides the secrets in a report, because released clients send errors as they are.
+// Claim: a node redacts the secrets in a health report, because released clients send error texts
+// unredacted.
 func TestHealthReportFromProto_HidesSecrets(t *testing.T) {
 	report := sampleReport()
 	report.WaitsFor, report.Problem = "https://me:hunter22@example.test is down", strings.Repeat("pwd=ab ", hawser.MaxProblem/7)

@@ -22,7 +22,8 @@ func LeaseFromProto(b []byte) (hawser.LeaseID, error) {
 	return hawser.LeaseID(b), nil
 }
 
-// leaseFromNode returns the lease in a node's answer, zero for none.
+// leaseFromNode converts a lease ID in a response. It returns the zero ID if the response has no
+// lease.
 func leaseFromNode(b []byte) (lease hawser.LeaseID) {
 	copy(lease[:], b)
 	return lease

@@ -13,8 +13,7 @@ import (
 	hawserv1 "github.com/hawserdb/hawser/api/hawser/v1"
 )
 
-// Claim: holdings and events come back from their messages unchanged, with
-// every field set.
+// Claim: holdings and events round-trip through their protobuf messages, with every field set.
 func TestConvert_CoordinationRoundTrips(t *testing.T) {
 	name := hawser.AgentID{Namespace: "team", Name: "a/b"}
 	since := time.Unix(1_700_000_000, 5).UTC()
@@ -55,7 +54,7 @@ func TestConvert_CoordinationRefuses(t *testing.T) {
 	}
 }
 
-// Claim: the enums of the root package and of the API are the same numbers.
+// Claim: the root package and the protobuf API use the same numbers for event kinds.
 func TestConvert_EventKindsAgree(t *testing.T) {
 	for _, kind := range hawser.EventKinds() {
 		if got := hawserv1.EventKind(kind).String(); got != "EVENT_KIND_"+kind.String() {

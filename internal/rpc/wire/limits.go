@@ -19,7 +19,7 @@ func LimitsToProto(l hawser.Limits) *hawserv1.LimitValues {
 	}
 }
 
-// LimitsFromProto returns the limits in m, none for nil.
+// LimitsFromProto returns the limits in m. A nil m gives no limits.
 func LimitsFromProto(m *hawserv1.LimitValues) hawser.Limits {
 	return hawser.Limits{
 		Bytes: m.GetBytes(), Agents: m.GetAgents(), Versions: m.GetVersions(),

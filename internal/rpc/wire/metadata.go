@@ -60,7 +60,7 @@ func Authorization(ctx context.Context) []string {
 // clusterKey is the gRPC metadata key for the hex ID of the cluster that a call is meant for.
 const clusterKey = "hawser-cluster"
 
-// ClusterID is the random id of a cluster, zero for none.
+// ClusterID is the random ID of a cluster. The zero value names no cluster.
 type ClusterID [16]byte
 
 // ClusterFromProto converts the ID in a response. It returns zero if the length is wrong.
@@ -147,8 +147,9 @@ func Instance(ctx context.Context) string {
 // caller waits without progress.
 const idleTimeoutKey = "hawser-patience"
 
-// ShortIdleTimeout is the idle timeout that marks a caller that abandons a save slower than 10 MB/s, even if
-// it is making progress. A node does not throttle such a save below twice that rate.
+// ShortIdleTimeout is the idle timeout assumed for a caller that abandons any save slower than 10
+// MB/s, even if the save is making progress. A node does not throttle such a caller's saves below
+// twice that rate.
 const ShortIdleTimeout = 1200 * time.Millisecond
 
 // WithIdleTimeout returns a context whose outgoing calls send the idle timeout d to the node. A

@@ -232,8 +232,8 @@ func contextCause(code hawser.Code) error {
 	}
 }
 
-// Detailed reports whether err is a status created by Hawser, whose code therefore reliably
-// indicates whether the call was executed.
+// Detailed reports whether err is a status that Hawser created, as opposed to the transport. Only
+// the code of such a status reliably indicates whether the call was executed.
 func Detailed(err error) bool {
 	s, ok := status.FromError(err)
 	return ok && detailOf(s) != nil

@@ -131,8 +131,8 @@ func TestStatus_LeaderHint(t *testing.T) {
 	}
 }
 
-// Only state machine errors that no later state can undo settle an unknown outcome. A conflict does
-// so if it is permanent.
+// An error proves that earlier attempts failed only if it comes from the state machine and no later
+// state can undo it. A conflict qualifies if it is permanent.
 func TestSettles_EveryCode(t *testing.T) {
 	kinds := []hawser.RequestKind{hawser.RequestSave, hawser.RequestDelete, hawser.RequestRollback, hawser.RequestFork}
 	want := map[hawser.Code]bool{hawser.CodeFenced: true, hawser.CodeRequestMismatch: true}

@@ -14,7 +14,7 @@ import (
 	hawserv1 "github.com/hawserdb/hawser/api/hawser/v1"
 )
 
-// Claim: a transaction comes back from its message as it was.
+// Claim: a transaction round-trips through its protobuf message.
 func TestConvert_TransactionRoundTrips(t *testing.T) {
 	at := func(s int64) time.Time { return time.Unix(1_700_000_000+s, 7).UTC() }
 	info := hawser.TxnInfo{
@@ -33,7 +33,7 @@ func TestConvert_TransactionRoundTrips(t *testing.T) {
 	}
 }
 
-// Claim: the enums of the root package and of the API are the same numbers.
+// Claim: the root package and the protobuf API use the same numbers for transaction states.
 func TestConvert_TransactionStatesAgree(t *testing.T) {
 	for s := hawser.TxnPending; s <= hawser.TxnAborted; s++ {
 		if got := hawserv1.TransactionState(s).String(); got != "TRANSACTION_STATE_"+s.String() {

@@ -73,7 +73,7 @@ func SyncDir(dir string) error { return SyncDirOn(machine{}, dir) }
 // SyncDirOn is like [SyncDir] but uses the given file system.
 func SyncDirOn[F File](files FS[F], dir string) error {
 	if runtime.GOOS == "windows" {
-		return nil // directories cannot be synced there, and the file system journals renames
+		return nil // this system cannot sync directories, and its file system journals renames
 	}
 	d, err := files.OpenFile(dir, os.O_RDONLY, 0)
 	if err != nil {

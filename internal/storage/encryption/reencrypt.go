@@ -79,7 +79,7 @@ func (k *Keys) Renew(ctx context.Context, r Renewal) (KeyUsage, error) {
 			share.Older -= f.size
 		}
 	}
-	// Scan Passing first, so that a file that moves to Files during the scan is not missed.
+	// Scan Transient first, so that a file that moves to Files during the scan is not missed.
 	share, _, err = k.scan(newest, slices.Concat(r.Transient, r.Files))
 	if err = errors.Join(failed, err); err == nil && share.Remaining() == 0 {
 		err = k.dropOldKeys(newest)
@@ -242,7 +242,8 @@ func (w *Writer) renew(ctx context.Context, tmp string, rate *flowcontrol.Thrott
 	return err
 }
 
-// replace copies the remaining data to to, renames tmp over w's file, and continues writing there.
+// replace copies the remaining data to the writer to, renames tmp over w's file, and makes w
+// continue in the new file.
 func (w *Writer) replace(to *Writer, tmp string) error {
 	w.mu.Lock()
 	defer w.mu.Unlock()

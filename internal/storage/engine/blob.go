@@ -63,16 +63,16 @@ func openPebble(d *DB, opts *pebble.Options) error {
 	d.db = db
 	d.isOpen.Store(true)
 	if needed := int(db.Metrics().BlobFiles.LiveCount); there < needed {
-		// The failed engine stays open, as always: Close would wait for a rewrite whose goroutine
-		// has exited.
+		// Like every failed engine, this one stays open. Close would wait for a rewrite whose
+		// goroutine has exited.
 		return d.fail(&halt.Error{Reason: halt.Damaged, Where: d.dir, Err: fmt.Errorf("%d of %d blob files are missing", needed-there, needed)})
 	}
 	return nil
 }
 
-// addSizedDeletes adds a sized point deletion for each large value at the start of a deleted range.
-// Pebble ignores blob files when it estimates the space that a range deletion frees, so without
-// these no compaction would be triggered.
+// addSizedDeletes adds a point deletion, with the size of the value, for each large value at the
+// start of a deleted range. Pebble ignores blob files when it estimates the space that a range
+// deletion frees. Without the point deletions, Pebble would not start a compaction.
 func (b *Batch) addSizedDeletes(from, to []byte) error {
 	it, err := pebbleDB(b.d).NewIter(&pebble.IterOptions{LowerBound: from, UpperBound: to})
 	if err != nil {
@@ -111,8 +111,8 @@ func (d *DB) onBlobRewriteEnd(info pebble.BlobFileRewriteInfo) {
 // Pebble 2.1.7 panics, even on its own goroutines, when a blob file is damaged or cannot be read or
 // written. The types in this file therefore fail the engine first and hide such errors from Pebble.
 
-// blobFooter is the length of a blob file's footer, which starts with its checksum. blobChecksum is
-// the length of a checksum. A block's checksum is at its end.
+// blobFooter is the length of a blob file's footer, and blobChecksum is the length of a checksum.
+// The footer starts with its checksum, whereas a block ends with its checksum.
 const blobFooter, blobChecksum = 38, 4
 
 // pacedBlobFile is a blob file that is being written. A flush writes megabytes of blob files at

@@ -142,7 +142,8 @@ func blobStore(t *testing.T, dir string) string {
 	return blobs[0]
 }
 
-// Claim: a compaction removes a deleted value from the disk, although its file has other values.
+// Claim: a compaction erases a deleted value from the disk, even if its blob file also contains
+// live values.
 func TestBlob_CompactionErases(t *testing.T) {
 	dir := t.TempDir()
 	blobStore(t, dir)

@@ -98,8 +98,8 @@ func TestDB_CompactFreesDisk(t *testing.T) {
 	}
 }
 
-// Claim: deletes show as garbage once they are flushed, and a compaction of
-// everything leaves none.
+// Claim: deleted data counts as garbage once the deletes are flushed, and a full compaction leaves
+// no garbage.
 func TestDB_GarbageIsEstimated(t *testing.T) {
 	d := mustOpen(t, t.TempDir(), Options{MemTableBytes: 1 << 20})
 	defer func() { _ = d.Close() }()

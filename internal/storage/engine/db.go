@@ -168,7 +168,7 @@ type Metrics struct {
 	MemTableBytes uint64
 	// FlushedBytes and CompactedBytes count the bytes written since Open.
 	FlushedBytes, CompactedBytes uint64
-	// Compactions and Flushes since Open.
+	// Compactions and Flushes count the compactions and flushes since Open.
 	Compactions, Flushes int64
 	// GarbageBytes estimates how much of DiskBytes a full compaction would reclaim from flushed
 	// deletes.
@@ -177,7 +177,7 @@ type Metrics struct {
 	Deletes uint64
 	// L0Tables is the number of tables in level 0.
 	L0Tables int64
-	// CacheHits and CacheMisses of the block cache.
+	// CacheHits and CacheMisses count the hits and misses of the block cache.
 	CacheHits, CacheMisses int64
 }
 
@@ -217,7 +217,7 @@ func (d *DB) Close() error {
 // Discard closes the store without flushing. Unflushed writes are lost.
 func (d *DB) Discard() error {
 	err := d.do("close engine", func() error {
-		d.closing.Store(true) // not set for a failed store, which stays open and would retry its background work forever
+		d.closing.Store(true) // skipped for a failed store, which stays open and with this flag would retry background work forever
 		return errors.Join(d.snapshots.invalidate(), pebbleDB(d).Close())
 	})
 	if err == nil {

@@ -65,7 +65,8 @@ func scan(t *testing.T, src interface {
 	return b.String()
 }
 
-// Seek finds a key or the next one, forward and back, and Next continues from there. Bounds hold.
+// Seek moves forward or backward to the given key or the next higher key, and Next continues from
+// there. The iterator stays within its bounds.
 func TestIterator_Seeks(t *testing.T) {
 	d := mustOpen(t, t.TempDir(), Options{})
 	set(t, d, "a", "1", "b", "2", "d", "3", "e", "4")
@@ -128,7 +129,8 @@ func TestDB_ReadsWhatWasCommitted(t *testing.T) {
 	}
 }
 
-// Close makes all writes durable and Discard does not. Durable predicts the result.
+// Close makes all writes durable, and Discard loses unflushed writes. Durable reports which values
+// will survive.
 func TestDB_DurableAfterFlushOnly(t *testing.T) {
 	fs := vfs.NewCrashableMem()
 	d := mustOpen(t, "db", small(fs))

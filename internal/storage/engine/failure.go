@@ -184,9 +184,9 @@ func (d *DB) dataCorruption(info pebble.DataCorruptionInfo) {
 	_ = d.fail(&halt.Error{Reason: reason, Where: info.Path, Err: fmt.Errorf("%s: %w", what, info.Details)})
 }
 
-// diskSlow is called every two seconds for an operation that has taken more than five. The disk is
-// slow, not hung, as long as other operations complete. The first event in a series never fails the
-// engine, because the process, rather than the disk, may have been stalled.
+// diskSlow is called every two seconds for an operation that has taken more than five seconds. As
+// long as other operations complete, the disk counts as slow and not as hung. The first event in a
+// series never fails the engine, because the process, rather than the disk, may have been stalled.
 func (d *DB) diskSlow(info pebble.DiskSlowInfo) {
 	now := time.Now()
 	before := d.slow.Swap(&now)

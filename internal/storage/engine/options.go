@@ -27,8 +27,9 @@ const (
 	// compactions stay far below six memtables and 40 L0 sublevels.
 	stopWritesMemTables = 6
 	stopWritesL0        = 40
-	// compactL0 is twice the number of L0 sublevels, each the size of a memtable, that triggers a
-	// compaction. At half this value, a small save cost 25% more.
+	// compactL0 is Pebble's L0 compaction threshold. A compaction starts when the number of L0
+	// sublevels reaches half of this value. Each sublevel is the size of a memtable. With a
+	// threshold of 4, a small save cost 25% more.
 	compactL0       = 8
 	bloomBitsPerKey = 10
 )

@@ -31,7 +31,8 @@ type StoreDir struct {
 	opts Options
 	disk disk.Progress
 	n    uint64
-	// staged is store n+1 between Stage and Switch, and otherwise nil.
+	// staged is the next store, from the call of Stage until the call of Switch. It is nil at all
+	// other times.
 	staged *DB
 }
 

@@ -14,7 +14,8 @@ import (
 	"github.com/hawserdb/hawser/internal/testutil/simdisk"
 )
 
-// during returns a copy of the disk from before each change made while do runs.
+// during runs do, and returns one copy of the disk for each change that do makes. Each copy is
+// taken just before its change.
 func during(d *simdisk.Disk, do func()) []*simdisk.Disk {
 	var mu sync.Mutex // stores also write from background goroutines
 	var all []*simdisk.Disk
@@ -30,8 +31,9 @@ func during(d *simdisk.Disk, do func()) []*simdisk.Disk {
 	return all
 }
 
-// Claim: the pointer names an intact store after a kill during Switch followed by a power failure
-// during the next start. That start removes the other store and moves the marker to a new manifest.
+// Claim: the pointer file names an intact store even if the process is killed during Switch and the
+// power then fails during the next start. The next start is risky because it removes the other
+// store and moves Pebble's marker to a new manifest.
 func TestHome_PowerCutInTheStartAfterAKill(t *testing.T) {
 	testutil.Medium(t)
 	d := simdisk.New(1)
@@ -70,8 +72,8 @@ func TestHome_PowerCutInTheStartAfterAKill(t *testing.T) {
 }
 
 // Claim: a start with a pending compaction fails without a panic if the disk is full when Pebble
-// writes its options. Method: start from the disk state before each table of several flushes and
-// their compaction.
+// writes its options. Method: run several flushes and their compaction, copy the disk before each
+// table is created, and start from each copy.
 func TestHome_FullDiskInAStartThatCompacts(t *testing.T) {
 	d := simdisk.New(1)
 	_, db, err := OpenStoreDir("/home", small(d.FS()))

@@ -36,8 +36,9 @@ func (h *Histogram) Add(d time.Duration) {
 	}
 }
 
-// bucket returns the index for a value: the value itself below 2^subBits,
-// else its exponent and the subBits bits after the first.
+// bucket returns the index of the bucket for v. A value below 2^subBits is its own index. For a
+// larger value, the index consists of the exponent and the subBits bits that follow the highest set
+// bit.
 func bucket(v uint64) int {
 	exponent := bits.Len64(v) - 1 - subBits
 	if exponent < 0 {

@@ -14,7 +14,8 @@ import (
 	"github.com/hawserdb/hawser/internal/telemetry/logging"
 )
 
-// Level, name, attributes, formatting wrappers and the caller's source survive the bridge.
+// The hclog adapter preserves a record's level, name, attributes, formatted values and source
+// location.
 func TestHCLog_KeepsWhatTheLibrarySaid(t *testing.T) {
 	var b bytes.Buffer
 	h := slog.NewTextHandler(&b, &slog.HandlerOptions{Level: logging.LevelTrace, AddSource: true})
@@ -44,7 +45,8 @@ func TestHCLog_LevelIsTheHandlers(t *testing.T) {
 	}
 }
 
-// Tags of the standard logger become levels; text that merely starts with a bracket is kept whole.
+// A tag such as "[WARN]" becomes the record's level. Other text that starts with a bracket is
+// logged unchanged.
 func TestStd_ReadsTags(t *testing.T) {
 	for _, c := range []struct{ line, level, msg string }{
 		{"[ERR] memberlist: oops", "ERROR", `"memberlist: oops"`},

@@ -75,8 +75,9 @@ func Write(t testing.TB, name string, data []byte) {
 	}
 }
 
-// Keep fails the test for each line of a release's list name that is missing from now. While a
-// release is being recorded, it writes now as that list instead.
+// Keep checks that now contains every line of the recorded list with the given name, for each
+// release. It fails the test for each missing line. While a release is being recorded, Keep writes
+// now as that list instead.
 func Keep(t testing.TB, name string, now []string) {
 	t.Helper()
 	if Writing() {

@@ -95,8 +95,9 @@ func requestID(request proto.Message) *hawserv1.RequestID {
 	return nil
 }
 
-// withoutGenerations subtracts the generations that the response headers added. The real node then
-// rejects requests created before the last NewGeneration.
+// withoutGenerations returns the request with generations subtracted from its generation numbers.
+// This undoes the offset that the fake nodes add in their response headers. As a result, the real
+// node rejects requests that were created before the last NewGeneration.
 func withoutGenerations(request proto.Message, generations uint64) proto.Message {
 	if generations == 0 {
 		return request

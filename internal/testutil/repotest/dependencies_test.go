@@ -79,7 +79,8 @@ var machine = []string{
 	"fsm/claim", "fsm/access", "fsm/metric", "fsm/quota", "fsm/audit", "fsm/table",
 }
 
-// above returns the packages of the state machine above the named one, and the further ones.
+// above returns the import paths of the state machine's packages that are layered above name,
+// followed by the paths of the packages in further.
 func above(name string, further ...string) []string {
 	return ours(slices.Concat(machine[:slices.Index(machine, name)], further)...)
 }
@@ -97,7 +98,8 @@ var homes = map[string]string{
 	"github.com/aws":                  "internal/backupstore/s3",
 }
 
-// pins are versions with a reason, see docs/decisions/0002-dependencies.md.
+// pins lists the dependencies whose versions are fixed. docs/decisions/0002-dependencies.md gives
+// the reasons.
 var pins = map[string]string{
 	"github.com/hashicorp/raft":           "v1.7.3",
 	"github.com/hashicorp/raft-boltdb/v2": "v2.3.1",
@@ -108,9 +110,8 @@ var pins = map[string]string{
 	"github.com/urfave/cli/v2":            "v2.27.7",
 }
 
-// Claim: the packages depend on each other, and on libraries, only along the
-// arrows of ARCHITECTURE.md. Method: the whole dependency tree of each, as
-// the go command sees it, test files left out.
+// Claim: packages depend on each other and on libraries only as ARCHITECTURE.md allows. Method:
+// check each package's transitive dependencies as the go command lists them, excluding test files.
 func TestDependencies_FollowTheArrows(t *testing.T) {
 	t.Chdir(root)
 	g := listPackages(t)
@@ -132,8 +133,8 @@ func TestDependencies_FollowTheArrows(t *testing.T) {
 	}
 }
 
-// Claim: only its wrapper imports a wrapped library, so that the library's types and pitfalls stay
-// in one place.
+// Claim: a wrapped library is imported only by the package that wraps it, so that the library's
+// types and pitfalls stay in one place.
 func TestDependencies_LibrariesStayAtHome(t *testing.T) {
 	t.Chdir(root)
 	g := listPackages(t)
@@ -217,7 +218,8 @@ func TestDependencies_PinsHold(t *testing.T) {
 			t.Errorf("go.mod requires %s at %q, pinned to %s", path, found[path], want)
 		}
 	}
-	// Test-only: required as soon as a test uses it, then at this version.
+	// Only tests use porcupine, so go.mod may omit it. If go.mod requires it, the version must be
+	// this one.
 	if got, ok := found["github.com/anishathalye/porcupine"]; ok && got != "v1.3.1" {
 		t.Errorf("go.mod requires porcupine at %s, pinned to v1.3.1", got)
 	}
@@ -243,9 +245,9 @@ func TestDependencies_HaveAReason(t *testing.T) {
 	}
 }
 
-// Claim: the state machine and the transaction core read no clock, no random
-// source and no environment, because replicas must agree. Method: the syntax
-// of every file that is built into them.
+// Claim: the state machine and the transaction core read no clock, no random source and no
+// environment, because replicas must agree. Method: scan the syntax tree of every file that is
+// built into those packages.
 func TestDependencies_MachineIsDeterministic(t *testing.T) {
 	t.Chdir(root)
 	for _, pattern := range []string{"fsm/*.go", "fsm/*/*.go", "txn/*.go"} {
@@ -268,7 +270,7 @@ func TestDependencies_MachineIsDeterministic(t *testing.T) {
 	}
 }
 
-// Claim: the scan above sees through renamed imports and finds each kind.
+// Claim: the scan for nondeterminism finds each kind of source, even behind a renamed import.
 func TestDependencies_ScanFindsNondeterminism(t *testing.T) {
 	source := `package p
 import (clock "time"; "math/rand/v2"; "os")
@@ -323,7 +325,7 @@ func nondeterministic(file *ast.File) []string {
 // graph holds the direct imports of each package, test files left out.
 type graph map[string][]string
 
-// below returns the package with this name and all in its folders, sorted.
+// below returns the named package and all its subpackages, sorted.
 func (g graph) below(name string) []string {
 	if name == "" {
 		return []string{module}
@@ -369,7 +371,8 @@ func hasPrefix(p, prefix string) bool {
 	return ok && (rest == "" || strings.HasSuffix(prefix, "/") || rest[0] == '/' || rest[0] == '-')
 }
 
-// ours returns prefixes of our own packages; "" stands for all but the root.
+// ours converts package names relative to this module into import path prefixes. The name "" gives
+// a prefix that matches every package of the module except the root.
 func ours(names ...string) []string {
 	prefixes := make([]string, len(names))
 	for i, name := range names {

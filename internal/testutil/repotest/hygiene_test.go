@@ -93,7 +93,7 @@ var (
 	notInAnchor  = regexp.MustCompile(`[^\p{L}\p{N} _-]`)
 )
 
-// Claim: links between our documents lead somewhere.
+// Claim: every link between the repository's documents has an existing target.
 func TestHygiene_MarkdownLinks(t *testing.T) {
 	t.Chdir(root)
 	for _, file := range tree(t, ".md") {
@@ -146,8 +146,8 @@ func checkLink(from, link string) error {
 	return fmt.Errorf("%s has no heading for #%s", target, anchor)
 }
 
-// Claim: decisions are numbered, titled, and listed in the index. A number that is missing was given
-// to a record that is still being written.
+// Claim: decision records are numbered, titled, and listed in the index. Gaps in the numbering are
+// allowed, because a number may be reserved for an unfinished record.
 func TestHygiene_Decisions(t *testing.T) {
 	t.Chdir(root)
 	files, err := filepath.Glob("docs/decisions/[0-9]*.md")

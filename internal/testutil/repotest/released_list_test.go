@@ -86,7 +86,7 @@ func describe(t *testing.T, source string) []string {
 	return l.lines
 }
 
-// lister writes a line for each thing that a program may rely on.
+// lister writes one line for each element of the exported API that a program may rely on.
 type lister struct {
 	lines []string
 	seen  map[*types.TypeName]bool
@@ -141,7 +141,7 @@ func (l *lister) typeName(o *types.TypeName) {
 		l.line("type %s = %s", full, l.write(types.Unalias(o.Type())))
 		return
 	}
-	named := o.Type().(*types.Named) // all that is no alias
+	named := o.Type().(*types.Named) // every type that is not an alias is a named type
 	full += l.parameters(named.TypeParams())
 	switch under := named.Underlying().(type) {
 	case *types.Struct:
@@ -224,7 +224,7 @@ func (l *lister) parameters(list *types.TypeParamList) string {
 	return "[" + strings.Join(out, ", ") + "]"
 }
 
-// signature writes what a function takes and returns, without the names.
+// signature formats a function's parameter and result types, without their names.
 func (l *lister) signature(s *types.Signature) string {
 	list := func(t *types.Tuple) string {
 		var out []string

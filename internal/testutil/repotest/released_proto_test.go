@@ -20,8 +20,8 @@ import (
 	"github.com/hawserdb/hawser/internal/testutil/compat"
 )
 
-// Claim: clients and nodes of the released version and of this one understand each other.
-// Method: a line for each field, value and call, as the generated code has it.
+// Claim: clients and nodes of a released version can communicate with those of this version.
+// Method: compare one line for each field, enum value and call in the generated code.
 func TestReleased_Protocol(t *testing.T) {
 	var lines []string
 	for _, name := range []protoreflect.FullName{hawserpb.File_hawser_v1_types_proto.Package(), peerpb.File_peer_proto.Package()} {
@@ -77,7 +77,7 @@ func TestReleased_ProtocolFindsBreaks(t *testing.T) {
 	}
 }
 
-// listProtocol writes a line for each thing that the other side relies on.
+// listProtocol returns one line for each element of the protocol that a client or node relies on.
 func listProtocol(f protoreflect.FileDescriptor) []string {
 	lines := listMessages(f.Messages(), f.Enums())
 	for i := range f.Services().Len() {

@@ -41,7 +41,8 @@ func (b *boot) freezeLocked() {
 	}
 }
 
-// isLiveLocked reports whether the faults of the disk apply.
+// isLiveLocked reports whether b is the disk's current boot and is not frozen. Injected faults
+// apply only to such a boot.
 func (b *boot) isLiveLocked() bool { return b == b.disk.current && !b.isFrozenLocked() }
 
 // access runs do under the disk's lock, after waiting out a freeze.

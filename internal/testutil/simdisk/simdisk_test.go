@@ -229,7 +229,7 @@ func TestDisk_RunsFull(t *testing.T) {
 	}
 }
 
-// Claim: a sync that is repeated after a failure succeeds, and stores nothing.
+// Claim: after a failed sync, a second sync succeeds but does not store the data of the failed one.
 func TestDisk_FailedSyncLosesItsPages(t *testing.T) {
 	d := simdisk.New(1)
 	run(t, d, "write a 1; sync a; sync /; write a 2")
@@ -244,7 +244,7 @@ func TestDisk_FailedSyncLosesItsPages(t *testing.T) {
 	}
 }
 
-// Claim: a sync takes its delay in virtual time, and ends when the disk is quick again.
+// Claim: a delayed sync waits in virtual time, and returns as soon as the delay is removed.
 func TestDisk_IsSlow(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		d, began := simdisk.New(testutil.Seed(t)), time.Now()

@@ -55,7 +55,7 @@ type Net struct {
 	faults    []*Fault
 	listeners map[netip.AddrPort]*listener
 	ports     map[netip.AddrPort]*packetConn
-	pipes     map[*pipe]struct{} // whose reader has not closed
+	pipes     map[*pipe]struct{} // the pipes whose reader has not closed
 	lastPort  uint16
 }
 

@@ -60,7 +60,8 @@ func readWithin(c net.Conn) (string, error) {
 	return string(b[:n]), err
 }
 
-// Claim: over a slow link that loses pieces, all bytes arrive in order and late, also more than a window.
+// Claim: over a slow and lossy link, all bytes arrive late but in order, even if there are more
+// bytes than fit in the window.
 func TestStream_KeepsOrderOverPoorLink(t *testing.T) {
 	withPair(t, func(t *testing.T, p pair) {
 		p.Inject(Fault{Matches: fromA, Loss: 0.3, Delay: 10 * time.Millisecond})
@@ -140,7 +141,8 @@ func TestNet_Reset(t *testing.T) {
 	})
 }
 
-// Claim: packets arrive over a healthy link, some over a poor one, and none over a cut one.
+// Claim: a healthy link delivers all packets, a lossy link delivers some, and a cut link delivers
+// none.
 func TestPackets_AreLost(t *testing.T) {
 	for _, tt := range []struct {
 		fault       Fault

@@ -196,7 +196,7 @@ func (c *conn) wrap(op string, err error) error {
 	return &net.OpError{Op: op, Net: "tcp", Source: c.LocalAddr(), Addr: c.RemoteAddr(), Err: err}
 }
 
-// Close implements net.Conn. What was written still arrives.
+// Close implements net.Conn. Data that was already written is still delivered.
 func (c *conn) Close() error {
 	return c.change(func() {
 		if !c.out.writer.isClosed {

@@ -20,19 +20,20 @@ import (
 	"github.com/hawserdb/hawser/internal/testutil/simdisk"
 )
 
-// Start is hawsertest.Start on the network of the bubble, with [InMemory].
+// Start is like hawsertest.Start, but uses the simulated network of [Run] and the option
+// [InMemory].
 func Start(t testing.TB) *client.Client {
 	t.Helper()
 	return StartCluster(t, 1, InMemory).Client()
 }
 
-// StartCluster is hawsertest.StartCluster on the network of the bubble.
+// StartCluster is like hawsertest.StartCluster, but uses the simulated network of [Run].
 func StartCluster(t testing.TB, n int, options ...hawsertest.Option) *hawsertest.Cluster {
 	t.Helper()
 	return hawsertest.StartCluster(t, n, append(options, simulate)...)
 }
 
-// PrepareCluster is hawsertest.PrepareCluster on the network of the bubble.
+// PrepareCluster is like hawsertest.PrepareCluster, but uses the simulated network of [Run].
 func PrepareCluster(t testing.TB, n int, options ...hawsertest.Option) *hawsertest.Cluster {
 	t.Helper()
 	return hawsertest.PrepareCluster(t, n, append(options, simulate)...)
@@ -59,13 +60,13 @@ func simulate(cfg *cluster.Config) {
 	}
 }
 
-// Client is client.Dial on the network of the bubble.
+// Client is like client.Dial, but uses the simulated network of [Run].
 func Client(cfg client.Config) (*client.Client, error) {
 	cfg.DialOptions = withDialer(cfg.DialOptions)
 	return client.Dial(cfg)
 }
 
-// Conn is grpc.NewClient on the network of the bubble.
+// Conn is like grpc.NewClient, but uses the simulated network of [Run].
 func Conn(address string, options ...grpc.DialOption) (*grpc.ClientConn, error) {
 	return grpc.NewClient(address, withDialer(options)...)
 }
@@ -78,7 +79,7 @@ func withDialer(options []grpc.DialOption) []grpc.DialOption {
 	return append([]grpc.DialOption{dialer}, options...)
 }
 
-// DialContext is net.Dialer.DialContext on the network of the bubble.
+// DialContext is like net.Dialer.DialContext, but uses the simulated network of [Run].
 func DialContext(ctx context.Context, network, address string) (net.Conn, error) {
 	if host := loopback.Load(); host != nil {
 		return host.DialContext(ctx, network, address)
@@ -86,7 +87,8 @@ func DialContext(ctx context.Context, network, address string) (net.Conn, error)
 	return new(net.Dialer).DialContext(ctx, network, address)
 }
 
-// Serve serves HTTP on the network of the bubble until the test ends, and returns the server's URL.
+// Serve serves HTTP on the simulated network of [Run] until the test ends, and returns the server's
+// URL.
 func Serve(t testing.TB, handler http.Handler) string {
 	t.Helper()
 	listen := new(net.ListenConfig).Listen

@@ -39,7 +39,8 @@ func Run(t *testing.T, f func(t *testing.T)) {
 	t.Helper()
 	t.Setenv("SIMTEST", "bubble") // panics in a parallel test
 	if raceDetector {
-		// The detector crashes when two processors run timers of one bubble at once (Go 1.26).
+		// The race detector crashes when two processors run the timers of one synctest bubble at
+		// once (Go 1.26).
 		defer runtime.GOMAXPROCS(runtime.GOMAXPROCS(1))
 	}
 	machine := http.DefaultClient.Transport

@@ -23,8 +23,8 @@ type kind struct {
 	// do begins the fault, and heals it when the context ends.
 	do      func(*injection, context.Context)
 	isClock bool
-	// breaks is true if the guarantees do not cover the fault, so seeds never draw it. Such a fault
-	// proves that the checkers detect a loss.
+	// breaks is true if Hawser's guarantees do not cover the fault. Random plans never include such
+	// a fault. It exists to prove that the checkers detect data loss.
 	breaks bool
 }
 
@@ -62,7 +62,7 @@ var kinds = map[string]kind{
 	"put-back-all":   {targets: all, do: (*injection).putBack, breaks: true},
 }
 
-// Kinds returns the kinds of faults that seeds draw, sorted.
+// Kinds returns the sorted kinds of faults that random plans can include.
 func Kinds() []string {
 	return slices.DeleteFunc(slices.Sorted(maps.Keys(kinds)), func(name string) bool { return kinds[name].breaks })
 }
@@ -90,7 +90,7 @@ func all(h *injection) (nodes []*node) {
 	return nodes
 }
 
-// leader returns a node that leads, or any node if none does.
+// leader returns a node that considers itself the leader, or any node if there is no leader.
 func leader(h *injection) []*node {
 	nodes := all(h)
 	i := slices.IndexFunc(nodes, func(n *node) bool { opened := n.running(); return opened != nil && opened.Leads() })
@@ -101,7 +101,7 @@ func (w *world) isNode(ip netip.Addr) bool {
 	return slices.ContainsFunc(w.nodes, func(n *node) bool { return n.ip == ip })
 }
 
-// cutBoth cuts the links for which hits is true in one direction or the other.
+// cutBoth cuts both directions of every link for which hits(a, b) or hits(b, a) is true.
 func (w *world) cutBoth(hits func(a, b netip.Addr) bool) (restore func()) {
 	return w.net.Inject(simnet.Fault{Cut: true, Matches: func(from, to netip.Addr) bool { return hits(from, to) || hits(to, from) }})
 }

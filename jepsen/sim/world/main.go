@@ -42,7 +42,7 @@ type Result struct {
 // Environment returns the complete environment for a process that calls [Main]. Every additional
 // byte would shift memory addresses, and so change map order.
 func Environment() []string {
-	// Peers would spend a twentieth of the time on ML-KEM.
+	// Disable ML-KEM, which would take a twentieth of the run time in TLS handshakes between peers.
 	return []string{"GOMAXPROCS=1", "GOGC=off", "GOMEMLIMIT=3GiB", "GODEBUG=asyncpreemptoff=1,tlsmlkem=0", "TMPDIR=.", "TZ=UTC"}
 }
 

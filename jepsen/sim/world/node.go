@@ -203,7 +203,8 @@ func (n *node) killLocked(loss simdisk.Loss) {
 	n.disk.Restart(loss)
 }
 
-// kill ends the process at once. The supervisor starts the next one unless the node is held.
+// kill kills the process immediately. The supervisor then starts a new process, unless a call of
+// hold prevents it.
 func (n *node) kill(loss simdisk.Loss) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
@@ -264,7 +265,8 @@ func (n *node) ended() <-chan struct{} {
 	return none
 }
 
-// endsWithin reports whether ended is closed in time. Time does not count while the node is paused or its disk hangs.
+// endsWithin reports whether the channel ended is closed within the duration left. Time does not
+// count while the node is paused or its disk hangs.
 func (n *node) endsWithin(ended <-chan struct{}, left time.Duration) bool {
 	const step = 100 * time.Millisecond
 	for left > 0 {

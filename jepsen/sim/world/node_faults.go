@@ -181,9 +181,9 @@ func (h *injection) flip(ctx context.Context) {
 	})
 }
 
-// lose calls harm on the victim, and then replaces the victim with a new node as the manual
-// describes. It does nothing while another node is being replaced, because two of three nodes would
-// lose data.
+// lose calls harm on the target node, and then replaces that node with a new one as the manual
+// describes. It does nothing while another node is being replaced, because two of the three nodes
+// would then lose data.
 func (h *injection) lose(ctx context.Context, harm func(*node)) {
 	if !h.losing.TryLock() {
 		h.log.Warn("fault is left out: another node has lost its data")

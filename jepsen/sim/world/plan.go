@@ -24,9 +24,9 @@ type Plan struct {
 	Duration time.Duration
 	// Pace multiplies the clients' pauses between operations, relative to jepsen.
 	Pace int
-	// Drift is the percentage by which the monotonic clock of the client process is slow, and the
-	// max for a node. No clock is faster than the history's, so checkers need no allowance for a
-	// lease that expires early.
+	// Drift is the percentage by which the monotonic clock of the client process runs slow. A
+	// node's clock runs slow by at most this percentage. No clock runs faster than the clock of the
+	// history, so the checkers need not allow for a lease that expires early.
 	Drift     int
 	Workloads []string
 	Faults    []Fault
@@ -35,11 +35,13 @@ type Plan struct {
 // DefaultPace makes clients use about as much CPU time as idle nodes.
 const DefaultPace = 8
 
-// MaxDrift is the Drift of every second seed. Leases are safe while clocks differ by less than 10 %.
+// MaxDrift is the Drift that half of all seeds use. Leases are safe while clock rates differ by
+// less than 10%.
 const MaxDrift = 9
 
-// Fault is a fault that starts At after the clients, and lasts For. Its random choices depend only
-// on the seed and At, so removing other faults does not change them.
+// Fault is one scheduled fault. At is its start, relative to the start of the clients, and For is
+// its duration. Its random choices depend only on the seed and At, so removing other faults does
+// not change them.
 type Fault struct {
 	Kind    string
 	At, For time.Duration
@@ -86,7 +88,7 @@ func Draw(seed uint64, duration time.Duration, workloads, kindNames []string) Pl
 	draw := func(at time.Duration) Fault {
 		f := Fault{Kind: kindNames[rng.IntN(len(kindNames))], At: at, For: between(rng, 0, 6*time.Second)}
 		if rng.IntN(8) == 0 {
-			f.For *= 4 // beyond the timeouts of ten seconds
+			f.For *= 4 // long enough to exceed the ten-second timeouts
 		}
 		return f
 	}
@@ -104,8 +106,8 @@ func Draw(seed uint64, duration time.Duration, workloads, kindNames []string) Pl
 	return p
 }
 
-// mayOverlap reports whether the guarantees cover two faults at once. They do not cover two wrong
-// clocks, which form a majority.
+// mayOverlap reports whether Hawser's guarantees still apply if a and b are active at once. The
+// guarantees do not apply to two clock faults, because two wrong clocks form a majority.
 func mayOverlap(a, b Fault) bool {
 	return !kinds[a.Kind].isClock || !kinds[b.Kind].isClock
 }

@@ -33,12 +33,12 @@ import (
 
 const (
 	size = 3
-	// minClients is the min number of clients per workload, which fills all roles of the bank.
-	// Some runs use more, with longer pauses, so that queues form.
+	// minClients is the min number of clients per workload. The bank workload needs one client for
+	// each of its three roles. Some runs use more clients, with longer pauses, so that queues form.
 	minClients = 3
 
-	// drainTime is the time allowed for requests that faults have delayed to arrive. A later save
-	// would change the nodes while the runner compares them.
+	// drainTime is the time to wait for requests that faults have delayed. A save that arrived
+	// later would change the nodes' state while the runner compares the nodes.
 	drainTime = 2 * time.Second
 
 	secretFile   = "secret"
@@ -144,7 +144,7 @@ func (w *world) try(ctx context.Context) error {
 	if err := w.Ready(starting); err != nil {
 		return &runner.BehaviorError{What: "the cluster does not begin", Err: err}
 	}
-	// The metrics of libraries would take a thirtieth of the time.
+	// Discard the metrics of libraries, which would cost a thirtieth of the run time.
 	if _, err := gometrics.NewGlobal(new(gometrics.Config), new(gometrics.BlackholeSink)); err != nil {
 		return err
 	}

@@ -34,7 +34,7 @@ func TestBucket_Purge(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	// holding returns how many archives there are, and how many have the agent.
+	// holding returns the number of archives, and the number of archives that contain the agent.
 	holding := func() (all, have int, err error) {
 		complete, _, err := backupstore.List(t.Context(), b, "")
 		for _, f := range complete {

@@ -84,7 +84,8 @@ func TestBucket_RulesOfVendors(t *testing.T) {
 	}
 }
 
-// checkLeftover writes an archive into a place with a leftover upload. The neighbour has one, too.
+// checkLeftover writes an archive into the place b, which contains an abandoned upload. The place
+// neighbour also contains an abandoned upload.
 func checkLeftover(t *testing.T, b, neighbour backupstore.Place, hidden, unmeasured bool) {
 	t.Helper()
 	want := func(complete, unfinished int) []backupstore.File {
