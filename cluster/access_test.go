@@ -106,10 +106,10 @@ func TestAccess_NewTokensAreValidEverywhere(t *testing.T) {
 	})
 }
 
-// Claim: every call requires the role that the access table specifies, for every caller, and a call
-// without a row would be refused. Method: call each method of the service descriptors on a real
-// node, with default/crew/a in every name field. The callers are anonymous, an identity with rights
-// elsewhere, and one identity per role.
+// Claim: every call requires the role that the access table specifies, for every caller. A call
+// that has no row in that table would be refused. Method: call each method of the service
+// descriptors on a real node, with default/crew/a in every name field. The callers are an anonymous
+// caller, an identity with rights to other agents, and one identity per role.
 func TestAccess_EveryCallNeedsItsRole(t *testing.T) {
 	c := hawsertest.StartCluster(t, 1, simtest.Alone)
 	root := guarded(t, c)
@@ -353,7 +353,7 @@ func TestAccess_RefusalsSayWhatToAskFor(t *testing.T) {
 	}
 	for _, tt := range []struct {
 		err  error
-		want string // "" if it is allowed
+		want string // "" if the call is allowed
 	}{
 		{restore("planner"), "ci lacks the role read there; an administrator can grant it: hawser access grant ci read planner"},
 		{verify(), "ci has the role read only for default/crew; an administrator can grant it: hawser access grant ci read"},
@@ -387,8 +387,8 @@ func TestAccess_RefusalsSayWhatToAskFor(t *testing.T) {
 	})
 }
 
-// Claim: an identity cannot use another identity's lease by knowing its ID, nor the headers with
-// which nodes forward a caller's identity.
+// Claim: an identity cannot use another identity's lease by knowing its ID. It also cannot
+// impersonate another identity by sending the headers with which nodes forward a caller's identity.
 func TestAccess_IDsAndHeadersOfOthersGiveNothing(t *testing.T) {
 	c := hawsertest.StartCluster(t, 1, simtest.Alone)
 	admin := as(t, c, 0, guarded(t, c))
@@ -481,12 +481,12 @@ func TestAccess_ForceEndsNoClaimOfOthers(t *testing.T) {
 				t.Errorf("%s by %s: %v", name, step.by, err)
 			}
 		}
-		_ = claim.Release(ctx) // it may have been ended
+		_ = claim.Release(ctx) // the claim may have been ended already
 	}
 }
 
-// Claim: a role for an agent also covers the record of decisions about that agent, which is
-// required to run the agent.
+// Claim: a role for an agent also covers the record of decisions about that agent, because a caller
+// needs that record to run the agent.
 func TestAccess_RecordsGoWithTheirAgents(t *testing.T) {
 	c := hawsertest.StartCluster(t, 1, simtest.Alone)
 	admin := as(t, c, 0, guarded(t, c))
@@ -500,9 +500,10 @@ func TestAccess_RecordsGoWithTheirAgents(t *testing.T) {
 }
 
 // Claim: a caller that may read one participant of a transaction learns neither another
-// participant's name nor its reason for voting no. An archive names no agent outside it, metrics
-// name no agents, and an expired token reveals no members. Method: compare the administrator, who
-// sees all of this, with an identity that may operate on crew.
+// participant's name nor that participant's reason for voting no. An archive names only the agents
+// that it contains, metrics name no agents, and a caller with an expired token learns no members.
+// Method: compare the administrator, who sees all of these names, with an identity that may operate
+// on crew.
 func TestAccess_NamesOfOthersStayHidden(t *testing.T) {
 	c := hawsertest.StartCluster(t, 1, simtest.Alone)
 	root := guarded(t, c)
@@ -689,7 +690,8 @@ func TestAccess_RevokedIdentityIsOut(t *testing.T) {
 }
 
 // Claim: until access control is on, every caller may do everything, and the nodes record the
-// callers that it would lock out. The HTTP API has exactly the rights of its caller.
+// callers that access control would lock out. A request to the HTTP API has exactly the rights of
+// its caller.
 func TestAccess_SwitchingOn(t *testing.T) {
 	c := hawsertest.StartCluster(t, 1, simtest.Alone)
 	n := c.Node(0)
@@ -740,8 +742,9 @@ func TestAccess_SwitchingOn(t *testing.T) {
 }
 
 // Claim: on a partitioned node, an identity whose token was revoked during the partition can still
-// read what it could before, and nothing else. The node does not reject a token created during the
-// partition as invalid. After the partition the node knows of both changes.
+// read the data that it could read before, and nothing else. The node does not reject a token
+// created during the partition as invalid. After the partition heals, the node knows of both the
+// revocation and the new token.
 func TestAccess_BehindAPartition(t *testing.T) {
 	testutil.Medium(t)
 	simtest.Run(t, func(t *testing.T) {
@@ -757,7 +760,7 @@ func TestAccess_BehindAPartition(t *testing.T) {
 		if _, err := there.Save(t.Context(), []byte("before")); err != nil {
 			t.Fatal(err)
 		}
-		if _, err := there.Restore(t.Context()); err != nil { // so that the node has it
+		if _, err := there.Restore(t.Context()); err != nil { // ensures that the node has applied the save
 			t.Fatal(err)
 		}
 		c.CutOff(cut)

@@ -41,8 +41,8 @@ func (n *Node) requireAccess() {
 	n.guard.Require(n.cfg.wantsAccess() && n.dir.Node().State().ClusterID.HasSafeDefaults())
 }
 
-// bootstrapAccess enables access control in a new cluster that needs it. The leader enables it once
-// the first administrator's token is on the leader's disk. If access control stays off,
+// bootstrapAccess enables access control in a new cluster that needs access control. The leader
+// waits until the first administrator's token is on its own disk. If access control stays off,
 // bootstrapAccess logs the consequences.
 func (n *Node) bootstrapAccess(ctx context.Context) {
 	select {
@@ -106,8 +106,9 @@ func (n *Node) currentAccess(ctx context.Context) (record *access.Record, isUsed
 	return record, view.Info().Revision > 0, err
 }
 
-// enforceAccess creates the first administrator, unless a token exists, and enables access control.
-// If it is interrupted between the two steps, the next leader completes the second.
+// enforceAccess first creates the first administrator, unless a token exists, and then enables
+// access control. If enforceAccess is interrupted between these two steps, the next leader enables
+// access control.
 func (n *Node) enforceAccess(ctx context.Context, record *access.Record) error {
 	ctx, cancel := context.WithTimeout(ctx, readyTimeout)
 	defer cancel()

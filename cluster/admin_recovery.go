@@ -61,8 +61,8 @@ func RecoverToken(dir, identity string) (token string, err error) {
 	return token, err
 }
 
-// hasRecoveryToken reports whether a recovery token is waiting to be submitted. The node is not
-// ready until then.
+// hasRecoveryToken reports whether a recovery token is waiting to be submitted to the leader. The
+// node is not ready while a token is waiting.
 func (n *Node) hasRecoveryToken() bool {
 	_, err := n.dir.FS().Stat(filepath.Join(n.dir.Path(), recoveryFile))
 	return err == nil

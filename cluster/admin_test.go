@@ -110,8 +110,8 @@ func TestAccess_BootstrapResumes(t *testing.T) {
 	})
 }
 
-// Claim: a caller that would be locked out is listed once, however many nodes it called. The list
-// works while a node is down, and names that node.
+// Claim: the list of callers that access control would lock out contains each caller once, however
+// many nodes the caller used. The list is available while a node is down, and names that node.
 func TestAccess_UnauthenticatedCallersOnSeveralNodes(t *testing.T) {
 	simtest.Run(t, func(t *testing.T) {
 		c := simtest.StartCluster(t, 3)
@@ -128,7 +128,7 @@ func TestAccess_UnauthenticatedCallersOnSeveralNodes(t *testing.T) {
 		c.Eventually("an answer without the node", func() (err error) {
 			var silent []string
 			if found, silent, err = asked.Access().Strangers(t.Context()); err == nil && !slices.Equal(silent, []string{id}) {
-				return fmt.Errorf("%v did not answer, want %s", silent, id) // the other one may be busy
+				return fmt.Errorf("%v did not answer, want %s", silent, id) // the other follower may be too busy to answer
 			}
 			return err
 		})

@@ -70,8 +70,8 @@ func (c Config) advertisedPeer(ctx context.Context, bound net.Addr, isMember boo
 func withoutDot(addr string) string { return strings.Replace(addr, ".:", ":", 1) }
 
 // findAlias returns the element of addresses that has the same port as own and shares an IP address
-// with it. If none does, findAlias returns own. It then also returns a *net.DNSError if some name
-// did not resolve, because that name may be the alias.
+// with own. If no element matches, findAlias returns own. In that case it also returns a
+// *net.DNSError if some name did not resolve, because that name may be the alias.
 func findAlias(ctx context.Context, own string, addresses []string) (string, error) {
 	ips, port, unknown := resolve(ctx, own)
 	for _, addr := range addresses {

@@ -52,8 +52,8 @@ func TestConfig_AdvertisedPeer(t *testing.T) {
 		{"0.0.0.0:42001", "127.0.0.1", "localhost:42001", 2, "localhost:42001"},
 		{"127.0.0.1:0", "", "127.0.0.1:42001", 2, "127.0.0.1:42001"},
 		{"localhost:42001", "n1", "localhost:42001", 0, "n1:42001"},
-		{"127.0.0.1:42001", "", "localhost:42021", 3, "127.0.0.1:42001"}, // --join names the others
-		{"127.0.0.1:42001", "", "localhost:42021", 2, "127.0.0.1:42001"}, // which is refused later
+		{"127.0.0.1:42001", "", "localhost:42021", 3, "127.0.0.1:42001"}, // --join lists only the other nodes
+		{"127.0.0.1:42001", "", "localhost:42021", 2, "127.0.0.1:42001"}, // a later check rejects this configuration
 	} {
 		cfg := Config{PeerAddr: test.peer, AdvertiseHost: test.advertise, Join: []string{"localhost:42011", test.join}, BootstrapExpect: test.expect}
 		if got, err := cfg.advertisedPeer(t.Context(), bound, false); got != test.want || err != nil {

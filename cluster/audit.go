@@ -21,7 +21,7 @@ import (
 	"github.com/hawserdb/hawser/fsm/table"
 )
 
-// minReportedGap is the shortest time without a leader that the reason for an election mentions.
+// minReportedGap is the minimum time without a leader that electionReason reports.
 const minReportedGap = 100 * time.Millisecond
 
 var errNoHistory = errors.New("the cluster has no history yet, as far as this node knows")
@@ -34,7 +34,7 @@ func (n *Node) startAudit() *clusteraudit.Collector {
 		Send: func(ctx context.Context, r *audit.Record) error {
 			switch {
 			case n.machine.Info().Level >= table.Level2:
-			case len(r.Facts) > 0: // retry events later: a node starts before it knows its cluster's feature level
+			case len(r.Facts) > 0: // fail, so that the events are resent: a starting node does not know the feature level yet
 				return errNoHistory
 			default:
 				return nil // this feature level has no audit log
@@ -75,16 +75,17 @@ func (n *Node) configuredMembers() (members []audit.Member) {
 	return members
 }
 
-// electionReason describes why this node started an election, unless Raft started it alone. It adds
-// how long the cluster had no leader, as far as this node knows.
+// electionReason describes why this node started an election. It omits the cause if Raft started
+// the election by itself. It also reports how long the cluster had no leader, as far as this node
+// knows.
 func (n *Node) electionReason() string {
 	var known []string
-	if n.hasJoined() { // before that there is no detector
+	if n.hasJoined() { // the detector exists only after the node has joined
 		if stood := n.detector.CampaignReason(); stood != "" {
 			known = append(known, stood)
 		}
 	}
-	heard := fromRaft(n.replica, (*consensus.Replica).ElectionState).Contact // or the time when this node stepped down
+	heard := fromRaft(n.replica, (*consensus.Replica).ElectionState).Contact // the last contact with a leader, or the time when this node stepped down
 	if gap := time.Since(heard); !heard.IsZero() && gap >= minReportedGap {
 		known = append(known, fmt.Sprintf("nobody led for %v", gap.Round(minReportedGap)))
 	}

@@ -140,8 +140,9 @@ func (n *Node) unchangedSince(ctx context.Context, a *snapshot.Archive) (_ bool,
 	return damage == nil && archived.Equal(access), nil
 }
 
-// backupRank returns how many members are ahead of this node when an archive is due, and whether
-// this node can write one. The leader is last, because it has the most work.
+// backupRank returns this node's position in the order in which members try to write a due archive,
+// as the number of members before it. It also reports whether this node can write an archive. The
+// leader comes last, because it has the most work.
 func (n *Node) backupRank() (before int, eligible bool) {
 	info := n.machine.Info()
 	servers, leader := n.replica.Configuration().Servers, n.replica.Leader()

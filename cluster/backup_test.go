@@ -69,8 +69,8 @@ func TestBackup_Schedule(t *testing.T) {
 	})
 }
 
-// A permanently deleted agent is also removed from existing archives. Its fork stays in them, with
-// the content that the two shared.
+// A permanently deleted agent is also removed from existing archives. A fork of that agent stays in
+// the archives, with the content that it shared with the agent.
 func TestBackup_Purge(t *testing.T) {
 	testutil.Medium(t)
 	simtest.Run(t, func(t *testing.T) {
@@ -98,8 +98,8 @@ func TestBackup_Purge(t *testing.T) {
 				t.Fatal(err)
 			}
 		}
-		// holding counts the archives that contain the agent, and those that contain its fork
-		// intact.
+		// holding counts the archives that contain the agent, and the archives that contain an
+		// intact copy of the fork.
 		holding := func() (agents, forks int, err error) {
 			complete, _, err := backupstore.List(t.Context(), place, "")
 			for _, f := range complete {

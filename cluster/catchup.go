@@ -26,7 +26,8 @@ func (n *Node) openCatchUp() error {
 		return &halt.Error{Reason: halt.Directory, Where: n.dir.Path(), Err: err}
 	}
 	n.checkpoints = &catchup.RPCServer{Source: source, LocalLog: n.localLog, Retain: n.replica.retainLog, CheckState: n.checkStateHealthy}
-	// A checkpoint is installed only from a member that does not contradict what was committed here.
+	// The node installs a checkpoint only from a member whose committed entries do not conflict
+	// with the node's own.
 	members := catchup.RPCClient{Port: n.port, Others: n.discovery.others, CheckSource: n.discovery.checkRollback}
 	n.catchUp = catchup.New(catchup.Config{
 		Dir: filepath.Join(n.dir.Path(), "fetch"), FS: n.dir.FS(), Members: members, Reach: n.lastAndApplied, Adopt: n.installCheckpoint,

@@ -19,9 +19,9 @@ import (
 	"github.com/hawserdb/hawser/internal/testutil/simtest"
 )
 
-// A wiped node joins during saves. The log is truncated, so the node fetches a checkpoint. First
-// its source and then the node itself is killed during the fetch and restarted. The node still ends
-// with the same state as the others.
+// A wiped node joins while clients save. The log is truncated, so the node fetches a checkpoint.
+// During the fetch, the test kills and restarts first the source of the checkpoint and then the
+// fetching node. That node still ends with the same state as the others.
 func TestCluster_FetchSurvivesKillsOfBothSides(t *testing.T) {
 	testutil.Long(t)
 	simtest.Run(t, func(t *testing.T) {
@@ -122,8 +122,8 @@ func saveNoise(t *testing.T, c *client.Client, total int) {
 	}
 }
 
-// While a node is down, another node joins, becomes leader and truncates its log. The first node
-// fetches a checkpoint, although the leader is not in its configuration.
+// While one node is down, a new node joins, becomes the leader and truncates its log. The node that
+// was down then fetches a checkpoint, although the leader is not in its configuration.
 func TestCluster_FetchesUnderALeaderThatItNeverHeardOf(t *testing.T) {
 	testutil.Medium(t)
 	simtest.Run(t, func(t *testing.T) {

@@ -28,7 +28,8 @@ import (
 
 const lifetime = 24 * time.Hour
 
-// testAuthority is a CA whose files in a directory are called name and name-key.
+// testAuthority is a CA that stores each certificate in a directory, in the files NAME and
+// NAME-key.
 type testAuthority struct {
 	*tlsutil.Authority
 	dir, name string

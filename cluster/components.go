@@ -115,8 +115,8 @@ func (n *Node) startMemberComponents() {
 
 // onApplied passes newly applied entries to the components that observe them.
 func (n *Node) onApplied(applied []fsm.Applied) {
-	// The proposer answers the callers. Update everything that a caller may rely on in its next
-	// call before the proposer, and everything else after it.
+	// The proposer answers the callers. A component that a caller may rely on in its next call must
+	// be updated before the proposer. All other components are updated after the proposer.
 	n.guard.OnApplied(applied)
 	n.leases.OnApplied(applied)
 	n.health.OnApplied(applied)

@@ -36,7 +36,7 @@ import (
 
 var crashPoints = flag.Int("crash.points", 0, "crash a node at so many points of its life, in place of a few")
 
-// crash is a way to crash a node, and optionally its next start too.
+// crash describes how a node crashes, and whether it crashes again at its next start.
 type crash struct {
 	losses []simdisk.Loss
 	// isInStart is true if the second crash happens during the start, and not after it.
@@ -55,7 +55,7 @@ var crashes = []crash{
 type point struct {
 	disk   *simdisk.Disk
 	change string
-	// saved is the newest version that was acknowledged by then.
+	// saved is the newest version that was acknowledged before the change.
 	saved uint64
 }
 
@@ -103,7 +103,7 @@ func (l *crashRun) watchDisk(d *simdisk.Disk, points *[]point) {
 	d.Watch(func(change string) {
 		l.mu.Lock()
 		defer l.mu.Unlock()
-		saved := l.saved.Load() // before the copy
+		saved := l.saved.Load() // read before the disk is cloned
 		*points = append(*points, point{d.Clone(), filepath.ToSlash(strings.Replace(change, root, "", 1)), saved})
 	})
 }
@@ -159,8 +159,9 @@ func (l *crashRun) end() map[string][]point {
 	return kinds
 }
 
-// crashAtSome crashes the run at n points, or at the number that the flag specifies. It alternates
-// between the kinds of change, because most changes are writes to the log.
+// crashAtSome simulates a crash at n of the recorded points, or at the number of points that the
+// flag specifies. It picks from each kind of change in turn, because most changes are writes to the
+// log.
 func (l *crashRun) crashAtSome(seed uint64, n int, needed ...string) {
 	l.t.Helper()
 	kinds, random := l.end(), rand.New(rand.NewPCG(seed, 0))
@@ -178,14 +179,14 @@ func (l *crashRun) crashAtSome(seed uint64, n int, needed ...string) {
 	}
 }
 
-// reached is the progress that a node reports.
+// reached holds a node's ID, its term and its last index.
 type reached struct {
 	id         string
 	term, last uint64
 }
 
-// crashAt crashes the nodes at p and restarts them. They must have every acknowledged version, and
-// no start may show less progress than an earlier complete start.
+// crashAt crashes the nodes at p and restarts them. The nodes must then have every acknowledged
+// version. A node must not start with less progress than it had at an earlier complete start.
 func (l *crashRun) crashAt(p point, c crash, random *rand.Rand) {
 	l.t.Helper()
 	story := fmt.Sprintf("%d versions, %v before %q", p.saved, c.losses[0], p.change)
@@ -216,7 +217,7 @@ func (l *crashRun) crashAt(p point, c crash, random *rand.Rand) {
 }
 
 // peek starts each node alone and without elections, because an election would sync data that the
-// start did not. It leaves d in its state just after the starts.
+// start left unsynced. Afterwards d contains the files as they were just after those starts.
 func (l *crashRun) peek(d *simdisk.Disk, had []reached) {
 	l.t.Helper()
 	for i, before := range had {
@@ -230,7 +231,8 @@ func (l *crashRun) peek(d *simdisk.Disk, had []reached) {
 		now.term, now.last = cluster.Reach(n)
 		d.Restart(simdisk.Kill)
 		n.Crash()
-		// Term 1 without an entry is a partial bootstrap, which a start undoes.
+		// A node with term 1 and no entry was only partly bootstrapped, and its next start resets
+		// the term.
 		if before.id != "" && (now.id != before.id || now.last < before.last || now.term < before.term && before.last > 0) {
 			l.t.Fatalf("node %d started with %+v, and after the next crash with %+v", i+1, before, now)
 		}
@@ -362,7 +364,7 @@ func TestCrash_Encrypting(t *testing.T) {
 	})
 }
 
-// liveTogether lets a second node join and fetch the state of the first.
+// liveTogether lets a second node join the cluster and fetch the state of the first node.
 func (l *crashRun) liveTogether() {
 	l.t.Helper()
 	l.Restart(0)

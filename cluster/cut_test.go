@@ -220,7 +220,7 @@ func TestRollbackTo_IsDoneOnce(t *testing.T) {
 			t.Errorf("%v, %v", parsed, err)
 		}
 		first, err := c.RollbackTo(t.Context(), "k", client.RepeatOf(id))
-		if err != nil || first.Agents[0].Made != 2 { // repeated if the first answer was late
+		if err != nil || first.Agents[0].Made != 2 { // the client may have retried the call after a late response
 			t.Fatalf("%+v, %v", first, err)
 		}
 		cluster.KillLeader()

@@ -54,8 +54,9 @@ func alterRecords(t *testing.T, c *hawsertest.Cluster, i int, to string) {
 	}
 }
 
-// alterAndSave saves a version, stops all nodes, alters the records on some, and restarts all. It
-// then rolls back, which each node computes from its own records.
+// alterAndSave saves two versions, stops all nodes, alters the records on some nodes, and restarts
+// all nodes. It then rolls the agent back. Each node computes the result of the rollback from its
+// own records.
 func alterAndSave(t *testing.T, c *hawsertest.Cluster, altered map[int]string) {
 	t.Helper()
 	agent := c.Client().Agent("a")
@@ -90,9 +91,9 @@ func alterAndSave(t *testing.T, c *hawsertest.Cluster, altered map[int]string) {
 	}
 }
 
-// A node whose records differ from the others' halts within two seconds of the first command that
-// depends on them, and its directory is quarantined. The others continue, with a new leader if
-// necessary.
+// A node whose records differ from the other nodes' records halts within two seconds of the first
+// command that depends on those records, and its directory is quarantined. The other nodes
+// continue, with a new leader if necessary.
 func TestCluster_ReplicaThatDiffersStops(t *testing.T) {
 	testutil.Long(t)
 	simtest.Run(t, func(t *testing.T) {

@@ -26,7 +26,7 @@ const (
 	// pollMembersInterval is the interval at which a node without a leader asks other nodes for the
 	// membership.
 	pollMembersInterval = 2 * time.Second
-	// contactTTL is the time for which an answer to that poll counts as proof that a node is up.
+	// contactTTL is the time for which an answer to pollMembers counts as proof that a node is up.
 	contactTTL = 10 * time.Second
 )
 
@@ -34,11 +34,11 @@ const (
 // loops:
 //
 //   - pollMembers asks for the current membership while no leader is known.
-//   - findMembers asks which node is at an address while gossip misses a member.
+//   - findMembers asks which node is at an address while gossip does not list some member as alive.
 //   - updateProgress asks each member, once after each start, for this node's last known progress
 //     (see rollback.go).
 //
-// A complete cluster with a leader therefore sends no discovery calls.
+// A cluster that has a leader and no missing member therefore sends no discovery calls.
 type discovery struct {
 	node  *Node
 	loops async.Group
@@ -182,9 +182,9 @@ func (r *discovery) setConfiguration(ids []string) (removed []string) {
 
 // pollMembers asks every known node for the membership, unless this node knows a leader.
 //
-// This node halts as removed if, in two consecutive rounds, every node that has a leader omits it.
-// The conclusion is safe because those nodes' configurations are at least as new as this node's,
-// and a joining node enters the configuration before it is notified.
+// This node halts as removed if, in two consecutive rounds, every node that has a leader omits this
+// node from its configuration. That conclusion is safe for two reasons. Those configurations are at
+// least as new as this node's, and a joining node enters the configuration before it is notified.
 func (r *discovery) pollMembers(ctx context.Context) {
 	if r.leaderless() == 0 {
 		return
@@ -235,10 +235,10 @@ func (r *discovery) learnMembers(book *peerpb.BookResponse) (ids []string) {
 	return ids
 }
 
-// Book implements peerpb.PeerServer. It returns this node's configuration with addresses. A node
-// with a leader answers only if the configuration is committed. A node without a leader may not
-// know what is committed after a restart. It answers anyway, so that other nodes accept it and its
-// candidates.
+// Book implements peerpb.PeerServer. It returns this node's configuration with the members'
+// addresses. A node with a leader answers only if the configuration is committed. After a restart,
+// a node without a leader may not know which entries are committed. Such a node answers anyway, so
+// that other nodes accept Raft connections from it and from the candidates in its configuration.
 func (p *peerServer) Book(context.Context, *peerpb.BookRequest) (*peerpb.BookResponse, error) {
 	configuration, leader := p.node.replica.Configuration(), p.node.replica.Leader()
 	if leader != "" && p.node.replica.CommitIndex() < configuration.Index {
@@ -252,16 +252,16 @@ func (p *peerServer) Book(context.Context, *peerpb.BookRequest) (*peerpb.BookRes
 	return resp, nil
 }
 
-// findInterval is the interval between searches for members that gossip misses, and findTimeout
-// limits one search. A complete cluster sends no calls.
+// findInterval is the interval between searches for members that gossip does not list as alive, and
+// findTimeout limits one search. No calls are sent while all members are alive.
 const (
 	findInterval = 2 * time.Second
 	findTimeout  = 2 * time.Second
 )
 
-// findMembers searches for the members that gossip misses. It calls addresses rather than IDs,
-// because nodes may have moved, even all at once or to each other's addresses. The peer handshake
-// rejects nodes of other clusters.
+// findMembers searches for the members that gossip does not list as alive. It calls addresses
+// rather than IDs, because nodes may have moved, even all at once or to each other's addresses. The
+// peer handshake rejects nodes of other clusters.
 func (r *discovery) findMembers(ctx context.Context) {
 	n := r.node
 	for a := range async.PollEach(ctx, findTimeout, r.candidates(r.node.gossipMembers()), r.identify) {

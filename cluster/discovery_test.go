@@ -99,15 +99,15 @@ func TestCluster_MemberMovesWithItsOldJoinAddresses(t *testing.T) {
 			t.Fatal(err)
 		}
 		c.Stop(1)
-		move(t, c, 1, addresses(t, 1)[0], c.Config(1).Join) // four addresses, and three are expected
+		move(t, c, 1, addresses(t, 1)[0], c.Config(1).Join) // this makes four addresses, although the node expects three
 		c.StartNode(1)
 		wantKept(t, c)
 	})
 }
 
 // Nodes move one after another while a client writes, and a node that was down meanwhile finds them
-// again. An old address then belongs to a node of another cluster with the same secret, and neither
-// cluster mistakes the other for itself.
+// again. A node of another cluster with the same secret then takes over an old address. Neither
+// cluster accepts a node of the other cluster as a member.
 func TestCluster_AddressesChangeWhileItWorks(t *testing.T) {
 	testutil.Long(t)
 	simtest.Run(t, func(t *testing.T) {

@@ -25,8 +25,8 @@ type space struct {
 }
 
 // diskMonitor tracks the voters' free disk space and reports when the cluster must stop growing.
-// That is the case while no majority of the voters is above its own threshold. The rule ensures
-// that an accepted entry can also be written.
+// The cluster may grow only while a majority of the voters have the free space that each of them
+// requires. This rule ensures that an accepted entry can also be written.
 type diskMonitor struct {
 	// minFree returns the free space that this node requires on a file system of total bytes.
 	minFree func(total uint64) uint64

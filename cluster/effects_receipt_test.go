@@ -38,9 +38,9 @@ func startUpgraded(t *testing.T, nodes int) *hawsertest.Cluster {
 	return cluster
 }
 
-// Claim: a long result is stored and can be read through any node. A result above the limit is
-// returned and never causes a second call: the calling client keeps it, and other clients learn
-// that it was dropped.
+// Claim: a long result is stored and can be read through any node. A result above the size limit is
+// still returned to the caller, and the effect never runs again. The calling client keeps that
+// result, and other clients learn that it was dropped.
 func TestEffects_LongResults(t *testing.T) {
 	testutil.Medium(t)
 	simtest.Run(t, func(t *testing.T) {
@@ -77,9 +77,9 @@ func TestEffects_LongResults(t *testing.T) {
 	})
 }
 
-// Claim: a receipt is recorded when the cluster returns, even though the claim, the context and the
-// call's timeout have expired by then. Method: the only node stops while the effect's function
-// runs.
+// Claim: the client records an effect's receipt when the cluster is available again, even though
+// the claim, the context and the call's timeout have expired by then. Method: the only node stops
+// while the effect's function runs.
 func TestEffects_ReceiptOutlastsOutage(t *testing.T) {
 	testutil.Medium(t)
 	simtest.Run(t, func(t *testing.T) {
@@ -126,8 +126,8 @@ func TestEffects_ReceiptOutlastsOutage(t *testing.T) {
 }
 
 // Claim: an outcome that arrives after the claim has ended is recorded, unless the agent was
-// claimed again. In that case the client keeps the outcome, and records it when it owns the agent
-// again and reaches the effect.
+// claimed again. In that case the client keeps the outcome. The client records the outcome when it
+// owns the agent again and reaches the same effect.
 func TestEffects_LateOutcome(t *testing.T) {
 	t.Parallel()
 	cluster := startUpgraded(t, 1)

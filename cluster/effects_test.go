@@ -24,8 +24,8 @@ import (
 	"github.com/hawserdb/hawser/internal/testutil/simtest"
 )
 
-// bank is a payment server. It answers a request with a known key like the first request, without
-// paying again.
+// bank is a payment server. If a request repeats a known key, the server repeats its first response
+// and does not pay again.
 type bank struct {
 	*httptest.Server
 
@@ -98,9 +98,10 @@ func dialAs(t *testing.T, c *hawsertest.Cluster, instance string) *client.Client
 	return conn
 }
 
-// Claim: if an agent is killed between the call and the save, its successor finds the effect as
-// unknown, with its key. With the retry policy the effect runs again with that key and is paid
-// once. With the ask policy it does not run, and a person resolves it.
+// Claim: if an agent is killed between an effect's call and the next save, the next owner finds the
+// effect with an unknown outcome and with its key. With the retry policy, the effect runs again
+// with that key and is paid once. With the ask policy, the effect does not run again, and a person
+// resolves it.
 func TestEffects_KilledBetweenCallAndSave(t *testing.T) {
 	t.Parallel()
 	cluster := hawsertest.StartCluster(t, 3)
@@ -124,7 +125,8 @@ func TestEffects_KilledBetweenCallAndSave(t *testing.T) {
 	}
 	_ = first.Close() // killed: the claim is not released, nothing is recorded
 
-	// A TTL that is short enough to wait for would also end while a busy machine starves the first owner.
+	// End the claim explicitly. A TTL that is short enough to wait for could also expire early,
+	// while a busy machine starves the first owner.
 	if err := second.Agent("buyer").Unclaim(t.Context(), "its process is dead"); err != nil {
 		t.Fatal(err)
 	}
@@ -209,7 +211,7 @@ func TestEffects_PaidOnceAcrossEveryKindOfRollback(t *testing.T) {
 			for _, step := range []func() error{
 				func() error { _, err := a.Fork(t.Context(), between.ID().Name, client.AtVersion(7)); return err },
 				func() error { return a.Delete(t.Context()) },
-				func() error { _, err := between.Restore(t.Context()); return err }, // a delete names the head it saw
+				func() error { _, err := between.Restore(t.Context()); return err }, // Delete needs the handle to have seen the head
 				func() error { _, err := between.Fork(t.Context(), fork.ID().Name); return err },
 				func() error { return between.Delete(t.Context()) },
 			} {
@@ -248,7 +250,7 @@ func TestEffects_PaidOnceAcrossEveryKindOfRollback(t *testing.T) {
 				if e := cp.Effects[0]; e.ID != "charge" || e.State != hawser.EffectDone || string(e.Result) != "receipt 1" {
 					t.Errorf("told of %+v", e)
 				}
-				for range 2 { // step 8, and 9 again
+				for range 2 { // repeat steps 8 and 9
 					if _, err := a.Save(t.Context(), []byte("again")); err != nil {
 						t.Fatal(err)
 					}
@@ -314,7 +316,7 @@ func TestEffects_LeaderKilled(t *testing.T) {
 			result, err := a.Effect(context.Background(), id, hawser.OnUnknownAsk, func(ctx context.Context, key string) ([]byte, error) {
 				result, err := bank.charge(ctx, key)
 				if i%20 == 10 {
-					killed <- struct{}{} // before the end is recorded
+					killed <- struct{}{} // before the end of the effect is recorded
 				}
 				return result, err
 			})
@@ -326,7 +328,7 @@ func TestEffects_LeaderKilled(t *testing.T) {
 				return
 			}
 			if i%20 == 15 {
-				killed <- struct{}{} // before the next is begun
+				killed <- struct{}{} // before the next effect begins
 			}
 		}
 		done <- nil

@@ -23,7 +23,8 @@ import (
 	"github.com/hawserdb/hawser/internal/testutil/simtest"
 )
 
-// planted is an agent's name and a part of its states.
+// planted is the text that the tests search for on disk. It is used as an agent's name and inside
+// that agent's states.
 const planted = "nobody-may-read-this-on-a-disk"
 
 // inClear returns the files below dir that hold the planted text.
@@ -51,7 +52,7 @@ func inClear(t *testing.T, dir string) (found []string) {
 	return found
 }
 
-// awaitEncrypted waits until all files of node i are under its newest key.
+// awaitEncrypted waits until all files of node i are encrypted with its newest key.
 func awaitEncrypted(t *testing.T, c *hawsertest.Cluster, i int) {
 	t.Helper()
 	c.Eventually(fmt.Sprintf("the files of node %d are encrypted", i+1), func() error {

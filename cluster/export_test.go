@@ -46,7 +46,7 @@ func WithoutLeader(n *Node) []condition.Finding {
 	return monitor.LeaderMissing(n.snapshot())
 }
 
-// CheckCertificate is checkCertificate.
+// CheckCertificate exports checkCertificate for tests.
 func (c Config) CheckCertificate(now time.Time) error { return c.checkCertificate(now) }
 
 // Submit proposes a command at n, which must be the leader.
@@ -60,13 +60,13 @@ func Proposed(n *Node) propose.Stats { return n.proposer.Stats() }
 // FeatureLevel returns the feature level of n's state machine.
 func FeatureLevel(n *Node) uint32 { return n.machine.Info().Level }
 
-// Reach returns n's term and the last entry that its log or its state has.
+// Reach returns n's term and the index of the last entry in its log or its state.
 func Reach(n *Node) (term, last uint64) {
 	last, _ = n.lastAndApplied()
 	return fromRaft(n.replica, (*consensus.Replica).ElectionState).Term, last
 }
 
-// IsEncrypted reports whether a node has found all its files under the newest key.
+// IsEncrypted reports whether n has verified that all its files are encrypted with the newest key.
 func IsEncrypted(n *Node) bool {
 	share := n.encryption.progress.Load()
 	return share != nil && share.Newest > 0 && share.Remaining() == 0 && n.keys.IsSettled()

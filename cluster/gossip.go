@@ -29,7 +29,7 @@ func (n *Node) openGossip(ctx context.Context) error {
 	if network := n.cfg.Tuning.Network; network != nil {
 		cfg.Dial, cfg.Delivers = network.DialContext, network.Delivers
 	}
-	pool, err := retryUntilResolved(ctx, n.log, func() (*gossip.Pool, error) { //nolint:contextcheck // lives until Close
+	pool, err := retryUntilResolved(ctx, n.log, func() (*gossip.Pool, error) { //nolint:contextcheck // the pool runs until Close
 		return gossip.Open(cfg)
 	})
 	if err != nil {
@@ -39,8 +39,8 @@ func (n *Node) openGossip(ctx context.Context) error {
 	return nil
 }
 
-// rejoinInterval is the interval between attempts to reach members that gossip misses. Only those
-// members are called, so a complete cluster sends no calls.
+// rejoinInterval is the interval between attempts to reach members that gossip does not list as
+// alive. Only those members are called, so no calls are sent while all members are alive.
 const rejoinInterval = 2 * time.Second
 
 // gossipMeta returns the metadata that this node publishes through gossip.

@@ -26,12 +26,13 @@ func TestStand(t *testing.T) {
 		if err := cluster.AskToStand(t.Context(), c.Node(third), otherID, term); !errors.Is(err, hawser.ErrRefused) {
 			t.Errorf("asked by one that does not lead: %v", err)
 		}
-		_ = cluster.AskToStand(t.Context(), c.Node(leader), otherID, term-1) // it is refused, or nothing is done
+		_ = cluster.AskToStand(t.Context(), c.Node(leader), otherID, term-1) // the request is refused or ignored
 		time.Sleep(300 * time.Millisecond)
 		if now, _ := cluster.Term(c.Node(leader)); now != term || c.Leader() != leader {
 			t.Fatalf("node %d leads in term %d, it was %d in %d", c.Leader(), now, leader, term)
 		}
-		// A node loses the election if the leader has just written an entry, so it is asked in each term.
+		// The voter loses the election if the leader has just written an entry, so the test repeats
+		// the request in each term.
 		var asked uint64
 		c.Eventually("the one that was asked leads", func() error {
 			l := c.Leader()

@@ -62,9 +62,9 @@ func saveEach(t *testing.T, c *client.Client, names ...string) {
 	}
 }
 
-// Claim: no call about a transaction names a hidden participant, or distinguishes a transaction
-// among hidden agents from a missing one. Method: make every such call of the service at a
-// follower.
+// Claim: no call about a transaction names a participant that the caller may not read. If all
+// participants are hidden from the caller, the transaction looks like one that does not exist.
+// Method: make every such call of the service at a follower.
 func TestAccess_TransactionsOfOthersAreLikeNone(t *testing.T) {
 	simtest.Run(t, func(t *testing.T) {
 		c := simtest.StartCluster(t, 3)
@@ -124,7 +124,7 @@ func TestAccess_LimitsRevealNothingOfOthers(t *testing.T) {
 	}
 	c.Eventually("the limit holds, and says how much there is", func() error {
 		if err := save(whole); err == nil || !strings.Contains(err.Error(), "versions of the 1 ") {
-			return fmt.Errorf("the save gets %v", err) //nolint:errorlint // it may be nil
+			return fmt.Errorf("the save gets %v", err) //nolint:errorlint // err may be nil
 		}
 		return nil
 	})

@@ -83,7 +83,8 @@ func (c *rawConn) begin(stream uint32, path string, more ...string) {
 	}
 }
 
-// status returns the gRPC status of a call, or how else the call ended.
+// status returns the gRPC status of a call. If the call ended without a status, it describes how
+// the call ended.
 func (c *rawConn) status() string {
 	for {
 		frame, err := c.ReadFrame()

@@ -37,7 +37,7 @@ func overHTTP(t *testing.T, c *hawsertest.Cluster, request, host, token, body st
 	t.Helper()
 	method, path, _ := strings.Cut(request, " ")
 	var resp *http.Response
-	c.Eventually(request+" is answered", func() error { // on a starved machine a crowded node may cut a new connection
+	c.Eventually(request+" is answered", func() error { // on a busy machine, a node at its connection limit may close a new connection
 		r, err := http.NewRequestWithContext(t.Context(), method, "http://"+c.Node(0).HTTPAddr()+path, strings.NewReader(body))
 		if err != nil {
 			return err
@@ -45,7 +45,7 @@ func overHTTP(t *testing.T, c *hawsertest.Cluster, request, host, token, body st
 		if r.Host, r.Close = host, true; token != "" {
 			r.Header.Set("Authorization", "Bearer "+token)
 		}
-		resp, err = http.DefaultClient.Do(r) //nolint:bodyclose // at the end of the test
+		resp, err = http.DefaultClient.Do(r) //nolint:bodyclose // the body is closed at the end of the test
 		return err
 	})
 	t.Cleanup(func() { _ = resp.Body.Close() })
@@ -96,8 +96,9 @@ func TestHTTP_NoCallerBlocksThePort(t *testing.T) {
 	expect(http.StatusUnauthorized, "PUT /v1/state/a", "", strings.Repeat("x", 4<<20))
 }
 
-// Claim: probes and scrapes work with any host name, but a name that a web page may have chosen
-// reveals no agents. With a token, any name does.
+// Claim: probes and scrapes work with any host name. A request with an unknown host name sees no
+// agent names, because a web page may have sent it. A request with a token sees agent names under
+// any host name.
 func TestHTTP_UnknownHostsSeeNoAgents(t *testing.T) {
 	c := hawsertest.StartCluster(t, 1, simtest.Alone, hawsertest.WithConfig(func(cfg *cluster.Config) { cfg.HTTPHosts = []string{"hawser.example"} }))
 	names := func(host, token string) bool {
@@ -125,7 +126,8 @@ func TestHTTP_UnknownHostsSeeNoAgents(t *testing.T) {
 	}
 }
 
-// Claim: a grant without a namespace does not give a role for the whole cluster, unless the role has no other scope.
+// Claim: a grant without a namespace does not give a role for the whole cluster, unless that role
+// exists only for the whole cluster.
 func TestHTTP_GrantNamesItsNamespace(t *testing.T) {
 	c := hawsertest.StartCluster(t, 1, simtest.Alone)
 	withAPI(t, c)

@@ -154,7 +154,7 @@ func reportProcessor(b *testing.B) (report func()) {
 	b.Helper()
 	used := func() float64 {
 		var r syscall.Rusage
-		_ = syscall.Getrusage(syscall.RUSAGE_SELF, &r) // its arguments are right
+		_ = syscall.Getrusage(syscall.RUSAGE_SELF, &r) // cannot fail with these arguments
 		return float64(r.Utime.Nano()+r.Stime.Nano()) / 1e3
 	}
 	b.ReportAllocs()

@@ -14,9 +14,10 @@ import (
 	"github.com/hawserdb/hawser/internal/testutil/simtest"
 )
 
-// A voter is down while another voter is replaced. Then the leader fails and the first voter
-// returns. It and the new voter have never heard of each other, but they form the majority and must
-// elect a leader. That also holds if both were down and know of no commit.
+// One voter is down while another voter is replaced. Then the leader fails and the first voter
+// returns. The returning voter and the new voter have never heard of each other, but they form the
+// majority and must elect a leader. They must also do so if both were down and do not know which
+// entries are committed.
 func TestCluster_ElectsWithAVoterThatMissedAReplacement(t *testing.T) {
 	testutil.Long(t)
 	simtest.Run(t, func(t *testing.T) {

@@ -101,9 +101,9 @@ func (n *Node) haltRemoved() {
 	})
 }
 
-// markStarted durably records that Raft has state on this node, as soon as it has. From then on the
-// node refuses to start without that state, which may hold a vote. A joining node receives Raft
-// state only after it has become a member.
+// markStarted durably records that this node has Raft state, as soon as that state exists. From
+// then on the node refuses to start without its Raft state, which may hold a vote. A joining node
+// receives Raft state only after it has become a member.
 func (n *Node) markStarted() error {
 	store := n.dir.Node()
 	if store.State().Started || !n.replica.HasState() {
@@ -112,10 +112,10 @@ func (n *Node) markStarted() error {
 	return membership.MarkStarted(store)
 }
 
-// onSuperseded is called when the node by reports that its cluster has replaced this node's cluster
-// through a recovery. This node then halts, before it can form a majority of the old cluster with
-// other returning nodes. If this node knows a leader, the old cluster still has a working majority,
-// so the node keeps running and leaves the decision to an operator.
+// onSuperseded is called when another node, identified by the argument, reports that a recovered
+// cluster has replaced this node's cluster. This node then halts, before it can form a majority of
+// the old cluster with other returning nodes. If this node knows a leader, the old cluster still
+// has a working majority, so the node keeps running and leaves the decision to an operator.
 func (n *Node) onSuperseded(by peer.Identity) {
 	if n.built.Load() && n.replica.Leader() != "" {
 		return

@@ -335,7 +335,7 @@ func (w *worker) live(ctx context.Context) {
 	}
 	for ctx.Err() == nil {
 		life, cancel := context.WithTimeout(ctx, time.Duration(20+w.rng.IntN(3000))*time.Millisecond)
-		_ = instance(life) // it usually ends by being interrupted
+		_ = instance(life) // an instance usually ends with an error, because it is interrupted
 		if w.lives.Add(1); w.rng.IntN(4) == 0 && ctx.Err() == nil {
 			short, end := context.WithTimeout(ctx, time.Second)
 			_ = w.c.Agent(w.from).Unclaim(short, "for a test")
@@ -363,7 +363,7 @@ func TestMessages_Worker(t *testing.T) {
 	w := &worker{from: role[0], to: role[1], endpoints: role[2:], rng: rand.New(rand.NewPCG(rand.Uint64(), 0))}
 	ctx, cancel := context.WithTimeout(t.Context(), time.Minute) // in case the parent is gone and cannot kill it
 	defer cancel()
-	_ = w.instance(ctx) // as in live
+	_ = w.instance(ctx) // an instance usually ends with an error, because it is interrupted
 }
 
 // instance claims the agent, restores it and works until it is interrupted.
@@ -372,7 +372,7 @@ func (w *worker) instance(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	defer func() { _ = c.Close() }() // its lease has to run out, unless it was released
+	defer func() { _ = c.Close() }() // the lease must expire, unless the claim was released
 	own, err := c.Agent(w.from).Claim(ctx, client.TTL(time.Second))
 	if err != nil {
 		return err
@@ -514,7 +514,7 @@ func TestMessages_Pipeline(t *testing.T) {
 }
 
 // feed sends a third of n messages to the first agent, using contexts that end at random points. It
-// retries each message until it is known to be sent.
+// retries each message until the send is confirmed.
 func feed(ctx context.Context, t *testing.T, c *client.Client, part, n int, unknown *atomic.Int64) {
 	t.Helper()
 	s := c.Sender()

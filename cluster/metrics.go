@@ -214,8 +214,8 @@ func (m *callMetrics) observe(method string, code hawser.Code, took time.Duratio
 type gatherers struct {
 	// metrics uses names that follow the Prometheus conventions.
 	metrics prometheus.Gatherer
-	// old has the same values, but also or instead uses the unconventional names of earlier
-	// versions.
+	// old has the same values as metrics. It exports them under the unconventional names of earlier
+	// versions, in addition to or instead of the current names.
 	old prometheus.Gatherer
 }
 

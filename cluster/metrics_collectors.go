@@ -105,7 +105,7 @@ func (m alertMetrics) Collect(metrics chan<- prometheus.Metric) {
 	for _, v := range alertValues {
 		byName := map[string]uint64{}
 		for kind, n := range v.read(counts) {
-			if kind != 0 && alert.Kind(kind).Level() <= level { // a kind that this feature level does not check must not read as 0
+			if kind != 0 && alert.Kind(kind).Level() <= level { // omit the kinds that this feature level does not check, rather than report 0
 				byName[alert.Kind(kind).String()] += n
 			}
 		}

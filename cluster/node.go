@@ -64,8 +64,8 @@ type Node struct {
 	encryption *encrypter
 	disks      *diskMonitor
 	lastSpace  atomic.Value // holds a space
-	// storageFull caches the result of the last disk check. Every save reads it, while the disk
-	// reports behind it arrive only once per second.
+	// storageFull caches the result of the last disk check. The cache is useful because every save
+	// reads it, and disk reports arrive only once per second.
 	storageFull atomic.Bool
 
 	// Ports and servers.
@@ -121,7 +121,8 @@ type Node struct {
 	digests  *digest.Checker
 	// gate limits how many versions this node rebuilds concurrently.
 	gate *scrub.Gate
-	// While the node leads, alerts raises signals and webhook posts them.
+	// While the node leads, alerts raises signals and webhook posts those signals to the configured
+	// URL.
 	alerts  alert.Finder
 	webhook alert.Sender
 

@@ -141,7 +141,7 @@ func TestParticipate_TriesUntilTheDeadline(t *testing.T) {
 	defer cancel()
 	for _, s := range []struct {
 		id, want string
-		reason   string // why it is aborted, empty for a commit
+		reason   string // the reason for the abort, or empty for a commit
 	}{
 		{id: "errors", want: "prepare on 1, prepare on 1, prepare on 1, prepare on 1, commit 2"},
 		{id: "moved", want: "prepare on 2, prepare on 3, commit 4"},
@@ -168,15 +168,15 @@ func TestParticipate_TriesUntilTheDeadline(t *testing.T) {
 	if got := calls.of("never"); !strings.HasPrefix(got, "prepare on 7, prepare on 7, prepare on 7") || strings.Contains(got, "commit") {
 		t.Errorf("never: %s", got)
 	}
-	for text, want := range map[string]int{"no connection for errors": 2, "the ledger is closed": 3} { // of 3 and 5 failures
+	for text, want := range map[string]int{"no connection for errors": 2, "the ledger is closed": 3} { // the warnings logged for 3 and for 5 failures
 		if got := log.count(text); got != want {
 			t.Errorf("%d warnings of %q, want %d", got, text, want)
 		}
 	}
 }
 
-// Claim: an id can be used again once its transaction is forgotten, by the same
-// participant too.
+// Claim: a transaction ID can be reused after its transaction is forgotten, even by the same
+// participant.
 func TestParticipate_SameIDAgain(t *testing.T) {
 	simtest.Run(t, func(t *testing.T) {
 		c := simtest.Start(t)

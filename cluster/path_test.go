@@ -142,8 +142,9 @@ func TestPath_OpenStreamFollowsTokensAndRules(t *testing.T) {
 	})
 }
 
-// Claim: limits count a call once. The multiplexing stream counts neither as a call nor as a
-// stream. A restore that turns out too large for that stream counts when it is retried on its own.
+// Claim: rate limits count each call once. The multiplexing stream counts neither as a call nor as
+// a stream. A restore that turns out too large for that stream is counted when the client retries
+// it as a separate call.
 func TestPath_LimitsCountACallOnce(t *testing.T) {
 	c := hawsertest.StartCluster(t, 1, simtest.Alone)
 	admin := as(t, c, 0, guarded(t, c))

@@ -24,10 +24,10 @@ import (
 	"github.com/hawserdb/hawser/internal/storage/disk"
 )
 
-// Check returns every problem that would stop a node from starting or serving with c, as far as it
-// can be found without starting: in c itself, and in its files, addresses, data directory and disk.
-// Check changes nothing and does not listen, so the node may be running. In that case Check assumes
-// that ports in use are the node's own.
+// Check returns every problem that would stop a node from starting or serving with c, as far as
+// Check can detect it without starting the node. It examines c, the files and addresses that c
+// names, the data directory and the disk. Check changes nothing and does not listen, so the node
+// may be running. In that case Check assumes that ports in use are the node's own.
 func (c Config) Check(ctx context.Context) []error {
 	var errs []error
 	if joined, ok := c.Validate().(interface{ Unwrap() []error }); ok {
@@ -126,7 +126,7 @@ func (c Config) checkCertificate(now time.Time) error {
 func (c Config) checkInitialPeers(ctx context.Context) error {
 	bound, err := net.ResolveTCPAddr("tcp", c.PeerAddr)
 	if c.BootstrapExpect <= 0 || err != nil || bound.Port == 0 || c.AdvertiseHost == "" && listener.IsUnspecified(c.PeerAddr) {
-		return nil //nolint:nilerr // reported elsewhere, or known only when the node runs
+		return nil //nolint:nilerr // another check reports this error, or only a running node can resolve it
 	}
 	own, err := c.advertisedPeer(ctx, bound, false)
 	if err != nil {

@@ -22,8 +22,7 @@ import (
 	"github.com/hawserdb/hawser/internal/testutil/simtest"
 )
 
-// Claim: a check finds nothing wrong with a node that runs, nor with one that has stopped,
-// and changes no file.
+// Claim: Check finds no problem with a running node or with a stopped node, and changes no file.
 func TestCheck_OfANodeThatWorks(t *testing.T) {
 	c := hawsertest.StartCluster(t, 1, simtest.Alone)
 	cfg := c.Config(0)

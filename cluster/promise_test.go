@@ -12,9 +12,9 @@ import (
 	"github.com/hawserdb/hawser/internal/testutil/simtest"
 )
 
-// Two of three nodes have promised to join a bootstrap whose coordinator lost its disk before it
-// finished. With the reinstalled coordinator they replace the promise, which really stops and
-// restarts Raft, and bootstrap exactly one cluster.
+// Two of three nodes have promised to take part in a bootstrap, but its coordinator lost its disk
+// before finishing. When the coordinator is reinstalled, the two nodes replace their old promise,
+// which stops and restarts Raft. The three nodes then bootstrap exactly one cluster.
 func TestCluster_BootstrapsOverAnOldPromise(t *testing.T) {
 	testutil.Medium(t)
 	simtest.Run(t, func(t *testing.T) {

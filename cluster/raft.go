@@ -14,9 +14,9 @@ import (
 	"github.com/hawserdb/hawser/internal/halt"
 )
 
-// replica wraps the node's Raft instance, which may be stopped and restarted: during bootstrap,
-// when the node changes its promise, and while a checkpoint is installed. It adapts package
-// consensus to the interfaces of packages membership and propose.
+// replica wraps the node's Raft instance, which may be stopped and restarted. A restart happens
+// when the node promises to take part in a different bootstrap, and when it installs a checkpoint.
+// replica adapts package consensus to the interfaces of packages membership and propose.
 type replica struct {
 	open func() (*consensus.Replica, error)
 	// halt is called if Raft cannot be restarted.

@@ -70,8 +70,8 @@ func (r *discovery) updateProgress(ctx context.Context) {
 	r.saveFailed = err != nil
 }
 
-// passesRollbackCheck reports whether the rollback check with member has passed, or has been
-// impossible for longer than rollbackCheckTimeout.
+// passesRollbackCheck reports whether the rollback check with member has passed. It also returns
+// true if this node has been unable to run the check for longer than rollbackCheckTimeout.
 func (r *discovery) passesRollbackCheck(member string) bool {
 	if r.checkRollback(r.loops.Context(), member) == nil {
 		return true
@@ -86,7 +86,7 @@ func (r *discovery) passesRollbackCheck(member string) bool {
 }
 
 // checkRollback asks member for its record of this node's progress. It returns nil if the record is
-// not ahead of this node, and remembers that success.
+// not ahead of this node's log. After one success, it does not ask that member again.
 func (r *discovery) checkRollback(ctx context.Context, member string) error {
 	r.mu.Lock()
 	recalled := r.checked[member]
@@ -115,8 +115,8 @@ func (r *discovery) checkRollback(ctx context.Context, member string) error {
 	return nil
 }
 
-// compareProgress compares the answer of member with this node's log. It quarantines and halts the
-// node if the node was rolled back, or if the two have committed conflicting entries.
+// compareProgress compares the answer of member with this node's log. It quarantines and halts this
+// node if the node was rolled back, or if the node and member have committed conflicting entries.
 func (r *discovery) compareProgress(member string, raft *consensus.Replica, answer *peerpb.RecallResponse) error {
 	known := membership.Mark{Index: answer.GetIndex(), Term: answer.GetTerm()}
 	applied, _ := r.node.machine.Applied()

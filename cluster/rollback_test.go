@@ -83,9 +83,9 @@ func saveStates(t *testing.T, c *hawsertest.Cluster, agent string, n int) {
 	}
 }
 
-// A node started from an old copy of its data directory is refused by members that know what it had
-// acknowledged, even if they have restarted since. The node halts permanently, and the others
-// continue.
+// A node that starts from an old copy of its data directory is refused by the members that know
+// which entries it had acknowledged, even if those members have restarted since. The node halts
+// permanently, and the other nodes continue.
 func TestNode_OldCopyIsRefused(t *testing.T) {
 	testutil.Medium(t)
 	simtest.Run(t, func(t *testing.T) {
@@ -125,9 +125,9 @@ func TestNode_OldCopyIsRefused(t *testing.T) {
 	})
 }
 
-// If no remaining member knows of the lost saves, the cluster continues without them. The node that
-// still has them halts when it returns. Its directory is unchanged, and its states can be read from
-// there.
+// If no remaining member knows of the lost saves, the cluster continues without those saves. The
+// node that still has the saves halts when it returns. Its directory is unchanged, and the saved
+// states can be read from that directory.
 func TestNode_KeepsWhatTheClusterLost(t *testing.T) {
 	testutil.Medium(t)
 	simtest.Run(t, func(t *testing.T) {
@@ -135,7 +135,7 @@ func TestNode_KeepsWhatTheClusterLost(t *testing.T) {
 		saveStates(t, c, "a", 3)
 		c.Stop(1)
 		putBack := saveCopy(t, c, 1)
-		c.Stop(2) // stop it first, so that it learns nothing about the second node that the copy lacks
+		c.Stop(2) // stop node 2 first, so that it records no progress of node 1 beyond the copy
 		c.Restart(1)
 		saveStates(t, c, "lost", 20)
 		c.Kill(0)
@@ -161,7 +161,7 @@ func TestNode_KeepsWhatTheClusterLost(t *testing.T) {
 		c.StartNode(0)
 		wantStop(t, c, 0, halt.Contradicted)
 
-		for range 2 { // the first time has changed nothing
+		for range 2 { // the second round shows that the first one changed nothing
 			node, err := recovery.Open(t.Context(), disk.OS, c.Config(0).DataDir, t.TempDir(), nil, nil)
 			if err != nil {
 				t.Fatal(err)

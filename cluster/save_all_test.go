@@ -18,9 +18,9 @@ import (
 	"github.com/hawserdb/hawser/internal/testutil/simtest"
 )
 
-// Claim: agents that are saved together are saved at one revision or not at all, as deltas where
-// the client has the heads. An error names the agent that caused it. The handles continue from the
-// saved versions.
+// Claim: agents that are saved together are saved at one revision or not at all. The client sends a
+// delta for each agent whose head it has. An error names the agent that caused it. The handles
+// continue from the saved versions.
 func TestSaveAll_AllOrNone(t *testing.T) {
 	simtest.Run(t, func(t *testing.T) {
 		cluster := simtest.StartCluster(t, 3)

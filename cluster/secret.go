@@ -152,10 +152,10 @@ func (s *secret) logReload(changed bool, err error) {
 // announceTimeout limits the handshakes with all members after the secret has changed.
 const announceTimeout = 30 * time.Second
 
-// announceSecret performs a handshake with every other member, from which the member learns which
-// secrets this node has.
+// announceSecret performs a handshake with every other member. Each member learns from the
+// handshake which secrets this node has.
 func (n *Node) announceSecret(ctx context.Context) {
-	// A member that is down learns them when it returns.
+	// A member that is down learns this node's secrets when it returns.
 	async.PollAll(ctx, announceTimeout, n.otherMemberIDs(), func(ctx context.Context, id string) (struct{}, error) {
 		line, err := n.port.DialLiveness(ctx, id)
 		if err == nil {
@@ -165,9 +165,10 @@ func (n *Node) announceSecret(ctx context.Context) {
 	})
 }
 
-// maySwitchSecret reports whether the node may switch to secrets that share nothing with its
-// current ones. It may if another member accepts one of them, which shows that the file is no
-// mistake, or if there is no other member.
+// maySwitchSecret reports whether the node may switch to the secrets in read, although they share
+// no secret with its current ones. The switch is allowed if another member accepts one of the new
+// secrets, which shows that the file is not a mistake. It is also allowed if there is no other
+// member.
 func (n *Node) maySwitchSecret(ctx context.Context, read peer.Secret) bool {
 	others, port := n.otherMemberIDs(), n.port
 	accepts := async.PollAll(ctx, announceTimeout, others, func(ctx context.Context, id string) (bool, error) {

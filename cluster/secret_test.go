@@ -84,9 +84,9 @@ func changeSecret(t *testing.T, place int) {
 	}
 }
 
-// Claim: a node adopts a completely new secret once another member has that secret, and not before.
-// Method: two files get the next secret in one step, and a restart brings it into the cluster. The
-// third node is cut off until its file also has that secret.
+// Claim: a node adopts a completely new secret only after another member has that secret. Method:
+// the secret files of two nodes are replaced in one step, and a restart brings the new secret into
+// the cluster. The third node is cut off until its file also has the new secret.
 func TestNode_TakesASecretThatAMemberHas(t *testing.T) {
 	testutil.Medium(t)
 	simtest.Run(t, func(t *testing.T) {

@@ -43,7 +43,7 @@ func TestSessions_AnAdministratorEndsThem(t *testing.T) {
 		}
 		open(other, hawser.SessionID{2})
 		var opening sync.WaitGroup
-		for range 20 { // 600 sessions are more than one call ends
+		for range 20 { // one call cannot end all 600 sessions
 			opening.Go(func() {
 				for range 30 {
 					open(greedy, hawser.NewSessionID())

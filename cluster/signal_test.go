@@ -53,8 +53,9 @@ func (c *webhookReceiver) has(want ...string) func() error {
 	}
 }
 
-// Claim: a question appears in the events, the metrics and the webhook. A receiver that hangs
-// raises a condition, and the next leader posts only what the receiver has not accepted.
+// Claim: the signal for an agent's question appears in the events, the metrics and the webhook. A
+// webhook receiver that hangs raises a condition, and the next leader posts only the signals that
+// the receiver has not accepted.
 func TestSignals_SurviveTheLeader(t *testing.T) {
 	simtest.Run(t, func(t *testing.T) {
 		file, receiver := filepath.Join(t.TempDir(), "webhook"), &webhookReceiver{}
@@ -144,7 +145,7 @@ func TestSignals_TokenThatEnds(t *testing.T) {
 		time.Sleep(time.Minute)
 		c.Eventually("a new token is no signal", open(0))
 
-		c.Stop(0) // a stopped node passes virtual days at no cost
+		c.Stop(0) // stop the node, so that days of virtual time pass quickly
 		time.Sleep(47 * time.Hour)
 		c.Restart(0)
 		c.Eventually("the token is a signal", open(1))
@@ -163,7 +164,8 @@ func TestSignals_ServiceWait(t *testing.T) {
 			t.Fatal(err)
 		}
 		node := (c.Leader() + 1) % 3
-		// report sends a report each second, and then checks the counts of open and of all signals.
+		// report sends the health report r once per second, and then checks how many signals are
+		// open and how many have begun in total.
 		report := func(r hawser.HealthReport, seconds, open, begun int) {
 			t.Helper()
 			for range seconds {

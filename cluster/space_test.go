@@ -43,8 +43,8 @@ type series struct {
 	keyframes map[int]record.Content
 }
 
-// newHistory makes n states of about size bytes, like the logs of an agent:
-// words, a fortieth of them new in each step.
+// newHistory returns n states of about size bytes that resemble the logs of an agent. Each state
+// consists of words, and a fortieth of the words are new in each step.
 func newHistory(n, size int) *series {
 	rng := rand.New(rand.NewPCG(1, 2))
 	words := make([]string, 4000)

@@ -52,14 +52,15 @@ func (k *killer) intercept(ctx context.Context, method string, req, reply any, c
 	if k.votes++; k.votes != k.after {
 		return nil
 	}
-	k.kill() //nolint:contextcheck // a node dies whatever its callers do
+	k.kill() //nolint:contextcheck // the kill must not depend on the caller's context
 	return status.Error(codes.Unavailable, "the node died before it answered")
 }
 
-// Claim (F41): a transaction is decided exactly once whenever the leader, which coordinates it,
-// dies: before the transaction begins, after each number of votes, and after the last vote if its
-// response is lost. No staged state is visible before the decision. Method: the votes after the
-// leader's last one wait for its death.
+// Claim (F41): a transaction is decided exactly once, no matter when its coordinator, the leader,
+// dies. The leader dies before the transaction begins, after each number of votes, or after the
+// last vote, whose response is then lost. No staged state is visible before the decision. Method:
+// once the leader has accepted the chosen number of votes, the remaining votes wait until it is
+// dead.
 func TestTransact_CoordinatorDies(t *testing.T) {
 	testutil.Medium(t)
 	for after := range 4 {
@@ -133,7 +134,8 @@ func TestTransact_CoordinatorDies(t *testing.T) {
 	}
 }
 
-// unseen fails the test if anything but the state before a transaction can be read.
+// unseen fails the test if a read of one of the named agents returns anything other than its state
+// before the transaction.
 func unseen(ctx context.Context, t *testing.T, c *client.Client, names []string) {
 	t.Helper()
 	for _, name := range names {

@@ -16,8 +16,8 @@ import (
 )
 
 // Claim: a participant with external work can learn the decision even after the transaction has
-// finished, because its database may have failed over to an older copy. The ID is still free for
-// another transaction.
+// finished. The participant needs this if its database fails over to an older copy. Another
+// transaction can still reuse the ID.
 func TestTxnOf_RemembersFinishedTransactions(t *testing.T) {
 	testutil.Medium(t)
 	simtest.Run(t, func(t *testing.T) {

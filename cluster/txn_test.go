@@ -138,8 +138,9 @@ func TestTransact_CommitsOrAborts(t *testing.T) {
 	})
 }
 
-// Claim: two transactions over the same agents in opposite order are both committed, pair
-// after pair, and forty at once. If they waited for each other, one would run out of time.
+// Claim: two transactions that name the same agents in opposite order are both committed. The test
+// runs one pair after another, and then forty at once. If two transactions waited for each other,
+// one would time out.
 func TestTransact_CrossingCommit(t *testing.T) {
 	simtest.Run(t, func(t *testing.T) {
 		c := simtest.StartCluster(t, 3).Client()
@@ -220,9 +221,10 @@ func TestTransact_ManualLocksUntilDecided(t *testing.T) {
 	}
 }
 
-// Claim: a participant that voted yes is never asked to undo just because the decision arrived
-// before the response to its vote. It is asked to commit, once, and continues from its staged
-// state. Method: responses to votes are withheld until the client gives up on them.
+// Claim: a participant that voted yes is never asked to undo its work just because the decision
+// arrived before the response to its vote. The participant is asked to commit exactly once, and
+// continues from its staged state. Method: responses to votes are withheld until the client gives
+// up on them.
 func TestTransact_DecisionBeforeTheAnswerToTheVote(t *testing.T) {
 	testutil.Long(t)
 	simtest.Run(t, func(t *testing.T) {

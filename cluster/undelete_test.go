@@ -14,8 +14,8 @@ import (
 )
 
 // Claim: a deleted agent can be restored unchanged and used again, unless it was deleted
-// permanently. If a new agent has its name, its versions are restored before those of the new
-// agent.
+// permanently. If a new agent has taken the name, the restored versions come before the versions of
+// the new agent.
 func TestUndelete(t *testing.T) {
 	t.Parallel()
 	c := hawsertest.StartCluster(t, 1).Client()

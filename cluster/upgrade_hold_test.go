@@ -18,8 +18,9 @@ import (
 	"github.com/hawserdb/hawser/internal/testutil/simtest"
 )
 
-// Claim: the data of a release keeps its feature level under a hold, until the command or the time
-// ends the hold. A new cluster is never held.
+// Claim: a cluster with the data of an earlier release keeps its feature level while the upgrade is
+// held. The hold ends when the operator finishes the upgrade or when the hold expires. A new
+// cluster is never held.
 func TestNode_HoldsAnUpgrade(t *testing.T) {
 	testutil.Medium(t)
 	start := func(t *testing.T, commit string, hold time.Duration) *hawsertest.Cluster {

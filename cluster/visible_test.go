@@ -27,7 +27,8 @@ import (
 	"github.com/hawserdb/hawser/hawsertest"
 )
 
-// pages returns all pages of a list of the default namespace as text, with the names in their tokens.
+// pages returns all pages of a list of the default namespace as text, including the names inside
+// the page tokens.
 func pages(t *testing.T, conn *grpc.ClientConn, method string, m protoreflect.MethodDescriptor, limit int) (text string, err error) {
 	t.Helper()
 	for token := ""; ; {
@@ -47,9 +48,9 @@ func pages(t *testing.T, conn *grpc.ClientConn, method string, m protoreflect.Me
 	}
 }
 
-// Claim: every list of a namespace shows a caller with partial access exactly what an administrator
-// sees of those parts, in the same order. It reveals no other name, not even in a page token.
-// Method: every call that has a namespace and pages.
+// Claim: if a caller may read only parts of a namespace, every list shows that caller exactly the
+// items that an administrator sees in those parts, in the same order. No list reveals another name,
+// not even in a page token. Method: make every paginated call that takes a namespace.
 func TestAccess_ListsShowTheCallersParts(t *testing.T) {
 	c, ctx := hawsertest.StartCluster(t, 1), t.Context()
 	root := guarded(t, c)

@@ -11,7 +11,8 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// BenchmarkStoreLogs appends through the wrapper: one fsynced append each.
+// BenchmarkStoreLogs measures appends through logStore. Each operation is one append with its
+// fsync.
 func BenchmarkStoreLogs(b *testing.B) {
 	for _, kind := range logKinds {
 		for _, size := range []int{256, 4 << 10, 256 << 10} {

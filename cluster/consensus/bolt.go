@@ -147,7 +147,7 @@ func (b *boltDB) openCopy(files disk.FS, path string) (err error) {
 	if b.BoltStore, err = raftboltdb.New(options); err != nil {
 		return err
 	}
-	return b.writeThrough() // opening is a transaction too
+	return b.writeThrough() // opening the database also commits a transaction
 }
 
 // Set stores a value durably.

@@ -51,7 +51,7 @@ func openCommitIndexFile(files disk.FS, dir string) (*commitIndexFile, error) {
 		return nil, err
 	}
 	b := make([]byte, (1+commitFileTerms)*commitRecordSize)
-	n, _ := f.ReadAt(b, 0) // a new file is short
+	n, _ := f.ReadAt(b, 0) // a short read is normal for a new file
 	file := parseCommitIndexFile(b[:n])
 	file.f = f
 	return file, nil
@@ -149,9 +149,9 @@ func (f *commitIndexFile) newest() entryID {
 	return f.last
 }
 
-// contradicts returns a committed entry that cannot be in the same log as the committed entry id,
-// because it has a higher term but not a higher index. Terms never decrease along a log. It returns
-// the zero entryID if there is no such entry.
+// contradicts returns a committed entry that cannot be in the same log as the committed entry id.
+// Such an entry has a higher term than id but not a higher index, which is impossible because terms
+// never decrease along a log. contradicts returns the zero entryID if there is no such entry.
 func (f *commitIndexFile) contradicts(id entryID) entryID {
 	if f == nil || id.index == 0 {
 		return entryID{}

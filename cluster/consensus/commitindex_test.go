@@ -20,8 +20,9 @@ func termsOf(from, to, term uint64) (logs []*raft.Log) {
 	return logs
 }
 
-// Claim: of two diverged histories, one detects the conflict exactly when the other ends in an
-// older term. A history that only lags conflicts with none.
+// Claim: if two histories have diverged, a history detects the conflict exactly when the other
+// history ends in an older term. A history that merely lags behind another does not conflict with
+// it.
 func TestCommitIndexFile_Contradicts(t *testing.T) {
 	open := func() *commitIndexFile {
 		f, err := openCommitIndexFile(disk.OS, t.TempDir())

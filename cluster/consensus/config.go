@@ -80,13 +80,14 @@ type Config struct {
 	// OnConfiguration receives the latest configuration after a change, on the same goroutine as
 	// OnLeadership. May be nil.
 	OnConfiguration func(Configuration)
-	// CheckHealthy returns an error if the state machine's state must not be sent to another replica. If
-	// Sound is nil, the state may always be sent.
+	// CheckHealthy returns an error if the state machine's state must not be sent to another
+	// replica. If CheckHealthy is nil, the state may always be sent.
 	CheckHealthy func() error
 	// OnOffer is called while the leader's log no longer contains the entries that this replica
-	// needs. The owner should then fetch a checkpoint and call [InstallCheckpoint]. OnOffer returns true once
-	// that is done, which is the leader's only signal to resume from the end of this replica's log.
-	// OnOffer may be called concurrently and must return quickly. May be nil.
+	// needs. The replica's owner should then fetch a checkpoint and call [InstallCheckpoint].
+	// OnOffer returns true once the checkpoint is installed. Only that result makes the leader
+	// resume replication from the end of this replica's log. OnOffer may be called concurrently and
+	// must return quickly. May be nil.
 	OnOffer func() (adopted bool)
 	// Zero fields of Timeouts take their defaults.
 	Timeouts Timeouts

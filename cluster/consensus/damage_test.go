@@ -76,8 +76,8 @@ func readAll(t testing.TB, dir, kind string) error {
 	return nil
 }
 
-// checkNamed requires an error that stops the node and names the file, or for
-// the log's segments at least its directory.
+// checkNamed fails the test unless err is a fatal error that names the file. For a segment of the
+// log, naming its directory is enough.
 func checkNamed(t *testing.T, err error, dir, file string) {
 	t.Helper()
 	he, ok := errors.AsType[*halt.Error](err)
@@ -155,7 +155,7 @@ func damageFile(t *testing.T, sound, kind, file string) {
 	for _, n := range []int{1, used / 3, used / 2, used - 1} {
 		try(fmt.Sprintf("a cut at %d", n), false, func(p string) error { return os.Truncate(p, int64(n)) })
 	}
-	// A page of zeros: a sector that was never written.
+	// Overwrite a page with zeros, to simulate a sector that was never written.
 	for at := 0; at < used; at += 4096 {
 		try(fmt.Sprintf("zeros from %d", at), false, func(p string) error {
 			b := bytes.Clone(whole)

@@ -108,7 +108,8 @@ const (
 
 // Successor returns a voter that can take over the leadership now: id, or the most up-to-date voter
 // if id is empty. It waits briefly for the voter to catch up, while writes continue. Errors match
-// hawser.ErrNotLeader, ErrRefused or ErrUnavailable, which reports how far the voter lags.
+// hawser.ErrNotLeader, ErrRefused or ErrUnavailable. An ErrUnavailable error reports how far the
+// voter lags.
 func (r *Replica) Successor(ctx context.Context, id string) (string, error) {
 	if !r.isLeading() {
 		return "", &hawser.Error{Code: hawser.CodeNotLeader, Op: transferOp, Key: id}

@@ -121,7 +121,7 @@ func TestReplica_TransferToAVoterThatFetches(t *testing.T) {
 	if c == b {
 		t.Fatalf("%s leads, which fetches its state", b.id)
 	}
-	g.same(c) // whose log is whole
+	g.same(c) // c has the complete log
 	eventually(t, a.id+" leads again", func() bool {
 		ctx, cancel := context.WithTimeout(t.Context(), 2*time.Second)
 		defer cancel()
@@ -132,7 +132,8 @@ func TestReplica_TransferToAVoterThatFetches(t *testing.T) {
 	g.same(a)
 }
 
-// stalledStreams reads nothing while still is set, like a stopped process.
+// stalledStreams is a stream layer that stops reading while its flag still is true, like a stopped
+// process.
 type stalledStreams struct {
 	raft.StreamLayer
 	still *atomic.Bool
@@ -166,7 +167,7 @@ func TestReplica_TransferToStalledVoter(t *testing.T) {
 	g.propose(a, 3, 10)
 	g.same(a)
 	still[b.id].Store(true)
-	defer still[b.id].Store(false) // or it could not be closed
+	defer still[b.id].Store(false) // a stalled replica cannot be closed
 	for range 2 {
 		if err := a.replica.Transfer(t.Context(), b.id); !errors.Is(err, hawser.ErrUnavailable) {
 			t.Fatalf("transfer to %s, which stands still: %v, want ErrUnavailable", b.id, err)
@@ -194,8 +195,8 @@ func TestReplica_TransferToStalledVoter(t *testing.T) {
 	g.same(a)
 }
 
-// A voter was down while another one was replaced, and does not know the new one. When the leader
-// fails, these two form the surviving quorum.
+// One voter was down while another voter was replaced, so it does not know the new voter. When the
+// leader fails, the returning voter and the new voter form the surviving quorum.
 func TestReplica_VotesForAVoterThatItNeverHeardOf(t *testing.T) {
 	g := newGroup(t, 3, nil)
 	leader := g.leader()

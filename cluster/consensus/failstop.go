@@ -42,7 +42,8 @@ type failStop struct {
 	halt        halt.Func
 	stopped     chan struct{} // closed by the first failure
 
-	// running is set while raft runs, so that its failed calls park. unpark closes parked.
+	// running is set while raft runs. A call from raft that fails during that time blocks until
+	// unpark closes the channel parked.
 	running atomic.Bool
 	parked  chan struct{}
 	once    sync.Once
@@ -62,8 +63,8 @@ func (l *failStop) Err() error {
 	return l.err
 }
 
-// fail stops the replica and returns the first failure, which is err only on the first call. It
-// quarantines the directory if err reports corruption.
+// fail stops the replica and returns the replica's first failure. Later calls return that first
+// failure instead of their own err. fail quarantines the directory if err reports corruption.
 func (l *failStop) fail(err error) error {
 	l.mu.Lock()
 	if l.err != nil {
@@ -107,7 +108,7 @@ func (l *failStop) watchForHang(reason halt.Reason, where, what string) (done fu
 	}
 }
 
-// pauseThreshold is the timer delay above which the process must have been paused.
+// pauseThreshold is the timer delay above which the process is assumed to have been paused.
 const pauseThreshold = time.Second
 
 // do runs op, an operation on the store at where, unless the replica has already failed. An error,
@@ -119,7 +120,7 @@ func (l *failStop) do(reason halt.Reason, where, what string, op func() error) e
 	}
 	defer l.watchForHang(reason, where, what)()
 	err := catchPanic(where, what, op)
-	if err == nil || err == raft.ErrLogNotFound { //nolint:errorlint // raft compares with ==, so must we
+	if err == nil || err == raft.ErrLogNotFound { //nolint:errorlint // raft compares this error with ==, so do the same here
 		return err
 	}
 	return l.fail(halt.Wrap(reason, where, fmt.Errorf("%s: %w", what, err)))

@@ -200,8 +200,9 @@ const (
 // in memory, which is half a gigabyte. A leader needs no throttle, because its proposer waits until
 // its entries are applied.
 //
-// Raft's main goroutine must not do the waiting. It also answers heartbeats, and a leader that
-// needs this replica for its quorum would step down.
+// The wait must not happen on raft's main goroutine, because that goroutine also answers
+// heartbeats. Without those answers, a leader that needs this replica for its quorum would step
+// down.
 func (t *transport) throttle() {
 	for end := time.Now().Add(maxBacklogWait); t.receiver.Behind() && time.Now().Before(end); {
 		select {

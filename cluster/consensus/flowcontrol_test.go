@@ -137,8 +137,8 @@ func proposeNoise(g *group, m *member, n, size int) {
 
 func first[A, B any](a A, _ B) A { return a }
 
-// A batch of sixteen entries needs two seconds on this link, and a call may last
-// half a second.
+// A follower catches up over a link on which a batch of sixteen entries takes two seconds, although
+// an RPC times out after half a second.
 func TestReplica_CatchesUpOverASlowLink(t *testing.T) {
 	g := newGroup(t, 3, func(c *Config) {
 		c.Timeouts.RPC = 500 * time.Millisecond
@@ -157,7 +157,8 @@ func TestReplica_CatchesUpOverASlowLink(t *testing.T) {
 	g.same(leader)
 }
 
-// Raft stops only after its RPCs return, and an RPC that sends a snapshot may take hours.
+// A leader can be closed while it sends a snapshot. Raft stops only after its RPCs return, and such
+// an RPC may take hours.
 func TestReplica_ClosesWhileItSendsItsState(t *testing.T) {
 	g := newGroup(t, 3, func(c *Config) {
 		smallRetention(c)

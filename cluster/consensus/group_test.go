@@ -355,7 +355,7 @@ func keysOf[K comparable, V any](m map[K]V) func(func(K) bool) {
 	}
 }
 
-// command makes the n-th save of agent default/a, of size bytes.
+// command returns an entry with the n-th save of the given agent. The state has size bytes.
 func command(t testing.TB, agent string, n uint64, size int) []byte {
 	t.Helper()
 	state := make([]byte, max(size, 8))
@@ -366,7 +366,7 @@ func command(t testing.TB, agent string, n uint64, size int) []byte {
 	return save(t, agent, n, state)
 }
 
-// save makes an entry that saves state, the n-th one.
+// save returns an entry with the n-th save of the given agent, which stores state.
 func save(t testing.TB, agent string, n uint64, state []byte) []byte {
 	t.Helper()
 	id, err := hawser.NewAgentID("default", agent)

@@ -20,10 +20,10 @@ import (
 // Nothing was changed.
 var ErrNotNeeded = errors.New("the replica has what the checkpoint holds")
 
-// InstallCheckpoint installs the complete checkpoint in dir as the state machine's state, and resets the log to
-// continue after it. The checkpoint must be verified and on the same file system. No replica may be
-// open on cfg.Dir, because raft must restart to see the change. Adopt calls no callback except
-// cfg.OnSwapped, and does not use cfg.Streams.
+// InstallCheckpoint installs the complete checkpoint in dir as the state machine's state, and
+// resets the log to continue after it. The checkpoint must be verified and on the same file system.
+// No replica may be open on cfg.Dir, because raft must restart to see the change. InstallCheckpoint
+// calls no callback except cfg.OnSwapped, and does not use cfg.Streams.
 //
 // It returns ErrNotNeeded if the checkpoint is not newer than the state, or if the log contains the
 // checkpoint's last entry and later ones, which may have been acknowledged. After a crash at any
@@ -73,7 +73,7 @@ func (r *Replica) swap(dir string, meta fsm.Meta) error {
 		if _, ok := errors.AsType[*halt.Error](err); ok {
 			return r.failStop.fail(err)
 		}
-		return errors.Join(err, removeIntent(cfg.FS, cfg.Dir)) // refused, nothing changed
+		return errors.Join(err, removeIntent(cfg.FS, cfg.Dir)) // the state machine refused the checkpoint and is unchanged
 	}
 	if cfg.OnSwapped != nil {
 		cfg.OnSwapped()
@@ -123,10 +123,11 @@ func (r *Replica) checkAdoptable(meta fsm.Meta) error {
 	return nil
 }
 
-// BootstrapFromCheckpoint bootstraps a new cluster from the complete checkpoint in the directory checkpoint. The only
-// member is the replica cfg.ID, in the new directory cfg.Dir. The state machine must be empty and
-// on the same file system as the checkpoint. The index and term continue from the checkpoint's.
-// Found returns the same errors as [InstallCheckpoint], and the directory is unusable after an error.
+// BootstrapFromCheckpoint bootstraps a new cluster from the complete checkpoint in the directory
+// checkpoint. The only member is the replica cfg.ID, in the new directory cfg.Dir. The state
+// machine must be empty and on the same file system as the checkpoint. The index and term continue
+// from the checkpoint's. BootstrapFromCheckpoint returns the same errors as [InstallCheckpoint],
+// and the directory is unusable after an error.
 func BootstrapFromCheckpoint(cfg Config, checkpoint string, meta fsm.Meta) error {
 	self := raft.Server{Suffrage: raft.Voter, ID: raft.ServerID(cfg.ID), Address: raft.ServerAddress(cfg.ID)}
 	meta.Configuration = raft.EncodeConfiguration(raft.Configuration{Servers: []raft.Server{self}})
@@ -143,10 +144,11 @@ func ConfigurationOf(meta fsm.Meta) (Configuration, error) {
 	return configEntry{meta.ConfigurationIndex, conf}.export(), nil
 }
 
-// intentFile marks a checkpoint install in progress. An install has two atomic, durable steps: it
-// swaps the state, and then empties the log, which precedes the checkpoint or conflicts with it. A
-// crash between the steps leaves a log that does not match the state, which looks exactly like
-// corruption. So the intent is written first, and the next start completes the install.
+// intentFile is the name of the file that marks a checkpoint install in progress. An install has
+// two atomic, durable steps. It first swaps the state, and then empties the log, because the log
+// ends before the checkpoint or conflicts with it. A crash between the steps leaves a log that does
+// not match the state, which looks exactly like corruption. So the install writes this file first,
+// and the next start completes the install.
 
 const intentFile = "swap-intent"
 

@@ -50,7 +50,8 @@ func checkpointDir(t testing.TB, base string, index, term uint64) (string, fsm.M
 }
 
 // adopting prepares a stopped member A with entry 1 and the uncommitted entries 2..stale of term 2.
-// The returned function calls Adopt on its directory, and aborts after the step named cut.
+// The returned function calls InstallCheckpoint on A's directory, and aborts the install after the
+// step whose name is in cut.
 func adopting(t *testing.T, kind string, stale uint64) (g *group, adopt func(dir string, meta fsm.Meta, cut string) error) {
 	t.Helper()
 	g = newGroup(t, 0, func(c *Config) { passive(c); c.LogStore = kind })
@@ -121,8 +122,8 @@ func TestAdopt_SurvivesAKillAtEveryStep(t *testing.T) {
 	}
 }
 
-// Adopt rejects a checkpoint that is older than the state or would drop possibly acknowledged
-// entries, and changes nothing.
+// InstallCheckpoint rejects a checkpoint that is older than the state or would drop possibly
+// acknowledged entries, and changes nothing.
 func TestAdopt_Refuses(t *testing.T) {
 	g, adopt := adopting(t, LogWAL, 9)
 	dir, meta := checkpointDir(t, g.base, 5, 2) // the log holds entry 5 of term 2, and more
@@ -151,7 +152,7 @@ func TestTransport_OffersItsState(t *testing.T) {
 	}{"the member fetches": {false, 300 * time.Millisecond}, "the member has fetched": {true, 0}} {
 		t.Run(name, func(t *testing.T) {
 			h := newHub()
-			newTestTransport(t, h, "A", &fakeReceiver{term: 3, applied: 8, adopted: c.adopted}) // its raft would never answer
+			newTestTransport(t, h, "A", &fakeReceiver{term: 3, applied: 8, adopted: c.adopted}) // no raft runs behind this transport, so the transport itself must answer
 			from := newTestTransport(t, h, "B", &fakeReceiver{})
 			from.offerTimeout = 300 * time.Millisecond
 			req := &raft.InstallSnapshotRequest{
@@ -338,7 +339,7 @@ func (s *script) install(meta *raft.SnapshotMeta, data []byte) error {
 	return nil
 }
 
-// next sends C's entry index, which follows one of term 3, and commits it.
+// next sends C's entry at the given index and commits it. The preceding entry has term 3.
 func (s *script) next(index uint64) bool {
 	entry := sealed(raft.Log{Index: index, Term: 3, Type: raft.LogCommand, Data: command(s.t, "a", index, 10)})
 	req := &raft.AppendEntriesRequest{
@@ -401,7 +402,7 @@ func TestReplica_CrashBetweenSwapAndReset(t *testing.T) {
 				s := &script{t, newPlainTransport(t, g.hub, "C")}
 				s.stale(9)
 				dir, meta := checkpointDir(t, g.base, 5, 3)
-				// Perform the steps of Adopt manually, up to the crash.
+				// Perform the steps of InstallCheckpoint manually, up to the crash.
 				if err := a.replica.stable.SetUint64([]byte(keyTerm), 3); err != nil {
 					t.Fatal(err)
 				}

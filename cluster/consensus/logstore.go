@@ -29,8 +29,8 @@ type backend interface {
 	IsMonotonic() bool
 }
 
-// logStore implements raft.LogStore. It adds to a backend checksums, a cache of recent entries, an
-// end marker, and protection against deleting required entries.
+// logStore implements raft.LogStore on top of a backend. It adds checksums, a cache of recent
+// entries, an end marker, and protection against deleting required entries.
 //
 // It supports raft's concurrency pattern: one writer, many readers, and a concurrent prefix
 // deletion.
@@ -71,7 +71,8 @@ type logProgress interface {
 	Durable() (uint64, error)
 	// Commit returns the index that raft knows to be committed.
 	Commit() uint64
-	// IsLeader reports whether entries may be read to be sent to others.
+	// IsLeader reports whether this replica is the leader. A leader sends the entries that it reads
+	// to other replicas, so GetLog must not return a placeholder to it.
 	IsLeader() bool
 }
 
@@ -168,8 +169,8 @@ func (s *logStore) StoreLogs(logs []*raft.Log) error {
 	last, installed := s.last, s.installed.index
 	s.mu.Unlock()
 	if last == 0 && logs[0].Index <= installed {
-		// The request passed skipCovered before the snapshot emptied the log. The leader will
-		// resend it.
+		// These entries passed skipCovered before an installed snapshot emptied the log. The leader
+		// will resend the request.
 		return fmt.Errorf("entry %d comes too late: the snapshot at %d has it", logs[0].Index, installed)
 	}
 	var copies []raft.Log
@@ -283,8 +284,9 @@ func (s *logStore) bounds() (first, last uint64) {
 // IsMonotonic implements raft.MonotonicLogStore.
 func (s *logStore) IsMonotonic() bool { return s.backend.IsMonotonic() }
 
-// errClosed is returned by a closed store. It does not count as a failure, because raft's shutdown
-// does not join its metrics goroutine, which reads the log every ten seconds.
+// errClosed is returned by a closed store. It does not count as a failure, because raft may still
+// read the log after shutdown. Raft's metrics goroutine reads the log every ten seconds, and raft's
+// shutdown does not wait for that goroutine.
 var errClosed = errors.New("closed already")
 
 // Close closes the files. All writes must have finished. Later reads return an error.
@@ -373,8 +375,8 @@ func openError(err error, path string) error {
 	return halt.Wrap(openReason(err, halt.Log), path, fmt.Errorf("open the log: %w", err))
 }
 
-// openReason classifies an error from opening a file. It distinguishes a corrupt file from one that
-// cannot be opened, for which it uses the given reason.
+// openReason classifies an error from opening a file. It distinguishes a corrupt file from a file
+// that cannot be opened. For a file that cannot be opened, it returns the given reason.
 func openReason(err error, reason halt.Reason) halt.Reason {
 	if errors.Is(err, bbolt.ErrTimeout) {
 		return halt.Directory // another process has it open

@@ -36,7 +36,8 @@ func (t *logCache) get(index uint64, out *raft.Log) bool {
 	return true
 }
 
-// add appends consecutive entries. If they do not follow the cached entries, they replace them.
+// add appends consecutive entries to the cache. If the new entries do not directly follow the
+// cached entries, add drops the cached entries.
 func (t *logCache) add(logs []raft.Log) {
 	t.mu.Lock()
 	defer t.mu.Unlock()

@@ -66,8 +66,9 @@ type Disk struct {
 	Append time.Duration
 	// Slowest is the duration of the slowest write in the last five to ten seconds.
 	Slowest time.Duration
-	// Stuck is the time that the write in progress has waited with no disk write completing. It
-	// stays low on a disk that is only slow. The node stops when it reaches Timeouts.Hang.
+	// Stuck is the time that the current log write has waited while no write to the disk completed.
+	// It stays low on a disk that is slow but working. The node stops when Stuck reaches
+	// Timeouts.Hang.
 	Stuck time.Duration
 }
 

@@ -23,13 +23,13 @@ func TestAppendLatency(t *testing.T) {
 		want(0)
 		end := p.begin()
 		time.Sleep(time.Second)
-		want(time.Second) // in progress
+		want(time.Second) // the append is still in progress
 		time.Sleep(time.Second)
 		end()
 		want(2 * time.Second)
 		end = p.begin()
 		time.Sleep(time.Millisecond)
-		want(2 * time.Second) // the last one took longer
+		want(2 * time.Second) // the previous append took longer than the current one
 		end()
 		want(time.Millisecond)
 		time.Sleep(latencyWindow)
@@ -52,7 +52,7 @@ func TestAppendLatency_Disk(t *testing.T) {
 		end := p.begin()
 		time.Sleep(3 * time.Second)
 		want(Disk{Append: 3 * time.Second, Slowest: 3 * time.Second, Stuck: 3 * time.Second})
-		p.progress.RecordCompletion() // of another file
+		p.progress.RecordCompletion() // a write to another file completes
 		time.Sleep(time.Second)
 		want(Disk{Append: 4 * time.Second, Slowest: 4 * time.Second, Stuck: time.Second})
 		end()

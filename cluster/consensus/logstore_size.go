@@ -98,8 +98,8 @@ func (s *sizeIndex) totalLocked(index uint64) int64 {
 	return a.total + int64(part*float64(b.total-a.total))
 }
 
-// from returns the index at which approximately the last bytes bytes of the log begin, or 0 if they
-// cover the whole log.
+// from returns the first index of the log suffix whose size is approximately the given number of
+// bytes. It returns 0 if that suffix is the whole log.
 func (s *sizeIndex) from(bytes int64) uint64 {
 	s.mu.Lock()
 	defer s.mu.Unlock()

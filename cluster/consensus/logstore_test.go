@@ -125,7 +125,7 @@ func TestLogStore_RoundTrip(t *testing.T) {
 					}
 				}
 				for _, i := range []uint64{0, 301, 1 << 40} {
-					if err := l.GetLog(i, &raft.Log{}); err != raft.ErrLogNotFound { //nolint:errorlint // the contract
+					if err := l.GetLog(i, &raft.Log{}); err != raft.ErrLogNotFound { //nolint:errorlint // raft requires the unwrapped error
 						t.Errorf("entry %d: %v", i, err)
 					}
 				}
@@ -229,7 +229,7 @@ func TestLogStore_RefusesToDeleteRequiredEntries(t *testing.T) {
 					t.Fatalf("%v", err)
 				}
 				want := halt.Log
-				if c.lo > 1 && c.hi == 20 { // a leader has others in their place
+				if c.lo > 1 && c.hi == 20 { // deleting a suffix means that a leader has conflicting entries
 					want = halt.Contradicted
 				}
 				if !c.ok && (l.halts.reason() != want || l.StoreLog(entries(21, 21, 1, 10)[0]) == nil) {
@@ -368,7 +368,7 @@ func TestLogStore_NeverAnswersWrongBytes(t *testing.T) {
 				progress: &fakeProgress{}, path: "wal", first: 1, last: 10,
 			}
 			var out raft.Log
-			if err := s.GetLog(5, &out); err == nil || err == raft.ErrLogNotFound { //nolint:errorlint // the contract
+			if err := s.GetLog(5, &out); err == nil || err == raft.ErrLogNotFound { //nolint:errorlint // raft requires the unwrapped error
 				t.Fatalf("%v, %+v", err, out)
 			}
 			if h.reason() != halt.Damaged || CheckQuarantine(disk.OS, dir) == nil {

@@ -86,8 +86,9 @@ func (s *logStore) checkDelete(lo, hi, first, last uint64) error {
 	return nil
 }
 
-// contradicted quarantines the data directory and returns the reason: a leader has a different
-// entry at index at, although the entries up to committed must never change.
+// contradicted quarantines the data directory and returns the fatal error for a conflict with the
+// leader. The leader's entries differ starting at index at, although this replica has committed all
+// entries up to index committed.
 func (s *logStore) contradicted(at, committed uint64) error {
 	err := Contradicted(s.failStop.dir, fmt.Sprintf("entries up to %d are committed here, and the leader has others from %d on", committed, at))
 	return errors.Join(err, Quarantine(s.failStop.files, s.failStop.dir, err))

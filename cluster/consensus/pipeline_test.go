@@ -83,7 +83,7 @@ func lagAfterRefusals(t *testing.T, inFlight int, timeout time.Duration) uint64 
 			}
 		})
 	}
-	for range 5 { // short errors of the disk
+	for range 5 { // simulate brief disk errors
 		time.Sleep(100 * time.Millisecond)
 		stores[follower].fail.Store(true)
 		time.Sleep(20 * time.Millisecond)
@@ -128,7 +128,7 @@ func rawGroup(t *testing.T, inFlight int) ([]*raft.Raft, []*refusing) {
 			t.Fatal(err)
 		}
 		rafts, stores = append(rafts, r), append(stores, store)
-		t.Cleanup(func() { _ = tr.Close(); r.Shutdown() }) // not waited for: a wedged one does not end
+		t.Cleanup(func() { _ = tr.Close(); r.Shutdown() }) // do not wait: a deadlocked raft never finishes its shutdown
 	}
 	return rafts, stores
 }

@@ -12,8 +12,9 @@ import (
 	"github.com/hawserdb/hawser/internal/testutil/simdisk"
 )
 
-// failures calls check for each way that write can end early: a kill before any of its changes, or
-// a failure of any of its syncs. prepare opens a store on a new disk, and returns write.
+// failures calls check once for each way in which the function write can end early: a kill before
+// any of its disk changes, or a failure of any of its syncs. prepare opens a store on a new disk
+// and returns that write function.
 func failures(t *testing.T, prepare func(*simdisk.Disk) (write func() error), check func(how string, d *simdisk.Disk)) {
 	t.Helper()
 	seed := testutil.Seed(t)
@@ -66,7 +67,7 @@ func TestLogStore_StartCountsWhatIsDurable(t *testing.T) {
 			l.store(t, entries(1, 1, 1, 5000))
 			return func() (err error) {
 				defer func() { _ = l.Close() }()
-				for _, e := range entries(2, 5, 1, 5000) { // they fill a file
+				for _, e := range entries(2, 5, 1, 5000) { // these entries fill a segment
 					if err := l.StoreLog(e); err != nil {
 						return err
 					}

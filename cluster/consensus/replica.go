@@ -151,7 +151,7 @@ func (r *Replica) startRaft() error {
 	select {
 	case <-ended:
 	case <-r.failStop.stopped:
-		r.failStop.unpark() // NewRaft may be parked
+		r.failStop.unpark() // NewRaft may be blocked in failStop.park
 		<-ended
 	}
 	if instance == nil {

@@ -15,8 +15,8 @@ import (
 	"github.com/hawserdb/hawser/internal/halt"
 )
 
-// Three replicas elect, replicate, survive the loss of their leader, and one
-// that comes back replays what it missed: all digests are equal.
+// Three replicas elect a leader, replicate entries and survive the loss of that leader. A replica
+// that returns replays the entries that it missed, and all digests are then equal.
 func TestReplica_ElectReplicateFailOverReplay(t *testing.T) {
 	for _, kind := range logKinds {
 		t.Run(kind, func(t *testing.T) {
@@ -124,7 +124,8 @@ func TestReplica_FarBehindFollowerFetchesTheState(t *testing.T) {
 	g.fetch(behind, leader)
 	g.propose(leader, 3, 100)
 	g.same(leader)
-	// Its log begins after the snapshot; a restart on it works.
+	// The follower's log now begins after the snapshot. The follower must be able to restart with
+	// that log.
 	g.stop(behind.id)
 	g.start(behind.id)
 	g.propose(g.leader(), 3, 100)
@@ -295,7 +296,7 @@ func TestReplica_HungDisk(t *testing.T) {
 	leader := g.leader()
 	g.propose(leader, 2, 10)
 	disks[leader.id].hang.Store(true)
-	for i := range uint64(40) { // more than raft's queue takes
+	for i := range uint64(40) { // more entries than raft's queue holds
 		start := time.Now()
 		err := leader.replica.Propose(command(t, "x", 1<<40+i, 10))
 		if d := time.Since(start); d > 10*proposeTimeout {

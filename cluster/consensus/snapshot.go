@@ -158,9 +158,10 @@ func (r *Replica) Snapshot() error {
 	return nil
 }
 
-// keepFrom returns the first entry that must be kept. A leader also keeps the newest entry that all
-// members have, because raft needs the entry before the first one that it sends. A member that is
-// fetching a checkpoint places a hold on every replica that may be the leader when the fetch ends.
+// keepFrom returns the index of the first entry that must be kept. A leader also keeps the newest
+// entry that all members have, because raft needs the entry that precedes the first entry that it
+// sends. keepFrom also respects holds: a member that is fetching a checkpoint places a hold on
+// every replica that may be the leader when the fetch ends.
 func (r *Replica) keepFrom() uint64 {
 	keep := r.logs.sizes.from(r.cfg.Retention.KeepBytes)
 	behind := r.holds.lowest(time.Now())
@@ -251,7 +252,8 @@ func (h *holds) lowest(now time.Time) uint64 {
 func (r *Replica) Hold(member string, index uint64) {
 	first, _ := r.logs.bounds()
 	r.holds.set(member, hold{from: max(first, index), until: time.Now().Add(HoldTime)})
-	// Keep a truncation that is already planned from passing the held index.
+	// If a truncation is already planned, make sure that it keeps the entries from the held index
+	// on.
 	for {
 		keep := r.logs.keepFrom.Load()
 		if next := r.keepFrom(); next >= keep || r.logs.keepFrom.CompareAndSwap(keep, next) {

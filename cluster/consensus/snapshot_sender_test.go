@@ -94,7 +94,8 @@ func awaitStream(t *testing.T, tr raft.Transport) (raft.RPC, *raft.InstallSnapsh
 	}
 }
 
-// A released node that asks for the leader's state gets all files of a checkpoint, unencrypted.
+// A node of an older release that asks for the leader's state gets all files of a checkpoint,
+// unencrypted.
 func TestReplica_SendsItsStateToAReleasedNode(t *testing.T) {
 	g := newGroup(t, 1, smallRetention)
 	leader := g.leader()

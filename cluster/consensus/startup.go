@@ -71,7 +71,7 @@ func (r *Replica) checkLog(meta fsm.Meta) error {
 	first, last := r.logs.bounds()
 	switch {
 	case last == 0 && meta.Index != 0:
-		return nil // emptied after an install
+		return nil // a checkpoint install has emptied the log
 	case last < meta.Index:
 		return damaged(r.logs.path, "the log ends at entry %d, but the machine applied %d", last, meta.Index)
 	case first > meta.Index+1:
@@ -241,7 +241,7 @@ func machineEntries(logs []*raft.Log) []fsm.Entry {
 // the reason.
 const QuarantineFile = "quarantined"
 
-// quarantineHint is the operator's advice for a quarantined directory.
+// quarantineHint is the advice that the operator gets for a quarantined directory.
 const quarantineHint = "this node must not vote again with these files: move the data directory away and start empty with --join"
 
 // Quarantine permanently marks the data directory dir as unusable, so that Open rejects it. Only

@@ -102,7 +102,7 @@ func TestConfig_Validate(t *testing.T) {
 func TestReplica_PartialBootstrapIsUndone(t *testing.T) {
 	g := newGroup(t, 0, nil)
 	m := g.start("n1")
-	if err := m.replica.stable.SetUint64([]byte(keyTerm), 1); err != nil { // what raft writes first
+	if err := m.replica.stable.SetUint64([]byte(keyTerm), 1); err != nil { // the first write of raft's bootstrap
 		t.Fatal(err)
 	}
 	g.stop("n1")

@@ -25,7 +25,8 @@ type receiver interface {
 	// Offered notifies the replica that it needs a checkpoint, and reports whether it has just
 	// installed one.
 	Offered() (adopted bool)
-	// Candidate returns the ID under which a candidate is presented to raft.
+	// Candidate returns the ID that the transport passes to raft in a vote request from the
+	// candidate id.
 	Candidate(id []byte) []byte
 	// Behind reports whether the apply backlog is large enough to delay new entries.
 	Behind() bool
@@ -74,7 +75,7 @@ func (t *transport) receive(rpc raft.RPC) {
 }
 
 // skipCovered removes from req the entries covered by a snapshot that emptied the log. A leader
-// that is unaware of the snapshot backs up to entry 1, and raft would store the entries from there.
+// that is unaware of the snapshot resends its log from entry 1, and raft would store those entries.
 // The log would then end before the snapshot, reject later entries, and be treated as corrupt at
 // the next start. The covered entries are committed, so the leader may safely count them as stored.
 func skipCovered(req *raft.AppendEntriesRequest, snapshot entryID) {
@@ -89,8 +90,8 @@ func skipCovered(req *raft.AppendEntriesRequest, snapshot entryID) {
 	}
 	req.PrevLogEntry = snapshot.index
 	if len(req.Entries) == 0 {
-		// Otherwise raft would commit up to its own last index, where the leader has confirmed no
-		// entry.
+		// Clear the commit index. Otherwise raft would commit up to its own last index, although
+		// the leader has not confirmed the entries up to that index.
 		req.LeaderCommitIndex = 0
 	}
 }
@@ -152,7 +153,7 @@ func (t *transport) answerOffer(rpc raft.RPC, req *raft.InstallSnapshotRequest) 
 		answer.Success = true
 	case offered.index <= t.receiver.Applied():
 		err = fmt.Errorf("snapshot at %d is behind the machine, which applied %d", offered.index, t.receiver.Applied())
-	case t.receiver.Offered() && req.Size == 0: // success after data would count as a match
+	case t.receiver.Offered() && req.Size == 0: // if data was sent, the leader would record a success as a log match
 		answer.Success = true
 	default:
 		err = errFetching

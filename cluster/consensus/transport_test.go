@@ -209,7 +209,7 @@ func TestTransport_HeartbeatsPassEntriesThatWait(t *testing.T) {
 		args.RPCHeader, args.Term = head, 1
 		return a.AppendEntries("b", "b", &args, &raft.AppendEntriesResponse{})
 	}
-	arrived := make(chan bool, 2) // in the order in which raft gets them: with entries or not
+	arrived := make(chan bool, 2) // for each request that reaches raft, in order: whether it has entries
 	stop := make(chan struct{})
 	defer close(stop)
 	go func() {
@@ -229,7 +229,7 @@ func TestTransport_HeartbeatsPassEntriesThatWait(t *testing.T) {
 		go func() {
 			replicated <- call(raft.AppendEntriesRequest{PrevLogEntry: 7, PrevLogTerm: 1, Entries: []*raft.Log{sealed(raft.Log{Index: 8, Term: 1})}})
 		}()
-		time.Sleep(maxBacklogWait / 2) // it is on its way
+		time.Sleep(maxBacklogWait / 2) // give the entry time to reach the transport
 		if err := errors.Join(call(raft.AppendEntriesRequest{}), <-replicated); err != nil {
 			t.Fatal(err)
 		}
@@ -370,7 +370,7 @@ func fillPool(t *testing.T, h *hub, from raft.Transport, vote func(raft.Transpor
 	for range maxPool {
 		held = append(held, <-first.Consumer())
 	}
-	for _, rpc := range held { // only now: so they were all in flight at once
+	for _, rpc := range held { // respond only now, so that all requests were in flight at once
 		rpc.Respond(&raft.RequestVoteResponse{RPCHeader: raft.RPCHeader{ProtocolVersion: 3}, Granted: true}, nil)
 	}
 	wg.Wait()
@@ -387,11 +387,11 @@ func TestTransport_DoesNotPipeline(t *testing.T) {
 	}
 }
 
-// A damaged entry is refused before raft sees it, and an entry without a
-// checksum is neither sent nor taken.
+// The transport rejects a damaged entry before raft sees it. It neither sends nor accepts an entry
+// without a checksum.
 func TestTransport_RefusesDamagedEntries(t *testing.T) {
 	h := newHub()
-	newTestTransport(t, h, "A", &fakeReceiver{}) // its raft would never answer
+	newTestTransport(t, h, "A", &fakeReceiver{}) // no raft runs behind this transport, so the transport itself must answer
 	raw, tr := newPlainTransport(t, h, "B"), newTestTransport(t, h, "C", &fakeReceiver{})
 	head := raft.RPCHeader{ProtocolVersion: 3}
 	good := sealed(raft.Log{Index: 1, Term: 1, Data: []byte("x")})
@@ -431,7 +431,7 @@ func TestTransport_AnswersOffers(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			h := newHub()
-			newTestTransport(t, h, "A", &fakeReceiver{term: 3, applied: 8, holds: entryID{5, 3}, adopted: c.adopted}) // its raft would never answer
+			newTestTransport(t, h, "A", &fakeReceiver{term: 3, applied: 8, holds: entryID{5, 3}, adopted: c.adopted}) // no raft runs behind this transport, so the transport itself must answer
 			req := &raft.InstallSnapshotRequest{
 				RPCHeader: raft.RPCHeader{ProtocolVersion: 3}, SnapshotVersion: 1, Term: c.term,
 				LastLogIndex: c.index, LastLogTerm: 3, Size: int64(c.size),
@@ -483,7 +483,7 @@ func TestStreams_GiveUpAStalledPeer(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer func() { _ = conn.Close() }()
-	const installSnapshot = 2 // raft's first byte of such a request
+	const installSnapshot = 2 // the first byte of raft's InstallSnapshot request
 	if _, err := conn.Write([]byte{installSnapshot}); err != nil {
 		t.Fatal(err)
 	}

@@ -98,7 +98,7 @@ func walBytes(files disk.FS, dir string, segmentSize int64) (int64, error) {
 // segment has no index block"). walFiler scans such a segment in the same way as the newest
 // segment.
 //
-// It also reports the creation of new segments to next.
+// walFiler also reports the creation of each new segment to the rotation in its field next.
 type walFiler struct {
 	*segment.Filer
 	next *rotation
@@ -180,10 +180,10 @@ func (v *trackingVFS) stopTracking() {
 // walLog wraps raft-wal so that an append that fills the newest segment returns only after the next
 // segment exists.
 //
-// raft-wal lists and creates the next segment in the background, and only appends wait for that. A
-// deletion that runs first makes it seal the wrong segment and list a new one that starts at entry
-// 1, which destroys the segment list. Also, raft-wal only logs a rotation error such as a full
-// disk, and the next append fails without reporting the cause.
+// raft-wal adds the next segment to its segment list and creates the file in the background, and
+// only appends wait for that rotation. If a deletion runs first, raft-wal seals the wrong segment
+// and adds a segment that starts at entry 1, which destroys the segment list. Also, raft-wal only
+// logs a rotation error such as a full disk, and the next append fails without reporting the cause.
 type walLog struct {
 	*wal.WAL
 	next *rotation
@@ -221,9 +221,9 @@ func (l *walLog) Close() error {
 	return l.WAL.Close()
 }
 
-// rotation tracks raft-wal's creation of a new segment. raft-wal first lists the segment and then
-// creates its file. Both steps call this package's wrappers, and raft-wal holds its own lock until
-// it uses the new segment.
+// rotation tracks raft-wal's creation of a new segment. raft-wal first adds the segment to its
+// segment list and then creates the file. Both steps call this package's wrappers, and raft-wal
+// holds its own lock until it uses the new segment.
 type rotation struct {
 	// pending is set while an append waits for the segment. Only the appending goroutine uses it.
 	pending bool
@@ -255,7 +255,8 @@ func (n *rotation) await() error {
 	return <-n.result
 }
 
-// rotationMeta notifies next when the segment list cannot be written.
+// rotationMeta is a meta store that reports a failed write of the segment list to the waiting
+// rotation.
 type rotationMeta struct {
 	*walMeta
 	next *rotation
@@ -270,7 +271,7 @@ func (m rotationMeta) CommitState(state types.PersistentState) error {
 	return err
 }
 
-// rotationWriter notifies next when its segment is full.
+// rotationWriter is a segment writer that notifies the rotation when its segment is full.
 type rotationWriter struct {
 	types.SegmentWriter
 	next *rotation
@@ -324,7 +325,7 @@ func finishRotation(dir string, filer *segment.Filer, meta *walMeta, size int, a
 	}
 	w, err := filer.RecoverTail(*newest)
 	if errors.Is(err, fs.ErrNotExist) {
-		return nil // listed but not yet created
+		return nil // the segment is in the segment list, but its file does not exist yet
 	}
 	if err != nil {
 		return err

@@ -94,9 +94,9 @@ type prezeroFile struct {
 	size int64
 	// written is the end offset of the space that has been written at least once.
 	written int64
-	// skipUntil is the offset up to which no zeros are written, because a long append came shortly
-	// before. The next part of a large state would overwrite the zeros, so the space would be
-	// written twice.
+	// skipUntil is the offset up to which no zeros are written. It is set after a long append,
+	// which is probably one part of a large state. The next part would overwrite the zeros, so the
+	// space would be written twice.
 	skipUntil int64
 	// isSynced reports whether the file has had a full sync, covering its size and, for a new file,
 	// its name.

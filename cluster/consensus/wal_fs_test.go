@@ -103,7 +103,7 @@ func withKeys(t *testing.T) {
 		t.Fatal(err)
 	}
 	kinds := logKinds
-	logKinds = []string{LogWAL} // the other one cannot be encrypted
+	logKinds = []string{LogWAL} // the bbolt log cannot be encrypted
 	t.Cleanup(func() { testKeys, logKinds = nil, kinds })
 }
 

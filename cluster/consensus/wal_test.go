@@ -31,8 +31,8 @@ func files(t *testing.T, dir string) map[string][]byte {
 }
 
 // fillSegment appends entries until the first segment is full. It returns the index of the last
-// entry, and the directory's contents before and after that append. The latter simulates a crash
-// before the next segment was listed.
+// entry, and the directory's contents before and after the last append. The contents after the
+// append simulate a crash before the next segment was added to the segment list.
 func fillSegment(t *testing.T) (last uint64, before, full map[string][]byte) {
 	t.Helper()
 	c := logConfig(t, t.TempDir(), LogWAL)
@@ -51,7 +51,7 @@ func fillSegment(t *testing.T) (last uint64, before, full map[string][]byte) {
 		if err := l.Close(); err != nil {
 			t.Fatal(err)
 		}
-		maps.DeleteFunc(full, func(name string, _ []byte) bool { return before[name] == nil }) // the next file
+		maps.DeleteFunc(full, func(name string, _ []byte) bool { return before[name] == nil }) // drop the file of the next segment
 		full[walMetaFile] = before[walMetaFile]
 		return i, before, full
 	}
@@ -104,7 +104,7 @@ func TestLogStore_CrashWhileAFileIsFilled(t *testing.T) {
 					t.Fatal(err)
 				}
 			}
-			for next := tt.last + 1; next < tt.last+40; next += 13 { // and again after a restart, and through more files
+			for next := tt.last + 1; next < tt.last+40; next += 13 { // keep appending across restarts and into further segments
 				l := mustOpenLog(t, c)
 				if _, end := l.bounds(); end != next-1 {
 					t.Fatalf("the log ends at %d, not %d", end, next-1)
@@ -137,7 +137,7 @@ func TestLogStore_DeletesRightAfterAFileWasFilled(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			for range 10 {
-				for last := uint64(11); last <= 14; last++ { // one of them fills the file
+				for last := uint64(11); last <= 14; last++ { // one of these entries fills the segment
 					deleteRightAfter(t, last, cut)
 				}
 			}
@@ -165,7 +165,7 @@ func deleteRightAfter(t *testing.T, last uint64, cut func(last uint64) (lo, hi u
 	if lo == 1 {
 		first, next = hi+1, last+1
 	}
-	for i := next; i < next+20; i++ { // into another file
+	for i := next; i < next+20; i++ { // enough entries to reach another segment
 		l.store(t, entries(i, i, 2, 5000))
 	}
 	if err := l.Close(); err != nil {

@@ -188,7 +188,7 @@ func (a *Admission) Stream(srv any, stream grpc.ServerStream, info *grpc.StreamS
 // FairShare returns an interceptor that keeps one identity from taking all long-lived streams. It
 // must run after the caller has been authenticated.
 func (a *Admission) FairShare() grpc.StreamServerInterceptor {
-	const weight = 9 // a single identity gets up to nine tenths
+	const weight = 9 // a single identity gets up to nine tenths of the streams
 	semaphores := map[*atomic.Int64]*flowcontrol.FairSemaphore{&a.watches: flowcontrol.NewFairSemaphore(maxWatches, weight), &a.keepAlives: flowcontrol.NewFairSemaphore(maxKeepAlives, weight)}
 	return func(srv any, stream grpc.ServerStream, info *grpc.StreamServerInfo, handler grpc.StreamHandler) error {
 		counter, _ := a.longLived(info.FullMethod)
@@ -238,7 +238,7 @@ func (a *Admission) counterFor(method string) (counter *atomic.Int64, weight, li
 	return &a.shortCalls, 1, a.shortLimit
 }
 
-// firstMessageStream is a stream that calls once after its first receive.
+// firstMessageStream is a stream that runs a callback after its first receive.
 type firstMessageStream struct {
 	grpc.ServerStream
 

@@ -87,7 +87,7 @@ func TestAdmission_BoundsCallsUnderWay(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	_ = stream // its headers are sent, its message never is
+	_ = stream // the call sends its headers but never its message
 	waitFor(2)
 	err = <-check(t.Context())
 	if got := wire.FromStatus(err); !errors.Is(got, hawser.ErrOverloaded) || !wire.Detailed(err) {
@@ -232,7 +232,7 @@ func TestAdmission_HeadersAlone(t *testing.T) {
 			t.Fatalf("%s, of which only the headers were sent, ended with %v", method, err)
 		}
 	}
-	waitForCalls(t, a, 1) // the complete call
+	waitForCalls(t, a, 1) // only the call whose message arrived remains
 	close(b.leave)
 	if err := <-whole; err != nil {
 		t.Fatalf("the call that was sent whole: %v", err)

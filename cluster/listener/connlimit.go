@@ -145,8 +145,8 @@ func (l *ConnLimiter) freeSlotLocked() bool {
 	return true
 }
 
-// freeSpareSlotLocked is like freeSlotLocked for the spare slots. These serve single calls, so it
-// evicts an idle connection without a minimum idle time.
+// freeSpareSlotLocked is like freeSlotLocked for the spare slots. A spare slot serves single calls,
+// so an idle connection in such a slot is evicted without a minimum idle time.
 func (l *ConnLimiter) freeSpareSlotLocked() bool {
 	if len(l.open)-l.regular < spareSlots {
 		return true
@@ -212,9 +212,9 @@ func connOf(ctx context.Context) *clientConn {
 	return nil
 }
 
-// begin counts a call until end is called. If c is in a spare slot and cannot be promoted, begin
-// refuses all but operators' calls, and does not count them. Both begin and end do nothing if c is
-// nil.
+// begin counts a call on c until end is called. If c is in a spare slot and no regular slot is
+// free, begin allows only operators' calls. A refused call is not counted. Both begin and end do
+// nothing if c is nil.
 func (c *clientConn) begin(method string) error {
 	if c == nil {
 		return nil

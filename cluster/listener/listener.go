@@ -74,9 +74,10 @@ func BindError(name, flag string, err error) error {
 	return fmt.Errorf("%s address: %w; stop the process that has the port, or choose another with %s", name, err, flag)
 }
 
-// listenAt listens on addr, and also returns addr with a host name replaced by the IP address used.
-// For a name it takes the first address that belongs to this machine, IPv4 before IPv6. If none
-// does, it returns a *net.DNSError, because the DNS may still have the machine's previous address.
+// listenAt listens on addr. It also returns addr with any host name replaced by the IP address that
+// it used. For a host name, it uses the first address that belongs to this machine, IPv4 before
+// IPv6. If no address belongs to this machine, it returns a *net.DNSError, because the DNS may
+// still have the machine's previous address.
 func listenAt(ctx context.Context, ports gossip.Ports, addr string) (net.Listener, string, error) {
 	host, port, err := net.SplitHostPort(addr)
 	if _, notIP := netip.ParseAddr(host); err != nil || host == "" || notIP == nil {

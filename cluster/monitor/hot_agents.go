@@ -87,9 +87,9 @@ func (b *HotAgents) addLocked(id hawser.AgentID, more activity) {
 	}
 }
 
-// evictLeastActive keeps the agents with the most saves or the most bytes, and some that tie with
-// the last of them. With many agents it runs several times per second while saves wait, so it sorts
-// only numbers.
+// evictLeastActive removes all agents except those with the most saves or the most bytes. It also
+// keeps some agents that tie with the lowest of those. With many agents, it runs several times per
+// second and delays saves, so for speed it sorts only the numbers.
 func evictLeastActive(counted map[hawser.AgentID]activity) {
 	saves, bytes := make([]float64, 0, len(counted)), make([]float64, 0, len(counted))
 	for _, a := range counted {
@@ -123,7 +123,7 @@ func (b *HotAgents) rotateLocked(now time.Time) {
 	}
 }
 
-// topAgents returns the n agents with the highest values of the measure of.
+// topAgents returns the n agents for which the given function returns the highest values.
 func topAgents(counted map[hawser.AgentID]activity, n int, of func(activity) float64) []hawser.AgentID {
 	ids := slices.SortedFunc(maps.Keys(counted), func(a, b hawser.AgentID) int {
 		return cmp.Or(cmp.Compare(of(counted[b]), of(counted[a])), cmp.Compare(a.String(), b.String()))
@@ -131,7 +131,8 @@ func topAgents(counted map[hawser.AgentID]activity, n int, of func(activity) flo
 	return ids[:min(n, len(ids))]
 }
 
-// hotAgentMetrics lists the metrics. Each one names the agents with its highest values.
+// hotAgentMetrics lists the metrics of HotAgents. Each metric reports only the agents that have the
+// highest values for it.
 var hotAgentMetrics = []struct {
 	name, help string
 	of         func(activity) float64

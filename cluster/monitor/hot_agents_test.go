@@ -86,7 +86,7 @@ func TestHotAgents_NamesTheBusiest(t *testing.T) {
 	})
 }
 
-// Claim: where all agents do the same, some of them are still named.
+// Claim: if all agents are equally active, the metrics still name some of them.
 func TestHotAgents_AllEqual(t *testing.T) {
 	b := NewHotAgents()
 	for i := range 2*hotAgentsKept + 1 {

@@ -252,7 +252,8 @@ func versionsDiffer(s *Snapshot) []condition.Finding {
 }
 
 // secretsDiffer reports the nodes that are cut off by a different cluster secret. If this node has
-// a leader, it belongs to the majority, so the other nodes are reported.
+// a leader, this node belongs to the majority, so the rule reports the nodes that reject its
+// secret.
 func secretsDiffer(s *Snapshot) (found []condition.Finding) {
 	const text = "its cluster secret differs from that of %s, so they refuse each other: give every node the same --cluster-secret-file. " +
 		"Nodes read it within 10 s, without a restart"

@@ -57,7 +57,8 @@ type Snapshot struct {
 	WebhookFailure string
 	// TimeAhead is how far Now is ahead of the leader's wall clock.
 	TimeAhead time.Duration
-	// UnencryptedBytes, out of EncryptableBytes, are not yet encrypted with the newest key.
+	// UnencryptedBytes is the number of bytes that are not yet encrypted with the newest key.
+	// EncryptableBytes is the total number of bytes to encrypt.
 	UnencryptedBytes, EncryptableBytes int64
 	// BackupOverdue describes the problem if the newest archive is too old.
 	BackupOverdue string

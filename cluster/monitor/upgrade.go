@@ -35,8 +35,9 @@ type Upgrade struct {
 }
 
 // ReleaseIfNew drops the holds of a new cluster, which has no earlier version to roll back to. A
-// cluster with safe defaults is at level 1 only while it is new, because every version that
-// bootstraps such a cluster supports level 2.
+// cluster counts as new if it is at level 1 and its ID has the safe-defaults mark. Every version
+// that creates such an ID supports level 2, so such a cluster is at level 1 only just after its
+// bootstrap.
 func (u *Upgrade) ReleaseIfNew(id membership.ClusterID) {
 	if u.Level == table.Level1 && id.HasSafeDefaults() {
 		u.holders, u.left = nil, 0

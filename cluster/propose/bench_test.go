@@ -13,8 +13,8 @@ import (
 	"github.com/hawserdb/hawser/fsm/table"
 )
 
-// quickRaft commits each group of entries that wait together after delay, as
-// raft does with one fsync and one round trip a group.
+// quickRaft is a fake raft that commits all waiting entries together after delay. Real raft
+// likewise needs one fsync and one round trip for such a group.
 type quickRaft struct {
 	proposer *Proposer
 	delay    time.Duration
@@ -103,9 +103,9 @@ func benchmarkSubmit(b *testing.B, callers, inFlight int, delay time.Duration) {
 	b.ReportMetric(float64(s.Commands)/float64(s.Batches), "commands/entry")
 }
 
-// BenchmarkSubmit is the cost of a 1 KiB save in the Proposer alone ("instant":
-// raft applies at once) and its throughput on a raft that needs 300 µs for
-// every group of entries.
+// BenchmarkSubmit measures a save of 1 KiB. The case "instant" measures the cost of the Proposer
+// alone, with a raft that applies entries at once. The other cases measure throughput with a raft
+// that needs 300 µs for each group of entries.
 func BenchmarkSubmit(b *testing.B) {
 	for _, callers := range []int{1, 64, 256} {
 		b.Run(fmt.Sprintf("instant/callers=%d", callers), func(b *testing.B) { benchmarkSubmit(b, callers, defaultMaxInFlight, 0) })

@@ -99,9 +99,9 @@ func (c *Clock) Stamp() int64 {
 	return c.now
 }
 
-// Reset restarts the clock when this node becomes the leader, and returns the timestamp for its
-// first entry. That is the machine time previous, or the median of the voters' wall clocks if it is
-// known and later.
+// Reset restarts the clock when this node becomes the leader, and returns the timestamp for the
+// leader's first entry. The timestamp is the median of the voters' wall clocks if that median is
+// known and later than previous. Otherwise the timestamp is previous, the last machine time.
 func (c *Clock) Reset(previous time.Time) int64 {
 	voters := c.cfg.Voters()
 	c.mu.Lock()

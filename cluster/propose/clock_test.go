@@ -206,7 +206,8 @@ func TestClock_LeaderChange(t *testing.T) {
 	}
 }
 
-// Claim: a single voter depends on its own clock, at the pace of the slew.
+// Claim: with a single voter, machine time follows that voter's wall clock, no faster than the slew
+// allows.
 func TestClock_SingleVoterFollowsItsOwnClock(t *testing.T) {
 	b := newBench("a")
 	b.off["a"] = -time.Hour

@@ -94,8 +94,9 @@ type Config struct {
 	// ElectionReason returns the reason that the node started an election, or "" if it is unknown. Like Note,
 	// it is called only from [table.Level2] on. May be nil.
 	ElectionReason func() string
-	// OnEntry is called for each applied entry, with the time that its first command was queued and
-	// the time from proposal to application. It must return quickly. May be nil.
+	// OnEntry is called for each applied entry. queued is the time that the entry's first command
+	// waited in the queue, and took is the time from proposing the entry to applying it. OnEntry
+	// must return quickly. May be nil.
 	OnEntry func(queued, took time.Duration)
 	// OnCommand is called for each applied command, with the submitter's context. It must return
 	// quickly. May be nil.

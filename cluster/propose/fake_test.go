@@ -163,7 +163,7 @@ func save(n, size int) *history.Save {
 	}
 }
 
-// part makes part n of something large.
+// part returns part n of a large content.
 func part(n, size int) *history.Part {
 	return &history.Part{Upload: [16]byte{1}, Index: uint32(n), Data: make([]byte, size)}
 }
@@ -184,7 +184,7 @@ type pending struct {
 	done   chan struct{}
 	result fsm.Result
 	err    error
-	ready  uint64 // ReadyTerm when it ended
+	ready  uint64 // the value of ReadyTerm when Submit returned
 }
 
 func (r *rig) submit(ctx context.Context, c fsm.Command) *pending {

@@ -55,7 +55,7 @@ func TestLanes_SavesComeFirst(t *testing.T) {
 		second := r.submit(t.Context(), save(101, 10))
 		third := r.submit(t.Context(), save(102, 10))
 		fourth := r.submit(t.Context(), save(103, 10))
-		r.wantKinds("part", "part", "normal", "normal") // the others gather
+		r.wantKinds("part", "part", "normal", "normal") // the third and fourth saves stay queued
 		next := func() {
 			r.apply(r.applies())
 			synctest.Wait()
@@ -64,14 +64,14 @@ func TestLanes_SavesComeFirst(t *testing.T) {
 		r.wantKinds("part", "part", "normal", "normal") // one part is still in flight
 		next()
 		r.wantKinds("part", "part", "normal", "normal", "part")
-		next() // the first save: the others follow, and the queue is empty
+		next() // apply the first save; the queued saves are proposed
 		r.wantKinds("part", "part", "normal", "normal", "part", "normal", "part")
 		first.want(t, hawser.CodeOK)
 		second.waits(t)
-		next() // the second save
-		next() // a part
+		next() // apply the second save
+		next() // apply a part
 		r.wantKinds("part", "part", "normal", "normal", "part", "normal", "part", "part")
-		next() // the other saves
+		next() // apply the third and fourth saves
 		third.want(t, hawser.CodeOK)
 		fourth.want(t, hawser.CodeOK)
 		for range 5 {
@@ -123,7 +123,7 @@ func TestLanes_BulkWaitsForSlot(t *testing.T) {
 				if s := r.Stats(); s.Queued != 2 || s.InFlight != 1 {
 					t.Fatalf("stats %+v, want two parts queued", s)
 				}
-				r.submit(t.Context(), save(100, 1500)) // has room
+				r.submit(t.Context(), save(100, 1500)) // the normal lane still accepts a save
 				cancel()
 				synctest.Wait()
 				left.want(t, hawser.CodeCanceled)

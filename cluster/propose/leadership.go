@@ -14,7 +14,8 @@ import (
 const (
 	// sampleTimeout limits one attempt to sample the voters' clocks.
 	sampleTimeout = 500 * time.Millisecond
-	// samplingTime limits the total time of those attempts, unless machine time has never been set.
+	// samplingTime limits the total time of all attempts to sample the voters' clocks, unless
+	// machine time has never been set.
 	samplingTime = 3 * time.Second
 	// startPause is the delay after a failed attempt to start a term.
 	startPause = 50 * time.Millisecond
@@ -131,10 +132,10 @@ func (p *Proposer) firstEntry(term uint64, id fsm.BatchID) []byte {
 }
 
 // sampleClocks samples the voters' clocks and reports whether the term may start. After
-// [samplingTime] the term starts without samples, unless machine time has never been set. Machine
-// time then resumes from its last value, however long the cluster had no leader, and catches up
-// slowly. The limit is therefore a duration, so that quick failures from voters that have just
-// started do not use it up.
+// [samplingTime] the term starts without samples, unless machine time has never been set. Without
+// samples, machine time resumes from its last value, however long the cluster had no leader, and
+// catches up slowly. To make that rare, the limit is a duration and not a number of attempts,
+// because attempts fail quickly while voters are starting.
 func (p *Proposer) sampleClocks(ctx context.Context, term uint64, begin termStart) bool {
 	if p.cfg.Sample == nil {
 		return true
@@ -164,8 +165,8 @@ func (p *Proposer) postpone(term uint64, by time.Duration, samples int) {
 	}
 }
 
-// startedLocked sets the ready term if a is the LeaderStart that this process proposed for its
-// current term. It reports whether it did.
+// startedLocked sets the ready term if the applied entry is the LeaderStart that this process
+// proposed for its current term. It reports whether it set the ready term.
 func (p *Proposer) startedLocked(a *fsm.Applied) bool {
 	if !p.startingLocked() || a.ID != p.mu.start.id || a.Term != p.mu.term {
 		return false

@@ -196,7 +196,7 @@ func TestProposer_RepeatsLeaderStart(t *testing.T) {
 		}
 		r.setRaft(5, true)
 		r.OnLeadership(Leadership{5, true})
-		time.Sleep(3*startPause + 2*startTimeout) // three refusals, the entry, two repeats
+		time.Sleep(3*startPause + 2*startTimeout) // time for three rejections, one accepted entry and two repeats
 		synctest.Wait()
 		log := r.entries()
 		if len(log) != 3 || log[0].batch.ID != log[2].batch.ID {
@@ -302,7 +302,7 @@ func TestProposer_Stamps(t *testing.T) {
 			t.Errorf("LeaderStart at %d, want the wall clock %d", got, began)
 		}
 		ahead := began + int64(time.Hour)
-		r.time.Store(ahead) // the predecessor's last entries, not known before
+		r.time.Store(ahead) // the previous leader's last entries are applied only now
 		r.apply(0)
 		r.submit(t.Context(), save(1, 10))
 		time.Sleep(time.Second)

@@ -12,8 +12,9 @@ import (
 const (
 	// maxPace limits how long an entry waits for callers, however long the last entry took.
 	maxPace = 25 * time.Millisecond
-	// A useless wait costs one credit, and a useful wait earns gain credits. Callers on a busy
-	// machine are often late, and one useful wait in five pays off. Pacing starts with firstCredit.
+	// The pacer waits for callers only while it has credit, and starts with firstCredit. A useless
+	// wait costs one credit. A useful wait earns the number of credits in gain, up to maxCredit.
+	// Callers on a busy machine are often late, and waiting pays off if one wait in five is useful.
 	gain, firstCredit, maxCredit = 4, 6, 32
 	// unpacedEntries is the number of entries proposed without waiting after the credit is used up.
 	unpacedEntries = 96
@@ -22,12 +23,13 @@ const (
 // pacer delays an entry until the callers of the previous entry have submitted again; see the
 // package comment. It is guarded by Proposer.mu.
 type pacer struct {
-	// answered is the number of callers that the next entry waits for. arrived counts the commands
-	// that have arrived since, and until is the end of the wait.
+	// answered is the number of callers that have received results, and that the next entry waits
+	// for. arrived counts the commands that have arrived since those results, and until is the end
+	// of the wait.
 	answered, arrived int
 	until             time.Time
-	// probe is the agent of one of those callers, if it has one. isProbeBack is set when a command
-	// for that agent arrives.
+	// probe is the agent that one of the answered callers saved, or zero. isProbeBack is set when
+	// another command for that agent arrives, which shows that the caller has returned.
 	probe       hawser.AgentID
 	isProbeBack bool
 	// earned is the credit relative to firstCredit. skip is the number of remaining entries that do
@@ -35,7 +37,8 @@ type pacer struct {
 	earned, skip int
 }
 
-// answer records that an entry with latency took has just delivered its results.
+// answer records that an entry has just delivered its results to proposals. took is the latency of
+// that entry.
 func (p *pacer) answer(proposals []*proposal, took time.Duration, now time.Time) {
 	switch {
 	case p.skip > 0:
@@ -63,9 +66,10 @@ func (p *pacer) areBack() bool { return p.arrived >= p.answered*7/8 }
 // leave ends the wait and updates the credit when an entry is proposed. queued is the number of
 // queued commands.
 //
-// The wait was useful if the probe returned, however late the others are. It was also useful if
-// enough commands arrived during the wait and few before it. Commands that do not depend on results
-// arrive at a steady rate, so as many of them arrive during an entry as during the wait.
+// The wait was useful if a command for the probe agent arrived, however late the other callers are.
+// It was also useful if enough commands arrived during the wait and few arrived before it. That
+// pattern rules out commands that do not depend on results, because they arrive at the same rate
+// before and during the wait.
 func (p *pacer) leave(queued int, now time.Time) {
 	switch {
 	case p.answered == 0, p.waits(now): // there was no wait, or the entry is full

@@ -40,7 +40,7 @@ func (r *rig) timed(agent int) time.Duration {
 	return time.Since(began)
 }
 
-// together has callers run at once, and returns when all are done.
+// together runs the given number of callers concurrently, and returns when all are done.
 func together(callers int, run func(caller int)) {
 	var all sync.WaitGroup
 	for i := range callers {
@@ -52,16 +52,16 @@ func together(callers int, run func(caller int)) {
 // crowd returns after one entry has answered the given number of callers.
 func (r *rig) crowd(callers int) {
 	together(callers+1, func(i int) {
-		time.Sleep(time.Duration(min(i, 1))) // the others gather behind the first
+		time.Sleep(time.Duration(min(i, 1))) // the other commands queue up behind the first
 		r.timed(100 + i)
 	})
 }
 
-// Callers that save again after each answer travel in one entry. Without pacing they take turns in
-// two entries, and each save waits for the other entry first.
+// Callers that save again after each response share one entry. Without pacing they would alternate
+// between two entries, and each save would first wait for the other entry.
 func TestPace_ClosedLoopSharesEntries(t *testing.T) {
 	for _, tt := range []struct {
-		callers, agents int // of each caller
+		callers, agents int // agents is the number per caller
 		away            time.Duration
 		each            int
 		took            time.Duration
@@ -122,8 +122,8 @@ func TestPace_OneCallerNeverWaits(t *testing.T) {
 	})
 }
 
-// A save waits for callers that do not return for as long as their entry took, and at most maxPace.
-// If that happens again and again, it soon stops waiting.
+// If the callers of the previous entry do not return, the next save waits for as long as that entry
+// took, and at most maxPace. If that happens repeatedly, the Proposer soon stops waiting.
 func TestPace_CallersThatDoNotReturn(t *testing.T) {
 	for _, took := range []time.Duration{entryTime, time.Second} {
 		paced(t, took, func(t *testing.T, r *rig) {

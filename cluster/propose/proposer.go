@@ -48,12 +48,12 @@ type Proposer struct {
 		readyChanged chan struct{}
 		// normal and bulk are the lanes; see [table.Traits].
 		normal, bulk queue
-		// registered holds the unapplied batches by ID, at most maxInFlight per lane. bulkOut of
-		// them are bulk batches.
+		// registered holds the unapplied batches by ID, at most maxInFlight per lane. bulkOut
+		// counts the bulk batches among them.
 		registered map[fsm.BatchID]*batch
 		bulkOut    int
 		lastID     uint64
-		pauses     int // calls of Pause without their Resume
+		pauses     int // calls of Pause that Resume has not undone yet
 		closed     bool
 		pace       pacer
 		// alarm is the time of the loop's next scheduled wakeup.

@@ -107,14 +107,14 @@ func TestProposer_WaitsForFullBatch(t *testing.T) {
 		submit(1, 1, 1)
 		submit(7, 1, 1)
 		submit(1, 1, 2)
-		submit(8, 1, 2) // at most two are in flight
+		submit(8, 1, 2) // at most two entries are in flight
 		r.apply(1)
 		synctest.Wait()
 		submit(1, 1, 3)
 		r.apply(2)
 		synctest.Wait()
-		submit(0, 1, 3)         // one is too few
-		submit(1, fullBytes, 4) // large ones fill an entry sooner
+		submit(0, 1, 3)         // one queued command does not fill an entry
+		submit(1, fullBytes, 4) // a large command fills an entry sooner
 		submit(1, 1, 4)
 		r.apply(3)
 		r.apply(4)

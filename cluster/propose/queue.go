@@ -23,11 +23,11 @@ type proposal struct {
 	// agent is the agent that the command saves, or zero; see pacer.
 	agent hawser.AgentID
 
-	// in is the queue that holds the proposal, or nil, and since is when it was queued. Both are
-	// guarded by Proposer.mu.
+	// in is the queue that holds the proposal, or nil. since is the time when the proposal was
+	// queued. Both fields are guarded by Proposer.mu.
 	in    *queue
 	since time.Time
-	// proposed is when it was taken from its queue.
+	// proposed is the time when the proposal was taken from its queue.
 	proposed   time.Time
 	prev, next *proposal
 }

@@ -51,7 +51,7 @@ func (s *storm) accept(b fsm.Batch) error {
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if s.IsLeader() { // else refused by the rig
+	if s.IsLeader() { // otherwise the rig rejects the entry
 		for _, c := range b.Commands {
 			s.taken[number(c)] = true
 		}
@@ -66,7 +66,7 @@ func (s *storm) applyNext() {
 		index := s.next
 		s.next++
 		if log[index].term < s.Term() && s.chance(50) {
-			continue // lost with its term
+			continue // the entry was lost when its term ended
 		}
 		s.mu.Lock()
 		for _, c := range log[index].batch.Commands {
@@ -172,7 +172,7 @@ func TestProposer_RandomSchedules(t *testing.T) {
 	}
 }
 
-// rage lets the storm and the callers run for d.
+// rage runs the random raft behavior and the callers for the duration d.
 func (s *storm) rage(t *testing.T, d time.Duration) {
 	t.Helper()
 	stop := make(chan struct{})

@@ -12,7 +12,8 @@ import (
 	"github.com/hawserdb/hawser/fsm/twophase"
 )
 
-// voteDelay is the longest time that a non-deciding vote waits to share an entry.
+// voteDelay is the longest time that a vote waits to share an entry, if the vote does not decide
+// its transaction.
 const voteDelay = time.Millisecond
 
 // maxTrackedTxns limits the transactions whose votes are counted. Votes in other transactions do

@@ -75,7 +75,7 @@ func (s *Service) SetRule(ctx context.Context, r *hawserv1.SetRuleRequest) (*haw
 	m := r.GetRule()
 	role := enum[auth.Role](m.GetRole())
 	checked := role
-	if role == auth.None { // the rule to remove
+	if role == auth.None { // a request without a role removes the rule
 		checked = auth.Read
 	}
 	rule, err := auth.NewRule(m.GetIdentity(), checked, m.GetNamespace(), m.GetPrefix())
@@ -89,8 +89,8 @@ func (s *Service) SetRule(ctx context.Context, r *hawserv1.SetRuleRequest) (*haw
 		})
 }
 
-// Enforce implements hawserv1.AccessServer. The caller that turns enforcement on must be an
-// administrator, which proves that it can be turned off again.
+// Enforce implements hawserv1.AccessServer. Only an administrator may turn enforcement on. This
+// guarantees that an administrator exists who can turn it off again.
 func (s *Service) Enforce(ctx context.Context, r *hawserv1.EnforceRequest) (*hawserv1.EnforceResponse, error) {
 	b, err := s.ready()
 	if err != nil {

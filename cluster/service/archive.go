@@ -23,7 +23,7 @@ const (
 	// maxExports limits concurrent exports. Each holds an engine snapshot, which keeps deleted data
 	// on disk.
 	maxExports = 2
-	// A message is sent when its items reach maxItemsBytes or number maxItems.
+	// An export sends a message once its items total maxItemsBytes, or once it has maxItems items.
 	maxItemsBytes = 128 << 10
 	maxItems      = 1000
 )
@@ -265,8 +265,8 @@ func (b *Backend) startImport(ctx context.Context, start *hawserv1.ImportStart) 
 	return &importer{b: b, archive: command.Archive, done: result.Number}, nil
 }
 
-// abandonedImport returns the archive of an unfinished import that an import of next cannot resume,
-// if there is one.
+// abandonedImport reports whether there is an unfinished import that an import of the archive next
+// cannot resume. If so, it returns the hash of the unfinished import's archive.
 func (b *Backend) abandonedImport(next hawser.Hash) (archive hawser.Hash, there bool, err error) {
 	view, err := b.Machine.View()
 	if err != nil {

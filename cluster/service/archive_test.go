@@ -163,8 +163,9 @@ func TestArchive_ExportAndImport(t *testing.T) {
 	}
 }
 
-// An import whose end may have been executed reports an unknown outcome, never a failure. A retry
-// reveals the outcome, regardless of later writes. Before the end, the import is not complete.
+// If the final command of an import may have been executed, the import reports an unknown outcome,
+// never a failure. A retry reveals the outcome, regardless of later writes. An import is not
+// complete before its final command.
 func TestArchive_UnknownImport(t *testing.T) {
 	s, _, _ := filled(t)
 	messages, err := export(t, s, &hawserv1.ExportRequest{})
@@ -265,7 +266,7 @@ func TestArchive_HostileImports(t *testing.T) {
 		}
 	}
 	if _, err := importAll(t, there, []*hawserv1.ImportRequest{good[0], good[0]}); !errors.Is(err, hawser.ErrInvalid) {
-		t.Errorf("another start: %v", err) // the first one waits for the rest
+		t.Errorf("another start: %v", err) // the import expects items after its start, not a second start
 	}
 	wrong := slices.Clone(good)
 	wrong[len(wrong)-1] = &hawserv1.ImportRequest{End: &hawserv1.ImportEnd{Agents: 3, Versions: 9}}

@@ -94,8 +94,9 @@ func (s *Service) Unclaim(ctx context.Context, r *hawserv1.UnclaimRequest) (*haw
 	})
 }
 
-// An observed resource is also polled, because its queue changes without events. Waiters poll less
-// often: there may be many, and an event notifies each of its own grant.
+// Observe also polls the resource, because its queue changes without events. A stream for a waiter
+// polls less often, because there may be many waiters and each one learns of its own grant through
+// an event.
 const (
 	observePollInterval = 200 * time.Millisecond
 	waiterPollInterval  = 2 * time.Second

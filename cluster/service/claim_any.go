@@ -98,7 +98,8 @@ func (s *Service) claimAny(ctx context.Context, b *Backend, c claimAny) (*hawser
 type claimCandidates struct {
 	free   []string
 	agents int
-	// held lists the lease's claims if their number differs from the caller's count.
+	// held lists the lease's claims. It is set only if the caller reported a different number of
+	// claims.
 	held []table.Claimed
 }
 
@@ -140,9 +141,9 @@ func claimedToProto(c table.Claimed) *hawserv1.ClaimedAgent {
 }
 
 const (
-	// largePoolSize is the number of agents under a prefix from which scans are cached. Such a scan
-	// takes several milliseconds. Each member of a pool polls every two seconds, and a large pool
-	// has many members.
+	// largePoolSize is the minimum number of agents under a prefix for which scans are cached. Such
+	// a scan takes several milliseconds. Each member of a pool polls every two seconds, and a large
+	// pool has many members.
 	largePoolSize = 10_000
 	// scanCacheFactor is the lifetime of a cached scan, as a multiple of the scan's duration.
 	scanCacheFactor = 4

@@ -47,7 +47,7 @@ func TestService_ClaimAny(t *testing.T) {
 			t.Errorf("known %d, %d more: %v, %v; want %d claims", known, more, resp, err, want)
 		}
 	}
-	ask(0, 5, 5) // executed, retried by the service, and listed
+	ask(0, 5, 5) // the command is executed, the service retries it, and the response lists the claims
 	if l.call != 1 {
 		t.Errorf("%d commands for one claim", l.call)
 	}

@@ -35,7 +35,7 @@ func (s *Service) Status(ctx context.Context, r *hawserv1.StatusRequest) (*hawse
 			resp.Notes = append(resp.Notes, node+noStatusNote)
 		}
 	}
-	for _, held := range resp.GetConditions() { // also as text, which older clients show
+	for _, held := range resp.GetConditions() { // add each condition as a note too, because older clients show only notes
 		resp.Notes = append(resp.Notes, condition.Finding{Node: held.GetNode(), Text: held.GetText()}.String())
 	}
 	return resp, nil
@@ -122,8 +122,9 @@ func (s *Service) Remove(ctx context.Context, r *hawserv1.RemoveRequest) (*hawse
 	})
 }
 
-// idOf returns the ID of the only member with the given name, or else the name itself. A retry
-// after the member was removed would fail by name, but succeeds by ID.
+// idOf returns the ID of the only member with the given name, or the name itself if there is no
+// single such member. Remove uses the ID because a retry by name would fail once the member is
+// removed, while a retry by ID succeeds.
 func (b *Backend) idOf(name string) string {
 	id := name
 	for _, m := range b.Describe().GetMembers() {
@@ -155,8 +156,8 @@ const changeSize = 100 << 20
 const changeBudget = 15 * time.Second
 
 // change runs a configuration change on the leader. A change that names a node is idempotent and is
-// retried. A transfer that names no node is not. Retries are not deduplicated, so a rejected retry
-// reveals nothing about the previous attempt.
+// retried. A leadership transfer that names no node is not idempotent. Retries are not
+// deduplicated, so a rejected retry reveals nothing about the previous attempt.
 func change[T proto.Message](
 	ctx context.Context, s *Service, r proto.Message, node string, required bool, local func(context.Context, *Backend) (T, error),
 ) (T, error) {

@@ -126,8 +126,8 @@ func TestService_TransferIsNotRepeatedBlindly(t *testing.T) {
 	}
 }
 
-// A node that is asked to remove itself can lose the leader's answer. It repeats the call with
-// the member's id, which means the same when the member is gone.
+// A node that is asked to remove itself can lose the leader's response. The node retries with the
+// member's ID instead of its name, because the ID stays valid after the member is removed.
 func TestService_RemovesByID(t *testing.T) {
 	s, members := startWithMembers(t, hawser.ErrOutcomeUnknown, nil)
 	b := *s.backend.Load()

@@ -50,11 +50,11 @@ type leaderCall[T proto.Message] struct {
 	// size is the number of bytes used to compute an attempt's timeout. 0 means the size of
 	// request.
 	size int
-	// kind is set if the state machine deduplicates the call by its ID, so that a rejection can
-	// also decide earlier attempts; see wire.Settles.
+	// kind is set if the state machine deduplicates the call by its ID. A rejected retry can then
+	// prove that earlier attempts were not executed either; see wire.Settles.
 	kind hawser.RequestKind
-	// settles reports whether err also decides earlier attempts, for a call without a kind. It may
-	// be nil.
+	// settles reports whether err proves that earlier attempts were not executed either. It is
+	// meant for a call without a kind, and may be nil.
 	settles func(err error) bool
 	// budget limits the total time of all attempts. 0 means routeBudget.
 	budget time.Duration
@@ -66,7 +66,7 @@ type leaderCall[T proto.Message] struct {
 
 // route runs c on the current leader, and retries while that is safe and may help. Retries keep the
 // request ID, so the state machine executes the call only once. If an attempt may have been
-// executed and no later one decides it, route reports an unknown outcome.
+// executed and no later attempt reveals whether it was, route reports an unknown outcome.
 func route[T proto.Message](ctx context.Context, b *Backend, c leaderCall[T]) (T, error) {
 	var zero T
 	ctx, cancel := withBudget(ctx, cmp.Or(c.budget, routeBudget))
@@ -126,7 +126,8 @@ func routeWithID[T proto.Message](
 // command is a command for the leader that is safe to retry, because it is idempotent or the state
 // machine deduplicates it.
 type command[T proto.Message] struct {
-	// request is as in leaderCall; op and key name it in errors.
+	// request is the caller's request, which is forwarded to the leader. op and key name the
+	// request in errors.
 	request proto.Message
 	op, key string
 	fsm.Command
@@ -136,7 +137,8 @@ type command[T proto.Message] struct {
 	// level. If older is nil, the command is rejected until then.
 	older  func() (fsm.Command, error)
 	answer func(*hawserv1.Header, fsm.Result) T
-	// settles is as in leaderCall.
+	// settles reports whether err proves that earlier attempts were not executed either. It may be
+	// nil.
 	settles func(err error) bool
 	// advice is the error message for an unknown outcome. It defaults to the constant harmless.
 	advice string
@@ -144,7 +146,8 @@ type command[T proto.Message] struct {
 	duringImport bool
 }
 
-// execute routes c, the command for r, to the leader with default options.
+// execute routes the command c to the leader with default options. r is the request from which c
+// was built.
 func execute[T proto.Message](
 	ctx context.Context, s *Service, r proto.Message, op, key string, c fsm.Command, answer func(*hawserv1.Header, fsm.Result) T,
 ) (T, error) {
@@ -185,7 +188,8 @@ func routeCommand[T proto.Message](ctx context.Context, s *Service, c command[T]
 // harmless is the advice after an unknown outcome of an idempotent call.
 const harmless = "it may have been executed; repeating it is harmless"
 
-// outcomeUnknown returns leaderCall.unknown for a call without a request id.
+// outcomeUnknown returns a function that builds the error for an unknown outcome of a call that has
+// no request ID. The error contains advice for the caller.
 func outcomeUnknown(op, key, advice string) func(error) error {
 	return func(cause error) error {
 		return &hawser.Error{Code: hawser.CodeOutcomeUnknown, Op: op, Key: key, Msg: advice, Err: cause}
@@ -206,9 +210,9 @@ func (c command[T]) atLevel(ctx context.Context, b *Backend) (fsm.Command, error
 }
 
 // keyframeNeededError returns the error for a delta that does not apply to the head while an
-// earlier attempt may still be executed. It does not decide that attempt, but if the caller resends
-// the whole state with the same request ID, the state is saved exactly once. The wrapped unknown
-// outcome shows the caller that there was an earlier attempt.
+// earlier attempt may still be executed. The outcome of that attempt stays unknown. But if the
+// caller resends the whole state with the same request ID, the state is saved exactly once. The
+// error wraps unknown to show the caller that there was an earlier attempt.
 func keyframeNeededError(unknown error) error {
 	return &hawser.Error{
 		Code: hawser.CodeKeyframeNeeded, Op: "save", Msg: "an earlier attempt may still be executed: save the whole state with the same request id", Err: unknown,
@@ -255,13 +259,13 @@ func tryOnce[T proto.Message](ctx context.Context, b *Backend, c leaderCall[T], 
 		result, err = c.stream(ctx, conn)
 	} else {
 		method, _ := grpc.Method(ctx)
-		result = zero.ProtoReflect().New().Interface().(T) // of the same type
+		result = zero.ProtoReflect().New().Interface().(T) // New returns a message of the same type
 		err = conn.Invoke(ctx, method, c.request, result)
 	}
 	switch took := time.Since(began); {
 	case err == nil && c.stream == nil:
 		timeout.Answered(took)
-	case err != nil && took >= limit: // not when the caller had less time
+	case err != nil && took >= limit: // a call that the caller's deadline cut short does not count as a timeout
 		timeout.Missed(limit)
 	}
 	if err != nil {

@@ -80,7 +80,7 @@ type relayed[Resp any] struct {
 	// ended is set if the last request was forwarded, so the leader may have executed the call.
 	ended bool
 	// in is the error from the caller's stream, and out is the status error from the leader's
-	// stream. wire.Detailed reports whether the leader produced out.
+	// stream. Use wire.Detailed to check whether the leader itself produced the error in out.
 	in, out error
 }
 

@@ -171,7 +171,7 @@ func TestRelay_LeaderGoesAway(t *testing.T) {
 			stopped := make(chan error, 1)
 			go func() {
 				// Send many more parts than fit in flight and in the flow control windows, so that
-				// the end is not sent while the leader waits for the third.
+				// the end of the stream is not sent while the leader is blocked on the third part.
 				_, err := send(t, client, inParts("a", noise(80*record.PartSize, 1), 0))
 				stopped <- err
 			}()

@@ -170,7 +170,7 @@ func addFindings(resp *hawserv1.ListFindingsResponse, view *fsm.View, agent haws
 	if h.Metrics, err = metric.Of(view.Tx(), agent); err == nil && !onlyMetrics {
 		err = readHistory(&h, view, agent)
 	}
-	if err != nil && (h.Metrics.Count == 0 || !errors.Is(err, hawser.ErrNotFound)) { // metrics need no version
+	if err != nil && (h.Metrics.Count == 0 || !errors.Is(err, hawser.ErrNotFound)) { // an agent can have metrics without having a version
 		return err
 	}
 	if found := health.Findings(h); len(found) > 0 {
@@ -235,9 +235,9 @@ func (b *Backend) withInstanceNames(list []hawser.InstanceHealth) ([]*hawserv1.I
 	return out, nil
 }
 
-// markServiceWait adds the open alert of an owner that is waiting for a service. The owner's state
-// becomes at best degrading, and it gains a reason that starts with the alert's name. The doctor
-// and the console match that name.
+// markServiceWait adds an open alert to h if the owner is waiting for a service. It lowers the
+// owner's state to degrading, unless the state is already worse, and adds a reason that starts with
+// the alert's name. The doctor command and the console match that name.
 func markServiceWait(view *fsm.View, h *hawser.InstanceHealth) error {
 	if h.Token == 0 || h.Report.WaitsFor == "" {
 		return nil

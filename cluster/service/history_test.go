@@ -81,8 +81,8 @@ func TestService_RollbackAndFork(t *testing.T) {
 }
 
 // The service rejects invalid requests with a clear message, and passes on the state machine's
-// rejections unchanged. "Not found" does not decide an unknown outcome, because the version may
-// still be created. A required keyframe is always reported.
+// rejections unchanged. A "not found" error on a retry leaves an unknown outcome unknown, because
+// the version may still be created. The service always reports that a keyframe is required.
 func TestService_HistoryRefusals(t *testing.T) {
 	s, l := start(t)
 	if _, err := s.Save(t.Context(), saveOf("a", []byte("x"), 0)); err != nil {

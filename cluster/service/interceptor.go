@@ -43,9 +43,10 @@ type Interceptor struct {
 	Log     *slog.Logger
 	// Tracer may be nil.
 	Tracer *tracing.Tracer
-	// Forwarded is set on the peer port. Calls there are handled locally or rejected, and never
-	// forwarded again. The node that received the call from the client has already counted it, so
-	// the fields below are zero, except Limits; see [ratelimit.Limiter.Forwarded].
+	// Forwarded is set on the peer port. Calls on that port are handled locally or rejected, and
+	// never forwarded again. The node that received the call from the client has already counted
+	// it. So if Forwarded is set, the fields below are zero, except Limits; see
+	// [ratelimit.Limiter.Forwarded].
 	Forwarded bool
 
 	Limits *ratelimit.Limiter
@@ -155,9 +156,9 @@ func (p *Interceptor) end(span trace.Span, err error) error {
 	return err
 }
 
-// checkCluster rejects a call that is addressed to neither this cluster nor the cluster that it
-// continues. That happens when the address belonged to another node at the time that the caller
-// learned it.
+// checkCluster rejects a call that is addressed to another cluster. It accepts a call that is
+// addressed to the cluster that this cluster continues. A call reaches the wrong cluster if the
+// address belonged to another node when the caller learned it.
 func (s *Service) checkCluster(ctx context.Context) error {
 	wanted, b := wire.TargetCluster(ctx), s.backend.Load()
 	if wanted.IsZero() || b == nil {

@@ -52,7 +52,7 @@ func TestUnary_ObservesALongRestoreOnce(t *testing.T) {
 			},
 		})
 		defer gatherer.Close()
-		time.Sleep(time.Minute) // it reads the settings
+		time.Sleep(time.Minute) // give the audit collector time to read its settings
 		path := &service.Interceptor{
 			Service: service.New(nil), Forwarded: true, Audit: gatherer, Observe: func(string, hawser.Code, time.Duration) { observed.Add(1) },
 		}

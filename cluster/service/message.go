@@ -292,7 +292,8 @@ func (s *Service) DropMessage(ctx context.Context, r *hawserv1.DropMessageReques
 // flight.
 const maxEndedSessions, maxConcurrentCloses = 512, 128
 
-// EndSessions implements hawserv1.MessagesServer. The leader closes each session as its sender would.
+// EndSessions implements hawserv1.MessagesServer. The leader closes each session with the same
+// command that the session's own client would use.
 func (s *Service) EndSessions(ctx context.Context, r *hawserv1.EndSessionsRequest) (*hawserv1.EndSessionsResponse, error) {
 	const op = "end sessions"
 	namespace, _, err := scopeOf(r.GetNamespace(), "")
@@ -347,5 +348,5 @@ func (b *Backend) endSessions(ctx context.Context, namespace, owner string) (int
 			return err
 		})
 	}
-	return len(ids), closing.Wait() //nolint:wrapcheck // ours
+	return len(ids), closing.Wait() //nolint:wrapcheck // the error comes from this package
 }

@@ -47,8 +47,9 @@ func (s *Service) Namespaces(ctx context.Context, r *hawserv1.NamespacesRequest)
 }
 
 const (
-	// A node caches a size for up to sizeCacheTTL if the cluster has more than exactAgents agents,
-	// or if the namespace does when its deleted agents are included.
+	// A node caches the size of a namespace for up to sizeCacheTTL in two cases: the cluster has
+	// more than exactAgents agents, or the namespace has more than exactAgents agents including its
+	// deleted ones.
 	exactAgents  = 10_000
 	sizeCacheTTL = time.Minute
 	// maxSizes is the maximum number of cached sizes.
@@ -97,8 +98,8 @@ func (s *sizeCache) endCount() {
 	s.counting = nil
 }
 
-// await returns the cached size of a namespace. If there is none, it waits until the caller may
-// count.
+// await returns the cached size of a namespace. If no size is cached, await waits until no other
+// caller is counting, so that its caller may count.
 func (s *sizeCache) await(ctx context.Context, namespace string) (c cachedSize, ok bool, err error) {
 	for ctx.Err() == nil {
 		s.mu.Lock()

@@ -15,8 +15,9 @@ import (
 	"github.com/hawserdb/hawser/fsm/history"
 )
 
-// Claim: a small cluster counts for every call. A large cluster, and a namespace with many deleted agents,
-// count once a minute however often they are asked.
+// Claim: a small cluster recounts the size of a namespace for every call. In a large cluster, or
+// for a namespace with many deleted agents, the size is counted once a minute, however many calls
+// ask for it.
 func TestSizes_CountOnceAMinuteWhenLarge(t *testing.T) {
 	for _, tt := range []struct{ agents, graves, counts uint64 }{{exactAgents, 0, 180}, {exactAgents + 1, 0, 3}, {0, exactAgents + 1, 3}} {
 		synctest.Test(t, func(t *testing.T) {

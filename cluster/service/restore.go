@@ -89,8 +89,8 @@ type restoreSender struct {
 	more bool
 }
 
-// all sends the contents at places, starting with message m. If whole is set, the first content is
-// a keyframe. The others are deltas.
+// all sends the contents that are stored at slots, starting with message m. If whole is set, the
+// first content is a keyframe. All other contents are deltas.
 func (r restoreSender) all(slots []table.Place, whole bool, m *hawserv1.RestoreResponse) error {
 	size := 0
 	for i, at := range slots {
@@ -135,7 +135,7 @@ func (r restoreSender) damaged(err error) error {
 	return &hawser.Error{Code: hawser.CodeCorrupt, Op: "version", Key: r.ref.String(), Err: err}
 }
 
-// parts sends m, which ends with c, and then c's parts.
+// parts sends the message m, whose last content is c, and then sends the parts of c.
 func (r restoreSender) parts(c record.Content, m *hawserv1.RestoreResponse) error {
 	if err := r.send(m); err != nil {
 		return err

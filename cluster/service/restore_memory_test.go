@@ -15,8 +15,8 @@ import (
 	"github.com/hawserdb/hawser/internal/testutil"
 )
 
-// slow is a stream that measures what was allocated before each message, and
-// drops them.
+// slow is a response stream that records the memory allocated before each message, and discards the
+// messages.
 type slow struct {
 	sent[hawserv1.RestoreResponse]
 

@@ -18,7 +18,8 @@ import (
 	"github.com/hawserdb/hawser/internal/rpc/wire"
 )
 
-// deltaOf returns a request to save target as a delta to base, version number.
+// deltaOf returns a request that saves target as a delta against base, which is the state of the
+// version with the given number.
 func deltaOf(t *testing.T, name string, number uint64, base, target []byte) *hawserv1.SaveRequest {
 	t.Helper()
 	content, ok := record.EncodeDelta(base, target)
@@ -66,7 +67,7 @@ func TestRestore_DeltasAndBases(t *testing.T) {
 		version uint64
 		base    *hawserv1.Base
 		held    []byte // the state of the base
-		deltas  int    // that are sent, with a keyframe unless used
+		deltas  int    // deltas sent; a keyframe precedes them unless the base is used
 		used    bool
 	}{
 		{"head", 0, nil, nil, 11, false},
@@ -110,8 +111,9 @@ func TestRestore_DeltasAndBases(t *testing.T) {
 // maxRestoreMessage is an upper bound on the size of a restore message.
 const maxRestoreMessage = restoreMessageBytes + 64<<10
 
-// A version of another agent that shares the path is not a base. A rollback shares the path.
-// Versions with a mix of long and short deltas are restored too.
+// A version of another agent does not serve as a base, even if it has the same delta chain. A
+// version created by a rollback shares the delta chain of its source. Versions with a mix of long
+// and short deltas are restored too.
 func TestRestore_SharedPathsAndLongDeltas(t *testing.T) {
 	s, _ := start(t)
 	first := noise(3<<20, 1)

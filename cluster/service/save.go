@@ -48,7 +48,7 @@ func (s *Service) Save(ctx context.Context, r *hawserv1.SaveRequest) (*hawserv1.
 	})
 }
 
-// save submits command on this node, or its vote if vote is not nil.
+// save submits command on this node. If vote is not nil, save submits the vote instead.
 func (b *Backend) save(ctx context.Context, command *history.Save, vote *twophase.VoteTxn) (*hawserv1.SaveResponse, error) {
 	if vote != nil {
 		return b.stageVote(ctx, vote)
@@ -262,7 +262,7 @@ func (b *Backend) baseSize(command *history.Save) (int64, error) {
 		return 0, err
 	}
 	defer closeView(view)
-	base, err := table.ReadVersion(view.Snap, new([]byte), command.Agent, command.Base.Number) // half the reads of view.Version
+	base, err := table.ReadVersion(view.Snap, new([]byte), command.Agent, command.Base.Number) // this needs half as many reads as view.Version
 	if base != nil && base.SHA == command.Base.SHA256 {
 		return int64(base.Size), nil
 	}
@@ -276,7 +276,7 @@ func (b *Backend) baseSize(command *history.Save) (int64, error) {
 // payloadError converts a corrupt or oversized payload error into an invalid request error. It
 // returns nil and other errors unchanged.
 func payloadError(command *history.Save, err error) error {
-	switch hawser.CodeOf(err) { //nolint:exhaustive // only these two blame the payload
+	switch hawser.CodeOf(err) { //nolint:exhaustive // only these two codes indicate an invalid payload
 	case hawser.CodeCorrupt, hawser.CodeTooLarge:
 		return invalid("save", command.Agent, "the payload is not what its size, checksum and SHA-256 say: %w", err)
 	default:

@@ -208,7 +208,7 @@ func (s *Service) hint() wire.Leader {
 // revision.
 func (b *Backend) header(info fsm.Info, revision hawser.Revision) *hawserv1.Header {
 	leader, now := b.Leader(), b.Now()
-	m := &struct { // one allocation for all of it
+	m := &struct { // allocate the header and its parts at once
 		header          hawserv1.Header
 		time            timestamppb.Timestamp
 		cluster, before wire.ClusterID

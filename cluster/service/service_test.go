@@ -36,7 +36,8 @@ type leader struct {
 
 	mu    sync.Mutex
 	index uint64
-	// fail, if set, decides what Submit returns instead of, or after, applying.
+	// fail, if set, injects an error into Submit. Its result applyFirst selects whether the command
+	// is applied before the error is returned.
 	fail func(call int, c fsm.Command) (applyFirst bool, err error)
 	call int
 }
@@ -134,7 +135,7 @@ func (s *sent[T]) Send(m *T) error {
 // restore returns the messages of a restore.
 func restore(ctx context.Context, s *Service, r *hawserv1.RestoreRequest) ([]*hawserv1.RestoreResponse, error) {
 	stream := &sent[hawserv1.RestoreResponse]{ctx: ctx}
-	err := s.Restore(r, stream) //nolint:contextcheck // the stream has it
+	err := s.Restore(r, stream) //nolint:contextcheck // the stream carries the context
 	return stream.messages, err
 }
 
@@ -225,8 +226,8 @@ func TestService_RefusesMalformedSaves(t *testing.T) {
 	}
 }
 
-// An attempt whose outcome is unknown is repeated with the same id and
-// executed once, whether or not the first attempt had been.
+// An attempt whose outcome is unknown is retried with the same request ID. The request is executed
+// once, whether or not the first attempt was executed.
 func TestService_RepeatsUnknownOutcomes(t *testing.T) {
 	for _, applied := range []bool{false, true} {
 		t.Run(fmt.Sprintf("applied=%v", applied), func(t *testing.T) {
@@ -245,8 +246,8 @@ func TestService_RepeatsUnknownOutcomes(t *testing.T) {
 	}
 }
 
-// An outcome that stays unknown is reported as that, with the request id, and
-// never as a failure, even if the last attempt was certainly not executed.
+// If an outcome stays unknown, the service reports an unknown outcome with the request ID, and
+// never a failure. That holds even if the last attempt was certainly not executed.
 func TestService_ReportsUnknownOutcomes(t *testing.T) {
 	s, l := start(t)
 	l.fail = func(call int, _ fsm.Command) (bool, error) {
@@ -265,8 +266,8 @@ func TestService_ReportsUnknownOutcomes(t *testing.T) {
 	}
 }
 
-// Once an attempt may have been executed, a refusal of a repetition settles
-// the outcome only if it rules the earlier attempt out.
+// If an attempt may have been executed, a rejected retry counts as a failure only if the rejection
+// proves that the earlier attempt was not executed either.
 func TestService_WhatSettlesAnOpenOutcome(t *testing.T) {
 	three := uint64(3)
 	for _, tt := range []struct {

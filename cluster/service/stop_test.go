@@ -41,8 +41,8 @@ func TestService_StaleReadOnAStoppingNode(t *testing.T) {
 	}
 }
 
-// A fatal error of the node sends the caller to another node, and is not reported as an internal
-// error. A write with an unknown outcome stays unknown.
+// If a call hits a fatal error of the node, the caller is sent to another node instead of getting
+// an internal error. A write with an unknown outcome still reports an unknown outcome.
 func TestUnary_FailureOfTheNodeSendsElsewhere(t *testing.T) {
 	s, _ := start(t)
 	failure := &halt.Error{Reason: halt.Engine, Where: "state", Err: errors.New("input/output error")}

@@ -156,7 +156,7 @@ func TestTap_EndsABlockedSend(t *testing.T) {
 	select {
 	case err := <-f.ended:
 		t.Fatalf("ended by itself: %v", err)
-	case <-time.After(50 * time.Millisecond): // it fills the window meanwhile
+	case <-time.After(50 * time.Millisecond): // meanwhile the server fills the flow control window
 	}
 	end(context.DeadlineExceeded)
 	select {

@@ -25,10 +25,10 @@ import (
 // events. It is a safety net, because nothing else would correct a missed event.
 const streamPollInterval = 30 * time.Second
 
-// begunNoticeDelay is the time after the call at which the initiator is notified that the
-// transaction has begun. Most transactions are decided by then, and need only one message. A client
-// treats 500 ms of silence as an unresponsive node, so the delay includes the time to begin the
-// transaction.
+// begunNoticeDelay is the time from the start of a Transact call until the node notifies the
+// initiator that the transaction has begun. Most transactions are decided by then, and need only
+// one message. A client treats 500 ms of silence as an unresponsive node, so the delay includes the
+// time to begin the transaction.
 const begunNoticeDelay = 250 * time.Millisecond
 
 // Transact implements hawserv1.TransactionsServer. The leader begins the transaction, and the node
@@ -133,9 +133,9 @@ func (b *Backend) begin(ctx context.Context, r *hawserv1.TransactRequest, comman
 	})
 }
 
-// streamDecision streams the state of a begun transaction until it is decided. It reports the
-// beginning at notifyAt, unless there is newer state by then. It subscribes to the first
-// participant, whose events include all events of the transaction.
+// streamDecision streams the state of a begun transaction until the transaction is decided. At the
+// time notifyAt it reports that the transaction has begun, unless it has newer state by then. It
+// subscribes to the events of the first participant, which include all events of the transaction.
 func (s *Service) streamDecision(
 	stream grpc.ServerStreamingServer[hawserv1.TransactResponse], command *twophase.BeginTxn, last *hawserv1.TransactResponse, notifyAt time.Time,
 ) (err error) {

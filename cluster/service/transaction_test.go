@@ -32,9 +32,10 @@ func (h *heard) Send(m *hawserv1.TransactResponse) error {
 	return h.sent.Send(m)
 }
 
-// Claim: an initiator learns that its transaction has begun shortly after its call, however long
-// the beginning took, and immediately if it must decide. A client allows 500 ms per attempt.
-// Method: take the fastest of several attempts, because the machine may be busy.
+// Claim: an initiator learns that its transaction has begun shortly after its call, however long it
+// took to begin the transaction. An initiator that must make the decision itself learns it
+// immediately. A client allows 500 ms per attempt. Method: take the fastest of several attempts,
+// because the machine may be busy.
 func TestTransact_RespondsInTime(t *testing.T) {
 	for name, prepared := range map[string]bool{"a slow beginning": false, "a decision to make": true} {
 		t.Run(name, func(t *testing.T) {

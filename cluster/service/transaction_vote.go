@@ -57,8 +57,9 @@ func (b *Backend) stageVote(ctx context.Context, vote *twophase.VoteTxn) (*hawse
 }
 
 // rebuildVote applies a delta to its base and checks the hash of the result. A keyframe was already
-// verified on arrival. A missing or different base is rejected here, because it might exist by the
-// time the state machine checks, and the delta would then go unverified.
+// verified on arrival. rebuildVote rejects a delta whose base is missing or different. Otherwise
+// the right base might exist by the time that the state machine checks for it, and the delta would
+// be accepted unverified.
 func (b *Backend) rebuildVote(ctx context.Context, state *history.Save) error {
 	if state.Base == nil {
 		return nil

@@ -303,8 +303,9 @@ func uploadID(command *history.Save) [16]byte {
 	return [16]byte(sum[:])
 }
 
-// precheckSave answers a save before its parts are read, if an earlier attempt executed it or it
-// would be rejected now. Otherwise it returns nil, nil.
+// precheckSave tries to answer a save before its parts are read. It returns the response if an
+// earlier attempt executed the save, and an error if the save would be rejected now. Otherwise it
+// returns nil, nil.
 func (b *Backend) precheckSave(ctx context.Context, in incomingSave) (*hawserv1.SaveResponse, error) {
 	if in.vote != nil {
 		return b.voted(ctx, in.vote)

@@ -18,7 +18,8 @@ import (
 // uploading returns the number of upload slots in use.
 func uploading(s *Service) int { return len(s.uploads) + len(s.slowUploads) }
 
-// steadySender sends a part each time that its stream moves.
+// steadySender is a request stream that delivers the same part again and again, each time after the
+// delay of its slowStream.
 type steadySender struct {
 	*slowStream
 	part *hawserv1.SavePartsRequest

@@ -26,7 +26,7 @@ type collector struct {
 	vote bool
 	// announced is the number of parts that the sender announced, or 0 if unknown.
 	announced uint32
-	verifier  *record.Verifier // of a keyframe
+	verifier  *record.Verifier // set only for a keyframe
 	delta     []byte
 	parts     uint32
 	last      int // length of the newest part
@@ -125,8 +125,8 @@ type stager struct {
 	// isRetry is set if an earlier attempt may have staged some parts.
 	isRetry bool
 	next    uint32
-	// gap is the maximum wait for the scheduler, measured from last, when the previous part was
-	// submitted.
+	// gap is the longest time that a part waits for the scheduler. It is measured from last, the
+	// time when the previous part was submitted.
 	gap  time.Duration
 	last time.Time
 	// ctx is canceled with the first failure as its cause.
@@ -181,7 +181,7 @@ func (s *stager) close() {
 func (b *Backend) stage(ctx context.Context, part *history.Part) error {
 	_, err := b.submitWithRetry(ctx, part)
 	if errors.Is(err, hawser.ErrRequestMismatch) {
-		// ErrRequestMismatch would mean something else to the sender of the save.
+		// Do not return ErrRequestMismatch, because that error has a different meaning for a save.
 		return &hawser.Error{Code: hawser.CodeInvalid, Op: "save", Msg: "a part is not what an earlier attempt of the same request sent", Err: err}
 	}
 	return err
@@ -200,7 +200,8 @@ const (
 // while short commands are being committed. A short command then waits behind at most one part, and
 // finds the CPU and disk idle half of the time.
 type uploadScheduler struct {
-	// free holds the end time of the last pause while no part is being staged. Its capacity is 1.
+	// free is a channel of capacity 1 that serves as a lock. While no part is being staged, it
+	// holds the time at which the last pause ends.
 	free chan time.Time
 }
 
@@ -210,8 +211,8 @@ func newUploadScheduler() *uploadScheduler {
 	return t
 }
 
-// take waits until a part may be staged, but not beyond latest or the end of ctx. The caller must
-// call staged when the part is done.
+// take waits until a part may be staged. It stops waiting at the time latest, or when ctx ends. The
+// caller must call staged when the part is done.
 func (t *uploadScheduler) take(ctx context.Context, p *flowcontrol.Pacer, latest time.Time) (staged func()) {
 	if !p.IsBusy() {
 		return func() {}
@@ -222,7 +223,7 @@ func (t *uploadScheduler) take(ctx context.Context, p *flowcontrol.Pacer, latest
 	case <-ctx.Done():
 		return func() {}
 	case rested := <-t.free:
-		_ = async.Sleep(ctx, time.Until(rested)) // ends early at latest
+		_ = async.Sleep(ctx, time.Until(rested)) // the deadline may end the sleep early
 	}
 	began := time.Now()
 	return func() { t.free <- time.Now().Add(p.Pause(time.Since(began))) }

@@ -114,7 +114,8 @@ func staged(t *testing.T, l *leader) int {
 	return len(uploads)
 }
 
-// rebuilt puts a restored version together, from base if the caller named one.
+// rebuilt reassembles a state from the messages of a restore. It starts from base if the restore
+// request named a base.
 func rebuilt(t *testing.T, messages []*hawserv1.RestoreResponse, base []byte) []byte {
 	t.Helper()
 	var chain []record.Content

@@ -249,7 +249,9 @@ func (b *Backend) checkNewName(n table.NewName) error {
 	return invalid(n.Op, n.ID, "a new name must not end in a space; remove the space")
 }
 
-// isInUse reports whether an agent, an agent's record, or something of the name's own kind has the name.
+// isInUse reports whether the name in n is already in use. A name is in use if it belongs to an
+// agent or to an agent's record. Depending on the kind of n, it is also in use if it names a held
+// resource, a cut, or a prefix of existing agents.
 func isInUse(view *fsm.View, n table.NewName) (bool, error) {
 	for _, name := range []string{n.ID.Name, strings.TrimPrefix(n.ID.Name, auth.RecordPrefix)} {
 		if _, family, err := table.ReadAgent(view.Snap, new([]byte), hawser.AgentID{Namespace: n.ID.Namespace, Name: name}); err != nil || family != 0 {
