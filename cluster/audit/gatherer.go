@@ -67,18 +67,18 @@ type Collector struct {
 	facts []audit.Fact
 }
 
-// Start starts a Gatherer. The caller must call Close.
+// Start starts a Collector. The caller must call Close.
 func Start(cfg Config) *Collector {
 	g := &Collector{cfg: cfg, counts: map[callKey]uint64{}}
 	g.tasks.Go(g.run)
 	return g
 }
 
-// Close stops the Gatherer and waits for its goroutine. Unsent data is lost.
+// Close stops the Collector and waits for its goroutine. Unsent data is lost.
 func (g *Collector) Close() { g.tasks.Close() }
 
-// run sends facts every second, and notes at an interval that doubles while every flush has notes
-// to send.
+// run sends the queued facts every second. It sends the aggregated notes at a separate interval,
+// which doubles after each flush that had notes to send.
 func (g *Collector) run(ctx context.Context) {
 	facts, notes := time.NewTicker(minFlushInterval), time.NewTimer(minFlushInterval)
 	defer facts.Stop()
@@ -183,8 +183,8 @@ func (g *Collector) add(k callKey, n uint64) {
 	g.counts[k] += n
 }
 
-// Ended counts a finished call if it was denied or is an audited read. req is its first request. A
-// nil Gatherer counts nothing.
+// Ended counts a finished call if the call was denied or is an audited read. req is the call's
+// first request. A nil Collector counts nothing.
 func (g *Collector) Ended(ctx context.Context, method string, req any, err error) {
 	if g != nil && (isDenied(err) || g.isAudited(method)) {
 		n := &audit.Note{}
@@ -193,8 +193,8 @@ func (g *Collector) Ended(ctx context.Context, method string, req any, err error
 	}
 }
 
-// isAudited reports whether a call is audited even if it is allowed. Exports always are, and
-// restores are if reads are audited.
+// isAudited reports whether a call is audited even if it is allowed. Exports are always audited.
+// Restores are audited only if reads are audited.
 func (g *Collector) isAudited(method string) bool {
 	return method == hawserv1.Archive_Export_FullMethodName || method == hawserv1.State_Restore_FullMethodName && g.reads.Load()
 }

@@ -20,7 +20,7 @@ import (
 	"github.com/hawserdb/hawser/internal/testutil"
 )
 
-// book records what a Gatherer sends.
+// book records the audit records that a Collector sends.
 type book struct {
 	sync.Mutex
 

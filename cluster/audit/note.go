@@ -99,7 +99,8 @@ func instanceOf(ctx context.Context) string {
 	return instance
 }
 
-// recorded lists the methods whose commands have notes, except the methods that call [SourceFor].
+// recorded lists the methods whose commands get an audit note. It omits the methods whose handlers
+// call [SourceFor].
 var recorded = map[string]bool{
 	hawserv1.State_Delete_FullMethodName: true, hawserv1.State_Rollback_FullMethodName: true, hawserv1.State_SetRetention_FullMethodName: true,
 	hawserv1.State_SaveParts_FullMethodName: true, hawserv1.State_SaveAll_FullMethodName: true, hawserv1.Cuts_RollbackTo_FullMethodName: true,

@@ -53,8 +53,8 @@ func Sentence(m *audit.Moment, members ...string) string {
 // memberIDs holds the IDs of the current members.
 type memberIDs []string
 
-// name returns the display name of a node. If another member has the same name, it uses the ID
-// instead or in addition.
+// name returns the display name of a node. If another member has the same name, the result contains
+// the node's ID, alone or together with the name.
 func (r memberIDs) name(id string) string {
 	name := membership.NodeName(id)
 	switch {

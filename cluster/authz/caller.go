@@ -32,7 +32,8 @@ type caller struct {
 	fault    string
 	isUnsure bool
 
-	// row and request describe the call's first request, which was checked against policy.
+	// request is the call's first request, and row holds the permissions that its method requires.
+	// policy holds the rules that the request was checked against.
 	row     *Row
 	request any
 	policy  *policy
@@ -49,7 +50,8 @@ func callerOf(ctx context.Context) *caller {
 // inProcess is the network name of in-process connections.
 const inProcess = "bufconn"
 
-// identify authenticates the caller. behalf is set if the remote end may act on behalf of others.
+// identify authenticates the caller. behalf is set if the remote end may forward calls on behalf of
+// other callers.
 func (g *Guard) identify(ctx context.Context, behalf bool) context.Context {
 	c := &caller{isDirect: !behalf}
 	from, ok := peer.FromContext(ctx)

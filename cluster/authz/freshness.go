@@ -9,15 +9,16 @@ import (
 )
 
 // freshness tracks whether the cluster may have newer rules than this node. A process that was
-// paused or has just started knows neither that nor whether it is partitioned, and must find out.
+// paused or has just started does not know whether its rules are stale or whether it is
+// partitioned, so it must ask the cluster.
 type freshness struct {
 	hasLeader func() bool
 
 	mu sync.Mutex // guards what follows
 	// caughtUp is the latest time at which the node was up to date with the cluster, or zero.
 	caughtUp time.Time
-	// lastCheck is when the node last checked for a leader. leaderlessSince is when it first found
-	// none, or zero while there is one.
+	// lastCheck is when the node last checked for a leader. leaderlessSince is when the node first
+	// found no leader, or zero while it knows a leader.
 	lastCheck, leaderlessSince time.Time
 }
 
@@ -30,7 +31,7 @@ func (c *freshness) catchUp(at time.Time) {
 	}
 }
 
-// check checks for a leader, and reports whether there is one and the node has been behind it for
+// check reports whether the node knows a leader but has not been up to date with that leader for
 // longer than maxBehind.
 func (c *freshness) check() (lags bool) {
 	c.mu.Lock()
@@ -51,8 +52,9 @@ func (c *freshness) checkLocked() (hasLeader bool) {
 	return hasLeader
 }
 
-// isBehind reports whether the node must confirm its rules before using them. That is the case if
-// it has not confirmed them for maxBehind, unless it has also found no leader for that long.
+// isBehind reports whether the node must confirm that its rules are current before it uses them.
+// The node must do so if its last confirmation is older than maxBehind. A node that has found no
+// leader for maxBehind is exempt.
 func (c *freshness) isBehind() bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()

@@ -9,8 +9,9 @@ import (
 	"time"
 )
 
-// Claim: a node uses its rules for two seconds after confirming them, and again after it has found
-// no leader for two seconds without being paused.
+// Claim: a node uses its rules for two seconds after it has confirmed that they are current. It
+// also uses them once it has found no leader for two seconds, unless its process was paused during
+// that time.
 func TestFreshness_IsBehind(t *testing.T) {
 	const often = 100 * time.Millisecond
 	for name, tt := range map[string]struct {

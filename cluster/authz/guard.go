@@ -17,8 +17,8 @@ import (
 	"github.com/hawserdb/hawser/internal/auth"
 )
 
-// maxBehind limits how long a node uses unconfirmed rules. It is also the time without a leader
-// after which the node falls back to those rules.
+// maxBehind is the max time for which a node uses its rules without confirming that they are
+// current. A node that has found no leader for this long uses its rules without confirmation.
 const maxBehind = 2 * time.Second
 
 // refreshTimeout limits the wait for the latest rules.
@@ -72,7 +72,8 @@ func (g *Guard) Reload() error {
 	return nil
 }
 
-// load loads the rules as of time at, or newer ones. Concurrent callers share one load.
+// load ensures that the guard's rules are no older than the given time. Concurrent callers share
+// one load.
 func (g *Guard) load(at time.Time) error {
 	g.loadMu.Lock()
 	defer g.loadMu.Unlock()
@@ -109,8 +110,8 @@ func (g *Guard) OnApplied(applied []fsm.Applied) {
 	}
 }
 
-// CaughtUp records that the node has everything that the leader had at time at, which is zero if
-// unknown. It must be called at least once per second.
+// CaughtUp records that the node has all entries that the leader had at the given time. A zero time
+// means that no such time is known. CaughtUp must be called at least once per second.
 func (g *Guard) CaughtUp(at time.Time) {
 	g.freshness.catchUp(at)
 	g.endForbiddenStreams(g.freshness.check()) // also catches expired tokens
@@ -132,7 +133,8 @@ var errOff = &hawser.Error{
 		"give \"hawser access enable\" at a node that only its own machine reaches, or start this one with --insecure until then",
 }
 
-// CheckMayDisable returns an error if access control must not be turned off.
+// CheckMayDisable returns an error if the node requires access control, so that access control must
+// not be turned off.
 func (g *Guard) CheckMayDisable() error {
 	if !g.required.Load() {
 		return nil
@@ -141,13 +143,14 @@ func (g *Guard) CheckMayDisable() error {
 		"first start all nodes with --insecure"}
 }
 
-// checkOff checks a request while the rules in p are not enforced. Enforcement may have been turned
-// on since p was loaded.
+// checkOff checks a request while the rules in p are not enforced. If the node requires access
+// control, it accepts direct calls only from administrators or to open methods. Enforcement may
+// have been turned on since p was loaded.
 func (g *Guard) checkOff(p *policy, c *caller, row *Row) error {
 	if !g.required.Load() || !c.isDirect || row != nil && row.isOpen() {
 		return nil
 	}
-	if _, isAdmin := p.rules.Decide(c.Identity, auth.Admin, "", ""); isAdmin && p.checkProof(c, g.cfg.Now()) == nil { // an administrator can turn it on
+	if _, isAdmin := p.rules.Decide(c.Identity, auth.Admin, "", ""); isAdmin && p.checkProof(c, g.cfg.Now()) == nil { // an administrator can turn access control on
 		return nil
 	}
 	return errOff
@@ -202,8 +205,9 @@ func (g *Guard) newest(ctx context.Context) (*policy, bool) {
 	return g.current.Load(), true
 }
 
-// staleRulesError returns the error for a decision made with possibly stale rules. Reads and
-// denials are sent to another node. An allowed write proceeds, because the leader checks it again.
+// staleRulesError returns the error for a decision that the node made with possibly stale rules.
+// For a read or a denial, the error directs the client to another node. For an allowed write it
+// returns nil, because the leader checks the write again.
 func staleRulesError(row *Row, decided error) error {
 	msg := "this node cannot ask the others who may do that now; ask another one"
 	switch {

@@ -90,8 +90,8 @@ type permissionCheck struct {
 	identity string
 	row      *Row
 	err      error
-	// lacks reports whether the missing permission would also be missing under other rules. It is
-	// nil if no permission is missing.
+	// lacks reports whether the caller would still lack the permission under the given rules. It is
+	// nil if the caller lacks no permission.
 	lacks func(*auth.Rules) bool
 }
 
@@ -157,8 +157,8 @@ func (q *permissionCheck) agent(role auth.Role, m *hawserv1.Agent) {
 	q.need(role, namespace, name)
 }
 
-// readBeforeWrite requires read access to one agent, for a call that programs also make before a
-// change. A denial also suggests the write role.
+// readBeforeWrite requires read access to one agent. Programs often make such a read before they
+// change the agent, so a denial also suggests the write role.
 func (q *permissionCheck) readBeforeWrite(m *hawserv1.Agent) {
 	if q.agent(auth.Read, m); q.err != nil {
 		q.advise("to change it too, write instead of read")

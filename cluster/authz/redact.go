@@ -37,9 +37,11 @@ func (p *policy) answer(c *caller, resp any, err error) (any, error) {
 	return resp, nil
 }
 
-// redactError removes the names of unreadable agents from the version in a conflict error and from
-// a transaction's abort reason. It removes other callers' usage from a quota error, and makes the
-// error for a missing transaction identical to that for a hidden one.
+// redactError removes from err the data that the caller may not see:
+//   - It removes the names of unreadable agents from the version in a conflict error, and from a
+//     transaction's abort reason.
+//   - It removes other callers' usage from a quota error.
+//   - It makes the error for a missing transaction identical to the error for a hidden transaction.
 func (p *policy) redactError(c *caller, err error) error {
 	if p.seesAll(c.Identity) {
 		return err
@@ -67,8 +69,8 @@ func (p *policy) redactError(c *caller, err error) error {
 	return err
 }
 
-// redactSources removes the unreadable agents from which a version was derived, forked or rolled
-// back.
+// redactSources removes the references to the agents from which v was derived, forked or rolled
+// back, if the identity may not read those agents.
 func (p *policy) redactSources(identity string, v *hawser.Version) {
 	v.DerivedFrom = slices.DeleteFunc(slices.Clone(v.DerivedFrom), func(ref hawser.VersionRef) bool {
 		return !p.reads(identity, ref.Agent.Namespace, ref.Agent.Name)
@@ -78,8 +80,8 @@ func (p *policy) redactSources(identity string, v *hawser.Version) {
 	}
 }
 
-// withoutVote removes from a transaction's message the participant that voted no and its reason,
-// unless the caller may read that agent.
+// withoutVote returns a transaction's message without the name and the reason of the participant
+// that voted no. If the identity may read that participant, the message is unchanged.
 func (p *policy) withoutVote(identity, namespace, text string) string {
 	before, after, _ := strings.Cut(text, `"`)
 	name, _, ok := strings.Cut(after, txn.VotedNo)
@@ -101,8 +103,8 @@ func (g *Guard) Exported(ctx context.Context, item snapshot.Item) snapshot.Item 
 	return &shown
 }
 
-// Sees returns a predicate for the agents that the caller may see, in which the zero ID stands for
-// the whole cluster. It returns nil if the caller may read everything.
+// Sees returns a function that reports whether the caller may see an agent. The zero agent ID means
+// the whole cluster. Sees returns nil if the caller may read everything.
 func (g *Guard) Sees(ctx context.Context) func(hawser.AgentID) bool {
 	c, p := callerOf(ctx), g.current.Load()
 	if c == nil || !p.enforced || p.seesAll(c.Identity) {
@@ -157,7 +159,7 @@ func (e *redactor) walk(m proto.Message) {
 		e.cut(m.GetCut())
 	case *hawserv1.ListCutsResponse:
 		for _, c := range m.GetCuts() {
-			if len(c.GetAgents()) > 0 { // the service includes them only so that the visible ones can be counted
+			if len(c.GetAgents()) > 0 { // the service includes the agents only so that the redactor can count the visible agents
 				if e.cut(c); e.erase {
 					c.Agents = nil
 				}
@@ -220,7 +222,8 @@ func strip[T any](e *redactor, items []T, visible func(T) bool) []T {
 	return slices.DeleteFunc(items, func(x T) bool { return !visible(x) })
 }
 
-// versions removes the unreadable agents from which versions were derived, forked or rolled back.
+// versions removes the references to the agents from which the versions were derived, forked or
+// rolled back, if the identity may not read those agents.
 func (e *redactor) versions(versions ...*hawserv1.Version) {
 	for _, v := range versions {
 		if v == nil {
@@ -269,8 +272,8 @@ func (e *redactor) transactions(transactions ...*hawserv1.Transaction) {
 	}
 }
 
-// status keeps the fields that a client needs to find the leader. It keeps the members only for an
-// identity that has a rule.
+// status reduces a status response to the fields that a client needs to find the leader. It keeps
+// the list of members only if a rule exists for the identity.
 func (e *redactor) status(m *hawserv1.StatusResponse) {
 	if e.found = true; !e.erase {
 		return

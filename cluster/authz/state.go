@@ -56,8 +56,9 @@ func (g *Guard) withView(f func(*fsm.View) error) error {
 	return f(view)
 }
 
-// isOwn reports whether the caller may use a lease or session that owner opened. One that was
-// opened anonymously is open to all, because its program may have gained an identity since.
+// isOwn reports whether the caller may use a lease or session that owner opened. Any caller may use
+// a lease or session that was opened anonymously, because the program that opened it may have been
+// given an identity since.
 func (c *caller) isOwn(owner string) bool { return owner == "" || owner == c.Identity }
 
 // checkForce requires the operate role if a forced write would end another identity's claim.
@@ -111,14 +112,15 @@ func (g *Guard) participants(p *policy, c *caller, id hawser.TxnID) (all []hawse
 	})
 	switch {
 	case errors.Is(err, hawser.ErrNotFound):
-		return nil, nil // the state machine reports it
+		return nil, nil // the state machine reports the missing transaction
 	case err == nil && !slices.ContainsFunc(all, func(x hawser.TxnParticipant) bool { return p.reads(c.Identity, x.Agent.Namespace, x.Agent.Name) }):
 		return nil, twophase.Unknown(id)
 	}
 	return all, err
 }
 
-// checkSeen keeps a call by one agent from revealing that a transaction among hidden agents exists.
+// checkSeen returns the error for a missing transaction if the caller may read none of the
+// transaction's participants. The caller therefore cannot learn that the transaction exists.
 func (g *Guard) checkSeen(p *policy, c *caller, id hawser.TxnID) error {
 	if p.reads(c.Identity, id.Namespace, "") {
 		return nil
@@ -149,7 +151,7 @@ func (g *Guard) checkCut(p *policy, c *caller, name hawser.AgentID) error {
 	return g.withView(func(view *fsm.View) error {
 		found, err := view.Cuts().Info(name)
 		if errors.Is(err, hawser.ErrNotFound) {
-			return nil // the state machine reports it
+			return nil // the state machine reports the missing cut
 		}
 		q := permissionCheck{rules: p.rules, identity: c.Identity, row: c.row, err: err}
 		for _, a := range found.Agents {
@@ -179,8 +181,8 @@ func (p *policy) reads(identity, namespace, name string) bool {
 // none.
 func Owner(ctx context.Context) string { return auth.From(ctx).Identity }
 
-// Foreign returns the leases that belong to another identity. To the caller they must appear not to
-// be open.
+// Foreign returns the leases that belong to an identity other than the caller's. The handler must
+// report these leases to the caller as not open.
 func (g *Guard) Foreign(ctx context.Context, leases []hawser.LeaseID) (map[hawser.LeaseID]bool, error) {
 	c := callerOf(ctx)
 	if c == nil || !g.Enforced() {

@@ -23,7 +23,8 @@ type guardedStream struct {
 	begun  bool
 }
 
-// Stream is [Guard.Admit] and [Guard.Answer] for each message of a streaming call.
+// Stream runs a streaming call. It checks each request as [Guard.Admit] does, and redacts each
+// response as [Guard.Answer] does.
 func (g *Guard) Stream(stream grpc.ServerStream, method string, handle func(grpc.ServerStream) error) error {
 	c := callerOf(stream.Context())
 	if c == nil {
@@ -45,7 +46,7 @@ func (g *Guard) Stream(stream grpc.ServerStream, method string, handle func(grpc
 
 // refusal returns the error with which the Guard ended the stream, or nil.
 func (s *guardedStream) refusal() error {
-	if ended, ok := context.Cause(s.Context()).(refused); ok { //nolint:errorlint // it is the cause itself
+	if ended, ok := context.Cause(s.Context()).(refused); ok { //nolint:errorlint // the cause is never wrapped
 		return ended.error
 	}
 	return nil
@@ -99,8 +100,8 @@ func (g *Guard) removeStream(s *guardedStream) {
 	delete(g.streams, s)
 }
 
-// endForbiddenStreams ends the streams that the rules no longer allow. If lags is set, it also ends
-// all read streams.
+// endForbiddenStreams ends the streams that the rules no longer allow. lags means that the node's
+// rules may be stale. In that case it also ends all read streams.
 func (g *Guard) endForbiddenStreams(lags bool) {
 	now := g.cfg.Now()
 	g.mu.Lock()

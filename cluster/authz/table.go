@@ -27,12 +27,13 @@ type Row struct {
 	// On describes the agents for which the role is required, and any other requirements.
 	On string
 
-	// some is the set of agents of which one suffices, if the call names no agent.
+	// some applies if the call names no agent. The caller then needs the role for at least one
+	// agent in this set.
 	some scope
 	ask  func(*permissionCheck, any)
 }
 
-// scope is a set of agents. Having the role for one of them is enough.
+// scope is a set of agents. A caller needs the role for only one agent in the set.
 type scope uint8
 
 const (
@@ -53,7 +54,7 @@ func (r Row) forSome(s scope) Row {
 
 func (r *Row) isOpen() bool { return r.Role == auth.None }
 
-// on returns a row for a method with requests of type R.
+// on returns a table row for a method whose requests have type R.
 func on[R any](method string, role auth.Role, about string, ask func(*permissionCheck, R)) Row {
 	return Row{Method: method, Action: actionOf(method), Role: role, On: about, ask: func(q *permissionCheck, req any) {
 		r, ok := req.(R)
@@ -73,7 +74,7 @@ func whole(method string, role auth.Role, about string) Row {
 // open returns a row for a method that needs no identity.
 func open(method, about string) Row { return Row{Method: method, Action: actionOf(method), On: about} }
 
-// actionOf returns "save-all" for ".../SaveAll".
+// actionOf returns the user-facing name of a gRPC method, such as "save-all" for ".../SaveAll".
 func actionOf(method string) string {
 	var b strings.Builder
 	for i, r := range path.Base(method) {
@@ -93,7 +94,7 @@ const (
 	ofPrefix  = "all agents below the prefix"
 	ofPart    = "some agents below the prefix; shows those that the caller may read"
 	ofCluster = "the whole cluster"
-	// ofClaim is enforced by checkState.
+	// ofClaim describes a requirement that checkState enforces.
 	ofClaim = "operate to end the claim of another identity (--force)"
 )
 

@@ -140,8 +140,8 @@ func TestSchedule_Unchanged(t *testing.T) {
 	})
 }
 
-// A mistake after a long idle period can be undone for the usual retention time. The last archive
-// before the mistake stays, although its date is too old.
+// If a user makes a mistake after a long idle period, the last archive before the mistake is kept
+// for the usual retention time, although its date is too old.
 func TestSchedule_KeepsTheStateOfAnIdleTime(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s, names := stocked(0)
@@ -173,9 +173,9 @@ func TestSchedule_UnchangedFromTheStart(t *testing.T) {
 	})
 }
 
-// A leftover upload delays an archive only by minutes, regardless of its date, even if the node can
-// neither measure nor remove it. An upload that cannot be measured may be growing, and stays for a
-// day.
+// A leftover upload delays the next archive only by minutes, regardless of the upload's date. This
+// holds even if the node can neither read the upload's size nor remove it. An upload of unknown
+// size may still be growing, so the node keeps it for a day.
 func TestSchedule_Leftovers(t *testing.T) {
 	for name, test := range map[string]struct {
 		s       *memLocation

@@ -12,8 +12,9 @@ import (
 )
 
 const (
-	// maxPruneIntervals is the max time span of archives, in intervals, that a node removes at once. A
-	// cluster-wide clock error must therefore last for days before it costs most of the archives.
+	// maxPruneIntervals limits how many archives a node removes at once: their dates span at most
+	// this many backup intervals. If all clocks of the cluster are wrong, the error must therefore
+	// last for days before most archives are removed.
 	maxPruneIntervals = 4
 	// maxGapIntervals is the max number of intervals between two archives, unless the cluster was idle or
 	// down.
@@ -21,8 +22,9 @@ const (
 	// maxClockSkew is the largest difference between the node's clock and the cluster's clock that
 	// causes no warning.
 	maxClockSkew = time.Minute
-	// An unfinished archive that has not grown for this long counts as abandoned. The second limit
-	// applies if the location does not report the size of unfinished archives.
+	// An unfinished archive counts as abandoned if it has not grown for abandonedAfter. If the
+	// location does not report the size of unfinished archives, unmeasuredAbandonedAfter applies
+	// instead.
 	abandonedAfter, unmeasuredAbandonedAfter = 10 * time.Minute, 24 * time.Hour
 	// minStallTimeout is the min time for which a stalled upload keeps other nodes from writing.
 	minStallTimeout = 30 * time.Second
@@ -58,7 +60,7 @@ func (s *Schedule) warnClockSkew(future []backupstore.File, now time.Time) {
 	s.status.Ahead = text
 }
 
-// prune removes archives that have been too old for longer than grace.
+// prune removes the archives whose age exceeds the retention time by more than grace.
 func (s *Schedule) prune(ctx context.Context, l listing, grace time.Duration) error {
 	s.pruned = time.Now()
 	before := earlier(l.now).Add(-s.cfg.Keep).Add(-grace)

@@ -26,8 +26,9 @@ type Purges interface {
 	Close() error
 }
 
-// purgeRound is one pass that removes purged agents from archives. The newest archive contains no agent
-// that was purged before that archive was current, so a round rewrites only the other archives.
+// purgeRound is one pass that removes purged agents from archives. A round does not rewrite the
+// newest archive, because that archive already omits every agent that was purged while it was still
+// up to date.
 type purgeRound struct {
 	after   string    // name of the newest archive
 	current time.Time // cluster time at which the newest archive contained all data
@@ -67,9 +68,9 @@ func (s *Schedule) beginRound(ctx context.Context, l listing) error {
 	return nil
 }
 
-// purgeNextArchive removes purged agents from one archive, and reports whether more archives remain.
-// isCurrent means that the newest archive made a new one unnecessary, which starts a round just as
-// a new archive does.
+// purgeNextArchive removes purged agents from one archive, and reports whether more archives
+// remain. isCurrent means that no new archive was written because the newest archive is still up to
+// date. A round starts in that case too, as it does after a new archive.
 func (s *Schedule) purgeNextArchive(ctx context.Context, l listing, isCurrent bool) (more bool, err error) {
 	isNew := s.round.after != l.newest().Name || isCurrent && time.Since(s.round.begun) >= s.cfg.Every
 	if len(s.round.left) == 0 && len(l.past) > 0 && isNew {

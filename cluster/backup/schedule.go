@@ -47,7 +47,8 @@ type Config struct {
 	Write func(context.Context, io.Writer, time.Time) error
 	// Unchanged reports whether a new archive would contain the same data as the given one.
 	Unchanged func(context.Context, *snapshot.Archive) (bool, error)
-	// Purges returns a current view of the purged agents. Rest is as in backupstore.Purge.
+	// Purges returns a current view of the purged agents. Rest paces the rewrite of an archive, as
+	// the Pause field of backupstore.Purge describes.
 	Purges func(context.Context) (Purges, error)
 	Rest   func(context.Context, int64) error
 	Logger *slog.Logger
@@ -68,9 +69,9 @@ type Status struct {
 	Written, Failed uint64
 	// Err is the last failure. The next success clears it.
 	Err error
-	// No archive contains an agent that was purged before Purged, which is zero until the node has
-	// checked. Unpurged explains why archives still contain purged agents, and is empty if nothing
-	// is wrong.
+	// Purged is a time such that all agents purged before it have been removed from all archives.
+	// It is zero until the node has checked. Unpurged explains why archives still contain purged
+	// agents, and is empty if nothing is wrong.
 	Purged   time.Time
 	Unpurged string
 }
@@ -273,9 +274,9 @@ func (s *Schedule) list(ctx context.Context) (l listing, unfinished []backupstor
 	return l, unfinished, nil
 }
 
-// checkDue records whether an archive is due, and reports whether the newest archive is old but
-// still up to date. Until the location holds backupstore.MinKept archives, an archive is due even if
-// the data is unchanged, so that no cluster depends on a single file.
+// checkDue records whether a new archive is due. It reports whether the newest archive is old but
+// still contains all of the cluster's data. Until the location holds backupstore.MinKept archives,
+// an archive is due even if the data is unchanged, so that no cluster depends on a single file.
 func (s *Schedule) checkDue(ctx context.Context, l listing) (isCurrent bool, err error) {
 	newest := l.newest()
 	isOld := newest.Name == "" || l.now.Sub(newest.At) >= s.cfg.Every

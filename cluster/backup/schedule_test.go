@@ -220,7 +220,7 @@ func start(s *memLocation, before int, takes time.Duration) *node {
 			return context.Cause(ctx)
 		},
 		Write: func(ctx context.Context, f io.Writer, _ time.Time) error {
-			for end := time.Now().Add(n.takes); time.Now().Before(end); { // it grows all the time
+			for end := time.Now().Add(n.takes); time.Now().Before(end); { // the upload grows continuously
 				select {
 				case <-time.After(time.Minute):
 				case <-ctx.Done():

@@ -14,8 +14,9 @@ import (
 	"github.com/hawserdb/hawser/snapshot"
 )
 
-// reverifyBytes is the average number of bytes of an archive that a node verifies again per
-// interval. A small archive is verified in every interval, and a large one in every nth.
+// reverifyBytes is the average number of archive bytes that a node verifies again per backup
+// interval. The node verifies a small archive in every interval, and a larger archive
+// proportionally less often.
 const reverifyBytes = 256 << 20
 
 // isCurrent reports whether f makes a new archive unnecessary: f contains the cluster's current

@@ -24,8 +24,8 @@ const (
 	// maxSourceFailures is the number of failed attempts after which a partial fetch gives up on its source
 	// and tries another member.
 	maxSourceFailures = 4
-	// maxSkips is the max number of the leader's offers that are declined as unnecessary after a
-	// checkpoint was installed.
+	// maxSkips is the max number of times that a node declines the leader's offer of its state
+	// because the node has just installed a checkpoint.
 	maxSkips = 3
 
 	// stallTimeout is the max time for which a source may send nothing.
@@ -112,8 +112,8 @@ func (c *CatchUp) Fetched() (checkpoints, bytes int64) {
 	return c.fetched.Load(), c.fetch.received.Load()
 }
 
-// OnOffer handles the leader's offer of its state, as consensus.Config.OnOffer. It starts a fetch,
-// unless one is running or has just finished.
+// OnOffer handles the leader's offer of its state, and implements consensus.Config.OnOffer. It
+// starts a fetch, unless a fetch is running or has just finished.
 func (c *CatchUp) OnOffer() (adopted bool) {
 	_, applied := c.cfg.Reach()
 	c.mu.Lock()
@@ -174,9 +174,10 @@ func (c *CatchUp) setBusy(busy bool) {
 	c.busy = busy
 }
 
-// catchUp fetches until a checkpoint is installed, none is needed, or the attempts are exhausted.
-// offered means that the leader has offered its state. The node then fetches even if the leader's
-// log begins early enough, because the two logs may differ.
+// catchUp repeats the fetch until a checkpoint is installed, no checkpoint is needed, or the
+// attempts are exhausted. offered means that the leader has offered its state. In that case the
+// node fetches even if the leader's log reaches back far enough, because the node's log may
+// conflict with the leader's.
 func (c *CatchUp) catchUp(ctx context.Context, offered bool) {
 	c.setBusy(true)
 	defer c.setBusy(false)

@@ -62,8 +62,8 @@ func behind(net *net, dir string, applied uint64) *node {
 	return n
 }
 
-// three returns three members. Two have a state at index 50, and of those "b" leads with a log from
-// 40. The third, "c", has no state.
+// three returns a network of three members. Two members have a state at index 50. One of them, "b",
+// is the leader, and its log starts at index 40. The third member, "c", has no state.
 func three(t *testing.T, size int) *net {
 	t.Helper()
 	n := newNet(t, map[string]content{"a": tables(50, 3, size, 1), "b": tables(50, 3, size, 2), "c": {}})
@@ -97,9 +97,9 @@ func run(t *testing.T, size int, f func(t *testing.T, n *net, dir string)) {
 	})
 }
 
-// A node that is too far behind for the leader's log fetches the state from a follower while the
-// logs are retained, and then declines the leader's offer. A later, justified offer starts a new
-// fetch.
+// A node that is too far behind to continue from the leader's log fetches the state from a
+// follower, while the members retain their logs. The node then declines the leader's offer of its
+// state. If the node falls behind again, a later offer starts a new fetch.
 func TestCatchUp_FetchesAndDeclinesOffer(t *testing.T) {
 	run(t, 1000, func(t *testing.T, n *net, dir string) {
 		c := behind(n, dir, 20)
@@ -163,8 +163,9 @@ func TestCatchUp_NotNeeded(t *testing.T) {
 	}
 }
 
-// If the source dies during a fetch, the node waits for it. If it returns without the checkpoint,
-// nothing is fetched twice. If it stays down, the node asks another member.
+// If the source dies during a fetch, the node waits for it. If the source returns without the
+// checkpoint, the node fetches nothing twice. If the source stays down, the node asks another
+// member.
 func TestCatchUp_SourceDies(t *testing.T) {
 	for _, returns := range []bool{true, false} {
 		t.Run(fmt.Sprintf("returns: %v", returns), func(t *testing.T) {
@@ -283,8 +284,9 @@ func TestCatchUp_FetchesAgainIfTheLogDoesNotReach(t *testing.T) {
 	})
 }
 
-// If the leader's log overtakes one fetch after another, the node stays with its source and keeps its
-// files. So each fetch is shorter than the one before, and no table comes twice.
+// If the leader repeatedly truncates its log past the checkpoint being fetched, the node stays with
+// its source and keeps its files. Each fetch is therefore shorter than the previous fetch, and no
+// table is transferred twice.
 func TestCatchUp_KeepsItsFilesWhileTheLogOvertakes(t *testing.T) {
 	run(t, 1000, func(t *testing.T, n *net, dir string) {
 		const overtaken = maxAttempts + 2

@@ -224,7 +224,7 @@ func (n *net) Read(ctx context.Context, node, id, file string, offset int64, tak
 	})
 }
 
-// fetcher returns a fetcher into dir, as after a start.
+// fetcher returns a new fetcher for dir, like the one that a restarted node has.
 func (n *net) fetcher(dir string) *fetcher {
 	return &fetcher{
 		fs: disk.OS, dir: dir, remote: n, free: func() (uint64, error) { return 1 << 40, nil }, readMeta: readMeta,

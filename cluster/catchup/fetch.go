@@ -201,7 +201,7 @@ func (f *fetcher) complete(m *Manifest) error {
 	return f.step("complete")
 }
 
-// withStall returns a context that is canceled if alive is not called for d.
+// withStall returns a context that is canceled when the duration d passes without a call to alive.
 func withStall(ctx context.Context, d time.Duration) (_ context.Context, alive func(), cancel func()) {
 	ctx, end := context.WithCancelCause(ctx)
 	timer := time.AfterFunc(d, func() { end(fmt.Errorf("nothing came for %v", d)) })

@@ -26,8 +26,8 @@ import (
 
 var errCut = errors.New("cut here")
 
-// A fetch whose connection breaks at every chunk receives each byte once, and ends with the
-// source's files.
+// If the connection breaks after every chunk, the fetch still receives each byte only once, and
+// ends with the same files as the source.
 func TestFetch_ResumesAtEveryChunk(t *testing.T) {
 	state := tables(7, 4, 3*chunkSize+100, 1)
 	n := newNet(t, map[string]content{"a": state})
@@ -183,7 +183,7 @@ func TestFetch_DamagedPrefixIsFetchedAgain(t *testing.T) {
 		t.Fatal(err)
 	}
 	state.same(t, files)
-	// The damaged table, the missing part of the last table, and CURRENT.
+	// The node fetches only the damaged table, the missing part of the last table, and CURRENT.
 	if got, want := f.received.Load(), int64(3*chunkSize+len(state["CURRENT"])); got != want {
 		t.Errorf("%d bytes came, not %d", got, want)
 	}
@@ -201,7 +201,7 @@ func TestFetch_KeepsWhatTwoCheckpointsShare(t *testing.T) {
 	n.mu.Lock()
 	n.states["a"] = second
 	n.mu.Unlock()
-	_, dir, err := f.fetch(t.Context(), "a", 8) // the one at 7 will not do
+	_, dir, err := f.fetch(t.Context(), "a", 8) // the checkpoint at index 7 is too old
 	if err != nil {
 		t.Fatal(err)
 	}

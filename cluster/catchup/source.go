@@ -127,9 +127,10 @@ func (s *Source) Close() error {
 // progressInterval is the interval at which Manifest reports the progress of a preparation.
 const progressInterval = time.Second
 
-// Manifest returns the manifest of the checkpoint id, if that still exists. Otherwise it returns
-// that of a recent or new checkpoint at minIndex or later. During the preparation it reports
-// progress to the callback, and aborts if the callback returns an error.
+// Manifest returns the manifest of the checkpoint id, if that checkpoint still exists. Otherwise it
+// returns the manifest of a recent or new checkpoint whose index is at least minIndex. While the
+// checkpoint is being prepared, Manifest reports the progress to onProgress, and aborts if
+// onProgress returns an error.
 //
 // Errors match hawser.ErrOverloaded if the max number of checkpoints is in use, and
 // hawser.ErrUnavailable if the state has not reached minIndex.

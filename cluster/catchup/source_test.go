@@ -45,8 +45,9 @@ func checkpoints(t *testing.T, s *Source) int {
 	return len(entries)
 }
 
-// Requests at about the same time share a checkpoint, and later ones get a new one. At most two
-// checkpoints exist. One that is being read is not evicted, and an idle one is removed.
+// Requests that arrive at about the same time share a checkpoint, and later requests get a new
+// checkpoint. At most two checkpoints exist. The source never evicts a checkpoint that is being
+// read, and it removes idle checkpoints.
 func TestSource_KeepsFewCheckpoints(t *testing.T) {
 	dir := t.TempDir()
 	synctest.Test(t, func(t *testing.T) {
@@ -167,8 +168,8 @@ func TestSource_Refuses(t *testing.T) {
 	}
 }
 
-// Sending to all fetchers together, and hashing for them, are rate-limited. Waiting callers receive
-// progress reports.
+// The source limits the total rate at which it sends to all fetchers, and the rate at which it
+// hashes files. Waiting callers receive progress reports.
 func TestSource_IsThrottled(t *testing.T) {
 	dir := t.TempDir()
 	synctest.Test(t, func(t *testing.T) {

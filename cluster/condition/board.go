@@ -40,8 +40,8 @@ type Finding struct {
 	Node string
 	// Text describes the problem and the remedy.
 	Text string
-	// Stale means that there is no new information: an active condition stays active, and no new
-	// condition begins.
+	// Stale is set if the node has no new information about the condition. An active condition then
+	// stays active, and an inactive condition does not begin.
 	Stale bool
 }
 

@@ -10,7 +10,8 @@ import (
 
 var noon = time.Date(2026, 1, 1, 12, 0, 0, 0, time.UTC)
 
-// lasting returns a lifetime with the given total length and the given time left at noon.
+// lasting returns a lifetime with the total length whole. The parameter left is the time that
+// remains at noon.
 func lasting(whole, left time.Duration) Lifetime {
 	return Lifetime{Begins: noon.Add(left - whole), Ends: noon.Add(left)}
 }
@@ -42,7 +43,7 @@ func TestLifetime_RenewalWindow(t *testing.T) {
 	}
 }
 
-// Claim: only a newer token of the same identity that lasts longer replaces a token.
+// Claim: a token counts as replaced only if the same identity has a newer token that expires later.
 func TestUnreplaced(t *testing.T) {
 	old, renewed := lasting(90*day, day), lasting(90*day, 89*day)
 	got := ""

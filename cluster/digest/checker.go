@@ -68,7 +68,7 @@ type Checker struct {
 	mu    sync.Mutex
 	marks marks
 	// suspect is the index at which another node had a different digest, or 0. sound is the highest
-	// index at which a majority agreed with this node.
+	// index at which a majority had the same digest as this node.
 	suspect, sound uint64
 	// adopted is the last index of an unconfirmed state that was installed from another replica, or
 	// 0. confirmations counts the consecutive polls in which no voter contradicted that state.
@@ -103,8 +103,8 @@ func (c *Checker) OnApplied(applied []fsm.Applied) {
 	}
 }
 
-// checked compares the leader's digest of an earlier check with this node's, and records this
-// node's digest at the current check.
+// checked processes a digest check. It compares said, the leader's digest at an earlier check, with
+// this node's digest at that check. It also records own, this node's digest at the current check.
 func (c *Checker) checked(said, own fsm.Mark) {
 	if _, _, differs := c.compare(said); differs {
 		c.hold(said.Index)
@@ -115,9 +115,9 @@ func (c *Checker) checked(said, own fsm.Mark) {
 }
 
 // Compare takes another node's digest after an entry, and returns this node's digest after the same
-// entry. known is false if this node does not have that digest, or if its state is an unconfirmed
-// copy. On a mismatch, this node polls the other voters. A single node's report does not make it
-// reject writes.
+// entry. known is false if this node does not have that digest, or if its state was copied from
+// another node and is not confirmed yet. On a mismatch, this node polls the other voters. A report
+// from a single node does not make this node reject writes.
 func (c *Checker) Compare(node string, other fsm.Mark) (digest uint64, known bool) {
 	digest, known, differs := c.compare(other)
 	if differs {
@@ -154,9 +154,9 @@ func (c *Checker) compare(other fsm.Mark) (digest uint64, known, differs bool) {
 	return digest, known, true
 }
 
-// OnSwapped records that the state machine's state was replaced. The new state carries its source's
-// digest, so this node would only echo the source. Its digest therefore does not count until other
-// nodes have confirmed the state.
+// OnSwapped records that the state machine's state was replaced with a copy from another node. The
+// copy includes that node's digest, so this node's digest is not independent evidence. It does not
+// count toward a majority until other nodes have confirmed the state.
 func (c *Checker) OnSwapped() error { return c.reset(true) }
 
 func (c *Checker) reset(adopted bool) error {
@@ -229,9 +229,9 @@ func (c *Checker) Propose(ctx context.Context, t leader.Term) {
 	})
 }
 
-// due reports whether a check is needed. That is the case if replicas are known to differ, or if an
-// entry was applied since the last check. It is also the case if an entry was applied between the
-// last two checks, because only the next check publishes that digest.
+// due reports whether a check is needed. A check is needed if replicas are known to differ, or if
+// an entry was applied since the last check. It is also needed if an entry was applied between the
+// last two checks, because each check publishes the digest of the previous check.
 func (c *Checker) due(own fsm.Marks) bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -325,9 +325,9 @@ func (c *Checker) diverge(own fsm.Mark) {
 }
 
 // ask polls the other voters concurrently until their answers decide the verdict, and returns the
-// number of answers used. It ignores nodes without an answer. The remaining voters still receive
-// the digest afterwards: the diverged node may be among them, and a diverged leader has no other
-// way to find out.
+// number of answers used. It ignores nodes that do not answer. The remaining voters still receive
+// this node's digest afterwards. One of them may have diverged, and a leader that has diverged has
+// no other way to find out.
 func (c *Checker) ask(voters []string, own fsm.Mark) (what verdict, answers int) {
 	answered := make(chan async.Answer[reply], len(voters))
 	c.tasks.Go(func(ctx context.Context) {

@@ -11,12 +11,13 @@ import (
 )
 
 const (
-	// minConfirmingVoters is the number of other voters whose agreement confirms a state immediately. One
-	// is not enough, because it may be the state's source.
+	// minConfirmingVoters is the number of other voters that must agree with an installed state to
+	// confirm it immediately. One voter is not enough, because the state may have been copied from
+	// that voter.
 	minConfirmingVoters = 2
-	// minUncontestedPolls is the number of consecutive polls that confirm a state when only one voter
-	// agrees. In each poll, all other voters must answer and none may disagree. They would notice a
-	// wrong state within two checks.
+	// minUncontestedPolls is the number of consecutive polls that confirm a state when only one
+	// voter agrees. In each poll, all other voters must answer and none may disagree. Those voters
+	// would notice a wrong state within two checks.
 	minUncontestedPolls = 10
 )
 

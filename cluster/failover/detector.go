@@ -17,8 +17,9 @@ import (
 )
 
 const (
-	// Intervals between checks of the leader: normally, while the leader is suspected, and once the
-	// suspicion has lasted for more than a second.
+	// The detector checks the leader every checkInterval, and every retryInterval while it suspects
+	// the leader. Once the suspicion has lasted for slowRetryAfter, it checks every
+	// slowRetryInterval.
 	checkInterval     = 50 * time.Millisecond
 	retryInterval     = 20 * time.Millisecond
 	slowRetryInterval = 200 * time.Millisecond
@@ -75,7 +76,7 @@ type Detector struct {
 	mu             sync.Mutex
 	line           policy.ConnState // state of the connection to the current target
 	of             target
-	mute           time.Time // first ping since the last answer, or zero
+	mute           time.Time // time of the first unanswered ping, or zero
 	faltered       time.Time // when pings were last delayed too long, or zero
 	pinging        bool
 	attempted      time.Time
@@ -83,7 +84,7 @@ type Detector struct {
 	campaignReason string // reason for the last campaign
 }
 
-// target is a leader of a term.
+// target identifies the leader that the detector monitors, and that leader's term.
 type target struct {
 	leader string
 	term   uint64
@@ -159,7 +160,8 @@ func (d *Detector) check(ctx context.Context) time.Duration {
 	return d.nextDelay(e.Asked, election)
 }
 
-// electorate collects the inputs that are available without polling other nodes.
+// electorate collects the inputs of the election decision that are available without polling other
+// nodes.
 func (d *Detector) electorate(s consensus.ElectionState) policy.ElectionInput {
 	e := policy.ElectionInput{Voters: d.cfg.Voters(), Fetching: d.cfg.Fetching()}
 	e.Self, e.Leader, e.Term = d.cfg.Self, s.Leader, s.Term
@@ -195,7 +197,8 @@ func (d *Detector) electorate(s consensus.ElectionState) policy.ElectionInput {
 	return e
 }
 
-// othersAnswer reports whether this node is well connected to a majority that excludes the leader.
+// othersAnswer reports whether this node and the voters that answer its gossip probes reliably form
+// a majority without the leader.
 func (d *Detector) othersAnswer(e policy.ElectionInput) bool {
 	well := 1
 	for _, v := range e.Voters {
@@ -232,8 +235,8 @@ func (d *Detector) ask(ctx context.Context, e policy.ElectionInput) (answers []p
 	return answers
 }
 
-// record tracks the duration of the suspicion and of the agreement, logs each escalation, and updates
-// the notes.
+// record tracks how long this node has suspected the leader and how long a majority has agreed. It
+// also logs each escalation and updates the notes.
 func (d *Detector) record(e policy.ElectionInput, election policy.Election) {
 	now := time.Now()
 	if suspects, _ := e.Suspects(); !suspects {

@@ -18,7 +18,8 @@ import (
 
 var errRefused = errors.New("refused")
 
-// world is the view of a detector on n2, in a cluster of n1, n2 and n3 that n1 leads.
+// world fakes the environment of a detector that runs on n2. The cluster consists of n1, n2 and n3,
+// and n1 is the leader.
 type world struct {
 	mu       sync.Mutex
 	refused  bool
@@ -223,8 +224,8 @@ func TestDetector_Faults(t *testing.T) {
 	}
 }
 
-// Claim: a refused dial proves nothing until the leader's process has been reached once, because
-// the address may be stale.
+// Claim: a refused dial causes no election unless the detector has reached the leader's process
+// before, because the address may be stale.
 func TestDetector_AddressThatWasNeverRight(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newWorld()
@@ -237,8 +238,8 @@ func TestDetector_AddressThatWasNeverRight(t *testing.T) {
 	})
 }
 
-// Claim: a node answers other nodes from its own view, and starts from scratch with the next
-// leader.
+// Claim: a node answers other nodes from its own observations, and discards those observations when
+// the leader changes.
 func TestDetector_AnswersAndFollows(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newWorld()

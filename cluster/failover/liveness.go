@@ -51,10 +51,11 @@ func (d *Detector) follow(ctx context.Context, to target) {
 	d.tasks.Go(func(context.Context) { d.maintainConn(ctx, to) })
 }
 
-// maintainConn maintains the liveness connection to a leader. It treats the first process that answers
-// as the leader's. Until then, a refused dial proves nothing, because the address may be stale.
+// maintainConn maintains the liveness connection to a leader. It assumes that the first process
+// that answers is the leader. Until a process has answered, a refused dial does not show that the
+// leader is dead, because the address may be stale.
 func (d *Detector) maintainConn(ctx context.Context, to target) {
-	var leading uint64 // the process that led, once it is known
+	var leading uint64 // boot ID of the leader's process, once it is known
 	known := false
 	for ctx.Err() == nil {
 		line, err := d.dial(ctx, to.leader)

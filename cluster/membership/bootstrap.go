@@ -26,9 +26,10 @@ type Dialer interface {
 	Join(ctx context.Context, addr string, req *peerpb.JoinRequest) (*peerpb.JoinResponse, error)
 }
 
-// Replica is the part of the node's Raft instance that bootstrap uses. Raft may be open before
-// there is a promise, provided that it runs only under the store's [State.Identity]. Until it has a
-// configuration, it must also communicate only with the nodes that [State.IsInitialMember] accepts.
+// Replica is the part of the node's Raft instance that bootstrap uses. Raft may be open before the
+// node has made a promise, provided that Raft runs only under the cluster ID that [State.Identity]
+// returns. Until Raft has a configuration, it must communicate only with the nodes that
+// [State.IsInitialMember] accepts.
 type Replica interface {
 	// HasState reports whether the disk holds a term, a vote, a log entry or applied state. It also
 	// works while Raft is quiesced.
@@ -73,8 +74,8 @@ type Bootstrapper struct {
 	promising chan struct{}
 	// serial makes the calls to other nodes sequential, for tests.
 	serial bool
-	// runsSince is when this node first saw the promised cluster running without having been
-	// contacted by it. Only Run uses it.
+	// runsSince is when this node first saw that the cluster it promised to join is running but has
+	// not contacted it. Only Run uses this field.
 	runsSince time.Time
 }
 
@@ -162,8 +163,8 @@ func (f *Bootstrapper) followerWaitReason() string {
 	return fmt.Sprintf("the node at %s, the lowest address, has not asked for a promise yet", at)
 }
 
-// checkStarted reports whether the node already belongs to a cluster. If the node has Raft state, settle
-// persists that fact.
+// checkStarted reports whether the node already belongs to a cluster. If the node has Raft state,
+// checkStarted persists that fact.
 func (f *Bootstrapper) checkStarted() (bool, error) {
 	if !f.cfg.Replica.HasState() {
 		return !f.cfg.Store.State().ClusterID.IsZero(), nil
@@ -172,8 +173,8 @@ func (f *Bootstrapper) checkStarted() (bool, error) {
 }
 
 // MarkStarted durably records that the node has Raft state, and therefore belongs to the cluster
-// that it promised or joined. If it did neither, the Raft state belongs to another node, and
-// MarkStarted returns a *halt.Error.
+// that it joined or promised to join. If the node has no such cluster, the Raft state must come
+// from another node, and MarkStarted returns a *halt.Error.
 func MarkStarted(store Store) error {
 	return store.Update(func(s *State) error {
 		id, generation := s.Identity()
@@ -257,9 +258,9 @@ func (f *Bootstrapper) problems(answers []answer) []string {
 }
 
 // running returns the answers of nodes that belong to a cluster with the same initial peers as this
-// node. A replacement node at a new address has a different list than the surviving nodes. For a
-// node that has never promised, it is therefore enough that a majority of its peers belongs to a
-// cluster.
+// node. A replacement node at a new address has different initial peers than the surviving nodes.
+// If this node has never made a promise, running therefore ignores that difference when a majority
+// of its peers belongs to a cluster.
 func (f *Bootstrapper) running(answers []answer) []answer {
 	running := slices.DeleteFunc(slices.Clone(answers), func(a answer) bool { return a.err != nil || !a.resp.GetHasState() })
 	ours := slices.DeleteFunc(slices.Clone(running), func(a answer) bool { return !slices.Equal(a.resp.GetStartLine(), f.cfg.InitialPeers) })
@@ -327,9 +328,9 @@ func (f *Bootstrapper) joinRunning(ctx context.Context, id ClusterID, addrs []st
 	return err == nil && problems == nil, err
 }
 
-// switchCluster runs accept, which switches the node to the cluster id. If that replaces another cluster
-// ID, change stops Raft for the duration and checks that Raft has no state. The caller must hold
-// the promise lock.
+// switchCluster runs accept, which switches the node to the cluster id. If the node already has
+// another cluster ID, switchCluster stops Raft while accept runs, and fails if Raft has state. The
+// caller must hold the promise lock.
 func (f *Bootstrapper) switchCluster(ctx context.Context, id ClusterID, accept func() error) error {
 	if current, _ := f.cfg.Store.State().Identity(); !current.IsZero() && current != id {
 		resume, err := f.cfg.Replica.Quiesce(ctx)

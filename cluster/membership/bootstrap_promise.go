@@ -208,7 +208,8 @@ func promiseFrom(req *peerpb.PromiseRequest) (*Promise, error) {
 }
 
 // dialBack verifies that the requesting node answers at the coordinator's address, and has durably
-// made the same promise itself. This rejects old, delayed requests and unreachable coordinators.
+// made the same promise itself. The check rejects old requests that were delayed, and requests from
+// a coordinator that this node cannot reach.
 func (f *Bootstrapper) dialBack(ctx context.Context, next *Promise) error {
 	ctx, cancel := context.WithTimeout(ctx, promiseTimeout)
 	defer cancel()

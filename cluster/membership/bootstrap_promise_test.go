@@ -59,7 +59,7 @@ func testRequest(id ClusterID, coordinator string) *peerpb.PromiseRequest {
 	}
 }
 
-// Covers which requests get a promise, and the reasons for refusals.
+// Covers which requests for a promise a node grants, and the reasons that it gives when it refuses.
 func TestGrant(t *testing.T) {
 	const other = "n1-0000000f"
 	for _, tc := range []struct {
@@ -146,8 +146,8 @@ func newGrantEnv(t *testing.T) *grantEnv {
 	return e
 }
 
-// A promise that cannot be stored is an error that stops the node. A probe returns the node's
-// identity and changes nothing.
+// If a node cannot store a promise, Grant returns an error that stops the node. A request that only
+// asks for the node's identity changes nothing.
 func TestGrant_StoreFailsAndProbe(t *testing.T) {
 	e := newGrantEnv(t)
 	id := testID(5)

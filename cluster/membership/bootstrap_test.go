@@ -28,9 +28,9 @@ type event struct {
 	do   func(*sim)
 }
 
-// faults returns the faults at addrs. A replaced disk may come back only at the addresses in
-// returning. If a majority of the disks came back, two clusters with disjoint members would both be
-// intact.
+// faults returns the possible faults of the nodes at addrs. Only the nodes in returning may get
+// their old disk back after it was replaced. If a majority of the old disks came back, two clusters
+// with disjoint members would both be intact.
 func faults(addrs, returning []string) []event {
 	var all []event
 	for _, addr := range addrs {
@@ -77,9 +77,9 @@ func points(t *testing.T, n int) int {
 	return s.point
 }
 
-// Any single fault at any point of a three-node bootstrap, including the loss of the coordinator's
-// disk, ends in one cluster or in nodes that report why they wait. A fault before BootstrapCluster
-// always ends in one cluster.
+// After any single fault at any point of a three-node bootstrap, either one cluster exists or the
+// nodes report why they wait. The faults include the loss of the coordinator's disk. After a fault
+// before BootstrapCluster, one cluster always exists.
 func TestBootstrap_OneFaultAnywhere(t *testing.T) {
 	formed, waiting := 0, 0
 	for at := 1; at <= points(t, 3); at++ {
@@ -109,10 +109,11 @@ func TestBootstrap_OneFaultAnywhere(t *testing.T) {
 	}
 }
 
-// The coordinator permanently loses its disk at each step: before any promise, after its own, after
-// each other one, after the first configuration was written, and after it was replicated. Each case
-// ends in exactly one cluster. That is a new cluster if no node voted under the first one.
-// Otherwise it is the first cluster, which adds the empty coordinator as a new node.
+// The coordinator permanently loses its disk at each step: before any promise, after its own
+// promise, after each other node's promise, after the first configuration was written, and after
+// that configuration was replicated. Each case ends in exactly one cluster. If no node voted in the
+// first cluster, the nodes bootstrap a new cluster. Otherwise the first cluster continues, and adds
+// the empty coordinator as a new node.
 func TestBootstrap_CoordinatorLosesItsDisk(t *testing.T) {
 	seen := map[string]int{}
 	for at := 1; at <= points(t, 3)+6; at++ {
@@ -189,9 +190,9 @@ func TestBootstrap_CoordinatorLosesRaftStateOnly(t *testing.T) {
 	}
 }
 
-// A replacement node at a new address joins the cluster, although the others were started with the
-// old address. It does not join if the cluster runs at only a minority of its addresses, because
-// they may be wrong.
+// A replacement node at a new address joins the cluster, although the other nodes were started with
+// the old address. The node does not join if only a minority of its initial peers belongs to the
+// cluster, because its list of peers may be wrong.
 func TestBootstrap_ReplacedAtNewAddress(t *testing.T) {
 	s := newSim(t, 3)
 	if !s.settle() {
@@ -255,9 +256,9 @@ func TestBootstrap_TwoNodesWithOneName(t *testing.T) {
 	}
 }
 
-// Injects pairs of faults at pairs of points (all pairs with -sim.full), for two and three nodes,
-// at the coordinator and one more node. There are never two clusters, and no node waits without a
-// reason.
+// Injects two faults into a bootstrap of two or three nodes, at the coordinator and one other node.
+// With -sim.full it tries all pairs of fault points. The nodes never form two clusters, and every
+// waiting node reports a reason.
 func TestBootstrap_TwoFaultsAnywhere(t *testing.T) {
 	testutil.Medium(t)
 	for _, n := range []int{2, 3} {
@@ -286,8 +287,9 @@ func TestBootstrap_TwoFaultsAnywhere(t *testing.T) {
 	}
 }
 
-// Runs random schedules of many faults, with nodes whose initial peers differ. There are never two
-// clusters, no promise decreases, and no node waits without a reason.
+// Runs random schedules of many faults, with nodes whose initial peers differ. The nodes never form
+// two clusters, no node promises a lower cluster ID than before, and every waiting node reports a
+// reason.
 func TestBootstrap_RandomFaults(t *testing.T) {
 	testutil.Long(t)
 	seed := *simSeed
@@ -321,7 +323,7 @@ func randomBootstrap(t *testing.T, seed uint64) bool {
 	s.note("seed %d", seed)
 	returning := rng.Perm(n)[:n/2] // one less than a majority
 	if rng.IntN(2) == 0 {
-		returning[0] = 0 // the coordinator's, more often than not
+		returning[0] = 0 // usually the coordinator's disk returns
 	}
 	var back []string
 	for _, i := range returning {
@@ -354,9 +356,10 @@ func randomBootstrap(t *testing.T, seed uint64) bool {
 	return s.settle()
 }
 
-// Runs random interleavings. Several processes, two of them at one address, are paused and resumed
-// at every call and write, while disks are lost or swapped back and addresses are reassigned. There
-// are never two clusters, and no promise decreases.
+// Runs random interleavings of several processes, including two that share an address. The test
+// pauses and resumes the processes at every call and write, while it removes and restores disks and
+// reassigns addresses. The nodes never form two clusters, and no node promises a lower cluster ID
+// than before.
 func TestBootstrap_RandomInterleavings(t *testing.T) {
 	testutil.Long(t)
 	seed := *simSeed

@@ -15,8 +15,8 @@ import (
 	"time"
 )
 
-// ClusterID identifies a cluster. It consists of 8 random bytes and 8 bytes that order IDs by
-// creation time (Unix milliseconds, or a higher value). One bit of the latter records which
+// ClusterID identifies a cluster. The first 8 bytes are random. The last 8 bytes order IDs by
+// creation time: they hold Unix milliseconds or a higher value, and one of their bits records which
 // defaults the cluster uses. The zero value means no cluster.
 type ClusterID [16]byte
 
@@ -24,8 +24,8 @@ type ClusterID [16]byte
 // bit.
 const safeBit = 1 << 63
 
-// HasSafeDefaults reports whether the cluster was bootstrapped by a version whose nodes serve
-// remote clients only with access control. Every node knows the answer from the moment it makes its
+// HasSafeDefaults reports whether the cluster was bootstrapped by a release that requires access
+// control before it serves remote clients. Every node knows the answer from the moment it makes its
 // bootstrap promise.
 func (c ClusterID) HasSafeDefaults() bool { return c.order()&safeBit != 0 }
 

@@ -23,8 +23,8 @@ func startController(raft *fakeRaft, members *fakeMembers) *Controller {
 	return NewController(ControllerConfig{Self: n1, Raft: raft, Progress: members, Gossip: members.liveness})
 }
 
-// The standby replaces a dead voter after the stabilisation time and not earlier, at one step per
-// second. The dead node is removed after an hour.
+// A standby replaces a dead voter after the stabilisation time and not earlier. The controller
+// makes one change per second, and removes the dead node after an hour.
 func TestController_ReplacesDeadVoter(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		raft, members := newFakeRaft(n1, n2, n3), newFakeMembers(n2, n3, n4)
@@ -74,9 +74,10 @@ func TestController_WaitsForANewMember(t *testing.T) {
 	})
 }
 
-// The controller does nothing during a rolling reboot, if only Raft or only gossip misses a node,
-// while a configuration change is in progress, on a follower, or on a new leader. A standby's
-// caught-up time restarts after an interruption.
+// The controller changes nothing in these cases: during a rolling reboot, if only Raft or only
+// gossip has lost contact with a node, while a configuration change is in progress, on a follower,
+// and on a new leader. If a standby falls behind, its time as a caught-up standby starts again from
+// zero.
 func TestController_LeavesAlone(t *testing.T) {
 	for name, script := range map[string]func(*fakeRaft, *fakeMembers){
 		"rolling reboot": func(_ *fakeRaft, m *fakeMembers) {
@@ -171,8 +172,9 @@ func TestController_RetriesAndCloses(t *testing.T) {
 	})
 }
 
-// Answers count only in the leader's own term and from the polled node. An unresponsive member
-// delays no other poll, and has one poll in flight at a time.
+// The tracker accepts an answer only if it carries the leader's own term and comes from the polled
+// node. An unresponsive member does not delay the polls of other members, and at most one poll to
+// it is in flight.
 func TestTracker(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		raft := newFakeRaft(n1, n2, n3)

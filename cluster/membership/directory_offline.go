@@ -16,11 +16,11 @@ import (
 	"github.com/hawserdb/hawser/internal/storage/disk"
 )
 
-// InspectDirectory runs the checks of [OpenDirectory], and those of [Directory.Require] for files,
-// without changing anything. It uses the operating system's file system, and works while a node
-// runs in the directory. The state is empty if the directory is new. The second result is the
-// directory itself if it exists, otherwise its nearest existing ancestor, or "" if that cannot be
-// determined.
+// InspectDirectory runs the checks of [OpenDirectory] without changing anything, and checks the
+// named files as [Directory.Require] does. It uses the operating system's file system, and works
+// while a node runs in the directory. The state is empty if the directory is new. The second result
+// is the directory's path if the directory exists, and otherwise the path of its nearest existing
+// ancestor. That result is "" if it cannot be determined.
 func InspectDirectory(path, name string, files ...string) (state State, there string, err error) {
 	path, err = filepath.Abs(path)
 	if err != nil {

@@ -225,8 +225,8 @@ func TestDirectory_InUse(t *testing.T) {
 	must(t, openDirectory(t, dir, "n1").Close())
 }
 
-// A node that had Raft state and lost part of it does not start. A node that never had any may lack
-// all files.
+// A node that had Raft state does not start if one of the required files is missing. A node that
+// never had Raft state needs none of the files.
 func TestDirectory_Require(t *testing.T) {
 	d := openDirectory(t, t.TempDir(), "n1")
 	must(t, d.Require("wal", "stable.db"))
@@ -241,7 +241,8 @@ func TestDirectory_Require(t *testing.T) {
 	}
 }
 
-// A node without a cluster that finds Raft state has another node's files.
+// If a node belongs to no cluster but finds Raft state, MarkStarted rejects that state as another
+// node's.
 func TestMarkStarted_Foreign(t *testing.T) {
 	d := openDirectory(t, t.TempDir(), "n1")
 	if he, ok := errors.AsType[*halt.Error](MarkStarted(d.Node())); !ok || he.Reason != halt.Directory {
@@ -326,8 +327,8 @@ func (w withFree) GetDiskUsage(string) (vfs.DiskUsage, error) {
 	return vfs.DiskUsage{AvailBytes: *w.free, TotalBytes: 1 << 40}, nil
 }
 
-// Claim: the node.json that a start finds or creates survives a power failure, even if the
-// directory's parents are new, and no matter where the previous process was killed.
+// Claim: the node.json that a node finds or creates at startup survives a power failure. This holds
+// even if the directory's parents are new, and wherever the previous process was killed.
 func TestDirectory_StartCountsWhatIsDurable(t *testing.T) {
 	start := func(d *simdisk.Disk) *NodeFile {
 		dir, err := OpenDirectory("/var/lib/hawser", "n1", DirectoryOptions{FS: d.FS()})

@@ -131,7 +131,7 @@ func (t *JoinHandler) checkJoin(conf Configuration, node Address, level uint32, 
 }
 
 // live reports whether a member shows any sign of life. A node whose directory was wiped cannot
-// rejoin until its old ID shows none.
+// rejoin while its old ID counts as live.
 func (t *JoinHandler) live(id string) bool {
 	if id == t.cfg.Self || inContact(t.cfg.Progress, id) {
 		return true

@@ -171,8 +171,8 @@ func TestTaker(t *testing.T) {
 		name     string
 		set      func(*takerEnv)
 		id, addr string
-		caller   string // "" is id
-		level    uint32 // 0 is 2
+		caller   string // "" means the same as id
+		level    uint32 // 0 means level 2
 		code     hawser.Code
 		says     string
 		calls    string

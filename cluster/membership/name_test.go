@@ -13,7 +13,8 @@ import (
 	"github.com/hawserdb/hawser"
 )
 
-// Names are 1 to 48 bytes of a-z, 0-9 and '-', and ids a name with 8 hex digits.
+// A node name is 1 to 48 bytes of a-z, 0-9 and '-'. A node ID is a name followed by '-' and 8 hex
+// digits.
 func TestCheckNodeName(t *testing.T) {
 	for name, ok := range map[string]bool{
 		"n1": true, "a": true, "rack-7-node-12": true, strings.Repeat("x", 48): true, "n1-deadbeef": true,
@@ -81,8 +82,8 @@ func TestNewStartLine(t *testing.T) {
 	}
 }
 
-// A new cluster ID is above the floor even if the clock is behind it. Creation fails if no greater
-// ID exists.
+// A new cluster ID is greater than the given lower bound, even if the clock would produce a smaller
+// ID. Creation fails if no greater ID exists.
 func TestNewClusterID(t *testing.T) {
 	early, late := time.Unix(1000, 0), time.Unix(2000000000, 0)
 	first, err := newClusterID(late, ClusterID{}, false)

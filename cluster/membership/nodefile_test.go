@@ -124,8 +124,8 @@ func mustEncode(t *testing.T, s State) []byte {
 	return data
 }
 
-// The list of refused cluster IDs is bounded. The lowest IDs are dropped first, and stay below the
-// floor.
+// The list of refused cluster IDs is bounded. The lowest IDs are dropped first, and they remain
+// lower than the highest ID that the node has promised.
 func TestState_RefusedIsBounded(t *testing.T) {
 	s := State{Format: format, Node: "n1-00000001"}
 	for i := range 3 * maxRefused {
@@ -189,8 +189,9 @@ func TestNodeFile_FullDisk(t *testing.T) {
 	}
 }
 
-// An update is durable when it returns. A no-op update writes nothing, and a failed one changes
-// nothing. After a failed write, the file rejects all updates and the node is halted.
+// An update is durable when it returns. An update without changes writes nothing, and a failed
+// update leaves the state unchanged. After a failed write, the file rejects all updates and the
+// node is halted.
 func TestNodeFile_Update(t *testing.T) {
 	dir := filepath.Join(t.TempDir(), "data")
 	var halted []error

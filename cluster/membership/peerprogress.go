@@ -18,14 +18,15 @@ import (
 	"github.com/hawserdb/hawser/internal/storage/disk"
 )
 
-// Mark is a lower bound on a node's progress: its log contained the committed entry Index, and it
-// had reached the Raft term Term. A node that later has less was restored from an old copy.
+// Mark is a lower bound on a node's progress. The node's log contained the committed entry Index,
+// and the node had reached the Raft term Term. If the node later reports less progress, its
+// directory was restored from an old copy.
 type Mark struct {
 	Index uint64 `json:"index"`
 	Term  uint64 `json:"term"`
 }
 
-// Behind reports whether m is behind known in index or term.
+// Behind reports whether m has a lower index or a lower term than known.
 func (m Mark) Behind(known Mark) bool { return m.Index < known.Index || m.Term < known.Term }
 
 // PeerProgress records the progress of the other members across restarts. It is stored in the file

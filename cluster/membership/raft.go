@@ -65,22 +65,24 @@ type Raft interface {
 
 // Follower is a member's last response to the leader's poll.
 type Follower struct {
-	// Contact is the time of its last answer in the leader's own term.
+	// Contact is the time of the member's last answer in the leader's own term.
 	Contact time.Time
-	// Lag is the number of entries by which its log or its state machine, whichever is further
-	// behind, lagged the leader at the time of the poll.
+	// Lag is the number of entries by which the member was behind the leader at the time of the
+	// poll. It is measured at the member's log or state machine, whichever is further behind.
 	Lag          uint64
 	AppliedIndex uint64
 	LastIndex    uint64
-	// Wall is its wall clock in unix nanoseconds.
+	// Wall is the member's wall clock time in Unix nanoseconds.
 	Wall                  int64
 	FreeBytes, TotalBytes uint64
-	// MinFreeBytes is its low disk space threshold, or nil if its version does not report one.
+	// MinFreeBytes is the member's threshold for low disk space, or nil if the member's version
+	// does not report a threshold.
 	MinFreeBytes *uint64
 	FeatureLevel uint32
-	// Hold is the remaining time for which it asked to keep the feature level unchanged.
+	// Hold is the remaining time for which the member asks the leader not to raise the feature
+	// level.
 	Hold time.Duration
-	// Append is the recent append latency of its log.
+	// Append is the recent append latency of the member's log.
 	Append time.Duration
 }
 

@@ -178,9 +178,10 @@ func (s *sim) swapBack(addr string) {
 	s.start(addr, old[len(old)-1])
 }
 
-// zombie pauses the process at addr, and lets another process answer there for some rounds, on an
-// empty disk or the one last set aside. It then resumes the first process, which answers again if
-// back is set.
+// zombie pauses the process at addr, and lets a second process answer at that address for the given
+// number of rounds. The second process runs on an empty disk. If shelved is set, it runs on the
+// disk that was last set aside, if there is one. zombie then resumes the first process, which
+// receives calls again if back is set.
 func (s *sim) zombie(addr string, rounds int, shelved, back bool) {
 	first := s.at[addr]
 	d := s.newDisk(addr)
@@ -296,10 +297,10 @@ func (s *sim) fail(format string, args ...any) {
 	s.t.Fatal(message)
 }
 
-// check verifies the invariant. Among all clusters bootstrapped from one list of initial peers, at
-// most one has a majority of its initial members able to vote on disks in service, and at most one
-// has a majority that did vote. (A list of one node is exempt: two processes that are each
-// configured to run alone are two clusters.)
+// check verifies the invariant for the clusters that were bootstrapped from one list of initial
+// peers. At most one of these clusters has a majority of initial members that can vote with disks
+// in service. At most one has a majority that has voted. A list of one node is exempt, because two
+// processes that are each configured to run alone are two clusters.
 func (s *sim) check() {
 	able, ruling := map[string]int{}, map[string]int{}
 	for x, conf := range s.confs {

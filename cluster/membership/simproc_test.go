@@ -81,7 +81,7 @@ func (p *proc) call(addr string) (*proc, error) {
 	case to == nil || !p.s.reaches(p, to):
 		return nil, errors.New("connection refused")
 	case to.granting:
-		return nil, context.DeadlineExceeded // stopped in the middle of another promise
+		return nil, context.DeadlineExceeded // the process is paused while it handles another promise
 	}
 	return to, nil
 }
@@ -93,7 +93,7 @@ func (p *proc) Promise(ctx context.Context, addr string, req *peerpb.PromiseRequ
 	}
 	if len(req.GetMembers()) > 0 {
 		if to.stepping && to.s.task != nil {
-			return nil, context.DeadlineExceeded // it would wait for its own step, which is stopped
+			return nil, context.DeadlineExceeded // the call would wait for the process's own step, which is paused
 		}
 		to.granting = true
 	}

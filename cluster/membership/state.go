@@ -27,8 +27,9 @@ type State struct {
 	Format int `json:"format"`
 	// Node is the ServerID. It is generated with the directory and never changes.
 	Node string `json:"node"`
-	// ClusterID is the cluster that the node belongs to, because it joined or has Raft state as an
-	// initial member. It is zero until then, and never changes afterwards.
+	// ClusterID identifies the cluster that the node belongs to. It is set when the node joins a
+	// cluster, or gets Raft state as an initial member. It is zero until then, and never changes
+	// afterwards.
 	ClusterID ClusterID `json:"cluster_id"`
 	// Generation is the cluster's generation. It is zero if and only if ClusterID is zero.
 	Generation uint64 `json:"generation"`
@@ -37,8 +38,8 @@ type State struct {
 	// Promise is the newest bootstrap promise, or nil. Once ClusterID is set, it is only a
 	// historical record.
 	Promise *Promise `json:"promise,omitempty"`
-	// Refused lists the clusters of promises that the node has replaced, in ascending order. The
-	// node never runs Raft under them again.
+	// Refused lists, in ascending order, the cluster IDs of the promises that the node has replaced
+	// with newer promises. The node never runs Raft under these IDs again.
 	Refused []ClusterID `json:"refused,omitempty"`
 	// Book lists the known peer addresses, sorted by ID.
 	Book []Address `json:"book,omitempty"`
@@ -48,7 +49,7 @@ type State struct {
 type Promise struct {
 	ClusterID  ClusterID `json:"cluster_id"`
 	Generation uint64    `json:"generation"`
-	// InitialPeers lists the initial peer addresses that the node was started with, in ascending
+	// StartLine lists the initial peer addresses that the node was started with, in ascending
 	// order.
 	StartLine []string `json:"start_line"`
 	// Members lists the initial members, in the order of their addresses.
@@ -116,8 +117,9 @@ func (s State) maxPromised() ClusterID {
 	return floor
 }
 
-// refuse records that the node must never run Raft under id again. When the list is full, it drops
-// the lowest IDs. Those stay below maxPromised, so they cannot be promised either.
+// refuse records that the node must never run Raft under id again. When the list is full, refuse
+// drops the lowest IDs. The node still cannot promise to join a dropped ID, because that ID is
+// lower than maxPromised.
 func (s *State) refuse(id ClusterID) {
 	at, found := slices.BinarySearchFunc(s.Refused, id, ClusterID.Compare)
 	if found {

@@ -92,8 +92,8 @@ func (p *Port) admit(ctx context.Context, raw net.Conn) {
 		return
 	}
 	remote := theirs.identity
-	// Register before authorizing. A later Drop then finds the connection, and an earlier Drop is
-	// reflected in the verdict.
+	// Register the connection before authorizing it. If Drop runs later, it finds the connection.
+	// If Drop ran earlier, the authorization already rejects the node.
 	conn := p.register(below, c, remote, theirs.kind, t.secret)
 	if conn == nil {
 		return
@@ -151,8 +151,8 @@ func (p *Port) logFailedHandshake(ctx context.Context, remote net.Addr, err erro
 	p.failures.warn(ctx, remote.String(), reason)
 }
 
-// handshakeLimiter limits concurrent handshakes. When it is full, it aborts the oldest one, which
-// must be stalled because a healthy handshake takes milliseconds.
+// handshakeLimiter limits concurrent handshakes. At the limit, it aborts the oldest handshake. That
+// handshake must be stalled, because a healthy handshake takes milliseconds.
 type handshakeLimiter struct {
 	// slots holds one value per handshake in progress. Its capacity is the limit.
 	slots chan struct{}
@@ -205,7 +205,7 @@ type connQueue struct {
 	onClose func()
 	done    chan struct{}
 
-	mu     sync.Mutex // guards closed, and sends on queue against Close
+	mu     sync.Mutex // guards closed, and keeps sends on queue from racing with Close
 	closed bool
 	// queue holds the connections that have not been accepted yet. It is never closed.
 	queue chan *authConn

@@ -10,7 +10,7 @@ import (
 	"github.com/hawserdb/hawser/cluster/peer/peerpb"
 )
 
-// One unary call over an open connection.
+// BenchmarkCall measures one unary call over an open connection.
 func BenchmarkCall(b *testing.B) {
 	x, y := start(b, "x"), start(b, "y")
 	x.knows(y)
@@ -25,8 +25,8 @@ func BenchmarkCall(b *testing.B) {
 	}
 }
 
-// One connection from nothing to a usable Raft stream, both sides on this
-// machine.
+// BenchmarkHandshake measures the time to dial and authenticate one Raft stream, with both sides on
+// this machine.
 func BenchmarkHandshake(b *testing.B) {
 	x, y := start(b, "x"), start(b, "y", allow("x"))
 	x.knows(y)

@@ -49,8 +49,8 @@ type Config struct {
 	// Succeeds reports whether this node's cluster has replaced the given cluster. If it is nil,
 	// none was replaced. It is called concurrently.
 	Succeeds func(cluster [16]byte) bool
-	// OnSucceeded is called with a node whose cluster has replaced this node's cluster. It must not
-	// block. May be nil.
+	// OnSucceeded is called when the port finds a node whose cluster has replaced this node's
+	// cluster. It must not block. It may be nil.
 	OnSucceeded func(by Identity)
 	// Resolve returns the latest known peer address of a node. It is called for every dial and must
 	// not block. If it is nil, no address is known.

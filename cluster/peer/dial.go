@@ -18,8 +18,9 @@ import (
 // changed.
 const resolveInterval = 100 * time.Millisecond
 
-// dialNode connects to a node at the address from Resolve. It gives up if the address changes,
-// because the old one may no longer belong to any machine and would be silent until the timeout.
+// dialNode connects to a node at the address that Resolve returns. It aborts the dial if the node's
+// address changes. The old address may no longer belong to any machine, and the dial would then
+// hang until the timeout.
 func (p *Port) dialNode(ctx context.Context, nodeID string, k kind) (*authConn, error) {
 	addr, ok := p.resolve(nodeID)
 	if !ok {

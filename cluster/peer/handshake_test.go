@@ -69,8 +69,8 @@ func (p *probe) greet(t *testing.T, h hello) {
 	}
 }
 
-// rest sends b and reads until the other side closes. It returns the data and the number of bytes
-// on the wire.
+// rest sends b and reads until the other side closes. It returns the data that it read, and the
+// number of bytes that arrived on the wire.
 func (p *probe) rest(b []byte) (said []byte, wire int) {
 	p.wire.n = 0
 	_, _ = p.Write(b)
@@ -80,8 +80,9 @@ func (p *probe) rest(b []byte) (said []byte, wire int) {
 
 var goodHello = hello{kind: kindRPC, identity: Identity{ClusterID: testCluster, NodeID: "probe"}}
 
-// Claim: the probe speaks the protocol as documented: with the secret it gets
-// proof and verdict. Without this the refusals below would prove nothing.
+// Claim: the test's manual client implements the documented handshake. If it knows the secret, it
+// receives the acceptor's proof and verdict. The following tests rely on this client, so their
+// rejections are meaningful only if this test passes.
 func TestHandshake_AcceptsTheSecret(t *testing.T) {
 	b := start(t, "b")
 	p := dialTLS(t, b.address)
@@ -148,8 +149,9 @@ func TestHandshake_NoByteWithoutProof(t *testing.T) {
 	}
 }
 
-// Claim: hellos that are cut short at any length, or wrong in any part, get
-// at most our hello; those that are not of this protocol get nothing.
+// Claim: if a client's hello is truncated at any length or has any invalid field, the acceptor
+// sends at most its own hello. If the hello belongs to another protocol, the acceptor sends
+// nothing.
 func TestHandshake_RefusesHellos(t *testing.T) {
 	b := start(t, "b", func(_ *node, c *Config) { c.handshakeTimeout = 20 * time.Second })
 	good := goodHello.encode()
@@ -192,7 +194,8 @@ func TestHandshake_RefusesHellos(t *testing.T) {
 	}
 }
 
-// Claim: what is not TLS 1.3 of this protocol gets no further than TLS.
+// Claim: the port rejects a client during the TLS handshake unless the client uses TLS 1.3 and the
+// peer protocol.
 func TestHandshake_RefusesOtherProtocols(t *testing.T) {
 	b := start(t, "b")
 	for name, payload := range map[string][]byte{
@@ -241,8 +244,9 @@ func TestHandshake_RefusesOtherProtocols(t *testing.T) {
 	}
 }
 
-// impostor runs a scripted acceptor. first receives the dialer's hello and returns the reply.
-// second receives the proof and returns the rest, or nil to close.
+// impostor runs a scripted acceptor. The function first receives the dialer's hello and returns the
+// reply. The function second receives the dialer's proof and returns the remaining bytes to send,
+// or nil to close the connection.
 func impostor(t *testing.T, first func(theirs [helloSize]byte) []byte, second func(x *transcript, proof []byte) []byte) (addr string) {
 	t.Helper()
 	server, _, err := tlsConfigs()
@@ -292,9 +296,9 @@ func serveImpostor(c *tls.Conn, first func([helloSize]byte) []byte, second func(
 	_, _ = io.Copy(io.Discard, c)
 }
 
-// Claim: the dialer accepts only the acceptor's proof for this session. It rejects its own
-// reflected proof, and a proof for another role, session or secret. The reflected hello makes both
-// transcripts equal, so that only the role distinguishes them.
+// Claim: the dialer accepts only the acceptor's proof for this session. It rejects its own proof
+// sent back to it, and a proof for another role, session or secret. The impostor also sends back
+// the dialer's hello, so that the two proofs differ only in their role.
 func TestHandshake_DialerRefusesImpostors(t *testing.T) {
 	reflect := func(theirs [helloSize]byte) []byte { return theirs[:] }
 	asB := func([helloSize]byte) []byte {
@@ -341,8 +345,9 @@ func TestHandshake_DialerRefusesImpostors(t *testing.T) {
 	}
 }
 
-// Claim: connections that stall during or after the TLS handshake do not block valid ones, even far
-// above the limit, and are eventually closed.
+// Claim: connections that stall during or after the TLS handshake do not block valid connections,
+// even if their number far exceeds the handshake limit. The port eventually closes the stalled
+// connections.
 func TestHandshake_SlowOnesDoNotBlock(t *testing.T) {
 	b := start(t, "b", func(_ *node, c *Config) { c.maxHandshakes, c.handshakeTimeout = 4, 3*time.Second })
 	a := start(t, "a").knows(b)
@@ -365,7 +370,7 @@ func TestHandshake_SlowOnesDoNotBlock(t *testing.T) {
 	if _, err := a.peer(t, "b").Term(t.Context(), &peerpb.TermRequest{}); err != nil {
 		t.Fatal(err)
 	}
-	if took := time.Since(begin); took > 15*time.Second { // all of them, one after the other: 30 s
+	if took := time.Since(begin); took > 15*time.Second { // waiting for each stalled connection in turn would take 30 s
 		t.Errorf("a good call took %v beside stalled handshakes", took)
 	}
 	if n := len(b.handshakes.slots); n > 4 {
@@ -379,8 +384,8 @@ func TestHandshake_SlowOnesDoNotBlock(t *testing.T) {
 	}
 }
 
-// Claim: a flood of bad handshakes produces about one log line per second, with a count of the
-// suppressed ones. Silent clients produce none.
+// Claim: a flood of bad handshakes produces about one log line per second, which counts the
+// suppressed lines. Clients that send nothing produce no log lines.
 func TestHandshake_LogsAreLimited(t *testing.T) {
 	b := start(t, "b")
 	begin := time.Now()
@@ -413,7 +418,8 @@ func TestHandshake_LogsAreLimited(t *testing.T) {
 	}
 }
 
-// Claim: every valid hello survives the wire, at the limits too.
+// Claim: every valid hello is unchanged after encoding and decoding, including hellos with extreme
+// values.
 func TestHello_RoundTrip(t *testing.T) {
 	for _, h := range []hello{
 		{kind: kindRaft, identity: Identity{NodeID: "a"}},
@@ -435,8 +441,8 @@ func TestHello_IgnoresReservedBytes(t *testing.T) {
 	}
 }
 
-// Claim: no input makes the decoder panic or accept an id that is not safe to
-// print, and what it accepts encodes to the same meaning.
+// Claim: no input makes the decoder panic or accept a node ID that is unsafe to print. Every
+// accepted hello keeps its meaning when it is encoded again.
 func FuzzHello(f *testing.F) {
 	good := goodHello.encode()
 	f.Add(good[:])

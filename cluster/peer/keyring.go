@@ -29,7 +29,7 @@ func (s *keyring) set(value, other []byte) {
 	s.refusing = map[string]bool{}
 }
 
-// knows reports whether a secret is one of the two.
+// knows reports whether secret is one of the keyring's two secrets.
 func (s *keyring) knows(secret []byte) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -51,10 +51,12 @@ type refusedSecretError struct{ secret []byte }
 
 func (refusedSecretError) Error() string { return "the other secret is tried" }
 
-// choose returns the secret to present to a node that sent the hello theirs, and whether a second
-// secret is left to try. It prefers the secret that last worked with the node, and for an unknown
-// node of an earlier build the other secret. It never returns refused, the secret that the node has
-// just rejected, even if a concurrent handshake has recorded that as the last one.
+// choose returns the secret to present to a node, and reports whether a second secret is left to
+// try. theirs is the node's hello. choose prefers the secret that last worked with the node. For an
+// unknown node that runs an earlier build, it prefers the keyring's other secret.
+//
+// refused is the secret that the node has just rejected. choose never returns that secret, even if
+// a concurrent handshake has recorded it as the last one that worked.
 func (s *keyring) choose(nodeID string, theirs [helloSize]byte, refused []byte) (secret []byte, more bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -115,14 +117,14 @@ func (s *keyring) forget(nodeID string) {
 func (p *Port) SetSecret(secret, other []byte) { p.secrets.set(secret, other) }
 
 // DropOutdated closes the connections that were authenticated with a secret that the port no longer
-// accepts. Their owners reconnect, and succeed at the first attempt if a handshake since
-// [Port.SetSecret] has shown which secret to present.
+// accepts. The users of these connections then reconnect. Their first attempt succeeds if a
+// handshake after [Port.SetSecret] has shown which secret the remote node accepts.
 func (p *Port) DropOutdated() {
 	p.open.abort(func(e *entry) bool { return e.secret != nil && !p.secrets.knows(e.secret) })
 }
 
-// OtherSecretNeeded reports whether the last handshake with any node used the other secret. Such a
-// node derives its gossip key from that secret.
+// OtherSecretNeeded reports whether the last handshake with any node used Config.OtherSecret. Such
+// a node derives its gossip key from that secret.
 func (p *Port) OtherSecretNeeded() bool {
 	p.secrets.mu.Lock()
 	defer p.secrets.mu.Unlock()

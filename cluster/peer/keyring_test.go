@@ -32,9 +32,9 @@ func old(t *testing.T, secret []byte) string {
 	})
 }
 
-// Claim: a node whose secret file has a byte order mark can connect, in both directions, with
-// earlier builds that treat the mark as part of the secret, with nodes that have a clean file, and
-// with nodes like itself. It also knows whether any node needs the raw form.
+// Claim: a node whose secret file has a byte order mark can dial and accept three kinds of node:
+// earlier builds that treat the mark as part of the secret, nodes whose file has no mark, and other
+// nodes like itself. The node also reports whether any peer needs the secret with the mark.
 func TestPort_BothFormsOfTheSecret(t *testing.T) {
 	a := start(t, "a", raw)
 	for _, secret := range [][]byte{testSecret, rawSecret, testSecret} {
@@ -72,8 +72,8 @@ func TestPort_BothFormsOfTheSecret(t *testing.T) {
 	}
 }
 
-// Claim: a file yields the same secret however an editor or shell formatted it, along with the
-// secret that an earlier build would derive.
+// Claim: parsing a file yields the same secret however an editor or shell formatted the file.
+// Parsing also returns the secret that an earlier build would derive.
 func TestParseSecret_Forms(t *testing.T) {
 	made := NewSecret()
 	value, err := parseLine([]byte(made))

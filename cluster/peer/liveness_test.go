@@ -61,8 +61,8 @@ func TestLine_EndsWithTheOtherSide(t *testing.T) {
 	ended(t, back)
 }
 
-// Claim: a liveness connection closes when either port closes, on Drop, and when data is sent on
-// it. None of these errors counts as refused.
+// Claim: a liveness connection closes when either port closes, when Drop is called, and when data
+// is sent on it. Refused reports false for all of the resulting errors.
 func TestLine_Ends(t *testing.T) {
 	for name, end := range map[string]func(a, b *node, l *LivenessConn){
 		"own port":   func(a, _ *node, _ *LivenessConn) { _ = a.Close() },
@@ -126,7 +126,7 @@ func TestLine_Bounded(t *testing.T) {
 	heldBy(t, b, maxLivenessConns)
 }
 
-// heldBy waits until a node holds n lines.
+// heldBy waits until a node holds n inbound liveness connections.
 func heldBy(t *testing.T, b *node, n int) {
 	t.Helper()
 	for deadline := time.Now().Add(30 * time.Second); ; time.Sleep(100 * time.Microsecond) {

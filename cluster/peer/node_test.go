@@ -212,8 +212,8 @@ func within(tb testing.TB, limit time.Duration, what string, ok func() bool) {
 	}
 }
 
-// goroutines returns the stacks that run code of this package or of gRPC, the
-// caller's left out.
+// goroutines returns the stacks of the goroutines that run code of this package or of gRPC, except
+// the calling goroutine.
 func goroutines() []string {
 	buf := make([]byte, 4<<20)
 	buf = buf[:runtime.Stack(buf, true)]

@@ -21,8 +21,8 @@ import (
 	"github.com/hawserdb/hawser/cluster/peer/peerpb"
 )
 
-// Claim: calls go through with the identities of both sides known, the client
-// is cached, and messages are bounded at MaxMessage.
+// Claim: calls succeed, and each side knows the other side's identity. The port caches the client,
+// and limits messages to MaxMessage bytes.
 func TestPort_CarriesCalls(t *testing.T) {
 	a, b := start(t, "a"), start(t, "b")
 	a.knows(b)
@@ -51,7 +51,7 @@ func TestPort_CarriesCalls(t *testing.T) {
 	}
 }
 
-// Claim: a Raft stream carries bytes both ways; addresses are node ids.
+// Claim: a Raft stream carries bytes in both directions, and its addresses are node IDs.
 func TestRaftStreams_CarryBytes(t *testing.T) {
 	a, b := start(t, "a"), start(t, "b", allow("a"))
 	a.knows(b)
@@ -86,8 +86,8 @@ func TestRaftStreams_CarryBytes(t *testing.T) {
 	}
 }
 
-// Claim: the rules of cluster ids and membership hold for both kinds of
-// stream, and each refusal names both sides.
+// Claim: the port checks cluster IDs and membership for both Raft streams and gRPC connections.
+// Each rejection names both nodes.
 func TestPort_AppliesTheRules(t *testing.T) {
 	other, none := [16]byte{0xee}, [16]byte{}
 	for name, c := range map[string]struct {
@@ -139,9 +139,9 @@ func TestPort_AppliesTheRules(t *testing.T) {
 	}
 }
 
-// Claim: a node without a cluster dials no Raft streams and no members; a
-// node does not take a Raft stream under its own id, nor before anybody asked
-// for Raft().
+// Claim: a node without a cluster cannot open Raft streams or call members. A node rejects a Raft
+// stream that presents the node's own ID, and rejects all Raft streams until Raft() has been
+// called.
 func TestPort_RejectsInvalidRaftStreams(t *testing.T) {
 	b := start(t, "b", allow("a", "b", "new"))
 	fresh := start(t, "new", cluster([16]byte{})).knows(b)
@@ -202,8 +202,8 @@ func TestPort_BootstrapperMayOnlyPromiseAndJoin(t *testing.T) {
 	}
 }
 
-// Claim: when another node answers at an address, dials and calls fail and
-// name both, and succeed once the address is right.
+// Claim: if an unexpected node answers at an address, dials and calls fail with an error that names
+// the expected and the actual node. They succeed once the address is corrected.
 func TestPort_NoticesAnotherNode(t *testing.T) {
 	a, b, c := start(t, "a"), start(t, "b", allow("a")), start(t, "c", allow("a"))
 	b.Raft()
@@ -263,9 +263,9 @@ func TestPort_GivesUpAnOldAddress(t *testing.T) {
 	_ = c.Close()
 }
 
-// Claim: once a Raft stream reaches a node that was down, calls to it skip the reconnect backoff,
-// which grows to a second. Method: start right after a backoff begins. One of five trials is fast
-// even on a busy machine.
+// Claim: once a Raft stream reaches a node that was down, calls to that node skip the reconnect
+// backoff, which grows to a second. Method: make the node reachable right after a backoff begins.
+// Even on a busy machine, at least one of five trials is fast.
 func TestPort_CallsFollowRaft(t *testing.T) {
 	const soon = 400 * time.Millisecond
 	took := time.Minute
@@ -405,8 +405,8 @@ func isTimeout(err error) bool {
 	return ok && n.Timeout()
 }
 
-// Claim: closing Raft's layer closes its streams, dialed and accepted, and
-// refuses others; the next layer works, and calls never notice.
+// Claim: closing the Raft stream layer closes its dialed and accepted streams, and makes the port
+// reject new streams. A new layer then works, and gRPC calls are not affected.
 func TestRaftStreams_CloseAndRestart(t *testing.T) {
 	a, b := start(t, "a"), start(t, "b", allow("a"))
 	a.knows(b)
@@ -528,8 +528,8 @@ func TestPort_CloseLeavesNothingBehind(t *testing.T) {
 	_ = left
 }
 
-// Claim: Close closes the connections that the gRPC server holds and those of
-// DialAddress, though their owners have not.
+// Claim: Close closes the connections of the gRPC server and of DialAddress, even if their users
+// have not closed them.
 func TestPort_CloseEndsCalls(t *testing.T) {
 	a, b, c := start(t, "a"), start(t, "b"), start(t, "c")
 	inbound, err := a.DialAddress(t.Context(), b.address, true)
@@ -550,8 +550,8 @@ func TestPort_CloseEndsCalls(t *testing.T) {
 	}
 }
 
-// Claim: configuration mistakes are errors that match ErrInvalid, name the
-// part, close the listener and do not show the secret.
+// Claim: for an invalid configuration, Open closes the listener and returns an error that matches
+// ErrInvalid. The error names the invalid field and does not contain the secret.
 func TestOpen_Refuses(t *testing.T) {
 	for name, c := range map[string]struct {
 		change func(*Config)

@@ -30,9 +30,10 @@ func (nodeAddr) Network() string { return "hawser" }
 // String returns the node id.
 func (a nodeAddr) String() string { return string(a) }
 
-// Raft returns the stream layer for Raft's transport. It returns the same layer until that is
-// closed, and a new one afterwards, so that Raft can restart without the port. While there is no
-// open layer, streams from other nodes are rejected. After [Port.Close] it returns a closed layer.
+// Raft returns the stream layer for Raft's transport. It returns the same layer until that layer is
+// closed, and a new layer afterwards, so that Raft can restart while the port stays open. While no
+// layer is open, the port rejects streams from other nodes. After [Port.Close], Raft returns a
+// closed layer.
 func (p *Port) Raft() *RaftStreams {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -73,10 +74,9 @@ func (s *RaftStreams) Addr() net.Addr { return s.in.Addr() }
 // transport does not close the accepted ones itself.
 func (s *RaftStreams) Close() error { return s.in.Close() }
 
-// Dial opens a stream to a node within timeout, or the port's handshake
-// timeout if that is shorter or timeout is zero. Errors match
-// [hawser.ErrUnavailable], [hawser.ErrUnauthenticated], [ErrWrongCluster] or
-// [ErrNotMember]; they name both nodes.
+// Dial opens a stream to a node within timeout. If timeout is zero or exceeds the port's handshake
+// timeout, Dial uses the handshake timeout instead. Errors name both nodes, and match
+// [hawser.ErrUnavailable], [hawser.ErrUnauthenticated], [ErrWrongCluster] or [ErrNotMember].
 func (s *RaftStreams) Dial(nodeID string, timeout time.Duration) (net.Conn, error) {
 	if s.in.isClosed() {
 		return nil, dialError(hawser.CodeUnavailable, nodeID, "", ErrClosed)

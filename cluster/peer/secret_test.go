@@ -67,8 +67,8 @@ func TestReadSecret_OfGroup(t *testing.T) {
 	}
 }
 
-// Claim: unusable files are refused with the path and the reason, matching
-// ErrInvalid, and without any part of their content.
+// Claim: ReadSecret rejects an unusable file with an error that matches ErrInvalid. The error
+// contains the path and the reason, but no part of the file's content.
 func TestReadSecret_Refuses(t *testing.T) {
 	s := NewSecret()
 	for name, c := range map[string]struct {
@@ -130,8 +130,8 @@ func TestGossipKey_IsStable(t *testing.T) {
 	}
 }
 
-// Claim: no text makes the parser panic or return a short secret, and errors
-// never repeat it.
+// Claim: no input makes the parser panic or return a short secret, and errors never contain the
+// input.
 func FuzzSecret(f *testing.F) {
 	f.Add([]byte("hawser-secret-1:AAECAwQFBgcICQoLDA0ODxAREhMUFRYXGBkaGxwdHh8\n"))
 	f.Add([]byte("hawser-secret-1:"))

@@ -43,7 +43,8 @@ func (l Liveness) String() string {
 
 // Node is one member of the configuration, as the leader sees it.
 type Node struct {
-	// ID is the Raft ServerID. Name is the part of it that survives a wiped data directory.
+	// ID is the Raft ServerID. Name is the part of the ID that stays the same after the data
+	// directory is wiped.
 	ID, Name string
 	Voter    bool
 	// Self marks the leader. The leader's contact, lag and gossip fields are ignored.
@@ -234,14 +235,14 @@ func (c *clusterState) none() Action { return Action{Notes: c.notes} }
 // quorum is the majority of n voters.
 func quorum(n int) int { return n/2 + 1 }
 
-// floorOdd returns the largest odd number that is at most n. A cluster with n voters keeps that many,
-// because an operator promoted them and fewer voters would tolerate fewer failures. The even count
-// above it occurs temporarily while a voter is replaced.
+// floorOdd returns the largest odd number that is at most n. A cluster with n voters keeps
+// floorOdd(n) of them, because an operator promoted them and fewer voters would tolerate fewer
+// failures. The number of voters is even only while a voter is being replaced.
 func floorOdd(n int) int { return n - 1 + n%2 }
 
-// retireVoter demotes one dead voter if there are more voters than wanted, as is the case after its
-// replacement was promoted. The node stays a standby in case its machine is only slow to start. If
-// it has rejoined under another ID, it is removed instead.
+// retireVoter demotes one dead voter if the cluster has more voters than wanted, which happens
+// after a replacement was promoted. The dead node stays a standby, in case its machine is only slow
+// to start. If the node has rejoined under another ID, retireVoter removes the old ID instead.
 func retireVoter(c *clusterState) (Action, bool) {
 	if len(c.deadVoters) == 0 || c.voters <= max(c.Wanted, c.MinVoters, 1) {
 		return Action{}, false

@@ -189,9 +189,9 @@ func unsafe(in Input, got Action) string {
 	return ""
 }
 
-// If decisions are applied one by one, while dead nodes stay dead and standbys catch up, they
-// converge. The result has the wanted number of live voters if there are enough nodes, and never an
-// even number.
+// Repeatedly applying the decisions leads to a stable configuration, provided that dead nodes stay
+// dead and standbys catch up. That configuration has the wanted number of live voters if there are
+// enough nodes, and the number is never even.
 func TestDecide_Converges(t *testing.T) {
 	for seed := range uint64(5000) {
 		rng := rand.New(rand.NewPCG(seed, 9))

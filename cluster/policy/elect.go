@@ -18,8 +18,9 @@ const (
 	// each later candidate waits one step longer.
 	yieldStep = 50 * time.Millisecond
 	// campaignGracePeriod is the time for which other voters wait for a node that has started a
-	// campaign but has not yet raised its term, because its disk is slow or it is short of CPU. Two
-	// candidates in one term split the vote, and Raft then waits for its own timeouts.
+	// campaign but has not yet raised its term. A slow disk or a lack of CPU can cause that delay.
+	// The voters wait because two candidates in one term split the vote, and Raft then waits for
+	// its own timeouts.
 	campaignGracePeriod = 300 * time.Millisecond
 )
 
@@ -64,7 +65,8 @@ type ElectionInput struct {
 	SinceAttempt time.Duration
 	// Agreed is the time for which a majority has agreed that the leader is dead.
 	Agreed time.Duration
-	// Jitter is a random number in [0, 1). It stays the same while Agreed grows.
+	// Jitter is a random number in [0, 1). It does not change while the majority continues to
+	// agree.
 	Jitter float64
 }
 
@@ -147,8 +149,9 @@ func (e ElectionInput) ineligibleReason() string {
 	return ""
 }
 
-// tally counts the voters that suspect the leader, that would vote for this node, and that are
-// better candidates. It records the resulting decision in d.
+// tally counts three groups of voters: those that suspect the leader, those that would vote for
+// this node, and those that are better candidates than this node. It records the resulting decision
+// in d.
 func (e ElectionInput) tally(d *Election) {
 	agree, votes, better := 1, 1, 0
 	var against, stands []string

@@ -175,8 +175,8 @@ func TestElect(t *testing.T) {
 	}
 }
 
-// Claim: a polled voter agrees only about the leader and the term in question, based on its own
-// view.
+// Claim: a polled voter answers from its own observations, and agrees only if the poll names the
+// leader and the term that the voter knows.
 func TestSight_Shares(t *testing.T) {
 	for name, c := range map[string]struct {
 		change func(*ElectionInput)
@@ -303,9 +303,9 @@ func checkCampaign(t *testing.T, e ElectionInput) {
 	}
 }
 
-// Claim: while the best candidate has started a campaign but has not yet raised its term, the
-// others wait for longer than their usual yield delay, to avoid a split vote. After that they
-// campaign themselves.
+// Claim: if the best candidate has started a campaign but has not yet raised its term, the other
+// voters wait longer than usual, to avoid a split vote. After that wait they start their own
+// campaigns.
 func TestElect_WaitsForActiveCandidate(t *testing.T) {
 	for _, c := range []struct {
 		since time.Duration

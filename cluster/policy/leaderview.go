@@ -15,7 +15,8 @@ const (
 	// fsync can keep a healthy leader silent for longer, so silence alone is not enough to suspect
 	// it.
 	SilentAfter = 600 * time.Millisecond
-	// MuteAfter is the time for which pings must go unanswered.
+	// MuteAfter is the time for which pings must go unanswered before the leader counts as
+	// unresponsive.
 	MuteAfter = 300 * time.Millisecond
 	// WellAnswered is the min fraction of gossip probes that a well-connected node answers.
 	WellAnswered = 0.8
@@ -36,8 +37,7 @@ type ConnState uint8
 const (
 	// ConnNone means that there is no connection, or that it was closed and is being redialled.
 	ConnNone ConnState = iota
-	// ConnUp means that the connection is open, to the same process that has led since it was
-	// opened.
+	// ConnUp means that the connection to the leader's process is open.
 	ConnUp
 	// ConnRefused means that the connection was closed and a new dial was refused, so no process is
 	// listening.
@@ -87,8 +87,8 @@ func (s LeaderView) Poor() bool {
 }
 
 // Suspects reports whether the node considers the leader of its term dead, or has not heard from
-// any leader since it started. The reason describes the evidence. It is also set if the evidence is
-// insufficient, and is empty only if there is none.
+// any leader since it started. reason describes the evidence against the leader, even if that
+// evidence is insufficient. reason is empty only if there is no evidence.
 func (s LeaderView) Suspects() (suspects bool, reason string) {
 	gossipGone := s.Gossip == Dead || s.Gossip == Left
 	switch silent := !s.Heard || s.Silent > SilentAfter; {

@@ -21,7 +21,7 @@ import (
 	"github.com/hawserdb/hawser/internal/auth"
 )
 
-// Machine is the part of the state machine that a Keeper reads.
+// Machine is the part of the state machine that a Limiter reads.
 type Machine interface {
 	Info() fsm.Info
 	View() (*fsm.View, error)
@@ -47,11 +47,11 @@ type meterSet struct {
 	meters map[subject]*meter
 }
 
-// New returns a Keeper.
+// New returns a Limiter that enforces the limits stored in m.
 func New(m Machine) *Limiter { return &Limiter{meterSet: &meterSet{machine: m}} }
 
-// Forwarded returns the Keeper for calls that other nodes forward. It counts only saves, in the meters
-// of k, so that the leader counts every save of an agent.
+// Forwarded returns the Limiter for calls that other nodes forward. That Limiter counts only saves.
+// It shares the meters of k, so that the leader counts every save of an agent.
 func (k *Limiter) Forwarded() *Limiter { return &Limiter{meterSet: k.meterSet, onlySaves: true} }
 
 // metersFor returns the meters that apply to a call, if any.
@@ -133,18 +133,20 @@ func size(message any) int {
 
 // Reservation records a call that was counted against its caller's limits.
 type Reservation struct {
-	// meters have counted the call, and savers have counted the saves in req.
+	// meters lists the meters that counted the call. savers lists the meters that counted the saves
+	// in req.
 	meters, savers []*meter
 	req            any
 }
 
-// Take counts a call, or refuses it. A nil Keeper has no limits.
+// Take counts a call against the caller's limits, or rejects the call if it exceeds a limit. A nil
+// Limiter has no limits.
 func (k *Limiter) Take(ctx context.Context, method string, req any) (Reservation, error) {
 	meters, err := k.metersFor(ctx, method, req)
 	if len(meters) == 0 {
 		return Reservation{}, err
 	}
-	if err := takeSaves(meters, req); err != nil { // first, so that a looping agent cannot use up the shared request limit
+	if err := takeSaves(meters, req); err != nil { // check saves first, so that a looping agent cannot use up the shared request limit
 		return Reservation{}, err
 	}
 	if k.onlySaves {
@@ -157,7 +159,7 @@ func (k *Limiter) Take(ctx context.Context, method string, req any) (Reservation
 	return Reservation{meters: meters, savers: meters, req: req}, nil
 }
 
-// Answer charges the size of the call's response.
+// Answer counts the size of the call's response against the traffic limits.
 func (t Reservation) Answer(resp any) {
 	if len(t.meters) > 0 {
 		charge(t.meters, size(resp))
@@ -220,7 +222,7 @@ func (s *limitedStream) RecvMsg(m any) error {
 	return nil
 }
 
-// pay charges for a message, and waits until the traffic is within the limits.
+// pay counts the size of a message, and then waits until the traffic is within the limits.
 func (s *limitedStream) pay(m any) error {
 	meters := s.meters.Load()
 	if meters == nil {

@@ -30,9 +30,9 @@ type meter struct {
 
 	mu      sync.Mutex
 	streams uint64 // open now
-	// refilledAt holds the time at which each agent has its full burst of saves again. Past times
-	// are removed when the map has more than sweepAt entries, so it holds roughly the agents that
-	// saved in the last second.
+	// refilledAt maps each agent to the time at which its burst allowance of saves is full again.
+	// When the map has more than sweepAt entries, the meter removes the times that have passed. The
+	// map therefore holds roughly the agents that saved in the last second.
 	refilledAt map[hawser.AgentID]time.Time
 	sweepAt    int
 }
@@ -106,7 +106,8 @@ func charge(meters []*meter, bytes int) (wait time.Duration) {
 	return wait
 }
 
-// open counts a stream in all meters until closed is called, or rejects it.
+// open counts a stream in all meters, or rejects the stream if a meter is at its limit. The stream
+// counts until the caller calls closed.
 func open(meters []*meter) (closed func(), err error) {
 	for i, m := range meters {
 		if !m.begin() {

@@ -19,8 +19,9 @@ import (
 	"github.com/hawserdb/hawser/fsm/quota"
 )
 
-// Claim: over a minute, a caller gets its limit plus one second's burst, even if it shares the
-// limit with others. A rejection by one limit uses up none of the others.
+// Claim: over a minute, a meter admits as many calls as its limit allows plus one second's burst,
+// even if several callers share the limit. A call that one limit rejects does not count against the
+// other limits.
 func TestMeter_TakesWhatIsAllowed(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		namespace := newMeter(quota.Limited{Namespace: "n", Limits: hawser.Limits{Requests: 100}})
@@ -77,8 +78,9 @@ func saveOf(name string) *hawserv1.SaveRequest {
 	return &hawserv1.SaveRequest{Agent: &hawserv1.Agent{Namespace: "n", Name: name}}
 }
 
-// Claim: a looping agent gets its limit plus one second's burst, with any kind of save. Other
-// agents are never rejected, and the meter forgets idle agents.
+// Claim: an agent that saves in a loop can make as many saves as its limit allows plus one second's
+// burst, whatever the kind of save. The meter never rejects other agents, and it forgets idle
+// agents.
 func TestMeter_LimitsTheSavesOfEachAgent(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		m := newMeter(quota.Limited{Namespace: "n", Limits: hawser.Limits{Saves: 10}})
@@ -94,7 +96,7 @@ func TestMeter_LimitsTheSavesOfEachAgent(t *testing.T) {
 				t.Fatal(err)
 			}
 			others := []*hawserv1.SaveRequest{saveOf(fmt.Sprint("once-", i))}
-			if i%250 == 0 { // the refusals of "loop" have used up nothing of its partner
+			if i%250 == 0 { // the rejected saves of "loop" did not count against its partner
 				others = append(others, saveOf("partner"))
 			}
 			if err := takeSaves([]*meter{m}, &hawserv1.SaveAllRequest{Saves: others}); err != nil {
@@ -113,13 +115,15 @@ type sameLimits struct{ Machine }
 
 func (sameLimits) Info() fsm.Info { return fsm.Info{Limits: 1} }
 
-// filledStream leaves each message as the receiver prefilled it.
+// filledStream is a stream whose RecvMsg does not modify the message, so a test can fill in the
+// message beforehand.
 type filledStream struct{ grpc.ServerStream }
 
 func (filledStream) Context() context.Context { return context.Background() }
 func (filledStream) RecvMsg(any) error        { return nil }
 
-// Claim: a large save that the limit of streams refuses uses up no save and no request.
+// Claim: if the stream limit rejects a large save, that save counts against neither the save limit
+// nor the request limit.
 func TestKeeper_RefusedStreamCountsNothing(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		m := newMeter(quota.Limited{Namespace: "n", Limits: hawser.Limits{Saves: 1, Requests: 1, Streams: 1}})

@@ -26,7 +26,7 @@ type batcher struct {
 // batch represents the callers of one run. index and err are written before done is closed, and
 // read afterwards.
 type batch struct {
-	callers int // guarded by gatherer.mu
+	callers int // guarded by batcher.mu
 	done    chan struct{}
 	index   uint64
 	err     error

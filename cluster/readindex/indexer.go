@@ -89,7 +89,7 @@ type Indexer struct {
 	poller *poller
 	leader *batcher    // callers of LeaderIndex
 	remote *batcher    // callers while this node is not the leader
-	loops  async.Group // joined before the asker's goroutines
+	loops  async.Group // Close waits for these before the poller's goroutines
 	// samples carries the requests of Sample. It is unbuffered, so either the loop accepts a
 	// request or the caller gives up.
 	samples chan sampleRequest

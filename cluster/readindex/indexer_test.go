@@ -16,8 +16,9 @@ import (
 	"github.com/hawserdb/hawser"
 )
 
-// Claim: a round needs the exact ready term from a majority of the voters. The local node counts
-// only if it votes. Any higher term ends leadership.
+// Claim: a round succeeds only if a majority of the voters answers with exactly the term in which
+// the node is the serving leader. The local node counts only if it is a voter. An answer with a
+// higher term means that the node no longer leads.
 func TestIndexer_MajorityRules(t *testing.T) {
 	const ok, down, behind, ahead, other = 5, 0, 4, 6, 99
 	for _, c := range []struct {
@@ -167,12 +168,12 @@ func TestIndexer_IgnoresAnswersToOlderRequests(t *testing.T) {
 			x.change(v, func(n *node) { n.back = 300 * time.Millisecond }) // the answer is held
 		}
 		early := x.read(t.Context(), x.LeaderIndex)
-		time.Sleep(10 * time.Millisecond) // both have looked at their term, 5
+		time.Sleep(10 * time.Millisecond) // both voters have read their term, which is 5
 		for _, v := range []string{"b", "c"} {
-			x.change(v, func(n *node) { n.term, n.back = 6, 0 }) // they elect another, which commits a write
+			x.change(v, func(n *node) { n.term, n.back = 6, 0 }) // the voters elect another leader, which commits a write
 		}
 		late := x.read(t.Context(), x.LeaderIndex)
-		early.want(t, hawser.CodeOK) // began before the write: may be served
+		early.want(t, hawser.CodeOK) // this read began before the write, so it may be served
 		late.want(t, hawser.CodeNotLeader)
 	})
 }
@@ -185,7 +186,7 @@ func TestIndexer_AnswersOfAnEndedRoundDoNotCount(t *testing.T) {
 		defer x.Close()
 		x.change("b", func(n *node) { n.back = 300 * time.Millisecond })
 		x.change("c", func(n *node) { n.delay = 10 * time.Millisecond })
-		x.read(t.Context(), x.LeaderIndex).want(t, hawser.CodeOK) // by c; b's answer is on its way
+		x.read(t.Context(), x.LeaderIndex).want(t, hawser.CodeOK) // c confirms the round; b's answer is still in flight
 		for _, v := range []string{"b", "c"} {
 			x.change(v, func(n *node) { n.term, n.back = 6, 0 })
 		}
@@ -229,7 +230,7 @@ func TestIndexer_RandomSchedulesNeverStale(t *testing.T) {
 					case step < 20: // the node leads and commits
 						committed++
 						x.commit = committed
-					case step == 20: // cut off: a majority elects another, which commits
+					case step == 20: // the node is partitioned, and a new leader commits writes
 						for _, i := range random.Perm(len(voters) - 1)[:len(voters)/2+1] {
 							x.nodes[voters[i+1]].term = 6
 						}
@@ -261,8 +262,8 @@ func TestIndexer_RandomSchedulesNeverStale(t *testing.T) {
 	}
 }
 
-// Claim: a slow voter delays one round, until the others are asked. It has one question at a time,
-// and its late answers reach OnAnswer.
+// Claim: a slow voter delays a round only until the leader polls the other voters. At most one
+// request to the slow voter is in flight, and its late answers reach OnAnswer.
 func TestIndexer_SlowVoter(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		x := newCluster(t, "a", "b", "c")
@@ -364,7 +365,7 @@ func TestIndexer_Tick(t *testing.T) {
 	})
 }
 
-// Claim: the voters are those of the latest configuration at each round.
+// Claim: each round polls the voters of the latest configuration.
 func TestIndexer_FollowsTheConfiguration(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		x := newCluster(t, "a", "b", "c", "d", "e")
@@ -380,8 +381,8 @@ func TestIndexer_FollowsTheConfiguration(t *testing.T) {
 	})
 }
 
-// Claim: Sample returns with a majority of answers whatever their terms, before
-// the node is ready, and fails without one.
+// Claim: Sample succeeds once a majority has answered with any term, even before the node is ready.
+// It fails if no majority answers.
 func TestIndexer_Sample(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		x := newCluster(t, "a", "b", "c")

@@ -41,9 +41,9 @@ func (x *Indexer) confirm(ctx context.Context, hedgeAfter time.Duration) (uint64
 	return index, nil
 }
 
-// poll returns nil once counts has accepted the answers of a majority, including this node. It
-// first polls only as many voters as it needs, and polls the rest after a failure or after the
-// given delay. An error from counts aborts the poll.
+// poll polls the voters, and returns nil once the function counts has accepted the answers of a
+// majority, including this node. It first polls only as many voters as it needs. It polls the
+// remaining voters after a failure or after hedgeAfter. An error from counts aborts the poll.
 func (x *Indexer) poll(ctx context.Context, term uint64, hedgeAfter time.Duration, counts func(reply) (bool, error)) error {
 	voters := slices.Clone(x.cfg.Voters())
 	missing := len(voters)/2 + 1
@@ -101,10 +101,10 @@ type sampleRequest struct {
 	done chan error
 }
 
-// Sample polls all voters on behalf of a node that leads in term but is not ready yet. It returns
-// once a majority, including this node, has answered with any term. The answers are passed to
-// OnAnswer. Sample proves nothing for reads; a new leader uses it to learn the voters' wall clocks.
-// It returns the same errors as LeaderIndex.
+// Sample polls all voters, so that a new leader can learn their wall clocks. The node must be the
+// leader of term, but need not be serving yet. Sample returns once a majority, including this node,
+// has answered with any term, and passes the answers to OnAnswer. It does not confirm the
+// leadership, so reads must not rely on it. It returns the same errors as LeaderIndex.
 func (x *Indexer) Sample(ctx context.Context, term uint64) error {
 	request := sampleRequest{term: term, done: make(chan error, 1)}
 	select {
@@ -135,8 +135,8 @@ func noMajority(why string) error {
 }
 
 // poller polls voters for the current round, with at most one request in flight per voter. If a
-// voter still has an older request in flight, it is polled again once that request ends. The older
-// answer does not count.
+// request from an earlier round is still in flight, the poller ignores its answer and polls that
+// voter again once the request ends.
 type poller struct {
 	ask      func(ctx context.Context, voter string, term uint64) (Answer, error)
 	onAnswer func(voter string, a Answer)
@@ -155,8 +155,8 @@ type round struct {
 	term    uint64
 	voters  []string // excludes this node
 	replies chan reply
-	all     bool   // poll every voter; guarded by asker.mu
-	asked   []bool // by position in voters; guarded by asker.mu
+	all     bool   // poll every voter; guarded by poller.mu
+	asked   []bool // by position in voters; guarded by poller.mu
 }
 
 type reply struct {

@@ -56,7 +56,7 @@ func TestWait_OnAFollower(t *testing.T) {
 		for range 20 {
 			late = append(late, x.read(t.Context(), x.wait))
 		}
-		x.set(&x.applied, 499) // above the own commit index
+		x.set(&x.applied, 499) // above the node's own commit index
 		time.Sleep(100 * time.Millisecond)
 		first.waits(t)
 		x.set(&x.applied, 599)
@@ -74,7 +74,7 @@ func TestWait_OnAFollower(t *testing.T) {
 	})
 }
 
-// Claim: each way in which Wait can fail has its code.
+// Claim: Wait returns the documented error code for each kind of failure.
 func TestWait_Fails(t *testing.T) {
 	for name, c := range map[string]struct {
 		atLeader func(context.Context) (uint64, error)

@@ -27,10 +27,10 @@ type Bootstrapped struct {
 	Generation uint64
 }
 
-// Bootstrap bootstraps a new cluster that replaces the old one. It writes all data of the best copy to
-// path, which must be new or empty, as the data directory of the first node, called name. It then
-// quarantines the old directories so that no node starts from them; their data is kept. It may be
-// called only once.
+// Bootstrap bootstraps a new cluster that replaces the old cluster. It creates a data directory at
+// path for the first node, which gets the given name, and copies all data of the best directory
+// into it. path must be empty or not exist. Bootstrap then quarantines the old directories, so that
+// no node starts from them, but keeps their data. It may be called only once.
 func (c *Comparison) Bootstrap(path, name string) (Bootstrapped, error) {
 	best := c.Best()
 	dir, err := membership.CreateSuccessor(best.files, path, name, best.dir.State, uint64(best.Machine.Info().Generation))

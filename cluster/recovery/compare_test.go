@@ -71,9 +71,9 @@ func subsets[T any](all []T) (found [][]T) {
 	return found
 }
 
-// wantBest checks the comparison of a subset. It must pick the most complete directory. It must
-// report no loss exactly when the absent voters are too few to have acknowledged an entry on their
-// own, and that report must be correct.
+// wantBest checks the comparison of a subset of the directories. The comparison must pick the most
+// complete directory. It must report that nothing is lost if and only if the absent voters are too
+// few to have acknowledged an entry on their own. That report must be correct.
 func wantBest(t *testing.T, c *recovery.Comparison, voters int, acknowledged hawser.Revision) {
 	t.Helper()
 	best := c.Best().Machine.Info().Revision

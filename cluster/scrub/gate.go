@@ -17,10 +17,11 @@ import (
 )
 
 const (
-	// Large is the size in bytes from which a state must be rebuilt exclusively.
+	// Large is the min size in bytes of a large state. A node rebuilds only one large state at a
+	// time.
 	Large = 8 << 20
-	// window is the number of versions that one Verify call covers. batchContents is the number of large
-	// contents that it rebuilds before it lets other callers in.
+	// window is the number of versions that one Verify call covers. batchContents is the number of
+	// large contents that Verify rebuilds before it releases the gate to other callers.
 	window        = 64
 	batchContents = 8
 )
@@ -47,8 +48,8 @@ func (g *Gate) enter(ctx context.Context) (leave func(), err error) {
 
 // Verify is like View.Verify, but covers fewer versions per call. It returns the first version
 // number that it did not cover, or 0 if none remains. If a version or one of its intermediate
-// states is large, Verify waits for exclusive access, but never while it runs yield. waited is the
-// time spent waiting. If ctx is done first, the error is ctx's cause.
+// states is large, Verify waits for exclusive access to the gate. It never holds the gate while it
+// calls yield. waited is the time spent waiting. If ctx is done first, the error is ctx's cause.
 func (g *Gate) Verify(
 	ctx context.Context, v GateView, id hawser.AgentID, from, to uint64, yield func(history.Verdict) bool,
 ) (next uint64, waited time.Duration, err error) {

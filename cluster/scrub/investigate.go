@@ -18,8 +18,9 @@ import (
 )
 
 const (
-	// askTimeout is the timeout for one voter's report, which requires a rebuild. Once a majority has
-	// answered, the others get graceTime, because one of them may have a valid copy.
+	// askTimeout is the timeout for one voter's report, for which the voter must rebuild the
+	// version. Once a majority has answered, the node waits graceTime for the remaining voters,
+	// because one of them may have a valid copy.
 	askTimeout = 30 * time.Second
 	graceTime  = 2 * time.Second
 	// repairTimeout and submitTimeout are the timeouts of a repair and of a proposal.
@@ -27,8 +28,8 @@ const (
 	submitTimeout = 5 * time.Second
 	// maxRepairs is the number of ineffective repairs after which a node stops.
 	maxRepairs = 3
-	// maxAffected limits the agents, and the total number of versions, that are searched for copies
-	// of a bad version. The full pass finds the rest.
+	// maxAffected limits the search for copies of a bad version. It applies to the number of agents
+	// and to the total number of versions. The full pass finds the remaining copies.
 	maxAffected = 1000
 )
 
@@ -177,7 +178,8 @@ func (s *Scrubber) suspectRepeats(ctx context.Context, v View, bad hawser.Versio
 	return nil
 }
 
-// repair replaces the contents that differ from those of a node where the version verifies.
+// repair replaces each local content of the version that differs from the given node's content.
+// That node's copy of the version has passed verification.
 func (s *Scrubber) repair(ctx context.Context, version hawser.VersionRef, own, right Report, node string) {
 	ctx, cancel := context.WithTimeout(ctx, repairTimeout)
 	defer cancel()

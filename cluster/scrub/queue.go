@@ -32,7 +32,7 @@ type short struct {
 	sha hawser.Hash
 }
 
-// add records the next version. v is zero if that version is not short.
+// add records the task's next version. v is zero if that version does not qualify as [short].
 func (t *task) add(v short) {
 	switch {
 	case v == short{}:
@@ -69,7 +69,8 @@ func (a *taskQueue) add(id hawser.AgentID, number uint64, now time.Time) {
 	a.addShort(id, number, short{}, now)
 }
 
-// addShort is note for a version that may be short.
+// addShort is like add, but also records v, the location and hash of a [short] version. v is zero
+// for other versions.
 func (a *taskQueue) addShort(id hawser.AgentID, number uint64, v short, now time.Time) {
 	a.mu.Lock()
 	defer a.mu.Unlock()

@@ -134,7 +134,7 @@ func TestDiagnose(t *testing.T) {
 	for name, c := range map[string]struct {
 		others []Report
 		voters int
-		stands bool // the node is no voter
+		stands bool // the node is not a voter
 		want   verdict
 		node   string
 	}{

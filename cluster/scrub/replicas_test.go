@@ -175,7 +175,7 @@ func (r *replicas) alter(i int, change func(key, value []byte) []byte) {
 	r.open(i)
 }
 
-// flipContent alters a content of segment 1, flipPart a part.
+// flipContent corrupts a content of segment 1. flipPart corrupts one part of a large content.
 func flipContent(key, value []byte) []byte {
 	if key[0] != 's' || len(key) != 1+8+4 || key[8] != 1 || key[12] != 2 {
 		return nil

@@ -20,8 +20,9 @@ import (
 	"github.com/hawserdb/hawser/internal/halt"
 )
 
-// DefaultDelay is the time from a save to its verification. Versions saved in the meantime are
-// verified together with it. That leaves twice the delay to verify a head within a minute.
+// DefaultDelay is the time from a save to its verification. Versions that the agent saves during
+// the delay are verified at the same time. The goal is to verify each new version within a minute,
+// so the delay leaves 40 s for the work.
 const DefaultDelay = 20 * time.Second
 
 // View is the part of an *fsm.View that a Scrubber reads.
@@ -147,8 +148,8 @@ func (s *Scrubber) OnApplied(applied []fsm.Applied) {
 	}
 }
 
-// shortOf returns the location and hash of a version if r created it and it is short. Otherwise it
-// returns the zero value.
+// shortOf returns the location and hash of a version if r created the version and it qualifies as
+// [short]. Otherwise it returns the zero value.
 func shortOf(r *fsm.Result, id hawser.AgentID, number uint64) short {
 	v := &r.Version
 	if v.Agent != id || v.Number != number || r.Place == (table.Place{}) || r.Chain.Deltas != int(r.Place.Position) ||
@@ -171,8 +172,8 @@ func (s *Scrubber) Stats() Stats {
 const (
 	// idlePause is the pause of a loop that has nothing to do.
 	idlePause = time.Second
-	// newVersions is the number of a task's newest versions that are verified, including the head.
-	// If an agent saves faster than that, the full pass verifies the rest.
+	// newVersions is the max number of versions that one task verifies, starting from the newest.
+	// If an agent saves more versions during one delay, the full pass verifies the rest.
 	newVersions = 8
 	// maxRate limits reading and rebuilding, in bytes per second.
 	maxRate = 64 << 20
@@ -281,7 +282,8 @@ func (s *Scrubber) verifyDue(ctx context.Context, v View, t task, start time.Tim
 // first returns the lowest version number of the task that gets verified.
 func (t task) first() uint64 { return max(t.from, t.to-min(t.to, newVersions-1)) }
 
-// matches reports whether all versions to verify are short, and match their hashes. It adds the cost to done.
+// matches reports whether every version that the task verifies is of type [short] and matches its
+// hash. It adds the cost to done.
 func (t task) matches(contents *history.Contents, done *work) bool {
 	if uint64(len(t.shorts)) != t.to-t.first()+1 {
 		return false

@@ -67,7 +67,7 @@ func TestScrubber_LieBecomesBad(t *testing.T) {
 				}
 			}
 			r.sameEverywhere()
-			// The machines have applied the mark before its proposer has the answer.
+			// The state machines mark the version as bad before the proposer receives the result.
 			eventually(t, "the mark is counted, once", func() bool { return r.scrubbers[0].Stats().Bad == 1 })
 			for i, err := range r.halted {
 				if err != nil {
@@ -78,8 +78,9 @@ func TestScrubber_LieBecomesBad(t *testing.T) {
 	}
 }
 
-// Claim: a bad version's origin, rollbacks and forks also become bad, whichever is found first,
-// even though they were never verified. A correct version saved on top of it does not.
+// Claim: the origin, rollbacks and forks of a bad version are also marked as bad, even though they
+// were never verified. It does not matter which of them the scrubber finds first. A correct version
+// that was saved on top of the bad version is not marked.
 func TestScrubber_RepeatsOfALieAreBad(t *testing.T) {
 	for _, found := range []int{0, 1, 2} {
 		t.Run(fmt.Sprint("found ", found), func(t *testing.T) {
@@ -119,9 +120,9 @@ func TestScrubber_RepeatsOfALieAreBad(t *testing.T) {
 	}
 }
 
-// Claim: a node with corrupt bytes, inline or in a part, detects them in the full pass or when the
-// agent saves on top. It fetches the correct bytes and matches the other nodes again. No other node
-// acts.
+// Claim: a node detects corrupt bytes, whether they are stored inline or in a part. It finds them
+// in the full pass, or when the agent saves a version on top of them. The node fetches the correct
+// bytes and then matches the other nodes again. The other nodes do nothing.
 func TestScrubber_AlteredBytesAreRepaired(t *testing.T) {
 	for name, c := range map[string]struct {
 		alter func(key, value []byte) []byte
@@ -172,8 +173,8 @@ func (r *replicas) saveLarge() {
 	}
 }
 
-// Claim: while the others do not answer nothing is decided; when they do, the
-// bytes are repaired.
+// Claim: the scrubber reaches no verdict while the other voters do not answer. Once they answer, it
+// repairs the bytes.
 func TestScrubber_WaitsForTheOthers(t *testing.T) {
 	r := newReplicas(t, 3)
 	id := agentID("honest")
@@ -234,8 +235,9 @@ func (v noting) Verify(id hawser.AgentID, from, to uint64, yield func(history.Ve
 	return v.View.Verify(id, from, to, yield)
 }
 
-// Claim: new keyframes and deltas are verified without their records. A content that is altered on disk,
-// or was saved with a wrong hash, makes a suspect all the same. So does an altered base.
+// Claim: the scrubber verifies new keyframes and deltas without reading their version records. It
+// still suspects a version whose content was altered on disk, whose hash was wrong when it was
+// saved, or whose base was altered.
 func TestScrubber_VerifiesWithoutRecords(t *testing.T) {
 	r := newReplicas(t, 1)
 	s := r.scrubbers[0]

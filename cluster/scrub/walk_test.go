@@ -45,8 +45,8 @@ func (a aged) Agent(id hawser.AgentID) (hawser.Agent, error) {
 
 func (a aged) Close() error { return nil }
 
-// Claim: the walk finds the versions saved shortly before the start for all agents, however long it
-// takes.
+// Claim: the walk finds every agent's versions that were saved shortly before the scrubber started,
+// however long the walk takes.
 func TestScrubber_QueuesRecentOfManyAgents(t *testing.T) {
 	const agents = 10 * walkAgents
 	looks, saved := 0, time.Now()

@@ -69,7 +69,8 @@ func (m *matcher) matches(e *hawser.Event) bool {
 	return m.scope.holds(e.Name) && m.wants(e)
 }
 
-// wants is like matches, for an event that is known to be in the scope.
+// wants reports whether the filter selects e. Unlike matches, it assumes that e is in the filter's
+// scope.
 func (m *matcher) wants(e *hawser.Event) bool {
 	return m.kinds&bit(e.Kind) != 0 && (m.lease.IsZero() || m.lease == e.Lease)
 }
@@ -89,8 +90,8 @@ func (s *scope) holds(id hawser.AgentID) bool {
 	return true
 }
 
-// scopes calls f with every scope that contains the agent. It includes prefix scopes only if
-// prefixes is set, because there are some for each segment.
+// scopes calls f with every scope that contains the agent. Each segment of the agent's name adds
+// prefix scopes, so scopes skips them unless prefixes is set.
 func scopes(id hawser.AgentID, prefixes bool, f func(scope)) {
 	f(scope{oneName, id.Namespace, id.Name})
 	f(scope{wholeNamespace, id.Namespace, ""})

@@ -130,7 +130,7 @@ func TestHub_EveryEventOnce(t *testing.T) {
 	wg.Wait()
 }
 
-// read reads until a revision is reached.
+// read collects the events of s until the subscription has reached the revision until.
 func read(ctx context.Context, s *Subscription, until hawser.Revision, slowly bool) (all []hawser.Event, err error) {
 	for s.UpTo() < until {
 		waiting, cancel := context.WithTimeout(ctx, 50*time.Millisecond)
@@ -150,7 +150,8 @@ func read(ctx context.Context, s *Subscription, until hawser.Revision, slowly bo
 	return all, nil
 }
 
-// A position whose events were trimmed fails with the oldest available cursor.
+// A subscription that starts at trimmed events fails, and the error contains the oldest available
+// cursor.
 func TestHub_Compacted(t *testing.T) {
 	l := &log{}
 	for range 100 {

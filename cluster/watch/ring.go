@@ -15,7 +15,7 @@ type ring struct {
 	limit  int
 	events []hawser.Event
 	start  int // index of the oldest event, once the ring is full
-	// floor is the revision above which the ring holds every added event.
+	// floor is a revision. The ring still holds every event that was added with a higher revision.
 	floor hawser.Revision
 	// added counts the events ever added.
 	added uint64

@@ -29,13 +29,14 @@ type Subscription struct {
 
 	// at is the revision up to which all matching events were delivered.
 	at hawser.Revision
-	// found is the first revision above at that has a match, or 0 if unknown.
+	// found is the revision of the first matching event that has not been delivered, or 0 if that
+	// revision is unknown.
 	found hawser.Revision
 	// seen is the ring's event count at the subscription's position. It is valid while live is set.
 	seen uint64
 	live bool
-	// listed is set while the subscription is caught up and linked into its wait list by previous
-	// and next.
+	// listed is set while the subscription is caught up and in its wait list. The fields previous
+	// and next link that list.
 	listed         bool
 	previous, next *Subscription
 	closed         bool

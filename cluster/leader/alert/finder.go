@@ -26,7 +26,8 @@ import (
 )
 
 const (
-	// perTick is the max number of agents checked per second for each of the four reasons.
+	// perTick is the max number of agents that the Finder checks per second for each reason. The
+	// package comment lists the four reasons.
 	perTick = 5000
 	// maxAgents limits both the set of changed agents and the set of agents that need another
 	// check.
@@ -166,8 +167,9 @@ func (s *term) scheduleCheck(id hawser.AgentID, at, now time.Time) {
 
 func isNoWorker(s alert.Signal) bool { return s.Kind == alert.NoWorker }
 
-// carriesNoWorkerSignal reports whether this run carries the signal that its workflow has no worker. The first
-// such run gets the signal, after a grace period of [alert.Poll] in which a worker can restart.
+// carriesNoWorkerSignal reports whether the signal that a workflow has no worker belongs on this
+// run. Only the first run that is found without a worker gets the signal. The signal is raised
+// after a grace period of [alert.Poll], in which a worker can restart.
 func (s *term) carriesNoWorkerSignal(id hawser.AgentID, found *alert.Found, now time.Time) bool {
 	a, isOpen := s.missing[found.Lock], slices.ContainsFunc(found.Open, isNoWorker)
 	if a == nil && len(s.missing) >= maxWorkflows {
@@ -184,8 +186,8 @@ func (s *term) carriesNoWorkerSignal(id hawser.AgentID, found *alert.Found, now 
 	return isOpen || now.Sub(a.since) >= alert.Poll
 }
 
-// endingTokens returns the signals for tokens that must be replaced. The signals name no identity,
-// because more callers may watch events than may list tokens.
+// endingTokens returns the signals for tokens that must be replaced. The signals do not name the
+// token's identity, because a caller that may watch events is not always allowed to list tokens.
 func (s *term) endingTokens(now time.Time) (due []alert.Signal) {
 	for _, t := range s.finder.Tokens() {
 		if t.IsDue(now) {
@@ -201,7 +203,8 @@ func (s *term) endingTokens(now time.Time) (due []alert.Signal) {
 // batches is a list of commands with at most [alert.MaxSet] changes each.
 type batches []*alert.Set
 
-// add appends the changes that turn the open signals of an agent into the due ones.
+// add compares an agent's open signals with the signals that should be open, and appends the
+// necessary changes.
 func (b *batches) add(open, due []alert.Signal) {
 	isOpen, isDue := map[alert.Key]bool{}, map[alert.Key]bool{}
 	for _, s := range open {

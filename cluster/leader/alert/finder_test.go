@@ -178,8 +178,9 @@ func (l *testLeader) after(d time.Duration, open uint64, events ...string) {
 	l.events = nil
 }
 
-// Claim: each question produces one event, across further saves and elections. The same text after
-// an answer is a new question, even if no check ran in between.
+// Claim: each question produces exactly one event, even after further saves and elections. If an
+// agent asks the same text again after an answer, that counts as a new question, even if the Finder
+// ran no check in between.
 func TestFinder_Questions(t *testing.T) {
 	l := newTestLeader(t, table.Level3)
 	l.after(time.Second, 0)
@@ -270,7 +271,8 @@ func TestFinder_CheckEndsWithTheTerm(t *testing.T) {
 	}
 }
 
-// Claim: a run hangs after ten minutes without a save, unless its steps have timeouts.
+// Claim: a workflow run is reported as hanging after ten minutes without a save, unless its steps
+// have timeouts.
 func TestFinder_Hangs(t *testing.T) {
 	l := newTestLeader(t, table.Level3)
 	l.after(time.Second, 0)
@@ -284,8 +286,8 @@ func TestFinder_Hangs(t *testing.T) {
 	l.after(time.Second, 0)
 }
 
-// Claim: a workflow without a worker has one signal, however many runs are due. Runs that wait for
-// a busy worker, runs that sleep, and runs of 0.1.0 have none.
+// Claim: a workflow without a worker raises one signal, however many of its runs are due. Runs that
+// wait for a busy worker, sleeping runs, and runs created by release 0.1.0 raise no signal.
 func TestFinder_MissingWorkers(t *testing.T) {
 	const text = ` worker-missing: no worker knows the workflow "shop/main:order", so its runs wait`
 	l := newTestLeader(t, table.Level3)
@@ -315,7 +317,8 @@ func TestFinder_MissingWorkers(t *testing.T) {
 	l.after(alert.Poll, 1, `runs/sleeps worker-missing: no worker knows the workflow "later", so its runs wait`)
 }
 
-// Claim: a quarantine and a token are signals while they last, from level 3 on.
+// Claim: from feature level 3 on, a quarantined agent and an expiring token each raise a signal,
+// which stays open as long as its cause lasts.
 func TestFinder_QuarantineAndToken(t *testing.T) {
 	l := newTestLeader(t, table.Level2)
 	l.save("recovery/crew/a", "action=quarantine")
@@ -369,15 +372,15 @@ func BenchmarkSweep(b *testing.B) {
 	}
 }
 
-// Claim: the nodes name the lock of a workflow as the Python package does.
+// Claim: the nodes use the same name for a workflow's lock as the Python package does.
 func TestWorkersLock(t *testing.T) {
 	if got := (alert.Labels{"workflow": "shop/main:ü b%"}).WorkersLock(); got != "runs/workflows/shop%2Fmain:%C3%BC%20b%" {
 		t.Error(got)
 	}
 }
 
-// Claim: the displayed name of a workflow omits the version of the run's format, and the lock name
-// keeps it.
+// Claim: the displayed name of a workflow omits the format version of its runs. The name of the
+// workflow's lock includes that version.
 func TestWorkflowName(t *testing.T) {
 	for label, want := range map[string]string{
 		"v3:jobs:order": "jobs:order", "v12::order": "order", "v3:order": "v3:order", "v3:v2:order": "v2:order", "vx:a:b": "vx:a:b", ":order": "order", "order": "order",

@@ -48,7 +48,8 @@ const (
 	noCredit       = " service-unavailable: the agent has waited 30 s for a service: no credit"
 )
 
-// Claim: an effect is a signal from the end of its claim until its resolution, unless its policy needs no person.
+// Claim: if a claim ends while an effect is unfinished, a signal stays open until the effect is
+// resolved. An effect whose policy needs no human decision raises no signal.
 func TestFinder_UnknownEffects(t *testing.T) {
 	l := newTestLeader(t, table.Level4)
 	l.after(time.Second, 0)
@@ -76,7 +77,8 @@ func TestFinder_UnknownEffects(t *testing.T) {
 	l.after(time.Minute, 2, "unclaimed"+unknownPayment)
 }
 
-// Claim: the signal of a wait stays while a new leader knows nothing, and ends with progress or with the claim.
+// Claim: the signal for a long wait for a service stays open while a new leader has no health
+// reports yet. The signal ends when the owner makes progress or its claim ends.
 func TestFinder_ServiceWaits(t *testing.T) {
 	l := newTestLeader(t, table.Level4)
 	endA, _ := l.own("a"), l.own("b")
@@ -93,7 +95,8 @@ func TestFinder_ServiceWaits(t *testing.T) {
 	l.after(time.Second, 0)
 }
 
-// Claim: nodes of 0.2.0 get no signal of level 4, and the signals begin as soon as the level rises.
+// Claim: the Finder raises no signals of feature level 4 while the cluster still supports nodes of
+// release 0.2.0. It raises them as soon as the level rises.
 func TestFinder_Level4(t *testing.T) {
 	l := newTestLeader(t, table.Level3)
 	end := l.own("buyer")

@@ -44,8 +44,9 @@ func (s *term) changedWaits(level uint32) (ids []hawser.AgentID) {
 	return ids
 }
 
-// addServiceWait adds the signal of an owner that has waited long for a service. Health reports are not
-// replicated, so a new leader keeps an open signal until the same owner reports progress.
+// addServiceWait adds a signal if the agent's owner has waited a long time for a service. Health
+// reports are not replicated, so a new leader does not know about earlier waits. It therefore keeps
+// an existing signal open until the same owner reports progress.
 func (s *term) addServiceWait(id hawser.AgentID, found *alert.Found, now time.Time) {
 	if found.Owner == nil {
 		return

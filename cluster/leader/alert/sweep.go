@@ -28,7 +28,8 @@ type sweep struct {
 	next       time.Time // when the next sweep begins, if this one has ended by then
 	generation uint64
 	level      uint32
-	// from is where the sweep resumes: among the signals while inSignals is set, and then among the agents.
+	// from is the key at which the sweep resumes. It refers to a signal while inSignals is set, and
+	// to an agent afterwards.
 	from                []byte
 	inSignals, inAgents bool
 }

@@ -33,7 +33,8 @@ const (
 	// The pause between two requests starts at one second, which is Slack's rate limit. It doubles
 	// after each failure, up to a minute.
 	minPause, maxPause = time.Second, time.Minute
-	// maxRetryAfter limits the wait that a receiver can ask for, because a corrected URL waits for it too.
+	// maxRetryAfter limits the delay that a receiver can request. The limit is needed because the
+	// delay still applies after an operator has corrected the URL.
 	maxRetryAfter = 10 * time.Minute
 )
 
@@ -89,7 +90,7 @@ func (s *Sender) send(ctx context.Context, t leader.Term) error {
 	for _, one := range signals {
 		set.Sent = append(set.Sent, one.Key)
 	}
-	for { // a cluster that refuses writes must not make the receiver get the signals again
+	for { // retry only the write, so that the receiver does not get the signals again
 		if _, err := t.Submit(ctx, set); err == nil || !async.Sleep(ctx, minPause) {
 			return err
 		}

@@ -85,8 +85,9 @@ var markup = strings.NewReplacer(
 	"`", "'", "&", "&amp;", "<@", "&lt;\u200b@", "<", "&lt;", ">", "&gt;", "@everyone", "@\u200beveryone", "@here", "@\u200bhere",
 )
 
-// code returns untrusted text as a code span on one line. Chats find no mentions and no Markdown
-// there. Backslashes would not work: Slack shows them, and Mattermost finds mentions after removing them.
+// code formats untrusted text as a one-line code span, in which chat services do not interpret
+// mentions or Markdown. Escaping with backslashes would not work: Slack displays the backslashes,
+// and Mattermost removes them before it looks for mentions.
 func code(text string) string {
 	text = strings.TrimSpace(strings.Map(func(r rune) rune {
 		if unicode.In(r, unicode.Cc, unicode.Zl, unicode.Zp, unicode.Bidi_Control) {

@@ -65,7 +65,8 @@ func machineWithSignal(t *testing.T) (*fsm.Machine, func(fsm.Command) error) {
 	return m, apply
 }
 
-// Claim: while the cluster refuses writes, the receiver gets a signal once, and is not blamed.
+// Claim: while the cluster refuses writes, the sender posts a signal only once, and does not report
+// the failure as the receiver's.
 func TestSender_PostsOnceWhileWritesAreRefused(t *testing.T) {
 	var posts counter
 	http.DefaultClient.Transport = &posts
@@ -111,7 +112,8 @@ func (l *limiter) RoundTrip(r *http.Request) (*http.Response, error) {
 	return resp, r.Body.Close()
 }
 
-// Claim: the sender waits as long as the receiver asks, within its own bounds, and only once.
+// Claim: the sender waits for the time in the receiver's Retry-After header, within the sender's
+// own bounds. The header affects only the next request.
 func TestSender_HonorsRetryAfter(t *testing.T) {
 	defer func() { http.DefaultClient.Transport = nil }()
 	for _, tc := range []struct {
@@ -210,8 +212,8 @@ func TestMessage_TextIsSafeForAChat(t *testing.T) {
 	}
 }
 
-// Claim: a question and an agent's name stay within their code spans, contain no mention that works
-// there, and never make a message so long that a chat splits or rejects it.
+// Claim: a question and an agent's name cannot escape from their code spans or trigger a mention.
+// They never make a message so long that a chat service splits or rejects it.
 func TestMessage_UntrustedTextStaysInCode(t *testing.T) {
 	line := regexp.MustCompile("^(Hawser agent-waits \\(`[^`]*[^`\\\\]`\\): `[^`]*[^`\\\\]`|and \\d+ more; run \"hawser doctor\")$")
 	active := regexp.MustCompile("[<>\u2028\u202e\r]|@everyone|@here|&lt;@")

@@ -20,7 +20,8 @@ import (
 // removed.
 const eraseInterval = 10 * time.Second
 
-// maxStuck is the max number of unerasable runs that the janitor remembers.
+// maxStuck is the max number of runs that the janitor remembers as impossible to erase. A run is a
+// sequence of consecutive contents of removed versions.
 const maxStuck = 1000
 
 // eraseScan is the state of one scan for removed versions.
@@ -35,8 +36,8 @@ type eraseScan struct {
 	stuck map[uint64]history.Erasure
 }
 
-// erase frees the bytes of versions that were removed by number, however small the gain. It reports
-// whether more work may remain.
+// erase frees the bytes of versions that a user removed by version number, however few bytes that
+// frees. It reports whether more work may remain.
 func (j *Janitor) erase(ctx context.Context) bool {
 	scan := &j.erasing
 	if scan.after == (table.Place{}) && !scan.freed && time.Since(scan.ended) < eraseInterval {

@@ -36,7 +36,8 @@ func TestJanitor_Erases(t *testing.T) {
 	})
 }
 
-// The janitor tries an unerasable content once, and retries it after more versions are removed.
+// If the janitor cannot erase a content, it does not try again until more versions have been
+// removed.
 func TestJanitor_LeavesLongDifferences(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		m := newFake()

@@ -18,8 +18,9 @@ import (
 	"github.com/hawserdb/hawser/internal/codec/record"
 )
 
-// A leader reclaims everything within two ticks, in bounded commands, and raises the level once. If
-// it steps down in the middle, it proposes nothing more, and resumes when it leads again.
+// A leader reclaims all deleted agents within two ticks, in commands of bounded size, and raises
+// the feature level once. If the node steps down during that work, it proposes nothing more, and
+// resumes when it leads again.
 func TestJanitor_StepsDownInTheMiddle(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		m := newFake()
@@ -248,8 +249,8 @@ func TestJanitor_Rewrites(t *testing.T) {
 	}
 }
 
-// When thousands of agents expire or are deleted, several share one log entry, because each entry
-// waits for the disks.
+// When thousands of agents expire or are deleted, the janitor handles several agents per log entry,
+// because each entry must wait for the disks.
 func TestJanitor_BatchesAgents(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		m := newFake()
@@ -348,8 +349,8 @@ func TestJanitor_EmptiesTrash(t *testing.T) {
 	})
 }
 
-// Claim: only empty scans pause longer, only while saves are running, and less so in a pass that is
-// late.
+// Claim: the janitor pauses longer after a scan only if the scan found nothing and the node is busy
+// with saves. The longer pause shrinks if the pass is late.
 func TestJanitor_SpreadsEmptyScans(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		j := newFake().janitor()

@@ -9,8 +9,9 @@ import (
 	"github.com/hawserdb/hawser/internal/flowcontrol"
 )
 
-// The initial value and the bounds of the pace. Removing one version occupies each replica's apply
-// loop for about ten microseconds, and every save waits behind it.
+// These constants are the bounds and the initial value of the batch size. Removing one version
+// occupies each replica's apply loop for about ten microseconds, and all saves wait during that
+// time.
 const (
 	minBatchSize     = 16
 	initialBatchSize = 64

@@ -40,8 +40,9 @@ func TestShouldRewrite(t *testing.T) {
 	}
 }
 
-// Claim: an agent that saves forever and keeps its last ten versions costs at most twice the bytes
-// that it saves. Its segments hold at most about one keyframe of dead bytes.
+// Claim: for an agent that saves forever and keeps its last ten versions, the saves and rewrites
+// together write at most twice the saved bytes. The agent's segments hold at most about one
+// keyframe of dead bytes.
 func TestShouldRewrite_ContinuousSaves(t *testing.T) {
 	const keyframe, delta, keep, chain = 20 << 10, 2 << 10, 10, 65
 	var first, tip, saved, rewritten, worst int64 = 0, 0, keyframe, 0, 0
@@ -70,8 +71,8 @@ func TestShouldRewrite_ContinuousSaves(t *testing.T) {
 	}
 }
 
-// Claim: batches shrink, down to a limit, when entries are slower than the fastest one, and grow
-// again otherwise. The pause follows the entries' latency.
+// Claim: the batch shrinks, down to a limit, when log entries take longer than the fastest entry
+// did. Otherwise the batch grows again. The pause between entries depends on their latency.
 func TestPace(t *testing.T) {
 	p := newPace(&flowcontrol.Pacer{})
 	for range 100 {

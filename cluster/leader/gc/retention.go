@@ -23,8 +23,8 @@ const (
 	// emptyScanPauseFactor is the pause after a scan that found nothing, as a multiple of the scan's
 	// duration.
 	emptyScanPauseFactor = 12
-	// maxGroup is the max number of agents that one entry prunes at normal speed. agentCost is the
-	// overhead of each agent, measured in versions.
+	// maxGroup is the max number of agents that one log entry prunes at normal speed. agentCost is
+	// the fixed cost of pruning an agent, expressed as the equivalent number of removed versions.
 	maxGroup  = 32
 	agentCost = 4
 )
@@ -39,7 +39,7 @@ type pass struct {
 	// last is the cursor. due lists the versions that the pass has found but not yet removed.
 	last hawser.AgentID
 	due  []history.Prunable
-	// ending is set when no agents come after last.
+	// ending is set once the pass has scanned the last agent.
 	ending bool
 	pruned uint64
 }
@@ -130,8 +130,8 @@ var errNothing = errors.New("nothing to do")
 // is not keeping up with new saves, and the disks would fill.
 func (p *pass) speedup() int { return min(1+int(time.Since(p.started)/passInterval), maxSpeedup) }
 
-// group dequeues the due work for one log entry. The entry costs about numbers versions, and covers
-// at most the given number of agents.
+// group dequeues the prune commands for one log entry. The parameter numbers is the approximate max
+// number of versions to remove, and agents is the max number of agents.
 func (p *pass) group(numbers, agents int) (group []history.Prune) {
 	for left := numbers; left > 0 && len(p.due) > 0 && len(group) < agents; left -= agentCost {
 		item := &p.due[0]

@@ -58,8 +58,9 @@ func (j *Janitor) walk(agents int) bool {
 	return true
 }
 
-// rewrite checks the next queued agent, unless that agent is still being pruned, and rewrites the
-// segments for which that pays off. It reports whether more agents may be queued.
+// rewrite checks the next queued agent, unless that agent is still being pruned. It rewrites each
+// of the agent's segments in which a rewrite frees enough bytes. It reports whether more agents may
+// be queued.
 func (j *Janitor) rewrite(ctx context.Context) bool {
 	due := func(id hawser.AgentID) bool {
 		return slices.ContainsFunc(j.pass.due, func(p history.Prunable) bool { return p.Agent == id })
@@ -138,9 +139,9 @@ func (j *Janitor) replace(ctx context.Context, r history.Rewrite, idle time.Dura
 	return true
 }
 
-// keyframe builds a keyframe of the version that r names, in parts if it is large, and verifies
-// that it decodes to that version. It holds at most two states in memory: first during the rebuild,
-// and then the state and its packed form.
+// keyframe builds a keyframe of the version that r names, and verifies that the keyframe decodes to
+// that version. A large keyframe is split into parts. The function holds at most two states in
+// memory: two during the rebuild, and afterwards the state and its packed form.
 func (j *Janitor) keyframe(r history.Rewrite) (content record.Content, parts [][]byte, err error) {
 	var version hawser.Version
 	var state []byte

@@ -83,8 +83,8 @@ func (m *machine) must(c fsm.Command) fsm.Result {
 	return res
 }
 
-// Claim: when a state has shrunk, its dead bytes are freed even if they are only the initial
-// keyframe, and the version is unchanged.
+// Claim: after a state has shrunk, the janitor frees the dead bytes even if they consist only of
+// the initial keyframe. The version's content does not change.
 func TestJanitor_Shrunken(t *testing.T) {
 	m, id := newMachine(t), agentID("a")
 	large := make([]byte, 100<<10)

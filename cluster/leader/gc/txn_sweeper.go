@@ -18,8 +18,8 @@ import (
 const sweepInterval = 100 * time.Millisecond
 
 // fullSweep is the number of checks between two full scans. The other checks start where the last
-// empty check ended, to skip the tombstones of removed keys, which the engine steps over one by
-// one.
+// empty check ended. They thereby skip the tombstones of removed keys, which the engine would have
+// to read one by one.
 const fullSweep = 10
 
 // dueView is the part of an *fsm.View that a sweeper reads.

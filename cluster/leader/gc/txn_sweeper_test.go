@@ -66,8 +66,9 @@ func (d *dues) sweptAt(id string) (time.Time, bool) {
 
 func (*dues) Close() error { return nil }
 
-// A due transaction is swept within 100 ms, and one with a deadline before the last scan within a
-// second. Nothing is swept after the node has stepped down.
+// The sweeper handles a due transaction within 100 ms. If the transaction's deadline is earlier
+// than the last scan, the sweeper handles it within a second. Nothing is swept after the node has
+// stepped down.
 func TestSweeper_SweepsWhatIsDue(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		d := &dues{at: map[string]time.Time{}, swept: map[string]time.Time{}}

@@ -32,27 +32,28 @@ const (
 	// cadenceSample is the min number of intervals that establish a cadence. recentSample is the
 	// number of intervals that count as recent.
 	cadenceSample, recentSample = 20, 10
-	// cadenceFactor is the factor by which an interval must differ from the usual interval. quiet
-	// is the shortest silence that is reported.
+	// cadenceFactor is the factor by which an interval must differ from the usual interval to be
+	// reported. minSilence is the shortest time without a save that is reported.
 	cadenceFactor = 10
 	minSilence    = time.Minute
-	// Growth requires at least growthSample versions. The state must have grown by a factor of
-	// growthFactor and by growthBytes, and a fraction growthShare of the saves must not have shrunk
-	// it.
+	// The growth detector needs at least growthSample versions. It reports a state that has grown
+	// both by a factor of growthFactor and by growthBytes, if at least a fraction growthShare of
+	// the saves did not shrink the state.
 	growthSample = 20
 	growthFactor = 2
 	growthBytes  = 64 << 10
 	growthShare  = 0.9
 	// A loop is loopVersions consecutive versions with at most loopStates distinct states.
 	loopVersions, loopStates = 20, 3
-	// A loop is also the same call made loopCalls times within the last loopEffects effects.
+	// An agent also counts as looping if it made the same call loopCalls times within its last
+	// loopEffects effects.
 	loopEffects, loopCalls = 50, 10
 	// The error detector examines the last errorEffects finished effects. It needs at least
 	// errorSample of them, and reports if a fraction errorShare has failed.
 	errorEffects, errorSample = 20, 10
 	errorShare                = 0.5
-	// suddenErrors failures are also reported if the failure rate of the preceding usualEffects
-	// effects was at most a tenth as high.
+	// The error detector also reports as few as suddenErrors failures, if the failure rate is at
+	// least ten times that of the preceding usualEffects effects.
 	suddenErrors, usualEffects = 5, 80
 )
 

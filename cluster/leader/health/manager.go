@@ -265,8 +265,8 @@ func (m *Manager) List(namespace, prefix, after string, limit int) []hawser.Inst
 	return list
 }
 
-// names returns the sorted agent names that follow after. The first page of a listing builds and
-// caches the sorted list.
+// names returns, in ascending order, the agent names that sort after the given name. The first page
+// of a listing builds and caches the sorted list.
 func (m *Manager) names(namespace, prefix, after string) []string {
 	m.listing.Lock()
 	defer m.listing.Unlock()

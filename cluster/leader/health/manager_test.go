@@ -106,7 +106,8 @@ func leaseOf(name string) (id hawser.LeaseID) {
 	return id
 }
 
-// own makes "owner of NAME" own an agent, and others wait for it.
+// own makes the instance "owner of NAME" the owner of the named agent, and adds the instances in
+// waiting as its waiters.
 func (f *fakeMachine) own(name string, waiting ...string) {
 	h := &hawser.Holding{Holders: []hawser.Holder{{Lease: leaseOf("owner of " + name), Instance: "owner", Token: hawser.NewToken(1, 7)}}}
 	for _, w := range waiting {
@@ -198,8 +199,9 @@ func TestManager_ReplicatesChanges(t *testing.T) {
 	})
 }
 
-// Claim: a new leader reports every state as unknown, and does not replicate states that the log
-// already has. It needs to see a full streak itself.
+// Claim: a new leader reports every health state as unknown, and does not replicate states that the
+// log already has. It marks an owner as unhealthy only after it has itself seen enough consecutive
+// failures.
 func TestManager_NewLeaderKnowsNothing(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		m, f := start(t)
@@ -322,8 +324,8 @@ func TestManager_Progress(t *testing.T) {
 // instance, and never to an unhealthy one. A recent sign of life vetoes the transfer.
 func TestManager_HandsOver(t *testing.T) {
 	for name, c := range map[string]struct {
-		results  string // of the owner
-		passive  string // its problem
+		results  string // the owner's results
+		passive  string // the problem that the waiting instance reports
 		yield    bool
 		stalled  bool
 		saves    bool
@@ -491,7 +493,7 @@ func TestManager_ManyAgents(t *testing.T) {
 		if _, err := fmt.Sscanf(last, "crew/%d", &at); err != nil {
 			t.Fatal(err)
 		}
-		gone := agentOf(fmt.Sprintf("crew/%04d", at+5)) // of the next page
+		gone := agentOf(fmt.Sprintf("crew/%04d", at+5)) // an agent on the next page
 		m.table.forget(gone, leaseOf("owner of "+gone.Name))
 	}
 	if left := len(m.table.agents); listed != left || left == agents {

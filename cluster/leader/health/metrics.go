@@ -18,17 +18,21 @@ import (
 )
 
 const (
-	// A verdict requires at least 50 sets. The leader retrains the forest after every 25 sets.
+	// The leader needs at least 50 sets of metrics before it scores an agent. It retrains the
+	// agent's forest after every 25 sets.
 	minSets, retrainInterval = 50, 25
-	// These constants size a forest, which takes 64 KiB, and the cache of forests.
+	// These constants determine the size of one forest, which takes 64 KiB, and the number of
+	// cached forests.
 	trees, subsample, maxForests = 32, 64, 512
-	// contamination is low, so that a healthy agent is not reported.
+	// contamination is the expected fraction of anomalous sets. It is low, so that a healthy agent
+	// is not reported.
 	contamination = 0.001
-	// lasting defines a lasting change: once at least one set in this many is anomalous, training
-	// includes the anomalous sets.
+	// If at least one in every lasting sets is anomalous, the change counts as permanent, and
+	// training includes the anomalous sets.
 	lasting = 10
-	// The bulk of a metric excludes 1/tail of its values at each end. A value is an outlier if it
-	// lies more than extreme times the bulk's width outside the bulk.
+	// The normal range of a metric excludes the lowest and the highest 1/tail of its values. A
+	// value is an outlier if its distance from that range exceeds the range's width multiplied by
+	// extreme.
 	tail, extreme = 20, 5
 )
 
@@ -40,7 +44,8 @@ type Forests struct {
 	cache map[hawser.AgentID]cachedForest
 }
 
-// cachedForest is a cached forest, with Begun and Count of the series that it was trained on.
+// cachedForest is a cached forest. It records the Begun and Count fields of the series that the
+// forest was trained on.
 type cachedForest struct {
 	forest *iforest.Forest
 	begun  int64

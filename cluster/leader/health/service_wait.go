@@ -14,8 +14,9 @@ import (
 // LongWait is the time for which an owner must wait for a service before the wait raises a signal.
 const LongWait = 30 * time.Second
 
-// IsServiceWait reports whether [hawser.HealthReport.WaitsFor] describes a failure of another system.
-// The clients of all languages use the same words for the waits that are part of an agent's work.
+// IsServiceWait reports whether [hawser.HealthReport.WaitsFor] describes a failure of another
+// system. Any text counts as such a failure, except the fixed texts that all client libraries use
+// for ordinary waits, such as "a message".
 func IsServiceWait(waitsFor string) bool {
 	return !slices.Contains([]string{"", "a message", "an answer", "a transaction"}, waitsFor) && !strings.HasPrefix(waitsFor, "the resolution of ")
 }
@@ -26,7 +27,8 @@ type WaitState uint8
 const (
 	// WaitUndecided means that the leader has too few reports, as after an election. A signal neither begins nor ends.
 	WaitUndecided WaitState = iota
-	// WaitNone means that the owner has continued since any wait that an earlier check or leader saw.
+	// WaitNone means that the owner is not in a long wait, and has made progress since any wait
+	// that an earlier check or leader saw.
 	WaitNone
 	// WaitLong means that the owner has waited for at least [LongWait].
 	WaitLong
@@ -40,14 +42,16 @@ type serviceWait struct {
 	last   time.Time
 	reason string
 	steps  uint64
-	// isShown is set if the newest report showed the wait, and isLong if the wait was already long at that report.
+	// isShown is set if the newest report contained the wait. isLong is set if the wait had already
+	// lasted for [LongWait] at the time of that report.
 	isShown, isLong bool
 	// hasContinued is set once a report has shown that the owner is not stuck.
 	hasContinued bool
 }
 
-// update records a report. A step that is retried may wait for a message or an answer before it fails
-// again, and such a report hides the failure. It therefore ends a wait only after [LongWait].
+// update records a report. A retried step may wait for a message or an answer before it fails
+// again, and the reports sent during that time do not show the failure. Such reports therefore end
+// the wait for the service only after [LongWait].
 func (w *serviceWait) update(r *hawser.HealthReport, now time.Time) {
 	if w.last.IsZero() {
 		w.last, w.steps = now, r.Steps

@@ -10,7 +10,8 @@ import (
 	"github.com/hawserdb/hawser"
 )
 
-// Claim: a wait is long after 30 s without a step. Ordinary waits neither begin it nor briefly interrupt it.
+// Claim: a wait for a service counts as long after 30 s without a step. An ordinary wait, such as
+// for a message, does not start such a wait, and a brief ordinary wait does not end it.
 func TestServiceWait_States(t *testing.T) {
 	type report struct {
 		second   int

@@ -24,8 +24,8 @@ const (
 	// maxKeptProblem is the max length of a result's problem text. The newest report keeps the full
 	// text.
 	maxKeptProblem = 64
-	// An instance that stops reporting becomes unknown after the first timeout, and is dropped
-	// after the second.
+	// An instance that stops reporting becomes unknown after unknownAfter, and is dropped after
+	// dropAfter.
 	unknownAfter, dropAfter = 10 * time.Second, time.Minute
 	// minChangeInterval is the min time between two replicated changes of an agent, unless its health gets
 	// worse.
@@ -34,7 +34,8 @@ const (
 	handoverPause = 10 * time.Second
 	// maxDescribed is the max number of instances described per agent. The owner comes first.
 	maxDescribed = 16
-	// maxReportAge is the max age of the last report of an instance that receives an agent.
+	// maxReportAge limits which waiting instances can take over an agent. The instance's last
+	// report must be no older than this.
 	maxReportAge = 5 * time.Second
 )
 
@@ -50,12 +51,12 @@ type entry struct {
 	state     hawser.HealthState
 	// queued is set while the instance is in table.changed.
 	queued bool
-	// replicated is the state that this leader last replicated, at replicatedAt. Both are valid only if known
-	// is set.
+	// replicated is the state that this leader last replicated, and replicatedAt is when it did so.
+	// Both are valid only if known is set.
 	replicated   hawser.HealthState
 	known        bool
 	replicatedAt time.Time
-	// tried is the time of the last attempt to take the agent from it.
+	// tried is the time of the leader's last attempt to take the agent from this instance.
 	tried time.Time
 	wait  serviceWait
 	// size is the entry's contribution to table.used.
@@ -186,8 +187,8 @@ func (t *table) needsReplication(e *entry) bool {
 	return e.state != hawser.HealthUnknown || e.known
 }
 
-// takeChanges dequeues at most limit due changes, and reports whether more may remain. The next full check
-// finds any change that is not due yet or that fails to be recorded.
+// takeChanges dequeues at most limit changes that are due, and reports whether more may remain. If
+// a change is not due yet or its proposal fails, the next full check queues it again.
 func (t *table) takeChanges(now time.Time, limit int) (changes []claim.HealthChange, more bool) {
 	for i, c := range t.changed {
 		if len(changes) == limit {
@@ -318,8 +319,9 @@ type claimTransfer struct {
 	reason string
 }
 
-// dueTransfers returns the transfers that are due among the given agents. An owner yields if it has
-// opted in, is unhealthy, shows no recent sign of recovery, and a healthy instance is waiting.
+// dueTransfers returns the transfers that are due among the given agents. An agent is transferred
+// if a healthy instance is waiting, and the owner has opted in, is unhealthy and shows no recent
+// sign of recovery.
 func (t *table) dueTransfers(agents []hawser.AgentID, now time.Time) []claimTransfer {
 	var list []claimTransfer
 	for _, agent := range agents {

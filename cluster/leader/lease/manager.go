@@ -95,7 +95,7 @@ func (m *Manager) Run(ctx context.Context, term leader.Term) {
 	}
 }
 
-// advance processes one tick, which arrived late by the given duration.
+// advance processes one tick. late is the time by which the tick was delayed.
 func (m *Manager) advance(ctx context.Context, term leader.Term, late time.Duration) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -277,8 +277,8 @@ func (m *Manager) retireLocked() {
 }
 
 // load gives a full TTL to every lease that was open before the term, and to every revoked hold. It
-// loads the leases first, so that a hold revoked after the view of revoked holds was taken finds
-// its lease in the table.
+// loads the leases before it reads the revoked holds. If a hold is revoked after that read, the
+// hold's lease is therefore already in the table.
 func (m *Manager) load(ctx context.Context, term leader.Term, t *table) {
 	for ctx.Err() == nil {
 		err := m.loadOnce(t)

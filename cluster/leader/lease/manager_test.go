@@ -35,8 +35,8 @@ type cluster struct {
 	ended   []claim.EndedHold
 	waiters []hawser.Waiter
 	health  map[hawser.LeaseID]hawser.HealthState
-	// submitted records the commands and their arrival times. fail is the error that they get, and
-	// more is the More flag of the next lease end.
+	// submitted records the commands and their arrival times. fail is the error that submit returns
+	// for them. more is the More flag that the next command to end a lease returns.
 	submitted []submission
 	fail      error
 	more      bool
@@ -201,9 +201,9 @@ func TestManager_ExpiresATTLAfterTheLastRenewal(t *testing.T) {
 	})
 }
 
-// A renewal received before the deadline is acknowledged, even if its round ends after the
-// deadline. A renewal received while the lease's end is being proposed waits for the outcome, and
-// is rejected once the lease has ended.
+// A renewal that arrives before the deadline is acknowledged, even if its read index round ends
+// after the deadline. A renewal that arrives while the leader is proposing to end the lease waits
+// for the outcome, and is rejected once the lease has ended.
 func TestManager_RenewalsAroundTheDeadline(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := start(t)
@@ -320,7 +320,7 @@ func TestManager_AnotherLeader(t *testing.T) {
 	})
 }
 
-// A renewal that is in its round when the leader changes is not acknowledged.
+// A renewal is not acknowledged if the leader changes during the renewal's read index round.
 func TestManager_LeaderChangesDuringTheRound(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := start(t)
@@ -371,9 +371,10 @@ func TestManager_ReportsEveryRevocation(t *testing.T) {
 	}
 }
 
-// A revoked hold passes to the successor once the holder's deadline at the time of the revocation
-// has passed, even though the lease stays alive. Every renewal reports the revocation to the
-// holder. An acknowledged revocation needs no proposal.
+// After a hold is revoked, the next holder gets the resource once the deadline that the old holder
+// had at the revocation has passed. This happens even though the old holder's lease stays alive.
+// Every renewal reports the revocation to the old holder. If that holder acknowledges the
+// revocation, the leader proposes nothing.
 func TestManager_EndedHolds(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := start(t)

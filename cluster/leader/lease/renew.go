@@ -10,7 +10,8 @@ import (
 	"github.com/hawserdb/hawser/fsm/claim"
 )
 
-// Followed is the newest version of an agent that a waiting lease has followed.
+// Followed reports how far a standby has followed an agent. It holds the newest version of the
+// agent that the standby has seen.
 type Followed struct {
 	Lease   hawser.LeaseID
 	Agent   hawser.AgentID
@@ -26,10 +27,12 @@ type Renewed struct {
 	Ended []claim.EndedHold
 }
 
-// Renew extends the deadlines of leases. It returns once it is certain that the leases not listed
-// in Renewed.Expired were open after the call began. If a lease's end is being proposed, Renew
-// waits for the outcome. It fails with hawser.ErrNotLeader unless the node leads, with
-// hawser.ErrUnavailable if no majority answered, and with the cause of ctx.
+// Renew extends the deadlines of leases. It returns once it has confirmed that every lease not
+// listed in Renewed.Expired was still open after the call began. If the leader is proposing to end
+// one of the leases, Renew waits for the outcome.
+//
+// Renew fails with hawser.ErrNotLeader if the node does not lead, and with hawser.ErrUnavailable if
+// no majority answered. If ctx is done, it returns the cause of ctx.
 func (m *Manager) Renew(ctx context.Context, leases []hawser.LeaseID, followed []Followed) (Renewed, error) {
 	t, err := m.receive(leases, followed)
 	if err != nil {
@@ -48,7 +51,8 @@ func (m *Manager) Renew(ctx context.Context, leases []hawser.LeaseID, followed [
 
 var errNotLeader error = &hawser.Error{Code: hawser.CodeNotLeader, Op: "keep alive"}
 
-// receive extends the deadlines and records the hints.
+// receive extends the deadlines of the leases, and records the versions that standbys have
+// followed.
 func (m *Manager) receive(leases []hawser.LeaseID, followed []Followed) (*table, error) {
 	term := m.cfg.ReadyTerm()
 	m.mu.Lock()
@@ -69,7 +73,8 @@ func (m *Manager) receive(leases []hawser.LeaseID, followed []Followed) (*table,
 	return t, nil
 }
 
-// confirm determines which leases are open. Call it after the round.
+// confirm determines which leases are open. Call it after the read index round has confirmed the
+// leadership.
 func (m *Manager) confirm(ctx context.Context, t *table, leases []hawser.LeaseID) (Renewed, error) {
 	for {
 		r, outcome, err := m.status(t, leases)

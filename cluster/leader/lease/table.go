@@ -36,8 +36,8 @@ type lease struct {
 	ttl   time.Duration
 	state leaseState
 	timer timer
-	// outcome is closed once the fate of a closing lease is known. It is nil while no caller waits
-	// for that.
+	// outcome is closed once the leader knows whether a closing lease has ended. It is nil while no
+	// caller waits for that result.
 	outcome chan struct{}
 	// ended lists the lease's entries in table.endings.
 	ended []*revokedHold
@@ -130,9 +130,10 @@ func (t *table) renew(id hawser.LeaseID, now time.Duration) {
 	}
 }
 
-// endHold records that a third party has revoked a hold. The successor gets the resource once the
-// holder's current deadline has passed, because no renewal answered before the revocation extends
-// further. If the table is still loading and does not know the holder, the load finds the hold.
+// endHold records that a third party has revoked a hold. The next holder gets the resource once the
+// old holder's current deadline has passed. That is safe, because no renewal before the revocation
+// promised the old holder a later deadline. If the table is still loading and does not know the old
+// holder yet, the load adds the hold.
 func (t *table) endHold(key holdKey, token uint64, reason string) {
 	if l := t.leases[key.lease]; l != nil {
 		t.addEnding(l, key, token, reason, l.timer.due)
@@ -170,7 +171,7 @@ func (t *table) settle(key holdKey) {
 	}
 }
 
-// succeeded records that the wait for the holder of a revoked hold is over.
+// succeeded records that the leader has stopped waiting for the old holder of a revoked hold.
 func (t *table) succeeded(resource hawser.Resource, token uint64) {
 	for key, e := range t.endings {
 		if key.resource == resource && e.token == token {
@@ -239,7 +240,8 @@ func (j job) timer() *timer {
 	return &j.ending.timer
 }
 
-// retire wakes all callers that wait on this table, because it will produce no more outcomes.
+// retire wakes all callers that wait for a closing lease, because the table is being discarded and
+// will never report the outcome.
 func (t *table) retire() {
 	for _, l := range t.leases {
 		if l.outcome != nil {

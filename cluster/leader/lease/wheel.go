@@ -9,18 +9,19 @@ const (
 	// tick is the interval between deadline checks, and therefore the max delay in noticing a
 	// deadline.
 	tick = 20 * time.Millisecond
-	// The wheel spans slots times tick. Later timers are revisited once per revolution.
+	// slots is the number of slots in the wheel, each one tick long. A timer that is due after more
+	// than one revolution is revisited once per revolution.
 	slots = 512
 )
 
 // timer is a one-shot deadline. The table owns its fields.
 type timer struct {
-	// due may be changed while the timer is in the wheel, but not to a time before its slot.
-	// Postponing it requires no other step.
+	// due is the deadline. It may be changed while the timer is in the wheel, but not to a time
+	// before the timer's slot. To postpone the timer, it is enough to change due.
 	due time.Duration
 	// dropped marks a canceled timer, which leaves the wheel when its slot is reached.
 	dropped bool
-	// Exactly one is set.
+	// Exactly one of lease and ending is set.
 	lease  *lease
 	ending *revokedHold
 }
