@@ -40,7 +40,7 @@ func (s *Server) grant(ctx context.Context, in *grantRequest) (*nothing, error) 
 	switch {
 	case in.Rule.Namespace != nil:
 		rule.Namespace = *in.Rule.Namespace
-	case rule.Role != "admin": // elsewhere a missing namespace means "default", so the caller may not mean the whole cluster
+	case rule.Role != "admin": // in other routes a missing namespace means "default", so the caller may not intend a cluster-wide grant
 		return nil, invalid("namespace", `is missing: name one, such as "default", or send "" for the whole cluster`)
 	}
 	return nil, s.client.Access().Grant(ctx, rule)

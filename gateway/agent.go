@@ -47,7 +47,8 @@ func (in *named) open(s *Server, instance string) (err error) {
 // agent returns a new handle for the agent.
 func (in *named) agent() *client.Agent { return in.client.Agent(in.Name) }
 
-// openRef opens an agent that a body names. The agent is in the request's namespace, unless ref names another.
+// openRef opens an agent that a request body refers to. The agent is in the request's namespace,
+// unless ref specifies another namespace.
 func (in *space) openRef(s *Server, ref jsonview.Ref, instance string) (named, error) {
 	n := named{space: space{Namespace: cmp.Or(ref.Namespace, in.Namespace)}, Name: ref.Agent}
 	err := n.open(s, instance)
@@ -72,7 +73,8 @@ func (p paged) size() int {
 	return int(min(p.Limit, hawser.MaxPage))
 }
 
-// collect converts all items with of. It stops at the first error.
+// collect converts each item with the function of, and returns the results. It stops at the first
+// error.
 func collect[T, V any](items func(yield func(T, error) bool), of func(T) V) ([]V, error) {
 	views := []V{}
 	for item, err := range items {

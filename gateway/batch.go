@@ -18,8 +18,8 @@ import (
 )
 
 // partsType is the media type of a body with several states. Each part is a line of JSON followed
-// by the number of state bytes given in its size field. Every language can read a line, and nothing
-// needs base64.
+// by the number of state bytes given in the line's size field. The format is easy to parse in every
+// language and needs no base64.
 
 const partsType = "application/vnd.hawser.parts"
 
@@ -162,16 +162,17 @@ type restoredPart struct {
 	Problem *problem `json:"problem,omitempty" doc:"why there is no state; its size is then 0"`
 }
 
-// parts is a response that fetches each state just before writing it. It holds one state in memory,
-// plus the previous state, which is the base if both belong to the same agent. If the caller
-// accepts deltas, the previous state is not kept. All head versions are read at one revision.
+// parts is a response with several states. It fetches each state just before writing it, so it
+// holds only the current and the previous state in memory. The previous state serves as the base
+// for restoring the next one if both belong to the same agent. If the caller accepts deltas, the
+// previous state is not kept. All head versions are read at one revision.
 type parts struct {
 	server  *Server
 	request *statesRequest
 	// none marks the indexes of agents that had no version.
 	none map[int]bool
 	last client.Checkpoint
-	// head and state are the first part.
+	// head and state hold the JSON line and the state of the first part.
 	head  restoredPart
 	state []byte
 }
@@ -208,7 +209,7 @@ func (s *Server) pinHeads(ctx context.Context, in *statesRequest) (none map[int]
 	}
 	heads, revision, err := s.client.Heads(ctx, ids, in.Consistency.options()...)
 	if errors.Is(err, hawser.ErrUnimplemented) {
-		return nil, nil // a node of release 0.0.1: each part gets the newest version at the time it is read
+		return nil, nil // nodes of release 0.0.1 cannot do this, so each part gets the version that is newest when the part is read
 	}
 	if err != nil {
 		return nil, err

@@ -14,14 +14,14 @@ import (
 	"github.com/hawserdb/hawser/internal/testutil/simtest"
 )
 
-// part is a line of JSON, to which the size is added, and a state.
+// part returns one part of a body: the JSON line with the size added, followed by the state.
 func part(line, state string) string {
 	return fmt.Sprintf("{%s,\"size\":%d}\n%s", line, len(state), state)
 }
 
-// Claim: several agents are saved at once or none, with the messages that a save consumes and
-// sends and the effects that it ends, once for all attempts; and many states come back in one
-// answer, byte for byte.
+// Claim: one request saves several agents atomically, together with the messages that the saves
+// consume and send and the effects that they finish. A retry of the request saves nothing again.
+// One response returns many states, byte for byte.
 func TestParts(t *testing.T) {
 	simtest.Run(t, func(t *testing.T) {
 		a := serve(t, simtest.StartCluster(t, 1, simtest.InMemory), 0)
@@ -63,7 +63,7 @@ func TestParts(t *testing.T) {
 	})
 }
 
-// restoredState is a part of an answer.
+// restoredState is one part of a response with several states.
 type restoredState struct {
 	Agent                string
 	Version, Size, Delta int

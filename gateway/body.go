@@ -23,29 +23,31 @@ const (
 	maxStateBytes = 1 << 30
 	// maxRequestBytes limits the memory of one request.
 	maxRequestBytes = maxStateBytes / 4 * 3
-	// smallShare reserves a sixteenth of the memory for states of at most one piece.
+	// smallShare is the divisor that reserves a sixteenth of the memory for small states, which
+	// have at most piece bytes.
 	smallShare = 16
 	// maxJSON limits a body that is not a state.
 	maxJSON = 1 << 20
 	// piece is the size of a body's initial buffer.
 	piece = 1 << 20
-	// ioTimeout is the time that a client gets to send the next step bytes of a body, or to read a
-	// short response.
+	// ioTimeout is the time that a client gets to send the next chunk of a body, or to read a short
+	// response. step is the size of that chunk in bytes.
 	ioTimeout = 10 * time.Second
 	step      = 64 << 10
-	// longWriteTimeout applies to each step of a long response, because the kernel accepts no more
-	// data until it has sent a megabyte or two.
+	// longWriteTimeout limits the write of each chunk of a long response. It is longer than
+	// ioTimeout, because the kernel accepts no more data until it has sent a megabyte or two.
 	longWriteTimeout = time.Minute
-	// fastUploadTime is the time, in addition to ioTimeout, within which a body must be on track to
-	// finish in order to keep its full reservation.
+	// fastUploadTime defines a fast upload. A body keeps its full memory reservation only if, at
+	// its current rate, it will be complete within fastUploadTime plus ioTimeout.
 	fastUploadTime = time.Minute
 )
 
-// stateLimiter limits the total resources of requests. One identity may use seven eighths of what
-// the others leave free.
+// stateLimiter limits the number and the total memory of the requests that carry states. One
+// identity may use seven eighths of the capacity that other identities leave free.
 type stateLimiter struct {
 	requests, bytes *flowcontrol.FairSemaphore
-	// large also counts each request's bytes beyond one piece, against a lower limit.
+	// large counts the bytes by which each request exceeds the size piece. Its limit is lower than
+	// the total, which leaves memory for small states.
 	large *flowcontrol.FairSemaphore
 }
 
@@ -75,7 +77,8 @@ func (l *stateLimiter) begin(identity string) (*reservation, error) {
 	return &reservation{load: l, identity: identity}, nil
 }
 
-// beyondPiece returns how many of the bytes that a request holds count as large.
+// beyondPiece returns the number of bytes by which a reservation exceeds the size piece. These
+// bytes count against stateLimiter.large.
 func beyondPiece(bytes int) int { return max(bytes-piece, 0) }
 
 // grow reserves n more bytes.
@@ -102,8 +105,8 @@ func (s *reservation) shrink(n int) {
 	s.bytes -= n
 }
 
-// ReserveRestore implements flowcontrol.MemoryBudget. It reserves no more than a request can get on an idle
-// node, so that every state can be restored.
+// ReserveRestore implements flowcontrol.MemoryBudget. It caps the reservation at the amount that
+// one request can get on an idle node, so that even the largest state can be restored.
 func (s *reservation) ReserveRestore(state, work int) (done func(keeps bool), err error) {
 	all := max(min(state+work, maxRequestBytes-s.bytes), 0)
 	if err := s.grow(all); err != nil {
@@ -126,9 +129,10 @@ func (s *reservation) end() {
 	}
 }
 
-// bufferSize returns the buffer size for a body, given the bytes sent so far and the time that they
-// took. A client first gets one piece, and then its announced length. A slow client gets only twice
-// what it has sent, because otherwise a few slow clients could block other large states for hours.
+// bufferSize returns the buffer size for a body, given the number of bytes received so far and the
+// time that they took. The first buffer has piece bytes. After that, a fast client gets a buffer
+// for its announced length. A slow client gets only twice the bytes that it has sent, because
+// otherwise a few slow clients could block other large states for hours.
 func bufferSize(sent int, announced int64, took time.Duration) int {
 	if sent >= piece && announced > 0 && (took-ioTimeout).Seconds() < fastUploadTime.Seconds()*float64(sent)/float64(announced) {
 		return int(announced) + 1 // one extra byte to detect EOF

@@ -36,8 +36,9 @@ func (f *failing) Read(b []byte) (int, error) {
 	return n, err
 }
 
-// Claim: a body that is too long, stalls or is cut off is rejected with a distinct code. A client
-// first gets one piece of memory, whatever length it announces. All memory is released.
+// Claim: a body that is too long, stalls or is cut off is rejected, each with its own error code.
+// The first reservation is at most the initial buffer size, whatever length the client announces.
+// All memory is released afterwards.
 func TestReadBody(t *testing.T) {
 	const room, limit = 4 * piece, 3 * piece
 	for _, tt := range []struct {
@@ -45,7 +46,7 @@ func TestReadBody(t *testing.T) {
 		announced int64
 		body      io.Reader
 		want      hawser.Code
-		most      int // the most bytes that it may reserve
+		most      int // the most bytes that readBody may reserve
 	}{
 		{"whole", 5, strings.NewReader("state"), hawser.CodeOK, 6},
 		{"empty", 0, strings.NewReader(""), hawser.CodeOK, 1},
@@ -86,8 +87,8 @@ func TestReadBody(t *testing.T) {
 	}
 }
 
-// Claim: a large body gets its full reservation or is rejected after its first piece, and leaves
-// memory for small bodies.
+// Claim: a large body either gets its full reservation or is rejected once it has filled the
+// initial buffer. Memory for small bodies remains available.
 func TestReadBody_RefusesALargeOneAtOnce(t *testing.T) {
 	const room = 32 * piece
 	l := newStateLimiter(3, room)
@@ -112,7 +113,8 @@ func TestReadBody_RefusesALargeOneAtOnce(t *testing.T) {
 	}
 }
 
-// Claim: a slow body releases the reservation for its remainder, and still arrives completely.
+// Claim: if a body arrives slowly, the server releases the memory reserved for the rest of the
+// body, and still reads the body completely.
 func TestReadBody_SlowBodyReleasesMemory(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		const room, size = 16 * piece, 12 * piece
@@ -210,9 +212,9 @@ func TestReadBody_ClientStops(t *testing.T) {
 	})
 }
 
-// Claim: at its limit of state transfers, a node rejects another one at once with Retry-After,
-// without reading it. It still serves requests without a state, and an aborted transfer frees its
-// slot.
+// Claim: a node that has reached its limit of state transfers rejects a further transfer at once
+// with Retry-After, without reading the body. The node still serves requests without a state, and
+// an aborted transfer frees its slot.
 func TestServer_TooManyStates(t *testing.T) {
 	s, err := New(Config{Endpoint: "node:1", Dial: func(context.Context) (net.Conn, error) { return nil, errors.New("there is no node") }})
 	if err != nil {
@@ -298,8 +300,8 @@ func TestServer_FairStateSlots(t *testing.T) {
 	}
 }
 
-// Claim: if the first of many states is temporarily unreadable, the request fails with a retryable
-// status, like a request for one state.
+// Claim: if the first state of a multi-state request is temporarily unreadable, the request fails
+// with a retryable status, as a request for one state does.
 func TestServer_ManyStatesWithoutACluster(t *testing.T) {
 	s, err := New(Config{Endpoint: "node:1", Dial: func(context.Context) (net.Conn, error) { return nil, errors.New("there is no node") }})
 	if err != nil {

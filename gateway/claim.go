@@ -101,7 +101,8 @@ func (s *Server) await(ctx context.Context, of *hawserv1.Resource, lease nonce) 
 			return nil
 		}
 	}
-	// The node times out slightly before the deadline.
+	// Ignore a deadline error, because the node times out slightly before the deadline of this
+	// call.
 	if err = wire.FromStatus(err); hawser.CodeOf(err).Retry() == hawser.RetryNever && hawser.CodeOf(err) != hawser.CodeDeadline {
 		return err
 	}

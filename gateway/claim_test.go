@@ -125,7 +125,7 @@ func TestEffects(t *testing.T) {
 		if e := begin("id=pay"); e.Run || e.State != "open" {
 			t.Errorf("begun again while nobody knows: %+v", e)
 		}
-		for range 2 { // the second one repeats a request whose answer was lost
+		for range 2 { // the second iteration repeats a request whose response was lost
 			var e effect
 			a.call("POST", "/v1/effects/x?id=call", "", "Idempotency-Key: "+strings.Repeat("7", 32)).want(t, 200, "").decode(t, &e)
 			if !e.Run {
@@ -213,7 +213,7 @@ func TestRenew_TellsWhatWasTakenAway(t *testing.T) {
 			!strings.Contains(renewed.Lost[0].Reason, "by hand") {
 			t.Errorf("renewed: %+v", renewed)
 		}
-		a.call("POST", "/v1/claims/x?lease="+lease, "").want(t, 409, "ownership_lost") // before it gives the old one back
+		a.call("POST", "/v1/claims/x?lease="+lease, "").want(t, 409, "ownership_lost") // the lease must release the lost claim before it can claim again
 		a.call("DELETE", "/v1/claims/x?lease="+lease, "").want(t, 204, "")
 		a.call("POST", "/v1/claims/x?lease="+lease, "").want(t, 200, "")
 	})

@@ -38,7 +38,7 @@ type trendAnswer struct {
 	Missing []string     `json:"missing" doc:"ids of the nodes that did not answer; the points lack their numbers"`
 }
 
-// trend shows saves, their latency and the disks over the last day.
+// trend returns statistics about saves, save latency and disks for the last day.
 func (s *Server) trend(ctx context.Context, _ *struct{}) (*trendAnswer, error) {
 	found, err := callNode(ctx, hawserv1.NewClusterClient(s.node).Trend, &hawserv1.TrendRequest{})
 	if err != nil {

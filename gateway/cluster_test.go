@@ -11,8 +11,8 @@ import (
 	"github.com/hawserdb/hawser/hawsertest"
 )
 
-// Claim: any node reports the saves of all nodes, each once. It names a node that is down, and that
-// node's saves reappear after its restart.
+// Claim: every node's trend counts the saves of all nodes exactly once. The response names any node
+// that is down, and includes that node's saves again after it restarts.
 func TestTrend_AllNodes(t *testing.T) {
 	c := hawsertest.StartCluster(t, 3)
 	var a *api

@@ -10,8 +10,9 @@ import (
 	"github.com/hawserdb/hawser/internal/testutil/simtest"
 )
 
-// Claim: users can open the console from any site by a name of the node. Pages of other sites
-// cannot load its files, and it shadows no path of the API.
+// Claim: users can follow a link from any site to the console, if the link uses one of the node's
+// host names. Pages of other sites cannot load the console's files. The console does not shadow any
+// path of the API.
 func TestConsole_WhoGetsIt(t *testing.T) {
 	simtest.Run(t, func(t *testing.T) {
 		a := serve(t, simtest.StartCluster(t, 1, simtest.InMemory), 0)

@@ -58,8 +58,8 @@ func parametersOf(t reflect.Type) parameters {
 	return p
 }
 
-// decode fills in from the request. It rejects unknown parameters, because a misspelled
-// precondition would otherwise be ignored silently.
+// decode fills the struct in with the request's parameters and body. It rejects unknown parameters,
+// because a misspelled precondition would otherwise be ignored silently.
 func (p parameters) decode(w http.ResponseWriter, r *http.Request, in reflect.Value, held *reservation) error {
 	query, err := url.ParseQuery(r.URL.RawQuery)
 	if err != nil {
@@ -95,8 +95,8 @@ func (p parameters) has(in, name string) bool {
 	return slices.ContainsFunc(p.list, func(x parameter) bool { return x.in == in && x.name == name })
 }
 
-// instance returns the caller's instance if the route declares that header. Otherwise only the
-// audit log records it.
+// instance returns the value of the Hawser-Instance header if the route declares that header. For
+// other routes, the header is used only in the audit log.
 func (p parameters) instance(r *http.Request) string {
 	if !p.has("header", "Hawser-Instance") {
 		return ""

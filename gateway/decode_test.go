@@ -18,7 +18,7 @@ func decodeFor(t *testing.T, r route, query, body string) error {
 	takes := parametersOf(r.in)
 	takes.list = slices.DeleteFunc(takes.list, func(x parameter) bool { return x.in == "path" })
 	for i := range takes.list {
-		takes.list[i].field.Tag = "" // so that none is required
+		takes.list[i].field.Tag = "" // remove the tag, so that no parameter is required
 	}
 	held, _ := newStateLimiter(1, maxStateBytes).begin("")
 	req := httptest.NewRequestWithContext(t.Context(), r.method, "/?"+query, strings.NewReader(body))
@@ -70,7 +70,8 @@ func TestRoutes_RefuseEmptyAndAmbiguousBodies(t *testing.T) {
 	}
 }
 
-// Claim: no route takes a parameter that is not UTF-8, and no DELETE ignores what its body says.
+// Claim: every route rejects a parameter that is not valid UTF-8, and no DELETE route silently
+// ignores a body.
 func TestRoutes_RefuseWhatTheyWouldMisread(t *testing.T) {
 	for _, r := range routes {
 		takes := parametersOf(r.in)

@@ -68,7 +68,8 @@ type finishRequest struct {
 
 func (s *Server) finishEffect(ctx context.Context, in *finishRequest) (*jsonview.Effect, error) {
 	a := in.agent()
-	// A nonce that did not begin the effect only enables long results.
+	// Without a key, use a random nonce. A nonce that did not begin the effect has only one
+	// purpose: it allows a long result.
 	options := []client.EffectOption{client.WithFence(uint64(in.Fence)), client.EffectNonce(cmp.Or(hawser.Nonce(in.Key), hawser.NewNonce()))}
 	var e hawser.Effect
 	var err error
@@ -89,7 +90,7 @@ type effectsRequest struct {
 	Until time.Time `query:"until" doc:"only effects that were begun until then"`
 }
 
-// of filters items by the request's time range.
+// of returns the effects in items that fall within the request's time range.
 func (in *effectsRequest) of(items iter.Seq2[hawser.Effect, error]) iter.Seq2[hawser.Effect, error] {
 	return func(yield func(hawser.Effect, error) bool) {
 		for e, err := range items {

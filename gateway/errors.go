@@ -66,8 +66,8 @@ var advice = map[hawser.Retry]string{
 	hawser.RetryNever: "never", hawser.RetryElsewhere: "elsewhere", hawser.RetryBackoff: "backoff", hawser.RetrySameID: "same-id",
 }
 
-// retryOf returns the retry advice for a code. A timeout or cancellation here comes from the node's
-// limits and not the caller's, so the caller may retry.
+// retryOf returns the retry advice for a code. It allows a retry after a timeout or a cancellation,
+// because these come from the node's limits and not from the caller's.
 func retryOf(code hawser.Code) string {
 	if code == hawser.CodeDeadline || code == hawser.CodeCanceled {
 		return advice[hawser.RetryBackoff]
@@ -107,7 +107,7 @@ func describe(err error) problem {
 		}
 	}
 	if e, ok := errors.AsType[*hawser.Error](err); ok && e.Code == hawser.CodeNotFound && e.Op == "emit" {
-		_, p.Agent, _ = strings.Cut(e.Key, "/") // after the namespace
+		_, p.Agent, _ = strings.Cut(e.Key, "/") // the agent's name follows the namespace
 	}
 	if e, ok := errors.AsType[*hawser.FencedError](err); ok {
 		p.Owner = e.Owner

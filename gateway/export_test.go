@@ -3,5 +3,5 @@
 
 package gateway
 
-// SetRoom replaces the bound on the memory for states, before the server gets a request.
+// SetRoom changes the memory limit for states. Call it before the server receives a request.
 func (s *Server) SetRoom(bytes int) { s.states = newStateLimiter(maxStates, bytes) }

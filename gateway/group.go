@@ -22,7 +22,8 @@ const (
 	maxGroups  = 1_000
 	// largestAgents is the number of largest agents that are listed with the groups.
 	largestAgents = 50
-	// sizesShown is the number of recent versions whose sizes show an agent's growth.
+	// sizesShown is the number of recent versions whose sizes are listed, to show an agent's
+	// growth.
 	sizesShown = 24
 )
 
@@ -90,7 +91,8 @@ func (s *Server) groups(ctx context.Context, in *groupsRequest) (*groupsAnswer, 
 	return out, nil
 }
 
-// groupOf returns the segments of a name up to the one after prefix.
+// groupOf returns the name of an agent's group: the agent's name up to and including the first
+// segment after prefix.
 func groupOf(name, prefix string) string {
 	skip := 0
 	if prefix != "" {
@@ -114,7 +116,7 @@ type listedAgent struct {
 func (s *Server) detail(ctx context.Context, c *client.Client, agents []listedAgent) error {
 	for i := range agents {
 		a := &agents[i]
-		if a.Version == nil { // it was deleted
+		if a.Version == nil { // the agent was deleted
 			continue
 		}
 		for v, err := range c.Agent(a.Agent).Versions(ctx, client.Limit(sizesShown), client.Stale()) {

@@ -20,8 +20,9 @@ import (
 	"github.com/hawserdb/hawser/internal/rpc/wire"
 )
 
-// secure sets headers that make browsers treat the response as data. A state may be a page with a
-// script, which would otherwise run with the origin of this node's own pages.
+// secure sets headers that make browsers treat the response as data. A state may contain an HTML
+// page with a script. Without these headers, the script would run with the origin of this node's
+// own pages.
 func secure(h http.Header) {
 	h.Set("X-Content-Type-Options", "nosniff")
 	h.Set("Content-Security-Policy", "default-src 'none'; sandbox")
@@ -54,7 +55,7 @@ func (s *Server) admit(r *http.Request) (*http.Request, error) {
 
 // checkOrigin rejects cross-origin requests from browsers.
 func checkOrigin(r *http.Request) error {
-	// Check every method as a write, because other sites must not read either.
+	// Check every request as if it were a write, because other sites must not read data either.
 	asWrite := http.Request{Method: http.MethodPost, Header: r.Header, Host: r.Host}
 	if err := new(http.CrossOriginProtection).Check(&asWrite); err != nil {
 		return refuse(hawser.CodePermissionDenied, r, "it comes from a page of another site; only programs, this node's own pages and the origins of --http-origin may call")
@@ -62,8 +63,9 @@ func checkOrigin(r *http.Request) error {
 	return nil
 }
 
-// checkVisit checks a request for a console file as admit does, but lets users follow a link to the
-// console from any site. The page contains no secrets, and no other page can frame it.
+// checkVisit checks a request for a console file. It applies the same checks as admit, but lets
+// users follow a link to the console from any site. That is safe because the console's page
+// contains no secrets and no other page can frame it.
 func (s *Server) checkVisit(r *http.Request) error {
 	if err := s.checkHost(r); err != nil {
 		return err
@@ -144,9 +146,9 @@ func (s *Server) isAllowed(r *http.Request) bool {
 	return slices.Contains(s.cfg.Origins, r.Header.Get("Origin"))
 }
 
-// shareWithOrigin sets the CORS headers that let a page of [Config.Origins] read the response, even
-// an error. It responds to a preflight itself, and reports whether it did. Preflights carry no
-// token, so none is required.
+// shareWithOrigin sets the CORS headers that let a page of [Config.Origins] read the response,
+// including an error response. If the request is a preflight, shareWithOrigin responds to it and
+// returns true. It requires no token, because preflights carry none.
 func (s *Server) shareWithOrigin(w http.ResponseWriter, r *http.Request) (isAnswered bool) {
 	if len(s.cfg.Origins) == 0 {
 		return false

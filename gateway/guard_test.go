@@ -17,9 +17,9 @@ import (
 	"github.com/hawserdb/hawser/internal/testutil/simtest"
 )
 
-// Claim: no page of another site reaches the API through a browser, whether by DNS rebinding or by
-// a cross-origin request. Programs and the node's own pages do. A state that contains a page cannot
-// run scripts.
+// Claim: a page of another site cannot reach the API through a browser, either by DNS rebinding or
+// by a cross-origin request. Programs and the node's own pages can reach the API. A state that
+// contains an HTML page cannot run scripts.
 func TestGuard_WebPages(t *testing.T) {
 	simtest.Run(t, func(t *testing.T) {
 		a := serve(t, simtest.StartCluster(t, 1, simtest.InMemory), 0)
@@ -91,8 +91,8 @@ func TestGuard_Identify(t *testing.T) {
 	})
 }
 
-// Claim: a page of an allowed origin gets its preflight without a token, and may read answers and
-// errors. It still needs a token for calls. Pages of other origins get nothing.
+// Claim: for a page of an allowed origin, a preflight succeeds without a token, and the page may
+// read responses and errors. Its calls still need a token. Pages of other origins are rejected.
 func TestOrigins_OnlyAllowedPagesCall(t *testing.T) {
 	const page = "https://app.example"
 	n := hawsertest.StartCluster(t, 1).Node(0)
@@ -131,7 +131,8 @@ func TestOrigins_OnlyAllowedPagesCall(t *testing.T) {
 	}
 }
 
-// Claim: origins get the form that browsers send, and anything else is refused without being repeated.
+// Claim: ParseOrigins normalizes origins to the form that browsers send. It rejects any other text,
+// and does not quote that text in the error.
 func TestParseOrigins(t *testing.T) {
 	got, err := gateway.ParseOrigins([]string{"https://App.Example:443/", "http://localhost:3000", "http://[::1]:80", "http://a:8080"})
 	if want := []string{"https://app.example", "http://localhost:3000", "http://[::1]", "http://a:8080"}; err != nil || !slices.Equal(got, want) {

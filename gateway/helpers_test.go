@@ -19,8 +19,8 @@ import (
 	"github.com/hawserdb/hawser/hawsertest"
 )
 
-// api calls the HTTP API of one node, and fails the test if an answer has a status that
-// openapi.json does not know for the route.
+// api calls the HTTP API of one node. It fails the test if a response has a status that
+// openapi.json does not list for the route.
 type api struct {
 	t    testing.TB
 	base string
@@ -86,7 +86,8 @@ func (a *api) try(ctx context.Context, method, path, body string, headers ...str
 	return answer{resp, string(b)}, nil
 }
 
-// want fails the test unless the answer has a status, and a problem's code if one is given.
+// want fails the test unless the response has the given status and, if code is not empty, the given
+// error code.
 func (r answer) want(t testing.TB, status int, code string) answer {
 	t.Helper()
 	var p struct{ Code string }
@@ -119,8 +120,8 @@ var routes = sync.OnceValues(func() (map[string]map[string]struct{ Responses map
 	return document.Paths, err
 })
 
-// documented reports whether openapi.json has the status for the request's route, or has no
-// such route.
+// documented reports whether openapi.json lists the status for the request's route. It also returns
+// true if openapi.json has no such route.
 func documented(t testing.TB, r *http.Request, status int) bool {
 	t.Helper()
 	paths, err := routes()

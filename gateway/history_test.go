@@ -15,8 +15,8 @@ import (
 	"github.com/hawserdb/hawser/internal/testutil/simtest"
 )
 
-// Claim: versions are compared, pinned, rolled back to and forked over HTTP, each once for all
-// attempts under one key.
+// Claim: a client can compare, pin, roll back to and fork versions over HTTP. A write takes effect
+// only once if it is retried with the same idempotency key.
 func TestHistory(t *testing.T) {
 	simtest.Run(t, func(t *testing.T) {
 		a := serve(t, simtest.StartCluster(t, 1, simtest.InMemory), 0)
@@ -75,7 +75,8 @@ func TestHistory(t *testing.T) {
 	})
 }
 
-// Claim: an operator can take an agent from its owner, open it, and quarantine it.
+// Claim: an operator can take an agent away from its owner, open the agent to writes without a
+// claim, and quarantine the agent.
 func TestManage(t *testing.T) {
 	simtest.Run(t, func(t *testing.T) {
 		a := serve(t, simtest.StartCluster(t, 1, simtest.InMemory), 0)

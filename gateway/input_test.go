@@ -12,7 +12,8 @@ import (
 	"github.com/hawserdb/hawser/internal/testutil/simtest"
 )
 
-// Claim: a request that leaves a setting out, or garbles a name, changes nothing. A byte order mark is no fault.
+// Claim: a request that omits a setting or contains a garbled name changes nothing. A byte order
+// mark is accepted.
 func TestInput_AbsentSettingsAndGarbledNames(t *testing.T) {
 	simtest.Run(t, func(t *testing.T) {
 		a := serve(t, simtest.StartCluster(t, 1, simtest.InMemory), 0)

@@ -25,12 +25,13 @@ const (
 
 	// LangGraph stores a graph's questions and resume values among the writes to its checkpoint.
 	interruptChannel, resumeChannel = "__interrupt__", "__resume__"
-	// resumeTask is the task ID that matches whichever task asked.
+	// resumeTask is a special task ID. A resume value with this ID applies to whichever task asked
+	// the question.
 	resumeTask, resumeIndex = "00000000-0000-0000-0000-000000000000", -4
 )
 
-// answerThread records an answer in a LangGraph thread, where the graph finds it when its program
-// resumes the thread. version must be the version that asks.
+// answerThread records an answer in a LangGraph thread. The graph finds the answer there when its
+// program resumes the thread. The argument version must be the version that contains the question.
 func answerThread(ctx context.Context, c *client.Client, name string, version uint64, answer json.RawMessage) error {
 	a := c.Agent(name)
 	refuse := func(code hawser.Code, format string, args ...any) error {
@@ -119,8 +120,9 @@ type thread struct {
 	Parts  []*part           `json:"parts"`
 }
 
-// part is one value of a checkpoint. words is its descriptor, which ends with the serialization
-// format and the size, or with a list of sizes for an encrypted value.
+// part is one value of a checkpoint. The field words holds the value's descriptor. The descriptor
+// ends with the serialization format and the size, or with a list of sizes if the value is
+// encrypted.
 type part struct {
 	text  json.RawMessage
 	words []any
@@ -137,7 +139,7 @@ func (p *part) UnmarshalJSON(text []byte) error {
 func (p *part) MarshalJSON() ([]byte, error) { return p.text, nil }
 
 func (p *part) size() int {
-	if len(p.words) == 0 || p.words[0] == "history" { // has only a name
+	if len(p.words) == 0 || p.words[0] == "history" { // a history part has only a name, and no data
 		return 0
 	}
 	sizes, several := p.words[len(p.words)-1].([]any)
@@ -231,8 +233,9 @@ func (t *thread) resume(answer json.RawMessage) error {
 	return err
 }
 
-// interrupts counts a task's questions, or returns 0 if only its program can decode them. They are
-// a list, in JSON from JavaScript and in msgpack from Python.
+// interrupts returns the number of questions that a task has asked, or 0 if only the task's program
+// can decode them. The questions are stored as a list, which JavaScript encodes as JSON and Python
+// as msgpack.
 func interrupts(w taskWrite) int {
 	var list []json.RawMessage
 	switch {

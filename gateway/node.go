@@ -42,8 +42,8 @@ func callNode[Req, Resp any](ctx context.Context, call func(context.Context, Req
 	}
 }
 
-// poll retries try until it succeeds, fails permanently, or d has passed. try receives a context
-// that ends with the wait.
+// poll calls try until it succeeds, it fails permanently, or d has passed. The context that try
+// receives ends when poll stops waiting.
 func poll[T any](ctx context.Context, s *Server, d millis, try func(waiting context.Context) (T, error)) (T, error) {
 	waiting, cancel := s.waiting(ctx, d)
 	defer cancel()

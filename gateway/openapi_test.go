@@ -45,13 +45,14 @@ func TestReference_OpenAPI(t *testing.T) {
 
 type object map[string]any
 
-// everywhere are the errors that any route may answer with.
+// everywhere lists the error codes that any route may return.
 var everywhere = []hawser.Code{
 	hawser.CodeInvalid, hawser.CodeUnauthenticated, hawser.CodePermissionDenied, hawser.CodeOverloaded,
 	hawser.CodeInternal, hawser.CodeUnimplemented, hawser.CodeUnavailable, hawser.CodeDeadline,
 }
 
-// schemaUse is the type and the direction that a named schema describes.
+// schemaUse identifies what a named schema describes: a Go type, as used in either a request or a
+// response.
 type schemaUse struct {
 	typ       reflect.Type
 	isRequest bool
@@ -60,13 +61,14 @@ type schemaUse struct {
 type document struct {
 	schemas object
 	types   map[string]schemaUse
-	// isRequest is true while the document describes a request. A response has every key without
-	// omitempty. A request needs only the keys with the tag required, which strictjson checks, or
-	// with the tag schema:"required", which the handler checks.
+	// isRequest is true while the generator is describing a request. In a response, every key
+	// without omitempty is required. In a request, a key is required only if it has the tag
+	// required, which strictjson checks, or the tag schema:"required", which the handler checks.
 	isRequest bool
 }
 
-// inBothDirections are the types of both requests and responses. Each has a second schema for requests.
+// inBothDirections lists the types that appear in both requests and responses. Each has a second
+// schema for requests.
 var inBothDirections = []reflect.Type{reflect.TypeFor[jsonview.LimitValues](), reflect.TypeFor[jsonview.Rules](), reflect.TypeFor[jsonview.Ref]()}
 
 func (d document) request(t reflect.Type) object {
@@ -175,7 +177,7 @@ func (d document) responses(r route) object {
 	return all
 }
 
-// text is the schema of a parameter.
+// text returns the schema of a parameter.
 func (d document) text(field reflect.StructField) object {
 	t := field.Type
 	if t.Kind() == reflect.Pointer {
@@ -209,7 +211,7 @@ func (d document) schema(t reflect.Type) object {
 	case t.Implements(reflect.TypeFor[encoding.TextMarshaler]()):
 		return object{"type": "string"}
 	}
-	switch t.Kind() { //nolint:exhaustive // it panics for the others
+	switch t.Kind() { //nolint:exhaustive // the function panics for all other kinds
 	case reflect.Pointer:
 		return d.schema(t.Elem())
 	case reflect.String:

@@ -22,7 +22,7 @@ import (
 
 var inboxes = regexp.MustCompile(`(?m)^(\d+) @(?:.*\n#)*.*gateway\.\(\*Server\)\.inbox`)
 
-// waitingPolls counts the requests that wait in an inbox, by their goroutines.
+// waitingPolls returns the number of requests that wait for a message. It counts their goroutines.
 func waitingPolls(t *testing.T) (n int) {
 	t.Helper()
 	var text bytes.Buffer
@@ -45,8 +45,8 @@ func memory() uint64 {
 	return m.HeapInuse + m.StackInuse
 }
 
-// Claim: a thousand requests that wait for a message cost less than 200 MB, their callers
-// included, and all of them get it.
+// Claim: a thousand requests that wait for a message use less than 200 MB, including the clients'
+// memory. Every request receives the message.
 func TestReceive_AThousandWait(t *testing.T) {
 	const polls, most = 1000, 200 << 20
 	if fdlimit.HTTP(fdlimit.Limit()) < polls+100 {

@@ -25,8 +25,8 @@ func (e etag) String() string { return strconv.Quote(strconv.FormatUint(uint64(e
 type tags struct {
 	any          bool
 	strong, weak []uint64
-	// quotedStar is true if a tag is "*" in quotes. That is an ordinary tag, but the caller
-	// probably meant the wildcard.
+	// quotedStar is true if a tag is "*" in quotes. HTTP treats a quoted star as an ordinary tag,
+	// but the caller probably meant the wildcard.
 	quotedStar bool
 }
 
@@ -70,7 +70,7 @@ func (t *tags) UnmarshalText(text []byte) error {
 	}
 }
 
-// one returns the number if t names exactly one version, by a strong tag. t may be nil.
+// one returns the version number if t consists of exactly one strong tag. t may be nil.
 func (t *tags) one() (number uint64, ok bool) {
 	if t == nil || len(t.strong) != 1 {
 		return 0, false
@@ -78,17 +78,20 @@ func (t *tags) one() (number uint64, ok bool) {
 	return t.strong[0], true
 }
 
-// matches evaluates t as If-Match for a version, which is 0 for none. A nil t always holds.
+// matches reports whether a version satisfies t as an If-Match condition. A version of 0 means that
+// the agent has none. A nil t is always satisfied.
 func (t *tags) matches(version uint64) bool {
 	return t == nil || version != 0 && (t.any || slices.Contains(t.strong, version))
 }
 
-// noneMatches evaluates t as If-None-Match, where weak tags count too.
+// noneMatches reports whether a version satisfies t as an If-None-Match condition. Unlike matches,
+// it also compares weak tags.
 func (t *tags) noneMatches(version uint64) bool {
 	return t == nil || !t.matches(version) && !slices.Contains(t.weak, version)
 }
 
-// keepsRange evaluates If-Range for a version. It holds if it is missing, or is the strong tag of that version.
+// keepsRange reports whether a version satisfies the If-Range header. It returns true if the header
+// is missing or contains the strong tag of that version.
 func keepsRange(ifRange *string, version uint64) bool {
 	return ifRange == nil || strings.Trim(*ifRange, `"`) == strconv.FormatUint(version, 10)
 }

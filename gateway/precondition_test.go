@@ -47,7 +47,7 @@ func TestRestore_Preconditions(t *testing.T) {
 	})
 }
 
-// Claim: writes take lists, * and weak tags.
+// Claim: the preconditions of a write may contain lists of tags, the wildcard * and weak tags.
 func TestWrite_Preconditions(t *testing.T) {
 	simtest.Run(t, func(t *testing.T) {
 		a := serve(t, simtest.StartCluster(t, 1, simtest.InMemory), 0)
@@ -92,8 +92,8 @@ func TestWrite_Preconditions(t *testing.T) {
 	})
 }
 
-// Claim: all attempts with one key create one version, in any spelling of the key, whether or not
-// the precondition also holds for the new version.
+// Claim: all attempts with the same idempotency key create one version, however the key is
+// formatted. This holds whether or not the new version also satisfies the precondition.
 func TestWrite_RepeatsWithAnyPrecondition(t *testing.T) {
 	simtest.Run(t, func(t *testing.T) {
 		a := serve(t, simtest.StartCluster(t, 1, simtest.InMemory), 0)

@@ -22,7 +22,8 @@ import (
 // Progress-Id header, and checks on another connection before it gives up. Interim responses (102)
 // would be simpler, but fetch hides them and some proxies treat them as final.
 
-// sentAhead exceeds the number of messages that a stream buffers without a reader.
+// sentAhead is a message count that is larger than the number of messages that a stream can buffer
+// while the receiver is not reading.
 const sentAhead = 8
 
 // progress tracks how long a request has been stalled. A request is stalled while it waits for its
@@ -39,7 +40,7 @@ func progressOf(ctx context.Context) *progress {
 	return p
 }
 
-// wait starts a wait, unless one is in progress.
+// wait records that the request has started to wait, unless it is already waiting.
 func (p *progress) wait() {
 	if p == nil {
 		return
@@ -51,7 +52,7 @@ func (p *progress) wait() {
 	}
 }
 
-// moved ends a wait.
+// moved records that the request has made progress and no longer waits.
 func (p *progress) moved() {
 	if p == nil {
 		return
@@ -61,7 +62,8 @@ func (p *progress) moved() {
 	p.since = time.Time{}
 }
 
-// answered ends a wait for the node, unless the call will be retried.
+// answered records that the node has responded with err. The request still counts as waiting if the
+// call will be retried.
 func (p *progress) answered(err error) {
 	if err == nil || errors.Is(err, io.EOF) || wire.Detailed(err) && hawser.CodeOf(wire.FromStatus(err)).Retry() == hawser.RetryNever {
 		p.moved()
@@ -77,8 +79,8 @@ func (p *progress) stalledFor() time.Duration {
 	return time.Since(p.since)
 }
 
-// track attaches a progress to r if it has a Progress-Id, until end is called. The caller holds a
-// reservation, which bounds the number of tracked requests.
+// track tracks the progress of a request that has a Progress-Id header, until end is called. The
+// caller must hold a reservation, which bounds the number of tracked requests.
 func (s *Server) track(r *http.Request) (_ *http.Request, end func()) {
 	var id nonce
 	if text := r.Header.Get("Progress-Id"); text == "" || id.UnmarshalText([]byte(text)) != nil {
@@ -121,7 +123,7 @@ func trackCall(ctx context.Context, method string, req, reply any, conn *grpc.Cl
 	return err
 }
 
-// trackStream is trackCall for streams.
+// trackStream is the equivalent of trackCall for streaming calls.
 func trackStream(ctx context.Context, desc *grpc.StreamDesc, conn *grpc.ClientConn, method string, open grpc.Streamer, opts ...grpc.CallOption) (grpc.ClientStream, error) {
 	p := progressOf(ctx)
 	p.wait()

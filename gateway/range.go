@@ -39,7 +39,7 @@ type cacheKey struct {
 // stateCache holds states that are being read in ranges. Its zero value is empty. It is safe for
 // concurrent use.
 type stateCache struct {
-	mu     sync.Mutex // guards the fields below, and used and served of each entry
+	mu     sync.Mutex // guards the fields below, and the fields used and served of each entry
 	states map[cacheKey]*cacheEntry
 	bytes  int64
 }
@@ -55,9 +55,9 @@ type cacheEntry struct {
 	expiry       *time.Timer
 }
 
-// read returns a state of size bytes. n is the number of bytes that the caller will send. read
-// calls restore unless the state is cached. An entry is evicted once it has served as many bytes as
-// its size.
+// read returns a state of size bytes, from the cache or by calling restore. n is the number of
+// bytes that the caller will send to its client. An entry is evicted once the bytes sent from it
+// add up to the size of the state.
 func (s *stateCache) read(ctx context.Context, key cacheKey, size, n int64, restore func() (client.Checkpoint, error)) (client.Checkpoint, error) {
 	state, isNew := s.find(key, size, n)
 	switch {

@@ -28,9 +28,9 @@ func (c countedConn) Read(b []byte) (int, error) {
 	return n, err
 }
 
-// Claim: all ranges of a state together cost as much as the state, and a range always comes from
-// the version that a full read would return. Method: count the bytes that the API reads from its
-// node.
+// Claim: reading a state in ranges transfers no more from the node than reading it whole. A range
+// always comes from the version that a full read would return. Method: count the bytes that the API
+// reads from its node.
 func TestRange_PiecesCostWhatTheyBring(t *testing.T) {
 	simtest.Run(t, func(t *testing.T) {
 		c := simtest.StartCluster(t, 1, simtest.InMemory)

@@ -37,7 +37,8 @@ func TestReleased_HTTPRequiresNothingNew(t *testing.T) {
 	}
 }
 
-// Claim: the comparison with each release fails for anything newly required. Method: changes to openapi.json.
+// Claim: the comparison with each release detects anything that has become required. Method: the
+// test modifies openapi.json.
 func TestReleased_HTTPFindsNewRequirements(t *testing.T) {
 	if compat.Writing() {
 		return // the recording is incomplete
@@ -122,7 +123,8 @@ func listRequired(l *httpLister) requirements {
 	return all
 }
 
-// addedSince returns the new requirements of the routes and objects that a release had.
+// addedSince returns the requirements that were added to a release's routes and objects since that
+// release.
 func (r requirements) addedSince(was requirements) (added []string) {
 	for where, before := range was {
 		for _, name := range r[where] {

@@ -13,9 +13,10 @@ import (
 	"github.com/hawserdb/hawser/internal/testutil/compat"
 )
 
-// Claim: a program that was written for the released HTTP API still works. Method: a line for
-// each route, parameter, status, error code and field in openapi.json, which TestReference_OpenAPI
-// holds to the handlers.
+// Claim: a program that was written for the released HTTP API still works. Method: the test derives
+// one line from each route, parameter, status, error code and field in openapi.json, and compares
+// the lines with those of the releases. TestReference_OpenAPI checks that openapi.json matches the
+// handlers.
 func TestReleased_HTTP(t *testing.T) {
 	compat.Keep(t, "http.txt", listHTTP(t, description))
 }
@@ -52,7 +53,7 @@ func TestReleased_HTTPFindsBreaks(t *testing.T) {
 	}
 }
 
-// httpSchema is a JSON schema, as far as openapi.json uses them.
+// httpSchema is the subset of JSON Schema that openapi.json uses.
 type httpSchema struct {
 	Ref                         string `json:"$ref"`
 	Type                        string

@@ -14,10 +14,10 @@ import (
 	"github.com/hawserdb/hawser/internal/testutil/simtest"
 )
 
-// Claim: all attempts with one key create one version, through any nodes, even if the leader dies
-// during the first attempt. Method: the leader dies at a random point of the first attempt, which
-// uses the leader or another node, with or without a precondition. Later attempts alternate between
-// the surviving nodes.
+// Claim: all attempts with the same idempotency key create one version, whichever nodes they use,
+// even if the leader dies during the first attempt. Method: the leader dies at a random point of
+// the first attempt. That attempt uses the leader or another node, with or without a precondition.
+// Later attempts alternate between the surviving nodes.
 func TestSave_RepeatWhileTheLeaderDies(t *testing.T) {
 	testutil.Medium(t)
 	simtest.Run(t, func(t *testing.T) {
@@ -78,7 +78,7 @@ func TestCreate_AfterADelete(t *testing.T) {
 			"together": {"POST", "/v1/save-all", part(`"agent":"together","if_match":0`, "new") + part(`"agent":"other","if_match":0`, "new")},
 		} {
 			agent := c.Client().Agent(name)
-			for i := range 70 { // a repeat is recognised by the records of the newest 64
+			for i := range 70 { // more than the 64 newest versions among which a retry is recognized
 				if _, err := agent.Save(t.Context(), fmt.Append(nil, i)); err != nil {
 					t.Fatal(err)
 				}

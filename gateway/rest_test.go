@@ -17,8 +17,9 @@ import (
 	"github.com/hawserdb/hawser/internal/testutil/simtest"
 )
 
-// Claim: through any node, a body can be a delta against the version in If-Match. A delta that does
-// not yield the announced state is rejected with the code that requests the whole state.
+// Claim: every node accepts a body that is a delta against the version in If-Match. If the delta
+// does not produce the announced state, the node rejects it with an error code that asks for the
+// whole state.
 func TestSave_Delta(t *testing.T) {
 	simtest.Run(t, func(t *testing.T) {
 		c := simtest.StartCluster(t, 3, simtest.InMemory)
@@ -75,8 +76,8 @@ func TestCuts(t *testing.T) {
 	})
 }
 
-// Claim: a transaction over HTTP asks the owners of its agents, wherever they run, and answers
-// with their decision.
+// Claim: a transaction that is started over HTTP collects the votes of its agents' owners, wherever
+// they run, and responds with the decision.
 func TestTransactions(t *testing.T) {
 	simtest.Run(t, func(t *testing.T) {
 		c := simtest.StartCluster(t, 1, simtest.InMemory)
@@ -143,8 +144,8 @@ func TestHealthAndResolve(t *testing.T) {
 }
 
 // Claim: one call lists everything that waits for a person: an effect whose process is gone, a
-// question to an agent that no process runs, a run that asks, and a quarantined agent. Work that
-// needs no person is not listed. Another call lists the history.
+// question to an agent that no process runs, a durable run that has asked a question, and a
+// quarantined agent. Work that needs no person is not listed. Another call lists the history.
 func TestWaitingAndHistory(t *testing.T) {
 	simtest.Run(t, func(t *testing.T) {
 		c := simtest.StartCluster(t, 1, simtest.InMemory)
@@ -211,8 +212,9 @@ type waitingList struct {
 	LookedTo string `json:"looked_to"`
 }
 
-// Claim: a page of waiting items reports how far it scanned, even if it is empty, and the next page
-// continues there. Method: a node scans 5,000 agents per page, and one more agent asks.
+// Claim: a page of waiting items reports how far the node scanned, even if the page is empty, and
+// the next page continues there. Method: a node scans 5,000 agents per page, and only the agent
+// after those has a question.
 func TestWaiting_ReportsScanPosition(t *testing.T) {
 	simtest.Run(t, func(t *testing.T) {
 		c := simtest.StartCluster(t, 1, simtest.InMemory)
@@ -245,8 +247,9 @@ func TestWaiting_ReportsScanPosition(t *testing.T) {
 	})
 }
 
-// Claim: a person can answer a durable run, after which a worker finds it, and a question to an
-// agent that no process runs. The rest of each state is preserved exactly.
+// Claim: a person can answer the question of a durable run, and a worker then finds that run. A
+// person can also answer a question to an agent that no process runs. The rest of each state is
+// preserved exactly.
 func TestAnswers(t *testing.T) {
 	simtest.Run(t, func(t *testing.T) {
 		a := serve(t, simtest.StartCluster(t, 1, simtest.InMemory), 0)

@@ -20,7 +20,8 @@ import (
 // route is one line of the table of routes.
 type route struct {
 	method, path string
-	// call is the gRPC call whose role the route needs; see [Route].
+	// call names the gRPC method that the route calls. The caller needs the role that this method
+	// requires. See [Route].
 	call string
 	// status is the status of a successful response.
 	status  int
@@ -84,7 +85,7 @@ func on[In, Out any](
 				if c, ok := any(in).(carrier); ok {
 					c.carry(held)
 				} else if waits {
-					held.end() // it carries no state, and may wait for minutes
+					held.end() // the request carries no state, and may wait for minutes
 				}
 				if held.load != nil {
 					r = r.WithContext(flowcontrol.WithMemoryBudget(r.Context(), held))
@@ -134,7 +135,7 @@ type writer interface {
 	write(w http.ResponseWriter, r *http.Request)
 }
 
-// write writes out as the response.
+// write sends the value out as the HTTP response.
 func write(w http.ResponseWriter, r *http.Request, status int, out any) {
 	if itself, ok := out.(writer); ok {
 		itself.write(w, r)

@@ -30,8 +30,8 @@ func (s *Server) describe(context.Context, *struct{}) (descriptionAnswer, error)
 	return descriptionAnswer{}, nil
 }
 
-// writes lists the errors of routes that create a version, and gone the errors of routes that read
-// one.
+// writes lists the error codes of routes that create a version. gone lists the error codes of
+// routes that read a version.
 var (
 	writes = []hawser.Code{
 		hawser.CodeConflict, hawser.CodeFenced, hawser.CodeTooLarge, hawser.CodeStorageFull, hawser.CodeOutcomeUnknown,

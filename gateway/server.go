@@ -37,8 +37,8 @@ type Config struct {
 	// Hosts lists the node's host names, in addition to IP addresses and localhost. A request for
 	// any other host is rejected, because a web page could have sent it through DNS rebinding.
 	Hosts []string
-	// Origins are the origins of web pages that may call, as [ParseOrigins] returns them. Default:
-	// only the node's own pages may call.
+	// Origins lists the origins of the web pages that may call the API, in the form that
+	// [ParseOrigins] returns. By default, only the node's own pages may call the API.
 	Origins []string
 	// Identify authenticates the caller before any handler runs, and returns the request's context.
 	// It rejects the request by returning hawser.ErrUnauthenticated or hawser.ErrPermissionDenied.
@@ -61,7 +61,7 @@ type Advice struct {
 	Runbook string
 }
 
-// instance is the instance name of callers that send none.
+// instance is the instance name for callers that do not send one.
 const instance = "http"
 
 // Server is an http.Handler for all routes of the API. Create one with [New].
@@ -79,14 +79,14 @@ type Server struct {
 	// tracked maps the Progress-Id of each request in flight to its *progress.
 	tracked sync.Map
 
-	// closing ends when Close is called, which ends all waiting requests.
+	// closing is canceled when Close is called. All waiting requests then end.
 	closing context.Context //nolint:containedctx // signals shutdown to requests
 	close   context.CancelFunc
 
 	mu      sync.Mutex // guards the fields below
 	closed  bool
 	running int           // requests in flight
-	idle    chan struct{} // closed once closed is set and no request is running
+	idle    chan struct{} // closed when the server is closed and no request is running
 }
 
 // New returns a server for the node at cfg.Endpoint. It does not wait for the node. Errors
@@ -231,7 +231,8 @@ func (s *Server) recover(w http.ResponseWriter, r *http.Request) {
 	}
 }
 
-// Off returns a handler that rejects every request with the reason why.
+// Off returns a handler that rejects every request. The argument why is the reason that the
+// response gives.
 func Off(why string) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		secure(w.Header())

@@ -69,8 +69,8 @@ func (s *Server) save(ctx context.Context, in *saveRequest) (*madeAnswer, error)
 	return made(a, v), nil
 }
 
-// contentType returns the option that records a state's content type. It drops the form type, which
-// curl sends by default.
+// contentType returns the option that records a state's content type. It ignores
+// application/x-www-form-urlencoded, which curl sends by default.
 func contentType(declared string) client.SaveOption {
 	if declared == "application/x-www-form-urlencoded" {
 		declared = ""
@@ -147,7 +147,7 @@ type stateAnswer struct {
 
 	found     hawser.Version
 	state     []byte
-	delta     []byte // instead of state
+	delta     []byte // if set, sent instead of the state
 	unchanged bool
 	part      span
 }
@@ -237,8 +237,8 @@ func (s *Server) restore(ctx context.Context, in *restoreRequest) (*stateAnswer,
 	return s.restoreFrom(ctx, in, client.Checkpoint{}, false)
 }
 
-// restoreFrom restores a state. That is cheap if base is an earlier version of the agent. If
-// callerHasBase is true, the response holds only a delta when one is available.
+// restoreFrom restores a state. The restore is cheap if base is an earlier version of the agent. If
+// callerHasBase is true and a delta from base is available, the response contains only that delta.
 func (s *Server) restoreFrom(ctx context.Context, in *restoreRequest, base client.Checkpoint, callerHasBase bool) (*stateAnswer, error) {
 	a := in.agent()
 	var v hawser.Version

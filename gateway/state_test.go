@@ -31,8 +31,9 @@ func digestOf(state string) string {
 	return "sha-256=:" + base64.StdEncoding.EncodeToString(sum[:]) + ":"
 }
 
-// Claim: a new name with a trailing space or line break is rejected, and an existing one is a
-// distinct agent. A save never reaches an agent that the path does not name.
+// Claim: a new agent cannot have a name that ends with a space or a line break. An existing agent
+// with such a name is distinct from the agent without the whitespace. A save never reaches an agent
+// that the path does not name.
 func TestState_WhitespaceAtTheEndOfNames(t *testing.T) {
 	simtest.Run(t, func(t *testing.T) {
 		a := serve(t, simtest.StartCluster(t, 1, simtest.InMemory), 0)
@@ -146,7 +147,7 @@ func TestSave_Conditions(t *testing.T) {
 	})
 }
 
-// Claim: lists come in pages that miss nothing, and find versions by their labels.
+// Claim: paginated lists omit no item, and versions can be found by their labels.
 func TestLists(t *testing.T) {
 	simtest.Run(t, func(t *testing.T) {
 		a := serve(t, simtest.StartCluster(t, 1, simtest.InMemory), 0)

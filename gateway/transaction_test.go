@@ -19,9 +19,10 @@ type duties struct {
 	Decided []struct{ Txn, State string }
 }
 
-// Claim: owners vote over HTTP through different nodes than the initiator. If all vote yes, each
-// voted state becomes the next version, with one decision despite retries. One no vote aborts for
-// all. A participant that must acknowledge is reminded until it does.
+// Claim: owners can vote over HTTP through other nodes than the one that the initiator uses. If all
+// owners vote yes, the state in each vote becomes that agent's next version, and retries do not
+// cause a second decision. A single no vote aborts the transaction for all agents. A participant
+// that must acknowledge the decision is reminded until it does.
 func TestVotes(t *testing.T) {
 	simtest.Run(t, func(t *testing.T) {
 		c := simtest.StartCluster(t, 3, simtest.InMemory)
@@ -81,7 +82,7 @@ func TestVotes(t *testing.T) {
 		if d := wait("alice"); len(d.Decided) != 1 || d.Decided[0].Txn != "move" || d.Decided[0].State != "COMMITTED" {
 			t.Errorf("after the decision alice hears %+v", d)
 		}
-		a.call("DELETE", "/v1/votes/alice?txn=move", "", fence["alice"]).want(t, 409, "refused") // it was not aborted
+		a.call("DELETE", "/v1/votes/alice?txn=move", "", fence["alice"]).want(t, 409, "refused") // the transaction was not aborted
 		a.call("DELETE", "/v1/votes/alice?txn=move&committed=true", "", fence["alice"]).want(t, 204, "")
 
 		decided = begin("again")

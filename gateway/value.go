@@ -78,7 +78,7 @@ func (s seen) MarshalText() ([]byte, error) { return []byte(s.String()), nil }
 
 func (s seen) String() string { return fmt.Sprintf("%d.%d", s.generation, s.number) }
 
-// digest is the SHA-256 in a Repr-Digest (RFC 9530), zero for none.
+// digest is the SHA-256 hash in a Repr-Digest header (RFC 9530). It is zero if the header has none.
 type digest hawser.Hash
 
 // UnmarshalText implements encoding.TextUnmarshaler. Other algorithms are ignored.

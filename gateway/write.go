@@ -30,9 +30,9 @@ type writing struct {
 	Fence     jsonview.Fence  `header:"Hawser-Fence" doc:"the fence of the claim under which this is written"`
 }
 
-// perform calls write under the request's preconditions. The cluster supports only one condition:
-// an expected head version. For other preconditions, perform reads the head, evaluates them, and
-// writes with that head as the expected version.
+// perform calls write under the request's preconditions. The cluster supports only one kind of
+// condition, an expected head version. For other preconditions, perform reads the head and
+// evaluates the preconditions against it. It then writes with that head as the expected version.
 func (w *writing) perform(ctx context.Context, s *Server, kind hawser.RequestKind, a *client.Agent, write func([]client.WriteOption) error) error {
 	on := func(expect *uint64) error {
 		options, err := w.options(s, kind, a, expect)
@@ -87,9 +87,9 @@ func (w *writing) resolve(ctx context.Context, s *Server, kind hawser.RequestKin
 	return head.Number, nil
 }
 
-// earlier returns the version that an earlier, successful attempt with the same key expected, if
-// there was one. The cluster recognizes a retry only with that expected version, and reports a
-// mismatch for any other.
+// earlier looks for an earlier, successful attempt with the same idempotency key, and returns the
+// head version that this attempt expected. A retry must expect the same version, because otherwise
+// the cluster reports a mismatch and does not recognize the retry.
 func (w *writing) earlier(ctx context.Context, s *Server, kind hawser.RequestKind, agent hawser.AgentID, newest uint64) (number uint64, isDone bool, err error) {
 	id := w.id(s, kind, agent, nil)
 	if w.Match != nil && len(w.Match.strong) > 0 {
@@ -112,8 +112,9 @@ func (w *writing) earlier(ctx context.Context, s *Server, kind hawser.RequestKin
 	return 0, false, err
 }
 
-// options returns the options for a write to a. expect is the expected head, or nil. The request ID
-// is derived only from the request, so every node derives the same ID for a retry.
+// options returns the options for a write to the agent. expect is the expected head version, or
+// nil. The request ID is derived only from the request, so every node derives the same ID for a
+// retry.
 func (w *writing) options(s *Server, kind hawser.RequestKind, a *client.Agent, expect *uint64) ([]client.WriteOption, error) {
 	var options []client.WriteOption
 	if w.Fence != 0 {
@@ -132,7 +133,7 @@ func (w *writing) options(s *Server, kind hawser.RequestKind, a *client.Agent, e
 	return append(options, w.request(s, kind, a.ID(), expect)), nil
 }
 
-// id returns the request id of a write with a key.
+// id returns the request ID of a write that has an idempotency key.
 func (w *writing) id(s *Server, kind hawser.RequestKind, agent hawser.AgentID, expect *uint64) hawser.RequestID {
 	id := hawser.RequestID{Nonce: hawser.Nonce(*w.Key), Kind: kind, Agent: agent, Generation: s.client.Generation(), Expect: expect}
 	if w.Seen != nil {
@@ -163,7 +164,7 @@ func withWrites(writes []client.WriteOption, options ...client.SaveOption) []cli
 	return options
 }
 
-// seenBy returns the value of the Hawser-Seen response header for a handle.
+// seenBy returns the value of the Hawser-Seen response header for an agent handle.
 func seenBy(a *client.Agent) seen {
 	generation, number := a.Seen()
 	return seen{generation, number}

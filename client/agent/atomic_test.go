@@ -177,8 +177,8 @@ func TestTurn_AskAcrossTransactions(t *testing.T) {
 	})
 }
 
-// Claim: the answer to a question from an agent's first step is kept while no process runs the
-// agent.
+// Claim: if an agent asks a question in its first step, the cluster keeps the answer even while no
+// process runs the agent.
 func TestTurn_AskInFirstStep(t *testing.T) {
 	simtest.Run(t, func(t *testing.T) {
 		c := simtest.Start(t)
@@ -278,7 +278,7 @@ func TestTurn_AskDuringFirstTransaction(t *testing.T) {
 					_, err := turn.Ask(ctx, "answerer", []byte("why?"))
 					asked <- err
 				}()
-				time.Sleep(200 * time.Millisecond) // a later question must succeed, too
+				time.Sleep(200 * time.Millisecond) // give Ask time to start; the test also passes if Ask starts later
 				return nil
 			}
 			err := turn.Wait(ctx, func(ctx context.Context) error {
@@ -305,11 +305,11 @@ type rawCodec struct{}
 func (rawCodec) ContentType() string { return "application/octet-stream" }
 
 func (rawCodec) Encode(state any) ([]byte, error) {
-	return *state.(*[]byte), nil //nolint:forcetypeassert // the test has no other state
+	return *state.(*[]byte), nil //nolint:forcetypeassert // this test uses no other state type
 }
 
 func (rawCodec) Decode(data []byte, state any) error {
-	*state.(*[]byte) = data //nolint:forcetypeassert // as above
+	*state.(*[]byte) = data //nolint:forcetypeassert // this test uses no other state type
 	return nil
 }
 

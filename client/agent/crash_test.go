@@ -32,8 +32,8 @@ const (
 	crashTTL          = time.Second
 )
 
-// TestMain runs an agent or a pool member instead of the tests if a test started this process for
-// that purpose.
+// TestMain runs the tests. In a child process that a test has started, it runs an agent or a pool
+// member instead.
 func TestMain(m *testing.M) {
 	flag.Parse()
 	for name, instead := range map[string]func(endpoints []string) error{envCrashEndpoints: crashAgent, fleetEndpoints: runMember} {
@@ -106,7 +106,7 @@ func startCrashProcess(t *testing.T, endpoints, instance string) *crashProcess {
 
 // kill kills the process and waits for it. It is idempotent.
 func (p *crashProcess) kill() {
-	_ = p.cmd.Process.Kill() // it may have exited already
+	_ = p.cmd.Process.Kill() // the process may have exited already
 	_ = p.cmd.Wait()
 }
 
@@ -151,7 +151,7 @@ func TestRun_CrashToNextStep(t *testing.T) {
 	for trial := range *crashTrials {
 		passive := startCrashProcess(t, strings.Join(endpoints, ","), fmt.Sprint("p", trial+1))
 		passive.hear(t, "waiting")
-		time.Sleep(300*time.Millisecond + time.Duration(trial%7)*53*time.Millisecond) // anywhere between two renewals
+		time.Sleep(300*time.Millisecond + time.Duration(trial%7)*53*time.Millisecond) // vary the time of the kill between two lease renewals
 		active.forget()
 		last := active.hear(t, "step")
 		began := time.Now()

@@ -138,8 +138,8 @@ func claimant(t *testing.T, cluster *hawsertest.Cluster, name string) string {
 	return owner.Holders[0].Instance
 }
 
-// Claim: while a pool has members, none of them runs a finished agent again. This includes a member
-// that knows of the original members only through others.
+// Claim: while a pool has members, none of them runs a finished agent again. This also holds for a
+// member that learns the pool's start time only from later members.
 func TestRunPool_DoneStaysDone(t *testing.T) {
 	simtest.Run(t, func(t *testing.T) {
 		cluster := simtest.StartCluster(t, 1, simtest.InMemory)

@@ -16,8 +16,9 @@ import (
 )
 
 const (
-	// extendedHangLimit is the hang limit in cases where a takeover could do harm or could repeat
-	// itself.
+	// extendedHangLimit is the longer hang limit that applies during effects and saves, where a
+	// takeover could do harm, and to a new owner's first steps, where takeovers could repeat
+	// forever.
 	extendedHangLimit = watchdog.Long
 	// maxDoublings caps the extended limit at about a week.
 	maxDoublings = 10
@@ -32,14 +33,15 @@ const (
 // guards all fields.
 type hangDetector struct {
 	// longest is the longest period without progress after which a step of this process continued
-	// normally. longestCall is the same for periods during effects and saves, and raises the limit
-	// only for those.
+	// normally. longestCall is the longest such period during an effect or a save. It raises the
+	// limit only for effects and saves.
 	longest, longestCall time.Duration
 	// extended is the limit during effects and saves, and until another warmupSteps steps are
 	// saved.
 	extended    time.Duration
 	warmupSteps int
-	// failedOwnerships counts the ownerships of this process since it last saved a complete step.
+	// failedOwnerships counts how often this process has become the owner since it last saved a
+	// complete step.
 	failedOwnerships uint64
 }
 
@@ -53,8 +55,8 @@ func (h *hangDetector) limit(inCall bool) time.Duration {
 	return watchdog.Limit(h.longest)
 }
 
-// begin records a new ownership under epoch. saved is the epoch under which the newest version was
-// saved.
+// begin records that this process has become the owner under epoch. The argument saved is the epoch
+// under which the newest version was saved.
 func (h *hangDetector) begin(epoch, saved uint64) {
 	h.extended, h.warmupSteps = extendedHangLimit, 1
 	if epoch > 1 {
@@ -80,8 +82,8 @@ func (v *statusTracker) allowedLocked() time.Duration {
 }
 
 // learnLocked records the length of a period without progress that ended normally. It ignores a
-// period that the step announced or that ended with the loss of the claim, because those do not
-// predict the next one.
+// period that the step announced or that ended with the loss of the claim, because such periods do
+// not predict later ones.
 func (v *statusTracker) learnLocked() {
 	if v.detector != nil && v.timeout <= v.limit && v.waiting.IsZero() && !v.began.IsZero() && (v.claim == nil || v.claim.Err() == nil) {
 		longest := &v.detector.longest
@@ -122,8 +124,8 @@ func (r *runner[S]) keepListed(ctx context.Context, lost *client.Claim) (stop fu
 	}
 }
 
-// reportWhileUnowned claims the agent only to report the hung step, and holds the claim while no
-// other process wants it.
+// reportWhileUnowned claims the agent only to report the hung step. It holds the claim until
+// another process wants the agent.
 func (r *runner[S]) reportWhileUnowned(ctx context.Context) {
 	a := r.client.Agent(r.cfg.Name)
 	if h, err := a.Owner(ctx); err != nil || len(h.Holders)+h.Waiting > 0 {
@@ -159,8 +161,8 @@ func (v *statusTracker) inCallLocked() bool {
 	return v.calls.effects+v.calls.saves+len(v.calls.begun) > 0
 }
 
-// track records progress and changes the calls in flight. A limit that the step has announced
-// with [Turn.Progress] stays in force.
+// track records progress and applies change to the calls in flight. A limit that the step has
+// announced with [Turn.Progress] stays in force.
 func (v *statusTracker) track(change func(*inFlight)) {
 	v.mu.Lock()
 	defer v.mu.Unlock()

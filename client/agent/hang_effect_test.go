@@ -42,8 +42,9 @@ func (l *logLines) has(message, reason string) bool {
 	return false
 }
 
-// Claim: long effects of every form run once although a standby waits. A hang after them moves the
-// agent within 30 s, and both processes log why.
+// Claim: a long effect does not count as a hang, so each kind of effect runs once although a
+// standby is waiting. If the step hangs afterwards, the standby takes over within 30 s, and both
+// processes log the reason.
 func TestRun_LongEffectsAreNoHang(t *testing.T) {
 	simtest.Run(t, func(t *testing.T) {
 		cluster := simtest.StartCluster(t, 1, simtest.InMemory)

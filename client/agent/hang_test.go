@@ -11,8 +11,9 @@ import (
 	"time"
 )
 
-// Claim: by default, a step hangs if it shows no progress for far longer than earlier steps. An
-// owner's first steps get more time with each new owner, and explicit settings keep their meaning.
+// Claim: by default, a step counts as hung if it shows no progress for far longer than earlier
+// steps did. Each new owner gets more time for its first steps than the previous owner. Limits that
+// the program sets explicitly apply unchanged.
 func TestStatusTracker_DistinguishesHangFromLongWork(t *testing.T) {
 	step := func(v *statusTracker, d time.Duration) {
 		v.beginStep()
@@ -85,8 +86,8 @@ func TestStatusTracker_DistinguishesHangFromLongWork(t *testing.T) {
 	}
 }
 
-// Claim: a mid-step save, which takes long on a slow connection, gets the same extended limit as a
-// first step.
+// Claim: a mid-step save gets the same extended hang limit as an owner's first step, because a save
+// can take long on a slow connection.
 func TestTurnSave_IsNoHang(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		cfg := Config[int]{Name: "slow"}

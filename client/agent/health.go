@@ -42,8 +42,8 @@ type Status struct {
 	// empty if there is none. The agent resumes when the outage ends. An outage does not count as a
 	// problem of this process.
 	WaitsFor string `json:"waits_for,omitempty"`
-	// refused is true if the problem comes from the store rejecting saves. Another process would
-	// have the same problem.
+	// refused is true if the problem is that the store rejects saves. Any other process would have
+	// the same problem.
 	refused bool
 	// hangs is true if a step shows no progress.
 	hangs bool
@@ -148,7 +148,8 @@ func (v *statusTracker) endSave() {
 }
 
 // blockSave records that a save waits for another agent, until endSave is called. The wait does not
-// count as a problem of this process. blockSave reports whether the reason changed.
+// count as a problem of this process. blockSave reports whether the reason for the wait has
+// changed.
 func (v *statusTracker) blockSave(err error) bool {
 	v.mu.Lock()
 	defer v.mu.Unlock()
@@ -175,7 +176,8 @@ func (v *statusTracker) progress(next time.Duration) {
 	v.lastProgress, v.timeout = time.Now(), max(next, v.limit)
 }
 
-// busy describes how long the step has run, and how much more time it has announced.
+// busy returns a text that states how long the step has run and how much more time the step has
+// announced.
 func (v *statusTracker) busy() string {
 	v.mu.Lock()
 	defer v.mu.Unlock()
@@ -229,7 +231,8 @@ func (v *statusTracker) stall(reason string) (steps uint64) {
 	return v.status.Steps
 }
 
-// outageProbeTime is the time that a retried step gets to find out that the outage continues.
+// outageProbeTime is how long a retried step may run while the agent still counts as stalled. The
+// step needs this time to detect that the outage continues.
 const outageProbeTime = time.Minute
 
 // isStalledLocked reports whether an outage prevents steps from completing.
@@ -273,7 +276,7 @@ func (v *statusTracker) baseStatus() Status {
 	s := v.status
 	s.WaitsFor = cmp.Or(v.blockedBy, s.WaitsFor)
 	if s.State != "" && v.claim != nil && v.claim.Err() != nil {
-		s.State = "waiting" // or soon will be: a step may be slow to notice the loss of the claim
+		s.State = "waiting" // the claim is lost, even if the step has not noticed yet
 	}
 	if !v.began.IsZero() {
 		until := time.Now()

@@ -15,8 +15,9 @@ import (
 	"github.com/hawserdb/hawser/internal/testutil/simtest"
 )
 
-// Claim: under "hawser agent run" the value of HAWSER_AGENT names the command's agent, for saves and
-// for Run, which works under the command's claim. Other names stay as they are.
+// Claim: under "hawser agent run", a program that uses the value of HAWSER_AGENT as an agent name
+// gets the command's agent. This holds for saves and for Run, which uses the command's claim. Other
+// agent names are unaffected.
 func TestRun_UnderAgentRun(t *testing.T) {
 	simtest.Run(t, func(t *testing.T) {
 		cluster := simtest.StartCluster(t, 1, simtest.InMemory)

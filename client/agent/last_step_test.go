@@ -23,7 +23,8 @@ import (
 	"github.com/hawserdb/hawser/internal/testutil/simtest"
 )
 
-// sealed is a codec that fetches a key from a service, which is unavailable the first time.
+// sealed is a codec that fetches a key from a service. The first fetch fails because the service is
+// unavailable.
 type sealed struct {
 	agent.Codec
 

@@ -31,13 +31,14 @@ const maxBackoff = 3 * time.Second
 // [client/call]: https://pkg.go.dev/github.com/hawserdb/hawser/client/call
 func IsTransient(err error) bool { return transient.Outage(err) || transient.Partner(err) }
 
-// isOutage reports whether this process keeps the agent and retries the step after err.
+// isOutage reports whether err is an outage. After an outage, this process keeps the agent and
+// retries the step.
 func (r *runner[S]) isOutage(err error) bool {
 	return err != nil && !transient.Lost(err) && (r.awaitedEffect(err) != nil || r.cfg.IsTransient(err))
 }
 
-// runWithRetries runs the agent under claim. Whenever an external outage ends a step, it resumes
-// from the last save, as it would after a crash.
+// runWithRetries runs the agent under claim. Whenever an external outage ends a step, the agent
+// resumes from the last save, as it would after a crash.
 func (r *runner[S]) runWithRetries(ctx, owned context.Context, claim *client.Claim) error {
 	for {
 		err := r.restoreAndRun(ctx, owned, claim)
@@ -109,7 +110,8 @@ func (t *ownership[S]) recover(ctx context.Context) error {
 }
 
 // stall waits until the step should be retried. If the earlier steps are saved, transactions may
-// change the state during the wait, and stall returns only when none of them holds the state lock.
+// change the state during the wait. In that case stall returns only when no transaction holds the
+// state lock.
 func (t *ownership[S]) stall(ctx, owned context.Context, err error) error {
 	t.backoff(ctx, owned, t.claim, err)
 	if t.lock.heldBy(stepHolder) {
@@ -121,10 +123,11 @@ func (t *ownership[S]) stall(ctx, owned context.Context, err error) error {
 // resolutionPoll is the interval at which an unknown effect is polled.
 const resolutionPoll = time.Second
 
-// errReclaim ends an ownership that must be released and claimed again.
+// errReclaim ends an ownership so that the runner can release the claim and acquire a new one.
 var errReclaim = errors.New("the claim is released so that an effect can be resolved")
 
-// awaitedEffect returns the unknown effect in err if Run waits for its resolution, and otherwise nil.
+// awaitedEffect returns the effect whose unknown outcome caused err, if Run should wait for that
+// effect to be resolved. Otherwise it returns nil.
 func (r *runner[S]) awaitedEffect(err error) *hawser.Effect {
 	if unknown, ok := errors.AsType[*hawser.UnknownEffectError](err); ok && r.cfg.WaitForResolution && !unknown.Skipped {
 		return &unknown.Effect
@@ -134,9 +137,9 @@ func (r *runner[S]) awaitedEffect(err error) *hawser.Effect {
 
 // awaitResolution waits until the effect is no longer open, or until ctx ends.
 //
-// The cluster refuses to resolve an effect while the claim that began it lasts. In that case
-// awaitResolution sets r.reclaim and returns. It first lets the other effects finish, because a
-// new claim would reject their results.
+// The cluster refuses to resolve an effect as long as the claim that began the effect is held. In
+// that case awaitResolution sets r.reclaim and returns. It first lets the other effects finish,
+// because the cluster would reject their results under a new claim.
 func (r *runner[S]) awaitResolution(ctx context.Context, claim *client.Claim, effect *hawser.Effect) {
 	token := claim.Fence().Token
 	_, epoch := hawser.SplitToken(token)
@@ -166,7 +169,8 @@ const replacedText = `the cluster was replaced ("hawser dev" keeps nothing witho
 // indefinitely for a cluster on other machines, because restoring that cluster may take hours.
 type replacement struct{ since time.Time }
 
-// isFinal takes the error of each attempt, and reports whether the program should end.
+// isFinal reports whether the program should end because its cluster was replaced. The caller
+// passes it the error of each attempt.
 func (r *replacement) isFinal(err error) bool {
 	switch {
 	case !isReplaced(err):

@@ -13,8 +13,8 @@ import (
 	"github.com/hawserdb/hawser/client/call"
 )
 
-// Claim: after an open breaker rejects a call, the step is retried when the breaker allows a call,
-// and after one pause at the latest.
+// Claim: after an open breaker rejects a call, the step is retried as soon as the breaker allows a
+// call or the normal backoff ends, whichever is first.
 func TestBackoffAfter_OpenBreaker(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		refused := func(until time.Time) error {

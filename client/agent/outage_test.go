@@ -250,7 +250,8 @@ func TestRun_WaitsForResolution(t *testing.T) {
 	}
 }
 
-// Claim: an unknown effect ends Run by default, and a wait for its resolution ends with a stop.
+// Claim: by default, an effect with an unknown outcome ends Run. If Run waits for the effect's
+// resolution instead, stopping Run ends the wait.
 func TestRun_UnknownEffect(t *testing.T) {
 	simtest.Run(t, func(t *testing.T) {
 		c := simtest.StartCluster(t, 1, simtest.InMemory).Client()

@@ -40,13 +40,14 @@ type ownership[S any] struct {
 	state  *S              // guarded by lock
 	staged staged[S]       // the changes of the transaction that holds lock
 	saving chan struct{}   // a semaphore of size one that serializes saves
-	// unsettled is the last save, if its outcome is unknown. The saving semaphore guards it.
+	// unsettled is the last save if the outcome of that save is unknown, and otherwise nil. The
+	// saving semaphore guards the field.
 	unsettled *attempt[S]
 	mu        sync.Mutex
 	pending   pendingSave // guarded by mu
 	kept      snapshot    // the newest version created by this process, or a new agent's initial state; guarded by mu
-	// stepWaiting is true while a step waits, when state may contain unsaved changes. lock guards
-	// it.
+	// stepWaiting is true while a step waits. During that time state may contain unsaved changes.
+	// The field is guarded by lock.
 	stepWaiting bool
 	// current is the turn of the running step, or nil. Only the step goroutine accesses it.
 	current *Turn[S]
@@ -111,7 +112,8 @@ func (r *runner[S]) restoreAndRun(ctx, owned context.Context, claim *client.Clai
 	return t.saveFinished(last)
 }
 
-// outlast returns a context that ends when parent ends, or the duration by after other ends.
+// outlast returns a context that ends as soon as parent ends. The context also ends a delay after
+// other ends, and the argument by is that delay.
 func outlast(parent, other context.Context, by time.Duration) (context.Context, context.CancelFunc) {
 	ctx, cancel := context.WithCancel(parent)
 	stop := context.AfterFunc(other, func() {
@@ -174,7 +176,7 @@ func (t *ownership[S]) doStep(ctx, owned context.Context) (done bool, err error)
 		return false, err
 	}
 	t.state = turn.State
-	if !t.carried().add(turn.load).fits() { // too much for one save
+	if !t.carried().add(turn.load).fits() { // the messages do not fit into one save
 		if err := t.saveFinished(working); err != nil {
 			return false, err
 		}
@@ -204,7 +206,7 @@ func (t *ownership[S]) finish(turn *Turn[S], last bool) (due bool, err error) {
 	return turn.urgent || f.steps >= t.cfg.Every || time.Since(f.since) >= t.cfg.Interval, nil
 }
 
-// carried returns the load of the next save so far.
+// carried returns the number and size of the messages that the next save will carry so far.
 func (t *ownership[S]) carried() load {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -224,9 +226,9 @@ func (t *ownership[S]) encode(state *S) ([]byte, error) {
 }
 
 // savePeriodically saves completed steps that have been unsaved for Config.Interval. It ends the
-// ownership if the save fails because the claim was lost or the agent has a version unknown to this
-// process. It reports other failures as events and retries with backoff, and leaves it to the next
-// step to return the error.
+// ownership if the save fails because the claim was lost or because the agent has a version unknown
+// to this process. After any other failure it emits an event and retries with backoff. Only the
+// next step returns such an error.
 func (t *ownership[S]) savePeriodically(ctx context.Context) {
 	for pause := firstPause; ; {
 		t.mu.Lock()
@@ -259,11 +261,12 @@ type attempt[S any] struct {
 	finished pendingSave
 	state    []byte
 	opts     []client.SaveOption
-	// carried is the number of opts that come from the running step, and load is their size.
+	// carried is the number of options in opts that come from the running step. load is the size of
+	// those options.
 	carried int
 	load    load
-	// unknown is true if the save was sent and its outcome is unknown. executed is true once it has
-	// succeeded.
+	// unknown is true if the save was sent and its outcome is unknown. executed is true once the
+	// save has succeeded.
 	unknown, executed bool
 }
 
@@ -308,8 +311,8 @@ func (t *ownership[S]) saveNow(ctx context.Context, turn *Turn[S]) (hawser.Versi
 	return v, err
 }
 
-// settle determines the outcome of a mid-step save if it is unknown, so that no later save carries
-// the same messages.
+// settle determines the outcome of an earlier mid-step save whose outcome is unknown, so that no
+// later save carries the same messages.
 func (t *ownership[S]) settle(ctx context.Context, turn *Turn[S]) error {
 	if turn.open == nil {
 		return nil
@@ -331,7 +334,7 @@ func (t *ownership[S]) beginSave(ctx context.Context) (f pendingSave, done func(
 	case <-ctx.Done():
 		return f, nil, context.Cause(ctx)
 	}
-	if t.unsettled != nil { // its messages must not be consumed twice
+	if t.unsettled != nil { // the messages of that save must not be consumed twice
 		if _, err := t.save(ctx, t.unsettled); err != nil {
 			<-t.saving
 			return f, nil, err
@@ -342,9 +345,10 @@ func (t *ownership[S]) beginSave(ctx context.Context) (f pendingSave, done func(
 	return t.pending, func() { <-t.saving }, nil
 }
 
-// save retries a until it succeeds, fails permanently, or ctx ends. If the outcome is then unknown,
-// save records a in t.unsettled, and a must be repeated before any other save. A save that sends to
-// an agent that does not exist waits for that agent until Run is stopped.
+// save retries the attempt a until it succeeds, it fails permanently, or ctx ends. If the outcome
+// is still unknown, save stores the attempt in t.unsettled, and the attempt must be repeated before
+// any other save. If the attempt sends a message to an agent that does not exist, save waits for
+// that agent until Run is stopped.
 func (t *ownership[S]) save(ctx context.Context, a *attempt[S]) (hawser.Version, error) {
 	t.unsettled = nil
 	defer t.tracker.endSave()
@@ -381,7 +385,8 @@ func (t *ownership[S]) save(ctx context.Context, a *attempt[S]) (hawser.Version,
 	}
 }
 
-// saved records that f was saved as v. More steps may have completed during the save.
+// saved records that the pending results f were saved as version v. More steps may have completed
+// during the save.
 func (t *ownership[S]) saved(f pendingSave, v hawser.Version) {
 	t.mu.Lock()
 	now := &t.pending

@@ -54,8 +54,9 @@ type staged[S any] struct {
 }
 
 // prepare waits until the step ends or starts to wait, then calls Participant.Prepare and stages
-// the result. The vote excludes the changes of an unfinished step. A vote cannot carry the step's
-// messages, so they would be lost or sent twice if the step were repeated.
+// the result. The vote excludes the changes of an unfinished step, because a vote cannot carry the
+// step's messages. If the vote included those changes, the messages would be lost or sent twice
+// when the step is repeated.
 func (t *ownership[S]) prepare(ctx context.Context, req client.TxnRequest) (next []byte, err error) {
 	holder := holderOf(req.ID)
 	if err := t.acquireInTime(ctx, holder); err != nil {
@@ -91,7 +92,8 @@ func (t *ownership[S]) prepare(ctx context.Context, req client.TxnRequest) (next
 	return next, nil
 }
 
-// bases returns the state of the newest version and, if it differs, the state of the waiting step.
+// bases returns the states to which a transaction must be applied. saved is the state of the newest
+// version. unsaved is the state of the waiting step, and is set only if it differs from saved.
 func (t *ownership[S]) bases(ctx context.Context) (saved, unsaved []byte, err error) {
 	if saved, err = t.savedState(ctx); err != nil || !t.stepWaiting {
 		return saved, nil, err
@@ -144,9 +146,10 @@ func (t *ownership[S]) change(ctx context.Context, data []byte, req client.TxnRe
 	return t.cfg.Participant.Prepare(ctx, state, req)
 }
 
-// changeUnsaved calls change for the step's state, after Prepare has accepted the saved state. On a
-// no vote it calls Rollback to undo the external work of the first call, because an agent that
-// votes no is not notified of the decision.
+// changeUnsaved applies a transaction to the waiting step's state, after Prepare has accepted the
+// transaction for the saved state. If this second Prepare votes no, changeUnsaved calls Rollback to
+// undo the external work of the first Prepare. It must do so itself, because an agent that votes no
+// is not notified of the decision.
 func (t *ownership[S]) changeUnsaved(ctx context.Context, data []byte, req client.TxnRequest) (*S, error) {
 	state, err := t.change(ctx, data, req)
 	if rollback := t.cfg.Participant.Rollback; rollback != nil && errors.Is(err, client.VoteNo("")) {
@@ -157,12 +160,13 @@ func (t *ownership[S]) changeUnsaved(ctx context.Context, data []byte, req clien
 	return state, err
 }
 
-// voteReserveDivisor determines the fraction of a transaction's remaining time that a busy agent
-// reserves for voting no.
+// voteReserveDivisor divides a transaction's remaining time. A busy agent reserves the resulting
+// fraction for sending a no vote.
 const voteReserveDivisor = 20
 
 // acquireInTime waits for the state lock until shortly before the transaction's deadline. If a step
-// still holds the lock, it votes no, so that the initiator learns what the transaction waited for.
+// still holds the lock then, acquireInTime returns a no vote, so that the initiator learns what the
+// transaction waited for.
 func (t *ownership[S]) acquireInTime(ctx context.Context, holder string) error {
 	waitCtx := ctx
 	if deadline, ok := ctx.Deadline(); ok {

@@ -46,8 +46,9 @@ func awaitStalled(t *testing.T, c *client.Client, name, partner string, events *
 	})
 }
 
-// Claim: an agent whose partner has not started waits for the partner, reports the wait, and then
-// reaches it once. A step that only sends is not repeated.
+// Claim: an agent whose partner has not started waits for the partner and reports the wait. After
+// the partner starts, it receives the agent's request once. A step that only sends a message is not
+// repeated.
 func TestRun_PartnerNotStarted(t *testing.T) {
 	var c *client.Client // set by the running subtest
 	for how, reach := range map[string]func(ctx context.Context, turn *agent.Turn[tally], partner string) error{
@@ -142,8 +143,8 @@ func TestRun_PartnerDoesNotVote(t *testing.T) {
 	}
 }
 
-// Claim: Run ends if a partner votes no. It ends for an absent partner if the program is configured
-// that way or is stopped. None of the step's changes are saved.
+// Claim: Run ends if a partner votes no. If a partner is absent, Run ends only when the program is
+// configured not to wait or is stopped. None of the step's changes are saved.
 func TestRun_PartnerEndsRun(t *testing.T) {
 	simtest.Run(t, func(t *testing.T) {
 		c := simtest.Start(t)

@@ -27,9 +27,10 @@ import (
 type Pool[S any] struct {
 	// Prefix selects the agents. The pool runs every existing agent under it. Required.
 	Prefix string
-	// Max limits the number of agents that this process runs. If zero, the process runs its full
-	// share. It never runs more than 9,500. Each time its supervisor asks it to shed load
-	// (HAWSER_SHED, see package recovery), it runs half as many.
+	// Max limits the number of agents that this process runs. If Max is zero, the process runs its
+	// full share. A process never runs more than 9,500 agents. Each time the supervisor asks the
+	// process to shed load (HAWSER_SHED, see package recovery), the process halves the number of
+	// agents that it runs.
 	Max int
 	// New returns the configuration and the step of the named agent. The pool determines the Name,
 	// TTL and Priority. Required.
@@ -45,9 +46,9 @@ type Pool[S any] struct {
 }
 
 const (
-	// rebalanceInterval is the time between a member's checks that it runs its share. A membership
-	// change triggers a check at once. While a member has too few agents, it checks again after
-	// minRebalanceInterval, with backoff.
+	// rebalanceInterval is how often a member checks that it runs its share of the agents. A
+	// membership change triggers a check at once. A member that has too few agents checks again
+	// after minRebalanceInterval, with backoff.
 	rebalanceInterval, minRebalanceInterval = 2 * time.Second, 50 * time.Millisecond
 	// cleanupInterval is the time between a member's checks for agents that it no longer needs to
 	// hold.
@@ -115,8 +116,8 @@ type poolRunner[S any] struct {
 	// began is the earliest known time at which the pool had members, in Unix nanoseconds of the
 	// cluster's clock, or 0 if unknown.
 	began atomic.Int64
-	// level is the number of requests to shed load, and is reset to 0 once they are applied. soft
-	// is true if Max is a soft limit.
+	// level is the number of requests to shed load, and is reset to 0 once the requests are
+	// applied. soft is true if this process may exceed Max when the other members have no capacity.
 	level int
 	soft  bool
 }
@@ -157,8 +158,8 @@ func (f *poolRunner[S]) isLater(v hawser.Version) bool {
 	return began != 0 && v.CreatedAt.UnixNano() >= began
 }
 
-// recordStart lowers f.began to the start time that a member advertises, or to the time at which
-// that member joined if it advertises none.
+// recordStart updates f.began if a member reveals an earlier start of the pool. It uses the start
+// time that the member advertises or, if there is none, the time at which the member joined.
 func (f *poolRunner[S]) recordStart(advertised string, joined time.Time) {
 	at, err := strconv.ParseInt(advertised, 10, 64)
 	if err != nil || at <= 0 {
@@ -171,8 +172,9 @@ func (f *poolRunner[S]) recordStart(advertised string, joined time.Time) {
 	}
 }
 
-// lockName returns the name of this process's membership lock. The name encodes the agent limit,
-// the instance and, if there are other members, the time since which the pool has had members.
+// lockName returns the name of this process's membership lock. The name encodes the agent limit and
+// the instance. If there are other members, it also encodes the time since which the pool has had
+// members.
 func (f *poolRunner[S]) lockName() string {
 	name := f.lockPrefix() + "/" + limitName(f.Max, f.soft) + "-" + url.PathEscape(f.client.Instance())
 	if began := f.began.Load(); began != 0 {
@@ -209,7 +211,7 @@ type pooledAgent struct {
 	stop  context.CancelFunc
 	// stopped is true once stop was called. Only the poolMonitor's loop accesses it.
 	stopped bool
-	// idle is closed when the agent finishes, and done when it is released.
+	// idle is closed when the agent finishes. done is closed when the agent's claim is released.
 	idle, done chan struct{}
 }
 
@@ -253,8 +255,8 @@ func (f *poolRunner[S]) supervise(ctx context.Context, m *pooledAgent) {
 	}
 }
 
-// wait blocks until the channel until fires, ctx ends or the claim ends. It reports whether the
-// channel fired.
+// wait blocks until a value arrives on until, ctx ends, or the claim ends. It reports whether a
+// value arrived.
 func wait(ctx context.Context, claim *client.Claim, until <-chan time.Time) bool {
 	select {
 	case <-until:

@@ -17,8 +17,9 @@ import (
 	"github.com/hawserdb/hawser/internal/async"
 )
 
-// poolMonitor keeps a pool member running its share of the agents while its lease lasts. Only the
-// loop in run accesses the mutable fields, except changed.
+// poolMonitor keeps a pool member running its share of the agents as long as the member's lease
+// lasts. Only the loop in the run method accesses the mutable fields. The changed channel is the
+// exception.
 type poolMonitor[S any] struct {
 	*poolRunner[S]
 
@@ -175,7 +176,7 @@ func (w *poolMonitor[S]) start(ctx context.Context, claim *client.Claim) {
 	})
 }
 
-// shrink stops agents until at most part remain.
+// shrink stops agents until their number is at most part, the share of this member.
 func (w *poolMonitor[S]) shrink(part int) {
 	left := 0
 	for _, m := range w.running {
@@ -228,8 +229,9 @@ func (w *poolMonitor[S]) cleanup(ctx context.Context) error {
 	return nil
 }
 
-// existing reports which agents have a version. The result covers at least the agents that this
-// member runs. It queries only those, because the pool may be many times larger.
+// existing returns the set of agents that have a version. The result is complete at least for the
+// agents that this member runs. existing queries only those agents, because the pool may be many
+// times larger.
 func (w *poolMonitor[S]) existing(ctx context.Context) (map[string]bool, error) {
 	exists := make(map[string]bool, len(w.running))
 	for names := range slices.Chunk(slices.Collect(maps.Keys(w.running)), hawser.MaxPage) {
@@ -238,7 +240,7 @@ func (w *poolMonitor[S]) existing(ctx context.Context) (map[string]bool, error) 
 			ids[i] = w.client.Agent(name).ID()
 		}
 		heads, _, err := w.client.Heads(ctx, ids)
-		if errors.Is(err, hawser.ErrUnimplemented) { // a node of release 0.0.1
+		if errors.Is(err, hawser.ErrUnimplemented) { // nodes of release 0.0.1 do not support this query
 			return w.listed(ctx)
 		}
 		if err != nil {

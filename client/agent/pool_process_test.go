@@ -100,7 +100,7 @@ func (f *processPool) take(by, line string) {
 	var sign, name string
 	var nano int64
 	if _, err := fmt.Sscan(line, &sign, &name, &nano); err != nil {
-		return // the last line of a killed process
+		return // a killed process may leave an incomplete last line
 	}
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -158,9 +158,10 @@ func (f *processPool) twice() (names []string) {
 	return names
 }
 
-// Claim: the processes of a pool run all agents in equal shares, and no two run the same agent.
-// After one is killed with SIGKILL, its agents resume elsewhere soon after the TTL (with 1,000 or
-// more agents, p99 is within 1 s of it), and the shares are equal again within 10 s.
+// Claim: the processes of a pool run all agents in equal shares, and no two processes run the same
+// agent. After a process is killed with SIGKILL, its agents resume elsewhere soon after the TTL.
+// With 1,000 or more agents, 99% resume within the TTL plus 1 s. The shares are equal again within
+// 10 s.
 func TestRunPool_Processes(t *testing.T) {
 	testutil.Long(t)
 	cluster := hawsertest.StartCluster(t, *fleetNodes)
@@ -199,8 +200,8 @@ func TestRunPool_Processes(t *testing.T) {
 	}
 }
 
-// since returns how long after a kill each agent of the killed process was restored
-// elsewhere.
+// since returns, for each agent of the killed process, the time from the kill until another process
+// restored the agent.
 func (f *processPool) since(at time.Time) (took []time.Duration) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -268,7 +269,7 @@ func (f *processPool) launch(t *testing.T, cluster *hawsertest.Cluster, members 
 		t.Cleanup(func() {
 			_ = in.Close()
 			<-read
-			_ = cmd.Wait() // one was killed
+			_ = cmd.Wait() // the test kills one process, so an error is expected
 		})
 		processes = append(processes, cmd)
 	}

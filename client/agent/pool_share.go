@@ -21,7 +21,8 @@ const maxShare = 9_500
 type poolMember struct {
 	instance string
 	limit    int
-	// soft is true if the member exceeds its limit when agents would otherwise not run.
+	// soft is true if the member may exceed its limit to run agents that no other member has
+	// capacity for.
 	soft bool
 }
 

@@ -92,9 +92,9 @@ func (w *watched) spread() map[string]int {
 }
 
 // Claim: the members of a pool run all of its agents in roughly equal shares, and a new member gets
-// its share. When a member is cut off, its agents resume elsewhere soon after the TTL (with 1,000
-// or more agents, p99 is within 1 s of it, and shares are equal within 10 s). No two members run
-// the same agent, and no saved step is lost.
+// its share. When a member is cut off, its agents resume elsewhere soon after the TTL. With 1,000
+// or more agents, 99% resume within the TTL plus 1 s, and the shares are equal again within 10 s.
+// No two members run the same agent, and no saved step is lost.
 func TestRunPool(t *testing.T) {
 	testutil.Medium(t)
 	cluster := hawsertest.StartCluster(t, *poolNodes)
@@ -230,7 +230,7 @@ func TestRunPool_FailedAndDoneStay(t *testing.T) {
 					t.Error(err)
 				}
 			})
-			if instance == "a" { // a holds both agents when b joins, and releases one
+			if instance == "a" { // instance "a" holds both agents until "b" joins, and then releases one
 				eventually(t, "one process runs both", func() bool { mu.Lock(); defer mu.Unlock(); return len(ran) == 2 })
 			}
 		}
@@ -252,8 +252,8 @@ func TestRunPool_Refuses(t *testing.T) {
 	}
 }
 
-// Claim: a process that is asked to shed load runs half of its share, and the others run the rest.
-// When it exits, they run all agents.
+// Claim: a process that is asked to shed load runs half of its share, and the other processes run
+// the rest. When that process exits, the other processes run all agents.
 func TestRunPool_ShedsLoad(t *testing.T) {
 	simtest.Run(t, func(t *testing.T) {
 		cluster := simtest.StartCluster(t, 1, simtest.InMemory)

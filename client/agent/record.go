@@ -78,8 +78,8 @@ func ReadRecord(ctx context.Context, c *client.Client, name string) (Record, err
 
 // readRecord returns the record and its version, which is 0 if there is no record.
 func readRecord(ctx context.Context, c *client.Client, name string) (r Record, version uint64, err error) {
-	// The record belongs to the agent: in a cluster that has the agent, "not found" is a valid
-	// answer.
+	// The record belongs to the agent. If the cluster has the agent, a missing record does not
+	// indicate a wrong cluster.
 	cp, err := c.Agent(RecordName(name)).Restore(harmless.Mark(ctx), client.WithoutMessages())
 	if errors.Is(err, hawser.ErrNotFound) {
 		return r, 0, nil
@@ -163,7 +163,7 @@ func changeRecord(ctx context.Context, c *client.Client, name string, change fun
 			return err
 		}
 		what := r.Last.String()
-		if r.Reason != "" && r.Last.Failure == "" { // a person's reason, which is not in the evidence
+		if r.Reason != "" && r.Last.Failure == "" { // a person gave the reason, so the evidence does not include it
 			what += ": " + r.Reason
 		}
 		return c.Agent(name).Note(ctx, hawser.EventRuntimeRecovery, 0, what)

@@ -14,8 +14,8 @@ import (
 	"github.com/hawserdb/hawser/internal/testutil/simtest"
 )
 
-// Claim: a quarantine and its reason last until it is lifted, even if a supervisor then records a
-// decision that it made earlier.
+// Claim: a quarantine and its reason last until the quarantine is lifted, even if a supervisor
+// later records a decision that it made before the quarantine.
 func TestQuarantine_Lasts(t *testing.T) {
 	simtest.Run(t, func(t *testing.T) {
 		c := simtest.Start(t)

@@ -133,7 +133,7 @@ const (
 )
 
 // learn loads the metrics of earlier owners into Config.Anomalies, and sends new metrics to the
-// cluster until stop is called. The agent keeps running if either fails.
+// cluster until stop is called. The agent keeps running if loading or sending fails.
 func (r *runner[S]) learn(ctx context.Context) (stop func()) {
 	if r.cfg.Anomalies == nil {
 		return func() {}
@@ -166,7 +166,8 @@ func (r *runner[S]) learn(ctx context.Context) (stop func()) {
 	}
 }
 
-// sendMetrics sends sets and the detector's new sets, and returns the sets to retry.
+// sendMetrics sends the given metric sets and the detector's new ones to the cluster. It returns
+// the sets that must be sent again.
 func (r *runner[S]) sendMetrics(ctx context.Context, sets []map[string]float64) []map[string]float64 {
 	agent := r.client.Agent(r.cfg.Name)
 	for _, set := range r.cfg.Anomalies.Unsent(maxUnsent) {

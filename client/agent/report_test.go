@@ -157,7 +157,7 @@ func TestReport_PromotesTheHealthiest(t *testing.T) {
 		cluster := simtest.StartCluster(t, 3, simtest.InMemory)
 		c := cluster.Client()
 		yield := func(m *health.Monitor) func(*agent.Config[tally]) {
-			return func(cfg *agent.Config[tally]) { // on a busy machine a second may be lost
+			return func(cfg *agent.Config[tally]) { // a busy machine may stall for a second
 				cfg.Health, cfg.Yield, cfg.TTL = m, true, hawser.DefaultTTL
 			}
 		}
@@ -247,8 +247,9 @@ func TestReport_BadMetrics(t *testing.T) {
 	})
 }
 
-// Claim: by default, a step that follows quick steps and shows no progress for too long moves to
-// the waiting instance and finishes there. A payment that takes equally long does not move.
+// Claim: by default, if a step follows quick steps and shows no progress for too long, the waiting
+// instance takes over and finishes the step. A payment effect that takes equally long causes no
+// takeover.
 func TestReport_LongSilentStepFinishes(t *testing.T) {
 	testutil.Medium(t)
 	simtest.Run(t, func(t *testing.T) {
@@ -270,7 +271,7 @@ func TestReport_LongSilentStepFinishes(t *testing.T) {
 			if turn.Claim().Agent().ID().Name == "pays" {
 				paid.Add(1)
 				_, err = turn.Effect(ctx, "pay", hawser.OnUnknownAsk, work)
-			} else if worked.Add(1) == 1 { // however late a starved machine is with the takeover
+			} else if worked.Add(1) == 1 { // the takeover may be late on an overloaded machine
 				<-ctx.Done()
 				err = ctx.Err()
 			} else {
@@ -320,8 +321,9 @@ func TestReport_HungAgentStaysListed(t *testing.T) {
 	})
 }
 
-// Claim: a new process's detector starts from the metrics of earlier processes, even if none of
-// them saw enough to score. Method: each run has a new detector and 40 sets.
+// Claim: a new process's detector starts from the metrics of earlier processes, even if no single
+// process observed enough metric sets to start scoring. Method: each run has a new detector and 40
+// sets.
 func TestRun_DetectorOutlivesItsProcess(t *testing.T) {
 	simtest.Run(t, func(t *testing.T) {
 		cluster := simtest.StartCluster(t, 1, simtest.InMemory)

@@ -95,7 +95,8 @@ func (r *runner[S]) reportBad(ctx context.Context, version uint64, err error) {
 	r.recordBadVersion(ctx, e)
 }
 
-// rollBack pins the newest bad version, then rolls the agent back to the version good.
+// rollBack pins the newest bad version, then rolls the agent back to the valid version whose number
+// is good.
 func (r *runner[S]) rollBack(ctx context.Context, claim *client.Claim, good, newest uint64) (restored[S], error) {
 	// The pin only keeps the version for inspection, so a failure must not stop the agent.
 	if _, err := claim.Agent().Pin(ctx, newest); err != nil {
@@ -119,9 +120,9 @@ func (r *runner[S]) rollBack(ctx context.Context, claim *client.Claim, good, new
 	return restored[S]{state: state, version: cp.Version.Number, effects: cp.Effects}, nil
 }
 
-// begin records the agent's head version when this process starts to run it. If a later version
-// marks the agent as finished, this process finishes too. begin runs before the process waits for
-// the claim, and retries while the store is unavailable.
+// begin records the agent's head version at the time when this process starts to run the agent. If
+// a later version marks the agent as finished, this process finishes too. begin is called before
+// the process waits for the claim, and retries while the store is unavailable.
 func (r *runner[S]) begin(ctx context.Context) error {
 	for pause := firstPause; r.isLater == nil; pause = min(2*pause, maxPause) {
 		a, err := r.client.Agent(r.cfg.Name).Show(ctx)
@@ -140,7 +141,8 @@ func (r *runner[S]) begin(ctx context.Context) error {
 	return nil
 }
 
-// isFinished reports whether the newest version means that this process has no step to run.
+// isFinished reports whether the newest version marks the agent as finished for this process, so
+// that the process must run no step.
 func (r *runner[S]) isFinished(newest hawser.Version) bool {
 	return client.Finished(newest) && (r.cfg.Once || r.isLater(newest))
 }

@@ -78,9 +78,9 @@ type Config[S any] struct {
 	// Every is the number of steps between saves. If zero, the state is saved after each step.
 	Every int
 	// Interval is the longest time that completed steps stay unsaved. If zero, it is 5 minutes.
-	// They are saved even while a later step is still running.
+	// Completed steps are saved even while a later step is still running.
 	Interval time.Duration
-	// TTL is the time by which the claim outlives this process. If zero, hawser.DefaultTTL is used.
+	// TTL is how long the claim lasts after this process dies. If zero, hawser.DefaultTTL is used.
 	TTL time.Duration
 	// Priority ranks this instance among the instances that wait for the agent. Higher values go
 	// first.
@@ -92,10 +92,10 @@ type Config[S any] struct {
 	// StepLimit is how long a step may run, excluding waits for messages, before [HealthHandler]
 	// reports a problem. A negative value means no limit.
 	//
-	// If StepLimit, Failover and Yield are all unset, a waiting instance takes over when this one
-	// fails checks or hangs. A step hangs if it shows no progress for 20 s, and for four times as
-	// long as any earlier step. Effects in flight and the first steps of an owner get at least 10
-	// minutes. See docs/agents.md.
+	// If StepLimit, Failover and Yield are all unset, a waiting instance takes over when this
+	// instance fails checks or hangs. A step counts as hung when its time without progress exceeds
+	// both 20 s and four times the longest such time of an earlier step. Effects in flight and the
+	// first steps of an owner get at least 10 minutes. See docs/agents.md.
 	StepLimit time.Duration
 
 	// Health holds optional health checks of this process. Their results are included in
@@ -261,12 +261,12 @@ type runner[S any] struct {
 	// claim is the claim that the caller supplied. If nil, the runner acquires its own.
 	claim *client.Claim
 	// isLater reports whether a version was saved after this process, or its pool, began to run the
-	// agent. It is nil until that start is known.
+	// agent. The field is nil until the starting point is known.
 	isLater  func(hawser.Version) bool
 	tracker  *statusTracker
 	reporter client.Reporter
-	// pause is the latest backoff after an outage, and stepsAtBackoff is the number of steps
-	// completed at that time. stalled is the reason in the latest Stalled event.
+	// pause is the latest backoff after an outage. stepsAtBackoff is the number of steps that had
+	// completed when that backoff began. stalled is the reason in the latest Stalled event.
 	pause          time.Duration
 	stepsAtBackoff uint64
 	stalled        string
@@ -310,7 +310,7 @@ func (r *runner[S]) own(ctx context.Context) (err error) {
 	}
 	switch {
 	case err != nil && ctx.Err() != nil:
-		return nil //nolint:nilerr // stopped, and there is nothing to save
+		return nil //nolint:nilerr // Run was stopped, and there is nothing to save
 	case err != nil:
 		return err
 	}

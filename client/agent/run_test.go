@@ -65,7 +65,7 @@ func config(name string, change ...func(*agent.Config[tally])) (agent.Config[tal
 	return cfg, s
 }
 
-// upTo counts to n.
+// upTo returns a step that counts to n.
 func upTo(n int) agent.Step[tally] {
 	return func(_ context.Context, t *agent.Turn[tally]) error {
 		if t.State.N == n {
@@ -532,8 +532,8 @@ func TestRun_MessagesAndEffects(t *testing.T) {
 	}
 }
 
-// Claim: if steps receive and send more than one save can carry, they are saved separately, each
-// with the state at its end.
+// Claim: if several steps together receive and send more messages than one save can carry, the
+// steps are saved separately. Each save contains the state at the end of its step.
 func TestRun_FullSaves(t *testing.T) {
 	simtest.Run(t, func(t *testing.T) {
 		c := simtest.Start(t)

@@ -13,8 +13,8 @@ import (
 	"github.com/hawserdb/hawser/internal/async"
 )
 
-// lossDelay is how long a step may take to return after the loss of the claim before the loss is
-// logged separately from the [Lost] event.
+// lossDelay is how long a step may take to return after the claim is lost. If the step takes
+// longer, the runner logs the loss without waiting for the [Lost] event.
 const lossDelay = time.Second
 
 // logTakeover logs why the previous owner lost the agent, unless that owner released it. Pools skip
@@ -53,8 +53,8 @@ func (r *runner[S]) firstOwnerChange(ctx context.Context, q client.HistoryQuery)
 	return client.Moment{}, false
 }
 
-// logLoss logs the loss of the claim if a step keeps running, until stop is called. A step that
-// hangs never causes a [Lost] event.
+// logLoss watches the claim until stop is called. If the claim is lost and the step keeps running,
+// logLoss logs the loss, because a step that hangs never causes a [Lost] event.
 func (r *runner[S]) logLoss(ctx context.Context, claim *client.Claim) (stop func()) {
 	ctx, cancel := context.WithCancel(context.WithoutCancel(ctx))
 	var task sync.WaitGroup

@@ -35,13 +35,14 @@ type Turn[S any] struct {
 	asking asking
 }
 
-// forget removes the options that the save a carried. Options that were added later remain.
+// forget removes from the turn the options that the given save attempt carried. Options that were
+// added later remain.
 func (t *Turn[S]) forget(a *attempt[S]) {
 	t.opts, t.load = t.opts[a.carried:], t.load.less(a.load)
 }
 
-// closeOpen applies the outcome of the open save. Call it only after beginSave, which determines
-// that outcome.
+// closeOpen updates the turn with the outcome of t.open, the mid-step save whose outcome was
+// unknown. Call closeOpen only after beginSave, which determines that outcome.
 func (t *Turn[S]) closeOpen() {
 	if t.open != nil && t.open.executed {
 		t.forget(t.open)
@@ -82,7 +83,7 @@ func (t *Turn[S]) Save(ctx context.Context) (hawser.Version, error) {
 	if err := t.checkNotWaiting(); err != nil {
 		return hawser.Version{}, err
 	}
-	defer t.ownership.tracker.saving()() // on a slow link it may take minutes
+	defer t.ownership.tracker.saving()() // a save may take minutes on a slow connection
 	v, err := t.ownership.saveNow(ctx, t)
 	if err == nil {
 		t.Progress(0)
@@ -90,9 +91,9 @@ func (t *Turn[S]) Save(ctx context.Context) (hawser.Version, error) {
 	return v, err
 }
 
-// Progress reports that the step is making progress. If next is longer than the limit (see
-// Config.StepLimit), the step has that long to show progress again. An agent that shows no progress
-// in time is moved to another instance.
+// Progress reports that the step is making progress. The step must show progress again within next
+// or within the limit (see Config.StepLimit), whichever is longer. Otherwise the agent is moved to
+// another instance.
 func (t *Turn[S]) Progress(next time.Duration) { t.ownership.tracker.progress(next) }
 
 // Effect runs an external call once across all repetitions of the step, as [client.Agent.Effect]

@@ -57,7 +57,7 @@ func (t *ownership[S]) waitUnlocked(turn *Turn[S], wait func()) error {
 	wait()
 	t.tracker.pause("a transaction")
 	defer t.tracker.resume()
-	if err := t.lock.acquire(t.ctx, nil, stepHolder); err != nil { // not the caller's context: the step continues after that one ends
+	if err := t.lock.acquire(t.ctx, nil, stepHolder); err != nil { // use t.ctx, because the step continues after the caller's context ends
 		return err
 	}
 	t.stepWaiting = false
@@ -69,7 +69,8 @@ func (t *ownership[S]) waitUnlocked(turn *Turn[S], wait func()) error {
 	return nil
 }
 
-// awaitOwn waits for a transaction that the step goroutine started with its own agent.
+// awaitOwn waits for a transaction that the step goroutine started and in which this agent itself
+// is a participant.
 func (t *ownership[S]) awaitOwn(wait func()) error {
 	if t.current == nil || !t.lock.heldBy(stepHolder) { // between steps, or within Wait
 		wait()

@@ -100,14 +100,14 @@ type Detector struct {
 	vectors window[[]float64] // NaN and values beyond a vector's length are missing
 	history history
 	forest  *iforest.Forest // nil until there are enough vectors
-	// training is the forest being trained, or nil. It takes effect at a vector that is fixed when
-	// training starts, however long training takes, so that verdicts do not depend on the machine's
-	// speed. next is the vector after which the next training starts. Invariant: training is nil
-	// when next is reached.
+	// training is the forest being trained, or nil. The number of the first vector that this forest
+	// scores is fixed when training starts, so verdicts do not depend on the machine's speed. next
+	// is the number of the vector after which the next training starts. Invariant: training is nil
+	// when that vector arrives.
 	training *training
 	next     uint64
-	// begun counts the trainings started. kept is true once Keep has been called, and keptAt is the
-	// training whose vectors Keep last stored.
+	// begun counts the trainings that have started. kept is true once Keep has been called. keptAt
+	// is the value that begun had when Keep last stored the vectors.
 	begun, keptAt uint64
 	kept          bool
 	// unsent counts the newest vectors that Unsent has not returned yet.

@@ -61,8 +61,8 @@ func usual(seed uint64, count int) [][]float64 {
 
 var names = []string{"latency", "errors"}
 
-// Claim: the same seed and the same vectors give the same verdicts, however the
-// goroutines run; another seed gives others.
+// Claim: the same seed and the same vectors give the same verdicts, regardless of goroutine
+// scheduling. A different seed gives different verdicts.
 func TestDetector_IsDeterministic(t *testing.T) {
 	vectors := usual(1, 3000)
 	judge := func(seed uint64) []anomaly.Verdict {
@@ -211,8 +211,8 @@ func TestDetector_Constants(t *testing.T) {
 }
 
 // Claim: for any unchanged distribution, at most the configured fraction of vectors is flagged.
-// Method: the mean over four seeds of 1,200 vectors each, so the first forests have little training
-// data.
+// Method: the test averages four seeds. Each run has only 1,200 vectors, so the first forests have
+// little training data.
 func TestDetector_FlagsAtMostTheShare(t *testing.T) {
 	testutil.Medium(t)
 	draw := map[string]func(*rand.Rand) float64{
@@ -359,7 +359,8 @@ func TestDetector_Summary(t *testing.T) {
 	}
 }
 
-// Claim: a detector may be used by many goroutines, and every vector is taken once.
+// Claim: many goroutines may use a detector concurrently, and the detector counts every vector
+// exactly once.
 func TestDetector_Concurrent(t *testing.T) {
 	d := detector(t, anomaly.Config{Metrics: names, Window: 300, Every: 50})
 	vectors := usual(8, 1600)

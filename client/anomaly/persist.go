@@ -88,8 +88,8 @@ func (d *Detector) Unsent(limit int) (sets []map[string]float64) {
 	return sets
 }
 
-// learnLocked inserts older vectors before the observed ones. If the detector watches some metrics
-// already, it drops all other metrics.
+// learnLocked inserts older vectors before the observed vectors. If the detector already tracks
+// some metrics, learnLocked drops the values of all other metrics.
 func (d *Detector) learnLocked(metrics []string, vectors []float64) {
 	if len(d.cfg.Metrics) == 0 {
 		d.cfg.Metrics = metrics

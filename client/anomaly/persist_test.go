@@ -111,7 +111,7 @@ func FuzzKeep(f *testing.F) {
 			}
 			return
 		}
-		metric := "a" // of a detector that has learned nothing
+		metric := "a" // used if the detector has loaded no metrics
 		if len(d.cfg.Metrics) > 0 {
 			metric = d.cfg.Metrics[0]
 		}

@@ -72,7 +72,8 @@ type Summary struct {
 type history struct {
 	window[Verdict]
 
-	// gone is true if verdicts were discarded. Their times are between earliest and latest.
+	// gone is true if verdicts were discarded. The times of the discarded verdicts lie between
+	// earliest and latest.
 	gone             bool
 	earliest, latest time.Time
 }

@@ -23,12 +23,12 @@ type breaker struct {
 	// mu guards the fields below. It is never held during a callback.
 	mu    sync.Mutex
 	state State
-	// until is when an open breaker allows a trial attempt. trial is true while a half-open breaker
-	// waits for the result of that attempt.
+	// until is the time at which an open breaker allows a trial attempt. trial is true while a
+	// half-open breaker waits for the result of that attempt.
 	until time.Time
 	trial bool
-	// openedRemotely is true if another instance opened the breaker and no local attempt has
-	// decided its state since.
+	// openedRemotely is true if another instance opened the breaker, and no attempt of this
+	// instance has closed or reopened it since.
 	openedRemotely bool
 	// generation counts the state changes. The result of an attempt from an earlier generation is
 	// ignored.

@@ -187,8 +187,9 @@ func TestBreaker_OldAttempts(t *testing.T) {
 	})
 }
 
-// Claim: a caller that cancels during an attempt or while waiting for a slot counts as neither
-// success nor failure. The failures before and after it are still consecutive.
+// Claim: if a caller cancels during an attempt or while waiting for a slot, the breaker counts
+// neither a success nor a failure. The failures before and after the canceled call still count as
+// consecutive.
 func TestBreaker_CallersEnd(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		p := policy(t, one, func(c *call.Config) { c.Concurrent, c.MaxWait = 1, time.Hour })
@@ -264,8 +265,9 @@ func TestBreaker_Never(t *testing.T) {
 	}
 }
 
-// Claim: a breaker that one instance opens blocks the others until it expires, and they do not
-// republish it. One trial then decides in each instance, and all see the result.
+// Claim: when one instance opens a breaker, the other instances reject calls until the open period
+// ends, and do not publish the state again. Each instance then makes one trial attempt, and all
+// instances see the result.
 func TestShared_Open(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		shared := &board{}
@@ -342,8 +344,8 @@ func TestShared_Closed(t *testing.T) {
 	})
 }
 
-// Claim: two instances that have both opened do not keep each other open. Once the target recovers,
-// each closes with its first call after the open period.
+// Claim: if two instances have both opened their breakers, they do not keep each other's breaker
+// open. Once the target recovers, each breaker closes with the first call after the open period.
 func TestShared_Recovers(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		shared := &board{}

@@ -80,14 +80,14 @@ func DoOr[T any](
 	return fallback(ctx, err)
 }
 
-// retryError asks the library's retry policy for another round after the given pause. The execution
-// holds the real error.
+// retryError asks failsafe-go's retry policy for another round, after a pause equal to its value.
+// The error of the failed attempt is stored in the execution.
 type retryError time.Duration
 
 // Error implements error.
 func (a retryError) Error() string { return fmt.Sprintf("again after %v", time.Duration(a)) }
 
-// errOther signals to the library's hedge policy that another attempt of the round is still in
+// errOther signals to failsafe-go's hedge policy that another attempt of the round is still in
 // flight and will decide the result.
 var errOther = errors.New("another attempt is under way")
 
@@ -109,7 +109,7 @@ type execution struct {
 	policy *Policy
 	target *target
 	opts   options
-	caller context.Context //nolint:containedctx // its end does not count as a failure of the target
+	caller context.Context //nolint:containedctx // the end of this context does not count as a failure of the target
 	f      func(ctx context.Context) (any, error)
 
 	mu       sync.Mutex // guards the fields below, because hedged attempts run concurrently
@@ -158,8 +158,8 @@ func (w *execution) round() error {
 	return w.next()
 }
 
-// catch saves a panic for the caller, because a panic in a separate goroutine would crash the
-// process.
+// catch recovers a panic and stores it for the goroutine that called Do. A panic in a hedge's
+// goroutine would otherwise crash the process.
 func (w *execution) catch() {
 	v := recover()
 	if v == nil {
@@ -174,8 +174,8 @@ func (w *execution) catch() {
 	}
 }
 
-// try runs an attempt if it is admitted. It returns errOther while another attempt may still
-// succeed.
+// try runs an attempt if the limits allow one. It returns errOther while another attempt of the
+// round may still succeed.
 func (w *execution) try(ctx context.Context, hedge bool) (err error) {
 	w.mu.Lock()
 	w.running++
@@ -225,7 +225,7 @@ func (w *execution) admitAndRun(ctx context.Context, hedge bool) (refused error)
 	return nil
 }
 
-// refusal maps the library's rejections to ErrFull and ErrRate.
+// refusal converts the errors of failsafe-go's bulkhead and rate limiter to ErrFull and ErrRate.
 func refusal(err error) error {
 	switch {
 	case errors.Is(err, bulkhead.ErrFull):
@@ -282,8 +282,8 @@ func timeoutError(err error) error {
 	return fmt.Errorf("%w: %w", ErrTimeout, err)
 }
 
-// next decides whether another round follows. It returns a retryError if so, and otherwise sets
-// w.reason and returns nil.
+// next decides whether another round of attempts follows. If one does, next returns a retryError.
+// Otherwise it sets w.reason and returns nil.
 func (w *execution) next() error {
 	w.mu.Lock()
 	defer w.mu.Unlock()

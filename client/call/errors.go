@@ -80,8 +80,8 @@ func (e *Error) Unwrap() []error {
 }
 
 // Transient reports whether the call may succeed later, whether or not it was executed. If so,
-// agent.Run retries its step. Every error is attributed to the target, unless it is permanent or
-// the caller canceled the call.
+// agent.Run retries its step. Transient returns true unless the error is permanent or the caller
+// canceled the call.
 func (e *Error) Transient() bool {
 	for _, reason := range []error{ErrOpen, ErrFull, ErrRate, ErrBudget} {
 		if errors.Is(e.Reason, reason) {
@@ -99,8 +99,8 @@ func (e *Error) Transient() bool {
 	return e.Reason == nil && !isRefusal(e.Err)
 }
 
-// isRefusal reports whether a retry would fail with err again. It ignores the marks of this
-// package, which only indicate whether the call was executed.
+// isRefusal reports whether a retry would fail with err again. It ignores a [Class] that err was
+// marked with, because the class only indicates whether the call was executed.
 func isRefusal(err error) bool {
 	if c, ok := errors.AsType[*classifiedError](err); ok {
 		err = c.error
@@ -195,10 +195,11 @@ func (c *classifiedError) Transient() bool {
 	return c.class == ClassTransient || c.class == ClassUnknown && transient.Outage(c.error)
 }
 
-// Class returns the class of an error of a call. A marked error has the class of its mark, and a
-// timeout is unknown. Config.Classify decides about other errors. Without it, the HTTP status or
-// gRPC code in the error decides, as in [Policy.Transport] and [Policy.UnaryInterceptor]. A
-// refused connection is unknown, because the call may have sent another request before.
+// Class returns the class of a call's error. An error that was marked with a class has that class,
+// and a timeout has [ClassUnknown]. Config.Classify classifies all other errors. If Config.Classify
+// is nil, the HTTP status or gRPC code in the error determines the class, as in [Policy.Transport]
+// and [Policy.UnaryInterceptor]. A refused connection has ClassUnknown, because the call may have
+// sent an earlier request.
 func (p *Policy) Class(err error) Class {
 	if c, ok := errors.AsType[*classifiedError](err); ok {
 		return c.class

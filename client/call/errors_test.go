@@ -29,7 +29,7 @@ import (
 var errRefused = &net.OpError{Op: "dial", Net: "tcp", Err: syscall.ECONNREFUSED}
 
 // Claim: a refused connection does not prove that the call was not executed. If the client followed
-// a redirect, the earlier request was.
+// a redirect, a server has already executed the first request.
 func TestDo_RefusedAfterRedirection(t *testing.T) {
 	var paid atomic.Int64
 	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {

@@ -32,10 +32,10 @@ type Config struct {
 	Timeout time.Duration
 
 	// Failures is the number of consecutive failures that open a target's breaker (default 5). The
-	// breaker also opens if the fraction Rate of at least RateOf attempts within RatePeriod fails
-	// (default 0.5 of 20 within 60 s). It stays open for OpenFor (default 3 s), and then one trial
-	// attempt decides. A Failures of math.MaxUint and a negative Rate disable the respective
-	// condition.
+	// breaker also opens if there were at least RateOf attempts (default 20) within RatePeriod
+	// (default 60 s), and the fraction Rate of them failed (default 0.5). The breaker stays open
+	// for OpenFor (default 3 s). Then one trial attempt closes or reopens it. To disable the first
+	// condition, set Failures to math.MaxUint. To disable the second, set a negative Rate.
 	Failures   uint
 	Rate       float64
 	RateOf     uint
@@ -145,8 +145,9 @@ func (c Config) withDefaults(d *Config) Config {
 	return c
 }
 
-// faults lists the invalid settings of a config whose defaults were applied. The library panics
-// beyond these bounds. Each condition states what must hold, so that NaN fails it.
+// faults lists the invalid settings of a config whose defaults were applied. failsafe-go would
+// panic on settings outside these bounds. Each condition states what must be true, so that NaN
+// fails the condition.
 func (c Config) faults() []string {
 	var faults []string
 	must := func(holds bool, format string, args ...any) {

@@ -50,7 +50,7 @@ func TestNew_Refuses(t *testing.T) {
 	}
 }
 
-// Claim: values at the limits work.
+// Claim: a policy works with the smallest and largest valid settings.
 func TestNew_Edges(t *testing.T) {
 	for name, cfg := range map[string]call.Config{
 		"least": {

@@ -25,8 +25,8 @@ import (
 // breaker relies on its own instance's results.
 type Shared interface {
 	// Load returns the last published state of a target, or the zero value. If the state is Open
-	// and Until is in the future, this instance does not call the target either. After that time
-	// one trial attempt decides, unless another instance has published Closed.
+	// and Until is in the future, this instance does not call the target. After Until, one trial
+	// attempt closes or reopens the breaker, unless another instance has published Closed.
 	Load(target string) SharedState
 	// Publish announces that a local breaker has opened or closed. Until uses this machine's clock,
 	// so the instances' clocks should agree within about a second.
@@ -43,8 +43,8 @@ type SharedState struct {
 }
 
 const (
-	// maxBoard limits the number of targets on a board. Closed targets are evicted first, then the
-	// targets that may be retried soonest.
+	// maxBoard limits the number of targets on a board. The board first evicts targets whose
+	// breaker is closed, and then the targets that may be retried soonest.
 	maxBoard = 1024
 	// boardPause is the delay between attempts to reach the store.
 	boardPause = time.Second

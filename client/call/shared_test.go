@@ -39,8 +39,9 @@ func eventually(t *testing.T, what string, is func() bool) {
 	}
 }
 
-// Claim: once one instance finds that a target fails, other instances avoid it until it is reported
-// to work again. This includes instances that never called it or that start later.
+// Claim: once one instance finds that a target fails, the other instances avoid the target until an
+// instance reports that it works again. This includes instances that never called the target or
+// that start later.
 func TestBoard_TwoInstances(t *testing.T) {
 	t.Parallel()
 	cluster := hawsertest.StartCluster(t, 1)
@@ -91,7 +92,8 @@ func TestBoard_AllAtOnce(t *testing.T) {
 	}
 }
 
-// Claim: a health report gets the breakers up to its capacity, with closed breakers last.
+// Claim: Report adds as many breaker states as fit into a health report, and adds closed breakers
+// last.
 func TestPolicy_Report(t *testing.T) {
 	p := policy(t, one)
 	for n := range hawser.MaxMetrics {

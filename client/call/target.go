@@ -42,8 +42,9 @@ type Target struct {
 	State State
 	// Until is when the next attempt is allowed. It is zero unless State is Open.
 	Until time.Time
-	// Calls counts all calls, and Failed counts the calls that ultimately failed. Among the failed
-	// calls, Refused made no attempt, and OverBudget were not retried because of the retry budget.
+	// Calls counts all calls, and Failed counts the calls that ultimately failed. Refused counts
+	// the failed calls that made no attempt. OverBudget counts the failed calls that were not
+	// retried because the retry budget was used up.
 	Calls, Failed, Refused, OverBudget uint64
 	// Attempts counts all attempts, and Repeats counts the retries and hedges among them.
 	Attempts, Repeats uint64

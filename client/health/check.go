@@ -28,8 +28,8 @@ type Check struct {
 	// Run returns nil if the check passes. It must return when its context ends. It may call
 	// [Measured] to add metrics to the result. Required.
 	Run func(context.Context) error
-	// Interval is the time between runs. The default is 10 s, shortened to 5 s between a failed run
-	// and the verdict. The first run starts at once.
+	// Interval is the time between runs. The default is 10 s. After a failed run, the default is 5
+	// s until the check either passes or is declared failing. The first run starts at once.
 	Interval time.Duration
 	// Timeout limits each run. A run that exceeds it fails, and its context ends. The default is 10
 	// s.
@@ -133,11 +133,14 @@ func held() uint64 {
 	return samples[0].Value.Uint64() - samples[1].Value.Uint64()
 }
 
-// MemoryShare returns a check that fails when more than the fraction share of the memory is in use,
-// for example 0.9. In a container or another cgroup with a limit, it compares the usage of all
-// processes in the cgroup, excluding the page cache, with that limit, at which the kernel would
-// kill a process. Without a limit, it compares the Go runtime's memory (see [Memory]) with the
-// machine's memory. If neither is known, as on systems other than Linux, the check never fails.
+// MemoryShare returns a check that fails when more than the given fraction of the memory is in use,
+// for example 0.9.
+//
+// In a container or another cgroup with a memory limit, the check compares the usage of all
+// processes in the cgroup with that limit, at which the kernel would kill a process. The page cache
+// does not count as usage. Without a limit, the check compares the Go runtime's memory (see
+// [Memory]) with the machine's memory. If neither the limit nor the machine's memory is known, as
+// on systems other than Linux, the check never fails.
 func MemoryShare(share float64) func(context.Context) error {
 	return memoryShare(share, "/")
 }

@@ -13,7 +13,7 @@ import (
 	"github.com/hawserdb/hawser/client/health"
 )
 
-// Claim: a check makes a connection of its own, and leaves the program its idle ones.
+// Claim: an HTTP check opens its own connection, and does not use the program's idle connections.
 func TestHTTP_ConnectionOfItsOwn(t *testing.T) {
 	var made atomic.Int64
 	server := httptest.NewUnstartedServer(http.HandlerFunc(func(http.ResponseWriter, *http.Request) {}))

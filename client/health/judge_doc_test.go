@@ -10,8 +10,8 @@ import (
 	"testing"
 )
 
-// Claim: the documentation of the types that are defined elsewhere names all their fields
-// and methods, since go doc shows none of them.
+// Claim: the doc comment of each type alias names all fields and methods of the aliased type,
+// because go doc does not show them.
 func TestJudge_DocumentsEveryField(t *testing.T) {
 	source, err := os.ReadFile("judge.go")
 	if err != nil {

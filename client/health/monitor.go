@@ -64,7 +64,7 @@ type Monitor struct {
 	progress *Judge // nil without a progress limit
 
 	mu      sync.Mutex     // guards the evaluators and the fields below
-	runners []*checkRunner // none is added after Close
+	runners []*checkRunner // no runner is added after Close
 	steps   uint64
 }
 
@@ -141,8 +141,8 @@ func errClosed() error {
 
 // CheckNow runs the named checks at once, or all checks if names is empty. It waits for them and
 // returns the resulting report. The results count like those of any other run. A check that is
-// already running runs again afterwards. The error is that of ctx, or matches hawser.ErrInvalid for
-// an unknown name or hawser.ErrCanceled after Close.
+// already running runs again afterwards. If ctx ends, CheckNow returns the error of ctx. The error
+// matches hawser.ErrInvalid for an unknown name, and hawser.ErrCanceled after Close.
 func (m *Monitor) CheckNow(ctx context.Context, names ...string) (Report, error) {
 	runners, err := m.named(names)
 	if err != nil {

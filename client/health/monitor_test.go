@@ -32,7 +32,7 @@ func start(t *testing.T, cfg health.Config) *health.Monitor {
 	return m
 }
 
-// closed closes a monitor and expects no check to block it.
+// closed closes a monitor, and fails the test if a check is still running afterwards.
 func closed(t *testing.T, m *health.Monitor) {
 	t.Helper()
 	begin := time.Now()
@@ -284,7 +284,7 @@ func TestMonitor_Handler(t *testing.T) {
 	}
 }
 
-// Claim: the names in the JSON are as documented: programs read them.
+// Claim: the report's JSON keys match the documentation, because programs depend on them.
 func TestReport_JSON(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		m := start(t, health.Config{Progress: time.Minute, Checks: []health.Check{
@@ -369,7 +369,7 @@ func TestHTTP(t *testing.T) {
 	}
 }
 
-// Claim: memory and goroutines are measured by their limits.
+// Claim: the Memory and Goroutines checks fail only when their limits are exceeded.
 func TestResources(t *testing.T) {
 	ballast := make([]byte, 64<<20)
 	for i := range ballast {

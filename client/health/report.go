@@ -13,8 +13,8 @@ import (
 // Report describes the health of an instance at one time.
 type Report struct {
 	At time.Time `json:"at"`
-	// Healthy is true if the agent makes progress and only ReadyOnly checks are failing, if any. It
-	// is also true before the first results.
+	// Healthy is true if the agent makes progress and no check is failing, apart from ReadyOnly
+	// checks. It is also true before the first results.
 	Healthy bool `json:"healthy"`
 	// Ready is true if the agent makes progress, no check is failing, and each check has passed at
 	// least once.
@@ -84,7 +84,7 @@ func (m *Monitor) Handler() http.Handler {
 		r.write(w, r.Healthy)
 	})
 	mux.HandleFunc("GET /ready", func(w http.ResponseWriter, req *http.Request) {
-		if req.URL.Query().Has("active") { // every instance would claim to be active
+		if req.URL.Query().Has("active") { // a monitor does not know which instance is active
 			http.Error(w, "only agent.HealthHandler knows which instance is active", http.StatusBadRequest)
 			return
 		}
@@ -97,7 +97,7 @@ func (m *Monitor) Handler() http.Handler {
 // write sends the report as the response.
 func (r Report) write(w http.ResponseWriter, good bool) {
 	body, err := json.Marshal(r)
-	if err != nil { // a time that JSON cannot encode
+	if err != nil { // the report contains a time that JSON cannot encode
 		http.Error(w, err.Error(), http.StatusInternalServerError)
 		return
 	}

@@ -17,18 +17,18 @@ const maxProblem = 512
 type checkRunner struct {
 	Check
 
-	// fastRetry halves the interval while runs fail but the check is not failing yet. With the
-	// defaults, a takeover then happens within 30 s.
+	// fastRetry halves the interval after a failed run, until the check passes or is declared
+	// failing. With the defaults, a takeover then happens within 30 s.
 	fastRetry bool
 	monitor   *Monitor
 	evaluator *Judge             // guarded by the monitor's mutex
-	metrics   map[string]float64 // of the newest run; the map is immutable, and the monitor's mutex guards the field
+	metrics   map[string]float64 // metrics of the newest run; the map is immutable, and the monitor's mutex guards the field
 	// requests receives requests for a new run. The channel in each request is closed after that
 	// run.
 	requests chan chan<- struct{}
 
-	// run is the latest run, which may be in flight or hung, or nil. Only the loop accesses it
-	// until the loop has ended.
+	// run is the latest run, or nil before the first. The run may be in flight or hung. Until the
+	// loop has ended, only the loop accesses this field.
 	run *run
 }
 
@@ -84,7 +84,7 @@ func (w *checkRunner) isSuspect() bool {
 	return w.fastRetry && v.Failures > 0 && !v.Failing
 }
 
-// more appends all pending requests, so that they share one run.
+// more appends all pending run requests to asked, so that one run serves all of them.
 func (w *checkRunner) more(asked []chan<- struct{}) []chan<- struct{} {
 	for {
 		select {
@@ -160,8 +160,8 @@ func (w *checkRunner) begin(ctx context.Context) {
 	})
 }
 
-// bounded truncates an error message. It replaces an empty message, which would otherwise mean
-// success.
+// bounded truncates an error message to maxProblem bytes. It substitutes a text for an empty
+// message, because an empty problem means success.
 func bounded(text string) string {
 	if text == "" {
 		return "failed"

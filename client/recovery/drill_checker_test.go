@@ -53,7 +53,7 @@ type checker struct {
 	mu     sync.Mutex
 	told   *json.Encoder
 	done   map[string]map[int]string // the idempotency key, by agent and step number
-	keys   map[string]bool           // accepted
+	keys   map[string]bool           // the idempotency keys that were accepted
 	tokens map[string]uint64
 	orders map[string]string // the instruction for each agent's next step
 	result verdict
@@ -268,8 +268,8 @@ func (c *checkerClient) count(name string) (n int, last time.Time) {
 	return c.steps[name].Steps, c.steps[name].At
 }
 
-// successor returns the time from then until a new process of the agent began its first step, or 0
-// if none has.
+// successor returns how long after the given time a new process of the agent began its first step.
+// It returns 0 if no new process has begun a step.
 func (c *checkerClient) successor(name string, then time.Time) time.Duration {
 	c.mu.Lock()
 	defer c.mu.Unlock()

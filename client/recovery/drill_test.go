@@ -37,9 +37,9 @@ var (
 const (
 	badBuild = "a build that crashes on start"
 	deadNode = "the leading node of the store killed"
-	// crashBound limits the median time from an observed crash to the next process's first step. It
-	// applies only with at least fairCrashes crashes, because the median of fewer is not
-	// meaningful.
+	// crashBound limits the median time from an observed crash to the next process's first step.
+	// The limit applies only if there were at least fairCrashes crashes, because the median of
+	// fewer crashes is not meaningful.
 	crashBound  = 600 * time.Millisecond
 	fairCrashes = 10
 	// bySelf is the number of extra steps after which an agent counts as having recovered without
@@ -70,8 +70,8 @@ var faults = []struct {
 	}},
 }
 
-// noMemory is injected once per agent, because the agent then sheds load and would not exhaust its
-// memory again.
+// noMemory is the fault that exhausts memory. It is injected once per agent, because the agent then
+// sheds load and would not exhaust its memory again.
 const noMemory = "no memory"
 
 func signals(s syscall.Signal) func(context.Context, *drill, string) error {
@@ -126,7 +126,7 @@ func (d *drill) run(ctx context.Context, name string, builds []recovery.Build) e
 	if err != nil {
 		return err
 	}
-	defer func() { _ = child.Close() }() //nolint:contextcheck // it outlives ctx
+	defer func() { _ = child.Close() }() //nolint:contextcheck // Close must work after ctx ends
 	d.mu.Lock()
 	d.children[name] = child
 	d.mu.Unlock()
@@ -156,8 +156,9 @@ func (d *drill) deal(name string, lots *rand.Rand) int {
 	return fault
 }
 
-// hasSeenAll reports whether agents have resumed after every kind of fault. That takes longer on a
-// busy machine, where an agent that loses its claim during a fault recovers on its own.
+// hasSeenAll reports whether agents have resumed after every kind of fault. Reaching that point
+// takes longer on a busy machine, where an agent may lose its claim during a fault and then recover
+// on its own.
 func (d *drill) hasSeenAll() bool {
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -188,8 +189,9 @@ func (d *drill) inject(ctx context.Context, name string, lots *rand.Rand) error 
 	return d.awaitRecovery(ctx, w, known, next, !fault.unseen)
 }
 
-// before returns the number of decisions about an agent, and the step that will prove that it has
-// resumed. The step in flight may still complete, so it proves nothing.
+// before returns the number of decisions about an agent so far, and the number of the step that
+// will prove that the agent has resumed. The step in flight cannot prove this, because it may
+// complete despite the fault.
 func (d *drill) before(name string) (known, next int) {
 	n, _ := d.checker.count(name)
 	d.mu.Lock()
@@ -261,11 +263,12 @@ func (d *drill) killNode(ctx context.Context, names []string) {
 	d.cluster.Restart(node) //nolint:contextcheck // uses the test's context
 }
 
-// Claim: agents reach the same final state as undisturbed agents when they are killed, frozen, made
-// to loop, run out of memory, given a corrupt state or given a build that crashes on start, and
-// when a node of the store is killed. The checker sees every step in order, with one key, under
-// fences that never decrease. Every fault is injected at least once. The first node is killed in
-// isolation, to measure times, and a second one amid the other faults.
+// Claim: agents that suffer faults reach the same final state as undisturbed agents. The drill
+// kills them, freezes them, makes them loop, exhausts their memory, corrupts their state, and gives
+// them a build that crashes on start. It also kills nodes of the store. The checker sees every step
+// in order, with one idempotency key, under fences that never decrease. Every fault is injected at
+// least once. The first node is killed while no other fault is active, to measure recovery times. A
+// second node is killed during the other faults.
 func TestDrill(t *testing.T) {
 	testutil.Long(t)
 	seed := *drillSeed

@@ -35,8 +35,9 @@ const (
 	Stuck
 	// Forbidden means that the agent is quarantined.
 	Forbidden
-	// Outage means that the process exited because a dependency is unavailable. The agent is
-	// restarted for as long as the outage lasts, and is never quarantined for it.
+	// Outage means that the process exited because a dependency is unavailable. The supervisor
+	// keeps restarting the agent while the outage lasts, and never quarantines an agent because of
+	// an outage.
 	Outage
 )
 
@@ -53,30 +54,30 @@ func (f Failure) String() string {
 // Evidence holds the observations of an agent at one moment.
 type Evidence struct {
 	// Instance is the client.Config.Instance of the process, or the part of that name before a
-	// hyphen. The supervisor uses it to ask the store whether the agent makes progress. If it is
-	// empty, the store is not asked, and Idle and Well are used as given. An action creates a new
-	// instance, and evidence about the old instance is ignored when the action's outcome is
-	// checked.
+	// hyphen. The supervisor uses the name to ask the store whether the agent makes progress. If
+	// Instance is empty, the supervisor does not ask the store, and uses Idle and Well as given. An
+	// action creates a new instance. When the supervisor checks the action's outcome, it ignores
+	// evidence about the old instance.
 	Instance string
 	// Restarts counts the in-place restarts of the instance, if its platform performs them. Each
 	// restart begins a new incarnation.
 	Restarts int
 	// Exit describes how the process exited. It is nil while the process runs.
 	Exit *Exit
-	// Ready is true if, since it started, the process has owned the agent, saved, or reported that
-	// it is ready.
+	// Ready is true if the process has owned the agent, saved, or reported that it is ready, at any
+	// time since it started.
 	Ready bool
-	// Well is true if, since it started, the process has completed a step, saved, or been evaluated
-	// as healthy. An action has succeeded once Well is true.
+	// Well is true if the process has completed a step, saved, or been evaluated as healthy, at any
+	// time since it started. An action has succeeded once Well is true.
 	Well bool
 	// FailedStarts counts the consecutive starts of this build that ended before the process was
 	// ready, including this start.
 	FailedStarts int
-	// Idle is the time for which the process has shown no progress although progress was expected.
-	// It is 0 if none is expected or if the time is unknown.
+	// Idle is how long the process has shown no progress although progress was expected. Idle is 0
+	// if no progress is expected or if the duration is unknown.
 	Idle time.Duration
-	// Hang explains why the process appears to hang, compared with its usual pace. It is empty
-	// otherwise.
+	// Hang explains why the process appears to hang, compared with its usual pace. Hang is empty if
+	// the process does not appear to hang.
 	Hang string
 	// Tail is the end of the running process's standard error, or empty if unknown.
 	Tail string
@@ -175,9 +176,9 @@ func containsAny(text string, words []string) bool {
 // output.
 var trailerPrefixes = []string{"Node.js v", "(Use `node --trace-", "Bun v", "note: run with `RUST_BACKTRACE", "exit status ", "make: *** "}
 
-// lastLine returns the most informative line of tail: the first line of a panic or fatal error, or
-// else the last line that is not empty, a runtime's trailer, or part of a JavaScript or Java stack
-// trace.
+// lastLine returns the most informative line of tail. If tail contains a panic or a fatal error,
+// that is its first line. Otherwise it is the last line, ignoring empty lines, lines that match
+// trailerPrefixes, and JavaScript and Java stack traces.
 func lastLine(tail string) (line string) {
 	const maxLen = 200
 	inTrace := false

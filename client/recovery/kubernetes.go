@@ -47,8 +47,8 @@ type Kubernetes struct {
 	// created on first use.
 	pods *podView
 	busy *holdOff
-	// seen is the last result of Observe. Without a watch, the pods are not listed again before
-	// next.
+	// seen is the last result of Observe. next is the earliest time at which Observe lists the pods
+	// again if no watch is running.
 	seen podEvidence
 	next time.Time
 }
@@ -111,7 +111,7 @@ func (k *Kubernetes) Act(ctx context.Context, action Action, _ agent.Decision) e
 			}
 		}
 	case Restart:
-		if k.seen.restarts { // the kubelet restarts it in place, which keeps the previous logs
+		if k.seen.restarts { // the kubelet restarts the container in place, which keeps the previous logs
 			return nil
 		}
 	case HandOver:
@@ -119,8 +119,8 @@ func (k *Kubernetes) Act(ctx context.Context, action Action, _ agent.Decision) e
 	return k.deletePod(ctx)
 }
 
-// deletePod deletes the pod that was last observed. It leaves a newer pod alone, because a new pod
-// is the goal.
+// deletePod deletes the pod that was last observed. It does not delete a newer pod, because the
+// purpose of the deletion is to get a new pod.
 func (k *Kubernetes) deletePod(ctx context.Context) error {
 	if k.seen.Instance == "" {
 		if _, err := k.Observe(ctx); err != nil || k.seen.Instance == "" {

@@ -34,7 +34,7 @@ type holdOff struct{ until atomic.Int64 } // unix nanoseconds
 
 func (h *holdOff) set(d time.Duration) { h.until.Store(time.Now().Add(d).UnixNano()) }
 
-// check returns an error during the hold-off period.
+// check returns an error until the time that the server requested has passed.
 func (h *holdOff) check() error {
 	if until := time.Unix(0, h.until.Load()); time.Now().Before(until) {
 		return busyError{until}

@@ -128,11 +128,12 @@ func (a agentContainer) of(p *pod) *containerStatus {
 }
 
 const (
-	// upAfter is the uptime after which a container counts as started successfully, however it
-	// ends.
+	// upAfter is the uptime after which a container counts as having started successfully,
+	// regardless of how it exits later.
 	upAfter = 2 * time.Minute
-	// missingAfter is the time for which the kubelet must have retried before an object counts as
-	// missing. A registry that is restarting may also answer "not found".
+	// missingAfter is how long the kubelet must have retried before an image, secret or config map
+	// counts as missing. The delay is needed because a registry that is restarting may also answer
+	// "not found".
 	missingAfter = 30 * time.Second
 	// crowdedAfter is the time for which a pod must have been unschedulable before the nodes count
 	// as full. An autoscaler may add capacity sooner.
@@ -142,8 +143,8 @@ const (
 // containerRuns records which runs of a container started successfully. A run's number is the
 // number of restarts before it.
 type containerRuns struct {
-	// first is the run that was current when the container was first seen. up is the newest run
-	// that started successfully, or -1.
+	// first is the number of the run that was current when the supervisor first saw the container.
+	// up is the number of the newest run that started successfully, or -1.
 	first, up int
 }
 

@@ -12,7 +12,7 @@ import (
 	"github.com/hawserdb/hawser/client/agent"
 )
 
-// at returns the timestamp d after the creation of the test pods.
+// at returns the timestamp of the moment that is d after the creation of the test pods.
 func at(d time.Duration) string {
 	return time.Date(2026, 1, 1, 10, 0, 0, 0, time.UTC).Add(d).Format(time.RFC3339)
 }
@@ -104,8 +104,9 @@ func (v *podView) see(t *testing.T, pods ...string) podEvidence {
 	return e
 }
 
-// Claim: a missing object rolls a deployment back by one build. If that build is missing too, the
-// registry is at fault, and the kubelet keeps retrying.
+// Claim: if an object that the pod needs is missing, the supervisor rolls the deployment back by
+// one build. If the older build is missing too, the supervisor assumes that the registry is at
+// fault and lets the kubelet keep retrying.
 func TestKubernetes_RegistryHasLostAll(t *testing.T) {
 	lacks := `{"name":"reader","state":{"waiting":{"reason":"ImagePullBackOff","message":"reader:43: not found"}}}`
 	v := newPodView(agentContainer{deployment: "reader"})

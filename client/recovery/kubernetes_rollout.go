@@ -15,8 +15,8 @@ import (
 	"github.com/hawserdb/hawser"
 )
 
-// These replicaset annotations hold its current revision number, and the comma-separated numbers
-// that it had before the deployment rolled back to it.
+// These annotations hold a replicaset's current revision number, and the comma-separated revision
+// numbers that the replicaset had before the deployment rolled back to it.
 const (
 	revisionLabel   = "deployment.kubernetes.io/revision"
 	revisionHistory = "deployment.kubernetes.io/revision-history"
@@ -63,8 +63,8 @@ func (k *Kubernetes) undo(ctx context.Context) error {
 	return k.patchAs(ctx, "application/json-patch+json", []map[string]any{{"op": "replace", "path": "/spec/template", "value": template}})
 }
 
-// buildBefore returns the newest revision whose build differs from the current one, or nil. It
-// skips a build that was rolled back to an older one, because that build failed.
+// buildBefore returns the newest revision whose build differs from the current build, or nil. It
+// skips any build from which the deployment was once rolled back, because such a build has failed.
 func buildBefore(revisions []revision) *revision {
 	type entry struct {
 		number   int

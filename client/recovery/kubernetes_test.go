@@ -26,8 +26,8 @@ type apiServer struct {
 	mu                            sync.Mutex
 	pods, replicasets, deployment string
 	did                           []string
-	// asked counts the pod lists. onChange is called for each mutation and onAsked for each pod
-	// list, unless they are nil.
+	// asked counts the requests that list pods. onChange, if not nil, is called for each mutation.
+	// onAsked, if not nil, is called for each request that lists pods.
 	asked             int
 	onChange, onAsked func()
 }
@@ -164,8 +164,9 @@ func TestKubernetes_Act(t *testing.T) {
 	}
 }
 
-// Claim: a crashing build is rolled back once, although its pod lingers. If the previous build also
-// crashes, the deployment moves to an older build, not back to the newer one.
+// Claim: the supervisor rolls a crashing build back once, even though the build's pod still exists
+// for a while. If the previous build also crashes, the deployment moves to an even older build, and
+// not back to the newest build.
 func TestKubernetes_RedeploysTheLastGood(t *testing.T) {
 	simtest.Run(t, func(t *testing.T) {
 		const crashes = `{"restartCount":3,"state":{"waiting":{"reason":"CrashLoopBackOff"}},"lastState":{"terminated":{"exitCode":1}}}`
@@ -246,8 +247,9 @@ func TestKubernetes_Stuck(t *testing.T) {
 	})
 }
 
-// Claim: a crash after a successful start is a crash, and an unavailable registry is not. The
-// agent's container is the pod's first, whatever the order of the statuses.
+// Claim: a container that exits after a successful start is classified as a crash, and an
+// unavailable registry is not. The agent's container is the first in the pod's spec, regardless of
+// the order of the statuses.
 func TestKubernetes_Evidence(t *testing.T) {
 	const t0 = "2026-01-01T10:00:00Z"
 	loop := func(count int, end string) string {

@@ -24,7 +24,7 @@ import (
 // podView is a cache of a deployment's pods, fed by a watch or by lists.
 type podView struct {
 	container agentContainer
-	// changed signals that the result of evidence may have changed. Its capacity is 1.
+	// changed signals that the result of the evidence method may have changed. Its capacity is 1.
 	changed chan struct{}
 
 	mu sync.Mutex
@@ -33,8 +33,9 @@ type podView struct {
 	// err is the reason that the pods are currently unknown, or nil.
 	err  error
 	pods map[string]*knownPod // by name
-	// lacked is true if the deployment was rolled back because an object was missing, and no
-	// container has started since. If the older build is missing too, the registry is at fault.
+	// lacked is true if the deployment was rolled back because an image, secret or config map was
+	// missing, and no container has started since. If the older build also appears to be missing,
+	// the image registry is at fault.
 	lacked bool
 	// evicted is the message of a node that evicted a pod for lack of memory, or "".
 	evicted string
@@ -172,7 +173,7 @@ func isOneOfMany(pods []*knownPod) bool {
 	return slices.ContainsFunc(pods[1:], func(p *knownPod) bool { return p.Metadata.Labels[template] == pods[0].Metadata.Labels[template] })
 }
 
-// noteRedeploy records that the evidence seen caused a rollback of the deployment.
+// noteRedeploy records that the deployment was rolled back because of the given evidence.
 func (v *podView) noteRedeploy(seen podEvidence) {
 	v.mu.Lock()
 	defer v.mu.Unlock()
@@ -285,8 +286,8 @@ func (w *podWatch) watch(ctx context.Context, version string) (string, error) {
 }
 
 // readEvents applies events until the stream ends, and returns the version from which to resume. If
-// the stream breaks before the first event, that event may be the cause, so readEvents returns ""
-// to request a new list.
+// the stream breaks before any event is applied, readEvents returns "" to request a new list. The
+// first event may have caused the failure, and a resumed watch would receive it again.
 func (w *podWatch) readEvents(r io.Reader, version string) string {
 	bounded := &eventLimitReader{from: r}
 	events := json.NewDecoder(bounded)

@@ -16,11 +16,12 @@ import (
 const (
 	// memoryPollInterval is the interval for sampling a process's memory use.
 	memoryPollInterval = time.Second
-	// A process is short of memory if it uses more than the fraction maxMemoryUse of its limit, or
-	// if it thrashes: it waits for memory for more than the fraction maxMemoryStall of the time.
+	// A process is short of memory if it uses more than the fraction maxMemoryUse of its limit. It
+	// is also short of memory if it thrashes, which means that it spends more than the fraction
+	// maxMemoryStall of its time waiting for memory.
 	maxMemoryUse, maxMemoryStall = 0.95, 0.2
-	// killedForMemory is appended to the output of a process that the OOM killer terminated, which
-	// cannot report the cause itself.
+	// killedForMemory is appended to the output of a process that the OOM killer terminated,
+	// because such a process cannot report the cause itself.
 	killedForMemory = "\nout of memory: the kernel has ended it"
 )
 

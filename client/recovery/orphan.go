@@ -26,8 +26,9 @@ type supervisorID struct {
 	started            string // in clock ticks since boot
 }
 
-// ownSupervisorID returns the ID of this process. It returns "" if the cluster is unknown or the
-// system lacks the information, as all systems except Linux do.
+// ownSupervisorID returns the supervisor ID of this process. It returns "" if the cluster is
+// unknown or if the operating system does not provide the required information. Only Linux provides
+// it.
 func ownSupervisorID(cluster string) string {
 	namespace, err := os.Readlink("/proc/self/ns/pid")
 	self, found := procfs.FindProcess(os.Getpid())
@@ -66,8 +67,8 @@ func orphansOf(agent, self string) (list []orphan) {
 	}
 	own := procfs.Environ(os.Getpid())[envSupervisor] // this process may itself be an orphan
 	for p := range procfs.Processes() {
-		// Get the handle before reading the environment, so that it cannot refer to a later process
-		// with the same PID.
+		// Get the process handle before reading the environment, so that the handle cannot refer to
+		// a later process with the same PID.
 		process, err := os.FindProcess(p.ID)
 		if err != nil {
 			continue
@@ -90,14 +91,14 @@ func (c *Child) takeOver(ctx context.Context) {
 	defer cancel()
 	status, err := c.Client.Cluster().Status(asking)
 	if err != nil {
-		return // without the cluster, no process can claim the agent either
+		return // while the cluster is unreachable, no orphan can claim the agent either
 	}
 	c.supervisorID = ownSupervisorID(status.ClusterID)
 	c.endOrphans(ctx)
 }
 
-// endOrphans stops the processes of the agent's dead supervisors, because they are unsupervised and
-// may own the agent. They get the usual grace period.
+// endOrphans stops the processes that dead supervisors of the agent left behind, because those
+// processes are unsupervised and may own the agent. Each process gets the usual grace period.
 func (c *Child) endOrphans(ctx context.Context) {
 	const interval = 20 * time.Millisecond
 	asked := map[int]bool{}

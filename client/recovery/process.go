@@ -62,9 +62,9 @@ type Process struct {
 	// is 5 s.
 	ReadyAfter time.Duration
 	// HealthURL, if set, is probed every second once the process is ready. See [health.Monitor] and
-	// [agent.HealthHandler]. A 503 response is a failing check, which counts as stuck, or as short
-	// of memory if the check's name starts with "memory". Three consecutive probes without a
-	// response within 5 s are also a failing check.
+	// [agent.HealthHandler]. A 503 response counts as a failing check, and so do three consecutive
+	// probes that get no response within 5 s. A process with a failing check counts as stuck. If
+	// the check's name starts with "memory", the process counts as short of memory instead.
 	HealthURL string
 	// Output, if not nil, receives the process's output. Its Write method is never called
 	// concurrently.
@@ -117,7 +117,7 @@ func StartProcess(ctx context.Context, p Process) (*Child, error) {
 	}
 	c.takeOver(ctx)
 	if err := c.start(); err != nil { //nolint:contextcheck // releasing a dead process's claims outlives ctx
-		return nil, errors.Join(err, c.Close()) //nolint:contextcheck // as above
+		return nil, errors.Join(err, c.Close()) //nolint:contextcheck // releasing a dead process's claims outlives ctx
 	}
 	return c, nil
 }
@@ -201,8 +201,9 @@ func (c *Child) Act(ctx context.Context, action Action, _ agent.Decision) error 
 	return c.start() //nolint:contextcheck // releasing a dead process's claims outlives ctx
 }
 
-// awaitOthers waits until no other process owns the agent, and reports whether it had to wait.
-// Another owner either works with the state that this program rejected, or has saved a new state.
+// awaitOthers waits until no other process owns the agent, and reports whether it had to wait. The
+// state must not be rolled back under another owner, because that owner has either accepted the
+// state that this program rejected or saved a new state.
 func (c *Child) awaitOthers(ctx context.Context) (waited bool, err error) {
 	c.mu.Lock()
 	instance := c.run.instance
@@ -347,7 +348,7 @@ func (c *Child) noteEnd(r *run, exit Exit) {
 func (c *Child) releaseDead(ctx context.Context, instance string) {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), recordTimeout)
 	defer cancel()
-	_, _ = c.Client.Agent(c.Agent).ReleaseDead(ctx, instance) // otherwise they expire after their TTL
+	_, _ = c.Client.Agent(c.Agent).ReleaseDead(ctx, instance) // if this call fails, the claims expire after their TTL
 }
 
 // end stops the process if it is running, and waits for it to exit. It kills the process if a

@@ -43,13 +43,13 @@ var roles = map[string]func() error{
 			return err
 		})
 	},
-	"rare": func() error { // it saves after hours
+	"rare": func() error { // saves only once in several hours
 		return playAgent(1_000_000, func(ctx context.Context, _ *agent.Turn[work]) error {
 			sleepUnless(ctx, 50*time.Millisecond)
 			return nil
 		})
 	},
-	"hangs": func() error { // in its first step
+	"hangs": func() error { // hangs in its first step
 		return playAgent(1, func(ctx context.Context, _ *agent.Turn[work]) error {
 			<-ctx.Done()
 			return ctx.Err()
@@ -109,7 +109,7 @@ func playAgent(every int, step agent.Step[work]) error {
 	return agent.Run(ctx, c, cfg, step)
 }
 
-// picky accepts only one state, and does not search the history for it.
+// picky plays an agent that accepts only one state and does not search the history for that state.
 func picky() error {
 	c, err := dialStore()
 	if err != nil {
@@ -178,9 +178,10 @@ func (w *supervised) outcomes() []agent.Decision {
 	return slices.DeleteFunc(w.made(), func(d agent.Decision) bool { return d.Outcome == "" })
 }
 
-// Claim: an agent is never stuck if it waits for messages, saves rarely, or waits for ownership. An
-// agent that hangs is stuck, and owning the agent does not prove that its restart helped. The other
-// agents are watched for at least as long as it takes to detect the hang twice.
+// Claim: an agent does not count as stuck if it waits for messages, saves rarely, or waits for
+// ownership. An agent that hangs does count as stuck, and its restart does not count as successful
+// merely because the new process owns the agent. The test watches the waiting agents for at least
+// as long as it takes to detect the hang twice.
 func TestSupervise_DeclaredWaits(t *testing.T) {
 	testutil.Long(t)
 	cluster := hawsertest.StartCluster(t, 1)
@@ -213,8 +214,8 @@ func TestSupervise_DeclaredWaits(t *testing.T) {
 	}
 }
 
-// Claim: a standby that is killed repeatedly has crashed, which does not cause a rollback to an
-// older build.
+// Claim: if a standby is killed repeatedly, the supervisor counts crashes and does not roll back to
+// an older build.
 func TestSupervise_PassiveIsKilled(t *testing.T) {
 	cluster := hawsertest.StartCluster(t, 1, simtest.Alone)
 	c := cluster.Client()
@@ -253,7 +254,8 @@ func TestSupervise_PassiveIsKilled(t *testing.T) {
 	}
 }
 
-// Claim: a program that rejects its state is given older states, each once, until it resumes.
+// Claim: if a program rejects its state, the supervisor tries each older state once, until the
+// program resumes.
 func TestSupervise_RollsBackToTheLastGood(t *testing.T) {
 	cluster := hawsertest.StartCluster(t, 1, simtest.Alone)
 	c := cluster.Client()
@@ -277,8 +279,8 @@ func TestSupervise_RollsBackToTheLastGood(t *testing.T) {
 	}
 }
 
-// Claim: a program that rejects a state that another process uses waits for that process, which is
-// unaffected.
+// Claim: if a program rejects a state that another process is using, the supervisor waits for the
+// other process and does not disturb it.
 func TestSupervise_RefusesWhatOthersUse(t *testing.T) {
 	cluster := hawsertest.StartCluster(t, 1, simtest.Alone)
 	c := cluster.Client()

@@ -18,12 +18,13 @@ import (
 )
 
 const (
-	// progressPollInterval is the interval for asking the store about a process, which itself
-	// reports every second. progressPollTimeout limits each poll.
+	// progressPollInterval is the time between queries to the store about a process. The process
+	// itself reports to the store every second. progressPollTimeout limits each query.
 	progressPollInterval = time.Second
 	progressPollTimeout  = 2 * time.Second
-	// maxReportAge is the age beyond which a report is ignored. The leader also treats the health
-	// of such an instance as unknown, and its lease determines whether it is alive.
+	// maxReportAge is the age beyond which a health report is ignored. The leader likewise treats
+	// the health of an instance with an older report as unknown. Only the instance's lease then
+	// shows whether the instance is alive.
 	maxReportAge = 10 * time.Second
 )
 
@@ -31,9 +32,9 @@ const (
 // An outage of the store does not block the monitor's readers.
 type progressMonitor struct {
 	agent *client.Agent
-	// isReplica is true if the agent has replicas. A replica has started successfully once it owns
-	// the agent or waits for it. Its readiness probe may pass only on the owner
-	// (/ready?active=only).
+	// isReplica is true if the agent has replicas. A replica counts as started once it owns the
+	// agent or waits for the agent. Its readiness probe cannot show this, because the probe may
+	// pass only on the owner (/ready?active=only).
 	isReplica bool
 
 	mu          sync.Mutex
@@ -55,11 +56,13 @@ type progressMonitor struct {
 
 // observation is the result of one poll of the store.
 type observation struct {
-	// answered is true if the store responded, and holds if the process owns the agent or waits for
-	// it. deserted is true if no process does, and over if the agent has also finished.
+	// answered is true if the store responded. holds is true if the process owns the agent or waits
+	// for it. deserted is true if no process owns the agent or waits for it. over is true if, in
+	// addition, the agent has finished.
 	answered, holds, deserted, over bool
-	// reports is true if the process has a recent health report, from which the remaining fields
-	// come. waits is true if it waits for the agent or reports that no step is expected.
+	// reports is true if the process has a recent health report. The remaining fields come from
+	// that report. waits is true if the process waits for the agent or reports that no step is
+	// expected.
 	reports, waits, healthy bool
 	steps                   uint64
 	problem                 string
@@ -131,15 +134,16 @@ func takesPart(h hawser.Holding, instance string) bool {
 		slices.ContainsFunc(h.Waiters, func(w hawser.Waiter) bool { return isOf(w.Instance, instance) })
 }
 
-// isOf reports whether the client called name belongs to the process of an instance. That is the
-// case if name is the instance, or is derived from it as from a host name.
+// isOf reports whether the client with the given name belongs to the process of an instance. The
+// client's name must equal the instance name, or begin with the instance name and a hyphen.
 func isOf(name, instance string) bool {
 	return name == instance || strings.HasPrefix(name, instance+"-")
 }
 
-// record applies an observation. Missing information is not evidence, so it restarts the idle
-// period. A process does count as idle if it has lost the agent and does not request it again, or
-// if no process requests its agent.
+// record updates the monitor with the result of a poll. If the store has no information about the
+// process, the idle period restarts, because missing information is not evidence. There are two
+// exceptions, in which the process counts as idle: it has lost the agent and does not request it
+// again, or no process requests the agent.
 func (p *progressMonitor) record(of incarnation, s observation, now time.Time) {
 	p.mu.Lock()
 	defer p.mu.Unlock()

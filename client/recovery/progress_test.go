@@ -60,8 +60,9 @@ func TestProgressMonitor(t *testing.T) {
 	}
 }
 
-// Claim: without a limit, an instance is stuck if it reports a suspected hang, even after it has
-// lost the agent because of that. A limit set by the program or the supervisor keeps its meaning.
+// Claim: if no limit is set, an instance counts as stuck when it reports a suspected hang, even
+// after the hang has cost it the agent. If the program or the supervisor sets a limit, that limit
+// applies instead.
 func TestProgressMonitor_Hang(t *testing.T) {
 	reports := func(problem string) observation {
 		return observation{answered: true, holds: true, reports: true, problem: problem}

@@ -37,8 +37,8 @@ type Config struct {
 	// Pause is the delay before the second attempt (1 s if zero). It doubles for each further
 	// attempt, up to MaxPause (1 minute if zero). The first attempt is immediate.
 	Pause, MaxPause time.Duration
-	// VerifyWithin is the time within which the agent must be well after an action (see
-	// [Evidence]). If zero, it is 30 s.
+	// VerifyWithin is the time after an action within which [Evidence].Well must become true. If
+	// zero, it is 30 s.
 	VerifyWithin time.Duration
 	// OnDecision is called for each decision, and again with its outcome. It must not block.
 	OnDecision func(agent.Decision)
@@ -123,9 +123,10 @@ func (s *supervisor) mayWarn() bool {
 	return true
 }
 
-// isStartedAgain reports whether an agent that exited successfully was only asked to stop, so that
-// its subject will restart it. An agent that reports its health uses agent.Run, which marks the
-// last version of a finished agent.
+// isStartedAgain reports whether a process that exited successfully was only asked to stop and has
+// not finished the agent, so that the subject will restart it. The supervisor can tell the
+// difference for an agent that reports its health, because such an agent uses agent.Run, which
+// marks the last version when the agent finishes.
 func (s *supervisor) isStartedAgain(ctx context.Context) bool {
 	if _, ok := s.Subject.(Finisher); !ok || !s.progress.hasReported() {
 		return false
@@ -159,7 +160,7 @@ type supervisor struct {
 	Config
 
 	progress *progressMonitor
-	// incarnation is the subject of the newest evidence.
+	// incarnation identifies the process run that the newest evidence describes.
 	incarnation incarnation
 	// warned is the time of the last warning about an unresponsive subject.
 	warned time.Time
@@ -232,8 +233,9 @@ func (s *supervisor) recover(ctx context.Context, kind Failure, evidence []strin
 	return nil
 }
 
-// recheck returns the current failure, or the reason to take no action. A failure seen before a
-// pause may have ended, and any progress saves a stuck agent from being stopped.
+// recheck observes the agent again after a pause. It returns the current failure, or the reason why
+// no action is needed. The earlier failure may have ended during the pause, and a stuck agent that
+// has made any progress is not stopped.
 func (s *supervisor) recheck(ctx context.Context) (kind Failure, evidence []string, over string) {
 	s.progress.poll(ctx)
 	kind, evidence, _, err := s.observe(ctx)
@@ -244,7 +246,8 @@ func (s *supervisor) recheck(ctx context.Context) (kind Failure, evidence []stri
 }
 
 // isForbidden reports whether the agent is quarantined. It returns false if the store does not
-// respond. The agent's program then finds out itself, because it cannot start without the store.
+// respond. That is safe, because the agent's program cannot start without the store and then checks
+// the quarantine itself.
 func (s *supervisor) isForbidden(ctx context.Context) bool {
 	ctx, cancel := context.WithTimeout(ctx, recordTimeout)
 	defer cancel()
@@ -357,8 +360,9 @@ func (s *supervisor) record(ctx context.Context, d agent.Decision, reason string
 
 // streak counts the consecutive recovery attempts for an agent.
 type streak struct {
-	// Only attempts lead to a quarantine. outages counts restarts caused by an external outage, and
-	// hindered counts actions that could not start because of one.
+	// Only the count in attempts leads to a quarantine. outages counts the restarts that an
+	// external outage caused. hindered counts the actions that could not start because of an
+	// external outage.
 	attempts, outages, hindered int
 	// lastEnded is when the last attempt ended.
 	lastEnded time.Time
@@ -379,7 +383,7 @@ func (s *streak) begin(kind Failure, now time.Time, stableFor time.Duration) int
 	return s.attempts
 }
 
-// takeBack removes an attempt that was unnecessary or could not start.
+// takeBack stops counting an attempt that was unnecessary or could not start.
 func (s *streak) takeBack() {
 	if s.outages > 0 {
 		s.outages--

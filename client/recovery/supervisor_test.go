@@ -255,8 +255,8 @@ func TestSupervise_Outage(t *testing.T) {
 	})
 }
 
-// Claim: a process is not stuck if it stays alive after its agent has finished in order to avoid a
-// restart.
+// Claim: a process that stays alive after its agent has finished, in order to avoid a restart, does
+// not count as stuck.
 func TestSupervise_StaysWhenDone(t *testing.T) {
 	simtest.Run(t, func(t *testing.T) {
 		cluster := simtest.StartCluster(t, 1, simtest.InMemory)

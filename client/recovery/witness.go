@@ -28,16 +28,17 @@ const (
 	exitKilled = 128 + 9
 )
 
-// Witness gathers evidence about a program that sends no health reports, in any language, for a
-// [Subject] that starts the program itself. It watches the agent's saves, the standard error that
-// is written to the Witness and, on Linux, CPU time and memory. One Witness serves all consecutive
-// runs of a program. It is safe for concurrent use.
+// Witness gathers evidence about a program that sends no health reports. The program may be written
+// in any language. A Witness is meant for a [Subject] that starts the program itself. It watches
+// the agent's saves and the standard error that is written to the Witness. On Linux it also watches
+// CPU time and memory. One Witness serves all consecutive runs of a program. It is safe for
+// concurrent use.
 //
-// A run appears to hang if it has saved three times and then does not save, write or use the CPU
-// for 20 s, and for four times as long as any earlier period of inactivity. Each hang counts as
-// such a period, so a program that only needed more time finishes in a later run. A run that
-// listens on a TCP port is a server and may be idle indefinitely. While an effect that the run
-// started is open, the limit is at least 10 minutes.
+// A run is inactive while it does not save, write output or use the CPU. After three saves, a run
+// appears to hang if its inactivity exceeds both 20 s and four times the longest earlier period of
+// inactivity. Each hang counts as such a period, so a program that only needed more time finishes
+// in a later run. A run that listens on a TCP port is a server and may be idle indefinitely. While
+// an effect that the run started is open, the limit is at least 10 minutes.
 type Witness struct {
 	// head returns the number of the agent's newest version, and computed returns the CPU time of a
 	// process.
@@ -48,8 +49,8 @@ type Witness struct {
 	journal  journal
 
 	mu sync.Mutex
-	// longest is the longest period of inactivity outside effects, and longestEffect the longest
-	// during an effect.
+	// longest is the longest period of inactivity outside effects. longestEffect is the longest
+	// period of inactivity during an effect.
 	longest, longestEffect time.Duration
 	run                    witnessed
 }
@@ -64,14 +65,14 @@ type witnessed struct {
 	version uint64
 	isKnown bool
 	saves   int
-	// first is the newest version before the run saved.
+	// first is the version that was the agent's newest before the run's first save.
 	first uint64
-	// effect is the id of an effect that was found in flight, "" for none.
+	// effect is the ID of an effect that was found to be in flight, or "" if there is none.
 	effect string
-	// active is when the run last saved or wrote output. quiet is the same, but also counts CPU
-	// use.
+	// active is the last time that the run saved or wrote output. quiet is the last time that the
+	// run saved, wrote output or used the CPU.
 	active, quiet time.Time
-	// used is the run's CPU time as of sampled.
+	// used is the CPU time that the run had used at the time in sampled.
 	used    time.Duration
 	sampled time.Time
 	polled  time.Time
@@ -223,8 +224,8 @@ type journal interface {
 	ShowEffect(ctx context.Context, id string) (hawser.Effect, error)
 }
 
-// checkEffects finds out whether an effect explains the silence of the run. A journal can be long,
-// so it is listed only when the run would otherwise count as hung.
+// checkEffects checks whether an effect in flight explains the run's inactivity. The agent's effect
+// journal can be long, so checkEffects lists it only when the run would otherwise count as hung.
 func (w *Witness) checkEffects(ctx context.Context) {
 	w.mu.Lock()
 	id, first, isOverdue := w.run.effect, w.run.first, w.isOverdueLocked()
@@ -237,7 +238,7 @@ func (w *Witness) checkEffects(ctx context.Context) {
 	}
 }
 
-// pollEffect counts the end of the effect in flight as progress.
+// pollEffect checks whether the effect in flight has ended, and counts its end as progress.
 func (w *Witness) pollEffect(ctx context.Context, id string) {
 	ctx, cancel := context.WithTimeout(ctx, progressPollTimeout)
 	defer cancel()
@@ -249,16 +250,16 @@ func (w *Witness) pollEffect(ctx context.Context, id string) {
 	}
 }
 
-// findEffect searches for an open effect that began after the version first, and counts the start
-// and the end of every such effect as progress. A failed call also leaves its effect open, so an
-// effect that is older than the long limit does not count as in flight.
+// findEffect searches for an open effect that began after the version numbered first. The start and
+// the end of every effect after that version count as progress. A failed call also leaves its
+// effect open, so an effect that is older than the extended hang limit does not count as in flight.
 func (w *Witness) findEffect(ctx context.Context, first uint64) {
 	ctx, cancel := context.WithTimeout(ctx, watchdog.Quiet/2)
 	defer cancel()
 	var open hawser.Effect
 	var progress time.Time
 	for e, err := range w.journal.Effects(ctx) {
-		if transient.Is(err) { // no silence counts while the store is unavailable
+		if transient.Is(err) { // inactivity does not count while the store is unavailable
 			progress = time.Now()
 		}
 		if err != nil || e.Head <= first || e.Inherited {
@@ -275,7 +276,7 @@ func (w *Witness) findEffect(ctx context.Context, first uint64) {
 	if time.Since(open.BegunAt) < max(watchdog.Long, watchdog.Limit(w.longestEffect)) {
 		r.effect = open.ID
 	}
-	if progress.After(r.quiet) { // progress is a time of the cluster's clock, which may be ahead
+	if progress.After(r.quiet) { // progress comes from the cluster's clock, which may be ahead of the local clock
 		r.quiet = r.polled.Add(min(progress.Sub(r.polled), 0))
 	}
 }

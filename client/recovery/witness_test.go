@@ -27,7 +27,8 @@ func TestWitness_Hang(t *testing.T) {
 		every                   time.Duration
 		writes, computes, isCut bool
 		listens                 bool
-		// effect is the duration of an effect that begins after the saves. With isOld, an earlier run began it.
+		// effect is the duration of an effect that begins after the saves. If isOld is true, an
+		// earlier run began the effect.
 		effect time.Duration
 		isOld  bool
 		want   time.Duration
@@ -90,7 +91,8 @@ func TestWitness_Hang(t *testing.T) {
 	}
 }
 
-// oneEffect is a journal with an effect that takes some time, or an empty journal if that time is 0.
+// oneEffect is a journal that contains one effect of a given duration. If the duration is 0, the
+// journal is empty.
 type oneEffect struct {
 	begun time.Time
 	takes time.Duration

@@ -33,8 +33,8 @@ type Instance struct {
 	State hawser.HealthState
 	// Token is the token of the instance's claim, which distinguishes its registrations.
 	Token uint64
-	// Shed counts its supervisor's requests to shed load after it ran out of memory. Each request
-	// halves its share of the calls.
+	// Shed counts how often the instance's supervisor has asked it to shed load after it ran out of
+	// memory. Each request halves the instance's share of the calls.
 	Shed int
 }
 
@@ -45,7 +45,7 @@ const (
 	refreshInterval, refreshTimeout, refreshDelay = time.Second, 5 * time.Second, 20 * time.Millisecond
 	// maxInstances limits the instances of one service.
 	maxInstances = 10_000
-	// restores limits the records that are read concurrently.
+	// restores is the maximum number of instance records that are read concurrently.
 	restores = 16
 )
 
@@ -107,14 +107,15 @@ func (d *Directory) Close() {
 func (d *Directory) Service() string { return d.service }
 
 // Instances returns the known instances, sorted by name, and the age of that list. The age is at
-// most about a second while the cluster responds. Otherwise the last known list is returned.
+// most about a second while the cluster responds. If the cluster does not respond, Instances
+// returns the last known list.
 func (d *Directory) Instances() (list []Instance, age time.Duration) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	return slices.Clone(d.instances), time.Since(d.seen)
 }
 
-// listen signals changes.
+// listen requests a refresh whenever the service's instances change.
 func (d *Directory) listen(ctx context.Context) {
 	for ctx.Err() == nil {
 		for _, err := range d.client.Watch(ctx, client.Prefix(d.service+"/"),
@@ -270,8 +271,9 @@ func (d *Directory) locateOne(ctx context.Context, i *Instance) error {
 	return nil
 }
 
-// addHealth adds the state and the load that the leader knows of each instance. An instance that a
-// new leader has not heard of keeps the state from the log and its last load, so that it does not look idle.
+// addHealth sets the health state and the load of each instance from the leader's data. If a new
+// leader has no report from an instance yet, the instance keeps the state from the log and its last
+// known load. Otherwise the instance would look idle.
 func (d *Directory) addHealth(ctx context.Context, list []Instance) {
 	byAgent := make(map[string]*Instance, len(list))
 	for i := range list {

@@ -48,8 +48,8 @@ const (
 )
 
 // Pick selects an instance. It skips instances that are unhealthy or have recently failed a call
-// from this process. If that leaves none, it considers them anyway, because a failure of all
-// instances may have a common external cause. The error is a *[NoInstanceError].
+// from this process. If no other instance exists, Pick selects among the skipped instances, because
+// a failure of all instances may have a common external cause. The error is a *[NoInstanceError].
 func (d *Directory) Pick(choice Choice) (Instance, error) { return d.pick(choice, nil) }
 
 func (d *Directory) pick(choice Choice, tried []string) (Instance, error) {
@@ -62,8 +62,9 @@ func (d *Directory) pick(choice Choice, tried []string) (Instance, error) {
 	case choice.keyed:
 		return *heaviest(choice.key, usable), nil
 	}
-	// The two draws may be equal, as in the paper. Otherwise the busiest instance would get no
-	// calls until its next report, and one of two instances would get all of them.
+	// The two draws may select the same instance, as in Mitzenmacher's paper. With distinct draws,
+	// the busiest instance would get no calls until its next report. In a service with two
+	// instances, the other instance would then get all calls.
 	i, k := rand.IntN(len(usable)), rand.IntN(len(usable)) //nolint:gosec // load balancing needs no secure randomness
 	if d.isFreerLocked(usable[k], usable[i]) {
 		i = k
@@ -72,7 +73,8 @@ func (d *Directory) pick(choice Choice, tried []string) (Instance, error) {
 }
 
 // heaviest returns the instance with the highest weight for a key. Each request to shed load halves
-// the keys for which an instance is eligible, unless no instance is eligible.
+// the number of keys for which an instance is eligible. If no instance is eligible for the key,
+// heaviest considers all instances.
 func heaviest(key string, usable []*Instance) *Instance {
 	best, bestWeight, bestCounts := usable[0], uint64(0), false
 	for _, i := range usable { // sorted by name, which breaks ties
@@ -92,8 +94,9 @@ func (d *Directory) isFreerLocked(i, than *Instance) bool {
 	return busy(i) < busy(than) || busy(i) == busy(than) && i.Shed < than.Shed
 }
 
-// usableLocked returns the best untried candidates: instances that are neither unhealthy nor
-// ejected, or else those that are not unhealthy, or else all.
+// usableLocked returns the best candidates among the instances that have not been tried. It prefers
+// instances that are neither unhealthy nor ejected. If there are none, it returns the instances
+// that are not unhealthy. If there are none of those either, it returns all untried instances.
 func (d *Directory) usableLocked(tried []string) []*Instance {
 	now := time.Now()
 	for _, level := range [...]func(*Instance) bool{
@@ -226,7 +229,7 @@ func try[T any](ctx context.Context, d *Directory, i Instance, timeout time.Dura
 	case err == nil:
 		d.took(time.Since(began))
 	case slow != nil && errors.Is(context.Cause(ctx), slow):
-		err = call.Unknown(slow) // whatever f returned when its context ended
+		err = call.Unknown(slow) // replaces the error that f returned when its context ended
 	}
 	return result, err
 }
@@ -238,8 +241,8 @@ func (d *Directory) took(t time.Duration) {
 	d.usual = max(t, d.usual-d.usual/10, 1)
 }
 
-// tryTimeout returns the timeout for the last of the tried instances. It is 0, for no limit, unless
-// another instance is healthy and would have time to answer.
+// tryTimeout returns the timeout for the call to the last instance in tried. It returns 0, which
+// means no limit, unless another instance is healthy and would have time to answer.
 func (d *Directory) tryTimeout(ctx context.Context, tried []string) time.Duration {
 	d.mu.Lock()
 	defer d.mu.Unlock()

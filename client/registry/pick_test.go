@@ -42,8 +42,8 @@ func picks(t *testing.T, d *Directory, n int, choice Choice) map[string]int {
 	return counts
 }
 
-// Claim: equal instances are chosen equally often, the least busy of n is chosen with
-// the chance (2n-1)/n², and the busiest with 1/n²: seldom, but not never.
+// Claim: equally busy instances are chosen equally often. Among n instances with different loads,
+// the least busy is chosen with probability (2n-1)/n², and the busiest with probability 1/n².
 func TestPick_Balance(t *testing.T) {
 	t.Parallel()
 	counts := picks(t, several(10), 10_000, Anyone)
@@ -66,8 +66,8 @@ func TestPick_Balance(t *testing.T) {
 	}
 }
 
-// Claim: an instance that sheds load gets half as many calls and half of its keys. The others keep
-// their keys.
+// Claim: an instance that sheds load gets half as many calls and keeps half of its keys. The other
+// instances keep all of their keys.
 func TestPick_ShedsLoad(t *testing.T) {
 	t.Parallel()
 	d := several(10)
@@ -131,9 +131,9 @@ func TestPick_CountsItsOwnCalls(t *testing.T) {
 	}
 }
 
-// Claim: a key stays with its instance while the instance exists. Only the keys of a departing
-// instance move, a new instance takes keys from all others and moves no other keys, and each
-// instance gets its share.
+// Claim: a key stays with its instance while the instance exists. When an instance leaves, only its
+// keys move. When an instance joins, it takes some keys from every other instance, and no other
+// keys move. Each instance gets its share of the keys.
 func TestPick_Keys(t *testing.T) {
 	t.Parallel()
 	where := func(d *Directory) map[string]string {
@@ -171,9 +171,9 @@ func TestPick_Keys(t *testing.T) {
 	}
 }
 
-// Claim: a failing instance is avoided for one, two and then four seconds, until it answers.
-// Unhealthy instances are skipped. Both are chosen if no other exists, and a service without
-// instances gives a clear error.
+// Claim: Pick avoids a failing instance for one, two and then four seconds, until the instance
+// answers. Pick also skips unhealthy instances. It chooses a failing or unhealthy instance only if
+// no other exists, and returns a clear error for a service without instances.
 func TestPick_LeavesOut(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {

@@ -65,7 +65,8 @@ const (
 	releaseTimeout = 5 * time.Second
 	// retryPause is the delay between attempts to register.
 	retryPause = 500 * time.Millisecond
-	// lateAfter is the time beyond one TTL after which a waiting instance logs a warning.
+	// lateAfter is added to the TTL to get the time after which an instance that still waits for
+	// its claim logs a warning.
 	lateAfter = 2 * time.Second
 	schema    = "hawser.registry/1"
 	// sweepAfter is the age at which an instance's record may be deleted, and sweepTimeout limits
@@ -101,8 +102,9 @@ func Register(ctx context.Context, c *client.Client, r Registration) error {
 	return nil
 }
 
-// withServiceGrant removes the instance from the grant that a node suggests at the end of a refusal.
-// The next process has another instance name, so it needs the role for the whole service.
+// withServiceGrant rewrites a permission error from a node. The error ends with a suggested grant
+// for one instance, and withServiceGrant widens that grant to the whole service. The next process
+// has another instance name, so it needs the role for the whole service.
 func withServiceGrant(err error, instance string) error {
 	denied, ok := errors.AsType[*hawser.Error](err)
 	if !ok || denied.Code != hawser.CodePermissionDenied {
@@ -174,8 +176,9 @@ func (r *Registration) serve(ctx context.Context, c *client.Client, state []byte
 	}
 }
 
-// claim waits for the claim that marks the instance as alive. If the wait outlasts the claim of a
-// killed process, a live instance has the same name, and claim logs a warning.
+// claim waits for the claim that marks the instance as alive. If the wait takes longer than a
+// killed process's claim could last, another live instance must have the same name. In that case
+// the method logs a warning.
 func (r *Registration) claim(ctx context.Context, c *client.Client, reporter *client.Reporter) (*client.Claim, error) {
 	late := time.AfterFunc(r.TTL+lateAfter, func() {
 		r.Logger.Warn("registry: this instance waits to be registered; does another one have its name?", "service", r.Service, "instance", c.Instance())
@@ -198,7 +201,7 @@ func (r *Registration) sweep(ctx context.Context, c *client.Client) {
 		}
 		claim, err := c.Agent(a.ID.Name).Claim(ctx, client.NoWait())
 		if err != nil {
-			continue // the instance is alive again
+			continue // the record's instance is alive again
 		}
 		_ = claim.Delete(ctx)
 		_ = claim.Release(ctx)

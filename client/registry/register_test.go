@@ -24,7 +24,8 @@ import (
 	"github.com/hawserdb/hawser/internal/testutil/simtest"
 )
 
-// register registers an instance in this process, until stop, which waits for its end.
+// register registers an instance in this process. The returned stop function ends the registration
+// and waits until it has ended.
 func register(t *testing.T, c *client.Client, r registry.Registration) (stop func()) {
 	t.Helper()
 	ctx, cancel := context.WithCancel(t.Context())
@@ -40,7 +41,7 @@ func register(t *testing.T, c *client.Client, r registry.Registration) (stop fun
 	return stop
 }
 
-// dial returns a client for a cluster under a name of its own.
+// dial returns a client of the cluster with the given instance name.
 func dial(t *testing.T, cluster *hawsertest.Cluster, instance string) *client.Client {
 	t.Helper()
 	var endpoints []string
@@ -103,8 +104,8 @@ func TestDirectory_LeaderDies(t *testing.T) {
 	}
 }
 
-// Claim: an instance whose load the leader does not know keeps its last reported load. Method: it
-// stops reporting a load, and a second instance triggers a refresh.
+// Claim: if the leader does not know an instance's load, the directory keeps the last reported
+// load. Method: the instance stops reporting a load, and a second instance triggers a refresh.
 func TestDirectory_KeepsTheLastLoad(t *testing.T) {
 	cluster := hawsertest.StartCluster(t, 1, simtest.Alone)
 	c := cluster.Client()

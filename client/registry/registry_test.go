@@ -49,8 +49,8 @@ func TestMain(m *testing.M) {
 	os.Exit(m.Run())
 }
 
-// serve answers each connection with its name, until SIGTERM. A line on its standard input makes it
-// unhealthy.
+// serve runs an instance that answers each connection with the instance's name, until SIGTERM. A
+// line on standard input makes the instance unhealthy.
 func serve(endpoints []string) error {
 	ctx, stop := signal.NotifyContext(context.Background(), syscall.SIGTERM)
 	defer stop()
@@ -123,7 +123,7 @@ func (p *process) end(s syscall.Signal) {
 	_ = p.cmd.Wait()
 }
 
-// ask calls an instance as a client of it would.
+// ask calls an instance in the way that a client of the service would.
 func ask(ctx context.Context, i registry.Instance) (string, error) {
 	var dialer net.Dialer
 	conn, err := dialer.DialContext(ctx, "tcp", i.Address)

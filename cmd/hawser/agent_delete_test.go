@@ -39,7 +39,8 @@ func (o operator) run(stdin io.Reader, args ...string) result {
 	return result{code, stdout.String(), stderr.String()}
 }
 
-// types fails the test unless the command exits with code and prints all texts.
+// types runs a command line, and fails the test unless the command exits with code and prints all
+// texts.
 func (o operator) types(code int, stdin, line string, texts ...string) result {
 	o.t.Helper()
 	got := o.run(strings.NewReader(stdin), strings.Fields(line)...)
@@ -63,7 +64,8 @@ func (o operator) wantAgents(names string) {
 	}
 }
 
-// slowYes calls itself before it answers a confirmation prompt with yes.
+// slowYes is a reader that answers a confirmation prompt with yes. It first calls the underlying
+// function, so that a test can change something during the prompt.
 type slowYes func()
 
 func (meanwhile slowYes) Read(b []byte) (int, error) {
@@ -157,8 +159,8 @@ func TestRestore_PrefixUnderAnotherName(t *testing.T) {
 	o.types(cmdutil.ExitOK, "", "state restore old/a", "of crew/a")
 }
 
-// Claim: a drop first saves the message to a file, creates no version, appears in the audit log,
-// and keeps the other messages. It needs --force while the agent has an owner.
+// Claim: dropping a message first saves the message to a file. The drop creates no version, appears
+// in the audit log, and keeps the other messages. It needs --force while the agent has an owner.
 func TestMessage_Drop(t *testing.T) {
 	testutil.Medium(t)
 	t.Parallel()
@@ -190,7 +192,8 @@ func TestMessage_Drop(t *testing.T) {
 	}
 }
 
-// Claim: a reader's delete by prefix fails as a denied permission, not as a conflict.
+// Claim: a delete by prefix from a caller with only the read role fails with a permission error,
+// not with a conflict.
 func TestAgents_DeleteByPrefixWithoutTheRole(t *testing.T) {
 	t.Parallel()
 	o := operator{t, startAtMaxLevel(t)}
@@ -202,7 +205,8 @@ func TestAgents_DeleteByPrefixWithoutTheRole(t *testing.T) {
 	o.types(cmdutil.ExitFailure, "", "agent delete --prefix crew --yes --token-file "+reader, "permission denied: left out 1 agent")
 }
 
-// Claim: the command that a drop prints passes the original labels through a shell.
+// Claim: after a message is dropped, the suggested command preserves the message's labels when a
+// shell runs it.
 func TestMessage_DropSuggestsTheSameLabels(t *testing.T) {
 	t.Parallel()
 	o := operator{t, startAtMaxLevel(t)}
@@ -242,7 +246,7 @@ func TestUndelete_NamesTheLastDeletes(t *testing.T) {
 	}
 }
 
-// onlyUndeletes is a node that lists no versions.
+// onlyUndeletes is a fake node that implements Undelete but cannot list versions.
 type onlyUndeletes struct {
 	hawserv1.UnimplementedStateServer
 }

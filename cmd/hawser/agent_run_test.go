@@ -61,10 +61,10 @@ func (f *testCluster) instanceWithTTL(t *testing.T, name, agent, ttl, script str
 
 // signal sends a signal to all processes of the instance.
 func (i *instance) signal(s syscall.Signal) {
-	_ = syscall.Kill(-i.cmd.Process.Pid, s) // it may have exited
+	_ = syscall.Kill(-i.cmd.Process.Pid, s) // the process may have exited
 	text, _ := os.ReadFile(i.group)
 	if group, err := strconv.Atoi(strings.TrimSpace(string(text))); err == nil {
-		_ = syscall.Kill(-group, s) // as above
+		_ = syscall.Kill(-group, s) // the command may have exited
 	}
 }
 
@@ -78,7 +78,8 @@ func (f *testCluster) dial(t *testing.T, instance string) *client.Client {
 	return c
 }
 
-// owner waits until an agent has an owner other than not, and returns the owner.
+// owner waits until an agent has an owner whose name differs from the argument not, and returns
+// that owner.
 func owner(t *testing.T, c *client.Client, agent, not string) string {
 	t.Helper()
 	ctx, cancel := context.WithTimeout(t.Context(), 30*time.Second)
@@ -105,7 +106,7 @@ func TestTakeover_Trials(t *testing.T) {
 	for range *takeoverTrials {
 		i := f.instance(t, "active", "a", "sleep 60")
 		owner(t, passive, "a", "passive")
-		time.Sleep(300*time.Millisecond + rand.N(300*time.Millisecond)) // anywhere between two renewals
+		time.Sleep(300*time.Millisecond + rand.N(300*time.Millisecond)) // vary the time of the kill between two lease renewals
 		var killed time.Time
 		time.AfterFunc(200*time.Millisecond, func() { killed = time.Now(); i.signal(syscall.SIGKILL) })
 		claim, err := passive.Agent("a").Claim(t.Context())
@@ -161,8 +162,8 @@ func TestHolding_PausedOwner(t *testing.T) {
 	}
 }
 
-// Claim: a command gets SIGTERM for a lost claim before it is killed. It has a tenth of the TTL to
-// exit, so this test uses a long TTL.
+// Claim: when the claim is lost, the command gets SIGTERM before it is killed. The command has a
+// tenth of the TTL to exit, so this test uses a long TTL.
 func TestHolding_TerminatedWhenLost(t *testing.T) {
 	t.Parallel()
 	f := startCluster(t, 1)
@@ -173,8 +174,9 @@ func TestHolding_TerminatedWhenLost(t *testing.T) {
 	waitForFile(t, file, func(text string) bool { return text == "told\n" })
 }
 
-// Claim: no process that a command started overlaps with the next owner, however the command
-// exited. Method: the command leaves behind a process that keeps writing to a file.
+// Claim: no process that a command started is still running when the next owner starts, regardless
+// of how the command exited. Method: the command leaves behind a process that keeps writing to a
+// file.
 func TestHolding_LeavesNothingBehind(t *testing.T) {
 	t.Parallel()
 	heard := make(chan os.Signal, 1) // so that commands receive SIGHUP even if the test runs under nohup
@@ -350,7 +352,7 @@ func TestHolding_RollsBack(t *testing.T) {
 }
 
 // Claim: a command under a claim inherits the cluster and namespace from its parent's flags, and
-// saves as the owner. Method: a save without any flags.
+// saves as the owner. Method: the command saves without any flags.
 func TestHolding_HandsFlagsOn(t *testing.T) {
 	t.Parallel()
 	f := startCluster(t, 1)

@@ -118,8 +118,9 @@ func TestProcesses_Health(t *testing.T) {
 	}
 }
 
-// Claim: with --restart on-failure, a successful command completes the work for all processes that
-// wait for its agent. A process that starts later runs the command again, unless it has --once.
+// Claim: with --restart on-failure, once the command succeeds, all processes that wait for its
+// agent exit without running their commands. A process that starts later runs the command again,
+// unless it has --once.
 func TestAgentRun_EndsForAll(t *testing.T) {
 	t.Parallel()
 	f := startCluster(t, 1)

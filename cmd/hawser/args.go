@@ -17,13 +17,14 @@ import (
 	"github.com/hawserdb/hawser/internal/config/contexts"
 )
 
-// normalizeArgs reorders a command line into the only order that cli/v2 understands: the command path,
-// flags, "--", arguments. cli silently ignores flags that follow arguments. Flags set by
+// normalizeArgs reorders a command line into the only order that cli/v2 understands: the command
+// path, flags, "--", arguments. cli silently ignores flags that follow arguments. Flags set by
 // environment variables are added unless the command line has them.
 //
 // Flags end at "--". A flag with a separate value consumes the next word, whatever its form. Global
-// flags may also precede the command. Errors are usage errors. Flags of hawser that follow the
-// child command of "hawser lock" or "agent run" are applied to hawser, with a warning on stderr.
+// flags may also precede the command. If one of hawser's own flags follows the child command of
+// "hawser lock" or "agent run", hawser applies the flag to itself and prints a warning on stderr.
+// All errors are usage errors.
 func normalizeArgs(app *cli.App, args []string, getenv func(string) string) ([]string, error) {
 	words := args[1:]
 	switch {

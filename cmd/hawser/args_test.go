@@ -44,7 +44,7 @@ func spy(seen *string) *cli.App {
 	return app
 }
 
-// runSpy normalizes and runs one command line, and returns the leaf's record.
+// runSpy normalizes and runs one command line, and returns the text that the spy action recorded.
 func runSpy(words []string, env func(string) string) (string, error) {
 	var seen string
 	app := spy(&seen)
@@ -215,8 +215,9 @@ func TestNormalizeArgs_Table(t *testing.T) {
 	}
 }
 
-// Claim: flags of hawser after the child command still apply to hawser and are reported on stderr,
-// with a suggested line that passes them to the child. The child keeps its own -h.
+// Claim: if one of hawser's own flags follows the child command, the flag still applies to hawser.
+// A warning on stderr suggests a command line that passes the flag to the child. A -h after the
+// child command goes to the child.
 func TestNormalizeArgs_FlagsAfterChildCommand(t *testing.T) {
 	const shown = "write: hawser "
 	for _, test := range []struct{ line, says, arguments string }{
@@ -334,8 +335,10 @@ func TestLabels_KeepCommas(t *testing.T) {
 	}
 }
 
-// Claim: whatever an agent is named, a suggested command gets exactly that name as its argument, also from
-// an error message with other text to escape. Method: every command, through a real shell.
+// Claim: a command that hawser suggests receives the agent's exact name as its argument, whatever
+// characters the name contains. This also holds if the suggestion is part of an error message with
+// other text that needs escaping. Method: run the suggestion for every command through a real
+// shell.
 func TestSuggest_EveryCommandGetsItsArgument(t *testing.T) {
 	shell, err := exec.LookPath("sh")
 	if err != nil {

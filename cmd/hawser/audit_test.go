@@ -13,9 +13,9 @@ import (
 	"github.com/hawserdb/hawser/internal/rpc/jsonview"
 )
 
-// Claim: one command shows who removed a version, from which address and as which instance,
-// whichever node took the call, and after the leader was killed. User text is escaped for the
-// terminal, and the log contains no states.
+// Claim: one command shows who removed a version, from which address and as which instance. This
+// works whichever node served the call, and also after the leader was killed. User text is escaped
+// for the terminal, and the audit log contains no states.
 func TestProcesses_Audit(t *testing.T) {
 	t.Parallel()
 	f := startCluster(t, 3)

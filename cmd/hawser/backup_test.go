@@ -62,8 +62,8 @@ func TestBackup_PolicyOfALaterLevel(t *testing.T) {
 	}
 }
 
-// Claim: a purge reports when the agent leaves the cluster's archives, and the audit log
-// distinguishes a purge from a delete that can be undone.
+// Claim: a purge reports when the cluster's archives will no longer contain the agent. The audit
+// log distinguishes a purge from a delete that can be undone.
 func TestBackup_Purged(t *testing.T) {
 	t.Parallel()
 	place := backupstore.Directory(t.TempDir())

@@ -25,9 +25,9 @@ import (
 
 var calmDuration = flag.Duration("calm.duration", 4*time.Second, "how long TestCalm looks on: idle, loaded, and starved (at most a minute)")
 
-// Claim: only the loss of a leader causes an election. Time, load, a disk that stalls for a second
-// and CPU starvation do not. Method: the term and the leader are unchanged after each. `make calm`
-// observes each for ten minutes.
+// Claim: only the loss of a leader causes an election. Idle time, load, a disk that stalls for a
+// second and CPU starvation cause none. Method: check that the term and the leader are unchanged
+// after each of these conditions. `make calm` runs each condition for ten minutes.
 func TestCalm(t *testing.T) {
 	testutil.Long(t)
 	starved := min(*calmDuration, time.Minute)
@@ -150,9 +150,9 @@ func (f *testCluster) throttle(t *testing.T, node int, d time.Duration) {
 	}
 }
 
-// stall freezes a node's file system for a second under load. A leader transfers leadership if its
-// disk stalls for two seconds, so the trial is invalid and must be repeated if a busy machine
-// stretched the freeze that far.
+// stall freezes a node's file system for a second under load, and reports whether the trial is
+// valid. A leader transfers leadership if its disk stalls for two seconds. If a busy machine made
+// the freeze last that long, the trial is invalid and must be repeated.
 func (f *testCluster) stall(t *testing.T, disks []string, node int) (fair bool) {
 	t.Helper()
 	if disks == nil {

@@ -59,7 +59,7 @@ func TestCert_MakesACluster(t *testing.T) {
 		{"n1", "10.0.0.1", x509.ExtKeyUsageServerAuth, true},
 		{"n1", "fd00::1", x509.ExtKeyUsageServerAuth, true},
 		{"n1", "localhost", x509.ExtKeyUsageServerAuth, true},
-		{"n1", "", x509.ExtKeyUsageClientAuth, true}, // to other nodes
+		{"n1", "", x509.ExtKeyUsageClientAuth, true}, // a node is a TLS client when it connects to other nodes
 		{"n1", "n2.example", x509.ExtKeyUsageServerAuth, false},
 		{"team-ci@example", "", x509.ExtKeyUsageClientAuth, true},
 		{"team-ci@example", "", x509.ExtKeyUsageServerAuth, false},

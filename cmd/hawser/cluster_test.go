@@ -174,7 +174,7 @@ func TestProcesses_RequestIDRepeats(t *testing.T) {
 	f.want(t, cmdutil.ExitFailure, "other", "state", "save", "a", "--request-id", id)
 }
 
-// recoverArchive reads the directory of a stopped node, and has its own test.
+// recoverArchive is the command that reads the directory of a stopped node. It has its own test.
 const recoverArchive = "hawser recover archive"
 
 // Claim: every help example of the commands that need a cluster works as printed. Method: run them
@@ -228,7 +228,7 @@ func TestProcesses_EveryExampleRuns(t *testing.T) {
 		}
 		for _, example := range examplesOf(leaf) {
 			if strings.HasPrefix(example, "snapshot ") || strings.Contains(example, "--consume") || strings.Contains(example, "--follow") || strings.Contains(example, "--at ") {
-				continue // these need archives, a second cluster, specific messages or a specific time, or they never exit
+				continue // these examples need archives, a second cluster, specific messages or a specific time, or they never exit
 			}
 			f.runExample(t, dir, example)
 		}
@@ -254,8 +254,8 @@ func (f *testCluster) beginOrder(t *testing.T) {
 	}
 }
 
-// makeExampleAgents creates the agents and the file that the examples of messages and cuts name,
-// regardless of earlier examples.
+// makeExampleAgents creates the agents and the file that the help examples for messages and cuts
+// refer to, so that those examples do not depend on earlier ones.
 func (f *testCluster) makeExampleAgents(t *testing.T, dir string) {
 	t.Helper()
 	c := f.dial(t, "test")

@@ -51,8 +51,8 @@ func TestClientConfig_RefusesAtOnce(t *testing.T) {
 	}
 }
 
-// Claim: a list of addresses parses the same regardless of the characters that a file adds around
-// it.
+// Claim: a list of addresses parses the same if it was read from a file that adds extra characters
+// around it.
 func TestSplitAddresses(t *testing.T) {
 	want := []string{"a:1", "b:2"}
 	for _, list := range []string{"a:1,b:2", " a:1 , b:2,", "\ufeffa:1,b:2\r\n", "a:1,b:2,a:1"} {
@@ -102,8 +102,8 @@ func TestTLSCause_IsNamedFirst(t *testing.T) {
 	}
 }
 
-// Claim: a node accepts a certificate and key that a Windows editor saved in one file, a command
-// accepts a certificate on a single line, and a node explains an invalid file.
+// Claim: a node accepts a certificate and key that a Windows editor saved in one file. A command
+// accepts a certificate on a single line. A node explains why an invalid file is rejected.
 func TestServer_CertificateAsSaved(t *testing.T) {
 	t.Parallel()
 	source := httptest.NewTLSServer(nil) // for its certificate, which is valid for 127.0.0.1

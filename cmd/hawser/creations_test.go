@@ -33,10 +33,10 @@ const (
 	creationsTogether = 8
 )
 
-// Claim: while many clients create agents and leaders are killed, stopped and changed, each agent
-// with an acknowledged save is listed exactly once, even in concurrent lists. An agent whose save
-// failed is not listed. Method: keep every error, and retry each unknown outcome with its request
-// ID. -creations.agents=100000 creates more agents.
+// Claim: each agent with an acknowledged save is listed exactly once, even in concurrent lists. An
+// agent whose save failed is not listed. Method: many clients create agents while the test kills,
+// stops and changes leaders. The clients record every error, and retry each unknown outcome with
+// its request ID. -creations.agents=100000 creates more agents.
 func TestCreations(t *testing.T) {
 	testutil.Long(t)
 	t.Parallel()

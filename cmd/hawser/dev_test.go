@@ -76,7 +76,8 @@ func TestDev_OtherNumberOfNodes(t *testing.T) {
 	}
 }
 
-// bases counts the calls of freeBase. Each process starts at a different offset.
+// bases counts the calls of freeBase. Each test process starts its search for free ports at a
+// different offset.
 var bases atomic.Int64
 
 // freeBase returns a base port for which all ports of a plan are free. Each test gets a different
@@ -238,8 +239,8 @@ func TestDev_KeepsItsDirectory(t *testing.T) {
 	}
 }
 
-// Claim: a node that was killed and restarted with the printed command keeps its files if dev exits
-// first.
+// Claim: if a node was killed and then restarted with the printed command, dev does not remove that
+// node's files when dev exits.
 func TestDev_LeavesANodeThatRunsItsFiles(t *testing.T) {
 	t.Parallel()
 	tmp := t.TempDir()

@@ -28,8 +28,9 @@ import (
 	"github.com/hawserdb/hawser/internal/testutil"
 )
 
-// Claim: a dead node and a hung node are reported through an endpoint that knows them, and do not
-// delay the report of the third node. If no node responds, the exit code differs.
+// Claim: the doctor reports a dead node and a hung node through an endpoint that knows them.
+// Neither node delays the report about the third node. If no node responds, the doctor exits with a
+// different code.
 func TestDoctor_DeadAndHungNodes(t *testing.T) {
 	testutil.Long(t)
 	t.Parallel()
@@ -163,8 +164,8 @@ func awaitDoctor(t *testing.T, c *hawsertest.Cluster, want []string, args ...str
 	return e
 }
 
-// Claim: a quarantine and an expiring token are reported with their commands, even to a caller with
-// few roles, until they are resolved.
+// Claim: the doctor reports a quarantine and an expiring token until they are resolved, together
+// with the commands that resolve them. It does so even for a caller with few roles.
 func TestDoctor_QuarantineAndTokens(t *testing.T) {
 	testutil.Medium(t)
 	t.Parallel()
@@ -257,7 +258,7 @@ func TestDoctor_AgentSavesOften(t *testing.T) {
 	awaitDoctor(t, c, nil)
 }
 
-// Claim: scheduled archives count, with or without --backups.
+// Claim: the doctor counts scheduled archives as backups, with or without --backups.
 func TestDoctor_ScheduledArchives(t *testing.T) {
 	testutil.Medium(t)
 	t.Parallel()

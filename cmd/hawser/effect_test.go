@@ -77,9 +77,9 @@ func TestProcesses_Effects(t *testing.T) {
 	}
 }
 
-// Claim: a successful command is not run again, and its recorded output is printed instead. After
-// any other exit, it runs again only if the policy allows, with the same key. A command that
-// reports that nothing happened never runs again.
+// Claim: "effect run" does not run a successful command again, and prints the recorded output
+// instead. After any other exit, the command runs again only if the policy allows it, and then with
+// the same idempotency key. A command that reports that nothing happened never runs again.
 func TestProcesses_EffectRun(t *testing.T) {
 	t.Parallel()
 	f := startCluster(t, 1)
@@ -169,9 +169,9 @@ func TestProcesses_EffectRun(t *testing.T) {
 	f.want(t, 0, "", "effect", "forget", "buyer", "--through", "1") // an operator needs no fence to forget effects
 }
 
-// Claim: while a command runs, another call reports that and runs nothing, whatever its policy.
-// Soon after the first call is killed, the outcome is unknown, and a call that waits to retry runs
-// the command.
+// Claim: while one "effect run" runs its command, a second call reports that the effect is running
+// and runs nothing, whatever its policy. Soon after the first call is killed, the effect's outcome
+// becomes unknown, and a call that is waiting to retry runs the command.
 func TestProcesses_EffectRunSaysRunning(t *testing.T) {
 	testutil.Medium(t)
 	t.Parallel()

@@ -70,8 +70,8 @@ func TestFailover_Trials(t *testing.T) {
 	}
 }
 
-// Claim: a leader that is silently cut off from the network is replaced soon. Method: as above,
-// with each node in its own network namespace.
+// Claim: a leader that is silently cut off from the network is replaced soon. Method: the same as
+// in TestFailover_Trials, with each node in its own network namespace.
 func TestFailover_Cut(t *testing.T) {
 	testutil.Long(t)
 	const nodes = 3
@@ -104,8 +104,9 @@ func TestFailover_Cut(t *testing.T) {
 	f.checkFailover(t, 4500*time.Millisecond, 1300*time.Millisecond, 2500*time.Millisecond, cut, func(int) error { mend(); return nil })
 }
 
-// checkFailover runs the trials of one fault and compares the gaps with the limits. once applies to
-// a single trial on a busy machine, and the other limits to many trials on an idle one.
+// checkFailover runs the trials of one fault, and compares the periods without an acknowledged
+// write with the limits. The limit once applies to a single trial on a busy machine. The limits
+// middle and longest apply to many trials on an idle machine.
 func (f *testCluster) checkFailover(t *testing.T, once, middle, longest time.Duration, inject, recovery func(int) error) {
 	t.Helper()
 	var gaps []time.Duration
@@ -146,9 +147,9 @@ func (f *testCluster) failover(t *testing.T, inject, recovery func(int) error) t
 	return time.Duration(r.LongestGap * float64(time.Millisecond))
 }
 
-// Claim: nodes that were suspended for longer than the disk timeout, as on a paused or migrated
-// machine, keep running, because their disks did not hang. Method: stop them under write load, when
-// some are waiting for their disk.
+// Claim: a node keeps running after it was suspended for longer than the disk timeout, as on a
+// paused or migrated machine, because its disk did not hang. Method: suspend the nodes under write
+// load, when some of them are waiting for their disk.
 func TestServer_MachineSuspended(t *testing.T) {
 	testutil.Long(t)
 	t.Parallel()

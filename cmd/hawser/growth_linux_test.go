@@ -48,11 +48,11 @@ type growing struct {
 	conns []*client.Client
 	// heads holds the newest version number of each agent. Only one client saves each agent.
 	heads []uint64
-	// steppers holds, for each client, the agents that save deltas in turn. turns counts their
-	// calls.
+	// steppers holds, for each client, the agents for which that client saves deltas in round-robin
+	// order. turns counts each client's calls.
 	steppers [][]stepper
 	turns    []int
-	// stored is the total stored size of their saves.
+	// stored is the total stored size of the steppers' saves.
 	stored atomic.Int64
 }
 
@@ -132,8 +132,8 @@ func growthName(agent int) string { return fmt.Sprintf("growth/%d", agent) }
 func (g *growing) agent(n int) *client.Agent { return g.conns[n%len(g.conns)].Agent(growthName(n)) }
 
 // save saves one of a client's agents through a new handle. The handle has seen no version, so the
-// node searches all versions for an earlier attempt. Beyond 64 versions, which only few agents
-// reach, that search would take two more calls, so the save then passes the head.
+// node searches all versions for an earlier attempt. For the few agents with more than 64 versions,
+// that search would take two more calls. For those agents, save passes the head version.
 func (g *growing) save(ctx context.Context, caller int, state []byte) error {
 	n := mathrand.IntN(len(g.heads) / *growthClients)**growthClients + caller
 	_, _ = rand.Read(state) // documented never to fail

@@ -49,8 +49,8 @@ type filler struct {
 	t      *testing.T
 	m      *fsm.Machine
 	random *rand.ChaCha8
-	// states are saved in turn. There are enough of them that no block of the engine contains a
-	// duplicate.
+	// states holds the states that the filler saves in round-robin order. There are enough states
+	// that no block of the storage engine contains a duplicate.
 	states  [4096]history.Save
 	saves   int
 	index   uint64

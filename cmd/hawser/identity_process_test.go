@@ -21,7 +21,8 @@ import (
 )
 
 // Claim: a client whose endpoints include another cluster stays with its own cluster during an
-// outage. It switches if its cluster is restored there with --continues, but not to a plain copy.
+// outage. The client switches to the other cluster if an archive of its own cluster is restored
+// there with --continues, but not after a plain restore.
 func TestIdentity_TwoClustersInOneList(t *testing.T) {
 	testutil.Long(t)
 	t.Parallel()

@@ -42,14 +42,15 @@ type neighbourhood struct {
 	conns []*client.Client
 	// large is a file with a large, random state.
 	large string
-	// joining starts a fourth node, which joins the others.
+	// joining is a fourth node, which a workload starts so that it joins the cluster.
 	joining *localcluster.Cluster
 	// saved counts the large states, and old counts the calls of makeOld.
 	saved, old int
 }
 
-// work is a workload that may slow small saves. prepare runs before the measurement. run is
-// repeated until ctx is done, and at least once. Both may be nil.
+// work is a workload that may slow small saves. Its prepare function runs before the measurement.
+// Its run function is called at least once, and repeatedly until ctx is done. Either function may
+// be nil.
 type work struct {
 	name         string
 	prepare, run func(ctx context.Context, t *testing.T, n *neighbourhood)
@@ -151,7 +152,7 @@ func (n *neighbourhood) hawser(t *testing.T, args ...string) {
 	}
 }
 
-// measure records in latencies the latency of small saves while w runs.
+// measure runs the workload w, and adds the latencies of the concurrent small saves to latencies.
 func (n *neighbourhood) measure(t *testing.T, w work, latencies *loadgen.Tally) {
 	t.Helper()
 	plan := benchcmd.Plan{Clients: *neighboursClients, Agents: *neighboursClients, Size: 1024}

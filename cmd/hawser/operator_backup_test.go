@@ -71,8 +71,9 @@ func (f *testCluster) awaitLevel(t *testing.T) {
 	})
 }
 
-// Claim: an idle cluster writes no archive, keeps the last three beyond --backup-keep, and reports
-// nothing, also after all nodes were restarted. The next change is archived.
+// Claim: an idle cluster writes no new archive and reports no problem. It keeps its last three
+// archives even after --backup-keep has passed. This also holds after all nodes were restarted.
+// After the next change, the cluster writes an archive.
 func TestOperator_Unchanged(t *testing.T) {
 	testutil.Long(t)
 	place := t.TempDir()
@@ -105,9 +106,9 @@ func TestOperator_Unchanged(t *testing.T) {
 	f.archiveChanges(t, place, 1)
 }
 
-// Claim: after a recovery, a drill picks the new cluster's archive from a store with both clusters.
-// An archive dated in the future does not count as the newest, and an unrelated cluster is not a
-// successor.
+// Claim: after a recovery, the backup store contains archives of the old and the new cluster, and a
+// drill picks the new cluster's archive. An archive dated in the future does not count as the
+// newest. An unrelated cluster does not count as the old cluster's successor.
 func TestOperator_DrillAfterRecovery(t *testing.T) {
 	testutil.Long(t)
 	place := t.TempDir()
@@ -152,9 +153,9 @@ func TestOperator_DrillAfterRecovery(t *testing.T) {
 	}
 }
 
-// Claim: new machines get tokens, rules and their enforcement from an archive, which contains no
-// secret. Only an administrator can export them, and repeating the restore does not bring back a
-// revoked token.
+// Claim: restoring an archive on new machines restores the tokens, the access rules and their
+// enforcement, although the archive contains no secret. Only an administrator can export tokens and
+// rules. Repeating the restore does not bring back a revoked token.
 func TestOperator_AccessInArchives(t *testing.T) {
 	testutil.Long(t)
 	dir := t.TempDir()

@@ -22,9 +22,10 @@ import (
 	"github.com/hawserdb/hawser/internal/testutil"
 )
 
-// strictBucket combines the restrictions of several vendors. It requires a checksum for each part,
-// rejects a signature over Accept-Encoding, lists uploads only by complete key, and forbids listing
-// parts and aborting. Its uploads have one part, and use their keys as IDs.
+// strictBucket is a fake S3 bucket that combines the restrictions of several vendors. It requires a
+// checksum for each part, and rejects a signature that covers Accept-Encoding. It lists uploads
+// only by their complete key, and forbids listing parts and aborting uploads. Each upload has one
+// part, and its ID is its key.
 type strictBucket struct {
 	mu               sync.Mutex
 	objects, uploads map[string][]byte

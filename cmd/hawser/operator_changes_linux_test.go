@@ -47,8 +47,9 @@ func (f *testCluster) wantState(t *testing.T, agent, state string) {
 	}
 }
 
-// Claim: an agent that was deleted while it ran is undeleted completely, even though its program
-// has recreated it, and the suggested commands continue from the deleted state.
+// Claim: an agent that was deleted while it ran can be undeleted completely, even if its program
+// has recreated it since. The suggested commands make the agent continue from its state before the
+// delete.
 func TestOperator_UndeleteARunningAgent(t *testing.T) {
 	testutil.Long(t)
 	f := startCluster(t, 1)
@@ -114,7 +115,8 @@ func TestOperator_OwnMarksOfDisks(t *testing.T) {
 	}
 }
 
-// Claim: a node that missed both steps of a rotation adopts the new secret without a restart.
+// Claim: a node that missed both steps of a cluster secret rotation adopts the new secret without a
+// restart.
 func TestOperator_MissedRotation(t *testing.T) {
 	testutil.Long(t)
 	f := startCluster(t, 3)
@@ -183,7 +185,7 @@ func TestOperator_RestoreOwnedAgents(t *testing.T) {
 	run("broken")
 	own("crew/c", "broken")
 	restore(cmdutil.ExitCode(&hawser.FencedError{}), "broken")
-	if err := conn.Cluster().LimitNamespace(t.Context(), hawser.DefaultNamespace, hawser.Limits{Versions: 13}); err != nil { // there are 11
+	if err := conn.Cluster().LimitNamespace(t.Context(), hawser.DefaultNamespace, hawser.Limits{Versions: 13}); err != nil { // the namespace has 11 versions
 		t.Fatal(err)
 	}
 	eventually(t, func() bool {
@@ -196,9 +198,9 @@ func TestOperator_RestoreOwnedAgents(t *testing.T) {
 }
 
 // Claim: while an upgrade is held, the nodes run the new version and can be downgraded to the
-// release. After finish-upgrade they cannot. Method: `make operator` provides the released binary.
-// Without it, one node starts on the recorded data of that release, and the downgrade is not
-// tested.
+// previous release. After finish-upgrade they cannot be downgraded. Method: `make operator`
+// provides the released binary. Without that binary, one node starts on the recorded data of that
+// release, and the downgrade is not tested.
 func TestOperator_HeldUpgrade(t *testing.T) {
 	testutil.Long(t)
 	dir, previous, nodes := t.TempDir(), *operatorPrevious, 3

@@ -17,8 +17,9 @@ import (
 	"github.com/hawserdb/hawser/jepsen/faultclock"
 )
 
-// Claim: a node whose clock is 32 days ahead, then behind, neither removes archives nor misdates them,
-// as a follower or as the leader, and warns.
+// Claim: a node whose clock is wrong by 32 days warns about it, and neither removes archives nor
+// gives them a wrong date. This holds for a clock that is ahead or behind, on a follower or on the
+// leader.
 func TestOperator_ClockAhead(t *testing.T) {
 	testutil.Long(t)
 	const wrongBy = 32 * 24 * time.Hour
@@ -59,9 +60,9 @@ func TestOperator_ClockAhead(t *testing.T) {
 	}
 }
 
-// Claim: if all clocks are ahead at an election, the cluster behaves as documented: its time stays
-// ahead, a condition reports that, the last earlier archive is kept, and a new cluster gets all
-// states with the right time.
+// Claim: if all clocks are ahead during an election, the cluster behaves as documented. The
+// cluster's time stays ahead, and a condition reports the problem. The cluster keeps the last
+// archive from before the jump. A new cluster gets all states, and has the right time.
 func TestOperator_AllClocksAhead(t *testing.T) {
 	testutil.Long(t)
 	place := t.TempDir()

@@ -27,8 +27,8 @@ import (
 	"github.com/hawserdb/hawser/jepsen/testcluster"
 )
 
-// badWeek is a cluster with TLS, access control and scheduled backups, on disks and links that
-// fail.
+// badWeek simulates a week with many faults. It is a cluster with TLS, access control and scheduled
+// backups, whose disks and network links fail.
 type badWeek struct {
 	*testcluster.Cluster
 	*savers
@@ -41,7 +41,8 @@ type badWeek struct {
 	known    []string
 }
 
-// weekFaults lists the faults of the week. Each repairs its damage as the manual describes.
+// weekFaults lists the faults that TestOperator_BadWeek injects. Each fault's function also repairs
+// the damage as the manual describes.
 var weekFaults = []struct {
 	name string
 	// outage is true if the manual states that calls fail during the fault.
@@ -60,9 +61,9 @@ var weekFaults = []struct {
 	{"the certificates end", true, endCertificates},
 }
 
-// Claim: no fault of the week loses an acknowledged save, an archive, a version that retention
-// keeps, an agent that can be undeleted, or a token. Calls fail only where the manual states that
-// they do.
+// Claim: no fault in weekFaults causes the loss of an acknowledged save, an archive, a version that
+// retention keeps, an agent that can be undeleted, or a token. Calls fail only during the faults
+// for which the manual predicts failures.
 func TestOperator_BadWeek(t *testing.T) {
 	testutil.Trial(t)
 	w := beginBadWeek(t)
@@ -179,7 +180,7 @@ func (w *badWeek) awaitWhole(t *testing.T) {
 	})
 }
 
-// awaitArchive waits for one more archive, and checks that none is gone.
+// awaitArchive waits for one more archive, and checks that no earlier archive has disappeared.
 func (w *badWeek) awaitArchive(t *testing.T) {
 	t.Helper()
 	count := func() int {
@@ -312,8 +313,8 @@ func cutPower(t *testing.T, w *badWeek) {
 	}
 }
 
-// endCertificates lets the nodes' certificate expire. The doctor names the cause, and new files fix
-// it without a restart.
+// endCertificates lets the nodes' certificate expire. It checks that the doctor names the cause,
+// and that new certificate files fix the problem without a restart.
 func endCertificates(t *testing.T, w *badWeek) {
 	t.Helper()
 	var hosts []string

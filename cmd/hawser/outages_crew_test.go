@@ -35,7 +35,8 @@ const (
 // crewPause is the time that an agent spends in one step.
 const crewPause = 300 * time.Millisecond
 
-// crewState is the state of an agent of the crew.
+// crewState is the state of an agent in TestOutages. Ordering agents send orders to a service, the
+// shop, and report each order to a recording agent, the scribe.
 type crewState struct {
 	// Ordered counts the agent's orders. Waits is true until the scribe has confirmed the newest
 	// order.
@@ -43,7 +44,7 @@ type crewState struct {
 	Waits   bool
 	// Noted is the newest order that a scribe has received from each agent.
 	Noted map[string]int
-	// Odd lists violations, and must stay empty.
+	// Odd lists the violations that the agent has detected. It must stay empty.
 	Odd []string
 }
 

@@ -31,7 +31,8 @@ type waits struct {
 	longest time.Duration
 }
 
-// waits evaluates the gaps between responses. An agent counts as waiting while no fault blocks it.
+// waits evaluates the gaps between the responses that each agent received. Only the part of a gap
+// in which no fault blocks the agent counts as waiting time.
 func (o *outageRun) waits(began, ended time.Time) waits {
 	w := waits{after: map[string][]time.Duration{}, times: map[string]int{}}
 	slices.SortFunc(o.troubles, func(a, b trouble) int { return a.from.Compare(b.from) })

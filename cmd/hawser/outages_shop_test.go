@@ -17,8 +17,8 @@ import (
 	"github.com/hawserdb/hawser/internal/proc/freeport"
 )
 
-// shop is a service that the crew calls. It deduplicates calls by their idempotency key, and
-// records violations.
+// shop is a fake external service that the agents call. It deduplicates calls by their idempotency
+// key, and records violations.
 type shop struct {
 	t     *testing.T
 	addr  string

@@ -54,8 +54,9 @@ type outageRun struct {
 	conn  *client.Client
 	shops []*shop
 	lots  *rand.Rand
-	// Caller i uses shop i%3 and a scribe. The first alone callers run in dedicated, supervised
-	// processes, and the others in every shared process.
+	// callers and scribes are the names of the agents. Caller i uses shop i%3 and one scribe. alone
+	// is the number of callers, from the start of the list, that run in dedicated, supervised
+	// processes. Every shared process runs the other callers.
 	callers, scribes []string
 	alone            int
 	env              []string
@@ -87,7 +88,8 @@ func (o *outageRun) failf(format string, args ...any) {
 	o.odd = append(o.odd, fmt.Sprintf(format, args...))
 }
 
-// Write receives the output of crew processes, which reports that an agent has ended.
+// Write receives the output of the agents' processes, and reports each line as a test failure. A
+// process writes output only when an agent has ended.
 func (o *outageRun) Write(line []byte) (int, error) {
 	o.failf("%s", strings.TrimSpace(string(line)))
 	return len(line), nil
@@ -99,8 +101,8 @@ func (o *outageRun) lineOf(caller int) string {
 	return o.callers[caller] + " " + o.shopOf(caller).url() + " " + o.scribeOf(caller)
 }
 
-// during records a fault of the given agents while f runs. If atOnce is true, other processes take
-// over immediately, so the fault has no duration.
+// during calls f, and records that a fault affected the given agents during the call. If atOnce is
+// true, other processes take over immediately, so the fault is recorded with no duration.
 func (o *outageRun) during(kind string, agents []string, atOnce bool, f func()) {
 	tr := trouble{kind: kind, agents: agents, from: time.Now()}
 	f()

@@ -17,9 +17,9 @@ import (
 	"github.com/hawserdb/hawser/internal/testutil"
 )
 
-// Claim: data that a cluster lost to an old copy of a data directory can be recovered by the steps
-// that the node with the data suggests. Method: n2 starts from a copy without the last saves, n3
-// missed those saves, and n1, which has them, is dead.
+// Claim: if a cluster loses data because a node starts from an old copy of its data directory, the
+// node that still has the data suggests steps that recover it. Method: n2 starts from a copy
+// without the last saves. n3 missed those saves. n1 has the saves, but is dead.
 func TestRecover_WhatAnOldCopyLost(t *testing.T) {
 	testutil.Long(t)
 	t.Parallel()

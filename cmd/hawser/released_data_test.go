@@ -60,8 +60,9 @@ func TestReleased_Data(t *testing.T) {
 	}
 }
 
-// holds reports whether a JSON value contains everything in the released value. It may have more
-// keys. After a restore it may lack the flag that archives do not keep; see docs/backup.md.
+// holds reports whether the JSON value now contains everything in the released value was. The
+// current value may have more keys. If isRestored is true, it may also lack the flag that archives
+// do not keep. See docs/backup.md.
 func holds(now, was any, isRestored bool) bool {
 	switch was := was.(type) {
 	case map[string]any:

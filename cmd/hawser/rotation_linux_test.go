@@ -22,9 +22,9 @@ import (
 	"github.com/hawserdb/hawser/internal/proc/localcluster"
 )
 
-// Claim: node and client certificates, their authority, and the cluster secret with its gossip key
-// can be rotated on three running nodes, and no save fails at any node, including followers that
-// forward saves. Each rotation uses a file that contains both the old and the new value.
+// Claim: an operator can rotate the node and client certificates, their authority, and the cluster
+// secret with its gossip key on three running nodes. No save fails at any node, including followers
+// that forward saves. Each rotation uses a file that contains both the old and the new value.
 func TestRotation_LosesNoCall(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()

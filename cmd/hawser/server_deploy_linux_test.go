@@ -104,9 +104,9 @@ func readUntil(t *testing.T, c *exec.Cmd, text string) string {
 	return said
 }
 
-// namedNodes runs with its own network and hosts file. Three nodes know each other by name, and one
-// name is added to the hosts file only after all have started. Finally the first node is frozen,
-// and a client reaches all nodes through one name.
+// namedNodes is a script that runs with its own network and hosts file. Three nodes know each other
+// by name, and one name is added to the hosts file only after all have started. Finally the first
+// node is frozen, and a client reaches all nodes through one name.
 const namedNodes = `cd "$1"; H=$2; ip link set lo up; echo 'hosts: files' > nss; : > resolv
 printf '127.0.0.1 localhost\n127.0.0.1 one\n127.0.0.2 two\n' > hosts
 mount --bind hosts /etc/hosts && mount --bind nss /etc/nsswitch.conf && mount --bind resolv /etc/resolv.conf || exit 9
@@ -123,10 +123,10 @@ kill -STOP $first
 for i in 1 2 3; do echo $i | "$H" state save s --overwrite --timeout 60s >out 2>&1 || { cat out; exit 3; }; done
 kill -CONT $first`
 
-// manyNames is like namedNodes, but its nodes have only IPv6. --join lists each node in another
-// form than the node itself uses: by name, by another name with a trailing dot, and by address. One
-// name also has an unused IPv4 address. Finally 127.0.0.1 is removed, and a node listens on
-// localhost.
+// manyNames is like namedNodes, but its nodes have only IPv6. --join refers to each node
+// differently from how the node refers to itself: by name, by another name with a trailing dot, or
+// by address. One name also has an unused IPv4 address. Finally 127.0.0.1 is removed, and a node
+// listens on localhost.
 const manyNames = `cd "$1"; H=$2; ip link set lo up; echo 'hosts: files' > nss; : > resolv
 for i in 1 2 3; do ip -6 addr add fd00::$i/128 dev lo nodad || exit 9; done
 printf '127.0.0.1 localhost\n::1 localhost\nfd00::1 one\nfd00::2 two two.x\nfd00::3 three half\n10.9.9.1 half\n' > hosts

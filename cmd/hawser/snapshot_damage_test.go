@@ -76,8 +76,9 @@ func TestSnapshot_BadHead(t *testing.T) {
 	want(t, cmdutil.ExitFailure, "no version of it in the archive is good", "snapshot", "restore", path, "--agent", "researcher-7", "--endpoints", nobody)
 }
 
-// Claim: if an unmarked version does not match its hash, verify and a full restore name the version
-// and a workaround, and the workaround succeeds. A version that is marked as bad causes no error.
+// Claim: if a version does not match its hash and is not marked as bad, verify and a full restore
+// name the version and suggest a workaround. The workaround succeeds. A version that is marked as
+// bad causes no error.
 func TestSnapshot_BadUnmarked(t *testing.T) {
 	testutil.Long(t)
 	t.Parallel()
@@ -175,8 +176,8 @@ func TestSnapshotVerify_ByTheRulesOfTheRestore(t *testing.T) {
 	}
 }
 
-// Claim: extract does not follow symbolic links at its output paths. It stops without --force, and
-// replaces the links with it. Their targets are unchanged.
+// Claim: extract does not follow symbolic links at its output paths. Without --force it stops. With
+// --force it replaces the links. The files that the links point to are unchanged.
 func TestSnapshotExtract_FollowsNoLinks(t *testing.T) {
 	path := cmdtest.ArchiveFile(t, cmdtest.Crew...)
 	dir := t.TempDir()

@@ -22,9 +22,9 @@ import (
 	"github.com/hawserdb/hawser/internal/testutil"
 )
 
-// Claim: a cluster's data can be restored from an archive, agent by agent into the running cluster,
-// and completely into a new cluster, whose own archive is then equal. Any node can write the
-// archive.
+// Claim: a cluster's data can be restored from an archive, either agent by agent into the running
+// cluster or completely into a new cluster. An archive of the new cluster then equals the original
+// archive. Any node can write the archive.
 func TestSnapshot_BetweenClusters(t *testing.T) {
 	testutil.Long(t)
 	t.Parallel()

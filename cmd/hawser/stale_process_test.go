@@ -127,8 +127,9 @@ func TestStale_TwoOfThreeNodesAreLost(t *testing.T) {
 	}
 }
 
-// Claim: if all machines are restored from backups of different times, the older nodes report that
-// and suggest a recovery, and an archive from the newest node restores its data.
+// Claim: if all machines are restored from backups of different times, the nodes with older data
+// report the problem and suggest a recovery. An archive from the node with the newest data restores
+// that data.
 func TestStale_AllMachinesArePutBack(t *testing.T) {
 	testutil.Long(t)
 	t.Parallel()

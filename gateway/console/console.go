@@ -1,14 +1,15 @@
 // Copyright 2026 The Hawser Authors
 // SPDX-License-Identifier: Apache-2.0
 
-// Package console has the files of the web console, which package gateway serves on each node.
+// Package console contains the files of the web console, which package gateway serves on each node.
 //
-// The console is a program for browsers. It calls the HTTP API with the rights of its user, and
-// stores nothing on the server. Its source is in src; `make console-build` writes the folder built,
-// which is committed, so that nobody needs Node.js to build Hawser.
+// The console runs in the browser. It calls the HTTP API with the permissions of its user, and
+// stores nothing on the server. Its source is in the directory src. `make console-build` writes the
+// compiled files to the directory named built. That directory is committed, so that building Hawser
+// does not require Node.js.
 //
-// States, names and labels are untrusted text. [File] therefore tells browsers to run only the
-// console's own file, and to send requests only to the console's node.
+// States, names and labels are untrusted text. [File] therefore instructs browsers to run only the
+// console's own script, and to send requests only to the console's node.
 package console
 
 import (
@@ -26,12 +27,13 @@ import (
 //go:embed built
 var built embed.FS
 
-// policy allows the console its own files and its own node. With trusted types, text cannot become
-// markup even by a defect of the console.
+// policy is the console's Content-Security-Policy. It lets the console load only its own files and
+// contact only its own node. It also requires Trusted Types, so that not even a bug in the console
+// can turn text into markup.
 const policy = "default-src 'none'; script-src 'self'; style-src 'self'; font-src 'self'; img-src 'self'; connect-src 'self'; " +
 	"base-uri 'none'; form-action 'none'; frame-ancestors 'none'; require-trusted-types-for 'script'; trusted-types 'none'"
 
-// kinds are the types of the files that are served, by their extensions.
+// kinds maps the extension of each served file to its content type.
 var kinds = map[string]string{
 	".html": "text/html; charset=utf-8", ".js": "text/javascript; charset=utf-8", ".css": "text/css; charset=utf-8",
 	".svg": "image/svg+xml", ".woff2": "font/woff2",
@@ -43,15 +45,16 @@ type File struct {
 	content   []byte
 }
 
-// Find returns the file at the path of a URL, nil for none. The page itself is at "/".
+// Find returns the file for a URL path, or nil if there is none. The console's page is at "/".
 func Find(urlPath string) *File { return files()[urlPath] }
 
-// files are read when somebody first asks: most commands of the program never do.
+// files loads the console's files on first use, because most commands of the program never need
+// them.
 var files = sync.OnceValue(func() map[string]*File {
 	found := map[string]*File{}
 	entries, err := fs.ReadDir(built, "built")
 	if err != nil {
-		panic(err) // they are part of the program
+		panic(err) // the files are embedded in the program
 	}
 	for _, entry := range entries {
 		content, err := fs.ReadFile(built, "built/"+entry.Name())
@@ -59,7 +62,7 @@ var files = sync.OnceValue(func() map[string]*File {
 			panic(err)
 		}
 		kind, served := kinds[path.Ext(entry.Name())]
-		if !served { // the licences of the fonts
+		if !served { // the font licences are not served
 			continue
 		}
 		sum := sha256.Sum256(content)
@@ -70,8 +73,8 @@ var files = sync.OnceValue(func() map[string]*File {
 	return found
 })
 
-// ServeHTTP answers with the file. Browsers ask each time whether it has changed, since a node
-// can be upgraded at any time.
+// ServeHTTP responds with the file. It makes browsers revalidate their cached copy on every use,
+// because a node can be upgraded at any time.
 func (f *File) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	h := w.Header()
 	h.Set("Content-Type", f.kind)

@@ -15,8 +15,8 @@ import (
 	"github.com/hawserdb/hawser/gateway/console"
 )
 
-// Claim: the page loads files that exist, has no script or style within it, and all together have at
-// most 300 KB when they are compressed.
+// Claim: every file that the page loads exists, and the page has no inline script or style. All
+// files together take at most 300 KB when compressed.
 func TestFind_WholePage(t *testing.T) {
 	page := get(t, "/", "")
 	text := page.Body.String()
@@ -54,7 +54,8 @@ func TestFind_WholePage(t *testing.T) {
 	}
 }
 
-// Claim: a browser that has the file is told so, and every answer carries the policy.
+// Claim: a browser that has a current copy of a file gets 304 Not Modified, and every response
+// carries the Content-Security-Policy.
 func TestFile_Headers(t *testing.T) {
 	first := get(t, "/console.js", "")
 	for name, want := range map[string]string{

@@ -30,8 +30,8 @@ type Change struct {
 	Old, New string
 }
 
-// Range is one difference between two states of bytes: New replaced Old. One
-// of them may be empty.
+// Range is one difference between two states that were compared as bytes: the span New replaced the
+// span Old. One of the spans may be empty.
 type Range struct {
 	Old, New Span
 }

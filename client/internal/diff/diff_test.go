@@ -152,7 +152,7 @@ func TestCompare_ShortensValues(t *testing.T) {
 	}
 }
 
-// Hostile nesting costs a bounded number of scans, not one for each level.
+// Extremely deep nesting causes a bounded number of scans, and not one scan for each level.
 func TestCompare_TimeIsBounded(t *testing.T) {
 	nest := func(v string) []byte {
 		b := []byte(v)

@@ -62,13 +62,13 @@ func skipContainer(b []byte, i int) int {
 // elements iterates over a JSON array.
 type elements struct {
 	array []byte
-	at    int // where the next element begins, or the closing bracket
+	at    int // offset of the next element, or of the closing bracket
 }
 
 func elementsOf(array []byte) elements { return elements{array: array, at: skipSpace(array, 1)} }
 
-// peek returns the next element and where the one after it begins; nil at the
-// end.
+// peek returns the next element and the offset of the element after it. At the end of the array,
+// element is nil.
 func (e *elements) peek() (element []byte, next int) {
 	if e.array[e.at] == ']' {
 		return nil, e.at

@@ -14,8 +14,9 @@ import (
 const (
 	// maxMembers limits the members of one container that are compared individually.
 	maxMembers = 1 << 18
-	// Scanning passes over a state once for each level that differs. The allowance of budget times
-	// the total length, plus minBudget, is enough except for pathological nesting.
+	// The comparison scans a state once for each nesting level that differs. It may scan budget
+	// times the total length of the states, plus minBudget bytes. That is enough except for
+	// pathological nesting.
 	budget, minBudget = 32, 1 << 20
 )
 
@@ -25,13 +26,13 @@ type walk struct {
 	result Result
 	// left is the number of bytes that may still be scanned.
 	left int64
-	// path are the escaped segments of the current path.
+	// path holds the escaped segments of the current path.
 	path []string
 	// ambiguous is true if an object has a duplicate key.
 	ambiguous bool
 }
 
-// compareJSON reports false if one of the documents is ambiguous.
+// compareJSON compares two JSON documents. It returns false if either document has a duplicate key.
 func compareJSON(from, to []byte, limits Limits) (Result, bool) {
 	w := &walk{limits: limits, result: Result{JSON: true}, left: budget*int64(len(from)+len(to)) + minBudget}
 	w.compare(value(from, 0), value(to, 0))
@@ -74,7 +75,7 @@ func (w *walk) report(kind Kind, from, to []byte) {
 	})
 }
 
-// at runs f one segment deeper.
+// at calls f with segment appended to the current path.
 func (w *walk) at(segment string, f func()) {
 	if w.stopped() {
 		w.result.Truncated = true

@@ -25,9 +25,10 @@ import (
 	"github.com/hawserdb/hawser/client/call"
 )
 
-// This file has the crews of TestRun_Model, and what their processes do.
+// This file defines the crews, which are the groups of cooperating agents that TestRun_Model runs,
+// and the code of their processes.
 
-// The environment of a process of a crew.
+// These environment variables configure a process of a crew.
 const (
 	crewEndpoints = "HAWSER_TEST_CREW_ENDPOINTS"
 	crewTask      = "HAWSER_TEST_CREW_TASK" // seed, round, agent, instance and directory
@@ -42,13 +43,14 @@ const (
 	crewTimeout = 2 * time.Second
 )
 
-// The agents of a crew, besides its workers. The boss sends jobs to the workers, the oracle
-// answers their questions, and the clerk takes their notes and results, two in a step.
+// A crew has these agents besides its workers. The boss sends jobs to the workers. The oracle
+// answers the workers' questions. The clerk receives the workers' notes and results, two messages
+// per step.
 const (
 	boss   = "boss"
 	oracle = "oracle"
 	clerk  = "clerk"
-	// pool stands for all workers where a pool runs them.
+	// pool is the name that represents all workers if a pool runs them.
 	pool = "workers"
 )
 
@@ -94,7 +96,7 @@ func newCrew(seed, round uint64) *crew {
 		c.agents = append(c.agents, fmt.Sprint(pool, "/", i))
 	}
 	policies := []hawser.EffectPolicy{hawser.OnUnknownRetry, hawser.OnUnknownAsk, hawser.OnUnknownSkip}
-	var deck []int // each deed comes up within Turn.Wait and outside, before any comes again
+	var deck []int // each kind of action occurs once inside and once outside Turn.Wait before any repeats
 	for n := range crewJobs {
 		worker := 3 + rng.IntN(len(c.agents)-3)
 		j := job{id: fmt.Sprint("job", n), worker: c.agents[worker]}
@@ -117,7 +119,7 @@ func newCrew(seed, round uint64) *crew {
 // name returns the name of one of the crew's agents in the cluster.
 func (c *crew) name(agent string) string { return fmt.Sprintf("crew%d/%s", c.round, agent) }
 
-// expected returns the entries that each agent has in its ledger in the end.
+// expected returns the entries that each agent's ledger must contain at the end of the test.
 func (c *crew) expected() map[string][]string {
 	want := map[string][]string{}
 	for _, j := range c.jobs {
@@ -166,7 +168,7 @@ func (c *crew) transfer(id, from, to string) client.Txn {
 }
 
 // book is each agent's Prepare function for a transfer. It rejects a repeated payment for a job, as
-// the manual advises. It accepts all other transfers, so that a duplicate would show.
+// the manual advises. It accepts all other transfers, so that the test would detect a duplicate.
 func book(_ context.Context, l *ledger, req client.TxnRequest) (*ledger, error) {
 	id, text, _ := strings.Cut(string(req.Payload), " ")
 	amount, err := strconv.Atoi(text)
@@ -211,13 +213,13 @@ func runCrewMember(endpoints []string) error {
 	ctx, stop := context.WithCancel(context.Background())
 	defer stop()
 	go func() {
-		_, _ = io.Copy(io.Discard, os.Stdin) // an error ends it, too
+		_, _ = io.Copy(io.Discard, os.Stdin) // a read error also stops the member
 		stop()
 	}()
 	m := &crewMember{crew: newCrew(seed, round), client: c, dir: dir, rng: rand.New(rand.NewPCG(seed, round<<32|life))}
 	err = m.run(ctx, name)
 	if ctx.Err() != nil {
-		return nil // it was stopped, and the next process repeats what is not saved
+		return nil // the member was stopped, and the next process repeats the unsaved steps
 	}
 	return fmt.Errorf("its Run has ended: %w", err)
 }
@@ -245,8 +247,8 @@ func (m *crewMember) run(ctx context.Context, name string) error {
 	return agent.Run(ctx, m.client, cfg, m.work)
 }
 
-// maybeFail is called between any two operations of a step, and may fail the step. During the storm
-// it may also hang or kill the process.
+// maybeFail is called between any two operations of a step, and may fail the step. While the test
+// injects faults, maybeFail may also hang or kill the process.
 func (m *crewMember) maybeFail(ctx context.Context) error {
 	luck := m.draw(200)
 	if luck >= 20 {

@@ -31,13 +31,15 @@ import (
 var modelTime = flag.Duration("model.time", 4*time.Second, "for how long TestRun_Model begins new crews")
 
 const (
-	// stormFile exists while steps hang and die. bankFile has a line for each call to the outside.
+	// stormFile exists while steps should hang and kill their process at random. bankFile contains
+	// one line for each external call.
 	stormFile, bankFile = "storm", "bank"
-	// calmLimit is the time that a crew gets to finish after the storm.
+	// calmLimit is the time that a crew gets to finish after the test has stopped injecting faults.
 	calmLimit = 3 * time.Minute
 )
 
-// TestMain runs a member of a crew instead, in a process that the test has started for that.
+// TestMain runs the tests. In a child process that a test has started, it runs a member of a crew
+// instead.
 func TestMain(m *testing.M) {
 	endpoints := os.Getenv(crewEndpoints)
 	if endpoints == "" {
@@ -49,14 +51,15 @@ func TestMain(m *testing.M) {
 	}
 }
 
-// Claim: whatever interrupts its steps, a crew does each job once. No message, question, payment
-// or change of a state is lost or doubled, no effect runs more often than its policy allows,
-// credits are conserved, and no Run ends.
+// Claim: a crew of cooperating agents does each job once, whatever interrupts their steps. No
+// message, question, payment or state change is lost or duplicated. No effect runs more often than
+// its policy allows. Credits are conserved, and no call to Run returns.
 //
-// Method: random crews (crew_test.go) start in random order, as processes, on three nodes
-// that are processes too. During a storm all of them are killed, stopped and frozen, and steps
-// hang. All the time steps fail, and transactions arrive from outside. The seed (TEST_SEED) fixes the programs and
-// the draws of faults, but not their timing.
+// Method: the processes of a random crew (crew_test.go) start in random order, and use three nodes
+// that are also processes. During the fault phase, the test kills, stops and freezes all of these
+// processes, and steps hang. Throughout the test, steps fail and transactions arrive from outside
+// the crew. The seed (TEST_SEED) determines the programs and the choice of faults, but not their
+// timing.
 func TestRun_Model(t *testing.T) {
 	testutil.Medium(t)
 	seed := testutil.Seed(t)
@@ -93,7 +96,8 @@ func keptIfFailed(t *testing.T) string {
 	return dir
 }
 
-// startNodes starts three nodes of the program that HAWSER_BINARY names, or of this tree.
+// startNodes starts three nodes. It uses the binary that HAWSER_BINARY names, or one built from
+// this source tree.
 func startNodes(t *testing.T, logs string) *localcluster.Cluster {
 	t.Helper()
 	run := func(name string, args ...string) {
@@ -154,7 +158,7 @@ type storm struct {
 	rng    *rand.Rand
 	// victims are the nodes, and then the processes of the crew.
 	victims []*victim
-	lives   uint64 // processes of the crew that were started
+	lives   uint64 // number of crew processes started so far
 	faults  map[string]int
 	// transfers is accessed only by the goroutine that makes the transfers, until it has ended.
 	transfers map[string]transfer
@@ -301,7 +305,7 @@ func (s *storm) strike() {
 	if i < len(s.nodes.Nodes()) {
 		whom = "nodes"
 	}
-	// Without a majority no step runs that could go wrong, so a second node is mostly spared.
+	// Usually spare a second node. Without a majority no step runs, so nothing could go wrong.
 	isSpared := whom == "nodes" && s.rng.IntN(4) > 0 && slices.ContainsFunc(s.victims[:len(s.nodes.Nodes())], (*victim).isDown)
 	if v.isDown() || isSpared {
 		return
@@ -315,7 +319,7 @@ func (s *storm) strike() {
 		s.faults[whom+" stopped"]++
 		ctx, cancel := context.WithTimeout(s.t.Context(), time.Second)
 		defer cancel()
-		_ = v.process.Stop(ctx) // one that takes longer is killed
+		_ = v.process.Stop(ctx) // a process that takes longer to stop is killed
 	default:
 		s.faults[whom+" killed"]++
 		s.check(v.process.Kill())
@@ -360,7 +364,7 @@ func (s *storm) settle() {
 		s.check(err)
 	}
 	for _, v := range s.victims[len(s.nodes.Nodes()):] {
-		if v.process != nil { // it writes the stacks of its goroutines into its log
+		if v.process != nil { // make the process write its goroutine stacks to its log
 			s.check(v.process.Signal(syscall.SIGQUIT))
 			<-v.process.Done()
 		}
@@ -380,7 +384,8 @@ func (s *storm) isFinished(ctx context.Context) bool {
 	return true
 }
 
-// outcome returns the ledgers and the messages that are left, once no transaction is undecided.
+// outcome waits until no transaction is undecided, and then returns the ledgers and the unconsumed
+// messages.
 func (s *storm) outcome(ctx context.Context) (ledgers map[string]*ledger, left []string, err error) {
 	for txn, err := range s.client.Txns(ctx) {
 		if err != nil || !txn.State.Decided() {
@@ -408,7 +413,7 @@ func (s *storm) outcome(ctx context.Context) (ledgers map[string]*ledger, left [
 	return ledgers, left, nil
 }
 
-// checkLedgers compares the ledgers with the program and with what the outside world has seen.
+// checkLedgers compares the ledgers with the crew's program and with the recorded external calls.
 func (s *storm) checkLedgers() {
 	var ledgers map[string]*ledger
 	var left []string

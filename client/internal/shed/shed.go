@@ -9,7 +9,7 @@ import (
 	"strconv"
 )
 
-// Variable is the environment variable that holds the number of requests.
+// Variable is the environment variable that holds the number of requests to shed load.
 const Variable = "HAWSER_SHED"
 
 // MaxLevel is the maximum number of times that the load is halved.
@@ -17,7 +17,7 @@ const MaxLevel = 10
 
 // Level returns the number of times that this process should halve its load.
 func Level() int {
-	n, err := strconv.Atoi(os.Getenv(Variable)) //nolint:forbidigo // so that every program obeys it without configuration
+	n, err := strconv.Atoi(os.Getenv(Variable)) //nolint:forbidigo // read directly, so that every program obeys the variable without configuration
 	if err != nil {
 		return 0
 	}

@@ -38,7 +38,8 @@ func NotExecuted(err error) bool {
 }
 
 // shouldRetry reports whether the response in err has the header with which OpenAI and Anthropic
-// ask for a retry. The value false is ignored: it does not mean that an outage is permanent.
+// ask for a retry. It ignores a header value of false, because that value does not mean that an
+// outage is permanent.
 func shouldRetry(err error) bool {
 	return slices.ContainsFunc(causes(err), func(cause error) bool { return headerOf(cause).Get("X-Should-Retry") == "true" })
 }

@@ -76,15 +76,16 @@ func network(err error) bool {
 	return !isFile && !OfStore(err) && interrupted(err)
 }
 
-// broken matches the errors of broken connections that have no exported type. The last line is
-// for Google's SDK, which parses the incomplete last event of a stream before it reports the cause.
+// broken matches the errors of broken connections that have no exported type. The last line of the
+// pattern is for Google's SDK, which fails to parse the incomplete last event of a stream before it
+// reports the real cause.
 var broken = regexp.MustCompile(`http: server closed idle connection|stream error: stream ID \d+; |` +
 	`http2: (client connection lost|server sent GOAWAY|Transport received Server's graceful shutdown GOAWAY)|` +
 	`iterateResponseStream: error unmarshalling data .*unexpected end of JSON input`)
 
-// interrupted reports whether err can come from a response body that broke off. net/http and the
-// model SDKs return a bare io.ErrUnexpectedEOF then, so a decoder's error for truncated input
-// counts too.
+// interrupted reports whether err may come from a response body that ended prematurely. In that
+// case net/http and the model SDKs return a bare io.ErrUnexpectedEOF. A decoder's error for
+// truncated input looks the same, and therefore also counts.
 func interrupted(err error) bool {
 	return errors.Is(err, io.ErrUnexpectedEOF) || broken.MatchString(err.Error())
 }
@@ -93,8 +94,8 @@ func interrupted(err error) bool {
 // response was complete.
 func Broken(err error) bool { return errors.Is(err, io.EOF) || interrupted(err) }
 
-// grpcOutage reports whether err is a gRPC error that a retry may resolve. An oversized message
-// would be rejected again.
+// grpcOutage reports whether err is a gRPC error that a retry may resolve. It returns false for an
+// oversized message, which would be rejected again.
 func grpcOutage(err error) bool {
 	s, ok := status.FromError(err)
 	if !ok {

@@ -42,8 +42,9 @@ func httpStatus(err error) int {
 	return code
 }
 
-// typedStatus returns the failure status that one error keeps, or 0. The SDKs of OpenAI,
-// Anthropic, Google and Ollama keep it in a field, and the AWS SDK has a method.
+// typedStatus returns the HTTP failure status that is stored in err itself, or 0. The SDKs of
+// OpenAI, Anthropic, Google and Ollama store the status in a field, and the AWS SDK returns it from
+// a method.
 func typedStatus(err error) int {
 	switch e := err.(type) { //nolint:errorlint // the caller unwraps
 	case interface{ HTTPStatusCode() int }:
@@ -78,8 +79,9 @@ func failure(code int64) int {
 	return int(code)
 }
 
-// kinds lists, by status, the codes and types that model APIs put into an error body. An error
-// inside a stream has no other status. Python and TypeScript have the same list.
+// kinds maps each HTTP status to the error codes and types that model APIs put into an error body.
+// An error inside a stream has no HTTP status of its own, so the status is derived from this table.
+// The Python and TypeScript libraries have the same table.
 var kinds = map[int][]string{
 	400: {"invalid_request_error", "context_length_exceeded", "authentication_error", "permission_error", "not_found_error", "request_too_large"},
 	429: {"rate_limit_error", "rate_limit_exceeded", "too_many_requests", "insufficient_quota", "billing_error"},

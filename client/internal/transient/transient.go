@@ -13,7 +13,8 @@ import (
 )
 
 // Is reports whether a write that failed with err may succeed later, even after the client has
-// given up its own retries. Disks get free space, transactions end, and leaders are elected.
+// given up its own retries. For example, disk space may be freed, a transaction may end, or a
+// leader may be elected.
 func Is(err error) bool {
 	return errors.Is(err, hawser.ErrTxnLocked) || errors.Is(err, hawser.ErrStorageFull) || errors.Is(err, hawser.ErrDeadline) ||
 		hawser.CodeOf(err).Retry() != hawser.RetryNever
@@ -25,8 +26,8 @@ var lost = []error{
 	hawser.ErrOwnershipLost, hawser.ErrLeaseExpired, hawser.ErrFenced, hawser.ErrConflict, hawser.ErrRequestExpired, hawser.ErrWrongGeneration, hawser.ErrMessageGone,
 }
 
-// Lost reports whether a process has lost what it held or waited for, so that it must claim and
-// restore again.
+// Lost reports whether err means that the process has lost the claim that it held or waited for.
+// The process must then claim and restore the agent again.
 func Lost(err error) bool {
 	return slices.ContainsFunc(lost, func(target error) bool { return errors.Is(err, target) })
 }
@@ -36,7 +37,8 @@ func Lost(err error) bool {
 const InStep = "it is in the middle of a step"
 
 // Absent reports whether err means that a message or a transaction addressed an agent that neither
-// exists nor runs. Cooperating agents do not all start at once.
+// exists nor runs. Such an error is often temporary, because cooperating agents do not all start at
+// once.
 func Absent(err error) bool {
 	e, ok := errors.AsType[*hawser.Error](err)
 	return ok && e.Code == hawser.CodeNotFound && (e.Op == "emit" || e.Op == "send" || e.Op == "begin transaction")
@@ -51,8 +53,8 @@ func Unattended(t hawser.TxnInfo) bool {
 	})
 }
 
-// Partner reports whether err means that another agent has not started, is down or is busy. A
-// [Marked] error decides for itself.
+// Partner reports whether err means that another agent has not started, is down or is busy. For a
+// [Marked] error, its Transient method determines the result.
 func Partner(err error) bool {
 	if marked, ok := errors.AsType[Marked](err); ok {
 		return marked.Transient()

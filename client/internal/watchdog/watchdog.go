@@ -9,8 +9,9 @@ import (
 	"time"
 )
 
-// SeemsToHang is the suffix of the problem that an instance reports when this rule detects a hang.
-// Supervisors match it, and the Python and TypeScript libraries send it too.
+// SeemsToHang is the suffix of the problem that an instance reports when it exceeds the limit that
+// this package computes. Supervisors match this text, and the Python and TypeScript libraries send
+// it too.
 const SeemsToHang = "seems to hang"
 
 // Quiet is the shortest time without progress that counts as a hang.
@@ -30,7 +31,7 @@ type Tracker interface {
 	// Begun records an effect that the program runs itself. The effect is in flight until Finished
 	// is called with the same name, or until the step ends.
 	Begun(name string)
-	// Finished records the end of such an effect.
+	// Finished records the end of an effect that was passed to Begun.
 	Finished(name string)
 }
 

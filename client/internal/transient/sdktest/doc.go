@@ -1,7 +1,7 @@
 // Copyright 2026 The Hawser Authors
 // SPDX-License-Identifier: Apache-2.0
 
-// Package sdktest checks the Go client against sdk/errortest/cases.json, with the errors of the
-// SDKs of OpenAI, Anthropic and Google. It is a module of its own, so that no user gets those SDKs.
-// Its tests need Node.js for the mock server.
+// Package sdktest checks that the Go client classifies the errors of the OpenAI, Anthropic and
+// Google SDKs as sdk/errortest/cases.json specifies. It is a separate module, so that users of the
+// client do not depend on those SDKs. Its tests need Node.js for the mock server.
 package sdktest

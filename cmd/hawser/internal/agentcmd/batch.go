@@ -55,8 +55,8 @@ func checkPrefixFlags(c *cli.Context, forOne ...string) error {
 
 // batch is a change to all agents below a prefix.
 type batch struct {
-	// verb and done name the change, such as "delete" and "deleted". The confirmation prompt ends
-	// with warning.
+	// verb and done are the present and past forms of the change's name, such as "delete" and
+	// "deleted". warning is the text at the end of the confirmation prompt.
 	verb, done, warning string
 	items               []batchItem
 	change              func(context.Context, batchItem) error
@@ -101,7 +101,7 @@ func executeBatch(env *cmdutil.Env, c *cli.Context, call cmdutil.Caller, b batch
 		}
 		changed, err = runBatch(env, call, b)
 	}
-	if unknown, ok := errors.AsType[*hawser.UnknownOutcomeError](err); ok { // its text suggests --request-id, which --prefix does not accept
+	if unknown, ok := errors.AsType[*hawser.UnknownOutcomeError](err); ok { // this error's text suggests --request-id, which cannot be used with --prefix
 		err = &hawser.Error{Code: hawser.CodeOutcomeUnknown, Op: b.verb, Key: unknown.RequestID.Agent.String(), Err: unknown.Err}
 	}
 	if err != nil {

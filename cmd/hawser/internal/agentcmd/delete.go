@@ -132,8 +132,9 @@ func deleteBatch(env *cmdutil.Env, c *cli.Context, conn *client.Client, call cmd
 	return err
 }
 
-// deleteItem deletes an agent if it still has no owner and its head is still the one that was
-// shown to the user (0 for none). force skips both checks.
+// deleteItem deletes an agent if the agent still has no owner and its newest version is still head,
+// the version that was shown to the user (0 for none). If force is true, deleteItem skips both
+// checks.
 func deleteItem(ctx context.Context, agent *client.Agent, head uint64, force bool, options []client.DeleteOption) error {
 	if !force { // the confirmation prompt may have been open for minutes
 		now, err := agent.Show(ctx)
@@ -280,8 +281,8 @@ func undeleteBatch(env *cmdutil.Env, c *cli.Context, conn *client.Client, call c
 const MaxDeletesShown = 8
 
 // lastBeforeDeletes returns the numbers of the versions after which the agent was deleted and
-// recreated, newest first. It returns partial results with an error. It relies on the first version
-// of a recreated agent having no parent.
+// recreated, newest first. If it fails, it returns the numbers found so far together with the
+// error. It recognizes a recreated agent by a version that has no parent.
 func lastBeforeDeletes(ctx context.Context, agent *client.Agent) ([]uint64, error) {
 	numbers, wasFirst := []uint64{}, false
 	for v, err := range agent.Versions(ctx, client.Limit(0)) {

@@ -46,7 +46,7 @@ Examples:
 }
 
 // forkSource parses the argument SOURCE[@VERSION] and --request-id. The version follows the last @,
-// so a name that contains an @ needs a version.
+// so the user must give a version if the source's name contains an @.
 func forkSource(c *cli.Context) (string, []client.ForkOption, error) {
 	source := c.Args().First()
 	var options []client.ForkOption

@@ -97,7 +97,8 @@ func ReleaseCommand(env *cmdutil.Env) *cli.Command {
 	}
 }
 
-// manualDecision returns an action that applies do to an agent, with --reason, and then prints done.
+// manualDecision returns a command action that calls do with the named agent and the value of
+// --reason, and then prints the text done.
 func manualDecision(env *cmdutil.Env, do func(ctx context.Context, c *client.Client, name, by, reason string) error, done string) cli.ActionFunc {
 	return func(c *cli.Context) error {
 		if c.String(cmdutil.FlagReason) == "" {

@@ -98,8 +98,8 @@ func chooseAction(f recovery.Failure) recovery.Action {
 type restartable struct {
 	client *client.Client
 	claim  *client.Claim
-	// run runs the command until it exits or its context is canceled. That context is derived from
-	// running.
+	// run runs the command until the command exits or the context passed to run is canceled. That
+	// context is derived from the field running.
 	run     func(ctx context.Context, w *recovery.Witness, shed int) error
 	running context.Context //nolint:containedctx // the command outlives the call that starts it
 
@@ -142,12 +142,12 @@ func (r *restartable) Observe(ctx context.Context) (recovery.Evidence, error) {
 	default:
 		e := r.witness.Running(ctx)
 		e.Ready = e.Ready || time.Since(r.began) >= readyAfter
-		e.Well = e.Ready // there is no other evidence of its health
+		e.Well = e.Ready // there is no other evidence of the command's health
 		return e, nil
 	}
 	select {
 	case <-r.claim.Done(): // the command was stopped because the claim was lost, which is not a failure
-		<-ctx.Done() // canceled right after the claim ends
+		<-ctx.Done() // ctx is canceled right after the claim ends
 		return recovery.Evidence{}, nil
 	case <-ctx.Done():
 		return recovery.Evidence{}, nil
@@ -195,12 +195,12 @@ func (r *restartable) Act(ctx context.Context, action recovery.Action, _ agent.D
 
 const flagOnce = "once"
 
-// actionFinished is the action of the decision which records that an agent's command succeeded.
+// actionFinished is the value of Decision.Action which records that an agent's command succeeded.
 const actionFinished = "finished"
 
-// completion tracks whether an agent's work is complete, across all processes that run it with
-// --restart on-failure. When one command succeeds, the waiting processes do not run theirs. The
-// success is stored as a recovery decision of the agent.
+// completion tracks whether an agent's work is complete, across all processes that run the agent
+// with --restart on-failure. When the command succeeds in one process, the waiting processes do not
+// run their commands. The success is stored as a recovery decision of the agent.
 type completion struct {
 	conn *client.Client
 	name string
@@ -209,7 +209,8 @@ type completion struct {
 	baseline uint64
 }
 
-// newCompletion returns nil if the command must run regardless of other processes.
+// newCompletion returns the completion tracker for the agent. It returns nil if the command must
+// run even when another process has completed the work.
 func newCompletion(c *cli.Context, conn *client.Client) (*completion, error) {
 	if restartPolicy(c) != restartOnFailure {
 		return nil, nil //nolint:nilnil // nil disables the check

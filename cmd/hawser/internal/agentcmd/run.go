@@ -187,9 +187,9 @@ Examples:
 	}
 }
 
-// warnIfNested warns if this process was started under the same lock or claim that it requests.
-// That is not an error: a lock may allow several holders, and the outer command may exit without
-// waiting for this one.
+// warnIfNested warns if this process requests the same lock or claim under which it was started.
+// Such a request is not an error, because a lock may allow several holders, and the outer command
+// may exit without waiting for this process.
 func warnIfNested(env *cmdutil.Env, variable, name string) {
 	if env.Getenv(variable) == name {
 		cmdutil.Notef(env.Stderr, "hawser: the command that started this one holds %q ($%s); if it waits for this one, both can wait for ever\n", name, variable)
@@ -244,8 +244,9 @@ func acquireWithRetry(
 	}
 }
 
-// isRetryable reports whether a retry may resolve an error of a waiting process. A waiter loses its
-// place in the queue if the cluster is unavailable for longer than the TTL.
+// isRetryable reports whether a process that waits for a claim or lock should retry after err. For
+// example, a waiter loses its place in the queue if the cluster is unavailable for longer than the
+// TTL.
 func isRetryable(err error) bool {
 	code := cmdutil.ExitCode(err)
 	return code == cmdutil.ExitUnavailable || code == cmdutil.ExitOutcomeUnknown ||
@@ -301,9 +302,10 @@ const releaseTimeout = 2 * time.Second
 // legacyNameTimeout limits the lookup in warnLegacyAgentName, which delays the start of the command.
 const legacyNameTimeout = 5 * time.Second
 
-// warnLegacyAgentName warns if an agent exists whose name is the whole value of HAWSER_AGENT, including
-// the namespace. Libraries of 0.1.0 save to that agent, and later libraries save to the claimed
-// agent. The state is not moved, because the library version of the command is unknown.
+// warnLegacyAgentName warns if an agent exists whose name is the whole value of HAWSER_AGENT,
+// including the namespace. The libraries of release 0.1.0 save to an agent with that name, while
+// later libraries save to the claimed agent. The function does not move the state, because it does
+// not know which library version the command uses.
 func warnLegacyAgentName(ctx context.Context, env *cmdutil.Env, c *cli.Context, conn *client.Client, claim *client.Claim) {
 	own := claim.Agent().ID()
 	ctx, cancel := context.WithTimeout(ctx, legacyNameTimeout)

@@ -306,8 +306,9 @@ func enabled(env *cmdutil.Env, err error) error {
 	return err
 }
 
-// deliverToken writes a new token to --save-token or stdout, and returns the token as read back from
-// that file or as typed by the user.
+// deliverToken hands a new token to the user, and returns the user's copy of it. With --save-token,
+// deliverToken writes the token to that file and reads the file back. Otherwise it prints the token
+// to stdout and asks the user to type it.
 func deliverToken(env *cmdutil.Env, c *cli.Context, secret string) (used string, err error) {
 	if path := c.String(cmdutil.FlagSaveToken); path != "" {
 		if err := cmdutil.WriteSecret(path, secret+"\n"); err != nil {

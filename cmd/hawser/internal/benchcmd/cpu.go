@@ -29,8 +29,8 @@ type NodeCores struct {
 // metricsTimeout limits a request for the metrics of one node.
 const metricsTimeout = 2 * time.Second
 
-// coresDuring returns the CPU usage of each node while during ran. If ctx is canceled, during
-// should return early, and the result is still valid.
+// coresDuring calls the function during, and returns the CPU usage of each node over that call. If
+// ctx is canceled, the function should return early, and the result is still valid.
 func coresDuring(ctx context.Context, conn *client.Client, during func()) ([]NodeCores, error) {
 	s, err := conn.Cluster().Status(ctx)
 	if err != nil {

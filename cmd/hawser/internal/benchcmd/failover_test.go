@@ -10,9 +10,9 @@ import (
 	"github.com/hawserdb/hawser/internal/loadgen"
 )
 
-// Claim: the longest gap is measured between consecutive times, in whichever order acknowledgements
-// arrive. The time before the first and after the last acknowledgement counts, but not the time
-// before the start.
+// Claim: the tracker finds the longest gap between consecutive acknowledgement times, in whichever
+// order the acknowledgements arrive. The periods from the start to the first acknowledgement and
+// after the last acknowledgement also count as gaps. Time before the start does not count.
 func TestGapTracker_LongestGap(t *testing.T) {
 	start := time.Now()
 	at := func(ms int) time.Time { return start.Add(time.Duration(ms) * time.Millisecond) }

@@ -251,9 +251,9 @@ type traceResult struct {
 	DurationS float64 `json:"duration_s"`
 	SavesS    float64 `json:"saves_s"`
 	loadgen.Times
-	// ContentBytes is the total size of the saved states, and SentBytes the bytes that the client
-	// sent for them. EngineBytes is the growth of one node's store after compaction, and LogBytes
-	// the bytes appended to its log.
+	// ContentBytes is the total size of the saved states. SentBytes is the number of bytes that the
+	// client sent for them. EngineBytes is the growth of one node's store after compaction.
+	// LogBytes is the number of bytes appended to that node's log.
 	ContentBytes     int64   `json:"content_bytes"`
 	SentBytes        int64   `json:"sent_bytes"`
 	EngineBytes      int64   `json:"engine_bytes"`

@@ -102,8 +102,8 @@ func LimitsRemoveCommand() *cli.Command {
 	}
 }
 
-// checkIdentity rejects an empty --identity, as from an unset shell variable. It would change the
-// limits of the namespace instead.
+// checkIdentity rejects an empty --identity, which may come from an unset shell variable. Otherwise
+// the command would change the limits of the namespace instead of those of an identity.
 func checkIdentity(c *cli.Context) error {
 	if c.IsSet(flagIdentity) && c.String(flagIdentity) == "" {
 		return cmdutil.UsageErrorf("--%s is empty: name one, or leave the flag out for the limits of a namespace", flagIdentity)

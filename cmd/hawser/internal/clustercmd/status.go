@@ -65,8 +65,8 @@ func showStatus(ctx context.Context, env *cmdutil.Env, c *cli.Context, s client.
 	return PrintStatus(env, s, advice != "")
 }
 
-// hiddenStatusAdvice returns advice on the role that the caller needs to see the complete status, or "" if
-// nothing is hidden. Only a status without agents can be incomplete.
+// hiddenStatusAdvice returns advice on the role that the caller needs to see the complete status,
+// or "" if nothing is hidden. A status that reports any agents is always complete.
 func hiddenStatusAdvice(ctx context.Context, c *cli.Context, s client.Status) (string, error) {
 	if s.Agents > 0 || s.Leader == "" {
 		return "", nil

@@ -13,7 +13,8 @@ import (
 	"github.com/hawserdb/hawser/fsm/inbox"
 )
 
-// Claim: a save that a limit rejected until --timeout gets no advice about missing nodes.
+// Claim: if a limit keeps rejecting a save until --timeout expires, the error has no advice about
+// missing nodes.
 func TestExplain_LeavesOverloadAlone(t *testing.T) {
 	err := &hawser.Error{Code: hawser.CodeOverloaded, Op: "save", Err: context.DeadlineExceeded}
 	if advice := adviceFor(Explain(err, nil)); strings.Contains(advice, "nodes run") {

@@ -33,9 +33,10 @@ func Offline(command *cli.Command, used ...string) *cli.Command {
 	return command
 }
 
-// SpawnsProcesses marks a command that starts processes. SIGHUP (its terminal closed), SIGPIPE (its output
-// pipe closed) and SIGQUIT then cancel its context as SIGTERM does, so that it stops its children
-// and removes its files. By default these signals would kill only the parent.
+// SpawnsProcesses marks a command that starts processes. For such a command, SIGHUP (the terminal
+// closed), SIGPIPE (the output pipe closed) and SIGQUIT cancel the context, as SIGTERM does. The
+// command can then stop its children and remove its files. By default these signals would kill
+// hawser and leave its children running.
 func SpawnsProcesses(command *cli.Command) *cli.Command {
 	return CancelOnSignals(command, syscall.SIGQUIT, syscall.SIGPIPE)
 }

@@ -13,8 +13,8 @@ import (
 	"github.com/hawserdb/hawser"
 )
 
-// CompareState returns an error that describes how a restored state, or the hash in v, differs from the
-// saved state.
+// CompareState returns an error if the restored state or the hash in v does not match the saved
+// state. The error describes the difference.
 func CompareState(saved, restored []byte, v hawser.Version) error {
 	want, got := hawser.Hash(sha256.Sum256(saved)), hawser.Hash(sha256.Sum256(restored))
 	switch {

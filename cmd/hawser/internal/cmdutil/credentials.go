@@ -14,8 +14,9 @@ import (
 	"github.com/hawserdb/hawser/internal/config/contexts"
 )
 
-// Keys in cli.App.Metadata: the error of the selected context, the token from the environment, and
-// the token from stdin, which can be read only once.
+// These keys of cli.App.Metadata hold the error of the selected context, the token from the
+// environment, and the token from stdin. The token from stdin is stored because stdin can be read
+// only once.
 const (
 	MetadataContextError = "fault of the context"
 	MetadataEnvToken     = "token of the environment"

@@ -10,8 +10,8 @@ import (
 	"github.com/hawserdb/hawser/internal/storage/encryption"
 )
 
-// EncryptionFlags returns the flags that provide an encryption key. what describes the purpose of
-// the key in the help.
+// EncryptionFlags returns the flags that provide an encryption key. The argument what is the help
+// text that describes the key's purpose.
 func EncryptionFlags(what string) []cli.Flag {
 	return []cli.Flag{
 		&cli.StringFlag{Name: FlagEncryptionKeyFile, Usage: "`FILE` with the key that " + what + ", made by \"hawser secret generate\""},

@@ -37,8 +37,8 @@ type Hold interface {
 	Release(ctx context.Context) error
 }
 
-// Confirm prints what, followed by a confirmation prompt. It returns an error unless the user types
-// "yes".
+// Confirm prints the text in what, followed by a confirmation prompt. It returns an error unless
+// the user types "yes".
 func (env *Env) Confirm(what string) error {
 	Notef(env.Stderr, "%s Go on? Type yes: ", what)
 	answer, err := bufio.NewReader(env.Stdin).ReadString('\n')

@@ -66,8 +66,9 @@ func WithHint(err error, format string, args ...any) error {
 	return hintedError{err, fmt.Sprintf(format, args...)}
 }
 
-// LocalError marks err as a failure of this process instead of a call. An error that would
-// otherwise mean "unavailable", such as a port in use, then has the exit code [ExitFailure].
+// LocalError marks err as a failure of this process, as opposed to a failed call to the cluster.
+// The marked error has the exit code [ExitFailure] even if it would otherwise mean "unavailable",
+// as for a port that is in use.
 func LocalError(err error) error { return localError{err} }
 
 // localError is the error type of [LocalError].

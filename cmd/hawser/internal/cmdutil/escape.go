@@ -53,8 +53,9 @@ func EscapeLines(s string) string {
 	return strings.Join(lines, "\n")
 }
 
-// shortenWords truncates words of more than 1000 bytes. It keeps a word with a single quote,
-// because removing the quote from a suggested command would expose the following text to the shell.
+// shortenWords truncates words of more than 1000 bytes. It does not truncate a word that contains a
+// single quote, because removing the quote from a suggested command would expose the following text
+// to the shell.
 func shortenWords(line string) string {
 	const maxBytes, kept = 1000, 100
 	if len(line) <= maxBytes {

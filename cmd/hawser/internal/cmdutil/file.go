@@ -48,7 +48,7 @@ func resolveLinks(path string) string {
 		if err != nil {
 			return path // not a link
 		}
-		if !filepath.IsAbs(target) { // not cleaned: "link/.." is the parent of the link's target
+		if !filepath.IsAbs(target) { // do not clean the path, because "link/.." is the parent of the link's target
 			target = filepath.Dir(path) + string(filepath.Separator) + target
 		}
 		path = target
@@ -92,7 +92,8 @@ func writeInPlace(path string, data []byte) error {
 }
 
 // CreateFile writes a new file with mode 0600, and leaves no file behind if it fails. If the file
-// exists, the error includes the advice in instead.
+// already exists, the error includes the argument instead, which suggests an alternative to the
+// user.
 func CreateFile(path string, data []byte, instead string) error {
 	f, err := os.OpenFile(path, os.O_CREATE|os.O_EXCL|os.O_WRONLY, 0o600)
 	if errors.Is(err, fs.ErrExist) {

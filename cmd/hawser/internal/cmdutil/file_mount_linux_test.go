@@ -16,7 +16,7 @@ import (
 // namespace, in which the file is mounted.
 func TestWriteFile_IntoMount(t *testing.T) {
 	t.Parallel()
-	// TestMain removes the variables that begin with HAWSER_.
+	// The variable's name avoids the prefix HAWSER_, because TestMain removes such variables.
 	if mounted := os.Getenv("TEST_MOUNTED_FILE"); mounted != "" {
 		if err := WriteFile(mounted, []byte("new")); err != nil {
 			t.Fatal(err)

@@ -20,8 +20,9 @@ import (
 // msgTooManyClients is part of the error from a node that has reached its connection limit.
 const msgTooManyClients = "has as many clients as it may"
 
-// withCause prefixes the error of a call that no node executed with its cause, which otherwise
-// appears only at the end of the text. It returns nil if the cause is unknown.
+// withCause moves the cause to the front of the error message for a call that no node executed. The
+// cause otherwise appears only at the end of the text. withCause returns nil if the cause is
+// unknown.
 func withCause(err error, endpoints []string) error {
 	if strings.Contains(err.Error(), msgTooManyClients) {
 		return WithHint(fmt.Errorf("the node is full of clients: %w", err),

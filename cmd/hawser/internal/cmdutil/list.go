@@ -86,8 +86,8 @@ func streamList[T, V any](env *Env, items iter.Seq2[T, error], of func(T) V) err
 	return streamBetween(env, "", items, of, "")
 }
 
-// StreamListField writes the JSON object head with one additional, last field. The field is named
-// member and streams items as a list.
+// StreamListField writes head as a JSON object, and appends one more field to the object. That
+// field has the key member, and its value is the list of items, which is streamed.
 func StreamListField[T, V any](env *Env, head any, member string, items iter.Seq2[T, error], of func(T) V) error {
 	text, err := safeJSON(head, "")
 	if err != nil {
@@ -96,8 +96,8 @@ func StreamListField[T, V any](env *Env, head any, member string, items iter.Seq
 	return streamBetween(env, fmt.Sprintf("%s,\n  %q: ", strings.TrimSuffix(text, "\n}"), member), items, of, "\n}")
 }
 
-// streamBetween writes a JSON list between before and after. It indents the list if before is not
-// empty.
+// streamBetween writes the text before, then the items as a JSON list, and then the text after. It
+// indents the list if the leading text is not empty.
 func streamBetween[T, V any](env *Env, before string, items iter.Seq2[T, error], of func(T) V, after string) error {
 	indent := ""
 	if before != "" {

@@ -24,8 +24,8 @@ var staleCommands = []string{
 	"txn list", "txn show", "cut list", "cut show", "retention show", "snapshot save", "namespace list",
 }
 
-// AddStaleFlag adds --stale to the commands that can read without a leader. above is the path of their
-// parent command.
+// AddStaleFlag adds --stale to the commands that can read without a leader. The argument above is
+// the path of their parent command.
 func AddStaleFlag(env *Env, commands []*cli.Command, above string) {
 	for _, c := range commands {
 		name := strings.TrimSpace(above + " " + c.Name)

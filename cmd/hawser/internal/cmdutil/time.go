@@ -144,9 +144,9 @@ func ParseTime(flag, text string, now time.Time) (time.Time, error) {
 	return at, nil
 }
 
-// ParseEnd is like [ParseTime] for the end of a period that begins at since. A time without a date
-// means its first occurrence after since. If that occurrence is in the future, the period is still
-// open, and the result is the zero time.
+// ParseEnd is like [ParseTime], but parses the end of a period whose start is the argument since. A
+// time without a date means the first occurrence of that time after the start. If that occurrence
+// is in the future, the period is still open, and the result is the zero time.
 func ParseEnd(flag, text string, since, now time.Time) (time.Time, error) {
 	at, err := ParseTime(flag, text, now)
 	if err != nil || text == "" || !at.Before(since) || !isTimeOfDay(text) {

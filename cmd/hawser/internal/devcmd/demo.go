@@ -121,7 +121,8 @@ func (d *demo) run(ctx context.Context) error {
 	return d.takeOver(ctx)
 }
 
-// save saves the states before index until. It returns the longest wait for an acknowledgement.
+// save saves the remaining states whose index is less than until. It returns the longest wait for
+// an acknowledgement.
 func (d *demo) save(ctx context.Context, until int) (time.Duration, error) {
 	var longest time.Duration
 	last := time.Now()
@@ -203,8 +204,8 @@ func (d *demo) restart(ctx context.Context) error {
 	return d.check(ctx, conn, "through the restarted "+node.Name)
 }
 
-// caughtUp returns an error unless the single node behind conn has v. It uses a stale read, so that
-// the node does not forward the call.
+// caughtUp returns an error unless the node that conn is connected to has version v. It uses a
+// stale read, so that the node does not forward the call.
 func caughtUp(ctx context.Context, conn *client.Client, v hawser.Version) error {
 	found, err := conn.Agent(v.Agent.Name).ShowVersion(ctx, v.Number, client.MinRevision(v.Revision))
 	if err != nil {

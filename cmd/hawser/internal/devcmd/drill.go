@@ -125,7 +125,8 @@ type target struct {
 	pid     int
 	agents  []string
 	command string
-	// holder is the PID of its parent "hawser agent run", or 0 for a process from --pid.
+	// holder is the PID of the "hawser agent run" that started the process, or 0 for a process from
+	// --pid.
 	holder int
 }
 
@@ -293,8 +294,8 @@ type progress struct {
 	age      time.Duration
 }
 
-// resumed reports whether the agent has made progress since before. elapsed is the time since the
-// fault.
+// resumed reports whether the agent has made progress compared with the earlier reading, before.
+// elapsed is the time since the fault.
 func (p progress) resumed(before progress, elapsed time.Duration) bool {
 	if p.version > before.version {
 		return true

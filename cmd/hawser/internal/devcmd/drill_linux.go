@@ -100,8 +100,9 @@ func killTarget(v target) error {
 	return nil
 }
 
-// freezeTarget stops a process. For a command under "hawser agent run", it stops that parent and
-// all its descendants. thaw resumes the processes, and is idempotent.
+// freezeTarget suspends a process. If the process runs under "hawser agent run", freezeTarget
+// suspends that hawser process and all of its descendants. The returned thaw function resumes the
+// processes, and is idempotent.
 func freezeTarget(v target) (thaw func(), err error) {
 	var stopped []*os.Process
 	thaw = sync.OnceFunc(func() {

@@ -28,13 +28,13 @@ import (
 const (
 	// A run is stalled if it has recorded nothing for runSilence.
 	runSilence = 30 * time.Second
-	// An agent is stalled after agentSilence without progress. If it sends no health reports, the
-	// silence must also be silenceFactor times the average interval between its last recentSaves
-	// saves.
+	// An agent is stalled if it has made no progress for agentSilence. An agent that sends no
+	// health reports must meet a second condition: its time without progress must exceed
+	// silenceFactor times the average interval between its last recentSaves saves.
 	agentSilence               = time.Minute
 	recentSaves, silenceFactor = 3, 10
-	// An agent with maxSaveRate or more saves per second is reported. Saves are counted for
-	// savesWindow, for at most maxCountedAgents agents.
+	// The doctor reports an agent that makes maxSaveRate or more saves per second. It counts saves
+	// during savesWindow, for at most maxCountedAgents agents.
 	maxSaveRate      = 20
 	savesWindow      = time.Second
 	maxCountedAgents = 100_000
@@ -44,8 +44,9 @@ const (
 	maxRunSize = 1 << 20
 )
 
-// agentChecks lists the checks of agents. Each runs once per namespace, with the given concurrency.
-// Checks that need not read all agents finish in a cluster of any size.
+// agentChecks lists the checks of agents. Each check runs once per namespace, with the given
+// concurrency. The checks that do not need to read all agents finish in time regardless of the
+// cluster's size.
 var agentChecks = []struct {
 	what string
 	// worst is the highest severity that the check can find.
@@ -219,8 +220,9 @@ func (s *agentScan) checkClaims(ctx context.Context, conn *client.Client, ofRuns
 	return nil
 }
 
-// checkRecordedHealth covers the time after an election, in which checkHealth sees no result for an
-// owner that reports its health. It reports whether the leader has a report from the owner.
+// checkRecordedHealth checks an owner's health as recorded in the log. This covers the time after
+// an election, when the new leader has no report yet and checkHealth therefore misses the owner.
+// checkRecordedHealth reports whether the leader has a report from the owner.
 func (s *agentScan) checkRecordedHealth(ctx context.Context, conn *client.Client, id hawser.AgentID, owner hawser.Holder) (bool, error) {
 	instances, err := conn.Agent(id.Name).Health(ctx)
 	if err != nil {
@@ -282,8 +284,8 @@ func openSteps(ctx context.Context, conn *client.Client, v hawser.Version) (text
 	return text
 }
 
-// checkRuns finds runs that are due and have no owner. For each workflow that no worker knows, it
-// reports only one run.
+// checkRuns finds durable runs that are due and have no owner. If no worker has registered a
+// workflow, checkRuns reports only one run of that workflow.
 func (s *agentScan) checkRuns(ctx context.Context, conn *client.Client) error {
 	known, named := map[string]bool{}, map[string]bool{} // keyed by the lock name of the workflow
 	for h, err := range conn.Holdings(ctx, hawser.ResourceLock, alert.Workers) {

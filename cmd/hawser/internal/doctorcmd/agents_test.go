@@ -16,8 +16,8 @@ import (
 	"github.com/hawserdb/hawser/hawsertest"
 )
 
-// Claim: an owner that the log records as unhealthy is reported while the leader has no report from
-// it.
+// Claim: if the leader has no report from an owner, but the log records that owner as unhealthy,
+// the doctor reports the owner.
 func TestAgentScan_RecordedHealth(t *testing.T) {
 	t.Parallel()
 	conn := hawsertest.StartCluster(t, 1).Client()

@@ -61,7 +61,8 @@ func TestReport_CountsMembers(t *testing.T) {
 	}
 }
 
-// Claim: the result is not healthy if a check for a problem did not finish.
+// Claim: the doctor does not report a healthy cluster if a check that could have found a problem
+// did not finish.
 func TestReport_IncompleteChecks(t *testing.T) {
 	for name, test := range map[string]struct {
 		change func(*report)

@@ -71,7 +71,8 @@ func (e *report) reportIncomplete() {
 }
 
 // examine queries all nodes, and then checks tokens and agents through the nodes that are ready.
-// every is the backup interval. The nodes' schedule overrides it unless --backup-every is set.
+// The argument every is the backup interval. If --backup-every is not set, the nodes' backup
+// schedule overrides that interval.
 func examine(c *cli.Context, secrets encryption.Secrets, every time.Duration) *report {
 	e := &report{replies: queryNodes(c), maxBackupAge: every + maxBackupDuration, timeout: c.Duration(flagPatience)}
 	e.NotExamined = []string{}
@@ -94,8 +95,8 @@ func examine(c *cli.Context, secrets encryption.Secrets, every time.Duration) *r
 	return e
 }
 
-// queryNodes queries the endpoints, and then the members that they list and that have not replied
-// yet.
+// queryNodes queries the endpoints. It then queries any members that the replies list and that have
+// not replied yet.
 func queryNodes(c *cli.Context) (replies []reply) {
 	next := cmdutil.Endpoints(c)
 	asked := map[string]bool{}

@@ -152,8 +152,8 @@ func newFinding(name, about, problem string) Finding {
 	return d
 }
 
-// fill replaces the placeholder word with name in the suggested commands, and adds flags to the
-// commands that contain it.
+// fill replaces the placeholder word with name in the suggested commands. It also adds flags to
+// each command that contains the placeholder.
 func (d Finding) fill(word, name string, flags ...string) Finding {
 	for i, line := range d.Do {
 		line, remark, hasRemark := strings.Cut(line, "   # ")

@@ -146,8 +146,8 @@ func (e *report) describeFailure(r reply) (problem string, isRefused bool) {
 	return fmt.Sprintf("%s does not answer within %v: %v", r.address, e.timeout, r.err), false
 }
 
-// checkNode evaluates a node that responded. It replaces symptoms with their cause, because the
-// advice for the symptoms would be to restart running nodes.
+// checkNode evaluates a node that responded. If it finds the cause of other findings, it replaces
+// those findings with the cause. Their advice would be to restart nodes that are running.
 func (e *report) checkNode(r reply) {
 	s, id := r.status, r.status.Self.ID
 	isLost := e.has("leader-missing", id)
@@ -193,8 +193,9 @@ func (e *report) checkOutage(members []client.Member) {
 	}
 }
 
-// checkLeaderClock blames the leader's clock if the leader reports the same offset for all other
-// members. A leader of 0.1.0 does so when its own clock is wrong.
+// checkLeaderClock reports the leader's clock as wrong if the leader reports the same clock offset
+// for all other members. A leader of release 0.1.0 reports such offsets when its own clock is
+// wrong.
 func (e *report) checkLeaderClock() {
 	var others []string
 	var offsets []time.Duration
@@ -245,7 +246,8 @@ func (e *report) checkVoters(members []client.Member) {
 	}
 }
 
-// unreachedError explains a missing reply from a member to which no failed call belongs.
+// unreachedError is the error for a member that has not replied and that cannot be matched to any
+// failed call.
 type unreachedError string
 
 func (e unreachedError) Error() string { return string(e) }
@@ -306,7 +308,8 @@ func (e *report) countNodes() (answered, total int) {
 	return answered, len(members)
 }
 
-// noteHiddenStatus records what the replies omit: the members, or the conditions of an old node.
+// noteHiddenStatus records the checks that could not run because the replies omit the list of
+// members, or because an old node reports no conditions.
 func (e *report) noteHiddenStatus() {
 	if e.ClusterID != "" && len(membersOf(e.replies)) == 0 {
 		e.skip(severityWarning, "the members of the cluster: no node lists them to this identity")

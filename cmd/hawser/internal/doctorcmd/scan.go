@@ -164,8 +164,8 @@ func (s *agentScan) checkTokens(ctx context.Context, conn *client.Client) error 
 // add adds a finding. Beyond maxFindingsPerKind it only counts the finding.
 func (s *agentScan) add(d Finding) { s.addWithDetail(d, func() string { return "" }) }
 
-// addWithDetail is like add, but appends the result of more to the problem. It calls more only if the
-// finding is shown.
+// addWithDetail is like add, but appends the text that the function more returns to the finding's
+// problem. It calls that function only if the finding is shown.
 func (s *agentScan) addWithDetail(d Finding, more func() string) {
 	s.mu.Lock()
 	kind := [2]string{d.Name, d.Severity}
@@ -181,8 +181,8 @@ func (s *agentScan) addWithDetail(d Finding, more func() string) {
 	s.found = append(s.found, d)
 }
 
-// skip records a check that did not finish. severity is the highest that the check could have
-// found, or "" if another check covers it. why may be nil.
+// skip records a check that did not finish. severity is the highest severity that the check could
+// have found, or "" if another check covers the same problem. The error why may be nil.
 func (s *agentScan) skip(severity, what string, why error) {
 	if why != nil {
 		what += ": " + why.Error()

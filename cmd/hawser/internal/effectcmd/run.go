@@ -116,8 +116,9 @@ func runEffect(env *cmdutil.Env, c *cli.Context) error {
 	})
 }
 
-// commandError returns end, the error of the failed command, or an error if that outcome could not be
-// recorded. [client.Agent.Effect] joins both in err.
+// commandError returns the error to report for a failed command. end is the command's own error.
+// err is the error of [client.Agent.Effect], which joins end with any error from recording the
+// outcome. commandError returns end unless the outcome could not be recorded.
 func commandError(id string, end, err error) error {
 	if joined, ok := err.(interface{ Unwrap() []error }); ok && len(joined.Unwrap()) == 2 {
 		return fmt.Errorf("effect %q did not happen, and that is not recorded: %w", id, joined.Unwrap()[1])
@@ -163,8 +164,9 @@ func replayOutcome(env *cmdutil.Env, output []byte, err error) error {
 	return err
 }
 
-// outputRecorder collects a command's output, up to one byte more than can be recorded, and copies it to
-// also. Errors from also do not affect the command.
+// outputRecorder collects a command's output, up to one byte more than an effect can record. It
+// also copies the output to the writer in the field also. Errors from that writer do not affect the
+// command.
 type outputRecorder struct {
 	text []byte
 	also io.Writer

@@ -61,7 +61,8 @@ func runMessageDrop(env *cmdutil.Env, c *cli.Context) error {
 		if err := saveMessage(path, m); err != nil {
 			return fmt.Errorf("nothing was dropped: %w", err)
 		}
-		// Print the labels before the drop, so that they survive a lost response or a kill.
+		// Print the message's labels before the drop, so that the user has them even if the
+		// response is lost or this process is killed.
 		cmdutil.Notef(env.Stderr, "hawser: the message is in %s; after the drop, this command sends it again:\n   %s\n", cmdutil.Escape(path), resendCommand(c, m, path))
 		for _, key := range slices.Sorted(maps.Keys(m.Labels)) {
 			if strings.Contains(key, "=") {

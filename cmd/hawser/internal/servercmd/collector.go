@@ -45,8 +45,9 @@ type collectorConfig struct {
 	secrets []string
 }
 
-// newCollectorConfig returns the configuration for the collector at address, and an error that names
-// every invalid variable. The configuration is usable in both cases: it omits the invalid values.
+// newCollectorConfig returns the configuration for the collector at address, and an error that
+// names every invalid variable. The configuration is usable even if there is an error, because it
+// omits the invalid values.
 func newCollectorConfig(address *url.URL, getenv func(string) string) (collectorConfig, error) {
 	v := &otelVariables{getenv: getenv}
 	transport := &http.Transport{Proxy: http.ProxyFromEnvironment, ForceAttemptHTTP2: true, IdleConnTimeout: time.Minute, TLSClientConfig: v.tls()}
@@ -69,13 +70,13 @@ func newCollectorConfig(address *url.URL, getenv func(string) string) (collector
 		c.secrets = append(c.secrets, cmp.Or(password, address.User.Username()))
 	}
 	for _, value := range c.headers {
-		c.secrets = append(c.secrets, value[strings.LastIndex(value, " ")+1:]) // without a scheme such as Bearer
+		c.secrets = append(c.secrets, value[strings.LastIndex(value, " ")+1:]) // the credential without its scheme, such as Bearer
 	}
 	for _, values := range address.Query() {
 		c.secrets = append(c.secrets, values...)
 	}
 	c.secrets = append(c.secrets, address.RawQuery)
-	slices.SortFunc(c.secrets, func(a, b string) int { return len(b) - len(a) }) // one may contain another
+	slices.SortFunc(c.secrets, func(a, b string) int { return len(b) - len(a) }) // longest first, because one secret may contain another
 	return c, errors.Join(v.errs...)
 }
 
@@ -113,7 +114,8 @@ type otelVariables struct {
 
 func (v *otelVariables) get(name string) string { return config.Text(v.getenv(name)) }
 
-// exporter returns the name of the exporter's variable for traces if it is set, and else the general name.
+// exporter returns the name of the OTEL_ variable with the given suffix. It returns the
+// trace-specific name if that variable is set, and the general name otherwise.
 func (v *otelVariables) exporter(suffix string) string {
 	if name := "OTEL_EXPORTER_OTLP_TRACES_" + suffix; v.get(name) != "" {
 		return name

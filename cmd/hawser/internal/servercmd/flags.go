@@ -121,8 +121,8 @@ func serverConfig(c *cli.Context) cluster.Config {
 	}
 }
 
-// logConfig logs the node's effective configuration. It logs the paths of secrets, but never a
-// secret, nor the key command, which may contain one.
+// logConfig logs the node's effective configuration. It logs the paths of secret files, but never a
+// secret. It also omits the encryption key command, which may contain a secret.
 func logConfig(logger *slog.Logger, cfg cluster.Config) {
 	backupTo := ""
 	if cfg.Backup.To != nil {

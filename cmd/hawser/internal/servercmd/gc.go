@@ -42,9 +42,10 @@ func (r gcSettings) set(keepPercent bool) gcSettings {
 	return r
 }
 
-// tuneGC keeps adjusting the garbage collector with gcSettingsFor until end is called. By
-// default the heap grows to twice the live size, which wastes 300 MB with a million agents, and a
-// gigabyte with large states. If keepPercent is true, only the memory limit is set.
+// tuneGC keeps adjusting the garbage collector with gcSettingsFor until end is called. With Go's
+// defaults the heap would grow to twice the live size. That would waste 300 MB with a million
+// agents, and a gigabyte with large states. If keepPercent is true, tuneGC sets only the memory
+// limit.
 func tuneGC(ctx context.Context, keepPercent bool) (end func()) {
 	ctx, cancel := context.WithCancel(ctx)
 	current := gcSettingsFor(0)

@@ -14,8 +14,9 @@ import (
 	"github.com/hawserdb/hawser/hawsertest"
 )
 
-// Claim: the HTTP API is served on loopback, and on other addresses only with --insecure, which the
-// error explains. Method: the node listens on loopback, but is configured as if it did not.
+// Claim: the HTTP API is served on loopback. On other addresses it is served only with --insecure,
+// and the error response explains that. Method: the node listens on loopback, but is configured as
+// if it listened on another address.
 func TestServer_APIOffOutside(t *testing.T) {
 	c := hawsertest.StartCluster(t, 1)
 	for _, tt := range []struct {

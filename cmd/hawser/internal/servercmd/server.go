@@ -26,8 +26,9 @@ import (
 // closing the stores.
 const StopTimeout = 30 * time.Second
 
-// haltTimeout limits the shutdown of a node that has halted itself. Its goroutines may wait for the
-// store indefinitely, and if it is the leader, no other node can lead until it exits.
+// haltTimeout limits the shutdown of a node that has halted itself. The node's goroutines may wait
+// for the store indefinitely. If the node is the leader, no other node can lead until its process
+// exits.
 const haltTimeout = 2 * time.Second
 
 // Command returns the "hawser server" command.

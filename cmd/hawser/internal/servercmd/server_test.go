@@ -11,8 +11,8 @@ import (
 	"time"
 )
 
-// Claim: a node that hangs while closing, as on a hung disk, does not keep the process from exiting
-// with an error. A node that closes in time is waited for.
+// Claim: if a node hangs while closing, as on a hung disk, the process still exits, with an error.
+// If the node closes in time, the process waits for it.
 func TestCloseWithin(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		ctx, cancel := context.WithTimeout(t.Context(), StopTimeout)

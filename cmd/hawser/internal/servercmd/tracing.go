@@ -122,8 +122,9 @@ func openTraces(ctx context.Context, traceTo string, getenv func(string) string,
 	return end, err
 }
 
-// exportTraces gives cfg a provider that sends traces to the first of urls that accepts them, until end
-// is called. An invalid OTEL_ variable is an error, or only a warning if isRequired is true.
+// exportTraces sets a trace provider in cfg. Until end is called, the provider sends traces to the
+// first URL in urls that accepts them. If isRequired is true, an invalid OTEL_ variable causes only
+// a warning. Otherwise it is an error.
 func exportTraces(ctx context.Context, urls []string, isRequired bool, getenv func(string) string, cfg *cluster.Config) (end func(), err error) {
 	address, err := url.Parse(urls[0])
 	if err != nil {
@@ -136,7 +137,7 @@ func exportTraces(ctx context.Context, urls []string, isRequired bool, getenv fu
 		}
 		cfg.Logger.Warn("the node ignores invalid settings for traces", "error", err)
 	}
-	otel.SetLogger(logr.Discard()) // it would print invalid values
+	otel.SetLogger(logr.Discard()) // OpenTelemetry's logger would print invalid values
 	otel.SetErrorHandler(&traceErrorLogger{log: cfg.Logger.With("component", "traces"), redact: config.redact})
 	all := make(exporters, len(urls))
 	for i, u := range urls {
@@ -153,7 +154,7 @@ func exportTraces(ctx context.Context, urls []string, isRequired bool, getenv fu
 	}
 	provider := sdktrace.NewTracerProvider(
 		sdktrace.WithBatcher(all, config.batch...),
-		sdktrace.WithSampler(sdktrace.ParentBased(sdktrace.NeverSample())), // the caller decides
+		sdktrace.WithSampler(sdktrace.ParentBased(sdktrace.NeverSample())), // trace a call only if its caller traces it
 		sdktrace.WithResource(named))
 	cfg.Traces = provider
 	return func() {

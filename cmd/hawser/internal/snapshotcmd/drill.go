@@ -276,8 +276,9 @@ func chooseArchive(ctx context.Context, env *cmdutil.Env, store backupstore.Plac
 	return backupstore.File{}, cmdutil.UsageErrorf("%s has archives of several clusters, such as %s and %s: choose one with --%s ID", store, clusters[0], clusters[1], cmdutil.FlagCluster)
 }
 
-// candidateOf returns the newest of one cluster's archives. If some are dated in the future, either
-// the writer's clock or the local clock is wrong, so it compares revisions instead.
+// candidateOf returns the newest of one cluster's archives. If some archives are dated in the
+// future, either the writer's clock or the local clock is wrong. In that case candidateOf compares
+// the archives' revisions instead of their dates.
 func candidateOf(ctx context.Context, store backupstore.Place, files []backupstore.File, secrets encryption.Secrets) candidate {
 	open := func(f backupstore.File) candidate {
 		a, done, err := backupstore.Open(ctx, store, f.Name, secrets)

@@ -203,9 +203,10 @@ func printExtracted(env *cmdutil.Env, c *cli.Context, files []extractedView) err
 	return env.ResultTable(c, append([]extractedView{}, files...), t)
 }
 
-// pickVersion returns a version of h and its verified content. number 0 selects the newest version. If the
-// version cannot be rebuilt, the error suggests the newest good version, preceded by flags, which
-// select the agent.
+// pickVersion returns a version of h and its verified content. A number of 0 selects the newest
+// version. If the version cannot be rebuilt, the error suggests the flags that select the newest
+// good version. The argument flags holds the flags that select the agent, which the suggestion
+// repeats.
 func pickVersion(ctx context.Context, h *snapshot.History, number uint64, flags string) (*snapshot.Version, []byte, error) {
 	v, err := h.Version(number)
 	if err == nil {

@@ -115,7 +115,8 @@ func purgeInBucket(ctx context.Context, address string, purge backupstore.Purge)
 	return strings.Replace(address, f.Name, made.Name, 1), err
 }
 
-// writeWithout writes a copy of a without the agents that gone matches, and verifies the copy.
+// writeWithout writes a copy of the archive that omits every agent for which gone returns true. It
+// then verifies the copy.
 func writeWithout(ctx context.Context, env *cmdutil.Env, a *snapshot.Archive, to *os.File, secrets encryption.Secrets, gone func(hawser.AgentID) bool) error {
 	if err := backupstore.Encrypt(to, secrets, func(out io.Writer) error {
 		_, err := a.Without(ctx, out, gone)

@@ -193,7 +193,7 @@ func restoreAll(env *cmdutil.Env, c *cli.Context, a *snapshot.Archive, conn *cli
 	if access.Enforced && view.DryRun {
 		cmdutil.Notef(env.Stderr, "the restore would switch access control on, so that you need a token afterwards; --%s leaves it as it is\n", flagWithoutAccess)
 	}
-	if access.Enforced && !view.DryRun { // last, because it may lock this client out
+	if access.Enforced && !view.DryRun { // enable access control last, because it may lock this client out
 		if err := conn.Access().EnforceRestored(c.Context); err != nil {
 			return cmdutil.WithHint(err, "everything was restored, but access control is not on yet; repeat the same command")
 		}

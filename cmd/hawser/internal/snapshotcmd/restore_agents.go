@@ -23,16 +23,17 @@ import (
 	"github.com/hawserdb/hawser/snapshot"
 )
 
-// labelArchive is the label on a version that was restored from an archive. Its value is a prefix
-// of the archive's SHA-256, and the original version.
+// labelArchive is the label on a version that was restored from an archive. Its value consists of a
+// prefix of the archive's SHA-256 and a reference to the original version.
 const labelArchive = wire.LabelArchive
 
 // RestoredView is the JSON result of restoring one agent.
 type RestoredView struct {
 	Namespace string `json:"namespace"`
 	Agent     string `json:"agent"`
-	// FromAgent and FromVersion identify the version in the archive. Version is the new version, or
-	// the existing head if that is unchanged. It is 0 if a dry run skipped the save.
+	// FromAgent and FromVersion identify the version in the archive. Version is the number of the
+	// new version, or of the existing head if the agent already had this content. Version is 0 if a
+	// dry run skipped the save.
 	FromAgent   string `json:"from_agent"`
 	FromVersion uint64 `json:"from_version"`
 	Version     uint64 `json:"version"`
@@ -224,8 +225,9 @@ type target struct {
 // has reports whether the target's head has the same content as v.
 func (t target) has(v *snapshot.Version) bool { return t.head != 0 && t.sha256 == v.SHA256 }
 
-// findTargets returns the target of each entry with its current head. It runs before the rebuild,
-// which can take minutes, so that a save in the meantime causes a conflict and is not overwritten.
+// findTargets returns the target agent of each entry, with the agent's current head. It runs before
+// the versions are rebuilt, which can take minutes. If another client saves during that time, the
+// restore then gets a conflict and does not overwrite that save.
 func findTargets(c *cli.Context, entries []snapshot.Entry, conn *client.Client) ([]target, error) {
 	targets := make([]target, len(entries))
 	for i, e := range entries {
@@ -278,7 +280,8 @@ func confirmRenamed(env *cmdutil.Env, c *cli.Context, changed []target) error {
 	return env.Confirm(fmt.Sprintf("This will give a new head to %s that the cluster has already (--%s lists all).", cmdutil.Plural(len(existing), "agent"), cmdutil.FlagDryRun))
 }
 
-// restoreOne saves one version on top of the head recorded in to.
+// restoreOne saves one version to the target agent. The save expects the head that findTargets
+// recorded.
 func restoreOne(
 	env *cmdutil.Env, c *cli.Context, a *snapshot.Archive, conn *client.Client, from hawser.VersionRef, to target, v *snapshot.Version, state []byte,
 ) (RestoredView, error) {
@@ -297,7 +300,7 @@ func restoreOne(
 	}
 	options := []client.SaveOption{client.ExpectVersion(to.head), client.ContentType(v.ContentType), client.Schema(v.Schema)}
 	if to.wasOwned || c.Bool(cmdutil.FlagForce) {
-		if err := checkOwner(c, conn, to); err != nil { // earlier agents may have taken minutes
+		if err := checkOwner(c, conn, to); err != nil { // check again, because restoring the earlier agents may have taken minutes
 			return one, err
 		}
 		options = append(options, client.Force())

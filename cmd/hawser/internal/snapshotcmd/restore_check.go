@@ -16,8 +16,9 @@ import (
 )
 
 // checkRestorable returns the error that a save to one of the targets would get. A restore calls it
-// before the first save, so that a dry run fails like the real run, and no group of agents is
-// restored partially. Conditions that the caller may not read are left for the saves to detect.
+// before the first save, so that a dry run fails in the same way as the real run, and so that a
+// group of agents is not restored partially. If the caller may not read a condition,
+// checkRestorable skips it, and the save detects it later.
 func checkRestorable(c *cli.Context, conn *client.Client, targets []target) error {
 	if len(targets) == 0 {
 		return nil

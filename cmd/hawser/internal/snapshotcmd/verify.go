@@ -90,8 +90,9 @@ func verifyArchive(ctx context.Context, env *cmdutil.Env, a *snapshot.Archive) (
 // maxVerifiers limits the memory use of a verification on a machine with many cores.
 const maxVerifiers = 8
 
-// dryRunImport returns as refusal the error with which a cluster of this version would reject the
-// archive, or nil if it would accept the archive.
+// dryRunImport checks whether a cluster of this version would accept the archive. The result
+// refusal is the error with which the cluster would reject the archive, or nil if the cluster would
+// accept it.
 func dryRunImport(ctx context.Context, a *snapshot.Archive) (refusal, err error) {
 	h, s := a.Header(), a.Summary()
 	start := &history.ImportStart{Archive: a.SHA256(), Generation: uint64(h.Generation), Revision: uint64(h.Revision)}

@@ -14,9 +14,9 @@ import (
 )
 
 // groupAttr returns attributes that start a command in its own process group, so that one signal
-// reaches all its descendants. It creates no group if there is a controlling terminal: only the
-// foreground group can read from the terminal and receives Ctrl-C and Ctrl-Z, and that group may
-// also contain a pager.
+// reaches all its descendants. If there is a controlling terminal, the command stays in hawser's
+// group. Only the foreground group can read from the terminal and receive Ctrl-C and Ctrl-Z, and
+// that group may also contain a pager.
 func groupAttr() *syscall.SysProcAttr {
 	terminal, err := os.Open("/dev/tty")
 	if err == nil {
@@ -39,8 +39,8 @@ func signalGroup(child *exec.Cmd, s syscall.Signal) {
 	_ = child.Process.Signal(s)
 }
 
-// groupAlive reports whether a process in the command's group is still running. Zombies do not count.
-// They keep the group alive until they are reaped, which never happens in many containers.
+// groupAlive reports whether a process in the command's group is still running. It ignores zombies.
+// A zombie stays in the group until it is reaped, and in many containers no process ever reaps it.
 func groupAlive(child *exec.Cmd) bool {
 	group := child.Process.Pid
 	if !child.SysProcAttr.Setpgid || syscall.Kill(-group, 0) != nil {

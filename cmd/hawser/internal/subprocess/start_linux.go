@@ -44,8 +44,9 @@ func start(child *exec.Cmd) (<-chan error, error) {
 // reapInterval is the minimum time between two scans for orphans.
 const reapInterval = 100 * time.Millisecond
 
-// reapOrphans reaps the processes that a running command leaves behind, until stop is called. In a
-// container they become children of process 1, and their zombies would fill the process table.
+// reapOrphans reaps the processes that a running command leaves behind, until stop is called. If
+// hawser is process 1 of a container, these processes become its children, and their zombies would
+// otherwise fill the process table.
 func reapOrphans(command int) (stop func()) {
 	signals, stopped := make(chan os.Signal, 1), make(chan struct{})
 	signal.Notify(signals, syscall.SIGCHLD)

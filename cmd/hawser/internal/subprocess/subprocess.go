@@ -12,13 +12,13 @@ import (
 	"github.com/hawserdb/hawser/cmd/hawser/internal/cmdutil"
 )
 
-// Timeouts limits how long a command may take to exit. Grace applies after a signal to this process,
-// and Lost after the claim or lock is lost.
+// Timeouts limits how long a command may take to exit. Grace applies after this process has
+// received a signal. Lost applies after the claim or lock is lost.
 type Timeouts struct{ Grace, Lost time.Duration }
 
-// Run runs a command until it exits, and then stops the processes that it left behind, so
-// that none of them overlaps with the next holder or the next run. It stops the command early if
-// ctx is canceled or h is lost.
+// Run runs a command until it exits. Run then stops the processes that the command left behind, so
+// that none of them is still running when the next holder or the next run starts. Run stops the
+// command early if ctx is canceled or h is lost.
 func Run(ctx context.Context, env *cmdutil.Env, child *exec.Cmd, h cmdutil.Hold, limit Timeouts) error {
 	ended, err := start(child)
 	if err != nil {
@@ -40,7 +40,7 @@ func wait(ctx context.Context, env *cmdutil.Env, child *exec.Cmd, ended <-chan e
 		return &cmdutil.ExitError{Code: cmdutil.ExitInterrupted}
 	case <-h.Done():
 		cmdutil.Notef(env.Stderr, "hawser: %s; the command is stopped\n", cmdutil.EscapeLines(h.Err().Error()))
-		_ = stop(child, ended, Timeouts{Grace: limit.Lost}, nil) // the loss is the result
+		_ = stop(child, ended, Timeouts{Grace: limit.Lost}, nil) // Run returns the loss of the claim or lock instead
 		return &cmdutil.ExitError{Code: cmdutil.ExitConflict}
 	}
 }
@@ -52,9 +52,10 @@ const (
 	maxPollInterval = 500 * time.Millisecond
 )
 
-// stop terminates a command and its descendants, and kills them after the grace period. They are
-// signaled once and share that period: a shell dies of the signal at once, while the program that
-// it started may still be saving its work. ended is nil if the command has already exited.
+// stop terminates a command and its descendants, and kills them after the grace period. It signals
+// all of them once, and waits for all of them during the same grace period. Waiting only for the
+// command is not enough, because a shell exits at once while the program that it started may still
+// be saving its work. ended is nil if the command has already exited.
 func stop(child *exec.Cmd, ended <-chan error, limit Timeouts, lost <-chan struct{}) (err error) {
 	terminate(child)
 	end := time.Now().Add(limit.Grace)
@@ -66,7 +67,7 @@ func stop(child *exec.Cmd, ended <-chan error, limit Timeouts, lost <-chan struc
 		select {
 		case err = <-ended:
 			ended = nil
-		case <-lost: // lost during the grace period
+		case <-lost: // the claim or lock was lost during the grace period
 			lost = nil
 			timer.Reset(min(time.Until(end), limit.Lost))
 		case <-timer.C:
