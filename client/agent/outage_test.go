@@ -278,8 +278,8 @@ type throttledError time.Duration
 func (throttledError) Error() string               { return "429 Too Many Requests" }
 func (e throttledError) RetryAfter() time.Duration { return time.Duration(e) }
 
-// Claim: Run pauses for as long as a service requests. The owner stays healthy, keeps its claim and
-// reports the cause, and a stop ends the pause.
+// Claim: Run pauses for as long as a service requests. The owner keeps its claim and reports
+// the cause, which makes it degrading but not unhealthy. A stop ends the pause.
 func TestRun_HonoursRetryAfter(t *testing.T) {
 	simtest.Run(t, func(t *testing.T) {
 		cluster := simtest.StartCluster(t, 1, simtest.InMemory)
@@ -292,7 +292,7 @@ func TestRun_HonoursRetryAfter(t *testing.T) {
 		})
 		time.Sleep(95 * time.Second)
 		h := stateOf(t, c, "a", "worker")
-		if attempts.Load() != 1 || h.State != hawser.HealthHealthy || !h.Report.Waiting || h.Report.WaitsFor == "" || h.Age > 3*time.Second {
+		if attempts.Load() != 1 || h.State != hawser.HealthDegrading || !h.Report.Waiting || h.Report.WaitsFor == "" || h.Age > 3*time.Second {
 			t.Errorf("%d attempts during the pause, and the health %+v", attempts.Load(), h)
 		}
 		time.Sleep(15 * time.Second)

@@ -30,7 +30,7 @@ class Color(enum.Enum):
 
 
 @dataclass(frozen=True)
-class Receipt:
+class PaymentReceipt:
     number: int
 
 
@@ -40,13 +40,13 @@ class Refund:
 
 
 @dataclass(frozen=True)
-class SignedReceipt(Receipt):
+class SignedReceipt(PaymentReceipt):
     by: str = ""
 
 
 @dataclass
 class Order:
-    receipts: list[Receipt]
+    receipts: list[PaymentReceipt]
     at: datetime.datetime
     color: Color
     pair: tuple[int, str]
@@ -57,7 +57,7 @@ class Order:
 class Price:
     amount: Decimal
     tags: set[str]
-    receipt: Receipt
+    receipt: PaymentReceipt
 
 
 @dataclass
@@ -86,39 +86,39 @@ class Point(NamedTuple):
 
 
 class Row(TypedDict):
-    receipt: Receipt
+    receipt: PaymentReceipt
 
 
-ORDER = Order([Receipt(1)], NOON, Color.RED, (1, "a"), Order([], NOON, Color.RED, (2, "b")))
+ORDER = Order([PaymentReceipt(1)], NOON, Color.RED, (1, "a"), Order([], NOON, Color.RED, (2, "b")))
 PLAIN = [
-    (Receipt(17), Receipt),
+    (PaymentReceipt(17), PaymentReceipt),
     (ORDER, Order),
-    ([Receipt(1), Receipt(2)], list[Receipt]),
-    ([Receipt(1)], Sequence[Receipt]),
-    ({"a": [Receipt(1)]}, dict[str, list[Receipt]]),
-    ({Color.RED: Receipt(1)}, Mapping[Color, Receipt]),
-    ((Receipt(1), NOON), tuple[Receipt, datetime.datetime]),
+    ([PaymentReceipt(1), PaymentReceipt(2)], list[PaymentReceipt]),
+    ([PaymentReceipt(1)], Sequence[PaymentReceipt]),
+    ({"a": [PaymentReceipt(1)]}, dict[str, list[PaymentReceipt]]),
+    ({Color.RED: PaymentReceipt(1)}, Mapping[Color, PaymentReceipt]),
+    ((PaymentReceipt(1), NOON), tuple[PaymentReceipt, datetime.datetime]),
     ((1, 2, 3), tuple[int, ...]),
     ((1, 2), tuple),
-    (None, Receipt | None),
-    (SignedReceipt(1, "me"), Receipt | SignedReceipt),
+    (None, PaymentReceipt | None),
+    (SignedReceipt(1, "me"), PaymentReceipt | SignedReceipt),
     (Cents(3), Cents),
-    (Page([Receipt(1)]), Page[Receipt]),
+    (Page([PaymentReceipt(1)]), Page[PaymentReceipt]),
     (Point(1, NOON.date()), Point),
-    ({"receipt": Receipt(1)}, Row),
+    ({"receipt": PaymentReceipt(1)}, Row),
     (uuid.UUID(int=7), UserId),
     (Color.RED, Literal[Color.RED]),
-    (Receipt(1), Annotated[Receipt, "paid"]),
+    (PaymentReceipt(1), Annotated[PaymentReceipt, "paid"]),
     (collections.Counter(a=2), collections.Counter[str]),
 ]
 TYPED = [  # plain JSON cannot hold these, or the hint does not describe them completely
-    (Price(Decimal("9.99"), {"new"}, Receipt(1)), Price),
-    ({1: (Receipt(1),)}, dict[int, tuple[Receipt]]),
-    (frozenset({Receipt(1)}), frozenset[Receipt]),
+    (Price(Decimal("9.99"), {"new"}, PaymentReceipt(1)), Price),
+    ({1: (PaymentReceipt(1),)}, dict[int, tuple[PaymentReceipt]]),
+    (frozenset({PaymentReceipt(1)}), frozenset[PaymentReceipt]),
     (b"\xff", bytes),
-    (SignedReceipt(1, "me"), Receipt),
-    ([Refund(1), Receipt(1)], list[Receipt | Refund]),
-    (Loose((NOON, Receipt(1))), Loose),
+    (SignedReceipt(1, "me"), PaymentReceipt),
+    ([Refund(1), PaymentReceipt(1)], list[PaymentReceipt | Refund]),
+    (Loose((NOON, PaymentReceipt(1))), Loose),
     (NOON, str | datetime.datetime),
 ]
 
@@ -154,7 +154,7 @@ def test_a_result_that_does_not_match_is_recorded_and_refused(agent):
     agent.save(0)
     for call in (lambda: [{"number": "secret"}], pytest.fail):
         with pytest.raises(Invalid, match=r"has happened.*result\[0\].number: cannot convert str to int$"):
-            agent.effect("pay", call, as_=list[Receipt])
+            agent.effect("pay", call, as_=list[PaymentReceipt])
     assert agent.effect("pay", pytest.fail) == [{"number": "secret"}]
 
 
@@ -163,9 +163,9 @@ def test_a_resolved_result_and_a_long_result_are_converted(agent):
     with pytest.raises(ZeroDivisionError):
         agent.effect("pay", lambda: 1 / 0)
     with pytest.raises(EffectUnknown):
-        agent.effect("pay", pytest.fail, as_=Receipt)
+        agent.effect("pay", pytest.fail, as_=PaymentReceipt)
     agent.resolve_effect("pay", "done", result={"number": 7, "other": 1}, reason="found")
-    assert agent.effect("pay", pytest.fail, as_=Receipt) == Receipt(7)
+    assert agent.effect("pay", pytest.fail, as_=PaymentReceipt) == PaymentReceipt(7)
     long = SignedReceipt(1, "x" * 1_100_000)
     assert [agent.effect("long", call, as_=SignedReceipt) for call in (lambda: long, pytest.fail)] == [long, long]
 
