@@ -6,6 +6,7 @@ package service
 import (
 	"context"
 	"errors"
+	"runtime"
 	"sync"
 	"testing"
 	"testing/synctest"
@@ -130,6 +131,9 @@ func (s slowly) Recv() (*hawserv1.SavePartsRequest, error) {
 // Claim: a slow save does not block others for long, still succeeds, and releases its capacity
 // exactly once.
 func TestSaveParts_SlowSaveReleasesCapacity(t *testing.T) {
+	// Pooled compressors contain channels that only this bubble may use. Two collections empty the pools.
+	defer runtime.GC()
+	defer runtime.GC()
 	synctest.Test(t, func(t *testing.T) {
 		s, _ := start(t)
 		state := noise(3*record.PartSize, 1)

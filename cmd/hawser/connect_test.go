@@ -68,7 +68,7 @@ func TestReason_ProxyIsNamed(t *testing.T) {
 	t.Parallel()
 	got := execute(t, builtBinary(t), "", []string{"HTTPS_PROXY=http://me:hunter2@127.0.0.1:1"}, "state", "versions", "a", "--timeout", "1s", "--endpoints", "hawser.invalid:7420")
 	first, _, _ := strings.Cut(got.stderr, "\n")
-	if got.code != cmdutil.ExitUnavailable || !strings.HasPrefix(first, "hawser: by way of the proxy http://me:xxxxx@127.0.0.1:1, which HTTPS_PROXY names: ") || !strings.Contains(got.stderr, "NO_PROXY") {
+	if got.code != cmdutil.ExitUnavailable || !strings.HasPrefix(first, "hawser: by way of the proxy http://[hidden]@127.0.0.1:1, which HTTPS_PROXY names: ") || !strings.Contains(got.stderr, "NO_PROXY") {
 		t.Errorf("exit code %d: %s", got.code, got.stderr)
 	}
 }
