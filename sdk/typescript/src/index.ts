@@ -11,13 +11,13 @@ export { Agent, type LoadOptions, Owned, type ReceiveOptions, type SaveOptions }
 export type { Transaction } from "./batch.js";
 export { CallPolicy, type CallPolicyOptions } from "./calls.js";
 export { Hawser, type HawserOptions } from "./client.js";
-export { type EffectOptions, NotDone, type Resolution } from "./effect.js";
+export { type EffectOptions, NotDone, type ParsedEffectOptions, type Resolution } from "./effect.js";
 export { HawserError, hasCode, type Retry } from "./errors.js";
 export { type Check, type CheckFunction, type HealthOptions, type Probes, probe, serveProbes } from "./health.js";
 export type { Answer, Call } from "./http.js";
 export type { ClaimOptions, HoldOptions, Lock, LockOptions } from "./lease.js";
 export type { Message } from "./message.js";
-export type { Recorded } from "./recorded.js";
+export type { Changes, IfChanged, Recorded } from "./recorded.js";
 export type { Instance, RegisterOptions, Registration, Service } from "./registry.js";
 export type { RetentionOptions } from "./retention.js";
 export { type Done, done, type RunOptions, type Step, type Turn } from "./run.js";

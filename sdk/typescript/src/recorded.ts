@@ -3,8 +3,6 @@
 
 // The types of the results of effects after JSON. This file has no code.
 
-type Callable = (...args: never[]) => unknown;
-
 /**
  * The type of a value that an effect has recorded. A value with `toJSON`, such as a `Date` or a `URL`, is replaced by
  * the result of that method. An instance loses its methods and getters, and a small `bigint` becomes a number.
@@ -22,15 +20,19 @@ export type Recorded<T> = T extends { toJSON(...args: never[]): infer J }
           : T extends readonly unknown[]
             ? { [I in keyof T]: Recorded<T[I]> }
             : T extends object
-              ? { [K in keyof T as T[K] extends Callable ? (0 extends 1 & T[K] ? K : never) : K]: Recorded<T[K]> }
+              ? {
+                  [K in keyof T as T[K] extends (...args: never[]) => unknown ? (0 extends 1 & T[K] ? K : never) : K]: Recorded<
+                    T[K]
+                  >;
+                }
               : T;
 
 /** Includes `true` if JSON changes a part of T. The depth is limited, because types can be recursive. */
-type Changes<T, Depth extends unknown[] = []> = 0 extends 1 & T
+export type Changes<T, Depth extends unknown[] = []> = 0 extends 1 & T
   ? false
   : Depth["length"] extends 5
     ? false
-    : T extends { toJSON(...args: never[]): unknown } | Callable | bigint
+    : T extends { toJSON(...args: never[]): unknown } | ((...args: never[]) => unknown) | bigint
       ? true
       : T extends Uint8Array | string | number | boolean
         ? false
