@@ -36,7 +36,7 @@ export interface EffectOptions {
 }
 
 /** The options of an effect whose result is converted. */
-export interface ParsedEffectOptions<T, R> extends EffectOptions {
+export interface ParsedEffectOptions<T, R = unknown> extends EffectOptions {
   /** Converts or checks the recorded result, such as the `parse` of a schema. If it throws, the effect stays recorded. */
   parse: (recorded: Recorded<T>) => R;
 }
