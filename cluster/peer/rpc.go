@@ -21,6 +21,7 @@ import (
 
 	"github.com/hawserdb/hawser"
 	"github.com/hawserdb/hawser/cluster/peer/peerpb"
+	"github.com/hawserdb/hawser/internal/rpc/yield"
 )
 
 // Conn returns the internal gRPC client for a node. The client is created on the first call and
@@ -129,6 +130,7 @@ func newClient(dial func(context.Context) (net.Conn, error), more ...grpc.DialOp
 		grpc.WithTransportCredentials(passThrough{}),
 		grpc.WithDisableServiceConfig(),
 		grpc.WithIdleTimeout(0),
+		yield.OnRetry(),
 		grpc.WithConnectParams(grpc.ConnectParams{
 			Backoff:           backoff.Config{BaseDelay: 50 * time.Millisecond, Multiplier: 1.6, Jitter: 0.2, MaxDelay: time.Second},
 			MinConnectTimeout: 3 * time.Second,

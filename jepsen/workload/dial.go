@@ -8,17 +8,16 @@ import (
 	"crypto/rand"
 	"fmt"
 	"net"
-	"runtime"
 	"slices"
 	"strconv"
 	"time"
 
 	"google.golang.org/grpc"
-	"google.golang.org/grpc/stats"
 
 	"github.com/hawserdb/hawser"
 	"github.com/hawserdb/hawser/client"
 	"github.com/hawserdb/hawser/internal/async"
+	"github.com/hawserdb/hawser/internal/rpc/yield"
 	"github.com/hawserdb/hawser/jepsen/history"
 )
 
@@ -51,7 +50,7 @@ func Dial(
 // return that node's own data.
 func DialNode(site Site, endpoint string) (*client.Client, error) {
 	return client.Dial(client.Config{
-		Endpoints: []string{endpoint}, Instance: Instance(), Files: site.Files, MaxCachedBytes: -1, DialOptions: []grpc.DialOption{site.Only(Harness, endpoint)},
+		Endpoints: []string{endpoint}, Instance: Instance(), Files: site.Files, MaxCachedBytes: -1, DialOptions: []grpc.DialOption{site.Only(Harness, endpoint), yield.OnRetry()},
 	})
 }
 
@@ -76,7 +75,7 @@ func (s Site) Through(id int) []grpc.DialOption {
 	if s.Connect == nil {
 		return nil
 	}
-	return []grpc.DialOption{grpc.WithStatsHandler(yielding{}), grpc.WithContextDialer(func(ctx context.Context, address string) (net.Conn, error) {
+	return []grpc.DialOption{yield.OnRetry(), grpc.WithContextDialer(func(ctx context.Context, address string) (net.Conn, error) {
 		return s.Connect(ctx, id, address)
 	})}
 }
@@ -91,18 +90,3 @@ func (s Site) Only(id int, endpoint string) grpc.DialOption {
 		return s.connect(ctx, id, "tcp", address)
 	})
 }
-
-// yielding lets other goroutines run before gRPC retries a call by itself. While another goroutine
-// closes the connection, gRPC retries without blocking. The simulator preempts no goroutine, so that
-// loop would never end there.
-type yielding struct{}
-
-func (yielding) HandleRPC(_ context.Context, event stats.RPCStats) {
-	if begin, ok := event.(*stats.Begin); ok && begin.IsTransparentRetryAttempt {
-		runtime.Gosched()
-	}
-}
-
-func (yielding) TagRPC(ctx context.Context, _ *stats.RPCTagInfo) context.Context   { return ctx }
-func (yielding) TagConn(ctx context.Context, _ *stats.ConnTagInfo) context.Context { return ctx }
-func (yielding) HandleConn(context.Context, stats.ConnStats)                       {}
