@@ -203,7 +203,7 @@ def test_reports_and_logs_hide_the_secrets_in_errors(hawser, agent, caplog):
             fixed.set()
         running.result()
     for text in (report["problem"], report["waits_for"], caplog.text):
-        assert "https://me:[hidden]@db" in text
+        assert "[hidden]@db/x?key=[hidden]" in text  # the node hides the user name too
         assert "hunter22" not in text
 
 

@@ -163,7 +163,7 @@ test("reports and logs hide the secrets in errors", async () => {
   isFixed = true;
   await running;
   for (const text of [report?.problem, report?.waits_for, lines[0]]) {
-    assert.match(text ?? "", /https:\/\/me:\[hidden\]@db\/x\?key=\[hidden\]$/);
+    assert.match(text ?? "", /https:\/\/(me:)?\[hidden\]@db\/x\?key=\[hidden\]$/);
   }
 });
 
