@@ -244,6 +244,12 @@ type Error struct {
 	Err error
 }
 
+// Errorf returns an [Error] whose Msg is formatted as by [fmt.Sprintf]. The op and the key may be
+// empty. Errorf does not support %w: to wrap a cause, set Err on the result.
+func Errorf(code Code, op, key, format string, args ...any) *Error {
+	return &Error{Code: code, Op: op, Key: key, Msg: fmt.Sprintf(format, args...)}
+}
+
 // Error implements error.
 func (e *Error) Error() string {
 	var b strings.Builder
