@@ -13,6 +13,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/hawserdb/hawser/cluster/datadir"
 	"github.com/hawserdb/hawser/cluster/membership"
 )
 
@@ -45,9 +46,9 @@ func retryUntilResolved[T any](ctx context.Context, log *slog.Logger, open func(
 // in --join.
 func (c Config) advertisedPeer(ctx context.Context, bound net.Addr, isMember bool) (string, error) {
 	own := c.advertised(bound)
-	if given, err := membership.CanonicalAddress(c.PeerAddr); c.AdvertiseHost == "" && err == nil {
+	if given, err := datadir.CanonicalAddress(c.PeerAddr); c.AdvertiseHost == "" && err == nil {
 		for _, addr := range c.Join {
-			if canonical, err := membership.CanonicalAddress(addr); err == nil && withoutDot(canonical) == withoutDot(given) {
+			if canonical, err := datadir.CanonicalAddress(addr); err == nil && withoutDot(canonical) == withoutDot(given) {
 				return canonical, nil
 			}
 		}
@@ -75,7 +76,7 @@ func withoutDot(addr string) string { return strings.Replace(addr, ".:", ":", 1)
 func findAlias(ctx context.Context, own string, addresses []string) (string, error) {
 	ips, port, unknown := resolve(ctx, own)
 	for _, addr := range addresses {
-		canonical, err := membership.CanonicalAddress(addr)
+		canonical, err := datadir.CanonicalAddress(addr)
 		if err != nil {
 			return own, nil //nolint:nilerr // the check of the initial peers reports the bad address
 		}

@@ -18,9 +18,9 @@ import (
 
 	"github.com/hawserdb/hawser"
 	"github.com/hawserdb/hawser/cluster/consensus"
+	"github.com/hawserdb/hawser/cluster/datadir"
 	"github.com/hawserdb/hawser/cluster/leader/alert"
 	"github.com/hawserdb/hawser/cluster/listener"
-	"github.com/hawserdb/hawser/cluster/membership"
 	"github.com/hawserdb/hawser/gossip"
 	"github.com/hawserdb/hawser/internal/storage/disk"
 )
@@ -145,7 +145,7 @@ func (c Config) Validate() error {
 	if c.DataDir == "" {
 		addErr("data directory: none given; choose one with --data-dir")
 	}
-	if err := membership.CheckNodeName(c.Name); err != nil {
+	if err := datadir.CheckNodeName(c.Name); err != nil {
 		errs = append(errs, err)
 	}
 	for name, addr := range map[string]string{

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/hawserdb/hawser"
+	"github.com/hawserdb/hawser/cluster/datadir"
 	"github.com/hawserdb/hawser/cluster/membership"
 	"github.com/hawserdb/hawser/cluster/peer"
 	"github.com/hawserdb/hawser/cluster/peer/peerpb"
@@ -45,7 +46,7 @@ type discovery struct {
 	// join holds the canonical form of the addresses in Config.Join.
 	join []string
 	// progress records the last known log index and term of each other member.
-	progress *membership.PeerProgress
+	progress *datadir.PeerProgress
 
 	// Each of these fields belongs to one loop. absentRounds counts the consecutive polls in which
 	// every node with a leader omitted this node. foreign holds the addresses that belonged to
@@ -75,7 +76,7 @@ type discovery struct {
 
 func openDiscovery(n *Node) (*discovery, error) {
 	dir := n.dir
-	marks, err := membership.OpenPeerProgress(dir.FS(), dir.Path())
+	marks, err := datadir.OpenPeerProgress(dir.FS(), dir.Path())
 	if err != nil {
 		return nil, &halt.Error{Reason: halt.Directory, Where: dir.Path(), Err: err}
 	}
@@ -83,7 +84,7 @@ func openDiscovery(n *Node) (*discovery, error) {
 		node: n, progress: marks, foreign: map[string]bool{}, lastContact: map[string]time.Time{}, checked: map[string]bool{}, refusedSince: map[string]time.Time{},
 	}
 	for _, addr := range n.cfg.Join {
-		if canonical, err := membership.CanonicalAddress(addr); err == nil {
+		if canonical, err := datadir.CanonicalAddress(addr); err == nil {
 			r.join = append(r.join, canonical)
 		}
 	}
@@ -220,10 +221,10 @@ func (r *discovery) pollMembers(ctx context.Context) {
 
 // learnMembers records a reported configuration and its addresses, and returns its IDs.
 func (r *discovery) learnMembers(book *peerpb.BookResponse) (ids []string) {
-	var known []membership.Address
+	var known []datadir.Address
 	for _, m := range book.GetMembers() {
 		ids = append(ids, m.GetId())
-		known = append(known, membership.Address{ID: m.GetId(), Peer: m.GetPeerAddress()})
+		known = append(known, datadir.Address{ID: m.GetId(), Peer: m.GetPeerAddress()})
 	}
 	r.learn(known...)
 	r.mu.Lock()
@@ -276,7 +277,7 @@ func (r *discovery) findMembers(ctx context.Context) {
 			delete(r.foreign, addr)
 		}
 		// Prefer the address that the member reports, because addr may be a name for several nodes.
-		at := membership.Address{ID: a.Value.GetNode(), Peer: cmp.Or(a.Value.GetPeerAddress(), addr)}
+		at := datadir.Address{ID: a.Value.GetNode(), Peer: cmp.Or(a.Value.GetPeerAddress(), addr)}
 		_, member := r.node.replica.Configuration().Find(at.ID)
 		if known, _ := n.addressBook.Resolve(at.ID); a.Err == nil && member && at.ID != n.id && known != at.Peer {
 			n.componentLog("membership").Info("a member has moved", "member", at.ID, "address", at.Peer)
@@ -324,17 +325,17 @@ func (r *discovery) identify(ctx context.Context, addr string) (*peerpb.TermResp
 // learnFromGossip records the addresses of all nodes that gossip lists as alive. Gossip is the only
 // way to learn of a new member that is trying to form a majority.
 func (r *discovery) learnFromGossip() {
-	var seen []membership.Address
+	var seen []datadir.Address
 	for id, m := range r.node.gossipMembers() {
 		if m.MetaKnown && m.Liveness == gossip.Alive && id != r.node.id {
-			seen = append(seen, membership.Address{ID: id, Peer: m.Meta.PeerAddress})
+			seen = append(seen, datadir.Address{ID: id, Peer: m.Meta.PeerAddress})
 		}
 	}
 	r.learn(seen...)
 }
 
 // learn writes addresses to the address book. If the write fails, the node halts.
-func (r *discovery) learn(known ...membership.Address) {
+func (r *discovery) learn(known ...datadir.Address) {
 	if err := r.node.addressBook.Learn(known...); err != nil {
 		r.node.halt(err)
 	}

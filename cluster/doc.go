@@ -8,11 +8,11 @@
 //
 // # Life of a node
 //
-// [Open] locks the data directory, opens the state machine and the ports, and starts Raft. Raft
-// talks to no peer until the node has committed itself to a cluster. In the background, the node
-// then bootstraps a cluster with the other nodes in Config.Join, or joins an existing cluster
-// (package membership). Once the node is a member, it starts gossip and serves clients. Until then
-// it returns hawser.ErrUnavailable with the reason for the wait.
+// [Open] locks the data directory (package datadir), opens the state machine and the ports, and
+// starts Raft. Raft talks to no peer until the node has committed itself to a cluster. In the
+// background, the node then bootstraps a cluster with the other nodes in Config.Join, or joins an
+// existing cluster (package membership). Once the node is a member, it starts gossip and serves
+// clients. Until then it returns hawser.ErrUnavailable with the reason for the wait.
 //
 // A node halts when continuing could do harm: after a store fails or hangs, on damaged files, or on
 // an unknown command (package internal/halt). [Node.Done] signals the halt, and [Node.Err] returns

@@ -11,7 +11,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/hawserdb/hawser/cluster/membership"
+	"github.com/hawserdb/hawser/cluster/datadir"
 	"github.com/hawserdb/hawser/internal/flowcontrol"
 	"github.com/hawserdb/hawser/internal/halt"
 	"github.com/hawserdb/hawser/internal/storage/disk"
@@ -69,7 +69,7 @@ func (n *Node) openEncryption(ctx context.Context) error {
 		log.Info("the encryption key has changed", "key", keys.SecretID())
 	}
 	// Mark the directory as encrypted, or earlier versions would treat its files as damaged.
-	if err := n.dir.Node().Update(func(s *membership.State) error { s.Encrypt(); return nil }); err != nil {
+	if err := n.dir.Node().Update(func(s *datadir.State) error { s.Encrypt(); return nil }); err != nil {
 		return err
 	}
 	n.keys = keys
@@ -78,7 +78,7 @@ func (n *Node) openEncryption(ctx context.Context) error {
 }
 
 // loadKeys returns the keys of a data directory, or nil if the directory has never been encrypted.
-func loadKeys(files disk.FS, dir string, state membership.State, secrets encryption.Secrets) (*encryption.Keys, error) {
+func loadKeys(files disk.FS, dir string, state datadir.State, secrets encryption.Secrets) (*encryption.Keys, error) {
 	keys, err := encryption.Load(files, dir, secrets)
 	if err == nil && keys == nil && state.Encrypted() {
 		err = errors.New("it is encrypted, and the file \"keys\" is missing, without which nobody can read it")
@@ -94,7 +94,7 @@ func loadKeys(files disk.FS, dir string, state membership.State, secrets encrypt
 }
 
 // checkEncryption returns an error if the node could not decrypt its files with the configured key.
-func (c Config) checkEncryption(ctx context.Context, state membership.State) error {
+func (c Config) checkEncryption(ctx context.Context, state datadir.State) error {
 	secrets, err := c.encryptionKey().Read(ctx)
 	if err == nil {
 		_, err = loadKeys(disk.OS, c.DataDir, state, secrets)

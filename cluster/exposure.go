@@ -7,8 +7,8 @@ import (
 	"log/slog"
 	"net/http"
 
+	"github.com/hawserdb/hawser/cluster/datadir"
 	"github.com/hawserdb/hawser/cluster/listener"
-	"github.com/hawserdb/hawser/cluster/membership"
 	"github.com/hawserdb/hawser/internal/auth"
 )
 
@@ -48,7 +48,7 @@ const (
 
 // probeView returns the level of detail for a caller. cluster is zero if the node has not joined a
 // cluster yet. mayRead is true if the caller has proved the right to read everything.
-func (c Config) probeView(cluster membership.ClusterID, mayRead bool) probeView {
+func (c Config) probeView(cluster datadir.ClusterID, mayRead bool) probeView {
 	switch {
 	case c.Insecure || listener.IsLoopback(c.HTTPAddr) || !cluster.IsZero() && !cluster.HasSafeDefaults() || mayRead:
 		return probeFull

@@ -9,7 +9,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/hawserdb/hawser/cluster/membership"
+	"github.com/hawserdb/hawser/cluster/datadir"
 )
 
 // Claim: a node needs access control if other machines reach its API without --insecure, or if it
@@ -45,12 +45,12 @@ func TestConfig_IsExposed(t *testing.T) {
 // --open-probes and --insecure allow. In clusters created by earlier versions they see as much as
 // before.
 func TestConfig_ProbeView(t *testing.T) {
-	none, before, safe := membership.ClusterID{}, membership.ClusterID{1, 15: 1}, membership.ClusterID{1, 8: 0x80}
+	none, before, safe := datadir.ClusterID{}, datadir.ClusterID{1, 15: 1}, datadir.ClusterID{1, 8: 0x80}
 	const outside, inside = "10.0.0.1:7480", "127.0.0.1:7480"
 	for _, tt := range []struct {
 		name    string
 		cfg     Config
-		cluster membership.ClusterID
+		cluster datadir.ClusterID
 		mayRead bool
 		want    probeView
 	}{

@@ -9,7 +9,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/hawserdb/hawser/cluster/membership"
+	"github.com/hawserdb/hawser/cluster/datadir"
 	"github.com/hawserdb/hawser/cluster/peer/peerpb"
 	"github.com/hawserdb/hawser/cluster/policy"
 	"github.com/hawserdb/hawser/fsm"
@@ -131,7 +131,7 @@ func (n *Node) gossipSeeds(ctx context.Context) (seeds []string) {
 
 // learnAddresses records the client and peer addresses that live members publish through gossip.
 func (n *Node) learnAddresses() error {
-	var known []membership.Address
+	var known []datadir.Address
 	configuration := n.replica.Configuration()
 	for id, m := range n.gossipMembers() {
 		if !m.MetaKnown || m.Liveness != gossip.Alive {
@@ -139,7 +139,7 @@ func (n *Node) learnAddresses() error {
 		}
 		n.clientAddrs.Store(id, m.Meta.ClientAddress)
 		if _, member := configuration.Find(id); member && id != n.id {
-			known = append(known, membership.Address{ID: id, Peer: m.Meta.PeerAddress})
+			known = append(known, datadir.Address{ID: id, Peer: m.Meta.PeerAddress})
 		}
 	}
 	return n.addressBook.Learn(known...)

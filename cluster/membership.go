@@ -10,6 +10,7 @@ import (
 	"slices"
 
 	"github.com/hawserdb/hawser/cluster/consensus"
+	"github.com/hawserdb/hawser/cluster/datadir"
 	"github.com/hawserdb/hawser/cluster/membership"
 	"github.com/hawserdb/hawser/cluster/peer"
 	"github.com/hawserdb/hawser/cluster/peer/peerpb"
@@ -21,8 +22,8 @@ import (
 // prepareMembership creates the bootstrapper and, if the node is to join an existing cluster, the
 // joiner.
 func (n *Node) prepareMembership() error {
-	self := membership.Address{ID: n.id, Peer: n.peerAddr}
-	canonical, err := membership.CanonicalAddress(n.peerAddr)
+	self := datadir.Address{ID: n.id, Peer: n.peerAddr}
+	canonical, err := datadir.CanonicalAddress(n.peerAddr)
 	if err != nil {
 		return err
 	}
@@ -55,7 +56,7 @@ func (n *Node) prepareMembership() error {
 func (n *Node) becomeMember(ctx context.Context) error {
 	if n.joiner != nil {
 		if n.replica.HasState() {
-			return membership.MarkStarted(n.dir.Node())
+			return datadir.MarkStarted(n.dir.Node())
 		}
 		return n.joiner.Run(ctx)
 	}
@@ -109,7 +110,7 @@ func (n *Node) markStarted() error {
 	if store.State().Started || !n.replica.HasState() {
 		return nil
 	}
-	return membership.MarkStarted(store)
+	return datadir.MarkStarted(store)
 }
 
 // onSuperseded is called when another node, identified by the argument, reports that a recovered

@@ -19,6 +19,7 @@ import (
 	"github.com/hawserdb/hawser/cluster/catchup"
 	"github.com/hawserdb/hawser/cluster/condition"
 	"github.com/hawserdb/hawser/cluster/consensus"
+	"github.com/hawserdb/hawser/cluster/datadir"
 	"github.com/hawserdb/hawser/cluster/digest"
 	"github.com/hawserdb/hawser/cluster/failover"
 	"github.com/hawserdb/hawser/cluster/leader"
@@ -57,7 +58,7 @@ type Node struct {
 
 	// Storage.
 
-	dir     *membership.Directory
+	dir     *datadir.Directory
 	machine *fsm.Machine
 	// keys and encryption are nil if the node's files are not encrypted.
 	keys       *encryption.Keys
@@ -101,7 +102,7 @@ type Node struct {
 	reads        *readindex.Indexer
 	checkpoints  *catchup.RPCServer
 	catchUp      *catchup.CatchUp
-	addressBook  *membership.AddressBook
+	addressBook  *datadir.AddressBook
 	discovery    *discovery
 	bootstrapper *membership.Bootstrapper
 	joiner       *membership.Joiner

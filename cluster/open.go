@@ -16,8 +16,8 @@ import (
 	"github.com/hawserdb/hawser/cluster/authz"
 	"github.com/hawserdb/hawser/cluster/condition"
 	"github.com/hawserdb/hawser/cluster/consensus"
+	"github.com/hawserdb/hawser/cluster/datadir"
 	"github.com/hawserdb/hawser/cluster/listener"
-	"github.com/hawserdb/hawser/cluster/membership"
 	"github.com/hawserdb/hawser/cluster/monitor"
 	"github.com/hawserdb/hawser/cluster/peer"
 	"github.com/hawserdb/hawser/cluster/ratelimit"
@@ -105,13 +105,13 @@ func (n *Node) open(ctx context.Context) error {
 }
 
 func (n *Node) openDirectory() error {
-	dir, err := membership.OpenDirectory(n.cfg.DataDir, n.cfg.Name, membership.DirectoryOptions{
+	dir, err := datadir.Open(n.cfg.DataDir, n.cfg.Name, datadir.Options{
 		FS: n.cfg.Tuning.FS, Halt: n.halt, BallastBytes: n.cfg.Tuning.BallastBytes,
 	})
 	if err != nil {
 		return err
 	}
-	n.dir, n.addressBook = dir, membership.NewAddressBook(dir.Node())
+	n.dir, n.addressBook = dir, datadir.NewAddressBook(dir.Node())
 	n.id = dir.Node().State().Node
 	n.log = n.log.With("node", n.id)
 	if mode := dir.Shared(); mode != 0 {

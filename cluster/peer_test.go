@@ -8,14 +8,14 @@ import (
 
 	"github.com/hawserdb/hawser"
 	hawserv1 "github.com/hawserdb/hawser/api/hawser/v1"
-	"github.com/hawserdb/hawser/cluster/membership"
+	"github.com/hawserdb/hawser/cluster/datadir"
 	"github.com/hawserdb/hawser/cluster/peer/peerpb"
 )
 
 // Claim: a node that knows the cluster secret but is not a member may call only the Peer methods
 // that are listed here. Forwarded client calls pass, because the service checks them.
 func TestAuthorizePeer_NonMember(t *testing.T) {
-	dir, err := membership.OpenDirectory(t.TempDir()+"/data", "n1", membership.DirectoryOptions{Halt: func(error) {}, BallastBytes: -1})
+	dir, err := datadir.Open(t.TempDir()+"/data", "n1", datadir.Options{Halt: func(error) {}, BallastBytes: -1})
 	if err != nil {
 		t.Fatal(err)
 	}

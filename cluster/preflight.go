@@ -17,6 +17,7 @@ import (
 	"time"
 
 	"github.com/hawserdb/hawser/cluster/consensus"
+	"github.com/hawserdb/hawser/cluster/datadir"
 	"github.com/hawserdb/hawser/cluster/listener"
 	"github.com/hawserdb/hawser/cluster/membership"
 	"github.com/hawserdb/hawser/cluster/peer"
@@ -40,8 +41,8 @@ func (c Config) Check(ctx context.Context) []error {
 		}
 	}
 	mayBootstrap, canOpen := true, c.DataDir != ""
-	if c.DataDir != "" && membership.CheckNodeName(c.Name) == nil {
-		state, existingDir, err := membership.InspectDirectory(c.DataDir, c.Name, c.requiredFiles()...)
+	if c.DataDir != "" && datadir.CheckNodeName(c.Name) == nil {
+		state, existingDir, err := datadir.Inspect(c.DataDir, c.Name, c.requiredFiles()...)
 		mayBootstrap, canOpen = err == nil && state.ClusterID.IsZero(), err == nil
 		add(err)
 		if existingDir != "" {
@@ -152,7 +153,7 @@ func (c Config) checkPorts(ctx context.Context) (errs []error) {
 			continue
 		}
 		err := listener.TryBind(ctx, p.addr)
-		if errors.Is(err, syscall.EADDRINUSE) && c.DataDir != "" && membership.InUse(c.DataDir) {
+		if errors.Is(err, syscall.EADDRINUSE) && c.DataDir != "" && datadir.InUse(c.DataDir) {
 			continue
 		}
 		if err != nil {

@@ -7,7 +7,7 @@ import (
 	"slices"
 	"testing"
 
-	"github.com/hawserdb/hawser/cluster/membership"
+	"github.com/hawserdb/hawser/cluster/datadir"
 	"github.com/hawserdb/hawser/internal/testutil"
 	"github.com/hawserdb/hawser/internal/testutil/simtest"
 )
@@ -30,24 +30,24 @@ func TestCluster_BootstrapsOverAnOldPromise(t *testing.T) {
 		slices.Sort(line)
 		coordinator, others := byAddress[0], byAddress[1:]
 
-		promise := &membership.Promise{
-			ClusterID: membership.ClusterID{1, 2, 3, 8: 0, 15: 1}, Generation: 7, StartLine: line,
-			Members: make([]membership.Address, 3),
+		promise := &datadir.Promise{
+			ClusterID: datadir.ClusterID{1, 2, 3, 8: 0, 15: 1}, Generation: 7, StartLine: line,
+			Members: make([]datadir.Address, 3),
 		}
-		promise.Members[0] = membership.Address{ID: "lost-00000000", Peer: line[0]}
+		promise.Members[0] = datadir.Address{ID: "lost-00000000", Peer: line[0]}
 		promise.Coordinator = promise.Members[0]
-		dirs := map[int]*membership.Directory{}
+		dirs := map[int]*datadir.Directory{}
 		for i, node := range others {
 			cfg := c.Config(node)
-			dir, err := membership.OpenDirectory(cfg.DataDir, cfg.Name, membership.DirectoryOptions{BallastBytes: -1})
+			dir, err := datadir.Open(cfg.DataDir, cfg.Name, datadir.Options{BallastBytes: -1})
 			if err != nil {
 				t.Fatal(err)
 			}
 			dirs[node] = dir
-			promise.Members[i+1] = membership.Address{ID: dir.Node().State().Node, Peer: line[i+1]}
+			promise.Members[i+1] = datadir.Address{ID: dir.Node().State().Node, Peer: line[i+1]}
 		}
 		for _, dir := range dirs {
-			if err := dir.Node().Update(func(s *membership.State) error { s.Promise = promise; return nil }); err != nil {
+			if err := dir.Node().Update(func(s *datadir.State) error { s.Promise = promise; return nil }); err != nil {
 				t.Fatal(err)
 			}
 			if err := dir.Close(); err != nil {

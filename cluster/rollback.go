@@ -14,7 +14,7 @@ import (
 
 	"github.com/hawserdb/hawser"
 	"github.com/hawserdb/hawser/cluster/consensus"
-	"github.com/hawserdb/hawser/cluster/membership"
+	"github.com/hawserdb/hawser/cluster/datadir"
 	"github.com/hawserdb/hawser/cluster/peer"
 	"github.com/hawserdb/hawser/cluster/peer/peerpb"
 	"github.com/hawserdb/hawser/gossip"
@@ -52,10 +52,10 @@ func (r *discovery) updateProgress(ctx context.Context) {
 	others := async.Except(ids, n.id)
 	for _, id := range others {
 		if m := gossiped[id]; m.Liveness == gossip.Alive && m.MetaKnown {
-			r.progress.Learn(id, membership.Mark{Index: m.Meta.AppliedIndex, Term: m.Meta.Term})
+			r.progress.Learn(id, datadir.Mark{Index: m.Meta.AppliedIndex, Term: m.Meta.Term})
 		}
 		if f, known := r.node.tracker.Follower(id); known {
-			r.progress.Learn(id, membership.Mark{Index: f.AppliedIndex})
+			r.progress.Learn(id, datadir.Mark{Index: f.AppliedIndex})
 		}
 	}
 	// Errors are ignored, because the check runs again when Raft needs the member.
@@ -118,9 +118,9 @@ func (r *discovery) checkRollback(ctx context.Context, member string) error {
 // compareProgress compares the answer of member with this node's log. It quarantines and halts this
 // node if the node was rolled back, or if the node and member have committed conflicting entries.
 func (r *discovery) compareProgress(member string, raft *consensus.Replica, answer *peerpb.RecallResponse) error {
-	known := membership.Mark{Index: answer.GetIndex(), Term: answer.GetTerm()}
+	known := datadir.Mark{Index: answer.GetIndex(), Term: answer.GetTerm()}
 	applied, _ := r.node.machine.Applied()
-	own := membership.Mark{Index: max(raft.LastIndex(), applied), Term: raft.Term()}
+	own := datadir.Mark{Index: max(raft.LastIndex(), applied), Term: raft.Term()}
 	dir := r.node.dir.Path()
 	var err error
 	switch {
@@ -137,7 +137,7 @@ func (r *discovery) compareProgress(member string, raft *consensus.Replica, answ
 	return err
 }
 
-func rolledBackError(dir, member string, own, known membership.Mark) error {
+func rolledBackError(dir, member string, own, known datadir.Mark) error {
 	return &halt.Error{
 		Reason: halt.RolledBack, Where: dir,
 		Err: fmt.Errorf("%s knows that this node had log entry %d and was in term %d, and it has entry %d and is in term %d: the directory, or the whole machine, was put back from a copy",

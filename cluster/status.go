@@ -11,6 +11,7 @@ import (
 
 	hawserv1 "github.com/hawserdb/hawser/api/hawser/v1"
 	"github.com/hawserdb/hawser/cluster/consensus"
+	"github.com/hawserdb/hawser/cluster/datadir"
 	"github.com/hawserdb/hawser/cluster/membership"
 	"github.com/hawserdb/hawser/cluster/monitor"
 	"github.com/hawserdb/hawser/cluster/service"
@@ -70,7 +71,7 @@ func (n *Node) statusNotes() []string {
 
 func (n *Node) memberStatus(s membership.Server, g gossip.Member) *hawserv1.Member {
 	m := &hawserv1.Member{
-		Id: s.ID, Name: membership.NodeName(s.ID), Role: hawserv1.Role_ROLE_STANDBY, GossipAddress: g.GossipAddress,
+		Id: s.ID, Name: datadir.NodeName(s.ID), Role: hawserv1.Role_ROLE_STANDBY, GossipAddress: g.GossipAddress,
 		PeerAddress: g.Meta.PeerAddress, ClientAddress: g.Meta.ClientAddress, HttpAddress: g.Meta.HTTPAddress,
 		AppliedIndex: g.Meta.AppliedIndex, FeatureLevel: g.Meta.FeatureLevel, FreeBytes: g.Meta.FreeBytes, Version: g.Meta.Version,
 	}

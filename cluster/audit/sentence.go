@@ -11,7 +11,7 @@ import (
 	"time"
 
 	"github.com/hawserdb/hawser"
-	"github.com/hawserdb/hawser/cluster/membership"
+	"github.com/hawserdb/hawser/cluster/datadir"
 	"github.com/hawserdb/hawser/fsm/audit"
 	"github.com/hawserdb/hawser/fsm/claim"
 )
@@ -56,11 +56,11 @@ type memberIDs []string
 // name returns the display name of a node. If another member has the same name, the result contains
 // the node's ID, alone or together with the name.
 func (r memberIDs) name(id string) string {
-	name := membership.NodeName(id)
+	name := datadir.NodeName(id)
 	switch {
 	case name == "":
 		return id
-	case !slices.ContainsFunc(r, func(other string) bool { return other != id && membership.NodeName(other) == name }):
+	case !slices.ContainsFunc(r, func(other string) bool { return other != id && datadir.NodeName(other) == name }):
 		return name
 	case slices.Contains(r, id):
 		return id

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/hawserdb/hawser"
+	"github.com/hawserdb/hawser/cluster/datadir"
 	"github.com/hawserdb/hawser/cluster/policy"
 	"github.com/hawserdb/hawser/internal/async"
 )
@@ -68,7 +69,7 @@ func (m *Manager) Remove(ctx context.Context, node string, expect uint64, force 
 		return err
 	}
 	server, err := find("remove", conf, node)
-	if hawser.CodeOf(err) == hawser.CodeNotFound && CheckNodeID(node) == nil {
+	if hawser.CodeOf(err) == hawser.CodeNotFound && datadir.CheckNodeID(node) == nil {
 		return nil
 	}
 	if err != nil {
@@ -174,7 +175,7 @@ func find(op string, conf Configuration, node string) (Server, error) {
 	}
 	var same []string
 	for _, s := range conf.Servers {
-		if node != "" && NodeName(s.ID) == node {
+		if node != "" && datadir.NodeName(s.ID) == node {
 			same = append(same, s.ID)
 		}
 	}

@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"github.com/hawserdb/hawser"
+	"github.com/hawserdb/hawser/cluster/datadir"
 	"github.com/hawserdb/hawser/cluster/peer/peerpb"
 	"github.com/hawserdb/hawser/internal/async"
 	"github.com/hawserdb/hawser/internal/halt"
@@ -27,9 +28,9 @@ type Dialer interface {
 }
 
 // Replica is the part of the node's Raft instance that bootstrap uses. Raft may be open before the
-// node has made a promise, provided that Raft runs only under the cluster ID that [State.Identity]
+// node has made a promise, provided that Raft runs only under the cluster ID that [datadir.State.Identity]
 // returns. Until Raft has a configuration, it must communicate only with the nodes that
-// [State.IsInitialMember] accepts.
+// [datadir.State.IsInitialMember] accepts.
 type Replica interface {
 	// HasState reports whether the disk holds a term, a vote, a log entry or applied state. It also
 	// works while Raft is quiesced.
@@ -50,11 +51,11 @@ const (
 
 // BootstrapConfig configures a [Bootstrapper].
 type BootstrapConfig struct {
-	Self Address
+	Self datadir.Address
 	// InitialPeers lists the initial peers. If it is empty, the node only answers other nodes'
 	// requests.
 	InitialPeers InitialPeers
-	Store        Store
+	Store        datadir.Store
 	Dialer       Dialer
 	Replica      Replica
 	// FeatureLevel is reported to the cluster if the node joins an existing one.
@@ -83,7 +84,7 @@ type Bootstrapper struct {
 func NewBootstrapper(cfg BootstrapConfig) (*Bootstrapper, error) {
 	cfg.JoinAfter = orDefault(cfg.JoinAfter, 15*time.Second)
 	cfg.Logger = orDiscard(cfg.Logger)
-	if err := checkAddress(cfg.Self); err != nil {
+	if err := datadir.CheckAddress(cfg.Self); err != nil {
 		return nil, err
 	}
 	if len(cfg.InitialPeers) > 0 && !slices.Contains(cfg.InitialPeers, cfg.Self.Peer) {
@@ -169,24 +170,7 @@ func (f *Bootstrapper) checkStarted() (bool, error) {
 	if !f.cfg.Replica.HasState() {
 		return !f.cfg.Store.State().ClusterID.IsZero(), nil
 	}
-	return true, MarkStarted(f.cfg.Store)
-}
-
-// MarkStarted durably records that the node has Raft state, and therefore belongs to the cluster
-// that it joined or promised to join. If the node has no such cluster, the Raft state must come
-// from another node, and MarkStarted returns a *halt.Error.
-func MarkStarted(store Store) error {
-	return store.Update(func(s *State) error {
-		id, generation := s.Identity()
-		if id.IsZero() {
-			return &halt.Error{
-				Reason: halt.Directory, Where: nodeFileName,
-				Err: fmt.Errorf("node %s has raft state but never promised or joined a cluster", s.Node), Hint: "its files do not belong together",
-			}
-		}
-		s.ClusterID, s.Generation, s.Started = id, generation, true
-		return nil
-	})
+	return true, datadir.MarkStarted(f.cfg.Store)
 }
 
 func (f *Bootstrapper) selfNode() *peerpb.Node {
@@ -200,8 +184,8 @@ type answer struct {
 	err  error
 }
 
-func (a answer) clusterID() ClusterID {
-	id, _ := clusterIDFrom(a.resp.GetClusterId())
+func (a answer) clusterID() datadir.ClusterID {
+	id, _ := datadir.ClusterIDFromBytes(a.resp.GetClusterId())
 	return id
 }
 
@@ -217,7 +201,7 @@ func (f *Bootstrapper) ask(ctx context.Context, req *peerpb.PromiseRequest) []an
 		for a := range async.PollEach(ctx, promiseTimeout, some, func(ctx context.Context, addr string) (*peerpb.PromiseResponse, error) {
 			return f.cfg.Dialer.Promise(ctx, addr, req)
 		}) {
-			if a.Err == nil && CheckNodeID(a.Value.GetNode()) != nil {
+			if a.Err == nil && datadir.CheckNodeID(a.Value.GetNode()) != nil {
 				a.Err = errors.New("the answer names no node")
 			}
 			answers[slices.Index(addrs, a.Node)] = answer{a.Node, a.Value, a.Err}
@@ -230,7 +214,7 @@ func (f *Bootstrapper) ask(ctx context.Context, req *peerpb.PromiseRequest) []an
 func (f *Bootstrapper) problems(answers []answer) []string {
 	var problems []string
 	at := map[string]string{f.cfg.Self.ID: f.cfg.Self.Peer}
-	named := map[string]string{NodeName(f.cfg.Self.ID): f.cfg.Self.Peer}
+	named := map[string]string{datadir.NodeName(f.cfg.Self.ID): f.cfg.Self.Peer}
 	for _, a := range answers {
 		if a.err != nil {
 			problems = append(problems, fmt.Sprintf("%s does not answer: %v", a.addr, a.err))
@@ -238,12 +222,12 @@ func (f *Bootstrapper) problems(answers []answer) []string {
 		}
 		node := a.resp.GetNode()
 		twin, twice := at[node]
-		sameName, shared := named[NodeName(node)]
+		sameName, shared := named[datadir.NodeName(node)]
 		switch {
 		case twice:
 			problems = append(problems, fmt.Sprintf("%s and %s are the same node %s", twin, a.addr, node))
 		case shared:
-			problems = append(problems, fmt.Sprintf("two nodes have the name %q, at %s and %s: give one of them another --name", NodeName(node), sameName, a.addr))
+			problems = append(problems, fmt.Sprintf("two nodes have the name %q, at %s and %s: give one of them another --name", datadir.NodeName(node), sameName, a.addr))
 		case len(a.resp.GetStartLine()) == 0:
 			problems = append(problems, fmt.Sprintf("%s (%s) was started without --bootstrap-expect", a.addr, node))
 		case !slices.Equal(a.resp.GetStartLine(), f.cfg.InitialPeers):
@@ -252,7 +236,7 @@ func (f *Bootstrapper) problems(answers []answer) []string {
 		case a.resp.GetHasState():
 			problems = append(problems, fmt.Sprintf("%s (%s) belongs to cluster %s already", a.addr, node, a.clusterID().Short()))
 		}
-		at[node], named[NodeName(node)] = a.addr, a.addr
+		at[node], named[datadir.NodeName(node)] = a.addr, a.addr
 	}
 	return problems
 }
@@ -287,7 +271,7 @@ func (f *Bootstrapper) handleRunningCluster(ctx context.Context, running []answe
 		p = nil // the promise was made with different initial peers
 	}
 	switch {
-	case s.refuses(id) || p != nil && p.ClusterID != id:
+	case s.Refuses(id) || p != nil && p.ClusterID != id:
 		f.wait(fmt.Sprintf("%s belongs to cluster %s, but node %s promised itself to another one since; to join that cluster, start it with an empty data directory",
 			running[0].addr, id.Short(), f.cfg.Self.ID))
 		return false, nil
@@ -313,8 +297,8 @@ func (f *Bootstrapper) joinDelayElapsed() bool {
 	return time.Since(f.runsSince) >= f.cfg.JoinAfter
 }
 
-func (f *Bootstrapper) joinRunning(ctx context.Context, id ClusterID, addrs []string) (bool, error) {
-	problems, err := f.joiner.round(ctx, addrs, func(joined ClusterID, accept func() error) error {
+func (f *Bootstrapper) joinRunning(ctx context.Context, id datadir.ClusterID, addrs []string) (bool, error) {
+	problems, err := f.joiner.round(ctx, addrs, func(joined datadir.ClusterID, accept func() error) error {
 		if joined != id {
 			return fmt.Errorf("was taken into cluster %s instead of %s", joined.Short(), id.Short())
 		}
@@ -331,7 +315,7 @@ func (f *Bootstrapper) joinRunning(ctx context.Context, id ClusterID, addrs []st
 // switchCluster runs accept, which switches the node to the cluster id. If the node already has
 // another cluster ID, switchCluster stops Raft while accept runs, and fails if Raft has state. The
 // caller must hold the promise lock.
-func (f *Bootstrapper) switchCluster(ctx context.Context, id ClusterID, accept func() error) error {
+func (f *Bootstrapper) switchCluster(ctx context.Context, id datadir.ClusterID, accept func() error) error {
 	if current, _ := f.cfg.Store.State().Identity(); !current.IsZero() && current != id {
 		resume, err := f.cfg.Replica.Quiesce(ctx)
 		if err != nil {
@@ -359,9 +343,6 @@ func (f *Bootstrapper) unlockPromise() { <-f.promising }
 
 var errHasState = errors.New("has raft state under its promise")
 
-// MaxInitialPeers is the max number of nodes that can bootstrap a cluster together.
-const MaxInitialPeers = 15
-
 // InitialPeers is the sorted list of canonical peer addresses of the nodes that bootstrap a cluster.
 // All of those nodes must be started with the same list. An empty list disables bootstrap.
 type InitialPeers []string
@@ -369,12 +350,12 @@ type InitialPeers []string
 // NewInitialPeers returns the initial peers of a cluster of expect nodes. self is this node's
 // advertised peer address, which peers may or may not include. Errors match hawser.ErrInvalid.
 func NewInitialPeers(expect int, self string, peers []string) (InitialPeers, error) {
-	if expect < 1 || expect > MaxInitialPeers {
-		return nil, invalidStart("must be from 1 to %d, is %d", MaxInitialPeers, expect)
+	if expect < 1 || expect > datadir.MaxInitialPeers {
+		return nil, invalidStart("must be from 1 to %d, is %d", datadir.MaxInitialPeers, expect)
 	}
 	var line InitialPeers
 	for _, addr := range append([]string{self}, peers...) {
-		canonical, err := CanonicalAddress(addr)
+		canonical, err := datadir.CanonicalAddress(addr)
 		if err != nil {
 			return nil, err
 		}

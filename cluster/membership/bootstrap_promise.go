@@ -10,6 +10,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/hawserdb/hawser/cluster/datadir"
 	"github.com/hawserdb/hawser/cluster/peer/peerpb"
 	"github.com/hawserdb/hawser/internal/halt"
 )
@@ -47,33 +48,33 @@ func (f *Bootstrapper) coordinate(ctx context.Context, answers []answer, problem
 		f.wait(problems...)
 		return false, nil
 	}
-	if err := f.cfg.Replica.Bootstrap(promise.voters()); err != nil {
+	if err := f.cfg.Replica.Bootstrap(promise.Voters()); err != nil {
 		return false, halt.Wrap(halt.Log, "first configuration", err)
 	}
-	f.cfg.Logger.Info("cluster founded", "cluster", promise.ClusterID.String(), "voters", promise.voters())
-	return true, MarkStarted(f.cfg.Store)
+	f.cfg.Logger.Info("cluster founded", "cluster", promise.ClusterID.String(), "voters", promise.Voters())
+	return true, datadir.MarkStarted(f.cfg.Store)
 }
 
 // promiseSelf persists and returns this node's own promise. It reuses the existing promise
 // unless another node has since promised to join a newer cluster.
-func (f *Bootstrapper) promiseSelf(ctx context.Context, answers []answer) (*Promise, error) {
+func (f *Bootstrapper) promiseSelf(ctx context.Context, answers []answer) (*datadir.Promise, error) {
 	s := f.cfg.Store.State()
 	keep := s.Promise != nil && slices.Equal(s.Promise.StartLine, f.cfg.InitialPeers) && s.Promise.Coordinator == f.cfg.Self
-	floor, ids := s.maxPromised(), map[string]string{f.cfg.Self.Peer: f.cfg.Self.ID}
+	floor, ids := s.MaxPromised(), map[string]string{f.cfg.Self.Peer: f.cfg.Self.ID}
 	for _, a := range answers {
 		ids[a.addr] = a.resp.GetNode()
 		if id := a.clusterID(); id.Compare(floor) > 0 {
 			floor, keep = id, false
 		}
 	}
-	next := &Promise{StartLine: f.cfg.InitialPeers, Coordinator: f.cfg.Self}
+	next := &datadir.Promise{StartLine: f.cfg.InitialPeers, Coordinator: f.cfg.Self}
 	for _, addr := range f.cfg.InitialPeers {
-		next.Members = append(next.Members, Address{ID: ids[addr], Peer: addr})
+		next.Members = append(next.Members, datadir.Address{ID: ids[addr], Peer: addr})
 	}
 	if keep {
 		next.ClusterID, next.Generation = s.Promise.ClusterID, s.Promise.Generation
 	} else {
-		id, err := newClusterID(time.Now(), floor, true)
+		id, err := datadir.NewClusterID(time.Now(), floor, true)
 		if err != nil {
 			return nil, err
 		}
@@ -87,23 +88,23 @@ func (f *Bootstrapper) promiseSelf(ctx context.Context, answers []answer) (*Prom
 }
 
 // promise persists next in place of any earlier promise. The caller must hold the promise lock.
-func (f *Bootstrapper) promise(ctx context.Context, next *Promise) error {
+func (f *Bootstrapper) promise(ctx context.Context, next *datadir.Promise) error {
 	return f.switchCluster(ctx, next.ClusterID, func() error {
 		if f.cfg.Replica.HasState() {
 			return errHasState
 		}
-		return f.cfg.Store.Update(func(s *State) error {
+		return f.cfg.Store.Update(func(s *datadir.State) error {
 			switch {
 			case !s.ClusterID.IsZero():
 				return fmt.Errorf("belongs to cluster %s", s.ClusterID.Short())
 			case s.Promise != nil && s.Promise.ClusterID == next.ClusterID:
-			case next.ClusterID.Compare(s.maxPromised()) <= 0:
-				return fmt.Errorf("cluster %s is older than %s, which it promised itself to", next.ClusterID.Short(), s.maxPromised().Short())
+			case next.ClusterID.Compare(s.MaxPromised()) <= 0:
+				return fmt.Errorf("cluster %s is older than %s, which it promised itself to", next.ClusterID.Short(), s.MaxPromised().Short())
 			case s.Promise != nil:
-				s.refuse(s.Promise.ClusterID)
+				s.Refuse(s.Promise.ClusterID)
 			}
-			s.Promise = next.clone()
-			s.learn(next.Members...)
+			s.Promise = next.Clone()
+			s.Learn(next.Members...)
 			return nil
 		})
 	})
@@ -136,7 +137,7 @@ func (f *Bootstrapper) Grant(ctx context.Context, req *peerpb.PromiseRequest, ca
 }
 
 // belongs reports whether the node belongs to a cluster, and therefore may not make promises.
-func (f *Bootstrapper) belongs(s State) bool {
+func (f *Bootstrapper) belongs(s datadir.State) bool {
 	return !s.ClusterID.IsZero() || f.cfg.Replica.HasState()
 }
 
@@ -154,10 +155,10 @@ func (f *Bootstrapper) tryPromise(ctx context.Context, req *peerpb.PromiseReques
 	switch {
 	case f.belongs(s):
 		return errors.New("has raft state of a cluster")
-	case s.Promise != nil && s.Promise.equal(next):
+	case s.Promise != nil && s.Promise.Equal(next):
 		return nil
-	case s.refuses(next.ClusterID), next.ClusterID.Compare(s.maxPromised()) < 0:
-		return fmt.Errorf("promised itself to the newer cluster %s and refuses %s since", s.maxPromised().Short(), next.ClusterID.Short())
+	case s.Refuses(next.ClusterID), next.ClusterID.Compare(s.MaxPromised()) < 0:
+		return fmt.Errorf("promised itself to the newer cluster %s and refuses %s since", s.MaxPromised().Short(), next.ClusterID.Short())
 	}
 	if err := f.dialBack(ctx, next); err != nil {
 		return err
@@ -171,7 +172,7 @@ func (f *Bootstrapper) tryPromise(ctx context.Context, req *peerpb.PromiseReques
 
 // validateRequest returns the promise that req asks for, or an error if the promise conflicts with this
 // node's configuration.
-func (f *Bootstrapper) validateRequest(req *peerpb.PromiseRequest, caller string) (*Promise, error) {
+func (f *Bootstrapper) validateRequest(req *peerpb.PromiseRequest, caller string) (*datadir.Promise, error) {
 	next, err := promiseFrom(req)
 	self := f.cfg.Self
 	switch {
@@ -191,26 +192,26 @@ func (f *Bootstrapper) validateRequest(req *peerpb.PromiseRequest, caller string
 	return next, nil
 }
 
-func promiseFrom(req *peerpb.PromiseRequest) (*Promise, error) {
-	if len(req.GetMembers()) > MaxInitialPeers || len(req.GetStartLine()) > MaxInitialPeers {
-		return nil, fmt.Errorf("more than %d founders", MaxInitialPeers)
+func promiseFrom(req *peerpb.PromiseRequest) (*datadir.Promise, error) {
+	if len(req.GetMembers()) > datadir.MaxInitialPeers || len(req.GetStartLine()) > datadir.MaxInitialPeers {
+		return nil, fmt.Errorf("more than %d founders", datadir.MaxInitialPeers)
 	}
-	p := &Promise{Generation: req.GetGeneration(), StartLine: req.GetStartLine()}
-	p.ClusterID, _ = clusterIDFrom(req.GetClusterId())
+	p := &datadir.Promise{Generation: req.GetGeneration(), StartLine: req.GetStartLine()}
+	p.ClusterID, _ = datadir.ClusterIDFromBytes(req.GetClusterId())
 	for _, m := range req.GetMembers() {
-		p.Members = append(p.Members, Address{ID: m.GetId(), Peer: m.GetPeerAddress()})
+		p.Members = append(p.Members, datadir.Address{ID: m.GetId(), Peer: m.GetPeerAddress()})
 	}
-	p.Coordinator = Address{ID: req.GetCoordinator().GetId(), Peer: req.GetCoordinator().GetPeerAddress()}
-	if err := p.check(); err != nil {
+	p.Coordinator = datadir.Address{ID: req.GetCoordinator().GetId(), Peer: req.GetCoordinator().GetPeerAddress()}
+	if err := p.Validate(); err != nil {
 		return nil, fmt.Errorf("malformed request: %w", err)
 	}
-	return p.clone(), nil
+	return p.Clone(), nil
 }
 
 // dialBack verifies that the requesting node answers at the coordinator's address, and has durably
 // made the same promise itself. The check rejects old requests that were delayed, and requests from
 // a coordinator that this node cannot reach.
-func (f *Bootstrapper) dialBack(ctx context.Context, next *Promise) error {
+func (f *Bootstrapper) dialBack(ctx context.Context, next *datadir.Promise) error {
 	ctx, cancel := context.WithTimeout(ctx, promiseTimeout)
 	defer cancel()
 	at := next.Coordinator.Peer
@@ -218,7 +219,7 @@ func (f *Bootstrapper) dialBack(ctx context.Context, next *Promise) error {
 	if err != nil {
 		return fmt.Errorf("cannot reach the coordinator at %s: %w", at, err)
 	}
-	id, _ := clusterIDFrom(resp.GetClusterId())
+	id, _ := datadir.ClusterIDFromBytes(resp.GetClusterId())
 	switch {
 	case resp.GetNode() != next.Coordinator.ID:
 		return fmt.Errorf("at %s answers %s, not the coordinator %s", at, resp.GetNode(), next.Coordinator.ID)

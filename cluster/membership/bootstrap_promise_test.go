@@ -5,6 +5,7 @@ package membership
 
 import (
 	"context"
+	"encoding/json"
 	"errors"
 	"strings"
 	"sync"
@@ -13,6 +14,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/hawserdb/hawser/cluster/datadir"
 	"github.com/hawserdb/hawser/cluster/peer/peerpb"
 	"github.com/hawserdb/hawser/internal/halt"
 )
@@ -49,9 +51,9 @@ func (e *grantEnv) Join(context.Context, string, *peerpb.JoinRequest) (*peerpb.J
 	return nil, errors.New("not here")
 }
 
-func testID(order byte) ClusterID { return ClusterID{0: order, 15: order} }
+func testID(order byte) datadir.ClusterID { return datadir.ClusterID{0: order, 15: order} }
 
-func testRequest(id ClusterID, coordinator string) *peerpb.PromiseRequest {
+func testRequest(id datadir.ClusterID, coordinator string) *peerpb.PromiseRequest {
 	a := &peerpb.Node{Id: coordinator, PeerAddress: "a:1", Voter: true}
 	return &peerpb.PromiseRequest{
 		ClusterId: id[:], Generation: 7, StartLine: []string{"a:1", "b:1"}, Coordinator: a,
@@ -76,7 +78,7 @@ func TestGrant(t *testing.T) {
 		{name: "newer from a coordinator with another id", before: testRequest(testID(4), other)},
 		{name: "newer from the same coordinator", before: testRequest(testID(4), n1)},
 		{name: "older", before: testRequest(testID(6), other), says: "promised itself to the newer cluster"},
-		{name: "refused before", set: func(e *grantEnv, _ *peerpb.PromiseRequest) { e.store.state.Refused = []ClusterID{testID(5)} }, says: "refuses 05000000 since"},
+		{name: "refused before", set: func(e *grantEnv, _ *peerpb.PromiseRequest) { e.store.state.Refused = []datadir.ClusterID{testID(5)} }, says: "refuses 05000000 since"},
 		{name: "the old coordinator still answers", before: testRequest(testID(4), other), set: func(e *grantEnv, _ *peerpb.PromiseRequest) { e.back.Node = other }, says: "at a:1 answers n1-0000000f"},
 		{name: "nobody answers", set: func(e *grantEnv, _ *peerpb.PromiseRequest) { e.back = nil }, says: "cannot reach the coordinator at a:1: connection refused"},
 		{name: "delayed request", set: func(e *grantEnv, _ *peerpb.PromiseRequest) { id := testID(9); e.back.ClusterId = id[:] }, says: "itself has not promised"},
@@ -130,7 +132,7 @@ func TestGrant(t *testing.T) {
 			if got, _ := after.Identity(); got != id || !after.IsInitialMember(n1) || !after.IsInitialMember(n2) || after.IsInitialMember(n3) || resp.GetNode() != n2 {
 				t.Errorf("granted, and holds %+v", after)
 			}
-			if tc.before != nil && before.Promise.ClusterID != id && (!after.refuses(before.Promise.ClusterID) || e.quiets != 11) {
+			if tc.before != nil && before.Promise.ClusterID != id && (!after.Refuses(before.Promise.ClusterID) || e.quiets != 11) {
 				t.Errorf("replaced a promise: refuses %v, raft stopped and started %d", after.Refused, e.quiets)
 			}
 		})
@@ -140,7 +142,7 @@ func TestGrant(t *testing.T) {
 func newGrantEnv(t *testing.T) *grantEnv {
 	t.Helper()
 	e := &grantEnv{store: newMemStore(n2)}
-	f, err := NewBootstrapper(BootstrapConfig{Self: Address{n2, "b:1"}, InitialPeers: InitialPeers{"a:1", "b:1"}, Store: e.store, Dialer: e, Replica: e})
+	f, err := NewBootstrapper(BootstrapConfig{Self: datadir.Address{ID: n2, Peer: "b:1"}, InitialPeers: InitialPeers{"a:1", "b:1"}, Store: e.store, Dialer: e, Replica: e})
 	must(t, err)
 	e.f = f
 	return e
@@ -162,7 +164,7 @@ func TestGrant_StoreFailsAndProbe(t *testing.T) {
 		t.Fatal(resp, err)
 	}
 	e.store.state.ClusterID, e.store.state.Generation = id, 1
-	if resp, err = e.f.Grant(t.Context(), &peerpb.PromiseRequest{}, n3); err != nil || !resp.GetHasState() || ClusterID(resp.GetClusterId()) != id {
+	if resp, err = e.f.Grant(t.Context(), &peerpb.PromiseRequest{}, n3); err != nil || !resp.GetHasState() || datadir.ClusterID(resp.GetClusterId()) != id {
 		t.Fatal(resp, err)
 	}
 }
@@ -178,12 +180,14 @@ func FuzzPromiseFrom(f *testing.F) {
 		if err != nil {
 			return
 		}
-		s := State{Format: format, Node: n1, Promise: p}
-		data, err := encodeState(s)
-		if err != nil {
+		s := datadir.NewState(n1)
+		s.Promise = p
+		data, err := json.Marshal(s)
+		if err := errors.Join(err, s.Validate()); err != nil {
 			t.Fatalf("a promise that cannot be stored: %+v: %v", p, err)
 		}
-		if _, err := decodeState(data); err != nil {
+		var decoded datadir.State
+		if err := errors.Join(json.Unmarshal(data, &decoded), decoded.Validate()); err != nil {
 			t.Fatalf("a promise that cannot be read back: %+v: %v", p, err)
 		}
 	})
@@ -230,13 +234,15 @@ func TestFounder_Run(t *testing.T) {
 		ctx, cancel := context.WithCancel(t.Context())
 		defer cancel()
 		states := map[string]*atomic.Bool{}
-		dirs := map[string]*Directory{}
+		dirs := map[string]*datadir.Directory{}
 		start := func(addr string) {
-			d := openDirectory(t, t.TempDir(), addr[:1])
+			d, err := datadir.Open(t.TempDir(), addr[:1], datadir.Options{})
+			must(t, err)
+			t.Cleanup(func() { _ = d.Close() })
 			id := d.Node().State().Node
 			states[addr], dirs[addr] = new(atomic.Bool), d
 			n := runNode{net, id, states[addr]}
-			f, err := NewBootstrapper(BootstrapConfig{Self: Address{id, addr}, InitialPeers: line, Store: d.Node(), Dialer: n, Replica: n})
+			f, err := NewBootstrapper(BootstrapConfig{Self: datadir.Address{ID: id, Peer: addr}, InitialPeers: line, Store: d.Node(), Dialer: n, Replica: n})
 			must(t, err)
 			net.founders.Store(addr, f)
 			go func() { done <- f.Run(ctx) }()

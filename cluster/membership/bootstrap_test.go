@@ -12,6 +12,8 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/hawserdb/hawser"
+	"github.com/hawserdb/hawser/cluster/datadir"
 	"github.com/hawserdb/hawser/internal/halt"
 	"github.com/hawserdb/hawser/internal/testutil"
 )
@@ -119,7 +121,7 @@ func TestBootstrap_CoordinatorLosesItsDisk(t *testing.T) {
 	for at := 1; at <= points(t, 3)+6; at++ {
 		s := newSim(t, 3)
 		a := s.addrs[0]
-		step, first := "", ClusterID{}
+		step, first := "", datadir.ClusterID{}
 		s.script[at] = func(*proc) {
 			promises := 0
 			for _, addr := range s.addrs {
@@ -182,7 +184,7 @@ func TestBootstrap_CoordinatorLosesRaftStateOnly(t *testing.T) {
 	s.round()
 	a := s.at[s.addrs[0]]
 	s.crash(a)
-	a.d.raft, a.d.conf, a.d.state.ClusterID, a.d.state.Generation, a.d.state.Started = ClusterID{}, nil, ClusterID{}, 0, false
+	a.d.raft, a.d.conf, a.d.state.ClusterID, a.d.state.Generation, a.d.state.Started = datadir.ClusterID{}, nil, datadir.ClusterID{}, 0, false
 	p := s.start(s.addrs[0], a.d)
 	s.round()
 	if he, ok := errors.AsType[*halt.Error](p.err); !ok || he.Reason != halt.Damaged {
@@ -427,4 +429,34 @@ func interleave(t *testing.T, seed uint64) bool {
 		}
 	}
 	return s.settle()
+}
+
+// The initial peers include the node's own address, whether or not it was listed, and their count
+// must equal the expected number of nodes.
+func TestNewInitialPeers(t *testing.T) {
+	for _, tc := range []struct {
+		expect int
+		self   string
+		peers  []string
+		want   string // or the error
+	}{
+		{1, "a:1", nil, "a:1"},
+		{3, "b:1", []string{"c:1", "a:1"}, "a:1,b:1,c:1"},
+		{3, "b:1", []string{"c:1", "B:01", "a:1", "a:1"}, "a:1,b:1,c:1"},
+		{3, "b:1", []string{"c:1"}, "is 3, but 2 different peer addresses are given, this node's own included: b:1,c:1"},
+		{2, "b:1", []string{"c:1", "a:1"}, "is 2, but 3"},
+		{0, "b:1", nil, "from 1 to 15"},
+		{16, "b:1", nil, "from 1 to 15"},
+		{2, "0.0.0.0:1", []string{"a:1"}, "stands for every address"},
+		{2, "a:1", []string{"b"}, "is not host:port"},
+	} {
+		line, err := NewInitialPeers(tc.expect, tc.self, tc.peers)
+		got := line.String()
+		if err != nil {
+			got = err.Error()
+		}
+		if !strings.Contains(got, tc.want) || err != nil && !errors.Is(err, hawser.ErrInvalid) {
+			t.Errorf("NewInitialPeers(%d, %s, %s) = %s, want %s", tc.expect, tc.self, tc.peers, got, tc.want)
+		}
+	}
 }

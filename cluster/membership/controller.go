@@ -9,6 +9,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/hawserdb/hawser/cluster/datadir"
 	"github.com/hawserdb/hawser/cluster/policy"
 	"github.com/hawserdb/hawser/internal/async"
 )
@@ -116,7 +117,7 @@ func (c *Controller) input(conf Configuration) policy.Input {
 }
 
 func (c *Controller) node(s Server, freshFor time.Duration) policy.Node {
-	n := policy.Node{ID: s.ID, Name: NodeName(s.ID), Voter: s.Voter, Self: s.ID == c.cfg.Self, Gossip: c.cfg.Gossip(s.ID)}
+	n := policy.Node{ID: s.ID, Name: datadir.NodeName(s.ID), Voter: s.Voter, Self: s.ID == c.cfg.Self, Gossip: c.cfg.Gossip(s.ID)}
 	if n.Self {
 		return n
 	}

@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"github.com/hawserdb/hawser"
+	"github.com/hawserdb/hawser/cluster/datadir"
 	"github.com/hawserdb/hawser/cluster/peer/peerpb"
 	"github.com/hawserdb/hawser/cluster/policy"
 	"github.com/hawserdb/hawser/internal/testutil"
@@ -61,7 +62,7 @@ func TestController_WaitsForANewMember(t *testing.T) {
 		time.Sleep(time.Minute)
 		members.stop(n3, policy.Dead)
 		time.Sleep(5 * time.Second)
-		renewed := NodeName(n3) + "-ffffffff"
+		renewed := datadir.NodeName(n3) + "-ffffffff"
 		raft.mu.Lock()
 		raft.conf.Servers = append(raft.conf.Servers, Server{ID: renewed})
 		raft.mu.Unlock()

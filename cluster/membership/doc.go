@@ -2,15 +2,11 @@
 // SPDX-License-Identifier: Apache-2.0
 
 // Package membership decides which nodes belong to a cluster. It bootstraps a cluster, joins one,
-// and maintains the number of voters.
+// and maintains the number of voters. Package datadir stores each node's identity and promise.
 //
-//   - [Directory] is a node's data directory. It is locked, private, and belongs to exactly one
-//     node. Its node.json ([NodeFile], [State]) records the node's ID, the cluster that it belongs
-//     to or has promised to join, and the addresses of its peers.
 //   - [Bootstrapper] bootstraps a cluster by collecting promises, answers other nodes' requests for
 //     promises, and joins instead if the cluster already exists.
 //   - [Joiner] asks to join a cluster, and [JoinHandler] handles that request on the leader.
-//   - [AddressBook] holds the peer addresses of the members.
 //   - [Tracker] polls the members for their progress, [Controller] applies the decisions of package
 //     policy once per second, and [Manager] executes operators' requests.
 //
@@ -27,7 +23,7 @@
 // replaced while the node has no Raft state, which happens when the coordinator has lost its disk.
 // Three rules make that safe:
 //
-//   - Cluster IDs are ordered ([ClusterID.Compare]), and a node's promises only increase. A
+//   - Cluster IDs are ordered ([datadir.ClusterID.Compare]), and a node's promises only increase. A
 //     coordinator creates an ID above every ID that it has seen.
 //   - Raft is stopped while a promise is replaced, and the node checks for Raft state again after
 //     Raft has stopped.

@@ -5,12 +5,14 @@ package membership
 
 import (
 	"context"
-	"errors"
 	"fmt"
+	"reflect"
 	"slices"
 	"sync"
+	"testing"
 	"time"
 
+	"github.com/hawserdb/hawser/cluster/datadir"
 	"github.com/hawserdb/hawser/cluster/policy"
 )
 
@@ -156,32 +158,30 @@ func (m *fakeMembers) liveness(id string) policy.Liveness {
 // memStore is a Store in memory that counts writes.
 type memStore struct {
 	mu     sync.Mutex
-	state  State
+	state  datadir.State
 	writes int
 	fail   error
 }
 
-func newMemStore(id string) *memStore { return &memStore{state: State{Format: format, Node: id}} }
+func newMemStore(id string) *memStore { return &memStore{state: datadir.NewState(id)} }
 
-func (m *memStore) State() State {
+func (m *memStore) State() datadir.State {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	return m.state.clone()
+	return m.state.Clone()
 }
 
-func (m *memStore) Update(change func(*State) error) error {
+func (m *memStore) Update(change func(*datadir.State) error) error {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	next := m.state.clone()
+	next := m.state.Clone()
 	if err := change(&next); err != nil {
 		return err
 	}
-	before, err := encodeState(m.state)
-	after, err2 := encodeState(next)
-	if err := errors.Join(err, err2); err != nil {
+	if err := next.Validate(); err != nil {
 		return err
 	}
-	if string(before) == string(after) {
+	if reflect.DeepEqual(m.state, next) {
 		return nil
 	}
 	if m.fail != nil {
@@ -190,4 +190,11 @@ func (m *memStore) Update(change func(*State) error) error {
 	m.state = next
 	m.writes++
 	return nil
+}
+
+func must(t *testing.T, err error) {
+	t.Helper()
+	if err != nil {
+		t.Fatal(err)
+	}
 }

@@ -13,6 +13,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/hawserdb/hawser/cluster/datadir"
 	"github.com/hawserdb/hawser/cluster/peer/peerpb"
 	"github.com/hawserdb/hawser/internal/async"
 	"github.com/hawserdb/hawser/internal/halt"
@@ -32,12 +33,12 @@ const (
 
 // JoinConfig configures a [Joiner]. Zero durations select the defaults.
 type JoinConfig struct {
-	Self         Address
+	Self         datadir.Address
 	FeatureLevel uint32
 	// Addresses are the peer addresses to ask, in this order.
 	Addresses []string
 	Dialer    Dialer
-	Store     Store
+	Store     datadir.Store
 	Logger    *slog.Logger
 	// AttemptTimeout is the timeout of one call. The default is 10 s, because the leader must
 	// commit a configuration change.
@@ -52,12 +53,12 @@ type Joiner struct {
 
 // NewJoiner returns a joiner. Errors match hawser.ErrInvalid.
 func NewJoiner(cfg JoinConfig) (*Joiner, error) {
-	if err := checkAddress(cfg.Self); err != nil {
+	if err := datadir.CheckAddress(cfg.Self); err != nil {
 		return nil, err
 	}
 	addrs := make([]string, 0, len(cfg.Addresses))
 	for _, addr := range cfg.Addresses {
-		canonical, err := CanonicalAddress(addr)
+		canonical, err := datadir.CanonicalAddress(addr)
 		if err != nil {
 			return nil, err
 		}
@@ -65,8 +66,8 @@ func NewJoiner(cfg JoinConfig) (*Joiner, error) {
 			addrs = append(addrs, canonical)
 		}
 	}
-	if len(addrs) == 0 || len(addrs) > MaxMembers {
-		return nil, invalidJoin(fmt.Sprintf("needs 1 to %d peer addresses of other nodes, got %d", MaxMembers, len(addrs)))
+	if len(addrs) == 0 || len(addrs) > datadir.MaxMembers {
+		return nil, invalidJoin(fmt.Sprintf("needs 1 to %d peer addresses of other nodes, got %d", datadir.MaxMembers, len(addrs)))
 	}
 	cfg.Addresses = addrs
 	return newJoiner(cfg), nil
@@ -87,7 +88,7 @@ func (j *Joiner) Run(ctx context.Context) error {
 		if !j.cfg.Store.State().ClusterID.IsZero() {
 			return nil
 		}
-		problems, err := j.round(ctx, j.cfg.Addresses, func(_ ClusterID, accept func() error) error { return accept() })
+		problems, err := j.round(ctx, j.cfg.Addresses, func(_ datadir.ClusterID, accept func() error) error { return accept() })
 		if err == nil && problems == nil {
 			return nil
 		}
@@ -117,7 +118,7 @@ func (j *Joiner) Waiting() string {
 // round calls each address once, following redirects to the leader. It returns the problem with
 // each address, or nil if the node has joined. Any error is a *halt.Error. wrap runs the function
 // that stores the response.
-func (j *Joiner) round(ctx context.Context, addrs []string, wrap func(ClusterID, func() error) error) ([]string, error) {
+func (j *Joiner) round(ctx context.Context, addrs []string, wrap func(datadir.ClusterID, func() error) error) ([]string, error) {
 	var problems []string
 	asked := map[string]bool{}
 	queue := append([]string(nil), addrs...)
@@ -130,7 +131,7 @@ func (j *Joiner) round(ctx context.Context, addrs []string, wrap func(ClusterID,
 		asked[addr] = true
 		resp, err := j.ask(ctx, addr)
 		if err == nil && resp.GetLeaderAddress() != "" {
-			leader, badAddr := CanonicalAddress(resp.GetLeaderAddress())
+			leader, badAddr := datadir.CanonicalAddress(resp.GetLeaderAddress())
 			if hops++; badAddr == nil && hops <= maxHops {
 				queue = append([]string{leader}, queue...) // ask the leader next
 			}
@@ -160,25 +161,25 @@ func (j *Joiner) ask(ctx context.Context, addr string) (*peerpb.JoinResponse, er
 }
 
 // accept persists that the node has joined the cluster.
-func (j *Joiner) accept(resp *peerpb.JoinResponse, wrap func(ClusterID, func() error) error) error {
-	id, ok := clusterIDFrom(resp.GetClusterId())
-	if !ok || resp.GetGeneration() == 0 || len(resp.GetMembers()) > MaxMembers {
+func (j *Joiner) accept(resp *peerpb.JoinResponse, wrap func(datadir.ClusterID, func() error) error) error {
+	id, ok := datadir.ClusterIDFromBytes(resp.GetClusterId())
+	if !ok || resp.GetGeneration() == 0 || len(resp.GetMembers()) > datadir.MaxMembers {
 		return errors.New("malformed answer")
 	}
 	members := addressesOf(resp.GetMembers())
 	return wrap(id, func() error {
-		err := j.cfg.Store.Update(func(s *State) error {
+		err := j.cfg.Store.Update(func(s *datadir.State) error {
 			switch {
 			case !s.ClusterID.IsZero() && s.ClusterID != id:
 				return fmt.Errorf("node %s belongs to cluster %s, not %s", s.Node, s.ClusterID.Short(), id.Short())
-			case s.refuses(id):
+			case s.Refuses(id):
 				return fmt.Errorf("node %s promised itself to another cluster since it knew %s; start it with an empty data directory", s.Node, id.Short())
 			case s.Promise != nil && s.Promise.ClusterID != id:
-				s.refuse(s.Promise.ClusterID)
+				s.Refuse(s.Promise.ClusterID)
 				s.Promise = nil
 			}
 			s.ClusterID, s.Generation = id, resp.GetGeneration()
-			s.learn(members...)
+			s.Learn(members...)
 			return nil
 		})
 		if err == nil {
@@ -189,10 +190,10 @@ func (j *Joiner) accept(resp *peerpb.JoinResponse, wrap func(ClusterID, func() e
 }
 
 // addressesOf returns the nodes that have a valid id and address.
-func addressesOf(nodes []*peerpb.Node) []Address {
-	var known []Address
+func addressesOf(nodes []*peerpb.Node) []datadir.Address {
+	var known []datadir.Address
 	for _, n := range nodes {
-		if a := (Address{ID: n.GetId(), Peer: n.GetPeerAddress()}); checkAddress(a) == nil {
+		if a := (datadir.Address{ID: n.GetId(), Peer: n.GetPeerAddress()}); datadir.CheckAddress(a) == nil {
 			known = append(known, a)
 		}
 	}

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/hawserdb/hawser"
+	"github.com/hawserdb/hawser/cluster/datadir"
 	"github.com/hawserdb/hawser/cluster/peer/peerpb"
 	"github.com/hawserdb/hawser/cluster/policy"
 )
@@ -22,8 +23,8 @@ const joinGracePeriod = 10 * time.Second
 type JoinHandlerConfig struct {
 	Self     string
 	Raft     Raft
-	Store    Store
-	Book     *AddressBook
+	Store    datadir.Store
+	Book     *datadir.AddressBook
 	Progress Progress
 	Gossip   Gossip
 	// Generation returns the cluster's generation according to the state machine. If it returns 0,
@@ -54,8 +55,8 @@ func NewJoinHandler(cfg JoinHandlerConfig) *JoinHandler {
 // current state, and Unavailable if no leader is known. Errors of the change itself are returned
 // unchanged.
 func (t *JoinHandler) Handle(ctx context.Context, req *peerpb.JoinRequest, caller string) (*peerpb.JoinResponse, error) {
-	node := Address{ID: req.GetNode().GetId(), Peer: req.GetNode().GetPeerAddress()}
-	if err := checkAddress(node); err != nil {
+	node := datadir.Address{ID: req.GetNode().GetId(), Peer: req.GetNode().GetPeerAddress()}
+	if err := datadir.CheckAddress(node); err != nil {
 		return nil, joinError(hawser.CodeInvalid, caller, "%v", err)
 	}
 	if node.ID != caller {
@@ -89,7 +90,7 @@ func (t *JoinHandler) redirect(caller string) (*peerpb.JoinResponse, error) {
 	return &peerpb.JoinResponse{LeaderAddress: addr}, nil
 }
 
-func (t *JoinHandler) addStandby(ctx context.Context, node Address, level uint32) error {
+func (t *JoinHandler) addStandby(ctx context.Context, node datadir.Address, level uint32) error {
 	conf := t.cfg.Raft.Configuration()
 	_, member := conf.Find(node.ID)
 	if err := t.checkJoin(conf, node, level, member); err != nil {
@@ -109,19 +110,19 @@ func (t *JoinHandler) addStandby(ctx context.Context, node Address, level uint32
 	return nil
 }
 
-func (t *JoinHandler) checkJoin(conf Configuration, node Address, level uint32, member bool) error {
+func (t *JoinHandler) checkJoin(conf Configuration, node datadir.Address, level uint32, member bool) error {
 	if need := t.cfg.Level(); level < need {
 		return joinError(hawser.CodeRefused, node.ID, "its feature level %d is below the cluster's %d: start it with a newer hawser", level, need)
 	}
-	if !member && len(conf.Servers) >= MaxMembers {
+	if !member && len(conf.Servers) >= datadir.MaxMembers {
 		return joinError(hawser.CodeRefused, node.ID, "the cluster has %d members already", len(conf.Servers))
 	}
 	for _, s := range conf.Servers {
 		if s.ID == node.ID || !t.live(s.ID) {
 			continue
 		}
-		if NodeName(s.ID) == NodeName(node.ID) {
-			return joinError(hawser.CodeRefused, node.ID, "another node with the name %q lives (%s): choose another --name, or stop that one", NodeName(s.ID), s.ID)
+		if datadir.NodeName(s.ID) == datadir.NodeName(node.ID) {
+			return joinError(hawser.CodeRefused, node.ID, "another node with the name %q lives (%s): choose another --name, or stop that one", datadir.NodeName(s.ID), s.ID)
 		}
 		if addr, known := t.cfg.Book.Resolve(s.ID); known && addr == node.Peer {
 			return joinError(hawser.CodeRefused, node.ID, "its peer address %s is that of %s, which lives", addr, s.ID)
@@ -153,7 +154,7 @@ func (t *JoinHandler) answer() (*peerpb.JoinResponse, error) {
 	}
 	resp := &peerpb.JoinResponse{ClusterId: id[:], Generation: generation}
 	for _, server := range t.cfg.Raft.Configuration().Servers {
-		at := slices.IndexFunc(s.Book, func(a Address) bool { return a.ID == server.ID })
+		at := slices.IndexFunc(s.Book, func(a datadir.Address) bool { return a.ID == server.ID })
 		if at < 0 {
 			continue
 		}

@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"github.com/hawserdb/hawser"
+	"github.com/hawserdb/hawser/cluster/datadir"
 	"github.com/hawserdb/hawser/cluster/peer/peerpb"
 	"github.com/hawserdb/hawser/cluster/policy"
 	"github.com/hawserdb/hawser/internal/halt"
@@ -40,7 +41,7 @@ func (d joinDialer) Promise(context.Context, string, *peerpb.PromiseRequest) (*p
 	return nil, errors.New("not here")
 }
 
-func takes(id ClusterID) func(*peerpb.JoinRequest) (*peerpb.JoinResponse, error) {
+func takes(id datadir.ClusterID) func(*peerpb.JoinRequest) (*peerpb.JoinResponse, error) {
 	return func(req *peerpb.JoinRequest) (*peerpb.JoinResponse, error) {
 		return &peerpb.JoinResponse{ClusterId: id[:], Generation: 7, Members: []*peerpb.Node{
 			{Id: n1, PeerAddress: "a:1", Voter: true}, req.GetNode(), {Id: "nonsense", PeerAddress: "c:1"}, {Id: n3, PeerAddress: "0.0.0.0:1"},
@@ -54,9 +55,9 @@ func pointsTo(addr string) func(*peerpb.JoinRequest) (*peerpb.JoinResponse, erro
 	}
 }
 
-func newTestJoiner(t *testing.T, store Store, d Dialer, addrs ...string) *Joiner {
+func newTestJoiner(t *testing.T, store datadir.Store, d Dialer, addrs ...string) *Joiner {
 	t.Helper()
-	j, err := NewJoiner(JoinConfig{Self: Address{ID: n4, Peer: "d:1"}, FeatureLevel: 1, Addresses: addrs, Dialer: d, Store: store})
+	j, err := NewJoiner(JoinConfig{Self: datadir.Address{ID: n4, Peer: "d:1"}, FeatureLevel: 1, Addresses: addrs, Dialer: d, Store: store})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -67,7 +68,7 @@ func newTestJoiner(t *testing.T, store Store, d Dialer, addrs ...string) *Joiner
 // added. It has stored its cluster when Run returns.
 func TestJoiner_FollowsHintsAndRetries(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		store, id, start := newMemStore(n4), ClusterID{1}, time.Now()
+		store, id, start := newMemStore(n4), datadir.ClusterID{1}, time.Now()
 		d := joinDialer{"b:1": pointsTo("c:1"), "c:1": pointsTo("b:1")} // no leader; they redirect to each other
 		d["a:1"] = func(req *peerpb.JoinRequest) (*peerpb.JoinResponse, error) {
 			if time.Since(start) < 20*time.Second {
@@ -91,7 +92,7 @@ func TestJoiner_FollowsHintsAndRetries(t *testing.T) {
 			}
 		}
 		s := store.State()
-		if s.ClusterID != id || s.Generation != 7 || s.Started || !slices.Equal(s.Book, []Address{{n1, "a:1"}, {n4, "d:1"}}) {
+		if s.ClusterID != id || s.Generation != 7 || s.Started || !slices.Equal(s.Book, []datadir.Address{{n1, "a:1"}, {n4, "d:1"}}) {
 			t.Errorf("stored %+v", s)
 		}
 		if err := newTestJoiner(t, store, joinDialer{}, "a:1").Run(t.Context()); err != nil {
@@ -103,7 +104,7 @@ func TestJoiner_FollowsHintsAndRetries(t *testing.T) {
 // Run returns when its context is done or its store fails. A node does not join a cluster that it
 // has refused, or a cluster other than its own.
 func TestJoiner_Ends(t *testing.T) {
-	id, other := ClusterID{1}, ClusterID{2}
+	id, other := datadir.ClusterID{1}, datadir.ClusterID{2}
 	ctx, cancel := context.WithTimeout(t.Context(), 50*time.Millisecond)
 	defer cancel()
 	if err := newTestJoiner(t, newMemStore(n4), joinDialer{}, "a:1").Run(ctx); !errors.Is(err, context.DeadlineExceeded) {
@@ -115,10 +116,10 @@ func TestJoiner_Ends(t *testing.T) {
 		t.Errorf("a store that fails: %v", err)
 	}
 	refusing := newMemStore(n4)
-	refusing.state.Refused = []ClusterID{id}
+	refusing.state.Refused = []datadir.ClusterID{id}
 	promised := newMemStore(n4)
-	self := Address{n4, "d:1"}
-	promised.state.Promise = &Promise{ClusterID: other, Generation: 1, StartLine: []string{"d:1"}, Members: []Address{self}, Coordinator: self}
+	self := datadir.Address{ID: n4, Peer: "d:1"}
+	promised.state.Promise = &datadir.Promise{ClusterID: other, Generation: 1, StartLine: []string{"d:1"}, Members: []datadir.Address{self}, Coordinator: self}
 	for name, tc := range map[string]struct {
 		store *memStore
 		says  string
@@ -134,14 +135,14 @@ func TestJoiner_Ends(t *testing.T) {
 			t.Errorf("%s: %v, waits %q", name, err, j.Waiting())
 		}
 	}
-	if s := promised.State(); s.Promise != nil || !s.refuses(other) || s.ClusterID != id {
+	if s := promised.State(); s.Promise != nil || !s.Refuses(other) || s.ClusterID != id {
 		t.Errorf("a node that was told to join kept its promise: %+v", s)
 	}
 }
 
 func TestNewJoiner_Invalid(t *testing.T) {
 	for _, addrs := range [][]string{nil, {"d:1"}, {"a"}, {"0.0.0.0:1"}} {
-		if _, err := NewJoiner(JoinConfig{Self: Address{n4, "d:1"}, Addresses: addrs}); !errors.Is(err, hawser.ErrInvalid) {
+		if _, err := NewJoiner(JoinConfig{Self: datadir.Address{ID: n4, Peer: "d:1"}, Addresses: addrs}); !errors.Is(err, hawser.ErrInvalid) {
 			t.Errorf("%q: %v", addrs, err)
 		}
 	}
@@ -156,10 +157,10 @@ type takerEnv struct {
 
 func newTakerEnv() *takerEnv {
 	e := &takerEnv{raft: newFakeRaft(n1, n2, n3), members: newFakeMembers(n2, n3), store: newMemStore(n1)}
-	e.store.state.ClusterID, e.store.state.Generation = ClusterID{5}, 6
-	e.store.state.learn(Address{n1, "a:1"}, Address{n2, "b:1"}, Address{n3, "c:1"})
+	e.store.state.ClusterID, e.store.state.Generation = datadir.ClusterID{5}, 6
+	e.store.state.Learn(datadir.Address{ID: n1, Peer: "a:1"}, datadir.Address{ID: n2, Peer: "b:1"}, datadir.Address{ID: n3, Peer: "c:1"})
 	e.taker = NewJoinHandler(JoinHandlerConfig{
-		Self: n1, Raft: e.raft, Store: e.store, Book: NewAddressBook(e.store), Progress: e.members, Gossip: e.members.liveness,
+		Self: n1, Raft: e.raft, Store: e.store, Book: datadir.NewAddressBook(e.store), Progress: e.members, Gossip: e.members.liveness,
 		Generation: func() uint64 { return 9 }, Level: func() uint32 { return 2 },
 	})
 	return e
@@ -192,7 +193,7 @@ func TestTaker(t *testing.T) {
 		{name: "not the leader", set: func(e *takerEnv) { e.raft.leader = n2 }, id: n4, addr: "d:1", leader: "b:1"},
 		{name: "no leader", set: func(e *takerEnv) { e.raft.leader = "" }, id: n4, addr: "d:1", code: hawser.CodeUnavailable, says: "no leader"},
 		{name: "full", set: func(e *takerEnv) {
-			for i := range MaxMembers {
+			for i := range datadir.MaxMembers {
 				e.raft.conf.Servers = append(e.raft.conf.Servers, Server{ID: fmt.Sprintf("x-%08x", i)})
 			}
 		}, id: n4, addr: "d:1", code: hawser.CodeRefused, says: "members already"},
@@ -223,7 +224,7 @@ func TestTaker(t *testing.T) {
 				return
 			}
 			at := slices.IndexFunc(resp.GetMembers(), func(n *peerpb.Node) bool { return n.GetId() == tc.id })
-			if ClusterID(resp.GetClusterId()) != (ClusterID{5}) || resp.GetGeneration() != 9 || at < 0 || resp.GetMembers()[at].GetPeerAddress() != tc.addr {
+			if datadir.ClusterID(resp.GetClusterId()) != (datadir.ClusterID{5}) || resp.GetGeneration() != 9 || at < 0 || resp.GetMembers()[at].GetPeerAddress() != tc.addr {
 				t.Errorf("answers %v", resp)
 			}
 		})
@@ -243,46 +244,5 @@ func TestTaker_TwoNewNodesWithOneName(t *testing.T) {
 	}
 	if refused != 1 {
 		t.Fatalf("%d were refused", refused)
-	}
-}
-
-// The address book is written only after a change, accepts only valid entries, is bounded, and
-// frees space by dropping non-members.
-func TestBook(t *testing.T) {
-	store := newMemStore(n1)
-	b := NewAddressBook(store)
-	given := []Address{{n2, "B:01"}, {"x", "b:1"}, {n3, "0.0.0.0:1"}}
-	must(t, b.Learn(given...))
-	if given[0].Peer != "B:01" {
-		t.Error("the caller's slice was changed")
-	}
-	must(t, b.Learn(Address{n2, "b:1"}))
-	must(t, b.Learn())
-	must(t, b.Learn(Address{"bad", "bad"}))
-	if addr, ok := b.Resolve(n2); !ok || addr != "b:1" || store.writes != 1 {
-		t.Fatalf("%q, %v, %d writes", addr, ok, store.writes)
-	}
-	if _, ok := b.Resolve(n3); ok || len(b.Addresses()) != 1 {
-		t.Fatal(b.Addresses())
-	}
-	must(t, b.Learn(Address{n2, "b:2"}))
-	if addr, _ := b.Resolve(n2); addr != "b:2" || store.writes != 2 {
-		t.Fatal(addr, store.writes)
-	}
-	for i := range 2 * maxBook {
-		must(t, b.Learn(Address{fmt.Sprintf("x-%08x", i), "x:1"}))
-	}
-	if n := len(b.Addresses()); n != maxBook {
-		t.Fatalf("%d entries", n)
-	}
-	must(t, b.Learn(Address{n2, "b:3"})) // an id that is known is kept up to date
-	must(t, b.Retain([]string{n2, n3}))
-	if addr, _ := b.Resolve(n2); addr != "b:3" || len(b.Addresses()) != 1 {
-		t.Fatal(b.Addresses())
-	}
-	writes := store.writes
-	must(t, b.Retain(nil))
-	if len(b.Addresses()) != 1 || store.writes != writes {
-		t.Fatal("a book with room was pruned")
 	}
 }

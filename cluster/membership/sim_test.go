@@ -9,6 +9,8 @@ import (
 	"fmt"
 	"slices"
 	"testing"
+
+	"github.com/hawserdb/hawser/cluster/datadir"
 )
 
 // sim is a network of bootstrapping nodes without time or goroutines. There is a fault point before
@@ -31,9 +33,9 @@ type sim struct {
 	point   int
 	script  map[int]func(*proc) // the fault at each point; receives the process at that point
 	depth   int
-	elected map[ClusterID]bool
-	confs   map[ClusterID][]string
-	lines   map[ClusterID]string // the initial peers of each cluster
+	elected map[datadir.ClusterID]bool
+	confs   map[datadir.ClusterID][]string
+	lines   map[datadir.ClusterID]string // the initial peers of each cluster
 	log     []string
 
 	task   *task // the running task during an interleaving, or nil
@@ -74,10 +76,10 @@ func (s *sim) proceed(t *task) {
 type simDisk struct {
 	id    string
 	addr  string
-	state State
-	raft  ClusterID // cluster of the Raft state, or zero if there is none
-	conf  []string  // the configuration, if it has one
-	held  int       // processes that run on it
+	state datadir.State
+	raft  datadir.ClusterID // cluster of the Raft state, or zero if there is none
+	conf  []string          // the configuration, if it has one
+	held  int               // processes that run on it
 }
 
 type proc struct {
@@ -98,7 +100,7 @@ func newSim(t *testing.T, n int) *sim {
 	t.Helper()
 	s := &sim{
 		t: t, at: map[string]*proc{}, shelf: map[string][]*simDisk{}, cut: map[string]bool{},
-		script: map[int]func(*proc){}, elected: map[ClusterID]bool{}, confs: map[ClusterID][]string{}, lines: map[ClusterID]string{},
+		script: map[int]func(*proc){}, elected: map[datadir.ClusterID]bool{}, confs: map[datadir.ClusterID][]string{}, lines: map[datadir.ClusterID]string{},
 	}
 	for i := range n {
 		s.addrs = append(s.addrs, fmt.Sprintf("host%c:7421", 'a'+i))
@@ -112,7 +114,7 @@ func newSim(t *testing.T, n int) *sim {
 func (s *sim) newDisk(addr string) *simDisk {
 	s.disks++
 	id := fmt.Sprintf("%s-%08x", addr[:5], s.disks)
-	return &simDisk{id: id, addr: addr, state: State{Format: format, Node: id}}
+	return &simDisk{id: id, addr: addr, state: datadir.NewState(id)}
 }
 
 // start runs a process on d at addr, with the full list of initial peers.
@@ -124,7 +126,7 @@ func (s *sim) start(addr string, d *simDisk, line ...string) *proc {
 	p := &proc{s: s, d: d}
 	d.held++
 	f, err := NewBootstrapper(BootstrapConfig{
-		Self: Address{ID: d.id, Peer: addr}, InitialPeers: line, Store: p, Dialer: p, Replica: p, JoinAfter: 1, FeatureLevel: 1,
+		Self: datadir.Address{ID: d.id, Peer: addr}, InitialPeers: line, Store: p, Dialer: p, Replica: p, JoinAfter: 1, FeatureLevel: 1,
 	})
 	if err != nil {
 		s.t.Fatal(err)
@@ -278,7 +280,7 @@ func (s *sim) campaign(p *proc) {
 	}
 }
 
-func (p *proc) identity() ClusterID {
+func (p *proc) identity() datadir.ClusterID {
 	id, _ := p.d.state.Identity()
 	return id
 }

@@ -8,27 +8,28 @@ import (
 	"errors"
 	"fmt"
 
+	"github.com/hawserdb/hawser/cluster/datadir"
 	"github.com/hawserdb/hawser/cluster/peer/peerpb"
 )
 
 // State and the next method implement Store.
 
-func (p *proc) State() State { return p.d.state.clone() }
+func (p *proc) State() datadir.State { return p.d.state.Clone() }
 
-func (p *proc) Update(change func(*State) error) error {
+func (p *proc) Update(change func(*datadir.State) error) error {
 	if p.s.here(p); p.crashed {
 		return errCrashed
 	}
-	next := p.d.state.clone()
+	next := p.d.state.Clone()
 	if err := change(&next); err != nil {
 		return err
 	}
-	if err := next.check(); err != nil {
+	if err := next.Validate(); err != nil {
 		p.s.fail("%s writes a bad state: %v", p.d.id, err)
 	}
 	before, _ := p.d.state.Identity()
 	after, _ := next.Identity()
-	if !after.IsZero() && p.d.state.refuses(after) {
+	if !after.IsZero() && p.d.state.Refuses(after) {
 		p.s.fail("%s goes back to %s", p.d.id, after.Short())
 	}
 	if before != after && !p.d.raft.IsZero() {

@@ -11,7 +11,7 @@ import (
 
 	"github.com/hawserdb/hawser"
 	"github.com/hawserdb/hawser/cluster/condition"
-	"github.com/hawserdb/hawser/cluster/membership"
+	"github.com/hawserdb/hawser/cluster/datadir"
 	"github.com/hawserdb/hawser/fsm"
 	"github.com/hawserdb/hawser/fsm/table"
 )
@@ -38,7 +38,7 @@ type Upgrade struct {
 // cluster counts as new if it is at level 1 and its ID has the safe-defaults mark. Every version
 // that creates such an ID supports level 2, so such a cluster is at level 1 only just after its
 // bootstrap.
-func (u *Upgrade) ReleaseIfNew(id membership.ClusterID) {
+func (u *Upgrade) ReleaseIfNew(id datadir.ClusterID) {
 	if u.Level == table.Level1 && id.HasSafeDefaults() {
 		u.holders, u.left = nil, 0
 	}

@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"github.com/hawserdb/hawser"
-	"github.com/hawserdb/hawser/cluster/membership"
+	"github.com/hawserdb/hawser/cluster/datadir"
 	"github.com/hawserdb/hawser/fsm"
 	"github.com/hawserdb/hawser/internal/testutil"
 	"github.com/hawserdb/hawser/internal/testutil/compat"
@@ -48,7 +48,7 @@ func TestUpgrade_ReleaseIfNew(t *testing.T) {
 		founder, name string
 		level, due    uint32
 	}{{"4d792ae", "n3", 1, 1}, {"bc06c10a", "n1", 1, fsm.MaxLevel}, {"bc06c10a", "n1", 2, 2}, {"8fa9f673", "n1", 1, fsm.MaxLevel}, {"8fa9f673", "n1", 3, 3}} {
-		state, _, err := membership.InspectDirectory(compat.Data(t, test.founder), test.name)
+		state, _, err := datadir.Inspect(compat.Data(t, test.founder), test.name)
 		if err != nil {
 			t.Fatal(err)
 		}

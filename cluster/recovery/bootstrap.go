@@ -12,7 +12,7 @@ import (
 
 	"github.com/hawserdb/hawser"
 	"github.com/hawserdb/hawser/cluster/consensus"
-	"github.com/hawserdb/hawser/cluster/membership"
+	"github.com/hawserdb/hawser/cluster/datadir"
 	"github.com/hawserdb/hawser/fsm"
 	"github.com/hawserdb/hawser/internal/halt"
 )
@@ -23,7 +23,7 @@ const checkpointDir = "recovered"
 // Bootstrapped describes the first node of the new cluster.
 type Bootstrapped struct {
 	Dir, Node  string
-	Cluster    membership.ClusterID
+	Cluster    datadir.ClusterID
 	Generation uint64
 }
 
@@ -33,7 +33,7 @@ type Bootstrapped struct {
 // no node starts from them, but keeps their data. It may be called only once.
 func (c *Comparison) Bootstrap(path, name string) (Bootstrapped, error) {
 	best := c.Best()
-	dir, err := membership.CreateSuccessor(best.files, path, name, best.dir.State, uint64(best.Machine.Info().Generation))
+	dir, err := datadir.CreateSuccessor(best.files, path, name, best.dir.State, uint64(best.Machine.Info().Generation))
 	if err != nil {
 		return Bootstrapped{}, err
 	}
@@ -54,7 +54,7 @@ func (c *Comparison) Bootstrap(path, name string) (Bootstrapped, error) {
 }
 
 // fill copies the state of n into a new data directory.
-func (n *Node) fill(dir *membership.Successor) (err error) {
+func (n *Node) fill(dir *datadir.Successor) (err error) {
 	if err := n.Machine.Succeed(dir.State.ClusterID, dir.State.Generation); err != nil {
 		return err
 	}

@@ -13,7 +13,7 @@ import (
 	"slices"
 
 	"github.com/hawserdb/hawser/cluster/consensus"
-	"github.com/hawserdb/hawser/cluster/membership"
+	"github.com/hawserdb/hawser/cluster/datadir"
 	"github.com/hawserdb/hawser/internal/halt"
 	"github.com/hawserdb/hawser/internal/storage/disk"
 	"github.com/hawserdb/hawser/internal/storage/encryption"
@@ -168,7 +168,7 @@ func (c *Comparison) Loss() (Loss, error) {
 			l.Apart = append(l.Apart, n)
 		}
 		whole[n.ID] = whole[n.ID] || !apart && n.Damage == nil && n.isUpToDate()
-		for id, mark := range membership.ReadPeerProgress(n.files, n.dir.Path) {
+		for id, mark := range datadir.ReadPeerProgress(n.files, n.dir.Path) {
 			if mark.Index > max(best.Last, l.Known) {
 				l.Known, l.Witness = mark.Index, id
 			}

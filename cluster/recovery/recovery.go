@@ -11,7 +11,7 @@ import (
 	"path/filepath"
 
 	"github.com/hawserdb/hawser/cluster/consensus"
-	"github.com/hawserdb/hawser/cluster/membership"
+	"github.com/hawserdb/hawser/cluster/datadir"
 	"github.com/hawserdb/hawser/fsm"
 	"github.com/hawserdb/hawser/internal/halt"
 	"github.com/hawserdb/hawser/internal/storage/disk"
@@ -22,7 +22,7 @@ import (
 type Node struct {
 	// Dir, ID and Cluster are the node's data directory, ID and cluster ID.
 	Dir, ID string
-	Cluster membership.ClusterID
+	Cluster datadir.ClusterID
 	// Machine has applied the node's whole log.
 	Machine *fsm.Machine
 	// Last and Term are the index and term of the last log entry. Committed is the newest entry
@@ -36,7 +36,7 @@ type Node struct {
 
 	committedTerm uint64
 	files         disk.FS
-	dir           *membership.Stopped
+	dir           *datadir.Stopped
 	copy          string
 	keys          *encryption.Keys // nil if the directory is not encrypted
 }
@@ -45,7 +45,7 @@ type Node struct {
 // in scratch, which needs enough free space; Close removes the folder. An encrypted directory
 // requires secrets, and its copy is encrypted too.
 func Open(ctx context.Context, files disk.FS, dir, scratch string, secrets encryption.Secrets, logger *slog.Logger) (*Node, error) {
-	stopped, err := membership.OpenStopped(files, dir)
+	stopped, err := datadir.OpenStopped(files, dir)
 	if err != nil {
 		return nil, err
 	}

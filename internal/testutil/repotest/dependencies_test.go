@@ -65,11 +65,12 @@ var arrows = []struct {
 	{name: "internal/rpc/jsonview", forbidden: append(ours("cluster", "fsm", "gateway", "snapshot", "cmd"), "github.com/urfave")},
 	{name: "gateway/console", forbidden: append(ours("api", "client", "cluster", "fsm", "gateway", "internal"), servers...)},
 	{name: "cluster", forbidden: append(ours("client", "gateway", "cmd", "hawsertest", "jepsen"), "github.com/urfave", "github.com/aws")},
-	{name: "cluster/scrub", forbidden: append(ours("client", "gossip", "cluster/service", "cluster/consensus", "cluster/membership"), "github.com/hashicorp")},
+	{name: "cluster/datadir", forbidden: append(ours("api", "client", "cluster", "fsm", "gossip", "snapshot", "txn", "internal/rpc"), "github.com/hashicorp", "google.golang.org/grpc")},
+	{name: "cluster/scrub", forbidden: append(ours("client", "gossip", "cluster/service", "cluster/consensus", "cluster/membership", "cluster/datadir"), "github.com/hashicorp")},
 	{name: "cluster/leader", except: "cluster/leader/", forbidden: append(ours("api", "client", "cluster", "gossip", "internal/rpc/wire", "cluster/peer/peerpb"), "github.com/hashicorp", "google.golang.org/grpc")},
 	{name: "cluster/leader/gc", forbidden: append(ours("api", "client", "gossip", "internal/rpc/wire", "cluster/peer/peerpb"), "github.com/hashicorp", "google.golang.org/grpc")},
 	{name: "cluster/authz", forbidden: ours("client", "gossip", "cluster/service", "cluster/peer", "cluster/consensus")},
-	{name: "cluster/catchup", forbidden: ours("client", "gossip", "cluster/service", "cluster/membership", "cluster/leader/gc", "cluster/scrub")},
+	{name: "cluster/catchup", forbidden: ours("client", "gossip", "cluster/service", "cluster/membership", "cluster/datadir", "cluster/leader/gc", "cluster/scrub")},
 	{name: "jepsen", except: "jepsen/sim", forbidden: ours("cluster", "fsm", "gossip", "internal/storage/engine", "cluster/peer/peerpb")},
 }
 

@@ -17,7 +17,7 @@ import (
 
 	"github.com/urfave/cli/v2"
 
-	"github.com/hawserdb/hawser/cluster/membership"
+	"github.com/hawserdb/hawser/cluster/datadir"
 	"github.com/hawserdb/hawser/cmd/hawser/internal/cmdutil"
 	"github.com/hawserdb/hawser/gateway"
 	"github.com/hawserdb/hawser/internal/auth"
@@ -95,7 +95,7 @@ Example:
 		}, authorityFlags()...),
 		Action: func(c *cli.Context) error {
 			name := cmdutil.NodeName(c.Args().First())
-			if err := membership.CheckNodeName(name); err != nil {
+			if err := datadir.CheckNodeName(name); err != nil {
 				return cmdutil.UsageError(err.Error())
 			}
 			hosts, err := certifiedHosts(c)

@@ -15,7 +15,7 @@ import (
 
 	"github.com/hawserdb/hawser"
 	"github.com/hawserdb/hawser/cluster"
-	"github.com/hawserdb/hawser/cluster/membership"
+	"github.com/hawserdb/hawser/cluster/datadir"
 	"github.com/hawserdb/hawser/cluster/recovery"
 	"github.com/hawserdb/hawser/cmd/hawser/internal/cmdutil"
 	"github.com/hawserdb/hawser/internal/storage/disk"
@@ -134,7 +134,7 @@ func runRecover(env *cmdutil.Env, c *cli.Context) (err error) {
 				return err
 			}
 		}
-		name := cmp.Or(c.String(cmdutil.FlagName), membership.NodeName(found.Best().ID))
+		name := cmp.Or(c.String(cmdutil.FlagName), datadir.NodeName(found.Best().ID))
 		created, err := found.Bootstrap(into, cmdutil.NodeName(name))
 		if err != nil {
 			return err
@@ -250,7 +250,7 @@ func printNext(env *cmdutil.Env, c *cli.Context, view recoverView) error {
 	return env.Printf("\nmade %s, node %s of the new cluster %s\nStart it with the old node's settings (or --bootstrap-expect 1) and %s,\n"+
 		"then the other nodes with empty data directories and its peer address in --join.\n",
 		cmdutil.Escape(view.New.Directory), view.New.Node, view.New.Cluster,
-		cmdutil.ShellQuote(append([]string{"--name", membership.NodeName(view.New.Node), "--data-dir", view.New.Directory}, cmdutil.KeyArguments(c)...)))
+		cmdutil.ShellQuote(append([]string{"--name", datadir.NodeName(view.New.Node), "--data-dir", view.New.Directory}, cmdutil.KeyArguments(c)...)))
 }
 
 // RecoverTokenCommand returns the "hawser recover token" command.

@@ -13,7 +13,7 @@ import (
 	"github.com/urfave/cli/v2"
 
 	"github.com/hawserdb/hawser"
-	"github.com/hawserdb/hawser/cluster/membership"
+	"github.com/hawserdb/hawser/cluster/datadir"
 	"github.com/hawserdb/hawser/internal/backupstore"
 	"github.com/hawserdb/hawser/internal/backupstore/s3"
 	"github.com/hawserdb/hawser/internal/config"
@@ -121,7 +121,7 @@ func SaveTokenFlag() cli.Flag {
 // underscores with hyphens.
 func NodeName(given string) string {
 	name := strings.NewReplacer(".", "-", "_", "-").Replace(strings.ToLower(given))
-	if membership.CheckNodeName(name) != nil {
+	if datadir.CheckNodeName(name) != nil {
 		return given // so that the validation error quotes the original
 	}
 	return name

@@ -1,7 +1,7 @@
 // Copyright 2026 The Hawser Authors
 // SPDX-License-Identifier: Apache-2.0
 
-package membership
+package datadir
 
 import (
 	"errors"
@@ -20,8 +20,8 @@ import (
 	"github.com/hawserdb/hawser/internal/storage/disk"
 )
 
-// DirectoryOptions are the parameters of [OpenDirectory].
-type DirectoryOptions struct {
+// Options are the parameters of [Open].
+type Options struct {
 	// FS is the file system. Nil selects the operating system's.
 	FS disk.FS
 	// Halt is called if node.json cannot be written. It may be nil.
@@ -42,13 +42,13 @@ type Directory struct {
 	ballastBytes int64
 }
 
-// OpenDirectory opens the data directory at path for the named node. If the directory is missing or
-// empty, OpenDirectory initialises it with a new ServerID.
+// Open opens the data directory at path for the named node. If the directory is missing or
+// empty, Open initialises it with a new ServerID.
 //
 // Errors are of type *halt.Error. The reason is Directory if the directory is in use, belongs to
 // another node, is world-writable, is incomplete or was written by a newer version. The reason is
 // Damaged if node.json does not match its checksum. In these cases the directory is left unchanged.
-func OpenDirectory(path, name string, opts DirectoryOptions) (*Directory, error) {
+func Open(path, name string, opts Options) (*Directory, error) {
 	if err := CheckNodeName(name); err != nil {
 		return nil, &halt.Error{Reason: halt.Directory, Where: path, Err: err}
 	}
@@ -222,7 +222,7 @@ func (f *NodeFile) checkNoData(dir string) error {
 
 // create writes the first node.json.
 func (f *NodeFile) create(dir, name string) error {
-	f.state = State{Format: format, Node: newNodeID(name)}
+	f.state = NewState(newNodeID(name))
 	data, err := encodeState(f.state)
 	if err == nil {
 		err = syncParents(f.files, dir)

@@ -1,7 +1,7 @@
 // Copyright 2026 The Hawser Authors
 // SPDX-License-Identifier: Apache-2.0
 
-package membership
+package datadir
 
 import (
 	"errors"
@@ -16,12 +16,12 @@ import (
 	"github.com/hawserdb/hawser/internal/storage/disk"
 )
 
-// InspectDirectory runs the checks of [OpenDirectory] without changing anything, and checks the
+// Inspect runs the checks of [Open] without changing anything, and checks the
 // named files as [Directory.Require] does. It uses the operating system's file system, and works
 // while a node runs in the directory. The state is empty if the directory is new. The second result
 // is the directory's path if the directory exists, and otherwise the path of its nearest existing
 // ancestor. That result is "" if it cannot be determined.
-func InspectDirectory(path, name string, files ...string) (state State, there string, err error) {
+func Inspect(path, name string, files ...string) (state State, there string, err error) {
 	path, err = filepath.Abs(path)
 	if err != nil {
 		return State{}, "", &halt.Error{Reason: halt.Directory, Where: path, Err: err}
@@ -111,7 +111,7 @@ type Stopped struct {
 
 // OpenStopped locks the data directory at path, so that its node cannot start, and reads node.json.
 // It changes only the process ID in the lock file. Errors are of type *halt.Error, as for
-// [OpenDirectory].
+// [Open].
 func OpenStopped(files disk.FS, path string) (*Stopped, error) {
 	path, err := filepath.Abs(path)
 	if err != nil {
@@ -169,10 +169,10 @@ func CreateSuccessor(files disk.FS, path, name string, before State, generation 
 	}
 	now := time.Now()
 	floor := before.ClusterID
-	if promised := before.maxPromised(); promised.Compare(floor) > 0 {
+	if promised := before.MaxPromised(); promised.Compare(floor) > 0 {
 		floor = promised
 	}
-	id, err := newClusterID(now, floor, before.ClusterID.HasSafeDefaults())
+	id, err := NewClusterID(now, floor, before.ClusterID.HasSafeDefaults())
 	if err != nil {
 		return refuse(err, "")
 	}

@@ -1,7 +1,7 @@
 // Copyright 2026 The Hawser Authors
 // SPDX-License-Identifier: Apache-2.0
 
-package membership
+package datadir
 
 import (
 	"errors"
@@ -52,49 +52,19 @@ func TestCanonicalAddress(t *testing.T) {
 	}
 }
 
-// The initial peers include the node's own address, whether or not it was listed, and their count
-// must equal the expected number of nodes.
-func TestNewStartLine(t *testing.T) {
-	for _, tc := range []struct {
-		expect int
-		self   string
-		peers  []string
-		want   string // or the error
-	}{
-		{1, "a:1", nil, "a:1"},
-		{3, "b:1", []string{"c:1", "a:1"}, "a:1,b:1,c:1"},
-		{3, "b:1", []string{"c:1", "B:01", "a:1", "a:1"}, "a:1,b:1,c:1"},
-		{3, "b:1", []string{"c:1"}, "is 3, but 2 different peer addresses are given, this node's own included: b:1,c:1"},
-		{2, "b:1", []string{"c:1", "a:1"}, "is 2, but 3"},
-		{0, "b:1", nil, "from 1 to 15"},
-		{16, "b:1", nil, "from 1 to 15"},
-		{2, "0.0.0.0:1", []string{"a:1"}, "stands for every address"},
-		{2, "a:1", []string{"b"}, "is not host:port"},
-	} {
-		line, err := NewInitialPeers(tc.expect, tc.self, tc.peers)
-		got := line.String()
-		if err != nil {
-			got = err.Error()
-		}
-		if !strings.Contains(got, tc.want) || err != nil && !errors.Is(err, hawser.ErrInvalid) {
-			t.Errorf("NewStartLine(%d, %s, %s) = %s, want %s", tc.expect, tc.self, tc.peers, got, tc.want)
-		}
-	}
-}
-
 // A new cluster ID is greater than the given lower bound, even if the clock would produce a smaller
 // ID. Creation fails if no greater ID exists.
 func TestNewClusterID(t *testing.T) {
 	early, late := time.Unix(1000, 0), time.Unix(2000000000, 0)
-	first, err := newClusterID(late, ClusterID{}, false)
+	first, err := NewClusterID(late, ClusterID{}, false)
 	if err != nil || first.IsZero() || first.Compare(ClusterID{}) <= 0 {
 		t.Fatal(first, err)
 	}
-	second, err := newClusterID(early, first, false)
+	second, err := NewClusterID(early, first, false)
 	if err != nil || second.Compare(first) <= 0 || first.Compare(second) >= 0 || second.Compare(second) != 0 {
 		t.Fatal(first, second, err)
 	}
-	safe, err := newClusterID(early, second, true)
+	safe, err := NewClusterID(early, second, true)
 	if err != nil || safe.Compare(second) <= 0 || !safe.HasSafeDefaults() || first.HasSafeDefaults() || second.HasSafeDefaults() {
 		t.Fatal(first, second, safe, err)
 	}
@@ -102,7 +72,7 @@ func TestNewClusterID(t *testing.T) {
 	for i := range last {
 		last[i] = math.MaxUint8
 	}
-	if id, err := newClusterID(late, last, true); err == nil {
+	if id, err := NewClusterID(late, last, true); err == nil {
 		t.Fatal("minted above the last id:", id)
 	}
 	if first.Short() != first.String()[:8] {

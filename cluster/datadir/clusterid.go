@@ -1,7 +1,7 @@
 // Copyright 2026 The Hawser Authors
 // SPDX-License-Identifier: Apache-2.0
 
-package membership
+package datadir
 
 import (
 	"bytes"
@@ -29,9 +29,9 @@ const safeBit = 1 << 63
 // bootstrap promise.
 func (c ClusterID) HasSafeDefaults() bool { return c.order()&safeBit != 0 }
 
-// newClusterID returns a new ID that is greater than floor. isSafe marks a cluster with safe
+// NewClusterID returns a new ID that is greater than floor. isSafe marks a cluster with safe
 // defaults.
-func newClusterID(now time.Time, floor ClusterID, isSafe bool) (ClusterID, error) {
+func NewClusterID(now time.Time, floor ClusterID, isSafe bool) (ClusterID, error) {
 	order := uint64(max(now.UnixMilli(), 1))
 	if isSafe {
 		order |= safeBit
@@ -48,8 +48,8 @@ func newClusterID(now time.Time, floor ClusterID, isSafe bool) (ClusterID, error
 	return id, nil
 }
 
-// clusterIDFrom converts b to an ID, and reports whether b is a valid, non-zero ID.
-func clusterIDFrom(b []byte) (ClusterID, bool) {
+// ClusterIDFromBytes converts b to an ID, and reports whether b is a valid, non-zero ID.
+func ClusterIDFromBytes(b []byte) (ClusterID, bool) {
 	if len(b) != len(ClusterID{}) {
 		return ClusterID{}, false
 	}

@@ -1,7 +1,7 @@
 // Copyright 2026 The Hawser Authors
 // SPDX-License-Identifier: Apache-2.0
 
-package membership
+package datadir
 
 import (
 	"errors"
@@ -45,6 +45,9 @@ type State struct {
 	Book []Address `json:"book,omitempty"`
 }
 
+// NewState returns the state of a node that does not belong to a cluster yet.
+func NewState(nodeID string) State { return State{Format: format, Node: nodeID} }
+
 // Promise is a node's durable commitment to bootstrap a cluster with other nodes.
 type Promise struct {
 	ClusterID  ClusterID `json:"cluster_id"`
@@ -58,7 +61,8 @@ type Promise struct {
 	Coordinator Address `json:"coordinator"`
 }
 
-func (p *Promise) clone() *Promise {
+// Clone returns a deep copy of p, or nil if p is nil.
+func (p *Promise) Clone() *Promise {
 	if p == nil {
 		return nil
 	}
@@ -67,12 +71,14 @@ func (p *Promise) clone() *Promise {
 	return &c
 }
 
-func (p *Promise) equal(q *Promise) bool {
+// Equal reports whether all fields of p and q are equal.
+func (p *Promise) Equal(q *Promise) bool {
 	return p.ClusterID == q.ClusterID && p.Generation == q.Generation && slices.Equal(p.StartLine, q.StartLine) &&
 		slices.Equal(p.Members, q.Members) && p.Coordinator == q.Coordinator
 }
 
-func (p *Promise) voters() []string {
+// Voters returns the IDs of the initial members.
+func (p *Promise) Voters() []string {
 	ids := make([]string, len(p.Members))
 	for i, m := range p.Members {
 		ids[i] = m.ID
@@ -102,11 +108,11 @@ func (s *State) Encrypt() { s.Format = encryptedFormat }
 // configuration exists, Raft communicates only with these nodes.
 func (s State) IsInitialMember(id string) bool {
 	return s.Promise != nil && (s.ClusterID.IsZero() || s.ClusterID == s.Promise.ClusterID) &&
-		slices.Contains(s.Promise.voters(), id)
+		slices.Contains(s.Promise.Voters(), id)
 }
 
-// maxPromised returns the highest cluster ID that the node has ever promised.
-func (s State) maxPromised() ClusterID {
+// MaxPromised returns the highest cluster ID that the node has ever promised.
+func (s State) MaxPromised() ClusterID {
 	var floor ClusterID
 	if len(s.Refused) > 0 {
 		floor = s.Refused[len(s.Refused)-1]
@@ -117,10 +123,10 @@ func (s State) maxPromised() ClusterID {
 	return floor
 }
 
-// refuse records that the node must never run Raft under id again. When the list is full, refuse
+// Refuse records that the node must never run Raft under id again. When the list is full, Refuse
 // drops the lowest IDs. The node still cannot promise to join a dropped ID, because that ID is
-// lower than maxPromised.
-func (s *State) refuse(id ClusterID) {
+// lower than MaxPromised.
+func (s *State) Refuse(id ClusterID) {
 	at, found := slices.BinarySearchFunc(s.Refused, id, ClusterID.Compare)
 	if found {
 		return
@@ -131,10 +137,12 @@ func (s *State) refuse(id ClusterID) {
 	}
 }
 
-func (s State) refuses(id ClusterID) bool { return slices.Contains(s.Refused, id) }
+// Refuses reports whether the node must never run Raft under the cluster ID again.
+func (s State) Refuses(id ClusterID) bool { return slices.Contains(s.Refused, id) }
 
-func (s State) clone() State {
-	s.Promise = s.Promise.clone()
+// Clone returns a deep copy of s.
+func (s State) Clone() State {
+	s.Promise = s.Promise.Clone()
 	s.Refused, s.Book = slices.Clone(s.Refused), slices.Clone(s.Book)
 	return s
 }
@@ -145,8 +153,8 @@ func (s State) equalExceptBook(other State) bool {
 	return reflect.DeepEqual(s, other)
 }
 
-// check verifies the invariants of the state.
-func (s State) check() error {
+// Validate checks the invariants of the state.
+func (s State) Validate() error {
 	if s.Format != format && s.Format != encryptedFormat {
 		return fmt.Errorf("format is %d, neither %d nor %d", s.Format, format, encryptedFormat)
 	}
@@ -157,7 +165,7 @@ func (s State) check() error {
 		return errors.New("cluster id, generation and started do not fit together")
 	}
 	if s.Promise != nil {
-		if err := s.Promise.check(); err != nil {
+		if err := s.Promise.Validate(); err != nil {
 			return fmt.Errorf("promise: %w", err)
 		}
 	}
@@ -168,7 +176,7 @@ func (s State) check() error {
 		return fmt.Errorf("book has %d entries, more than %d", len(s.Book), maxBook)
 	}
 	for i, a := range s.Book {
-		if err := checkAddress(a); err != nil {
+		if err := CheckAddress(a); err != nil {
 			return fmt.Errorf("book: %w", err)
 		}
 		if i > 0 && s.Book[i-1].ID >= a.ID {
@@ -178,7 +186,8 @@ func (s State) check() error {
 	return nil
 }
 
-func (p *Promise) check() error {
+// Validate checks the invariants of the promise.
+func (p *Promise) Validate() error {
 	if p.ClusterID.IsZero() || p.Generation == 0 {
 		return errors.New("has no cluster id or generation")
 	}
@@ -187,7 +196,7 @@ func (p *Promise) check() error {
 	}
 	seen := map[string]bool{}
 	for i, m := range p.Members {
-		if err := checkAddress(m); err != nil {
+		if err := CheckAddress(m); err != nil {
 			return err
 		}
 		if m.Peer != p.StartLine[i] || i > 0 && p.StartLine[i-1] >= m.Peer {

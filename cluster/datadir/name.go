@@ -1,7 +1,7 @@
 // Copyright 2026 The Hawser Authors
 // SPDX-License-Identifier: Apache-2.0
 
-package membership
+package datadir
 
 import (
 	"crypto/rand"
@@ -20,6 +20,8 @@ const (
 	MaxNodeName = 48
 	// MaxMembers is the max number of members of a cluster, including standbys.
 	MaxMembers = 64
+	// MaxInitialPeers is the max number of nodes that can bootstrap a cluster together.
+	MaxInitialPeers = 15
 
 	maxAddress = 256
 	idSuffix   = 9 // "-" and 8 hex digits
@@ -137,8 +139,8 @@ func isHostName(host string) bool {
 	return host != "" && host[0] != '-' && host[0] != '.'
 }
 
-// checkAddress validates the ID and the peer address of a. The address must already be canonical.
-func checkAddress(a Address) error {
+// CheckAddress validates the ID and the peer address of a. The address must already be canonical.
+func CheckAddress(a Address) error {
 	if err := CheckNodeID(a.ID); err != nil {
 		return err
 	}

@@ -1,7 +1,7 @@
 // Copyright 2026 The Hawser Authors
 // SPDX-License-Identifier: Apache-2.0
 
-package membership
+package datadir
 
 import (
 	"bytes"
@@ -27,7 +27,7 @@ import (
 
 func openDirectory(t *testing.T, path, name string) *Directory {
 	t.Helper()
-	d, err := OpenDirectory(path, name, DirectoryOptions{BallastBytes: 1 << 20})
+	d, err := Open(path, name, Options{BallastBytes: 1 << 20})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -116,7 +116,7 @@ func TestDirectory_Refused(t *testing.T) {
 			if tc.as == "" {
 				tc.as = "n1"
 			}
-			_, err := OpenDirectory(dir, tc.as, DirectoryOptions{})
+			_, err := Open(dir, tc.as, Options{})
 			he, ok := errors.AsType[*halt.Error](err)
 			if !ok || he.Reason != tc.reason || !strings.Contains(err.Error(), tc.says) || !strings.Contains(err.Error(), dir) {
 				t.Fatalf("got %v, want %s with %q", err, tc.reason, tc.says)
@@ -128,7 +128,7 @@ func TestDirectory_Refused(t *testing.T) {
 	}
 	file := filepath.Join(t.TempDir(), "file")
 	must(t, os.WriteFile(file, nil, 0o600))
-	if _, err := OpenDirectory(file, "n1", DirectoryOptions{}); err == nil || !strings.Contains(err.Error(), file) {
+	if _, err := Open(file, "n1", Options{}); err == nil || !strings.Contains(err.Error(), file) {
 		t.Errorf("a file as the directory: %v", err)
 	}
 }
@@ -181,7 +181,7 @@ func write(t *testing.T, dir string, data []byte) {
 // TestMain lets the test binary be the other process that holds a directory.
 func TestMain(m *testing.M) {
 	if dir := os.Getenv("HAWSER_TEST_HOLD"); dir != "" {
-		if _, err := OpenDirectory(dir, "n1", DirectoryOptions{}); err != nil {
+		if _, err := Open(dir, "n1", Options{}); err != nil {
 			fmt.Println(err)
 			os.Exit(1)
 		}
@@ -197,7 +197,7 @@ func TestMain(m *testing.M) {
 func TestDirectory_InUse(t *testing.T) {
 	dir := filepath.Join(t.TempDir(), "data")
 	d := openDirectory(t, dir, "n1")
-	if _, err := OpenDirectory(dir, "n1", DirectoryOptions{}); err == nil || !strings.Contains(err.Error(), fmt.Sprintf("process %d", os.Getpid())) {
+	if _, err := Open(dir, "n1", Options{}); err == nil || !strings.Contains(err.Error(), fmt.Sprintf("process %d", os.Getpid())) {
 		t.Errorf("opened twice in one process: %v", err)
 	}
 	must(t, d.Close())
@@ -215,7 +215,7 @@ func TestDirectory_InUse(t *testing.T) {
 	if _, err := stdout.Read(said); err != nil || string(said) != "held" {
 		t.Fatalf("the other process says %q, %v", said, err)
 	}
-	_, err = OpenDirectory(dir, "n1", DirectoryOptions{})
+	_, err = Open(dir, "n1", Options{})
 	he, ok := errors.AsType[*halt.Error](err)
 	if !ok || he.Reason != halt.Directory || he.Where != filepath.Join(dir, lockFileName) || !strings.Contains(err.Error(), fmt.Sprintf("stop process %d", holder.Process.Pid)) {
 		t.Errorf("held by process %d: %v", holder.Process.Pid, err)
@@ -295,7 +295,7 @@ func TestDirectory_Ballast(t *testing.T) {
 
 // The ballast occupies real disk blocks.
 func TestDirectory_BallastTakesSpace(t *testing.T) {
-	d, err := OpenDirectory(t.TempDir(), "n1", DirectoryOptions{})
+	d, err := Open(t.TempDir(), "n1", Options{})
 	must(t, err)
 	defer d.Close()
 	before, total, err := disk.Space(disk.OS, d.Path())
@@ -331,7 +331,7 @@ func (w withFree) GetDiskUsage(string) (vfs.DiskUsage, error) {
 // even if the directory's parents are new, and wherever the previous process was killed.
 func TestDirectory_StartCountsWhatIsDurable(t *testing.T) {
 	start := func(d *simdisk.Disk) *NodeFile {
-		dir, err := OpenDirectory("/var/lib/hawser", "n1", DirectoryOptions{FS: d.FS()})
+		dir, err := Open("/var/lib/hawser", "n1", Options{FS: d.FS()})
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -382,7 +382,7 @@ func TestDirectory_ReadOnlyParent(t *testing.T) {
 	}
 	for answer, starts := range map[syscall.Errno]bool{syscall.EINVAL: true, syscall.EROFS: true, syscall.EIO: false} {
 		files := unsyncable{simdisk.New(1).FS(), "/image", answer}
-		if _, err := OpenDirectory(filepath.Join(files.dir, "data"), "n1", DirectoryOptions{FS: files}); (err == nil) != starts {
+		if _, err := Open(filepath.Join(files.dir, "data"), "n1", Options{FS: files}); (err == nil) != starts {
 			t.Errorf("a sync of the parent says %q, and the start %v", answer, err)
 		}
 	}

@@ -3,7 +3,7 @@
 
 //go:build !unix || aix || solaris
 
-package membership
+package datadir
 
 import "os"
 

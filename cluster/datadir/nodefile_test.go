@@ -1,7 +1,7 @@
 // Copyright 2026 The Hawser Authors
 // SPDX-License-Identifier: Apache-2.0
 
-package membership
+package datadir
 
 import (
 	"bytes"
@@ -74,7 +74,7 @@ func TestState_Rules(t *testing.T) {
 		"book address empty": func(s *State) { s.Book[0].Peer = "" },
 	} {
 		s := exampleState()
-		s = s.clone()
+		s = s.Clone()
 		breakIt(&s)
 		if _, err := encodeState(s); err == nil {
 			t.Errorf("%s: was written", name)
@@ -129,14 +129,14 @@ func mustEncode(t *testing.T, s State) []byte {
 func TestState_RefusedIsBounded(t *testing.T) {
 	s := State{Format: format, Node: "n1-00000001"}
 	for i := range 3 * maxRefused {
-		s.refuse(ClusterID{14: byte(i >> 8), 15: byte(i)})
-		s.refuse(ClusterID{14: byte(i >> 8), 15: byte(i)})
+		s.Refuse(ClusterID{14: byte(i >> 8), 15: byte(i)})
+		s.Refuse(ClusterID{14: byte(i >> 8), 15: byte(i)})
 	}
-	if err := s.check(); err != nil || len(s.Refused) != maxRefused {
+	if err := s.Validate(); err != nil || len(s.Refused) != maxRefused {
 		t.Fatal(len(s.Refused), err)
 	}
-	if want := (ClusterID{15: 3*maxRefused - 1}); s.maxPromised() != want {
-		t.Fatalf("floor is %s, want %s", s.maxPromised(), want)
+	if want := (ClusterID{15: 3*maxRefused - 1}); s.MaxPromised() != want {
+		t.Fatalf("floor is %s, want %s", s.MaxPromised(), want)
 	}
 }
 
@@ -148,7 +148,7 @@ func TestNodeFile_FullDisk(t *testing.T) {
 	}
 	dir := filepath.Join(t.TempDir(), "data")
 	var halted []error
-	d, err := OpenDirectory(dir, "n1", DirectoryOptions{Halt: func(err error) { halted = append(halted, err) }})
+	d, err := Open(dir, "n1", Options{Halt: func(err error) { halted = append(halted, err) }})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -183,7 +183,7 @@ func TestNodeFile_FullDisk(t *testing.T) {
 		t.Errorf("with room again the file holds %+v, %v", s, err)
 	}
 	full()
-	err = d.Node().Update(func(s *State) error { s.refuse(ClusterID{15: 1}); return nil })
+	err = d.Node().Update(func(s *State) error { s.Refuse(ClusterID{15: 1}); return nil })
 	if he, ok := errors.AsType[*halt.Error](err); !ok || he.Reason != halt.Directory || !halt.Full(err) || len(halted) != 1 {
 		t.Errorf("%v, halted: %v", err, halted)
 	}
@@ -195,7 +195,7 @@ func TestNodeFile_FullDisk(t *testing.T) {
 func TestNodeFile_Update(t *testing.T) {
 	dir := filepath.Join(t.TempDir(), "data")
 	var halted []error
-	d, err := OpenDirectory(dir, "n1", DirectoryOptions{Halt: func(err error) { halted = append(halted, err) }})
+	d, err := Open(dir, "n1", Options{Halt: func(err error) { halted = append(halted, err) }})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -219,7 +219,7 @@ func TestNodeFile_Update(t *testing.T) {
 		t.Errorf("failed updates left %+v, %v", got, halted)
 	}
 	got := d.Node().State()
-	if err := d.Node().Update(func(s *State) error { s.learn(Address{ID: "n2-00000002", Peer: "b:1"}); return nil }); err != nil {
+	if err := d.Node().Update(func(s *State) error { s.Learn(Address{ID: "n2-00000002", Peer: "b:1"}); return nil }); err != nil {
 		t.Fatal(err)
 	}
 	got.Book = append(got.Book, Address{ID: "n9-00000009", Peer: "x:1"}) // callers get their own copy

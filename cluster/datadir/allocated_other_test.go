@@ -3,7 +3,7 @@
 
 //go:build !unix
 
-package membership
+package datadir
 
 import "io/fs"
 

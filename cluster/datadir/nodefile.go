@@ -1,7 +1,7 @@
 // Copyright 2026 The Hawser Authors
 // SPDX-License-Identifier: Apache-2.0
 
-package membership
+package datadir
 
 import (
 	"bytes"
@@ -29,6 +29,23 @@ type Store interface {
 	Update(change func(*State) error) error
 }
 
+// MarkStarted durably records that the node has Raft state, and therefore belongs to the cluster
+// that it joined or promised to join. If the node has no such cluster, the Raft state must come
+// from another node, and MarkStarted returns a *halt.Error.
+func MarkStarted(store Store) error {
+	return store.Update(func(s *State) error {
+		id, generation := s.Identity()
+		if id.IsZero() {
+			return &halt.Error{
+				Reason: halt.Directory, Where: nodeFileName,
+				Err: fmt.Errorf("node %s has raft state but never promised or joined a cluster", s.Node), Hint: "its files do not belong together",
+			}
+		}
+		s.ClusterID, s.Generation, s.Started = id, generation, true
+		return nil
+	})
+}
+
 const (
 	nodeFileName    = "node.json"
 	maxNodeFile     = 1 << 20
@@ -53,7 +70,7 @@ type NodeFile struct {
 func (f *NodeFile) State() State {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	return f.state.clone()
+	return f.state.Clone()
 }
 
 // Update implements [Store]. If a write fails, Update returns a *halt.Error and passes it to the
@@ -64,7 +81,7 @@ func (f *NodeFile) Update(change func(*State) error) error {
 	if f.broken != nil {
 		return f.broken
 	}
-	next := f.state.clone()
+	next := f.state.Clone()
 	if err := change(&next); err != nil {
 		return err
 	}
@@ -88,14 +105,14 @@ func (f *NodeFile) Update(change func(*State) error) error {
 		}
 		return f.broken
 	}
-	f.state = next.clone()
+	f.state = next.Clone()
 	return nil
 }
 
 // encodeState returns the file format of s, or an error if s is invalid. The format is
 // {"checksum":"<sha-256 of the state>","state":{...}}.
 func encodeState(s State) ([]byte, error) {
-	if err := s.check(); err != nil {
+	if err := s.Validate(); err != nil {
 		return nil, err
 	}
 	body, err := json.MarshalIndent(s, "", " ")
@@ -152,7 +169,7 @@ func decodeState(data []byte) (State, error) {
 	if err := d.Decode(&s); err != nil {
 		return State{}, err
 	}
-	return s, s.check()
+	return s, s.Validate()
 }
 
 // readState reads and decodes the node.json at path.

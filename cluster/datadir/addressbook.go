@@ -1,7 +1,7 @@
 // Copyright 2026 The Hawser Authors
 // SPDX-License-Identifier: Apache-2.0
 
-package membership
+package datadir
 
 import (
 	"slices"
@@ -49,11 +49,11 @@ func (b *AddressBook) Learn(known ...Address) error {
 			known[i].Peer = canonical
 		}
 	}
-	known = slices.DeleteFunc(known, func(a Address) bool { return checkAddress(a) != nil })
+	known = slices.DeleteFunc(known, func(a Address) bool { return CheckAddress(a) != nil })
 	if len(known) == 0 {
 		return nil
 	}
-	return b.store.Update(func(s *State) error { s.learn(known...); return nil })
+	return b.store.Update(func(s *State) error { s.Learn(known...); return nil })
 }
 
 // Retain drops the addresses of all nodes except ids, once the book is more than half full. Until
@@ -67,8 +67,8 @@ func (b *AddressBook) Retain(ids []string) error {
 	})
 }
 
-// learn records addresses, which must be valid.
-func (s *State) learn(known ...Address) {
+// Learn adds addresses to the address book, or updates them. The addresses must be valid.
+func (s *State) Learn(known ...Address) {
 	for _, a := range known {
 		at, found := slices.BinarySearchFunc(s.Book, a.ID, func(e Address, id string) int { return strings.Compare(e.ID, id) })
 		switch {
