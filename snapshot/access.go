@@ -133,29 +133,21 @@ func (*Token) itemType() itemType       { return typeToken }
 func (*Rule) itemType() itemType        { return typeRule }
 func (*Enforcement) itemType() itemType { return typeEnforcement }
 
-func (t *Token) appendBody(dst []byte) []byte {
-	dst = append(append(dst, t.ID[:]...), t.SHA256[:]...)
-	return appendUvarints(appendString(dst, t.Identity), uint64(t.Expires))
+func (t *Token) fields(f *fields) {
+	f.Raw(t.ID[:])
+	f.Raw(t.SHA256[:])
+	f.names(&t.Identity)
+	f.Int63(&t.Expires)
+	f.check(t.ID != [8]byte{} && t.SHA256 != hawser.Hash{}, "it has no id or no hash")
 }
 
-func (t *Token) parseBody(r *itemReader) {
-	copy(t.ID[:], r.take(len(t.ID)))
-	copy(t.SHA256[:], r.take(len(t.SHA256)))
-	t.Identity, t.Expires = r.name(), r.int63()
-	r.check(t.ID != [8]byte{} && t.SHA256 != hawser.Hash{}, "it has no id or no hash")
-}
-
-func (u *Rule) appendBody(dst []byte) []byte {
-	return appendString(appendString(append(appendString(dst, u.Identity), u.Role), u.Namespace), u.Prefix)
-}
-
-func (u *Rule) parseBody(r *itemReader) {
-	u.Identity, u.Role, u.Namespace, u.Prefix = r.name(), r.byte(), r.optionalName(), r.optionalName()
+func (u *Rule) fields(f *fields) {
+	f.names(&u.Identity)
+	f.Byte(&u.Role)
+	f.optionalNames(&u.Namespace, &u.Prefix)
 	role := auth.Role(u.Role)
-	r.check(role >= auth.Read && role <= auth.Admin, "its role is unknown")
-	r.check((role != auth.Admin || u.Namespace == "") && (u.Prefix == "" || u.Namespace != ""), "its role and its agents do not fit together")
+	f.check(role >= auth.Read && role <= auth.Admin, "its role is unknown")
+	f.check((role != auth.Admin || u.Namespace == "") && (u.Prefix == "" || u.Namespace != ""), "its role and its agents do not fit together")
 }
 
-func (*Enforcement) appendBody(dst []byte) []byte { return dst }
-
-func (*Enforcement) parseBody(*itemReader) {}
+func (*Enforcement) fields(*fields) {}

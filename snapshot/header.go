@@ -121,19 +121,21 @@ func parseHeader(b []byte) (Header, error) {
 	if flags := binary.BigEndian.Uint16(b[10:]); flags != 0 {
 		return Header{}, corruptAt(10, "the header has unknown flags %04x; use a newer hawser", flags)
 	}
-	r := &itemReader{b: body[minHeader:]}
+	f := decoder(body[minHeader:])
 	format := binary.BigEndian.Uint16(b[8:])
 	h := Header{Work: format >= workFormat, Access: format >= accessFormat}
-	copy(h.ClusterID[:], r.take(len(h.ClusterID)))
-	h.Generation, h.Revision = hawser.Generation(r.uvarint()), hawser.Revision(r.uvarint())
-	h.CreatedAt = time.Unix(0, r.int63()).UTC()
-	h.Namespace, h.Prefix = r.string(), r.string()
-	r.check(h.Namespace == "" || validName(h.Namespace), "its namespace is not valid")
-	r.check(h.Prefix == "" || h.Namespace != "" && validName(h.Prefix), "its prefix is not valid")
-	r.check(h.Whole() || !h.Access, "only an archive of all namespaces holds tokens and rules")
-	r.check(len(r.b) == 0, "bytes follow it")
-	if r.fault != "" {
-		return Header{}, corruptAt(minHeader, "the header: %s", r.fault)
+	var created int64
+	f.Raw(h.ClusterID[:])
+	f.Uint((*uint64)(&h.Generation), (*uint64)(&h.Revision))
+	f.Int63(&created)
+	h.CreatedAt = time.Unix(0, created).UTC()
+	f.String(&h.Namespace, &h.Prefix)
+	f.check(h.Namespace == "" || validName(h.Namespace), "its namespace is not valid")
+	f.check(h.Prefix == "" || h.Namespace != "" && validName(h.Prefix), "its prefix is not valid")
+	f.check(h.Whole() || !h.Access, "only an archive of all namespaces holds tokens and rules")
+	f.check(f.atEnd(), "bytes follow it")
+	if f.Bad() {
+		return Header{}, corruptAt(minHeader, "the header: %s", f.failure())
 	}
 	return h, nil
 }

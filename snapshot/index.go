@@ -54,19 +54,21 @@ type indexReader struct {
 }
 
 func (x *indexReader) frame(payload []byte, at int64) error {
-	r := &itemReader{b: payload}
-	for len(r.b) > 0 {
+	f := decoder(payload)
+	for !f.atEnd() {
 		b := x.next
-		b.first = r.string()
-		b.length, b.agents = r.int63(), r.uvarint()
-		sections := r.int63()
+		var sections int64
+		f.String(&b.first)
+		f.Int63(&b.length)
+		f.Uint(&b.agents)
+		f.Int63(&sections)
 		_, ok := splitKey(b.first)
-		r.check(ok, "a name is not valid")
-		r.check(b.first > x.next.first, "its names are not in order")
-		r.check(b.length >= minFrame && b.length <= x.t.index-b.offset, "a block is not within the table")
-		r.check(sections <= x.t.table-b.sections && b.agents > 0 && b.agents <= uint64(sections)/minFrame, "sections are not before the table")
-		if r.fault != "" {
-			return corruptAt(at, "the index: %s", r.fault)
+		f.check(ok, "a name is not valid")
+		f.check(b.first > x.next.first, "its names are not in order")
+		f.check(b.length >= minFrame && b.length <= x.t.index-b.offset, "a block is not within the table")
+		f.check(sections <= x.t.table-b.sections && b.agents > 0 && b.agents <= uint64(sections)/minFrame, "sections are not before the table")
+		if f.Bad() {
+			return corruptAt(at, "the index: %s", f.failure())
 		}
 		x.blocks = append(x.blocks, b)
 		x.next = block{first: b.first, offset: b.offset + b.length, sections: b.sections + sections}
@@ -94,27 +96,27 @@ func encodeTable(entries []Entry) []byte {
 // section ends. The parameter first is the offset of the archive's first section. The parameter
 // after is the first key of the next block, or "" for the last block.
 func parseTable(payload []byte, b block, sections, first int64, after string) ([]Entry, error) {
-	r := &itemReader{b: payload}
-	n := r.count(6)
-	r.check(uint64(n) == b.agents, "the index says another number of agents")
+	f := decoder(payload)
+	n := f.Count(6)
+	f.check(uint64(n) == b.agents, "the index says another number of agents")
 	entries := make([]Entry, 0, n)
 	before, newest, at, names := "", int64(0), b.sections, 0
-	for i := 0; i < n && r.fault == ""; i++ {
-		e, k := r.entry(before, newest, at, first)
+	for i := 0; i < n && !f.Bad(); i++ {
+		e, k := f.entry(before, newest, at, first)
 		names += len(k)
-		r.check(names <= maxBlockKeys, "its names are too long")
-		r.check(i > 0 || k == b.first, "the index says another first agent")
-		r.check(e.length >= minFrame && e.length <= sections-at, "a section is not where the index says")
+		f.check(names <= maxBlockKeys, "its names are too long")
+		f.check(i > 0 || k == b.first, "the index says another first agent")
+		f.check(e.length >= minFrame && e.length <= sections-at, "a section is not where the index says")
 		entries, before, at = append(entries, e), k, at+e.length
 		if e.Versions > 0 {
 			newest = millis(e.Newest)
 		}
 	}
-	r.check(len(r.b) == 0, "bytes follow its entries")
-	r.check(at == sections, "its sections do not end where the index says")
-	r.check(after == "" || before < after, "the next block does not continue it")
-	if r.fault != "" {
-		return nil, corruptAt(b.offset, "the table: %s", r.fault)
+	f.check(f.atEnd(), "bytes follow its entries")
+	f.check(at == sections, "its sections do not end where the index says")
+	f.check(after == "" || before < after, "the next block does not continue it")
+	if f.Bad() {
+		return nil, corruptAt(b.offset, "the table: %s", f.failure())
 	}
 	return entries, nil
 }

@@ -7,6 +7,7 @@ import (
 	"fmt"
 
 	"github.com/hawserdb/hawser"
+	"github.com/hawserdb/hawser/internal/codec"
 	"github.com/hawserdb/hawser/internal/codec/record"
 )
 
@@ -17,8 +18,8 @@ import (
 // its versions, oldest first. Work items follow the last agent; see [Header].
 type Item interface {
 	itemType() itemType
-	appendBody(dst []byte) []byte
-	parseBody(r *itemReader)
+	// fields encodes or decodes the body of the item, and validates it while decoding.
+	fields(f *fields)
 }
 
 // itemType is the first byte of an encoded item. The values are stored, so only append.
@@ -131,31 +132,32 @@ func (*Version) itemType() itemType { return typeVersion }
 // AppendItem appends the encoding of item to dst. [ParseItem] decodes it if the item is well
 // formed. AppendItem does not retain item.
 func AppendItem(dst []byte, item Item) []byte {
-	return item.appendBody(append(dst, byte(item.itemType())))
+	f := fields{Fields: codec.Encoder(append(dst, byte(item.itemType())))}
+	item.fields(&f)
+	return f.Buffer()
 }
 
 // ParseItem decodes one item. It accepts only the canonical encoding of a well-formed item; the
 // caller must check that several items are consistent with each other. Data fields of the result
 // alias b. ParseItem allocates at most a small multiple of len(b). Errors match hawser.ErrCorrupt.
 func ParseItem(b []byte) (Item, error) {
+	// The state machine stores the text of these errors in the record of a failed import. Changing
+	// a message, or the order of the checks, would make replicas of different versions diverge.
 	if len(b) > MaxItem {
 		return nil, corruptItem("it has %d bytes, the most is %d", len(b), MaxItem)
 	}
-	r := &itemReader{b: b}
-	known, ok := itemTypes[itemType(r.byte())]
+	if len(b) == 0 {
+		return nil, corruptItem("it is empty")
+	}
+	known, ok := itemTypes[itemType(b[0])]
 	if !ok {
-		if len(b) == 0 {
-			return nil, corruptItem("it is empty")
-		}
 		return nil, corruptItem("its type %d is unknown; a newer Hawser may know it", b[0])
 	}
-	item := known.make()
-	item.parseBody(r)
-	if len(r.b) != 0 {
-		r.fail("bytes follow it")
-	}
-	if r.fault != "" {
-		return nil, corruptItem("a %s: %s", itemType(b[0]), r.fault)
+	item, f := known.make(), decoder(b[1:])
+	item.fields(f)
+	f.check(f.atEnd(), "bytes follow it")
+	if f.Bad() {
+		return nil, corruptItem("a %s: %s", itemType(b[0]), f.failure())
 	}
 	return item, nil
 }

@@ -179,9 +179,8 @@ func TestParseItem_RejectsInvalidItems(t *testing.T) {
 // rawItem is an item given by its bytes.
 type rawItem []byte
 
-func (rawItem) itemType() itemType           { return 0 }
-func (rawItem) appendBody(dst []byte) []byte { return dst }
-func (rawItem) parseBody(*itemReader)        {}
+func (rawItem) itemType() itemType { return 0 }
+func (rawItem) fields(*fields)     {}
 
 func flipped(item Item, at int, bit byte) []byte {
 	b := AppendItem(nil, item)

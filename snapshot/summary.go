@@ -90,37 +90,37 @@ func encodeSummary(s Summary) []byte {
 func parseSummary(b []byte, offset int64) (Summary, error) {
 	var s Summary
 	numbers := s.numbers()
-	r := &itemReader{b: b}
+	f := decoder(b)
 	for last := uint64(0); ; {
-		tag := r.uvarint()
+		tag := f.uvarint()
 		if tag == 0 {
 			break
 		}
-		r.check(tag > last, "its numbers are not in order")
+		f.check(tag > last, "its numbers are not in order")
 		last = tag
 		switch tag {
 		case tagContentBytes:
-			s.ContentBytes = r.int63()
+			f.Int63(&s.ContentBytes)
 		case tagStoredBytes:
-			s.StoredBytes = r.int63()
+			f.Int63(&s.StoredBytes)
 		case tagOldest:
-			s.Oldest = r.millis()
+			s.Oldest = f.millis()
 		case tagNewest:
-			s.Newest = r.millis()
+			s.Newest = f.millis()
 		case tagWorkBytes:
-			s.WorkBytes = r.int63()
+			f.Int63(&s.WorkBytes)
 		case tagContinues, tagContinues + 1:
-			binary.BigEndian.PutUint64(s.continues[8*(tag-tagContinues):], r.uvarint())
+			binary.BigEndian.PutUint64(s.continues[8*(tag-tagContinues):], f.uvarint())
 		default:
-			value := r.uvarint()
+			value := f.uvarint()
 			if field := numbers[tag]; field != nil {
 				*field = value
 			}
 		}
 	}
-	r.check(r.uvarint() == 0 && len(r.b) == 0, "bytes follow it")
-	if r.fault != "" {
-		return Summary{}, corruptAt(offset, "the summary: %s", r.fault)
+	f.check(f.uvarint() == 0 && f.atEnd(), "bytes follow it")
+	if f.Bad() {
+		return Summary{}, corruptAt(offset, "the summary: %s", f.failure())
 	}
 	return s, nil
 }
@@ -193,11 +193,10 @@ func millis(t time.Time) int64 {
 // maxMillis is the latest time, in Unix milliseconds, that fits in an int64 of nanoseconds.
 const maxMillis = 1<<63/1_000_000 - 1
 
-func (r *itemReader) millis() time.Time {
-	v := r.int63()
-	if v == 0 || v > maxMillis {
-		r.check(v == 0, "it holds an absurd time")
+func (f *fields) millis() time.Time {
+	var v int64
+	if f.Int63(&v); v == 0 {
 		return time.Time{}
 	}
-	return time.UnixMilli(v).UTC()
+	return f.timeFromMillis(v)
 }

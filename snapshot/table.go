@@ -87,71 +87,82 @@ func appendEntry(dst []byte, e *Entry, before string, newest int64) []byte {
 
 // entry decodes an entry written by appendEntry. offset is the start of the entry's section, and
 // first is the start of the archive's first section.
-func (r *itemReader) entry(before string, newest, offset, first int64) (e Entry, k string) {
-	shared := r.atMost(maxKey)
-	suffix := r.string()
-	if int(shared) > len(before) {
-		r.fail("a name is longer than the one that it continues")
+func (f *fields) entry(before string, newest, offset, first int64) (e Entry, k string) {
+	var suffix string
+	shared := f.smallNumber(maxKey)
+	f.String(&suffix)
+	if shared > len(before) {
+		f.check(false, "a name is longer than the one that it continues")
 		return e, ""
 	}
 	k = before[:shared] + suffix
 	var ok bool
 	e.ID, ok = splitKey(k)
-	r.check(ok, "a name is not valid")
-	r.check(k > before, "its names are not in order")
-	e.offset, e.length = offset, r.int63()
-	e.Head = r.uvarint()
-	below := r.uvarint()
-	r.check(e.Head > 0 && below <= e.Head, "the numbers of an agent are not in order")
-	e.Live, e.Versions = e.Head-below, r.uvarint()
-	r.check((e.Live == 0) == (e.Versions == 0) && e.Versions <= e.Live, "an agent cannot have so many versions")
+	f.check(ok, "a name is not valid")
+	f.check(k > before, "its names are not in order")
+	e.offset = offset
+	f.Int63(&e.length)
+	e.Head = f.uvarint()
+	below := f.uvarint()
+	f.check(e.Head > 0 && below <= e.Head, "the numbers of an agent are not in order")
+	e.Live, e.Versions = e.Head-below, f.uvarint()
+	f.check((e.Live == 0) == (e.Versions == 0) && e.Versions <= e.Live, "an agent cannot have so many versions")
 	if e.Versions > 0 {
-		e.ContentBytes = r.int63()
-		at := newest + r.varint()
-		e.Newest, e.Oldest = r.timeFromMillis(at), r.timeFromMillis(at-r.varint())
-		copy(e.Fingerprint[:], r.take(len(e.Fingerprint)))
+		f.Int63(&e.ContentBytes)
+		at := newest + f.varint()
+		e.Newest, e.Oldest = f.timeFromMillis(at), f.timeFromMillis(at-f.varint())
+		f.Raw(e.Fingerprint[:])
 	}
-	e.needs = r.needs(offset, first)
-	for range r.atMost(maxExtensions) {
-		r.uvarint() // skip the tag and value of an extension field
-		r.uvarint()
+	e.needs = f.needs(offset, first)
+	for range f.smallNumber(maxExtensions) {
+		f.uvarint() // skip the tag and value of an extension field
+		f.uvarint()
 	}
 	return e, k
 }
 
 const maxExtensions = 64
 
-func (r *itemReader) needs(offset, first int64) []span {
-	n := r.atMost(maxNeeds)
-	if n == 0 || int(n) > len(r.b)/2 {
-		r.check(n == 0, "it is cut short")
+func (f *fields) needs(offset, first int64) []span {
+	n := f.smallNumber(maxNeeds)
+	if n == 0 || n > len(f.Buffer())/2 {
+		f.check(n == 0, "it is cut short")
 		return nil
 	}
 	spans := make([]span, n)
 	end := first
 	for i := range spans {
-		back, length := r.int63(), r.int63()
+		var back, length int64
+		f.Int63(&back, &length)
 		at := offset - back
-		r.check(back > 0 && at >= end && length >= minFrame && length <= back, "what an agent needs is not before it")
+		f.check(back > 0 && at >= end && length >= minFrame && length <= back, "what an agent needs is not before it")
 		spans[i], end = span{at, length}, at+length
 	}
 	return spans
 }
 
-func (r *itemReader) varint() int64 {
-	v, n := binary.Varint(r.b)
-	if n <= 0 || n > 1 && r.b[n-1] == 0 {
-		r.fail("it holds a malformed number")
+// uvarint decodes an unsigned number.
+func (f *fields) uvarint() uint64 { return f.Number(0) }
+
+// varint decodes a number that [binary.AppendVarint] wrote.
+func (f *fields) varint() int64 {
+	v := f.uvarint()
+	return int64(v>>1) ^ -int64(v&1)
+}
+
+// smallNumber decodes a number of at most limit. It returns 0 if decoding fails.
+func (f *fields) smallNumber(limit uint32) int {
+	var n uint32
+	if f.atMost(limit, &n); f.Bad() {
 		return 0
 	}
-	r.b = r.b[n:]
-	return v
+	return int(n)
 }
 
 // timeFromMillis converts Unix milliseconds to a time, and fails if they are out of range.
-func (r *itemReader) timeFromMillis(millis int64) time.Time {
+func (f *fields) timeFromMillis(millis int64) time.Time {
 	if millis < 0 || millis > maxMillis {
-		r.fail("it holds an absurd time")
+		f.check(false, "it holds an absurd time")
 		return time.Time{}
 	}
 	return time.UnixMilli(millis).UTC()

@@ -74,7 +74,7 @@ func TestNonces(t *testing.T) {
 			f := Fields{}
 			a.fields(&f)
 			a = Agent{}
-			f = Decoder(f.b)
+			f = Decoder(f.Buffer())
 			if a.fields(&f); f.End() != nil {
 				t.Fatal("it cannot be read back")
 			}

@@ -10,6 +10,7 @@ import (
 	"slices"
 
 	"github.com/hawserdb/hawser"
+	"github.com/hawserdb/hawser/internal/codec"
 )
 
 // Row tracks whether a [Tx] must write a record. Row types embed it.
@@ -145,9 +146,9 @@ func (r *Rows[K, R]) finish(tx *Tx) {
 		there := x.row.Exists()
 		tx.Key = x.row.AppendKey(tx.Key[:0])
 		if there {
-			tx.fields = Fields{b: tx.Value[:0]}
+			tx.fields = codec.Encoder(tx.Value[:0])
 			x.row.Fields(&tx.fields)
-			tx.Value = tx.fields.b
+			tx.Value = tx.fields.Buffer()
 		}
 		switch {
 		case there && row.Implied:
@@ -263,9 +264,9 @@ func (tx *Tx) cacheAgent(a *Agent) {
 		tx.cache.agents.set(tx.Key, nil)
 		return
 	}
-	f := Fields{b: tx.Value[:0]}
+	f := codec.Encoder(tx.Value[:0])
 	a.fields(&f)
-	tx.Value = f.b
+	tx.Value = f.Buffer()
 	tx.cache.agents.set(tx.Key, tx.Value)
 }
 
