@@ -15,9 +15,6 @@ import (
 	"github.com/hawserdb/hawser/internal/storage/atomicfile"
 )
 
-// partial separates the final name from a random suffix in the name of an unfinished file.
-const partial = ".partial-"
-
 // Directory is a [Place] on a file system. The directory must already exist. Creating it would hide
 // a missing mount and put archives where they would not be found again.
 type Directory string
@@ -33,7 +30,7 @@ func (d Directory) List(context.Context) ([]File, error) {
 	}
 	var files []File
 	for _, e := range entries {
-		name, _, unfinished := strings.Cut(e.Name(), partial)
+		name, _, unfinished := strings.Cut(e.Name(), atomicfile.PartialInfix)
 		f, ok := NewFile(name, 0)
 		if !ok {
 			continue
@@ -59,15 +56,19 @@ func (d Directory) List(context.Context) ([]File, error) {
 
 // Create implements Place.
 func (d Directory) Create(_ context.Context, name string) (Upload, error) {
-	u := &directoryUpload{path: filepath.Join(string(d), name)}
-	if err := u.checkFree(); err != nil {
+	f, err := atomicfile.Create(filepath.Join(string(d), name), checkAbsent)
+	if err != nil {
 		return nil, err
 	}
-	var err error
-	if u.File, err = os.CreateTemp(string(d), name+partial+"*"); err != nil {
-		return nil, fmt.Errorf("write an archive: %w", err)
+	return f, nil
+}
+
+// checkAbsent returns an error unless path is known not to exist.
+func checkAbsent(path string) error {
+	if _, err := os.Lstat(path); !errors.Is(err, fs.ErrNotExist) {
+		return errors.Join(fmt.Errorf("write %s: %w", path, fs.ErrExist), err)
 	}
-	return u, nil
+	return nil
 }
 
 // Open implements Place.
@@ -102,34 +103,3 @@ type directoryContent struct {
 
 // Size implements Content.
 func (c directoryContent) Size() int64 { return c.size }
-
-// directoryUpload is an [Upload] to a temporary file that only its owner can read.
-type directoryUpload struct {
-	*os.File
-	path string
-}
-
-func (u *directoryUpload) checkFree() error {
-	if _, err := os.Lstat(u.path); !errors.Is(err, fs.ErrNotExist) {
-		return errors.Join(fmt.Errorf("write %s: %w", u.path, fs.ErrExist), err)
-	}
-	return nil
-}
-
-// Commit implements Upload.
-func (u *directoryUpload) Commit() error {
-	err := u.Sync()
-	if err = errors.Join(err, u.Close()); err == nil {
-		err = u.checkFree() // another writer may have created the file in the meantime
-	}
-	if err == nil {
-		err = os.Rename(u.Name(), u.path)
-	}
-	if err != nil {
-		return errors.Join(fmt.Errorf("write %s: %w", u.path, err), os.Remove(u.Name()))
-	}
-	return atomicfile.SyncDir(filepath.Dir(u.path))
-}
-
-// Discard implements Upload.
-func (u *directoryUpload) Discard() error { return errors.Join(u.Close(), os.Remove(u.Name())) }

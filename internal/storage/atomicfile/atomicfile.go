@@ -1,7 +1,7 @@
 // Copyright 2026 The Hawser Authors
 // SPDX-License-Identifier: Apache-2.0
 
-// Package atomicfile replaces small files atomically, so that a crash or power failure leaves
+// Package atomicfile writes files atomically, so that a crash or power failure leaves
 // either the old or the new contents. It also syncs directories.
 package atomicfile
 

@@ -109,75 +109,42 @@ func CreateFile(path string, data []byte, instead string) error {
 	return nil
 }
 
-// PartialFile is a file that gets its final name only when it is complete and durable. Until then it is
-// named NAME.partial- plus some digits, in the same directory.
-type PartialFile struct {
-	*os.File
-	path    string
-	replace bool
-}
+// PartialFile is an output file that gets its final name only when it is committed.
+type PartialFile struct{ *atomicfile.Partial }
 
 // CreatePartialFile creates a partial file with mode 0600. Unless replace is true, path must not exist.
 func CreatePartialFile(path string, replace bool) (*PartialFile, error) {
-	f := &PartialFile{path: path, replace: replace}
-	if err := f.check(); err != nil {
+	f, err := atomicfile.Create(path, func(path string) error { return CheckOutputPath(path, replace) })
+	if err != nil {
 		return nil, err
 	}
-	file, err := os.CreateTemp(filepath.Dir(path), filepath.Base(path)+".partial-*")
-	if err != nil {
-		return nil, fmt.Errorf("write %s: %w", path, err)
-	}
-	f.File = file
-	return f, nil
+	return &PartialFile{f}, nil
 }
 
-// CheckOutputPath returns the error that [CreatePartialFile] would return for an unusable path.
+// CheckOutputPath returns an error if [CreatePartialFile] cannot write a file with the name path.
 func CheckOutputPath(path string, replace bool) error {
-	return (&PartialFile{path: path, replace: replace}).check()
-}
-
-// check returns an error if the file cannot be written under its final name.
-func (f *PartialFile) check() error {
-	switch f.path {
+	switch path {
 	case "":
 		return UsageErrorf("the name of the file to write is empty")
 	case "-":
 		return UsageErrorf("an archive cannot be written to stdout: name a file, because the last step renames it (./- is a file called -)")
 	}
-	info, err := os.Lstat(f.path)
+	info, err := os.Lstat(path)
 	switch {
 	case errors.Is(err, os.ErrNotExist):
-		if _, err := os.Stat(filepath.Dir(f.path)); err != nil {
-			return fmt.Errorf("write %s: %w", f.path, err)
+		if _, err := os.Stat(filepath.Dir(path)); err != nil {
+			return fmt.Errorf("write %s: %w", path, err)
 		}
 		return nil
 	case err != nil:
-		return fmt.Errorf("write %s: %w", f.path, err)
+		return fmt.Errorf("write %s: %w", path, err)
 	case !info.Mode().IsRegular():
-		return fmt.Errorf("write %s: it is there and not a regular file", f.path)
-	case !f.replace:
-		return WithHint(fmt.Errorf("write %s: %w", f.path, os.ErrExist), "--%s replaces it", FlagForce)
+		return fmt.Errorf("write %s: it is there and not a regular file", path)
+	case !replace:
+		return WithHint(fmt.Errorf("write %s: %w", path, os.ErrExist), "--%s replaces it", FlagForce)
 	}
 	return nil
 }
-
-// Commit syncs and closes the file, and renames it to its final name.
-func (f *PartialFile) Commit() error {
-	err := f.Sync()
-	if err = errors.Join(err, f.Close()); err == nil {
-		err = f.check() // another process may have created the file in the meantime
-	}
-	if err == nil {
-		err = os.Rename(f.Name(), f.path)
-	}
-	if err != nil {
-		return errors.Join(fmt.Errorf("write %s: %w", f.path, err), os.Remove(f.Name()))
-	}
-	return atomicfile.SyncDir(filepath.Dir(f.path))
-}
-
-// Discard closes and removes the file.
-func (f *PartialFile) Discard() error { return errors.Join(f.Close(), os.Remove(f.Name())) }
 
 // WriteSecret writes a secret to a file that must not exist yet.
 func WriteSecret(path, secret string) error {

@@ -13,13 +13,13 @@ import (
 
 // KeepOwner copies the owner and mode from the file that f replaces.
 func (f *PartialFile) KeepOwner() error {
-	info, err := os.Stat(f.path)
+	info, err := os.Stat(f.Path())
 	if err != nil {
 		return err
 	}
 	if was, ok := info.Sys().(*syscall.Stat_t); ok {
 		if err := f.Chown(int(was.Uid), int(was.Gid)); err != nil {
-			return fmt.Errorf("%s would have another owner: run this as its owner, or as root: %w", f.path, err)
+			return fmt.Errorf("%s would have another owner: run this as its owner, or as root: %w", f.Path(), err)
 		}
 	}
 	return f.Chmod(info.Mode().Perm())
