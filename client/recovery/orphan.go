@@ -12,6 +12,7 @@ import (
 
 	"github.com/hawserdb/hawser/internal/async"
 	"github.com/hawserdb/hawser/internal/proc/procfs"
+	"github.com/hawserdb/hawser/internal/proc/procgroup"
 )
 
 // envSupervisor is the environment variable that identifies a process's supervisor. All descendants
@@ -114,7 +115,7 @@ func (c *Child) endOrphans(ctx context.Context) {
 				_ = o.process.Kill()
 			} else if !asked[o.process.Pid] {
 				asked[o.process.Pid] = true
-				terminateOne(o.process)
+				terminate(procgroup.Single(o.process))
 			}
 			_ = o.process.Release()
 		}

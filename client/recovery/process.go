@@ -15,6 +15,7 @@ import (
 	"slices"
 	"strconv"
 	"sync"
+	"syscall"
 	"time"
 
 	"github.com/hawserdb/hawser"
@@ -23,6 +24,7 @@ import (
 	"github.com/hawserdb/hawser/client/internal/shed"
 	"github.com/hawserdb/hawser/internal/async"
 	"github.com/hawserdb/hawser/internal/proc/procfs"
+	"github.com/hawserdb/hawser/internal/proc/procgroup"
 )
 
 // The environment variables that a supervised process receives.
@@ -307,8 +309,8 @@ func (c *Child) start() error {
 	c.run = r
 	c.tasks.Go(func() {
 		defer close(r.ended)
-		_ = cmd.Wait()  // ProcessState has the result
-		kill(r.process) // leftover children must not run alongside the next process
+		_ = cmd.Wait()                    // ProcessState has the result
+		procgroup.Group(r.process).Kill() // leftover children must not run alongside the next process
 		exit := exitOf(cmd.ProcessState)
 		exit.Tail, exit.Uptime = last.String(), time.Since(r.began)
 		c.noteEnd(r, exit)
@@ -322,7 +324,7 @@ func (c *Child) commandLocked(instance string, last *tail) *exec.Cmd {
 	cmd := exec.Command(b.Command[0], b.Command[1:]...)
 	cmd.Env = append(slices.Concat(cmd.Environ(), b.Env),
 		envSupervisor+"="+c.supervisorID, EnvAgent+"="+c.Agent, EnvInstance+"="+instance, EnvBuild+"="+b.Name, EnvShed+"="+strconv.Itoa(c.shed))
-	cmd.SysProcAttr = ownGroup()
+	cmd.SysProcAttr = procgroup.Attr() // only the supervisor may end the process, not the terminal
 	cmd.Stdout, cmd.Stderr = c.Output, last
 	if c.Output != nil {
 		cmd.Stderr = io.MultiWriter(c.Output, last)
@@ -363,7 +365,7 @@ func (c *Child) end(ctx context.Context) {
 		return
 	default:
 	}
-	terminate(r.process)
+	terminate(procgroup.Group(r.process))
 	timer := time.NewTimer(c.Grace)
 	defer timer.Stop()
 	select {
@@ -372,6 +374,19 @@ func (c *Child) end(ctx context.Context) {
 	case <-timer.C:
 	case <-ctx.Done():
 	}
-	kill(r.process)
+	procgroup.Group(r.process).Kill()
 	<-r.ended
+}
+
+// terminate asks t to exit, even if t is stopped.
+func terminate(t procgroup.Target) {
+	t.Terminate()
+	t.Continue()
+}
+
+func exitOf(s *os.ProcessState) Exit {
+	if w, ok := s.Sys().(syscall.WaitStatus); ok && w.Signaled() {
+		return Exit{Code: -1, Signal: w.Signal().String()}
+	}
+	return Exit{Code: s.ExitCode()}
 }

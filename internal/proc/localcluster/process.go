@@ -13,6 +13,8 @@ import (
 	"os/exec"
 	"sync"
 	"sync/atomic"
+
+	"github.com/hawserdb/hawser/internal/proc/procgroup"
 )
 
 // Command describes a child process.
@@ -55,7 +57,7 @@ func Start(c Command) (*Process, error) {
 	if c.Output != nil {
 		cmd.Stdout = c.Output
 	}
-	cmd.SysProcAttr = ownGroup()
+	cmd.SysProcAttr = procgroup.DetachedAttr()
 	stdin, err := cmd.StdinPipe()
 	if err != nil {
 		return nil, fmt.Errorf("stdin of a child process: %w", err)

@@ -6,10 +6,13 @@ package subprocess
 import (
 	"context"
 	"errors"
+	"os"
 	"os/exec"
+	"syscall"
 	"time"
 
 	"github.com/hawserdb/hawser/cmd/hawser/internal/cmdutil"
+	"github.com/hawserdb/hawser/internal/proc/procgroup"
 )
 
 // Timeouts limits how long a command may take to exit. Grace applies after this process has
@@ -57,13 +60,14 @@ const (
 // command is not enough, because a shell exits at once while the program that it started may still
 // be saving its work. ended is nil if the command has already exited.
 func stop(child *exec.Cmd, ended <-chan error, limit Timeouts, lost <-chan struct{}) (err error) {
-	terminate(child)
+	target := procgroup.Of(child)
+	target.Terminate()
 	end := time.Now().Add(limit.Grace)
 	pause := minPollInterval
 	timer, poll := time.NewTimer(limit.Grace), time.NewTimer(pause)
 	defer timer.Stop()
 	defer poll.Stop()
-	for late := false; !late && (ended != nil || groupAlive(child)); {
+	for late := false; !late && (ended != nil || target.GroupAlive()); {
 		select {
 		case err = <-ended:
 			ended = nil
@@ -77,7 +81,7 @@ func stop(child *exec.Cmd, ended <-chan error, limit Timeouts, lost <-chan struc
 			poll.Reset(pause)
 		}
 	}
-	kill(child) // also kills processes that started during the last poll
+	target.Kill() // also kills processes that started during the last poll
 	if ended != nil {
 		err = <-ended
 	}
@@ -90,4 +94,25 @@ func toExitError(err error) error {
 		return &cmdutil.ExitError{Code: exitCodeOf(exit)}
 	}
 	return err
+}
+
+// exitCodeOf returns the exit code as a shell reports it: 128+n for signal n.
+func exitCodeOf(exit *exec.ExitError) int {
+	if status, ok := exit.Sys().(syscall.WaitStatus); ok && status.Signaled() {
+		return 128 + int(status.Signal())
+	}
+	return exit.ExitCode()
+}
+
+// groupAttr returns attributes that start a command in its own process group, so that one signal
+// reaches all its descendants. If there is a controlling terminal, the command stays in hawser's
+// group. Only the foreground group can read from the terminal and receive Ctrl-C and Ctrl-Z, and
+// that group may also contain a pager.
+func groupAttr() *syscall.SysProcAttr {
+	terminal, err := os.Open("/dev/tty")
+	if err != nil {
+		return procgroup.Attr()
+	}
+	_ = terminal.Close()
+	return &syscall.SysProcAttr{}
 }

@@ -1,11 +1,11 @@
 // Copyright 2026 The Hawser Authors
 // SPDX-License-Identifier: Apache-2.0
 
-package localcluster
+package procgroup
 
 import "syscall"
 
-// ownGroup shields a child from the console's Ctrl-C.
-func ownGroup() *syscall.SysProcAttr {
+// DetachedAttr is like [Attr], but also shields the command from Ctrl-C on Windows.
+func DetachedAttr() *syscall.SysProcAttr {
 	return &syscall.SysProcAttr{CreationFlags: syscall.CREATE_NEW_PROCESS_GROUP}
 }

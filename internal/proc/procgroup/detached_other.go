@@ -1,0 +1,11 @@
+// Copyright 2026 The Hawser Authors
+// SPDX-License-Identifier: Apache-2.0
+
+//go:build !windows
+
+package procgroup
+
+import "syscall"
+
+// DetachedAttr is like [Attr], but also shields the command from Ctrl-C on Windows.
+func DetachedAttr() *syscall.SysProcAttr { return Attr() }
