@@ -77,9 +77,7 @@ func (in *Input) Read() ([]byte, error) {
 }
 
 func (in *Input) tooLarge() error {
-	return &hawser.Error{
-		Code: hawser.CodeTooLarge, Op: "read the " + in.what, Msg: fmt.Sprintf("it has more than %d bytes, which is the limit", in.maxBytes),
-	}
+	return hawser.Errorf(hawser.CodeTooLarge, "read the "+in.what, "", "it has more than %d bytes, which is the limit", in.maxBytes)
 }
 
 // piped reports whether the input is stdin or a named pipe, such as that of -f <(command).

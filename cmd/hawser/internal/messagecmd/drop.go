@@ -86,10 +86,8 @@ func findMessage(ctx context.Context, agent *client.Agent, number uint64) (hawse
 			break
 		}
 	}
-	return hawser.Message{}, &hawser.Error{
-		Code: hawser.CodeNotFound, Op: "drop message", Key: agent.ID().String(),
-		Msg: fmt.Sprintf("message %d is not in the inbox: it was consumed, dropped or never sent", number),
-	}
+	return hawser.Message{}, hawser.Errorf(hawser.CodeNotFound, "drop message", agent.ID().String(),
+		"message %d is not in the inbox: it was consumed, dropped or never sent", number)
 }
 
 // saveMessage writes the payload to a file. It fails if the file has other content, such as another

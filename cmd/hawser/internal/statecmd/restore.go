@@ -118,10 +118,8 @@ func numberAt(ctx context.Context, agent *client.Agent, at time.Time) (uint64, e
 		}
 		oldest = v
 	}
-	return 0, &hawser.Error{
-		Code: hawser.CodeNotFound, Op: "rollback", Key: agent.ID().String(),
-		Msg: fmt.Sprintf("has no version from before %s; the oldest that is kept is %d, of %s", cmdutil.FormatTime(at), oldest.Number, cmdutil.FormatTime(oldest.CreatedAt)),
-	}
+	return 0, hawser.Errorf(hawser.CodeNotFound, "rollback", agent.ID().String(),
+		"has no version from before %s; the oldest that is kept is %d, of %s", cmdutil.FormatTime(at), oldest.Number, cmdutil.FormatTime(oldest.CreatedAt))
 }
 
 func rollback(ctx context.Context, env *cmdutil.Env, c *cli.Context, agent *client.Agent, number uint64) error {
