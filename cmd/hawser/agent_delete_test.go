@@ -101,7 +101,7 @@ func TestAgents_DeleteAndUndeleteByPrefix(t *testing.T) {
 		cmdtest.NoError(t, err)
 	}
 	claim("crew/a")
-	o.types(cmdutil.ExitOK, "yes", "agent delete --prefix crew --dry-run", "crew/d", "owns it", "would delete 4 agents")
+	o.types(cmdutil.ExitOK, "yes", "agent delete --prefix crew --dry-run", "crew/d", "owned by", "would delete 4 agents")
 	o.types(cmdutil.ExitFailure, "", "agent delete --prefix crew", "crew/d", "will delete 4 agents below default/crew", "--yes")
 	o.wantAgents(all)
 
@@ -110,7 +110,7 @@ func TestAgents_DeleteAndUndeleteByPrefix(t *testing.T) {
 		o.types(cmdutil.ExitOK, "more", "state save crew/c")
 		o.types(cmdutil.ExitOK, "new", "state save crew/new")
 	}), "agent", "delete", "--prefix", "crew")
-	if got.code != cmdutil.ExitConflict || !strings.Contains(got.stderr, "left out crew/c: it was saved meanwhile") || !strings.Contains(got.stderr, "left out 3 agents") {
+	if got.code != cmdutil.ExitConflict || !strings.Contains(got.stderr, "skipped crew/c: saved after being listed") || !strings.Contains(got.stderr, "skipped 3 agents") {
 		t.Errorf("%+v", got)
 	}
 	o.wantAgents("crew/a crew/b crew/c crew/new crewman")
@@ -123,12 +123,12 @@ func TestAgents_DeleteAndUndeleteByPrefix(t *testing.T) {
 
 	o.types(cmdutil.ExitOK, "anew", "state save crew/d")
 	o.types(cmdutil.ExitFailure, "no", "agent undelete --prefix crew", "will undelete 5 agents", "deleted from 20")
-	o.types(cmdutil.ExitConflict, "yes", "agent undelete --prefix crew", "undeleted 5 agents", "left out crew/d: a new agent has the name")
+	o.types(cmdutil.ExitConflict, "yes", "agent undelete --prefix crew", "undeleted 5 agents", "skipped crew/d: the name is in use by a new agent")
 	o.types(cmdutil.ExitOK, "", "agent undelete --prefix crew --yes --force -o json", `"agent": "crew/d"`, `"changed": true`)
 	o.wantAgents("crew crew/a crew/b crew/c crew/d crew/new")
 
 	o.types(cmdutil.ExitOK, "", "agent delete crew/new")
-	o.types(cmdutil.ExitOK, "yes", "agent delete --prefix crew --purge", "Nobody can bring them back", "purged 6 agents", "archives")
+	o.types(cmdutil.ExitOK, "yes", "agent delete --prefix crew --purge", "This cannot be undone", "purged 6 agents", "archives")
 	o.types(cmdutil.ExitOK, "", "agent undelete --prefix crew", "undeleted 0 agents")
 	o.types(cmdutil.ExitOK, "", "agent undelete --prefix crewman --yes", "undeleted 1 agent")
 }
@@ -181,7 +181,7 @@ func TestMessage_Drop(t *testing.T) {
 	o.types(cmdutil.ExitOK, "", drop(2)+" --force --reason words", "dropped message 2", "kind=bill")
 	cmdtest.NoError(t, own.Release(t.Context()))
 	o.types(cmdutil.ExitNotFound, "", drop(2))
-	o.types(cmdutil.ExitFailure, "", drop(1), "has other content")
+	o.types(cmdutil.ExitFailure, "", drop(1), "exists with different content")
 	cmdtest.WantFile(t, file, "three pounds", 0o600)
 	cmdtest.NoError(t, os.Remove(file))
 	o.types(cmdutil.ExitOK, "", drop(1))

@@ -299,8 +299,8 @@ func TestHolding_Outage(t *testing.T) {
 		t.Fatal(err)
 	}
 	f.keep(t, "c", file("c"), "--ttl", "1s", "--timeout", "1s")
-	waitForFile(t, patient, func(text string) bool { return strings.Contains(text, "the command is stopped") })
-	waitForFile(t, impatient, func(text string) bool { return strings.Count(text, "it is tried again") >= 2 })
+	waitForFile(t, patient, func(text string) bool { return strings.Contains(text, "stopping the command") })
+	waitForFile(t, impatient, func(text string) bool { return strings.Count(text, "; retrying") >= 2 })
 	if err := f.Start(0); err != nil {
 		t.Fatal(err)
 	}
@@ -397,7 +397,7 @@ func TestHolding_Commands(t *testing.T) {
 	f.want(t, 5, "", "lock", "l", "--", "sh", "-c", "exit 5")
 	for _, hold := range [][]string{{"lock", "within"}, {"agent", "run", "within"}} {
 		twice := slices.Concat(hold, []string{"--ttl", "1m", "--", f.bin}, hold, []string{"--no-wait", "--", "true"})
-		if got := f.want(t, 4, "", twice...); strings.Count(got.stderr, `the command that started this one holds "default/within"`) != 1 {
+		if got := f.want(t, 4, "", twice...); strings.Count(got.stderr, `the parent command holds "default/within"`) != 1 {
 			t.Errorf("%v within itself says %q", hold, got.stderr)
 		}
 	}

@@ -110,7 +110,7 @@ func TestProcesses_Health(t *testing.T) {
 	for _, a := range decode[[]cmdutil.AnomalyView](t, f.want(t, 0, "", "agent", "anomalies", "-o", "json").stdout) {
 		detectors[a.Detector] = a.What
 	}
-	if want := "12 of 100 vectors of metrics were odd of late, the last one: latency"; detectors["metrics"] != want || !strings.Contains(detectors["loop"], "the same 1 states over and over") {
+	if want := "12 of 100 metric vectors were recently anomalous, most recently: latency"; detectors["metrics"] != want || !strings.Contains(detectors["loop"], "the same 1 states over and over") {
 		t.Errorf("anomalies: %q", detectors)
 	}
 	if out := f.want(t, 0, "", "agent", "claims").stdout; !strings.Contains(out, "unhealthy") {
@@ -165,7 +165,7 @@ func TestAgentRun_EndsForAll(t *testing.T) {
 func TestReason_IsUTF8(t *testing.T) {
 	var out strings.Builder
 	args := []string{"hawser", "agent", "quarantine", "a", "--reason", "J\xf6rg", "--endpoints", "127.0.0.1:0", "--timeout", "1ms"}
-	if code := run(t.Context(), args, strings.NewReader(""), &out, &out, func(string) string { return "" }); code != cmdutil.ExitUsage || !strings.Contains(out.String(), "not UTF-8") {
+	if code := run(t.Context(), args, strings.NewReader(""), &out, &out, func(string) string { return "" }); code != cmdutil.ExitUsage || !strings.Contains(out.String(), "not valid UTF-8") {
 		t.Errorf("code %d: %s", code, &out)
 	}
 }

@@ -31,7 +31,7 @@ func newApp(env *cmdutil.Env) *cli.App {
 	app := &cli.App{
 		Name:  "hawser",
 		Usage: "a replicated store for the state of AI agents",
-		Description: "Flags may stand before or after arguments; -- ends them. Exit codes: 0 ok,\n" +
+		Description: "Flags may come before or after arguments; -- ends the flags. Exit codes: 0 ok,\n" +
 			"1 error, 2 usage, 3 not found, 4 conflict or fenced, 5 unavailable,\n6 outcome unknown.",
 		UsageText:                 "hawser COMMAND [flags] [arguments]",
 		HideVersion:               true,
@@ -52,7 +52,7 @@ func newApp(env *cmdutil.Env) *cli.App {
 			setUpLeaf(top.Name, leaf)
 		}
 	}
-	app.Setup() // runs only once; after setHelpNames it would add the program name to each name again
+	app.Setup() // Setup runs only once. If it ran after setHelpNames, it would repeat the program name in each name.
 	setHelpNames(app.Name, app.Commands)
 	return app
 }
@@ -64,7 +64,7 @@ func allCommands(env *cmdutil.Env) []*cli.Command {
 		cmdutil.SpawnsProcesses(devcmd.Command(env)),
 		cmdutil.SpawnsProcesses(devcmd.DemoCommand(env)),
 		cmdutil.SpawnsProcesses(devcmd.DrillCommand(env)),
-		cmdutil.Group("state", "save, restore and list the states of agents",
+		cmdutil.Group("state", "save, restore and list agent states",
 			statecmd.SaveCommand(env),
 			statecmd.RestoreCommand(env),
 			statecmd.VersionsCommand(env),
@@ -76,7 +76,7 @@ func allCommands(env *cmdutil.Env) []*cli.Command {
 			statecmd.VerifyCommand(env),
 			statecmd.ImpactCommand(env),
 		),
-		cmdutil.Group("agent", "list, show, own, fork and delete agents",
+		cmdutil.Group("agent", "list, show, run, fork and delete agents",
 			agentcmd.ListCommand(env),
 			agentcmd.ShowCommand(env),
 			cmdutil.SpawnsProcesses(agentcmd.RunCommand(env)),
@@ -93,7 +93,7 @@ func allCommands(env *cmdutil.Env) []*cli.Command {
 			agentcmd.DeleteCommand(env),
 			agentcmd.UndeleteCommand(env),
 		),
-		cmdutil.Group("namespace", "list the namespaces of agents",
+		cmdutil.Group("namespace", "list namespaces",
 			agentcmd.NamespaceListCommand(env),
 		),
 		cmdutil.SpawnsProcesses(agentcmd.LockCommand(env)),
@@ -102,11 +102,11 @@ func allCommands(env *cmdutil.Env) []*cli.Command {
 		messagecmd.Command(env),
 		effectcmd.Command(env),
 		txncmd.CutCommand(env),
-		cmdutil.Group("retention", "say which versions are kept",
+		cmdutil.Group("retention", "show and set retention policies",
 			statecmd.RetentionShowCommand(env),
 			statecmd.RetentionSetCommand(env),
 		),
-		cmdutil.Group("cluster", "show and change the set of nodes",
+		cmdutil.Group("cluster", "inspect and manage the cluster and its nodes",
 			cmdutil.Offline(authcmd.ClusterPrepareCommand(env)),
 			clustercmd.StatusCommand(env),
 			clustercmd.MembersCommand(env),
@@ -118,13 +118,13 @@ func allCommands(env *cmdutil.Env) []*cli.Command {
 			cmdutil.Offline(clustercmd.RecoverCommand(env)),
 			authcmd.ClusterAuditCommand(env),
 		),
-		cmdutil.Group("token", "make and revoke the tokens by which programs prove who they are",
+		cmdutil.Group("token", "create, list and revoke access tokens",
 			authcmd.TokenCreateCommand(env),
 			authcmd.TokenListCommand(env),
 			authcmd.TokenShowCommand(env),
 			authcmd.TokenRevokeCommand(),
 		),
-		cmdutil.Group("access", "say who may do what",
+		cmdutil.Group("access", "manage access control and roles",
 			authcmd.AccessGrantCommand(),
 			authcmd.AccessRevokeCommand(),
 			authcmd.AccessListCommand(env),
@@ -133,7 +133,7 @@ func allCommands(env *cmdutil.Env) []*cli.Command {
 			authcmd.AccessDisableCommand(),
 		),
 		authcmd.AuditCommand(env),
-		cmdutil.Group("limits", "limit what namespaces and identities use",
+		cmdutil.Group("limits", "manage resource limits of namespaces and identities",
 			clustercmd.LimitsShowCommand(env),
 			clustercmd.LimitsSetCommand(),
 			clustercmd.LimitsRemoveCommand(),
@@ -145,7 +145,7 @@ func allCommands(env *cmdutil.Env) []*cli.Command {
 			cmdutil.Offline(snapshotcmd.RecoverArchiveCommand(env)),
 			cmdutil.Offline(clustercmd.RecoverTokenCommand(env)),
 		),
-		cmdutil.Group("bench", "measure a cluster",
+		cmdutil.Group("bench", "run benchmarks against a cluster",
 			benchcmd.SaveCommand(env),
 			benchcmd.RestoreCommand(env),
 			benchcmd.TraceCommand(env),
@@ -156,7 +156,7 @@ func allCommands(env *cmdutil.Env) []*cli.Command {
 			benchcmd.WatchCommand(env),
 			benchcmd.TxnCommand(env),
 		),
-		cmdutil.Group("secret", "make cluster secrets",
+		cmdutil.Group("secret", "generate cluster secrets and encryption keys",
 			cmdutil.Offline(authcmd.SecretGenerateCommand(env)),
 		),
 		authcmd.CertCommand(env),
@@ -194,7 +194,7 @@ func setUpLeaf(top string, leaf *cli.Command) {
 		leaf.Flags = append(leaf.Flags, cmdutil.GlobalFlags()...)
 	}
 	for _, f := range leaf.Flags {
-		if top != "context" || f.Names()[0] == cmdutil.FlagOutput { // a context stores only flags from the command line
+		if top != "context" || f.Names()[0] == cmdutil.FlagOutput { // "hawser context" ignores environment variables, and stores only explicit flags
 			annotateFlag(leaf, f)
 		}
 	}
@@ -216,7 +216,7 @@ func flagValueError(leaf *cli.Command, err error) error {
 	text := strings.TrimSuffix(strings.ReplaceAll(err.Error(), "for flag -", "for flag --"), ": parse error")
 	for _, f := range leaf.Flags {
 		if _, ok := f.(*cli.DurationFlag); ok && strings.HasSuffix(text, " --"+f.Names()[0]) {
-			text += ": a duration has a unit, such as 5s or 1m30s"
+			text += ": a duration needs a unit, such as 5s or 1m30s"
 		}
 	}
 	return cmdutil.UsageError(text)
@@ -236,14 +236,14 @@ func checkArguments(leaf *cli.Command, arguments []string) error {
 		return cmdutil.UsageErrorf("%s is missing", names[len(arguments)])
 	}
 	if len(arguments) > len(names) && !strings.HasSuffix(leaf.ArgsUsage, "...]") {
-		return cmdutil.UsageErrorf("surplus argument %q", arguments[len(names)])
+		return cmdutil.UsageErrorf("unexpected argument %q", arguments[len(names)])
 	}
 	return nil
 }
 
 // annotateFlag adds the name of the environment variable to a flag's help, and removes "(default:
-// false)". The variables are not passed to cli as EnvVars, because cli would read the process
-// environment instead of the getenv function given to run.
+// false)". It does not set cli's EnvVars field, because cli would then read the process
+// environment, which tests cannot replace.
 func annotateFlag(command *cli.Command, f cli.Flag) {
 	if b, ok := f.(*cli.BoolFlag); ok {
 		b.DisableDefaultText = true

@@ -42,12 +42,12 @@ func normalizeArgs(app *cli.App, args []string, getenv func(string) string) ([]s
 		addHelp(app, a.path)
 		return slices.Concat(args[:1], a.path, []string{"--help"}), nil
 	case len(a.path) == 0:
-		return nil, cmdutil.UsageErrorf("which command? One of: %s", commandNames(app.Commands))
+		return nil, cmdutil.UsageErrorf("missing command; available commands: %s", commandNames(app.Commands))
 	case a.leaf == nil:
-		return nil, cmdutil.WithCommand(a.path[0], cmdutil.UsageErrorf("%s: which command? One of: %s", a.path[0], commandNames(a.commands)))
+		return nil, cmdutil.WithCommand(a.path[0], cmdutil.UsageErrorf("%s: missing command; available commands: %s", a.path[0], commandNames(a.commands)))
 	}
 	if len(a.trailing) > 0 {
-		cmdutil.Notef(app.ErrWriter, "hawser: %s: taken as flags of hawser, not of %s; %s\n", cmdutil.ShellQuote(a.trailing), a.arguments[a.commandArgument()], a.separatorAdvice(words))
+		cmdutil.Notef(app.ErrWriter, "hawser: %s: interpreted as flags of hawser, not of %s; %s\n", cmdutil.ShellQuote(a.trailing), a.arguments[a.commandArgument()], a.separatorAdvice(words))
 	}
 	if slices.Equal(a.path, []string{"lock"}) && slices.Equal(a.arguments, []string{"list"}) {
 		a.path, a.arguments, a.flags = []string{"agent", "claims"}, nil, append(a.flags, "--locks")
@@ -95,7 +95,7 @@ func (a *argParser) parse(line []string) error {
 		switch {
 		case word == "--":
 			if a.leaf == nil && len(words) > 0 {
-				return cmdutil.UsageErrorf("\"--\" stands before the command")
+				return cmdutil.UsageErrorf("\"--\" must come after the command name")
 			}
 			a.arguments = append(a.arguments, words...)
 			return nil
@@ -139,13 +139,13 @@ func (a *argParser) separatorAdvice(line []string) string {
 	if i := slices.Index(command, "--"); i >= 0 {
 		command = slices.Delete(command, i, i+1)
 	}
-	return "to give them to the command, write: " + string(hawser.Suggest("hawser", nil, slices.Concat(line[:a.commandAt], []string{"--"}, command)...))
+	return "to pass them to the command, use: " + string(hawser.Suggest("hawser", nil, slices.Concat(line[:a.commandAt], []string{"--"}, command)...))
 }
 
 func (a *argParser) parseCommand(word string) error {
 	i := slices.IndexFunc(a.commands, func(c *cli.Command) bool { return c.HasName(word) })
 	if i < 0 {
-		return cmdutil.UsageErrorf("unknown command %q; there are: %s", strings.Join(append(a.path, word), " "), commandNames(a.commands))
+		return cmdutil.UsageErrorf("unknown command %q; available commands: %s", strings.Join(append(a.path, word), " "), commandNames(a.commands))
 	}
 	command := a.commands[i]
 	a.path = append(a.path, command.Name)
@@ -166,7 +166,7 @@ func (a *argParser) parseFlag(word string, rest []string) ([]string, error) {
 	i := slices.IndexFunc(a.known, func(f cli.Flag) bool { return slices.Contains(f.Names(), name) })
 	switch {
 	case i < 0 && a.leaf == nil:
-		return nil, cmdutil.UsageErrorf("unknown flag %s before the command; a command's own flags stand after its name", word)
+		return nil, cmdutil.UsageErrorf("unknown flag %s before the command; put a command's own flags after its name", word)
 	case i < 0:
 		return nil, cmdutil.UsageErrorf("unknown flag %s%s", word, similarFlagHint(name, a.known))
 	}

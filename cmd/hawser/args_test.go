@@ -197,12 +197,12 @@ func TestNormalizeArgs_Table(t *testing.T) {
 		{"state show crew/a", "hawser state show [\"crew/a\"] namespace=crew timeout=5s"},
 		{"--namespace own state show crew/a/b", "hawser state show [\"crew/a/b\"] namespace=own timeout=5s"},
 		{"cluster transfer", "hawser cluster transfer [] namespace=crew timeout=5s"},
-		{"", "which command?"},
-		{"state", "state: which command? One of: save, restore, versions, show"},
+		{"", "missing command"},
+		{"state", "state: missing command; available commands: save, restore, versions, show"},
 		{"stat", "unknown command \"stat\""},
 		{"state sav", "unknown command \"state sav\""},
 		{"--overwrite state save a", "unknown flag --overwrite before the command"},
-		{"-- state save a", "\"--\" stands before the command"},
+		{"-- state save a", "\"--\" must come after the command name"},
 		{"state save a --expect-versio 3", "did you mean --expect-version?"},
 	} {
 		got, err := runSpy(strings.Fields(test.line), env)
@@ -222,8 +222,8 @@ func TestNormalizeArgs_FlagsAfterChildCommand(t *testing.T) {
 	const shown = "write: hawser "
 	for _, test := range []struct{ line, says, arguments string }{
 		{"lock job backup --timeout 5s -v=1", "unknown flag -v=1", ""},
-		{"lock --ttl 9s job backup all --timeout 5s -o json", "--timeout 5s -o json: taken as flags of hawser, not of backup", "job backup all"},
-		{"agent run a backup --timeout=5s", "--timeout=5s: taken", "a backup"},
+		{"lock --ttl 9s job backup all --timeout 5s -o json", "--timeout 5s -o json: interpreted as flags of hawser, not of backup", "job backup all"},
+		{"agent run a backup --timeout=5s", "--timeout=5s: interpreted", "a backup"},
 		{"lock job backup -h --help", "", "job backup -h --help"},
 		{"lock job --timeout 5s backup", "", "job backup"},
 		{"lock job -- backup --timeout 5s", "", "job backup --timeout 5s"},
@@ -286,15 +286,15 @@ func TestUsage_NamesTheHelp(t *testing.T) {
 		words []string
 		want  string
 	}{
-		{nil, "run \"hawser help\" for the commands"},
-		{[]string{"nonsense"}, "run \"hawser help\" for the commands"},
+		{nil, "run \"hawser help\" to list the commands"},
+		{[]string{"nonsense"}, "run \"hawser help\" to list the commands"},
 		{[]string{"state"}, "run \"hawser help state\" for"},
 		{[]string{"state", "sav"}, "run \"hawser help state\" for"},
 		{[]string{"state", "save"}, "run \"hawser help state save\" for"},
 		{[]string{"agent", "list", "--nope"}, "run \"hawser help agent list\" for"},
 		{[]string{"state", "save", "x", "--label", "y"}, "run \"hawser help state save\" for"},
 		{[]string{"server"}, "run \"hawser help server\" for"},
-		{[]string{"agent", "list", "--timeout", "5"}, "\"5\" for flag --timeout: a duration has a unit"},
+		{[]string{"agent", "list", "--timeout", "5"}, "\"5\" for flag --timeout: a duration needs a unit"},
 		{[]string{"agent", "list", "--limit", "x"}, "\"x\" for flag --limit\n"},
 	} {
 		got := command(t, nil, c.words...)

@@ -93,7 +93,7 @@ func TestBackup_Purged(t *testing.T) {
 	}
 	for name, known := range map[string]bool{"kept": true, "nobody": false} { // one agent is already deleted, and the other never existed
 		got := command(t, env, "agent", "delete", name, "--purge")
-		if got.code != cmdutil.ExitOK || strings.Contains(got.stderr, "does not know default/"+name) == known {
+		if got.code != cmdutil.ExitOK || strings.Contains(got.stderr, "default/"+name+" was not found in the cluster") == known {
 			t.Errorf("%s: %+v", name, got)
 		}
 	}
@@ -111,13 +111,13 @@ func TestBackup_Refused(t *testing.T) {
 		"--backup-every 0s: must be at least":                      append(server, t.TempDir(), "--backup-every", "0s"),
 		"--backup-keep 1h0m0s: is less than":                       append(server, t.TempDir(), "--backup-keep", "1h"),
 		"--backup-to: an address of a bucket holds no credentials": {"backup", "list", "--backup-to", "s3://id:secret@backups"},
-		`--backup-keep "soon": is not a duration`:                  append(server, t.TempDir(), "--backup-keep", "soon"),
+		`--backup-keep "soon": must be a duration`:                  append(server, t.TempDir(), "--backup-keep", "soon"),
 	} {
 		if got := command(t, nil, args...); got.code == cmdutil.ExitOK || !strings.Contains(got.stderr, words) {
 			t.Errorf("%v: code %d, %q lacks %q", args, got.code, got.stderr, words)
 		}
 	}
-	if got := command(t, nil, append(server, t.TempDir(), "--backup-every", "6", "--backup-keep", "30")...); strings.Count(got.stderr, "is not a duration") != 2 {
+	if got := command(t, nil, append(server, t.TempDir(), "--backup-every", "6", "--backup-keep", "30")...); strings.Count(got.stderr, "must be a duration") != 2 {
 		t.Errorf("two mistakes: %s", got.stderr)
 	}
 }

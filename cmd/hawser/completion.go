@@ -47,13 +47,13 @@ complete -c hawser -a '(__hawser_complete)'
 
 func completionCommand(env *cmdutil.Env) *cli.Command {
 	return &cli.Command{
-		Name: "completion", Usage: "print a script that completes commands and flags in a shell", ArgsUsage: "SHELL",
+		Name: "completion", Usage: "print a shell completion script", ArgsUsage: "SHELL",
 		Description: "SHELL is bash, zsh or fish.\n\nExample:\n   source <(hawser completion bash)",
 		Action: func(c *cli.Context) error {
 			scripts := map[string]string{"bash": bashCompletion, "zsh": zshCompletion, "fish": fishCompletion}
 			script, ok := scripts[c.Args().First()]
 			if !ok {
-				return cmdutil.UsageErrorf("shell %q: bash, zsh or fish", c.Args().First())
+				return cmdutil.UsageErrorf("unsupported shell %q: must be bash, zsh or fish", c.Args().First())
 			}
 			_, err := io.WriteString(env.Stdout, script)
 			return err

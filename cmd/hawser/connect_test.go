@@ -68,7 +68,7 @@ func TestReason_ProxyIsNamed(t *testing.T) {
 	t.Parallel()
 	got := execute(t, builtBinary(t), "", []string{"HTTPS_PROXY=http://me:hunter2@127.0.0.1:1"}, "state", "versions", "a", "--timeout", "1s", "--endpoints", "hawser.invalid:7420")
 	first, _, _ := strings.Cut(got.stderr, "\n")
-	if got.code != cmdutil.ExitUnavailable || !strings.HasPrefix(first, "hawser: by way of the proxy http://[hidden]@127.0.0.1:1, which HTTPS_PROXY names: ") || !strings.Contains(got.stderr, "NO_PROXY") {
+	if got.code != cmdutil.ExitUnavailable || !strings.HasPrefix(first, "hawser: through the proxy http://[hidden]@127.0.0.1:1 from HTTPS_PROXY: ") || !strings.Contains(got.stderr, "NO_PROXY") {
 		t.Errorf("exit code %d: %s", got.code, got.stderr)
 	}
 }
@@ -90,13 +90,13 @@ func TestTLSCause_IsNamedFirst(t *testing.T) {
 	}
 	_, port, _ := strings.Cut(secure.Listener.Addr().String(), ":")
 	for _, test := range []struct{ endpoint, ca, says, timeout string }{
-		{secure.Listener.Addr().String(), "", "hawser: the node has closed a connection without TLS", "2s"},
+		{secure.Listener.Addr().String(), "", "hawser: the node closed a connection without TLS", "2s"},
 		{secure.Listener.Addr().String(), "system", "hawser: the certificate of the node is not signed by an authority", "1m"},
 		{"localhost:" + port, trusted, "hawser: the certificate of the node is not valid for its address", "1m"},
 		{plain.Listener.Addr().String(), trusted, "hawser: the node does not use TLS", "1m"},
 	} {
 		got := command(t, nil, "state", "versions", "a", "--timeout", test.timeout, "--endpoints", test.endpoint, "--tls-ca", test.ca)
-		if got.code != cmdutil.ExitUnavailable || !strings.HasPrefix(got.stderr, test.says) || strings.Contains(got.stderr, "check that nodes run") {
+		if got.code != cmdutil.ExitUnavailable || !strings.HasPrefix(got.stderr, test.says) || strings.Contains(got.stderr, "check that nodes are running") {
 			t.Errorf("exit code %d, %s\nwant %s", got.code, got.stderr, test.says)
 		}
 	}
@@ -181,11 +181,11 @@ func TestStreaming_TimeoutPerMessage(t *testing.T) {
 	}
 
 	got = list("1s", func() { cluster.Freeze(0) })
-	if got.code != cmdutil.ExitUnavailable || !strings.Contains(got.stderr, "a node answered, but has now been silent for 1s; --timeout gives it more time") {
+	if got.code != cmdutil.ExitUnavailable || !strings.Contains(got.stderr, "a node responded, but then sent nothing for 1s; increase --timeout to wait longer") {
 		t.Errorf("a node that stops in between: code %d, %s", got.code, got.stderr)
 	}
 	got = list("1s", func() {})
-	if got.code != cmdutil.ExitUnavailable || !strings.Contains(got.stderr, "check that nodes run there") {
+	if got.code != cmdutil.ExitUnavailable || !strings.Contains(got.stderr, "check that nodes are running there") {
 		t.Errorf("a node that never answers: code %d, %s", got.code, got.stderr)
 	}
 }

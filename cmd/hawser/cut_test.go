@@ -23,7 +23,7 @@ func TestProcesses_Cuts(t *testing.T) {
 	if cut.Size != 2 || len(cut.Agents) != 2 || cut.Prefix == nil || *cut.Prefix != "crew" || cut.Label != "before" {
 		t.Errorf("create: %+v", cut)
 	}
-	if again := f.want(t, 0, "", "cut", "create", "friday", "--prefix", "crew", "--label", "before"); !strings.Contains(again.stderr, "there already") {
+	if again := f.want(t, 0, "", "cut", "create", "friday", "--prefix", "crew", "--label", "before"); !strings.Contains(again.stderr, "already exists") {
 		t.Errorf("created again: %+v", again)
 	}
 	f.want(t, 1, "", "cut", "create", "friday", "crew/planner")

@@ -71,7 +71,7 @@ func TestDev_OtherNumberOfNodes(t *testing.T) {
 		}
 	}
 	got := command(t, nil, "dev", "--nodes", "1", "--data-dir", dir)
-	if got.code != cmdutil.ExitFailure || !strings.Contains(got.stderr, "holds a cluster of 3") || !strings.Contains(got.stderr, "--nodes 3") {
+	if got.code != cmdutil.ExitFailure || !strings.Contains(got.stderr, "contains a cluster of size 3") || !strings.Contains(got.stderr, "--nodes 3") {
 		t.Errorf("%+v", got)
 	}
 }
@@ -170,14 +170,14 @@ func TestDev_PastedCommandsAndInterrupt(t *testing.T) {
 	base := freeBase(t, 3)
 	p := devProcess(t, tmp, "--nodes", "3", "--base-port", strconv.Itoa(base))
 	output := p.Tail(1 << 16)
-	if !strings.Contains(output, "Nothing is kept") {
+	if !strings.Contains(output, "The data is deleted") {
 		t.Errorf("dev does not say that nothing is kept:\n%s", output)
 	}
 	if urls := fmt.Sprintf("HAWSER_URL=http://127.0.0.1:%d,http://127.0.0.1:%d,http://127.0.0.1:%d\n", base+60, base+70, base+80); !strings.Contains(output, urls) {
 		t.Errorf("dev does not print %s:\n%s", urls, output)
 	}
 	_, pasted, _ := strings.Cut(output, "another terminal:\n")
-	pasted, _, _ = strings.Cut(pasted, "\n\nNothing is kept")
+	pasted, _, _ = strings.Cut(pasted, "\n\nThe data is deleted")
 	run := exec.CommandContext(t.Context(), shell, "-e", "-c", pasted)
 	text, err := run.CombinedOutput()
 	if err != nil || !strings.Contains(string(text), `{"step":1}`) || !strings.Contains(string(text), "voter") {
@@ -269,7 +269,7 @@ func TestDev_LeavesANodeThatRunsItsFiles(t *testing.T) {
 	if code := waitExit(t, dev); code != cmdutil.ExitOK {
 		t.Errorf("exit code %d:\n%s", code, dev.Tail(4000))
 	}
-	if !strings.Contains(dev.Tail(4000), "still runs, so ") {
+	if !strings.Contains(dev.Tail(4000), "is still running, so ") {
 		t.Errorf("dev said:\n%s", dev.Tail(4000))
 	}
 	select {

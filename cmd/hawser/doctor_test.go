@@ -98,7 +98,7 @@ func TestDoctor_VoterDownAfterRestart(t *testing.T) {
 
 // Claim: an invalid --backup-every is a usage error.
 func TestDoctor_InvalidBackupInterval(t *testing.T) {
-	want(t, cmdutil.ExitUsage, "not a duration", "doctor", "--"+cmdutil.FlagBackupEvery, "often")
+	want(t, cmdutil.ExitUsage, "must be a duration", "doctor", "--"+cmdutil.FlagBackupEvery, "often")
 }
 
 // Claim: encrypted archives are found with their key. Without the key, the doctor names the key

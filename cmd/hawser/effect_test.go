@@ -134,7 +134,7 @@ func TestProcesses_EffectRun(t *testing.T) {
 
 	// An output that is too long is passed on, and the command does not run again.
 	flood := []string{"effect", "run", "buyer", "flood", "--on-unknown", "retry", "--", "head", "-c", "1000001", "/dev/zero"}
-	if got := f.want(t, 0, "", flood...); len(got.stdout) != hawser.MaxLongEffectResult+1 || !strings.Contains(got.stderr, "is not kept") {
+	if got := f.want(t, 0, "", flood...); len(got.stdout) != hawser.MaxLongEffectResult+1 || !strings.Contains(got.stderr, "is not stored") {
 		t.Errorf("%d bytes, and %q", len(got.stdout), got.stderr)
 	}
 	if got := f.want(t, cmdutil.ExitConflict, "", flood...); got.stdout != "" || !strings.Contains(got.stderr, "effect resolve buyer flood --done -f FILE --reason TEXT") {
@@ -207,7 +207,7 @@ func TestProcesses_EffectRunSaysRunning(t *testing.T) {
 		eventually(t, func() bool { return strings.Contains(second(code, "pay", policy), "it is running at") })
 	}
 	_, retried, said := start("mail", "--on-unknown", "retry", "--", "echo", "again")
-	wantLine(said, "waiting for its end")
+	wantLine(said, "waiting for it to finish")
 	cmdtest.NoError(t, errors.Join(first[0].Process.Kill(), first[1].Process.Kill()))
 	eventually(t, func() bool { return strings.Contains(second(cmdutil.ExitConflict, "pay", "ask"), "effect resolve") })
 	if said := second(cmdutil.ExitConflict, "pay", "ask"); strings.Count(said, "find out by its key") != 1 {

@@ -23,11 +23,11 @@ func TestFileNames_Invalid(t *testing.T) {
 		want  string
 	}{
 		{[]string{"secret", "generate", "-f", ""}, cmdutil.ExitUsage, "--file is empty"},
-		{[]string{"snapshot", "save", ""}, cmdutil.ExitUsage, "name of the file to write is empty"},
-		{[]string{"snapshot", "save", "-"}, cmdutil.ExitUsage, "cannot be written to stdout"},
+		{[]string{"snapshot", "save", ""}, cmdutil.ExitUsage, "output file name is empty"},
+		{[]string{"snapshot", "save", "-"}, cmdutil.ExitUsage, "cannot write an archive to stdout"},
 		{[]string{"snapshot", "save", "none/x"}, cmdutil.ExitFailure, "write none/x: stat none"},
-		{[]string{"recover", "archive", "", "--data-dir", "."}, cmdutil.ExitUsage, "name of the file to write is empty"},
-		{[]string{"recover", "archive", "-", "--data-dir", "."}, cmdutil.ExitUsage, "cannot be written to stdout"},
+		{[]string{"recover", "archive", "", "--data-dir", "."}, cmdutil.ExitUsage, "output file name is empty"},
+		{[]string{"recover", "archive", "-", "--data-dir", "."}, cmdutil.ExitUsage, "cannot write an archive to stdout"},
 		{[]string{"recover", "archive", "none/x", "--data-dir", "."}, cmdutil.ExitFailure, "write none/x: stat none"},
 		{[]string{"recover", "archive", "x", "--data-dir", "."}, halt.Directory.ExitCode(), "no data directory of a node: there is no node.json"},
 		{[]string{"recover", "archive", "x", "--data-dir", "none"}, halt.Directory.ExitCode(), "no data directory of a node: there is no node.json"},

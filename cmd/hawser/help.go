@@ -24,7 +24,7 @@ const (
 // addHelp sets the help templates of the program and of the command that words select. A command's
 // help shows its usage, its description and its flags.
 func addHelp(app *cli.App, words []string) {
-	app.CustomAppHelpTemplate = escapeTemplate(fmt.Sprintf("%s - %s\n\nUSAGE:\n   %s\n%s\nRun \"hawser help COMMAND\" for one of them.\n\n%s\n",
+	app.CustomAppHelpTemplate = escapeTemplate(fmt.Sprintf("%s - %s\n\nUSAGE:\n   %s\n%s\nRun \"hawser help COMMAND\" for details.\n\n%s\n",
 		app.Name, app.Usage, app.UsageText, commandList(app.Commands), app.Description))
 	commands := app.Commands
 	for _, word := range words {
@@ -41,7 +41,7 @@ func helpText(c *cli.Command) string {
 	}
 	text += strings.TrimSpace(c.HelpName+" [flags] "+c.ArgsUsage) + "\n"
 	if len(c.Aliases) > 0 {
-		text += fmt.Sprintf("   %s%s is the same\n", strings.TrimSuffix(c.HelpName, c.Name), strings.Join(c.Aliases, ", "))
+		text += fmt.Sprintf("   %s%s is an alias\n", strings.TrimSuffix(c.HelpName, c.Name), strings.Join(c.Aliases, ", "))
 	}
 	if c.Description != "" {
 		text += "\n" + wrapParagraphs(c.Description)

@@ -65,7 +65,7 @@ func TestSnapshotInspect(t *testing.T) {
 	if view.Agents == nil || len(view.Agents) != 0 {
 		t.Errorf("%+v", view.Agents)
 	}
-	if cut := want(t, cmdutil.ExitOK, "there are more", "snapshot", "inspect", path, "--limit", "2"); strings.Contains(cut.stdout, "researcher-7") {
+	if cut := want(t, cmdutil.ExitOK, "showing only the first 2", "snapshot", "inspect", path, "--limit", "2"); strings.Contains(cut.stdout, "researcher-7") {
 		t.Error(cut.stdout)
 	}
 	want(t, cmdutil.ExitNotFound, "\"hawser snapshot inspect FILE\" lists all", "snapshot", "inspect", path, "--namespace", "other")
@@ -235,7 +235,7 @@ func TestSnapshot_Usage(t *testing.T) {
 	} {
 		want(t, cmdutil.ExitUsage, "hawser: ", append([]string{"snapshot"}, args...)...)
 	}
-	want(t, cmdutil.ExitUsage, "the last step renames it", "snapshot", "save", "-", "--all-namespaces", "--force")
+	want(t, cmdutil.ExitUsage, "the archive is renamed when it is complete", "snapshot", "save", "-", "--all-namespaces", "--force")
 	if _, err := os.Lstat("-"); !errors.Is(err, os.ErrNotExist) {
 		t.Errorf("a file called -: %v", err)
 	}

@@ -359,7 +359,7 @@ func TestAt_RestoresPointInTime(t *testing.T) {
 	}
 	run(cmdutil.ExitOK, "state", "rollback", "own", "--at", versions[1].CreatedAt.Format(time.RFC3339Nano))
 	holds("own", "state 1")
-	if got := run(cmdutil.ExitNotFound, "state", "rollback", "own", "--at", cmdutil.FormatTime(first)); !strings.Contains(got.stderr, "the oldest that is kept is 1") {
+	if got := run(cmdutil.ExitNotFound, "state", "rollback", "own", "--at", cmdutil.FormatTime(first)); !strings.Contains(got.stderr, "the oldest retained version is 1") {
 		t.Error(got.stderr)
 	}
 	run(cmdutil.ExitUsage, "state", "rollback", "own")
@@ -369,7 +369,7 @@ func TestAt_RestoresPointInTime(t *testing.T) {
 // Claim: an invalid duration is a usage error that names the flag and gives examples, before any
 // call to a cluster.
 func TestRetention_BadAge(t *testing.T) {
-	const form = "is not a duration of at most 292 years, such as 2w, 30d, 1d12h or 90m\n"
+	const form = "must be a duration of at most 292 years, such as 2w, 30d, 1d12h or 90m\n"
 	for text, want := range map[string]string{
 		"-1d": "--keep-within -1d: is negative\n", "-720h": "--keep-within -720h: is negative\n",
 		"1x": form, "30": form, "d": form, "w": form, "": form, " 1d": form, "1d ": form, "1d2w": form, "1h1d": form, "1.5d": form,

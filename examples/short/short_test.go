@@ -218,11 +218,11 @@ func TestRecovery(t *testing.T) {
 		survives := func(failure string, cause func()) {
 			for isTold := false; !isTold; {
 				w.goesOn("before: "+failure, supervisor)
-				lost := strings.Count(supervisor.Output(), "the command is stopped")
+				lost := strings.Count(supervisor.Output(), "stopping the command")
 				cause()
 				w.until("it is told: "+failure, func() bool {
 					isTold = strings.Contains(w.hawser("agent", "decisions", "short/recovery"), failure)
-					return isTold || strings.Count(supervisor.Output(), "the command is stopped") > lost
+					return isTold || strings.Count(supervisor.Output(), "stopping the command") > lost
 				})
 			}
 		}

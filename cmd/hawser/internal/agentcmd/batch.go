@@ -23,9 +23,9 @@ const batchConcurrency = 32
 // prefixFlags returns the flags of a command that takes either an agent or --prefix.
 func prefixFlags(force string) []cli.Flag {
 	return []cli.Flag{
-		&cli.StringFlag{Name: cmdutil.FlagPrefix, Usage: "in place of AGENT: all agents whose names start with the segments of `PREFIX`"},
-		&cli.BoolFlag{Name: cmdutil.FlagDryRun, Usage: "with --prefix: change nothing, list all agents"},
-		&cli.BoolFlag{Name: cmdutil.FlagYes, Usage: "with --prefix: do not ask"},
+		&cli.StringFlag{Name: cmdutil.FlagPrefix, Usage: "instead of AGENT, select all agents whose names start with the whole segments of `PREFIX`"},
+		&cli.BoolFlag{Name: cmdutil.FlagDryRun, Usage: "with --prefix: list the selected agents without changing them"},
+		&cli.BoolFlag{Name: cmdutil.FlagYes, Usage: "with --prefix: skip the confirmation prompt"},
 		&cli.BoolFlag{Name: cmdutil.FlagForce, Usage: "with --prefix: " + force},
 	}
 }
@@ -39,7 +39,7 @@ func checkPrefixFlags(c *cli.Context, forOne ...string) error {
 		return cmdutil.UsageErrorf("AGENT is missing")
 	case !c.IsSet(cmdutil.FlagPrefix):
 	case c.NArg() > 0:
-		return cmdutil.UsageErrorf("AGENT and --%s exclude each other", cmdutil.FlagPrefix)
+		return cmdutil.UsageErrorf("AGENT and --%s are mutually exclusive", cmdutil.FlagPrefix)
 	case c.String(cmdutil.FlagPrefix) == "":
 		return cmdutil.UsageErrorf("--%s is empty, which would select every agent of the namespace", cmdutil.FlagPrefix)
 	default:
@@ -115,7 +115,7 @@ func executeBatch(env *cmdutil.Env, c *cli.Context, call cmdutil.Caller, b batch
 		if slices.ContainsFunc(left, func(item batchItem) bool { return item.isDenied }) {
 			code = hawser.CodePermissionDenied // repeating the command cannot succeed
 		}
-		return changed, &hawser.Error{Code: code, Op: b.verb, Key: prefixKey(c), Msg: "left out " + cmdutil.Plural(len(left), "agent")}
+		return changed, &hawser.Error{Code: code, Op: b.verb, Key: prefixKey(c), Msg: "skipped " + cmdutil.Plural(len(left), "agent")}
 	}
 	return changed, nil
 }
@@ -145,7 +145,7 @@ func (b batch) summary(c *cli.Context) string {
 		text += fmt.Sprintf("; %d deleted from %s to %s", len(deleted), slices.Min(deleted), slices.Max(deleted))
 	}
 	if n := len(b.items) - len(chosen); n > 0 {
-		text += fmt.Sprintf("; %d more left out", n)
+		text += fmt.Sprintf("; %d more skipped", n)
 	}
 	return text
 }
@@ -211,15 +211,15 @@ func printBatch(env *cmdutil.Env, c *cli.Context, b batch, changed int) error {
 		for _, item := range b.items {
 			t.Add(item.Agent, cmdutil.FormatUint(item.Versions), cmdutil.FormatBytes(item.StoredSize), item.DeletedAt, item.LeftOut)
 		}
-		defer cmdutil.Notef(env.Stderr, "hawser: a dry run: the command would %s %s\n", b.verb, b.summary(c))
+		defer cmdutil.Notef(env.Stderr, "hawser: dry run: the command would %s %s\n", b.verb, b.summary(c))
 		return t.Write(env.Stdout)
 	}
 	left := b.filter(true)
 	for _, item := range left[:min(len(left), cmdutil.MaxNamesShown)] {
-		cmdutil.Notef(env.Stderr, "hawser: left out %s: %s\n", cmdutil.Escape(item.Agent), cmdutil.Escape(item.LeftOut))
+		cmdutil.Notef(env.Stderr, "hawser: skipped %s: %s\n", cmdutil.Escape(item.Agent), cmdutil.Escape(item.LeftOut))
 	}
 	if len(left) > cmdutil.MaxNamesShown {
-		cmdutil.Notef(env.Stderr, "hawser: left out %d more (-o json lists all)\n", len(left)-cmdutil.MaxNamesShown)
+		cmdutil.Notef(env.Stderr, "hawser: skipped %d more (-o json lists all)\n", len(left)-cmdutil.MaxNamesShown)
 	}
 	return env.Printf("%s %s below %s\n", b.done, cmdutil.Plural(changed, "agent"), cmdutil.Escape(prefixKey(c)))
 }

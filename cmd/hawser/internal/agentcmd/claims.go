@@ -19,10 +19,10 @@ import (
 // ClaimsCommand returns the "hawser agent claims" command.
 func ClaimsCommand(env *cmdutil.Env) *cli.Command {
 	return &cli.Command{
-		Name: "claims", Usage: "list who owns agents and who waits for them", ArgsUsage: "[PREFIX]",
-		Description: "PREFIX is whole segments of a name: \"crew\" lists crew and crew/a, not crewman.\n\n" +
+		Name: "claims", Usage: "list the owners of agents and the waiting instances", ArgsUsage: "[PREFIX]",
+		Description: "PREFIX matches whole name segments: \"crew\" lists crew and crew/a, not crewman.\n\n" +
 			"Examples:\n   hawser agent claims\n   hawser agent claims crew --locks -o json",
-		Flags: []cli.Flag{&cli.BoolFlag{Name: "locks", Usage: "list locks instead"}},
+		Flags: []cli.Flag{&cli.BoolFlag{Name: "locks", Usage: "list locks instead of claims"}},
 		Action: cmdutil.OnlineStreaming(func(ctx context.Context, c *cli.Context, conn *client.Client) error {
 			kind := hawser.ResourceClaim
 			if c.Bool("locks") {
@@ -61,16 +61,16 @@ func holdingsTable(holdings []hawser.Holding) *cmdutil.Table {
 // HandoverCommand returns the "hawser agent handover" command.
 func HandoverCommand(env *cmdutil.Env) *cli.Command {
 	return &cli.Command{
-		Name: "handover", Usage: "give an agent to another instance that waits for it", ArgsUsage: "AGENT INSTANCE",
-		Description: "The owner's writes are refused at once; INSTANCE gets the agent when the owner has\n" +
-			"stopped, or its time to live is over.\n\nExamples:\n   hawser agent handover researcher-7 worker-b --reason drained",
-		Flags: []cli.Flag{&cli.StringFlag{Name: cmdutil.FlagReason, Usage: "tell the owner why: `TEXT`"}},
+		Name: "handover", Usage: "transfer an agent to a waiting instance", ArgsUsage: "AGENT INSTANCE",
+		Description: "The cluster rejects the owner's writes immediately. INSTANCE becomes the owner when the\n" +
+			"previous owner has stopped or its TTL has expired.\n\nExamples:\n   hawser agent handover researcher-7 worker-b --reason drained",
+		Flags: []cli.Flag{&cli.StringFlag{Name: cmdutil.FlagReason, Usage: "`TEXT` that the owner receives as the reason"}},
 		Action: cmdutil.Online(func(ctx context.Context, c *cli.Context, conn *client.Client) error {
 			agent, to := conn.Agent(c.Args().First()), c.Args().Get(1)
 			if err := agent.Handover(ctx, to, c.String(cmdutil.FlagReason)); err != nil {
 				return err
 			}
-			return env.Printf("%s goes to %s\n", cmdutil.Escape(agent.ID().String()), cmdutil.Escape(to))
+			return env.Printf("handing over %s to %s\n", cmdutil.Escape(agent.ID().String()), cmdutil.Escape(to))
 		}),
 	}
 }
@@ -78,16 +78,16 @@ func HandoverCommand(env *cmdutil.Env) *cli.Command {
 // UnclaimCommand returns the "hawser agent unclaim" command.
 func UnclaimCommand(env *cmdutil.Env) *cli.Command {
 	return &cli.Command{
-		Name: "unclaim", Usage: "open an agent to writes without a claim", ArgsUsage: "AGENT",
-		Description: "Ends the current claim, if any. A waiting process still gets the agent, and\n" +
-			"closes it again.\n\nExamples:\n   hawser agent unclaim researcher-7 --reason mended",
-		Flags: []cli.Flag{&cli.StringFlag{Name: cmdutil.FlagReason, Usage: "tell the owner why: `TEXT`"}},
+		Name: "unclaim", Usage: "allow writes to an agent without a claim", ArgsUsage: "AGENT",
+		Description: "Ends the current claim, if any. If a process is waiting, it becomes the owner, and\n" +
+			"writes require a claim again.\n\nExamples:\n   hawser agent unclaim researcher-7 --reason repaired",
+		Flags: []cli.Flag{&cli.StringFlag{Name: cmdutil.FlagReason, Usage: "`TEXT` that the owner receives as the reason"}},
 		Action: cmdutil.Online(func(ctx context.Context, c *cli.Context, conn *client.Client) error {
 			agent := conn.Agent(c.Args().First())
 			if err := agent.Unclaim(ctx, c.String(cmdutil.FlagReason)); err != nil {
 				return err
 			}
-			return env.Printf("%s takes writes without a claim\n", cmdutil.Escape(agent.ID().String()))
+			return env.Printf("%s accepts writes without a claim\n", cmdutil.Escape(agent.ID().String()))
 		}),
 	}
 }

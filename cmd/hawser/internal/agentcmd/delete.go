@@ -29,28 +29,28 @@ func DeleteCommand(env *cmdutil.Env) *cli.Command {
 		Name: "delete", Usage: "delete an agent and all its versions", ArgsUsage: "[AGENT]",
 		Description: `The command deletes the agent only if the head has not changed since the command
 started, or is the version in --expect-version. Version numbers are never reused: a new
-agent with the same name continues the numbering. "hawser agent undelete" brings the agent
-back for 7 days, unless the disks need the space.
+agent with the same name continues the numbering. "hawser agent undelete" can restore the
+agent for 7 days, unless the nodes need the disk space.
 
-Older archives still contain the agent, and restoring one of them brings the agent back.
+Older archives still contain the agent, and restoring such an archive restores the agent.
 With --purge the cluster also removes the agent from its own archives, and the command
-says when. --purge also works on an agent that is already deleted. For your own copies of
-archives, use "hawser snapshot purge".
+prints when that will happen. --purge also works on an agent that is already deleted. For
+your own copies of archives, use "hawser snapshot purge".
 
-With --prefix, the command shows which agents it would delete, and asks. It leaves out
-an agent that has an owner or that was saved since, unless you add --force. It names the
-agents that it left out, and then exits with code 4, or with 1 if you lack the role for one
-of them. To resume after an interruption, repeat the command.
+With --prefix, the command lists the agents to delete and asks for confirmation. Unless you
+add --force, it skips agents that have an owner or were saved after being listed. It reports
+the skipped agents and exits with code 4, or with 1 if you lack the role for any of them.
+To resume after an interruption, repeat the command.
 
 Examples:
    hawser agent delete researcher-7
    hawser agent delete researcher-8 --expect-version 1
    hawser agent delete --prefix crew --dry-run`,
 		Flags: append([]cli.Flag{
-			&cli.Uint64Flag{Name: cmdutil.FlagExpectVersion, Usage: "delete only if the head is version `N`", DefaultText: "the head found at the start"},
-			&cli.BoolFlag{Name: flagPurge, Usage: "delete it for good: nobody can bring it back"},
-			&cli.StringFlag{Name: cmdutil.FlagRequestID, Usage: "repeat the delete that printed this `ID`, unchanged"},
-		}, prefixFlags("also delete agents that have an owner or that were saved meanwhile")...),
+			&cli.Uint64Flag{Name: cmdutil.FlagExpectVersion, Usage: "delete only if the head is version `N`", DefaultText: "the head when the command starts"},
+			&cli.BoolFlag{Name: flagPurge, Usage: "delete permanently, so that the agent cannot be undeleted"},
+			&cli.StringFlag{Name: cmdutil.FlagRequestID, Usage: "retry the delete that printed this request `ID`, with the same arguments"},
+		}, prefixFlags("also delete agents that have an owner or were saved after being listed")...),
 		Action: func(c *cli.Context) error {
 			if err := checkPrefixFlags(c, cmdutil.FlagExpectVersion, cmdutil.FlagRequestID); err != nil {
 				return err
@@ -68,7 +68,7 @@ Examples:
 					return err
 				}
 				if errors.Is(unknown, hawser.ErrNotFound) {
-					cmdutil.Notef(env.Stderr, "hawser: the cluster does not know %s: if the name is right, only archives may still have it\n", cmdutil.Escape(agent.ID().String()))
+					cmdutil.Notef(env.Stderr, "hawser: %s was not found in the cluster; if the name is correct, only archives can still contain the agent\n", cmdutil.Escape(agent.ID().String()))
 				}
 				printArchiveNotice(ctx, env, conn)
 				return nil
@@ -98,7 +98,7 @@ func deleteAgent(ctx context.Context, env *cmdutil.Env, c *cli.Context, agent *c
 // deleteBatch deletes the agents below --prefix. With --purge it includes deleted agents that can
 // still be undeleted.
 func deleteBatch(env *cmdutil.Env, c *cli.Context, conn *client.Client, call cmdutil.Caller) error {
-	b := batch{verb: "delete", done: "deleted", warning: `"hawser agent undelete" brings them back for 7 days, but not their waiting messages.`}
+	b := batch{verb: "delete", done: "deleted", warning: `"hawser agent undelete" can restore them for 7 days, without their pending messages.`}
 	var options []client.DeleteOption
 	live := map[string]bool{}
 	for a, err := range conn.Agents(c.Context, c.String(cmdutil.FlagPrefix)) {
@@ -112,7 +112,7 @@ func deleteBatch(env *cmdutil.Env, c *cli.Context, conn *client.Client, call cmd
 		b.items, live[a.ID.Name] = append(b.items, item), true
 	}
 	if c.Bool(flagPurge) {
-		b.verb, b.done, b.warning, options = "purge", "purged", "Nobody can bring them back.", append(options, client.Purge())
+		b.verb, b.done, b.warning, options = "purge", "purged", "This cannot be undone.", append(options, client.Purge())
 		for d, err := range conn.DeletedAgents(c.Context, c.String(cmdutil.FlagPrefix)) {
 			if err != nil {
 				return cmdutil.Explain(err, cmdutil.Endpoints(c))
@@ -160,10 +160,10 @@ func deleteItem(ctx context.Context, agent *client.Agent, head uint64, force boo
 	}
 }
 
-const errSavedMeanwhile skipError = "it was saved meanwhile; --force includes it"
+const errSavedMeanwhile skipError = "saved after being listed; use --force to include it"
 
 func ownedBy(owner string) error {
-	return skipError(fmt.Sprintf("%q owns it; --%s includes it", owner, cmdutil.FlagForce))
+	return skipError(fmt.Sprintf("owned by %q; use --%s to include it", owner, cmdutil.FlagForce))
 }
 
 // printArchiveNotice prints how a purge affects existing archives.
@@ -179,11 +179,11 @@ func printArchiveNotice(ctx context.Context, env *cmdutil.Env, conn *client.Clie
 func archiveNotice(status client.Status) string {
 	switch {
 	case status.BackupEvery == 0:
-		return "archives that were made before still hold it; \"hawser snapshot purge\" takes it out"
+		return "existing archives still contain the agent; use \"hawser snapshot purge\" to remove it"
 	case status.FeatureLevel < purgeLevel && status.BackupKeep == 0:
-		return "archives that were made before still hold it until you remove them: the cluster keeps all"
+		return "existing archives contain the agent until you remove them, because the cluster keeps all archives"
 	case status.FeatureLevel < purgeLevel:
-		return fmt.Sprintf("the cluster's archives may hold it for another %s, others until you remove them", cmdutil.FormatAge(status.BackupKeep+status.BackupEvery))
+		return fmt.Sprintf("the cluster's archives may contain the agent for another %s, and other archives until you remove them", cmdutil.FormatAge(status.BackupKeep+status.BackupEvery))
 	}
 	return fmt.Sprintf("the cluster removes the agent from its archives after the next backup, which begins within %s; for your own copies use \"hawser snapshot purge\"",
 		cmdutil.FormatAge(status.BackupEvery))
@@ -194,9 +194,9 @@ func archiveNotice(status client.Status) string {
 func deleteOptions(c *cli.Context) ([]client.DeleteOption, error) {
 	switch {
 	case c.IsSet(cmdutil.FlagRequestID) && c.IsSet(cmdutil.FlagExpectVersion):
-		return nil, cmdutil.UsageErrorf("--%s and --%s exclude each other", cmdutil.FlagExpectVersion, cmdutil.FlagRequestID)
+		return nil, cmdutil.UsageErrorf("--%s and --%s are mutually exclusive", cmdutil.FlagExpectVersion, cmdutil.FlagRequestID)
 	case c.IsSet(cmdutil.FlagExpectVersion) && c.Uint64(cmdutil.FlagExpectVersion) == 0:
-		return nil, cmdutil.UsageErrorf("--%s 0: there would be nothing to delete", cmdutil.FlagExpectVersion)
+		return nil, cmdutil.UsageErrorf("--%s 0: must be at least 1", cmdutil.FlagExpectVersion)
 	case c.IsSet(cmdutil.FlagExpectVersion):
 		return []client.DeleteOption{client.ExpectVersion(c.Uint64(cmdutil.FlagExpectVersion))}, nil
 	case c.IsSet(cmdutil.FlagRequestID):
@@ -209,23 +209,23 @@ func deleteOptions(c *cli.Context) ([]client.DeleteOption, error) {
 // UndeleteCommand returns the "hawser agent undelete" command.
 func UndeleteCommand(env *cmdutil.Env) *cli.Command {
 	return &cli.Command{
-		Name: "undelete", Usage: "bring back an agent that was deleted", ArgsUsage: "[AGENT]",
-		Description: `Brings back an agent that was deleted in the last 7 days, with all its versions,
-pins and effects. Its waiting messages and its owner's claim do not come back.
+		Name: "undelete", Usage: "restore a deleted agent", ArgsUsage: "[AGENT]",
+		Description: `Restores an agent that was deleted in the last 7 days, with all its versions,
+pins and effects. Its pending messages and its owner's claim are not restored.
 
-If a program has made a new agent of that name, the deleted versions are inserted before
+If a program has created a new agent with that name, the deleted versions are inserted before
 the new versions, and the head does not change. The command prints how to continue from
 the last version before the delete, under this name or another.
 
-With --prefix, the command shows which agents it would bring back and when they were
-deleted, and asks. It leaves out a name that a new agent has, unless you add --force. It
-names the agents that it left out, and then exits with code 4, or with 1 if you lack the
-role for one of them. To resume after an interruption, repeat the command.
+With --prefix, the command lists the agents to restore with their deletion times, and asks
+for confirmation. Unless you add --force, it skips names that a new agent uses. It reports
+the skipped agents and exits with code 4, or with 1 if you lack the role for any of them.
+To resume after an interruption, repeat the command.
 
 Examples:
    hawser agent undelete researcher-7
    hawser agent undelete --prefix crew --dry-run`,
-		Flags: prefixFlags("also undelete agents whose names new agents have"),
+		Flags: prefixFlags("also undelete agents whose names are in use by new agents"),
 		Action: func(c *cli.Context) error {
 			if err := checkPrefixFlags(c); err != nil {
 				return err
@@ -243,7 +243,7 @@ Examples:
 				if err != nil { // the undelete has succeeded, and listing a long history may always time out
 					cmdutil.Notef(env.Stderr, "hawser: not all versions were searched for earlier deletes: %s\n", cmdutil.Escape(err.Error()))
 				}
-				lines := []string{fmt.Sprintf("%s is there, the newest version is %d\n", cmdutil.Escape(v.Agent.String()), v.Number)}
+				lines := []string{fmt.Sprintf("%s exists; its newest version is %d\n", cmdutil.Escape(v.Agent.String()), v.Number)}
 				for _, number := range before {
 					lines = append(lines, continueAdvice(c, v.Agent.Name, number))
 				}
@@ -258,14 +258,14 @@ Examples:
 
 // undeleteBatch undeletes the deleted agents below --prefix.
 func undeleteBatch(env *cmdutil.Env, c *cli.Context, conn *client.Client, call cmdutil.Caller) error {
-	b := batch{verb: "undelete", done: "undeleted", warning: "They come back without their waiting messages."}
+	b := batch{verb: "undelete", done: "undeleted", warning: "Their pending messages are not restored."}
 	for d, err := range conn.DeletedAgents(c.Context, c.String(cmdutil.FlagPrefix)) {
 		if err != nil {
 			return cmdutil.Explain(err, cmdutil.Endpoints(c))
 		}
 		item := deletedItem(d)
 		if d.Recreated && !c.Bool(cmdutil.FlagForce) {
-			item.LeftOut = "a new agent has the name; --" + cmdutil.FlagForce + " inserts the deleted versions before its versions"
+			item.LeftOut = "the name is in use by a new agent; --" + cmdutil.FlagForce + " inserts the deleted versions before the new versions"
 		}
 		b.items = append(b.items, item)
 	}
@@ -309,6 +309,6 @@ func continueAdvice(c *cli.Context, name string, number uint64) string {
 	text := strconv.FormatUint(number, 10)
 	rollback := hawser.Suggest("hawser state rollback", []string{name, text}, append(flags, "--"+cmdutil.FlagForce)...)
 	fork := hawser.Suggest("hawser agent fork", []string{name + "@" + text, name + "-" + text}, flags...)
-	return fmt.Sprintf("it was deleted after version %d and made anew; to continue from that version:\n   %s\nor under another name:\n   %s\n",
+	return fmt.Sprintf("the agent was deleted after version %d and then recreated; to continue from that version:\n   %s\nor under another name:\n   %s\n",
 		number, rollback, fork)
 }

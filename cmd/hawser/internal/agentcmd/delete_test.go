@@ -14,8 +14,8 @@ import (
 // Claim: the notice after a purge depends on the backup schedule and the feature level.
 func TestArchiveNotice(t *testing.T) {
 	for words, status := range map[string]client.Status{
-		"still hold it; \"hawser snapshot purge\"": {FeatureLevel: 2},
-		"may hold it for another 30d6h,":           {FeatureLevel: 1, BackupEvery: 6 * time.Hour, BackupKeep: 30 * 24 * time.Hour},
+		"still contain the agent; use \"hawser snapshot purge\"": {FeatureLevel: 2},
+		"may contain the agent for another 30d6h,":           {FeatureLevel: 1, BackupEvery: 6 * time.Hour, BackupKeep: 30 * 24 * time.Hour},
 		"the cluster keeps all":                    {FeatureLevel: 1, BackupEvery: time.Hour},
 	} {
 		if got := archiveNotice(status); !strings.Contains(got, words) {

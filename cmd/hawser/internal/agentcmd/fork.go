@@ -18,15 +18,15 @@ import (
 // ForkCommand returns the "hawser agent fork" command.
 func ForkCommand(env *cmdutil.Env) *cli.Command {
 	return &cli.Command{
-		Name: "fork", Usage: "make an agent from a version of another one", ArgsUsage: "SOURCE[@VERSION] TARGET",
-		Description: `The target's first version is the source's head, or the version named. A fork
-costs one small log entry, whatever the state's size. Later changes to one agent do not
+		Name: "fork", Usage: "create an agent from a version of another agent", ArgsUsage: "SOURCE[@VERSION] TARGET",
+		Description: `The target's first version is the source's head, or VERSION if given. A fork
+costs one small log entry, regardless of the state's size. Later changes to one agent do not
 affect the other. The target must not exist.
 
 Examples:
    hawser agent fork researcher-7 researcher-7b
    hawser agent fork researcher-7@1 researcher-7c`,
-		Flags: []cli.Flag{&cli.StringFlag{Name: cmdutil.FlagRequestID, Usage: "repeat the fork that printed this `ID`, unchanged"}},
+		Flags: []cli.Flag{&cli.StringFlag{Name: cmdutil.FlagRequestID, Usage: "retry the fork that printed this request `ID`, with the same arguments"}},
 		Action: cmdutil.Online(func(ctx context.Context, c *cli.Context, conn *client.Client) error {
 			source, options, err := forkSource(c)
 			if err != nil {
@@ -35,7 +35,7 @@ Examples:
 			v, err := conn.Agent(source).Fork(ctx, c.Args().Get(1), options...)
 			switch {
 			case errors.Is(err, hawser.ErrConflict):
-				return cmdutil.WithHint(err, "the target exists already: choose another name, or delete it first")
+				return cmdutil.WithHint(err, "the target already exists: choose another name, or delete the target first")
 			case err != nil:
 				return err
 			}

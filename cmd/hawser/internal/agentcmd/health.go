@@ -24,11 +24,11 @@ func HealthCommand(env *cmdutil.Env) *cli.Command {
 	return &cli.Command{
 		Name: "health", Usage: "show the health of instances that own agents or wait for them", ArgsUsage: "[PREFIX]",
 		Description: `Shows the instances that report their health, as the client's runtime does. The
-leader judges the reports, so every state is unknown just after the leader changes. TREND
-shows the share of good results and the number of results. The figure in brackets is the
-lower bound of that share, at 95 % confidence.
+leader evaluates the reports, so every state is unknown just after a leader election. TREND
+shows the share of good results and the number of results. The figure in parentheses is the
+lower bound of that share, at 95% confidence.
 
-PREFIX is whole segments of a name: "crew" shows crew and crew/a, not crewman.
+PREFIX matches whole name segments: "crew" shows crew and crew/a, not crewman.
 
 Examples:
    hawser agent health
@@ -91,11 +91,10 @@ func printResults(env *cmdutil.Env, list []hawser.InstanceHealth) error {
 // AnomaliesCommand returns the "hawser agent anomalies" command.
 func AnomaliesCommand(env *cmdutil.Env) *cli.Command {
 	return &cli.Command{
-		Name: "anomalies", Usage: "show what is odd about agents", ArgsUsage: "[PREFIX]",
-		Description: `Lists odd metrics, anomalies that instances report, and anomalies that the store
-notices itself: the rate of saves, the growth of states, repeated states or calls, and
-errors. Anomalies are only hints, and Hawser does not act on them. An agent that is not
-listed has no anomaly.
+		Name: "anomalies", Usage: "list anomalies in the behavior of agents", ArgsUsage: "[PREFIX]",
+		Description: `Lists anomalous metrics, anomalies that instances report, and anomalies that the cluster
+detects in the save rate, state growth, repeated states or calls, and errors. Anomalies are
+only hints, and Hawser does not act on them. An agent that is not listed has no anomaly.
 
 Examples:
    hawser agent anomalies
@@ -131,9 +130,9 @@ func listAnomalies(ctx context.Context, conn *client.Client, prefix string) ([]c
 			return nil, err
 		}
 		if r := h.Report; r.Odd > 0 {
-			what := strconv.FormatUint(r.Odd, 10) + " of " + strconv.FormatUint(r.Observed, 10) + " vectors of metrics were odd of late"
+			what := strconv.FormatUint(r.Odd, 10) + " of " + strconv.FormatUint(r.Observed, 10) + " metric vectors were recently anomalous"
 			if r.LastOdd != "" {
-				what += ", the last one: " + r.LastOdd
+				what += ", most recently: " + r.LastOdd
 			}
 			list = append(list, cmdutil.AnomalyView{Anomaly: jsonview.Anomaly{Agent: h.Agent.Name, Detector: hawser.DetectorMetrics, What: what}, Instance: h.Instance})
 		}

@@ -26,14 +26,14 @@ import (
 func ListCommand(env *cmdutil.Env) *cli.Command {
 	return &cli.Command{
 		Name: "list", Usage: "list the agents of a namespace", ArgsUsage: "[PREFIX]",
-		Description: "PREFIX is whole segments of a name: \"crew\" lists crew and crew/a, not crewman.\n\n" +
+		Description: "PREFIX matches whole name segments: \"crew\" lists crew and crew/a, not crewman.\n\n" +
 			"Examples:\n   hawser agent list\n   hawser agent list crew -o json\n   hawser agent list --sort size --limit 10",
-		Flags: []cli.Flag{cmdutil.LimitFlag(), &cli.BoolFlag{Name: cmdutil.FlagAllNamespaces, Usage: "all namespaces, not only --namespace"}, &cli.StringFlag{
-			Name: flagSort, Value: "name", Usage: "list by `ORDER`: name, or in descending order size (bytes stored), versions or saved (time)",
+		Flags: []cli.Flag{cmdutil.LimitFlag(), &cli.BoolFlag{Name: cmdutil.FlagAllNamespaces, Usage: "list agents in all namespaces, not only in --namespace"}, &cli.StringFlag{
+			Name: flagSort, Value: "name", Usage: "sort by `ORDER`: name (ascending), or size (bytes stored), versions or saved (time), descending",
 		}},
 		Action: func(c *cli.Context) error {
 			if order := c.String(flagSort); agentOrders[order] == nil && order != "name" {
-				return cmdutil.UsageErrorf("--%s %q: name, size, versions or saved", flagSort, order)
+				return cmdutil.UsageErrorf("--%s %q: must be name, size, versions or saved", flagSort, order)
 			}
 			table := agentColumns
 			if c.Bool(cmdutil.FlagAllNamespaces) {
@@ -179,21 +179,21 @@ func scalarFields(of any, except ...string) (pairs []string) {
 // WaitingCommand returns the "hawser agent waiting" command.
 func WaitingCommand(env *cmdutil.Env) *cli.Command {
 	return &cli.Command{
-		Name: "waiting", Usage: "list what waits for a person", ArgsUsage: "[PREFIX]",
-		Description: `KIND says what to do:
-   question      a durable run asks:
+		Name: "waiting", Usage: "list items that need a person's action", ArgsUsage: "[PREFIX]",
+		Description: `KIND shows which action is needed:
+   question      a durable run has asked a question:
                  python -m hawserdb.durable answer ID ANSWER
-                 or a LangGraph thread does: answer it in the console
-   message       somebody asks an agent that nobody runs:
+                 for a LangGraph thread, answer in the console
+   message       an agent without an owner has received a question:
                  hawser message answer AGENT MESSAGE
-   effect        nobody knows whether it ran:
+   effect        the outcome of an effect is unknown:
                  hawser effect resolve AGENT EFFECT
-   transaction   an agent without an owner has not acknowledged its decision:
+   transaction   an agent without an owner has not acknowledged a decision:
                  hawser txn resolve TXN AGENT
-   quarantine    nobody is to run the agent:
+   quarantine    the agent is quarantined:
                  hawser agent unquarantine AGENT
 
-PREFIX is whole segments of a name: "crew" shows crew and crew/a, not crewman.
+PREFIX matches whole name segments: "crew" shows crew and crew/a, not crewman.
 
 Examples:
    hawser agent waiting
@@ -217,7 +217,7 @@ func scanProgress(env *cmdutil.Env) client.ListOption {
 	return client.Looked(func(to string) bool {
 		if time.Since(notified) >= 2*time.Second {
 			notified = time.Now()
-			cmdutil.Notef(env.Stderr, "hawser: looked as far as agent %q; a PREFIX makes it faster\n", to)
+			cmdutil.Notef(env.Stderr, "hawser: scanned up to agent %q; specify a PREFIX to scan fewer agents\n", to)
 		}
 		return true
 	})

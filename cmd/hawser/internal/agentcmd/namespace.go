@@ -17,10 +17,10 @@ import (
 // NamespaceListCommand returns the "hawser namespace list" command.
 func NamespaceListCommand(env *cmdutil.Env) *cli.Command {
 	return &cli.Command{
-		Name: "list", Usage: "list the namespaces and what they store",
-		Description: `STORED sums up the versions of live agents. DELETED is what deleted agents store
-for as long as they can be undeleted. With more than 10,000 agents in the cluster, the
-sizes are up to a minute old. You see the size of a namespace only if you may read all of it.
+		Name: "list", Usage: "list namespaces and their storage use",
+		Description: `STORED is the total size of the versions of live agents. DELETED is the size of deleted
+agents that can still be undeleted. With more than 10,000 agents in the cluster, the sizes
+are up to a minute old. A namespace's size is shown only if you may read the whole namespace.
 
 Examples:
    hawser namespace list
@@ -40,7 +40,7 @@ func explainSizes(env *cmdutil.Env, sizes iter.Seq2[client.NamespaceSize, error]
 		for s, err := range sizes {
 			if err == nil && s.CountedAt.IsZero() && !notified {
 				notified = true
-				cmdutil.Notef(env.Stderr, "hawser: sizes are missing: you may not read all of a namespace, or a node runs an older release\n")
+				cmdutil.Notef(env.Stderr, "hawser: sizes are missing: you lack read access to a whole namespace, or a node runs an older release\n")
 			}
 			if !yield(s, err) {
 				return

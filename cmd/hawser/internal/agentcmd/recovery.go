@@ -29,10 +29,10 @@ recovery/AGENT.
 Examples:
    hawser agent events researcher-7
    hawser agent events researcher-7 --limit 3 -o json`,
-		Flags: []cli.Flag{&cli.IntFlag{Name: cmdutil.FlagLimit, Value: 20, Usage: "list the newest `N`"}},
+		Flags: []cli.Flag{&cli.IntFlag{Name: cmdutil.FlagLimit, Value: 20, Usage: "list the newest `N` decisions"}},
 		Action: cmdutil.Online(func(ctx context.Context, c *cli.Context, conn *client.Client) error {
 			if c.Int(cmdutil.FlagLimit) < 1 {
-				return cmdutil.UsageErrorf("--%s %d: must be 1 or more", cmdutil.FlagLimit, c.Int(cmdutil.FlagLimit))
+				return cmdutil.UsageErrorf("--%s %d: must be at least 1", cmdutil.FlagLimit, c.Int(cmdutil.FlagLimit))
 			}
 			records, err := agent.Records(ctx, conn, c.Args().First(), c.Int(cmdutil.FlagLimit))
 			if err != nil {
@@ -42,7 +42,7 @@ Examples:
 				return env.WriteJSON(append([]agent.Record{}, records...))
 			}
 			if len(records) == 0 {
-				cmdutil.Notef(env.Stderr, "hawser: nothing was ever decided about agent %q\n", c.Args().First())
+				cmdutil.Notef(env.Stderr, "hawser: no recovery decisions found for agent %q\n", c.Args().First())
 				return nil
 			}
 			return printRecords(env, records)
@@ -75,14 +75,14 @@ func printRecords(env *cmdutil.Env, records []agent.Record) error {
 // QuarantineCommand returns the "hawser agent quarantine" command.
 func QuarantineCommand(env *cmdutil.Env) *cli.Command {
 	return &cli.Command{
-		Name: "quarantine", Usage: "keep an agent from being run", ArgsUsage: "AGENT",
-		Description: `Supervisors and the client's runtime do not start the agent until "hawser agent
+		Name: "quarantine", Usage: "prevent an agent from being started", ArgsUsage: "AGENT",
+		Description: `Supervisors and the client's runtime do not start the agent until you run "hawser agent
 unquarantine". A process that already runs the agent continues, but is not restarted. To
-stop the agent now, end that process.
+stop the agent immediately, stop that process.
 
 Example:
    hawser agent quarantine researcher-7 --reason "spends too much"`,
-		Flags:  []cli.Flag{&cli.StringFlag{Name: cmdutil.FlagReason, Usage: "tell others why: `TEXT`; required"}},
+		Flags:  []cli.Flag{&cli.StringFlag{Name: cmdutil.FlagReason, Usage: "`TEXT` to record as the reason; required"}},
 		Action: manualDecision(env, agent.Quarantine, "is in quarantine"),
 	}
 }
@@ -92,7 +92,7 @@ func ReleaseCommand(env *cmdutil.Env) *cli.Command {
 	return &cli.Command{
 		Name: "release", Aliases: []string{"unquarantine"}, Usage: "end the quarantine of an agent", ArgsUsage: "AGENT",
 		Description: "The agent runs again as soon as a program starts it.\n\nExample:\n   hawser agent unquarantine researcher-7 --reason \"build 43 is fixed\"",
-		Flags:       []cli.Flag{&cli.StringFlag{Name: cmdutil.FlagReason, Usage: "tell others why: `TEXT`; required"}},
+		Flags:       []cli.Flag{&cli.StringFlag{Name: cmdutil.FlagReason, Usage: "`TEXT` to record as the reason; required"}},
 		Action:      manualDecision(env, agent.Unquarantine, "may be run again"),
 	}
 }
@@ -102,10 +102,10 @@ func ReleaseCommand(env *cmdutil.Env) *cli.Command {
 func manualDecision(env *cmdutil.Env, do func(ctx context.Context, c *client.Client, name, by, reason string) error, done string) cli.ActionFunc {
 	return func(c *cli.Context) error {
 		if c.String(cmdutil.FlagReason) == "" {
-			return cmdutil.UsageErrorf("--%s: say why, for those who look at it later", cmdutil.FlagReason)
+			return cmdutil.UsageErrorf("--%s is required: it is recorded with the decision", cmdutil.FlagReason)
 		}
 		if !utf8.ValidString(c.String(cmdutil.FlagReason)) { // the record is JSON, which would corrupt invalid UTF-8
-			return cmdutil.UsageErrorf("--%s: the text is not UTF-8; write it as UTF-8", cmdutil.FlagReason)
+			return cmdutil.UsageErrorf("--%s: the text is not valid UTF-8", cmdutil.FlagReason)
 		}
 		return cmdutil.WithClient(c, func(ctx context.Context, conn *client.Client) error {
 			name := c.Args().First()
@@ -114,7 +114,7 @@ func manualDecision(env *cmdutil.Env, do func(ctx context.Context, c *client.Cli
 			}
 			cmdutil.Notef(env.Stderr, "hawser: agent %q %s\n", name, done)
 			if _, err := conn.Agent(name).Show(ctx); errors.Is(err, hawser.ErrNotFound) {
-				cmdutil.Notef(env.Stderr, "hawser: nobody has saved or claimed an agent of that name yet\n")
+				cmdutil.Notef(env.Stderr, "hawser: no agent with that name has been saved or claimed yet\n")
 			}
 			return nil
 		})

@@ -65,12 +65,12 @@ func runWithRestarts(env *cmdutil.Env, c *cli.Context, conn *client.Client, clai
 			<-s.ended // returns soon: the command stops when the claim or the context ends
 			if s.err == nil && c.Err() == nil && restartPolicy(c) == restartOnFailure {
 				if err := (&completion{conn: conn, name: c.Args().First()}).record(c.Context); err != nil {
-					cmdutil.Notef(env.Stderr, "hawser: others may run the command again, because its end is not recorded: %s\n", cmdutil.EscapeLines(err.Error()))
+					cmdutil.Notef(env.Stderr, "hawser: failed to record that the command finished, so other processes may run it again: %s\n", cmdutil.EscapeLines(err.Error()))
 				}
 			}
 			return s.err
 		}
-		cmdutil.Notef(env.Stderr, "hawser: the command has ended, and is run again after %v\n", restartPause)
+		cmdutil.Notef(env.Stderr, "hawser: the command exited; restarting it in %v\n", restartPause)
 		if async.Sleep(ctx, restartPause) {
 			_ = s.Act(ctx, recovery.Restart, agent.Decision{}) // the next Observe call sees any failure
 		}

@@ -37,11 +37,11 @@ const (
 
 func holdFlags() []cli.Flag {
 	return []cli.Flag{
-		&cli.DurationFlag{Name: cmdutil.FlagTTL, Value: hawser.DefaultTTL, Usage: "release it this `TIME` after the last heartbeat"},
+		&cli.DurationFlag{Name: cmdutil.FlagTTL, Value: hawser.DefaultTTL, Usage: "expire the claim or lock this `TIME` after the last heartbeat"},
 		&cli.IntFlag{Name: flagPriority, Usage: "wait with priority `N`; a higher priority is served first"},
-		&cli.BoolFlag{Name: flagNoWait, Usage: "fail when somebody else holds it (exit code 4)"},
-		&cli.StringFlag{Name: flagInstance, Usage: "say who holds it: `NAME`", DefaultText: "host name, process, random"},
-		&cli.DurationFlag{Name: cmdutil.FlagGrace, Value: 10 * time.Second, Usage: "after a signal, let COMMAND end within `TIME` before it is killed"},
+		&cli.BoolFlag{Name: flagNoWait, Usage: "fail with exit code 4 instead of waiting for another holder"},
+		&cli.StringFlag{Name: flagInstance, Usage: "`NAME` that identifies this process as the holder", DefaultText: "host name, PID and a random suffix"},
+		&cli.DurationFlag{Name: cmdutil.FlagGrace, Value: 10 * time.Second, Usage: "after a signal, wait this `TIME` for COMMAND to exit before killing it"},
 	}
 }
 
@@ -58,9 +58,9 @@ func RunCommand(env *cmdutil.Env) *cli.Command {
 	return &cli.Command{
 		Name: "run", Usage: "run a command while this process owns an agent", ArgsUsage: "AGENT COMMAND [ARG...]",
 		Description: `Waits until this process owns the agent, and runs COMMAND. When COMMAND exits,
-hawser releases the agent, so that the next process in the queue takes over at once. If
+hawser releases the agent, so that the next process in the queue takes over immediately. If
 the claim is lost, COMMAND gets SIGTERM, and is killed before the cluster gives the agent
-to another process. Processes that COMMAND leaves behind are ended too, unless hawser runs
+to another process. Processes that COMMAND leaves behind are stopped too, unless hawser runs
 in a terminal. hawser returns the exit code of COMMAND.
 
 COMMAND gets HAWSER_AGENT, HAWSER_INSTANCE and HAWSER_FENCE in its environment. "hawser
@@ -68,41 +68,41 @@ state save" for that agent uses the fence automatically. Other programs pass the
 the client (WithFence). COMMAND also gets the cluster's addresses and the credentials, in
 HAWSER_ENDPOINTS, HAWSER_TOKEN_FILE and so on.
 
-With --restart, hawser restarts COMMAND when it fails: at once, then after 1 s, 2 s and so
+With --restart, hawser restarts COMMAND when it fails: immediately, then after 1 s, 2 s and so
 on, up to a minute. Each decision is recorded ("hawser agent events"). With on-failure,
 exit code 0 means that the work is done. Processes that are waiting for the agent then
 exit without running their commands. With --once, processes that start later do the same.
 
-If --attempts restarts in a row do not help, the agent is quarantined. Until "hawser agent
-unquarantine" no process runs the agent, and hawser exits with code 77. The count of
+If --attempts consecutive restarts fail, the agent is quarantined and hawser exits with code
+77. No process runs the agent until you run "hawser agent unquarantine". The count of
 attempts resets after 10 healthy minutes. COMMAND can exit with code 65 to reject the
 agent's state: hawser then rolls the agent back to the newest version that COMMAND has not
 rejected. COMMAND can exit with code 77 to quarantine the agent.
 
-Each decision names the failure: a crash, too little memory (HAWSER_SHED counts up), a
+Each decision names the failure: a crash, out of memory (HAWSER_SHED is incremented), a
 build that fails to start, an outage of another service (never a quarantine), or a hang.
-COMMAND counts as hung if it has saved three times and then falls silent: it does not
-save, write to standard error or compute. The silence must last 20 s, and four times as
-long as any earlier silence, or 10 minutes while an effect is open. hawser then restarts
-COMMAND and allows it more time. A server that listens on a TCP port may be silent for ever.
+COMMAND counts as hung if it has saved three times and then becomes idle: it does not
+save, write to standard error or use the CPU. It must be idle for 20 s and four times as
+long as ever before, or for 10 minutes while an effect is open. hawser then restarts
+COMMAND and allows it more time. A server that listens on a TCP port may be idle indefinitely.
 
 Examples:
    hawser agent run researcher-7 -- env
    hawser agent run researcher-7 --ttl 10s --instance worker-a -- date
    hawser agent run researcher-7 --restart on-failure -- env`,
 		Flags: append(holdFlags(), &cli.StringFlag{
-			Name: flagRestart, Value: restartNever, Usage: "run COMMAND again when it ends: `WHEN` is never, on-failure or always; when the agent is lost, wait for it again",
+			Name: flagRestart, Value: restartNever, Usage: "restart COMMAND when it exits, and reclaim a lost agent: `WHEN` is never, on-failure or always",
 		}, &cli.BoolFlag{
 			Name: flagOnce, Usage: "with --restart on-failure, do not run COMMAND if it has already succeeded, on any machine",
 		}, &cli.IntFlag{
-			Name: flagAttempts, Value: 5, Usage: "with --restart, put the agent in quarantine when `N` attempts in a row have not helped",
+			Name: flagAttempts, Value: 5, Usage: "with --restart, quarantine the agent after `N` consecutive failed attempts",
 		}, &cli.DurationFlag{
-			Name: flagIdleAfter, DefaultText: "judged by its habits",
-			Usage: "with --restart, restart COMMAND if it has not saved or written to standard error for `TIME`; -1s is never",
+			Name: flagIdleAfter, DefaultText: "derived from earlier activity",
+			Usage: "with --restart, restart COMMAND if it has not saved or written to standard error for `TIME`; -1s disables this",
 		}),
 		Action: func(c *cli.Context) error {
 			if n := c.Int(flagAttempts); n < 1 {
-				return cmdutil.UsageErrorf("--%s %d: must be 1 or more", flagAttempts, n)
+				return cmdutil.UsageErrorf("--%s %d: must be at least 1", flagAttempts, n)
 			}
 			if c.Bool(flagOnce) && restartPolicy(c) != restartOnFailure {
 				return cmdutil.UsageErrorf("--%s: needs --%s %s", flagOnce, flagRestart, restartOnFailure)
@@ -121,7 +121,7 @@ Examples:
 				}
 				claim, err := claimAllowed(ctx, conn, f, c.Args().First(), holdOptions(c))
 				if errors.Is(err, errFinished) {
-					cmdutil.Notef(env.Stderr, "hawser: the command is not run: it has ended well before\n")
+					cmdutil.Notef(env.Stderr, "hawser: not running the command: it has already succeeded\n")
 				}
 				if err == nil {
 					warnLegacyAgentName(ctx, env, c, conn, claim)
@@ -164,18 +164,18 @@ func LockCommand(env *cmdutil.Env) *cli.Command {
 		Name: "lock", Usage: "run a command while this process holds a lock", ArgsUsage: "NAME COMMAND [ARG...]",
 		Description: `Waits until this process holds the lock, runs COMMAND, and releases the lock
 when COMMAND exits. If the lock is lost, COMMAND gets SIGTERM, and is killed before the
-cluster gives the lock to another process. Processes that COMMAND leaves behind are ended
+cluster gives the lock to another process. Processes that COMMAND leaves behind are stopped
 too, unless hawser runs in a terminal. hawser returns the exit code of COMMAND.
 
-COMMAND finds HAWSER_LOCK, HAWSER_INSTANCE and HAWSER_FENCE in its environment. A lock
+COMMAND gets HAWSER_LOCK, HAWSER_INSTANCE and HAWSER_FENCE in its environment. A lock
 protects a resource from a paused process only if the resource checks the fence: see
-docs/ownership.md. "hawser lock list" shows who holds locks, and who waits.
+docs/ownership.md. "hawser lock list" shows the holders and waiters of locks.
 
 Examples:
    hawser lock nightly-report -- date
    hawser lock gpu --capacity 2 --no-wait -- env
    hawser lock list`,
-		Flags: append(holdFlags(), &cli.Uint64Flag{Name: flagCapacity, Value: 1, Usage: "allow `N` holders at once; all must give the same number"}),
+		Flags: append(holdFlags(), &cli.Uint64Flag{Name: flagCapacity, Value: 1, Usage: "allow `N` concurrent holders; all holders must specify the same number"}),
 		Action: func(c *cli.Context) error {
 			return runHolding(env, c, func(ctx context.Context, conn *client.Client) (cmdutil.Hold, string, error) {
 				name := c.Args().First()
@@ -192,7 +192,7 @@ Examples:
 // may exit without waiting for this process.
 func warnIfNested(env *cmdutil.Env, variable, name string) {
 	if env.Getenv(variable) == name {
-		cmdutil.Notef(env.Stderr, "hawser: the command that started this one holds %q ($%s); if it waits for this one, both can wait for ever\n", name, variable)
+		cmdutil.Notef(env.Stderr, "hawser: the parent command holds %q ($%s); if the parent waits for this command, the two can deadlock\n", name, variable)
 	}
 }
 
@@ -203,7 +203,7 @@ func runHolding(env *cmdutil.Env, c *cli.Context, acquire func(context.Context, 
 		return cmdutil.UsageErrorf("--%s %s: must not be negative", cmdutil.FlagGrace, c.Duration(cmdutil.FlagGrace))
 	}
 	if when := restartPolicy(c); !slices.Contains([]string{restartNever, restartOnFailure, restartAlways}, when) {
-		return cmdutil.UsageErrorf("--%s %q: is never, on-failure or always", flagRestart, when)
+		return cmdutil.UsageErrorf("--%s %q: must be never, on-failure or always", flagRestart, when)
 	}
 	program, err := exec.LookPath(c.Args().Get(1))
 	if err != nil {
@@ -237,7 +237,7 @@ func acquireWithRetry(
 		if err == nil || restartPolicy(c) == restartNever || !isRetryable(err) {
 			return h, name, err
 		}
-		cmdutil.Notef(env.Stderr, "hawser: %s; it is tried again\n", cmdutil.EscapeLines(err.Error()))
+		cmdutil.Notef(env.Stderr, "hawser: %s; retrying\n", cmdutil.EscapeLines(err.Error()))
 		if !async.Sleep(c.Context, restartPause) {
 			return nil, "", err
 		}

@@ -19,20 +19,20 @@ import (
 // WatchCommand returns the "hawser watch" command.
 func WatchCommand(env *cmdutil.Env) *cli.Command {
 	return &cli.Command{
-		Name: "watch", Usage: "print what happens, as it happens", ArgsUsage: "[PREFIX]",
-		Description: `Prints one line for each event until you interrupt it. It watches the agents and
+		Name: "watch", Usage: "print events as they happen", ArgsUsage: "[PREFIX]",
+		Description: `Prints one line for each event until interrupted. The command watches the agents and
 locks of the namespace, or only those below PREFIX. With --output json every line is an
-object with a cursor. Pass a cursor to --after to resume from there, at any node and up to
+object with a cursor. Pass a cursor to --after to resume from there, on any node and up to
 an hour later.
 
 Examples:
    hawser watch
    hawser watch crew --kind VERSION_SAVED --kind CLAIM_GRANTED -o json`,
 		Flags: []cli.Flag{
-			&cli.StringFlag{Name: "name", Usage: "only of the agent or lock `NAME`"},
-			&cli.StringSliceFlag{Name: "kind", Usage: "only events of `KIND`; may be given repeatedly"},
+			&cli.StringFlag{Name: "name", Usage: "show only events of the agent or lock `NAME`"},
+			&cli.StringSliceFlag{Name: "kind", Usage: "show only events of `KIND`; can be repeated"},
 			&cli.StringFlag{Name: "after", Usage: "resume after `CURSOR`", DefaultText: "now"},
-			&cli.IntFlag{Name: "count", Usage: "end after `N` events", DefaultText: "never"},
+			&cli.IntFlag{Name: "count", Usage: "exit after `N` events", DefaultText: "never"},
 		},
 		Action: func(c *cli.Context) error {
 			options, err := watchOptions(c)
@@ -56,7 +56,7 @@ func watchOptions(c *cli.Context) ([]client.WatchOption, error) {
 	for _, text := range c.StringSlice("kind") {
 		i := slices.IndexFunc(kinds, func(k hawser.EventKind) bool { return strings.EqualFold(k.String(), text) })
 		if i < 0 {
-			return nil, cmdutil.UsageErrorf("--kind %q: one of %v", text, kinds)
+			return nil, cmdutil.UsageErrorf("--kind %q: must be one of %v", text, kinds)
 		}
 		options = append(options, client.Kinds(kinds[i]))
 	}

@@ -39,9 +39,9 @@ const (
 func benchFlags() []cli.Flag {
 	return []cli.Flag{
 		&cli.IntFlag{Name: "clients", Value: 64, Usage: "run `N` clients, each with one call at a time"},
-		&cli.IntFlag{Name: "size", Value: 1024, Usage: "states of `BYTES`, random ones"},
-		&cli.DurationFlag{Name: "duration", Value: 10 * time.Second, Usage: "measure for this `DURATION`, after a second to warm up"},
-		&cli.IntFlag{Name: "agents", Usage: "spread over `N` agents, at least one for each client", DefaultText: "one a client"},
+		&cli.IntFlag{Name: "size", Value: 1024, Usage: "use random states of this size in `BYTES`"},
+		&cli.DurationFlag{Name: "duration", Value: 10 * time.Second, Usage: "measure for this `DURATION`, after a one-second warm-up"},
+		&cli.IntFlag{Name: "agents", Usage: "spread the load over `N` agents, at least one per client", DefaultText: "one per client"},
 	}
 }
 
@@ -59,15 +59,15 @@ func planFromFlags(c *cli.Context) Plan {
 func (plan Plan) check() error {
 	switch {
 	case plan.Clients < 1 || plan.Clients > maxBenchClients:
-		return cmdutil.UsageErrorf("--clients %d: from 1 to %d", plan.Clients, maxBenchClients)
+		return cmdutil.UsageErrorf("--clients %d: must be between 1 and %d", plan.Clients, maxBenchClients)
 	case plan.Agents < plan.Clients || plan.Agents > maxBenchAgents:
-		return cmdutil.UsageErrorf("--agents %d: from the number of clients, %d, to %d", plan.Agents, plan.Clients, maxBenchAgents)
+		return cmdutil.UsageErrorf("--agents %d: must be between the number of clients (%d) and %d", plan.Agents, plan.Clients, maxBenchAgents)
 	case plan.Size < 0 || plan.Size > hawser.MaxStateSize:
-		return cmdutil.UsageErrorf("--size %d: from 0 to %d", plan.Size, hawser.MaxStateSize)
+		return cmdutil.UsageErrorf("--size %d: must be between 0 and %d", plan.Size, hawser.MaxStateSize)
 	case plan.Size*plan.Clients > maxBenchMemory:
-		return cmdutil.UsageErrorf("--size %d times --clients %d: more than %d bytes", plan.Size, plan.Clients, int64(maxBenchMemory))
+		return cmdutil.UsageErrorf("--size %d times --clients %d: must be at most %d bytes", plan.Size, plan.Clients, int64(maxBenchMemory))
 	case plan.duration <= 0 || plan.duration > maxBenchDuration:
-		return cmdutil.UsageErrorf("--duration %s: more than 0 and at most %s", plan.duration, maxBenchDuration)
+		return cmdutil.UsageErrorf("--duration %s: must be positive and at most %s", plan.duration, maxBenchDuration)
 	}
 	return nil
 }
@@ -147,7 +147,7 @@ func summarise(plan Plan, calls *loadgen.Tally, took time.Duration) Result {
 	case r.Ops == 0 && r.Errors > 0:
 		r.failure = fmt.Errorf("no operation succeeded: %w", calls.Err())
 	case r.Ops == 0:
-		r.failure = errors.New("no operation ended within the duration")
+		r.failure = errors.New("no operation completed within the duration")
 	}
 	return r
 }

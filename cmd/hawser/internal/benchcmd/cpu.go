@@ -77,7 +77,7 @@ func coresText(nodes []NodeCores) string {
 			texts[i] += " (leader)"
 		}
 		if n.Cores == nil {
-			texts[i] += " not known"
+			texts[i] += " unknown"
 		} else {
 			texts[i] += fmt.Sprintf(" %.2f", *n.Cores)
 		}

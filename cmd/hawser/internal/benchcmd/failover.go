@@ -20,7 +20,7 @@ import (
 // FailoverCommand returns the "hawser bench failover" command.
 func FailoverCommand(env *cmdutil.Env) *cli.Command {
 	return &cli.Command{
-		Name: "failover", Usage: "measure how long a cluster takes no writes when its leader fails",
+		Name: "failover", Usage: "measure the write outage after a leader failure",
 		Description: `Clients continuously save small states to agents named bench/..., which are not
 deleted afterwards. Kill or freeze the leader during the run. The command reports the
 longest gap between two acknowledged saves of any of the clients, and when the gap began.
@@ -30,8 +30,8 @@ Example:
    hawser bench failover --duration 2s -o json`,
 		Flags: []cli.Flag{
 			&cli.IntFlag{Name: "clients", Value: 4, Usage: "run `N` clients, each with one save at a time"},
-			&cli.IntFlag{Name: "size", Value: 64, Usage: "states of `BYTES`, random ones"},
-			&cli.DurationFlag{Name: "duration", Value: 10 * time.Second, Usage: "measure for this `DURATION`, after a second to warm up"},
+			&cli.IntFlag{Name: "size", Value: 64, Usage: "use random states of this size in `BYTES`"},
+			&cli.DurationFlag{Name: "duration", Value: 10 * time.Second, Usage: "measure for this `DURATION`, after a one-second warm-up"},
 		},
 		Action: func(c *cli.Context) error { return runBenchFailover(env, c) },
 	}

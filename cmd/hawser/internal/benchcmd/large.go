@@ -20,15 +20,15 @@ import (
 // LargeCommand returns the "hawser bench large" command.
 func LargeCommand(env *cmdutil.Env) *cli.Command {
 	return &cli.Command{
-		Name: "large", Usage: "measure saves of a large state, and how they slow small saves",
-		Description: `Clients continuously save small states. They first run alone, then for the same
-time beside a client that saves one large state after another. The large states are
+		Name: "large", Usage: "measure saves of a large state, and their effect on small saves",
+		Description: `Clients continuously save small states. They first run alone, and then for the same
+duration alongside a client that continuously saves large states. The large states are
 random, so they cannot be compressed.
 
 Example:
    hawser bench large --large-size 33554432 --clients 4 --duration 2s -o json`,
 		Flags: append(benchFlags(),
-			&cli.IntFlag{Name: "large-size", Value: 100 << 20, Usage: "large states of `BYTES`"}),
+			&cli.IntFlag{Name: "large-size", Value: 100 << 20, Usage: "size of each large state in `BYTES`"}),
 		Action: func(c *cli.Context) error { return runBenchLarge(env, c) },
 	}
 }
@@ -54,7 +54,7 @@ type LargeResult struct {
 func runBenchLarge(env *cmdutil.Env, c *cli.Context) error {
 	size := c.Int("large-size")
 	if size < 1 || size > hawser.MaxStateSize {
-		return cmdutil.UsageErrorf("--large-size %d: from 1 to %d", size, hawser.MaxStateSize)
+		return cmdutil.UsageErrorf("--large-size %d: must be between 1 and %d", size, hawser.MaxStateSize)
 	}
 	return withPlan(c, func(plan Plan, conns []*client.Client) error {
 		r, err := measureLarge(c.Context, plan, conns, size)

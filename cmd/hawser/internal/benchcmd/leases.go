@@ -20,19 +20,19 @@ import (
 // LeasesCommand returns the "hawser bench leases" command.
 func LeasesCommand(env *cmdutil.Env) *cli.Command {
 	return &cli.Command{
-		Name: "leases", Usage: "hold many locks, each under a lease that is renewed",
-		Description: `Takes locks named bench/..., holds them for a while and releases them. Each has
-a lease of its own, renewed six times in its TTL. Says how fast they were taken, how many
-were lost, and how many processor cores each node used while they were held. The command
-reads processor use from each node's HTTP port (--http-addr), so the figure is missing if
-that port is unreachable.
+		Name: "leases", Usage: "measure the cost of holding many locks with separate leases",
+		Description: `Acquires locks named bench/..., holds them for --duration and releases them. Each lock has
+its own lease, which is renewed six times per TTL. The command reports the acquisition rate,
+the number of lost locks, and the CPU cores that each node used while the locks were held.
+CPU usage is read from each node's HTTP port (--http-addr), and is omitted if that port is
+unreachable.
 
 Example:
    hawser bench leases --leases 100 --duration 1s -o json`,
 		Flags: []cli.Flag{
 			&cli.IntFlag{Name: "leases", Value: 1000, Usage: "hold `N` locks"},
-			&cli.DurationFlag{Name: cmdutil.FlagTTL, Value: 6 * time.Second, Usage: "the leases' `TIME` to live"},
-			&cli.DurationFlag{Name: "duration", Value: 10 * time.Second, Usage: "hold them for this `DURATION`"},
+			&cli.DurationFlag{Name: cmdutil.FlagTTL, Value: 6 * time.Second, Usage: "`TIME` to live of each lease"},
+			&cli.DurationFlag{Name: "duration", Value: 10 * time.Second, Usage: "hold the locks for this `DURATION`"},
 		},
 		Action: func(c *cli.Context) error { return runBenchLeases(env, c) },
 	}
@@ -70,7 +70,7 @@ func runBenchLeases(env *cmdutil.Env, c *cli.Context) error {
 		if cmdutil.WantsJSON(c) {
 			return env.WriteJSON(r)
 		}
-		_, err = fmt.Fprintf(env.Stdout, "%d leases of %g s, taken %.0f a second, held for %g s, %d lost\ncores used: %s\n",
+		_, err = fmt.Fprintf(env.Stdout, "%d leases of %g s, acquired at %.0f per second, held for %g s, %d lost\ncores used: %s\n",
 			r.Leases, r.TTL, r.TakenPerS, r.DurationS, r.Lost, coresText(r.Nodes))
 		return err
 	})
@@ -101,19 +101,19 @@ func releaseAll[H cmdutil.Hold](ctx context.Context, all []H) (lost int, err err
 // AgentsCommand returns the "hawser bench agents" command.
 func AgentsCommand(env *cmdutil.Env) *cli.Command {
 	return &cli.Command{
-		Name: "agents", Usage: "own many agents, each of which reports its health every second",
-		Description: `Claims agents named bench/..., spread over some clients, and reports for each of
-them every second that it has done a step. Says how fast they were claimed, how many
-claims were lost, how the leader judges the agents in the end, and how many processor
-cores each node used while they reported. The command reads processor use from each node's
-HTTP port (--http-addr), so the figure is missing if that port is unreachable.
+		Name: "agents", Usage: "measure the cost of many agents that report their health every second",
+		Description: `Claims agents named bench/..., spread over several clients, and reports one step per
+second for each agent. The command prints the claim rate, the number of lost claims, the
+agents' final health according to the leader, and the CPU cores that each node used during
+the reports. CPU usage is read from each node's HTTP port (--http-addr), and is omitted if
+that port is unreachable.
 
 Example:
    hawser bench agents --agents 100 --duration 11s -o json`,
 		Flags: []cli.Flag{
 			&cli.IntFlag{Name: "agents", Value: 1000, Usage: "own `N` agents"},
-			&cli.IntFlag{Name: "clients", Value: 20, Usage: "spread them over `N` clients with a connection each"},
-			&cli.DurationFlag{Name: cmdutil.FlagTTL, Value: hawser.DefaultTTL, Usage: "the leases' `TIME` to live"},
+			&cli.IntFlag{Name: "clients", Value: 20, Usage: "spread the agents over `N` clients, each with its own connection"},
+			&cli.DurationFlag{Name: cmdutil.FlagTTL, Value: hawser.DefaultTTL, Usage: "`TIME` to live of each lease"},
 			&cli.DurationFlag{Name: "duration", Value: 30 * time.Second, Usage: "report for this `DURATION`"},
 		},
 		Action: func(c *cli.Context) error { return runBenchAgents(env, c) },
@@ -140,7 +140,7 @@ type agentsResult struct {
 func runBenchAgents(env *cmdutil.Env, c *cli.Context) error {
 	n, clients, d := c.Int("agents"), c.Int("clients"), c.Duration("duration")
 	if n < 1 || n > maxBenchAgents || clients < 1 || clients > n || d <= 0 || d > maxBenchDuration {
-		return cmdutil.UsageErrorf("--agents %d, --clients %d, --duration %s: up to %d agents, of as many clients at most, for up to %s",
+		return cmdutil.UsageErrorf("--agents %d, --clients %d, --duration %s: must be positive, with at most %d agents, no more clients than agents, and at most %s",
 			n, clients, d, maxBenchAgents, maxBenchDuration)
 	}
 	return withBench(c, clients, nil, func(conns []*client.Client) error {
@@ -165,7 +165,7 @@ func runBenchAgents(env *cmdutil.Env, c *cli.Context) error {
 		if cmdutil.WantsJSON(c) {
 			return env.WriteJSON(r)
 		}
-		_, err = fmt.Fprintf(env.Stdout, "%d agents of %d clients, claimed %.0f a second, reported %.0f times a second for %g s, %d lost, %d stale, judged %v\ncores used: %s\n",
+		_, err = fmt.Fprintf(env.Stdout, "%d agents of %d clients, %.0f claims per second, %.0f reports per second for %g s, %d lost, %d stale, health %v\ncores used: %s\n",
 			r.Agents, r.Clients, r.ClaimedPerS, r.ReportsPerS, r.DurationS, r.Lost, r.Stale, r.States, coresText(r.Nodes))
 		return err
 	})

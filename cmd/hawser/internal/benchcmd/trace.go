@@ -32,21 +32,21 @@ const (
 // TraceCommand returns the "hawser bench trace" command.
 func TraceCommand(env *cmdutil.Env) *cli.Command {
 	return &cli.Command{
-		Name: "trace", Usage: "measure what whole histories of agents cost",
-		Description: `Every agent saves a whole history step by step, all agents at once, and restores
-its head at the end. The histories are synthetic, or those in a directory: files
-0001.json, 0002.json, ... or folders of such files, which the agents share. The command
-reports the bytes sent and the disk space used, so run it on an otherwise idle cluster.
-For comparison, --keyframes sends only whole states.
+		Name: "trace", Usage: "measure the cost of saving complete agent histories",
+		Description: `All agents run concurrently. Each saves a complete history step by step, and then restores
+its head. The histories are synthetic, or come from a directory that contains the files
+0001.json, 0002.json, ... or subdirectories of such files. The agents share the histories.
+The command reports the bytes sent and the disk space used, so run it on an otherwise idle
+cluster. For comparison, --keyframes sends only whole states.
 
 Examples:
    hawser bench trace --agents 4 --steps 20
    hawser bench trace --agents 4 --steps 20 --keyframes -o json`,
 		Flags: []cli.Flag{
 			&cli.StringFlag{Name: "dir", Usage: "save the histories in `DIR` instead of synthetic ones"},
-			&cli.IntFlag{Name: "agents", Value: 16, Usage: "run `N` agents at once"},
-			&cli.IntFlag{Name: "steps", Usage: "save at most `N` versions of each history", DefaultText: "every file, or 60 synthetic ones"},
-			&cli.Uint64Flag{Name: "seed", Value: 1, Usage: "make the synthetic histories from `SEED`"},
+			&cli.IntFlag{Name: "agents", Value: 16, Usage: "run `N` agents concurrently"},
+			&cli.IntFlag{Name: "steps", Usage: "save at most `N` versions of each history", DefaultText: "all files, or 60 synthetic versions"},
+			&cli.Uint64Flag{Name: "seed", Value: 1, Usage: "generate the synthetic histories from `SEED`"},
 			&cli.BoolFlag{Name: "keyframes", Usage: "send whole states, never deltas"},
 		},
 		Action: func(c *cli.Context) error { return runBenchTrace(env, c) },
@@ -56,10 +56,10 @@ Examples:
 func runBenchTrace(env *cmdutil.Env, c *cli.Context) error {
 	agents, steps := c.Int("agents"), c.Int("steps")
 	if agents < 1 || agents > maxTraceAgents {
-		return cmdutil.UsageErrorf("--agents %d: from 1 to %d", agents, maxTraceAgents)
+		return cmdutil.UsageErrorf("--agents %d: must be between 1 and %d", agents, maxTraceAgents)
 	}
 	if steps < 0 {
-		return cmdutil.UsageErrorf("--steps %d: is negative", steps)
+		return cmdutil.UsageErrorf("--steps %d: must not be negative", steps)
 	}
 	histories, err := traceHistories(c.String("dir"), min(agents, maxTraceHistories), steps, c.Uint64("seed"))
 	if err != nil {
@@ -220,7 +220,7 @@ func (t *traceBench) disks(c *cli.Context) (client.Disk, error) {
 	for _, m := range status.Members {
 		disk, err := compactNode(c, m.ClientAddress)
 		if err != nil {
-			return largest, fmt.Errorf("what %s has on disk: %w", m.Name, err)
+			return largest, fmt.Errorf("read the disk usage of %s: %w", m.Name, err)
 		}
 		largest.Engine = max(largest.Engine, disk.Engine)
 		largest.Log = max(largest.Log, disk.Log)

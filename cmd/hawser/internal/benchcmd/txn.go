@@ -20,14 +20,14 @@ import (
 func TxnCommand(env *cmdutil.Env) *cli.Command {
 	return &cli.Command{
 		Name: "txn", Usage: "measure transactions over several agents",
-		Description: `Agents named bench/... are claimed by this process and vote yes with a new state
-in every transaction. Clients begin transactions over agents that they choose at
-random, and wait for the decision.
+		Description: `This process claims agents named bench/..., which vote yes with a new state in every
+transaction. Clients begin transactions over randomly chosen agents, and wait for the
+decision.
 
 Example:
    hawser bench txn --participants 2 --clients 4 --agents 8 \
       --duration 1s -o json`,
-		Flags:  append(benchFlags(), &cli.IntFlag{Name: "participants", Value: 2, Usage: "let `N` agents take part in each"}),
+		Flags:  append(benchFlags(), &cli.IntFlag{Name: "participants", Value: 2, Usage: "use `N` participants per transaction"}),
 		Action: func(c *cli.Context) error { return runBenchTxn(env, c) },
 	}
 }
@@ -43,7 +43,7 @@ func runBenchTxn(env *cmdutil.Env, c *cli.Context) error {
 		return err
 	}
 	if participants < 1 || participants > min(plan.Agents, hawser.MaxParticipants) {
-		return cmdutil.UsageErrorf("--participants %d: from 1 to %d", participants, min(plan.Agents, hawser.MaxParticipants))
+		return cmdutil.UsageErrorf("--participants %d: must be between 1 and %d", participants, min(plan.Agents, hawser.MaxParticipants))
 	}
 	return withBench(c, ConnectionsFor(check.Agents), nil, func(conns []*client.Client) error {
 		_, names := benchNames(plan.Agents)
@@ -79,7 +79,7 @@ func voteYes(ctx context.Context, claim *client.Claim, seed, size int) error {
 	if ctx.Err() != nil {
 		return nil //nolint:nilerr // the benchmark has ended
 	}
-	return errors.Join(errors.New("an agent does not take part any more"), err)
+	return errors.Join(errors.New("an agent has stopped participating"), err)
 }
 
 // pickTasks returns tasks for n distinct agents, chosen at random.

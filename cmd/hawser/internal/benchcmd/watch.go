@@ -23,16 +23,16 @@ import (
 // WatchCommand returns the "hawser bench watch" command.
 func WatchCommand(env *cmdutil.Env) *cli.Command {
 	return &cli.Command{
-		Name: "watch", Usage: "measure how soon many watchers learn of saves",
-		Description: `Watchers follow agents named bench/..., one each, at the first of --endpoints;
-clients save to the agents at a fixed rate. The command reports the time from sending a
-save until its watcher gets the event.
+		Name: "watch", Usage: "measure the latency of events with many watchers",
+		Description: `Each watcher follows one agent named bench/..., through the first address in --endpoints.
+Clients save to the agents at a fixed rate. The command reports the time from sending a
+save until its watcher receives the event.
 
 Example:
    hawser bench watch --watchers 100 --rate 100 --duration 1s -o json`,
 		Flags: []cli.Flag{
 			&cli.IntFlag{Name: "watchers", Value: 1000, Usage: "watch `N` agents"},
-			&cli.IntFlag{Name: "rate", Value: 500, Usage: "save `N` times a second"},
+			&cli.IntFlag{Name: "rate", Value: 500, Usage: "save `N` times per second"},
 			&cli.DurationFlag{Name: "duration", Value: 10 * time.Second, Usage: "measure for this `DURATION`"},
 		},
 		Action: func(c *cli.Context) error { return runBenchWatch(env, c) },
@@ -117,7 +117,7 @@ func printWatch(env *cmdutil.Env, c *cli.Context, b *watchBench, took time.Durat
 	if cmdutil.WantsJSON(c) {
 		return env.WriteJSON(r)
 	}
-	_, err := fmt.Fprintf(env.Stdout, "%d watchers, %d saves in %g s, %d told of, %d errors: p50 %g ms, p99 %g ms, max %g ms\n",
+	_, err := fmt.Fprintf(env.Stdout, "%d watchers, %d saves in %g s, %d events received, %d errors: p50 %g ms, p99 %g ms, max %g ms\n",
 		r.Watchers, r.Saves, r.DurationS, r.Delivered, r.Errors, r.P50, r.P99, r.Max)
 	return err
 }

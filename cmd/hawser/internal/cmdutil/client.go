@@ -19,7 +19,8 @@ import (
 // Action is the body of a command that contacts the cluster.
 type Action func(ctx context.Context, c *cli.Context, conn *client.Client) error
 
-// Online returns a cli action that calls do with a client and a context limited by --timeout.
+// Online returns a cli action that calls the function do with a client and a context limited by
+// --timeout.
 func Online(do Action) cli.ActionFunc {
 	return func(c *cli.Context) error {
 		return WithClient(c, func(ctx context.Context, conn *client.Client) error { return do(ctx, c, conn) })
@@ -47,8 +48,9 @@ func WithTransfer(c *cli.Context, f func(context.Context, *client.Client) error)
 	})
 }
 
-// TransferContext returns the context for a save or restore. An explicit --timeout becomes its
-// deadline. Otherwise it has none, and the client waits for as long as the transfer makes progress.
+// TransferContext returns the context for a save or restore. If the user has set --timeout, the
+// context has that deadline. Otherwise the context has no deadline, and the client waits for as
+// long as the transfer makes progress.
 func TransferContext(c *cli.Context) (context.Context, context.CancelFunc) {
 	if c.IsSet(FlagTimeout) {
 		return context.WithTimeout(c.Context, c.Duration(FlagTimeout))
@@ -60,7 +62,7 @@ func TransferContext(c *cli.Context) (context.Context, context.CancelFunc) {
 func CallTransfer(c *cli.Context, call func(context.Context) error) error {
 	ctx, cancel := TransferContext(c)
 	defer cancel()
-	defer warnIfSlow(c, "or for the state to pass the line")()
+	defer warnIfSlow(c, "or for the transfer of the state")()
 	return Explain(call(ctx), Endpoints(c))
 }
 
@@ -68,7 +70,7 @@ func CallTransfer(c *cli.Context, call func(context.Context) error) error {
 func CallWithTimeout(c *cli.Context, call func(context.Context) error) error {
 	ctx, cancel := context.WithTimeout(c.Context, c.Duration(FlagTimeout))
 	defer cancel()
-	defer warnIfSlow(c, "for "+c.Duration(FlagTimeout).String()+" in all")()
+	defer warnIfSlow(c, "for "+c.Duration(FlagTimeout).String()+" in total")()
 	return Explain(call(ctx), Endpoints(c))
 }
 
@@ -77,7 +79,7 @@ func CallWithTimeout(c *cli.Context, call func(context.Context) error) error {
 func warnIfSlow(c *cli.Context, howLong string) (stop func() bool) {
 	return time.AfterFunc(slowCallDelay, func() {
 		if IsTerminal(c.App.ErrWriter) {
-			Notef(c.App.ErrWriter, "hawser: still waiting for an answer of %s, %s\n", c.String(FlagEndpoints), howLong)
+			Notef(c.App.ErrWriter, "hawser: still waiting for a response from %s, %s\n", c.String(FlagEndpoints), howLong)
 		}
 	}).Stop
 }
@@ -100,8 +102,8 @@ func WithCalls(c *cli.Context, instance string, f func(*client.Client, Caller) e
 // slowCallDelay is the delay before warnIfSlow prints its notice.
 const slowCallDelay = 2 * time.Second
 
-// Dial returns a client for addresses. It builds the configuration from the global flags and then
-// applies changes.
+// Dial returns a client for addresses. It builds the configuration from the global flags, and then
+// lets each function in changes modify the configuration.
 func Dial(c *cli.Context, addresses []string, changes ...func(*client.Config)) (*client.Client, error) {
 	cfg, err := ClientConfig(c, addresses)
 	if err != nil {
@@ -119,7 +121,7 @@ func ClientConfig(c *cli.Context, addresses []string) (client.Config, error) {
 		return client.Config{}, UsageErrorf("--%s %s: must be positive", FlagTimeout, c.Duration(FlagTimeout))
 	}
 	if len(addresses) == 0 {
-		return client.Config{}, UsageErrorf("--%s: holds no address", FlagEndpoints)
+		return client.Config{}, UsageErrorf("--%s: contains no address", FlagEndpoints)
 	}
 	for _, address := range addresses {
 		if err := checkPort(c.Context, address); err != nil {
@@ -127,7 +129,7 @@ func ClientConfig(c *cli.Context, addresses []string) (client.Config, error) {
 		}
 	}
 	if id := c.String(FlagCluster); id != "" && (client.Config{Cluster: id}).Validate() != nil {
-		return client.Config{}, UsageErrorf("--%s %q: must be 32 hex digits, as \"hawser cluster status\" shows them", FlagCluster, id)
+		return client.Config{}, UsageErrorf("--%s %q: must be 32 hex digits, as shown by \"hawser cluster status\"", FlagCluster, id)
 	}
 	trust, err := tlsutil.Trust(c.String(FlagTLSCA))
 	if err != nil {

@@ -13,11 +13,11 @@ import (
 	"github.com/hawserdb/hawser/fsm/inbox"
 )
 
-// Claim: if a limit keeps rejecting a save until --timeout expires, the error has no advice about
-// missing nodes.
+// Claim: if a save times out because a rate limit keeps rejecting it, Explain does not suggest that
+// nodes are down.
 func TestExplain_LeavesOverloadAlone(t *testing.T) {
 	err := &hawser.Error{Code: hawser.CodeOverloaded, Op: "save", Err: context.DeadlineExceeded}
-	if advice := adviceFor(Explain(err, nil)); strings.Contains(advice, "nodes run") {
+	if advice := adviceFor(Explain(err, nil)); strings.Contains(advice, "nodes are running") {
 		t.Errorf("the advice is %q", advice)
 	}
 }

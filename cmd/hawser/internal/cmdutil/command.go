@@ -22,7 +22,7 @@ func Group(name, usage string, commands ...*cli.Command) *cli.Command {
 }
 
 // Offline marks a command that contacts no node. The command still accepts all global flags, but
-// its help shows only --output and the flags in used.
+// its help shows only --output and the flags that the argument used names.
 func Offline(command *cli.Command, used ...string) *cli.Command {
 	for _, f := range GlobalFlags() {
 		if !slices.Contains(append(used, FlagOutput), f.Names()[0]) {
@@ -47,7 +47,7 @@ func CancelOnSignals(command *cli.Command, signals ...os.Signal) *cli.Command {
 	action := command.Action
 	command.Action = func(c *cli.Context) error {
 		ending := slices.Clone(signals)
-		if !signal.Ignored(syscall.SIGHUP) { // nohup ignores it
+		if !signal.Ignored(syscall.SIGHUP) { // nohup starts a program with SIGHUP ignored
 			ending = append(ending, syscall.SIGHUP)
 		}
 		ctx, stop := signal.NotifyContext(c.Context, ending...)

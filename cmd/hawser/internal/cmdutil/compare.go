@@ -21,7 +21,7 @@ func CompareState(saved, restored []byte, v hawser.Version) error {
 	case got != want:
 		return fmt.Errorf("restored %d bytes with SHA-256 %s, saved %d bytes with %s", len(restored), got, len(saved), want)
 	case !bytes.Equal(saved, restored):
-		return fmt.Errorf("the bytes differ though the SHA-256 %s is equal", got)
+		return fmt.Errorf("the bytes differ although both have the SHA-256 %s", got)
 	case v.SHA256 != want:
 		return fmt.Errorf("acknowledged with SHA-256 %s, saved with %s", v.SHA256, want)
 	}
@@ -30,9 +30,9 @@ func CompareState(saved, restored []byte, v hawser.Version) error {
 
 const flagExitCode = "exit-code"
 
-// ExitCodeFlag returns the --exit-code flag of a command that compares. See [DiffResult].
+// ExitCodeFlag returns the --exit-code flag of the diff commands. See [DiffResult].
 func ExitCodeFlag() cli.Flag {
-	return &cli.BoolFlag{Name: flagExitCode, Usage: "end with exit code 1 if there are differences"}
+	return &cli.BoolFlag{Name: flagExitCode, Usage: "exit with code 1 if there are differences"}
 }
 
 // DiffResult returns an error with exit code 1 if there are differences and --exit-code is set.

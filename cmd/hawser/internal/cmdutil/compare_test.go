@@ -10,7 +10,7 @@ import (
 	"github.com/hawserdb/hawser"
 )
 
-// Claim: a difference of one byte is detected, as is an acknowledged hash of other content.
+// Claim: CompareState detects a state that differs in one byte, and a version with the wrong hash.
 func TestCompare_FindsEveryDifference(t *testing.T) {
 	state := []byte("state")
 	v := hawser.Version{SHA256: sha256.Sum256(state)}

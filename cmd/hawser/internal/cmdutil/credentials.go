@@ -14,13 +14,12 @@ import (
 	"github.com/hawserdb/hawser/internal/config/contexts"
 )
 
-// These keys of cli.App.Metadata hold the error of the selected context, the token from the
-// environment, and the token from stdin. The token from stdin is stored because stdin can be read
-// only once.
+// Keys of cli.App.Metadata. They store an error from loading the connection context, the token from
+// the environment, and the token from stdin, which can be read only once.
 const (
-	MetadataContextError = "fault of the context"
-	MetadataEnvToken     = "token of the environment"
-	metadataStdinToken   = "token of stdin"
+	MetadataContextError = "context error"
+	MetadataEnvToken     = "environment token"
+	metadataStdinToken   = "stdin token"
 )
 
 // maxTokenLine limits the length of a token line on stdin.
@@ -52,7 +51,7 @@ func ReadCredentials(c *cli.Context) (Credentials, error) {
 			line, err = readLine(c.App.Reader)
 		}
 		if token = config.Clean(line); token == "" {
-			return Credentials{}, UsageErrorf("--%s -: stdin has no token in its first line (%v)", FlagTokenFile, err)
+			return Credentials{}, UsageErrorf("--%s -: no token in the first line of stdin (%v)", FlagTokenFile, err)
 		}
 		if c.App.Metadata == nil {
 			c.App.Metadata = map[string]any{}

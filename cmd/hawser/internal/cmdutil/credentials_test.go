@@ -13,8 +13,8 @@ import (
 	"github.com/hawserdb/hawser/internal/config/settingtest"
 )
 
-// Claim: the token on the first line of stdin may be surrounded by the characters that shells and
-// editors add.
+// Claim: a token on stdin is accepted even if a shell or an editor has added whitespace or similar
+// characters around it.
 func TestCredentials_FromStdin(t *testing.T) {
 	for _, line := range []string{"abc\n", "\ufeffabc\r\n", "\"abc\" \r\n"} {
 		set := flag.NewFlagSet("", flag.ContinueOnError)

@@ -14,13 +14,13 @@ import (
 // text that describes the key's purpose.
 func EncryptionFlags(what string) []cli.Flag {
 	return []cli.Flag{
-		&cli.StringFlag{Name: FlagEncryptionKeyFile, Usage: "`FILE` with the key that " + what + ", made by \"hawser secret generate\""},
-		&cli.StringFlag{Name: FlagEncryptionKeyCommand, Usage: "`COMMAND` that prints the key instead, as tools of a KMS do"},
+		&cli.StringFlag{Name: FlagEncryptionKeyFile, Usage: "`FILE` with the key that " + what + ", from \"hawser secret generate\""},
+		&cli.StringFlag{Name: FlagEncryptionKeyCommand, Usage: "`COMMAND` that prints the key, such as a KMS client; replaces the key file"},
 	}
 }
 
 // ArchiveKeyFlags returns the encryption flags of a command that reads an archive.
-func ArchiveKeyFlags() []cli.Flag { return EncryptionFlags("opens an encrypted archive") }
+func ArchiveKeyFlags() []cli.Flag { return EncryptionFlags("decrypts the archive") }
 
 // KeyArguments returns the encryption flag that is set and its value, or nil if none is set.
 func KeyArguments(c *cli.Context) []string {
@@ -36,7 +36,7 @@ func KeyArguments(c *cli.Context) []string {
 func ReadKeys(c *cli.Context) (encryption.Secrets, error) {
 	source := encryption.Source{File: config.ExpandHome(c.String(FlagEncryptionKeyFile)), Command: c.String(FlagEncryptionKeyCommand)}
 	if source.File != "" && source.Command != "" {
-		return nil, UsageErrorf("--%s and --%s exclude each other", FlagEncryptionKeyFile, FlagEncryptionKeyCommand)
+		return nil, UsageErrorf("--%s and --%s are mutually exclusive", FlagEncryptionKeyFile, FlagEncryptionKeyCommand)
 	}
 	return source.Read(c.Context)
 }

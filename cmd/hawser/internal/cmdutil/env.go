@@ -25,8 +25,8 @@ type Env struct {
 	stale *staleness
 }
 
-// MaxNamesShown is the maximum number of agents that a confirmation prompt or a list of skipped
-// agents names.
+// MaxNamesShown is the maximum number of agent names printed in a confirmation prompt or in a list
+// of skipped agents.
 const MaxNamesShown = 10
 
 // Hold is a claim or a lock.
@@ -40,13 +40,13 @@ type Hold interface {
 // Confirm prints the text in what, followed by a confirmation prompt. It returns an error unless
 // the user types "yes".
 func (env *Env) Confirm(what string) error {
-	Notef(env.Stderr, "%s Go on? Type yes: ", what)
+	Notef(env.Stderr, "%s Continue? Type yes: ", what)
 	answer, err := bufio.NewReader(env.Stdin).ReadString('\n')
 	if err != nil && !errors.Is(err, io.EOF) {
 		return fmt.Errorf("read the answer: %w", err)
 	}
 	if strings.TrimSpace(answer) != "yes" {
-		return WithHint(errors.New("nothing was done: the answer was not yes"), "--%s does not ask", FlagYes)
+		return WithHint(errors.New("canceled: the answer was not yes"), "use --%s to skip the prompt", FlagYes)
 	}
 	return nil
 }

@@ -17,7 +17,7 @@ import (
 )
 
 // Error implements error.
-func (e *ExitError) Error() string { return fmt.Sprintf("the command ended with exit code %d", e.Code) }
+func (e *ExitError) Error() string { return fmt.Sprintf("the command exited with code %d", e.Code) }
 
 // Exit codes. Scripts depend on them.
 const (
@@ -66,9 +66,9 @@ func WithHint(err error, format string, args ...any) error {
 	return hintedError{err, fmt.Sprintf(format, args...)}
 }
 
-// LocalError marks err as a failure of this process, as opposed to a failed call to the cluster.
-// The marked error has the exit code [ExitFailure] even if it would otherwise mean "unavailable",
-// as for a port that is in use.
+// LocalError marks err as a failure of this process rather than of a call to the cluster. For
+// example, a port that is in use then causes the exit code [ExitFailure] instead of
+// [ExitUnavailable].
 func LocalError(err error) error { return localError{err} }
 
 // localError is the error type of [LocalError].
@@ -81,12 +81,12 @@ func (env *Env) ReportError(err error) int {
 	if err == nil {
 		return ExitOK
 	}
-	if err == context.Canceled { //nolint:errorlint // a wrapping error describes the outcome of the command
+	if err == context.Canceled { //nolint:errorlint // an error that wraps Canceled has details that must be printed
 		Notef(env.Stderr, "hawser: interrupted\n")
 		return ExitInterrupted
 	}
 	code := ExitCode(err)
-	if _, silent := err.(*ExitError); silent { //nolint:errorlint // a wrapping error has a message to print
+	if _, silent := err.(*ExitError); silent { //nolint:errorlint // an error that wraps ExitError has a message that must be printed
 		return code
 	}
 	err = withTLSCause(err)
@@ -163,9 +163,9 @@ func adviceFor(err error) string {
 	}
 	if u, ok := errors.AsType[badUsageError](err); ok {
 		if u.command != "" {
-			return "run " + hawser.Suggest("hawser help", strings.Fields(u.command)).InText() + " for what it takes"
+			return "run " + hawser.Suggest("hawser help", strings.Fields(u.command)).InText() + " for usage"
 		}
-		return "run \"hawser help\" for the commands, \"hawser help COMMAND\" for one of them"
+		return "run \"hawser help\" to list the commands, or \"hawser help COMMAND\" for details"
 	}
 	return ""
 }

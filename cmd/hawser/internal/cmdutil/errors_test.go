@@ -46,7 +46,7 @@ func TestExitCode_OtherErrors(t *testing.T) {
 	for _, test := range []struct {
 		err  error
 		code int
-		text string // on stderr
+		text string // expected on stderr
 	}{
 		{nil, 0, ""},
 		{errors.New("odd"), 1, "hawser: odd\n"},

@@ -43,8 +43,8 @@ func escapeExcept(s, kept string) string {
 	return shown.String()
 }
 
-// EscapeLines escapes each line of a message and keeps the line breaks. It shortens a word
-// that would fill the screen, such as a file's content given as a name.
+// EscapeLines escapes each line of a message and keeps the line breaks. It also truncates very long
+// words, which occur when a user passes a file's content as a name.
 func EscapeLines(s string) string {
 	lines := strings.Split(s, "\n")
 	for i, line := range lines {
@@ -90,8 +90,8 @@ type safeTerminal struct {
 	out io.Writer
 
 	mu sync.Mutex
-	// pending is the unwritten end of the last write: an incomplete character, or a CR that an LF may
-	// follow.
+	// pending holds the last bytes of the previous write, if they were an incomplete UTF-8
+	// character or a CR that may be part of a CRLF.
 	pending string
 }
 

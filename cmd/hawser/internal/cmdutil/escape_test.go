@@ -47,7 +47,7 @@ func TestEscape_Table(t *testing.T) {
 func TestOutput_EscapesLabels(t *testing.T) {
 	for _, test := range hostile {
 		if !utf8.ValidString(test.in) {
-			continue // the protocol carries only UTF-8
+			continue // protobuf strings must be valid UTF-8
 		}
 		v := hawser.Version{Agent: hawser.AgentID{Namespace: "default", Name: "a"}, Number: 1, Labels: map[string]string{"k": test.in}, State: hawser.VersionLive}
 		for _, asJSON := range []bool{false, true} {
@@ -112,7 +112,7 @@ func randomWord(random *rand.Rand) string {
 	for range random.IntN(8) {
 		switch n := random.IntN(200); {
 		case n == 0:
-			word.WriteString(strings.Repeat("'", 300)) // long enough for shortenWords
+			word.WriteString(strings.Repeat("'", 300)) // make the word long enough to trigger shortenWords
 		case n < 20:
 			word.WriteByte(byte(1 + random.IntN(255)))
 		case n < 30:
@@ -124,8 +124,9 @@ func randomWord(random *rand.Rand) string {
 	return word.String()
 }
 
-// Claim: every output path prints a suggested command unchanged, and a shell passes exactly the
-// original words to the command. Method: random text through sh, and through bash if it is installed.
+// Claim: a suggested command is printed unchanged by all output functions, and a shell parses it
+// back into the original words. Method: commands with random arguments are run by sh, and by bash
+// if it is installed.
 func TestSuggest_RandomTextSurvivesTheShell(t *testing.T) {
 	random := rand.New(rand.NewPCG(testutil.Seed(t), 0))
 	const before = "\u00ad\\ " // text on the same line that needs escaping

@@ -24,7 +24,7 @@ func WriteFile(path string, data []byte) error {
 	exists := err == nil
 	if exists {
 		if !info.Mode().IsRegular() {
-			return fmt.Errorf("write %s: it is not a regular file", path)
+			return fmt.Errorf("write %s: not a regular file", path)
 		}
 		mode = info.Mode().Perm()
 	}
@@ -97,7 +97,7 @@ func writeInPlace(path string, data []byte) error {
 func CreateFile(path string, data []byte, instead string) error {
 	f, err := os.OpenFile(path, os.O_CREATE|os.O_EXCL|os.O_WRONLY, 0o600)
 	if errors.Is(err, fs.ErrExist) {
-		return fmt.Errorf("%w; it is never overwritten: %s", err, instead)
+		return fmt.Errorf("%w; refusing to overwrite it: %s", err, instead)
 	}
 	if err != nil {
 		return err
@@ -125,9 +125,9 @@ func CreatePartialFile(path string, replace bool) (*PartialFile, error) {
 func CheckOutputPath(path string, replace bool) error {
 	switch path {
 	case "":
-		return UsageErrorf("the name of the file to write is empty")
+		return UsageErrorf("the output file name is empty")
 	case "-":
-		return UsageErrorf("an archive cannot be written to stdout: name a file, because the last step renames it (./- is a file called -)")
+		return UsageErrorf("cannot write an archive to stdout, because the archive is renamed when it is complete: specify a file (use ./- for a file named -)")
 	}
 	info, err := os.Lstat(path)
 	switch {
@@ -139,9 +139,9 @@ func CheckOutputPath(path string, replace bool) error {
 	case err != nil:
 		return fmt.Errorf("write %s: %w", path, err)
 	case !info.Mode().IsRegular():
-		return fmt.Errorf("write %s: it is there and not a regular file", path)
+		return fmt.Errorf("write %s: exists and is not a regular file", path)
 	case !replace:
-		return WithHint(fmt.Errorf("write %s: %w", path, os.ErrExist), "--%s replaces it", FlagForce)
+		return WithHint(fmt.Errorf("write %s: %w", path, os.ErrExist), "use --%s to replace the file", FlagForce)
 	}
 	return nil
 }

@@ -19,7 +19,7 @@ func (f *PartialFile) KeepOwner() error {
 	}
 	if was, ok := info.Sys().(*syscall.Stat_t); ok {
 		if err := f.Chown(int(was.Uid), int(was.Gid)); err != nil {
-			return fmt.Errorf("%s would have another owner: run this as its owner, or as root: %w", f.Path(), err)
+			return fmt.Errorf("cannot preserve the owner of %s: run this command as the file's owner or as root: %w", f.Path(), err)
 		}
 	}
 	return f.Chmod(info.Mode().Perm())

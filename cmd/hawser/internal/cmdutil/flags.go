@@ -43,36 +43,36 @@ func GlobalFlags() []cli.Flag {
 	return []cli.Flag{
 		&cli.StringFlag{
 			Name: FlagEndpoints, Category: GlobalCategory, Value: "127.0.0.1:7420",
-			Usage: "client `ADDRESSES` of nodes, separated by commas; any node takes any request",
+			Usage: "comma-separated client `ADDRESSES` of nodes; any node accepts any request",
 		},
 		&cli.StringFlag{
 			Name: FlagCluster, Category: GlobalCategory,
-			Usage: "`ID` of the cluster, as \"hawser cluster status\" shows it; nodes of others are not used",
+			Usage: "`ID` of the cluster, as shown by \"hawser cluster status\"; nodes of other clusters are not used",
 		},
 		&cli.StringFlag{
 			Name: FlagNamespace, Category: GlobalCategory, Value: "default", Usage: "`NAMESPACE` of agents",
 		},
 		&cli.DurationFlag{
 			Name: FlagTimeout, Category: GlobalCategory, Value: defaultTimeout,
-			Usage: "give up after this `DURATION`, retries included",
+			Usage: "time out after this `DURATION`, including retries",
 		},
 		&cli.StringFlag{
 			Name: FlagOutput, Aliases: []string{"o"}, Category: GlobalCategory, Value: outputTable,
-			Usage: "`FORMAT` of the result, table or json", Action: checkOutput,
+			Usage: "output `FORMAT`: table or json", Action: checkOutput,
 		},
 		&cli.StringFlag{
 			Name: FlagTLSCA, Category: GlobalCategory,
-			Usage: "use TLS and trust the certificates in this `FILE`; \"system\" trusts the system's",
+			Usage: "use TLS and trust the certificates in this `FILE`; \"system\" uses the system's trust store",
 		},
 		&cli.StringFlag{Name: FlagClientCert, Category: GlobalCategory, Usage: "authenticate with the certificate in this `FILE`"},
-		&cli.StringFlag{Name: FlagClientKey, Category: GlobalCategory, Usage: "`FILE` with the key of that certificate"},
+		&cli.StringFlag{Name: FlagClientKey, Category: GlobalCategory, Usage: "`FILE` with the key of the client certificate"},
 		&cli.StringFlag{
 			Name: FlagTokenFile, Category: GlobalCategory,
-			Usage: "authenticate with the token in this `FILE`; - is the first line of stdin; without the flag, $HAWSER_TOKEN is used",
+			Usage: "authenticate with the token in this `FILE`; - reads the first line of stdin; without the flag, $HAWSER_TOKEN is used",
 		},
 		&cli.StringFlag{
 			Name: FlagContext, Category: GlobalCategory,
-			Usage: "take the connection settings from the context with this `NAME`, as \"hawser context list\" shows them",
+			Usage: "use the connection settings of the context `NAME`; see \"hawser context list\"",
 		},
 	}
 }
@@ -84,10 +84,10 @@ func LabelsFromFlag(c *cli.Context) (map[string]string, error) {
 		// Keep trailing spaces, but drop a newline that a script may leave in the value.
 		key, value, found := strings.Cut(strings.TrimFunc(label, isControlSpace), "=")
 		if !found || key == "" {
-			return nil, UsageErrorf("--%s %q: is not KEY=VALUE", FlagLabel, label)
+			return nil, UsageErrorf("--%s %q: expected KEY=VALUE", FlagLabel, label)
 		}
 		if first, isGiven := labels[key]; isGiven && first != value {
-			return nil, UsageErrorf("--%s: the key %q is given twice, with different values; a label has one value", FlagLabel, key)
+			return nil, UsageErrorf("--%s: the key %q is given twice with different values", FlagLabel, key)
 		}
 		labels[key] = value
 	}
@@ -114,7 +114,7 @@ func IsBoolFlag(f cli.Flag) bool {
 
 // SaveTokenFlag returns the --save-token flag.
 func SaveTokenFlag() cli.Flag {
-	return &cli.StringFlag{Name: FlagSaveToken, Usage: "write the token to a new `FILE` with mode 0600, instead of showing it"}
+	return &cli.StringFlag{Name: FlagSaveToken, Usage: "write the token to a new `FILE` with mode 0600 instead of printing it"}
 }
 
 // NodeName converts a host name to a node name: it lowercases letters, and replaces dots and
@@ -122,7 +122,7 @@ func SaveTokenFlag() cli.Flag {
 func NodeName(given string) string {
 	name := strings.NewReplacer(".", "-", "_", "-").Replace(strings.ToLower(given))
 	if datadir.CheckNodeName(name) != nil {
-		return given // so that the validation error quotes the original
+		return given // the validation error should quote the name as the user typed it
 	}
 	return name
 }
@@ -154,7 +154,7 @@ func ParseRequestID(c *cli.Context, kind hawser.RequestKind) (hawser.RequestID, 
 		return id, err
 	}
 	if id.Kind != kind || id.Agent != agent {
-		return id, UsageErrorf("--%s: it belongs to a %s of %q, not to a %s of %q", FlagRequestID, id.Kind, id.Agent, kind, agent)
+		return id, UsageErrorf("--%s: the ID belongs to a %s of %q, not to a %s of %q", FlagRequestID, id.Kind, id.Agent, kind, agent)
 	}
 	return id, nil
 }
@@ -167,7 +167,7 @@ func ParseVersionRef(c *cli.Context, text string) (hawser.VersionRef, error) {
 	}
 	n, err := strconv.ParseUint(text[at+1:], 10, 64)
 	if err != nil || n == 0 {
-		return hawser.VersionRef{}, UsageErrorf("%q is not AGENT@VERSION: versions count from 1", text)
+		return hawser.VersionRef{}, UsageErrorf("%q is not AGENT@VERSION: version numbers start at 1", text)
 	}
 	agent, err := hawser.NewAgentID(c.String(FlagNamespace), text[:at])
 	return hawser.VersionRef{Agent: agent, Number: n}, err
@@ -176,7 +176,7 @@ func ParseVersionRef(c *cli.Context, text string) (hawser.VersionRef, error) {
 // RequireReason returns a usage error if --reason is missing or blank.
 func RequireReason(c *cli.Context) error {
 	if strings.TrimSpace(c.String(FlagReason)) == "" {
-		return UsageErrorf("--reason is missing: it is kept for whoever asks why")
+		return UsageErrorf("--reason is required: it is recorded with the change")
 	}
 	return nil
 }

@@ -20,17 +20,17 @@ import (
 // msgTooManyClients is part of the error from a node that has reached its connection limit.
 const msgTooManyClients = "has as many clients as it may"
 
-// withCause moves the cause to the front of the error message for a call that no node executed. The
-// cause otherwise appears only at the end of the text. withCause returns nil if the cause is
-// unknown.
+// withCause prefixes the error of a call that no node executed with its cause: the connection
+// limit, a proxy or TLS. The cause would otherwise appear only at the end of a long message.
+// withCause returns nil if the cause is unknown.
 func withCause(err error, endpoints []string) error {
 	if strings.Contains(err.Error(), msgTooManyClients) {
-		return WithHint(fmt.Errorf("the node is full of clients: %w", err),
-			"name more nodes in --endpoints, close clients that are not needed, or let the node open more files (ulimit -n, LimitNOFILE)")
+		return WithHint(fmt.Errorf("the node has reached its connection limit: %w", err),
+			"add more nodes to --endpoints, close unused clients, or raise the node's open file limit (ulimit -n, LimitNOFILE)")
 	}
 	if proxy := proxyFor(endpoints); proxy != "" {
-		return WithHint(fmt.Errorf("by way of the proxy %s, which HTTPS_PROXY names: %w", proxy, err),
-			"if the nodes need no proxy, put their names or addresses into NO_PROXY; asked %s", strings.Join(endpoints, ", "))
+		return WithHint(fmt.Errorf("through the proxy %s from HTTPS_PROXY: %w", proxy, err),
+			"if the nodes need no proxy, add their names or addresses to NO_PROXY; tried %s", strings.Join(endpoints, ", "))
 	}
 	return nil
 }
@@ -58,33 +58,33 @@ const MsgCertificateExpired = "certificate has expired or is not yet valid"
 var tlsCauses = []TLSCause{
 	{
 		"remote error: tls: expired certificate",
-		"the node refuses the certificate of this client, which has expired or is not valid yet",
-		"renew the files of --" + FlagClientCert + " and --" + FlagClientKey + ", or set the clock of the node's machine",
+		"the node rejected the client certificate, which has expired or is not valid yet",
+		"renew the files of --" + FlagClientCert + " and --" + FlagClientKey + ", or correct the clock of the node's machine",
 	},
 	{
 		"error reading server preface",
-		"the node has closed a connection without TLS, so it probably requires TLS or has too many clients",
-		"give --tls-ca (HAWSER_TLS_CA) the file of the authority that has signed the node's --tls-cert, or \"system\"",
+		"the node closed a connection without TLS, so it probably requires TLS or has too many clients",
+		"set --tls-ca (HAWSER_TLS_CA) to the CA certificate that signed the node's --tls-cert, or to \"system\"",
 	},
 	{
 		"first record does not look like a TLS handshake",
 		"the node does not use TLS, but --tls-ca (HAWSER_TLS_CA) requires it",
-		"leave it out, or start the nodes with --tls-cert and --tls-key",
+		"omit --tls-ca, or start the nodes with --tls-cert and --tls-key",
 	},
 	{
 		MsgCertificateExpired,
 		"the certificate of the node has expired or is not valid yet",
-		"renew the files of its --tls-cert and --tls-key, or set the clock of this machine",
+		"renew the files of the node's --tls-cert and --tls-key, or correct the clock of this machine",
 	},
 	{
 		"certificate signed by unknown authority",
 		"the certificate of the node is not signed by an authority in --tls-ca (HAWSER_TLS_CA)",
-		"give the file of the authority that has signed it",
+		"set --tls-ca to the CA certificate that signed the node's certificate",
 	},
 	{
-		"x509: ", // the host name is the only remaining X.509 check
+		"x509: ", // the entries above cover all X.509 errors except a host name mismatch
 		"the certificate of the node is not valid for its address in --endpoints",
-		"use a name or address that the certificate has, or issue a certificate for this address",
+		"use a name or address that the certificate lists, or issue a certificate for this address",
 	},
 }
 
@@ -144,22 +144,22 @@ func Explain(err error, endpoints []string) error {
 	case hawser.CodeOf(err) == hawser.CodeOverloaded:
 		return err // a node has responded, and the error names the limit
 	case errors.Is(err, hawser.ErrUnauthenticated):
-		return WithHint(err, "--%s or HAWSER_TOKEN_FILE names the file of your token; an administrator makes one: hawser token create NAME", FlagTokenFile)
+		return WithHint(err, "set --%s or HAWSER_TOKEN_FILE to your token file; an administrator can create a token: hawser token create NAME", FlagTokenFile)
 	case errors.Is(err, hawser.ErrWrongCluster):
-		return WithHint(err, "--endpoints or HAWSER_ENDPOINTS names nodes of another cluster; take them out, or say with --cluster or HAWSER_CLUSTER which one is meant")
+		return WithHint(err, "--endpoints or HAWSER_ENDPOINTS contains nodes of another cluster; remove them, or select a cluster with --cluster or HAWSER_CLUSTER")
 	case errors.Is(err, hawser.ErrUnavailable) && (strings.Contains(err.Error(), msgNotInCluster) || strings.Contains(err.Error(), MsgAwaitsArchive)):
 		return err // a node has responded, and the error explains what it is waiting for
 	case errors.Is(err, hawser.ErrUnavailable) && strings.Contains(err.Error(), msgNeedsLevel):
 		return WithHint(err, "\"hawser cluster members\" shows the version of each node")
 	case errors.Is(err, hawser.ErrUnavailable), errors.Is(err, hawser.ErrDeadline), errors.Is(err, context.DeadlineExceeded):
 		if strings.Contains(err.Error(), msgNoLeader) {
-			return WithHint(err, "\"hawser cluster status\" says which nodes are missing; commands that only read work without them with --%s", FlagStale)
+			return WithHint(err, "\"hawser cluster status\" shows which nodes are down; read-only commands work without a leader if you add --%s", FlagStale)
 		}
 		if reason := withCause(err, endpoints); reason != nil {
 			return reason
 		}
-		return WithHint(err, "asked %s; check that nodes run there (hawser server, or hawser dev for a local cluster)\n"+
-			"and that --endpoints or HAWSER_ENDPOINTS names them", strings.Join(endpoints, ", "))
+		return WithHint(err, "tried %s; check that nodes are running there (hawser server, or hawser dev for a local cluster)\n"+
+			"and that --endpoints or HAWSER_ENDPOINTS is correct", strings.Join(endpoints, ", "))
 	}
 	return err
 }
@@ -167,8 +167,8 @@ func Explain(err error, endpoints []string) error {
 // MsgAwaitsArchive is part of the error from a node of a new cluster that is waiting for a restore.
 const MsgAwaitsArchive = "waits for its archive"
 
-// hasNodeReason reports whether err contains a node's reason for not serving, in which case a longer
-// timeout would not help.
+// hasNodeReason reports whether a node has responded that it cannot serve requests, for example
+// because it has no leader. A longer timeout would not help in that case.
 func hasNodeReason(err error) bool {
 	return slices.ContainsFunc([]string{msgNotInCluster, msgNoLeader, MsgAwaitsArchive}, func(why string) bool {
 		return strings.Contains(err.Error(), why)

@@ -39,7 +39,7 @@ func (env *Env) OpenInput(path, what string, maxBytes int) (*Input, error) {
 		in.from, in.file = f, f
 	} else if IsTerminal(in.from) && path != "-" {
 		return nil, WithHint(UsageErrorf("the %s is read from stdin, and stdin is a terminal", what),
-			"pipe the %s in, name a file with -f FILE, or type it after -f -", what)
+			"pipe the %s in, specify a file with -f FILE, or use -f - to type it", what)
 	}
 	if remainingBytes(in.from) > int64(maxBytes) {
 		in.Close()
@@ -70,14 +70,14 @@ func (in *Input) Read() ([]byte, error) {
 	case data.Len() > in.maxBytes:
 		return nil, in.tooLarge()
 	case data.Len() == 0 && in.piped() && !in.AllowEmpty:
-		return nil, WithHint(UsageErrorf("the %s is empty: the input ended without a byte", in.what),
+		return nil, WithHint(UsageErrorf("the %s is empty: the input contains no data", in.what),
 			"check whether the command that writes the input has failed; for an empty %s, use -f %s", in.what, os.DevNull)
 	}
 	return data.Bytes(), nil
 }
 
 func (in *Input) tooLarge() error {
-	return hawser.Errorf(hawser.CodeTooLarge, "read the "+in.what, "", "it has more than %d bytes, which is the limit", in.maxBytes)
+	return hawser.Errorf(hawser.CodeTooLarge, "read the "+in.what, "", "the input exceeds the limit of %d bytes", in.maxBytes)
 }
 
 // piped reports whether the input is stdin or a named pipe, such as that of -f <(command).

@@ -15,8 +15,8 @@ import (
 	"github.com/hawserdb/hawser"
 )
 
-// Claim: input comes from stdin or a file. Input above the limit is rejected without being read
-// completely, or without being read at all if its size is known.
+// Claim: input is read from stdin or a file. Oversized input is rejected as soon as it exceeds the
+// limit, or before reading if its size is known.
 func TestReadInput(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "state")
 	if err := os.WriteFile(path, []byte("from file"), 0o600); err != nil {

@@ -15,19 +15,19 @@ import (
 	"github.com/hawserdb/hawser/client"
 )
 
-// defaultListLimit keeps a list on a few screens; --limit 0 lists all.
+// defaultListLimit is the default of --limit. It keeps the output to a few screens.
 const defaultListLimit = 100
 
-// LimitFlag returns the --limit flag of a command that lists.
+// LimitFlag returns the --limit flag of the list commands.
 func LimitFlag() cli.Flag {
-	return &cli.IntFlag{Name: FlagLimit, Value: defaultListLimit, Usage: "list at most `N`; 0 lists all"}
+	return &cli.IntFlag{Name: FlagLimit, Value: defaultListLimit, Usage: "list at most `N` items; 0 lists all"}
 }
 
 // LimitFromFlag returns the value of --limit, where 0 means no limit.
 func LimitFromFlag(c *cli.Context) (int, error) {
 	n := c.Int(FlagLimit)
 	if n < 0 {
-		return 0, UsageErrorf("--%s %d: is negative", FlagLimit, n)
+		return 0, UsageErrorf("--%s %d: must not be negative", FlagLimit, n)
 	}
 	return n, nil
 }
@@ -41,8 +41,9 @@ func LimitPlusOne(limit int) client.ListOption {
 	return client.Limit(limit + 1)
 }
 
-// ListAction returns the action of a command that prints the items from find, as JSON or as a table.
-// find receives the value of --limit, where 0 means no limit.
+// ListAction returns the action of a list command. The action prints the items that the function
+// find yields, as JSON or as a table. It passes the value of --limit to find, where 0 means no
+// limit.
 func ListAction[T, V any](
 	env *Env, find func(context.Context, *cli.Context, *client.Client, int) iter.Seq2[T, error], view func(T) V, table Columns[T],
 ) cli.ActionFunc {
@@ -68,7 +69,7 @@ func Truncate[T any](env *Env, limit int, items iter.Seq2[T, error]) iter.Seq2[T
 		n := 0
 		for item, err := range items {
 			if err == nil && limit > 0 && n == limit {
-				Notef(env.Stderr, "hawser: there are more; these are the first %d (--%s 0 lists all)\n", limit, FlagLimit)
+				Notef(env.Stderr, "hawser: showing only the first %d (--%s 0 lists all)\n", limit, FlagLimit)
 				return
 			}
 			n++
@@ -86,8 +87,8 @@ func streamList[T, V any](env *Env, items iter.Seq2[T, error], of func(T) V) err
 	return streamBetween(env, "", items, of, "")
 }
 
-// StreamListField writes head as a JSON object, and appends one more field to the object. That
-// field has the key member, and its value is the list of items, which is streamed.
+// StreamListField writes head as a JSON object with one additional field. The argument member is
+// the key of that field, and the streamed list of items is its value.
 func StreamListField[T, V any](env *Env, head any, member string, items iter.Seq2[T, error], of func(T) V) error {
 	text, err := safeJSON(head, "")
 	if err != nil {
@@ -96,8 +97,8 @@ func StreamListField[T, V any](env *Env, head any, member string, items iter.Seq
 	return streamBetween(env, fmt.Sprintf("%s,\n  %q: ", strings.TrimSuffix(text, "\n}"), member), items, of, "\n}")
 }
 
-// streamBetween writes the text before, then the items as a JSON list, and then the text after. It
-// indents the list if the leading text is not empty.
+// streamBetween writes the items as a JSON list between the strings before and after. The list is
+// indented if before is not empty.
 func streamBetween[T, V any](env *Env, before string, items iter.Seq2[T, error], of func(T) V, after string) error {
 	indent := ""
 	if before != "" {

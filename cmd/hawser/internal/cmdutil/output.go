@@ -21,7 +21,7 @@ const (
 
 func checkOutput(_ *cli.Context, format string) error {
 	if format != outputTable && format != outputJSON {
-		return UsageErrorf("--output %q: table or json", format)
+		return UsageErrorf("--output %q: must be table or json", format)
 	}
 	return nil
 }

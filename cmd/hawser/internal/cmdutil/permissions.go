@@ -24,9 +24,9 @@ func ClusterReadAdvice(ctx context.Context, conn *client.Client) string {
 		return ""
 	}
 	if err != nil {
-		return "it takes a token, and the role read for the whole cluster"
+		return "this requires a token and the role read for the whole cluster"
 	}
-	return "it takes the role read for the whole cluster: " + auth.Rule{Identity: check.Identity, Role: auth.Read}.Grant()
+	return "this requires the role read for the whole cluster: " + auth.Rule{Identity: check.Identity, Role: auth.Read}.Grant()
 }
 
 // CheckClusterRead is like [ClusterReadAdvice], but returns an error if the check fails.
@@ -38,7 +38,7 @@ func CheckClusterRead(ctx context.Context, conn *client.Client) (string, error) 
 	case err != nil && !errors.Is(err, hawser.ErrUnauthenticated):
 		return "", err
 	}
-	return cmp.Or(ClusterReadAdvice(ctx, conn), "it takes the role read for the whole cluster"), nil
+	return cmp.Or(ClusterReadAdvice(ctx, conn), "this requires the role read for the whole cluster"), nil
 }
 
 // LeaderTimeout limits optional calls to the leader, whose results only add detail to the output.

@@ -11,8 +11,7 @@ import (
 )
 
 const (
-	// progressInterval is the minimum time between two redraws, and progressWidth the width of the
-	// bar.
+	// progressInterval is the minimum time between two redraws of the progress bar.
 	progressInterval = 100 * time.Millisecond
 	progressWidth    = 30
 )
@@ -34,7 +33,8 @@ func (env *Env) NewProgressBar(what string) *ProgressBar {
 	return &ProgressBar{out: env.Stderr, label: what}
 }
 
-// Show draws the share of total that is done, followed by note. A total of 0 means unknown.
+// Show draws the bar at done/total, followed by the text in note. A total of 0 means that the total
+// is unknown.
 func (b *ProgressBar) Show(done, total int64, note string) {
 	if b.out == nil || time.Since(b.drawn) < progressInterval {
 		return

@@ -33,7 +33,7 @@ func AddStaleFlag(env *Env, commands []*cli.Command, above string) {
 		if !slices.Contains(staleCommands, name) {
 			continue
 		}
-		c.Flags = append(c.Flags, &cli.BoolFlag{Name: FlagStale, Usage: "read from the most up-to-date node that answers, without a leader; the data may be old"})
+		c.Flags = append(c.Flags, &cli.BoolFlag{Name: FlagStale, Usage: "read from the most up-to-date reachable node, even without a leader; the data may be outdated"})
 		action := c.Action
 		c.Action = func(c *cli.Context) error {
 			if c.Bool(FlagStale) {
@@ -50,13 +50,13 @@ func AddStaleFlag(env *Env, commands []*cli.Command, above string) {
 type staleness struct {
 	// Node is the ID of the node that responded.
 	Node string `json:"node"`
-	// AgeSeconds is the time since that node last had a leader, or 0 if it has one. Writes from
-	// that period are missing.
+	// AgeSeconds is how long the responding node has been without a leader, or 0 if it has a
+	// leader. Writes from that period are missing.
 	AgeSeconds int64 `json:"age_seconds"`
 }
 
-// mark adds the key "stale" to a JSON object, or to each object of a JSON list. Every line of text
-// except the first must begin with prefix.
+// mark adds the key "stale" to the JSON object in text, or to each object if text is a JSON list.
+// The argument prefix is the indentation of all lines after the first.
 func (s *staleness) mark(text, prefix string) string {
 	if s == nil {
 		return text
@@ -99,21 +99,21 @@ func selectStaleNode(env *Env, c *cli.Context) error {
 	})
 	for _, s := range found {
 		if s.ClusterID != best.ClusterID && s.Generation != 0 && best.Generation != 0 {
-			return UsageErrorf("--%s names nodes of different clusters: %s is of %s, %s of %s; say which one with --%s",
+			return UsageErrorf("--%s contains nodes of different clusters: %s belongs to %s, and %s to %s; select a cluster with --%s",
 				FlagEndpoints, best.address, best.ClusterID, s.address, s.ClusterID, FlagCluster)
 		}
 	}
 	env.stale = &staleness{Node: best.Self.ID, AgeSeconds: int64(best.Leaderless.Round(time.Second) / time.Second)}
 	if best.Leader != "" {
-		Notef(env.Stderr, "hawser: stale: this is what node %s has, which follows a leader; the newest writes may be missing\n", best.Self.ID)
+		Notef(env.Stderr, "hawser: stale: reading from node %s, which has a leader; the newest writes may be missing\n", best.Self.ID)
 		return c.Set(FlagEndpoints, best.address)
 	}
-	Notef(env.Stderr, "hawser: stale: this is what node %s has, which has known no leader for %v; what was written since is missing\n",
+	Notef(env.Stderr, "hawser: stale: reading from node %s, which has had no leader for %v; writes since then are missing\n",
 		best.Self.ID, best.Leaderless.Round(time.Second))
 	if silent := slices.DeleteFunc(addresses, func(a string) bool {
 		return slices.ContainsFunc(found, func(s nodeStatus) bool { return s.address == a })
 	}); len(silent) > 0 {
-		Notef(env.Stderr, "hawser: no answer from %s: a node there may have newer writes, if its disk is not lost\n", strings.Join(silent, ", "))
+		Notef(env.Stderr, "hawser: no response from %s: a node there may have newer writes, unless its disk is lost\n", strings.Join(silent, ", "))
 	}
 	return c.Set(FlagEndpoints, best.address)
 }
@@ -143,7 +143,7 @@ func reachableNodes(c *cli.Context, addresses []string) ([]nodeStatus, error) {
 		}
 	}
 	if len(found) == 0 {
-		return nil, WithHint(errors.Join(errs...), "no node answers; \"hawser recover archive FILE --data-dir DIR\" reads the data directory of a stopped node")
+		return nil, WithHint(errors.Join(errs...), "no node is reachable; \"hawser recover archive FILE --data-dir DIR\" reads the data directory of a stopped node")
 	}
 	return found, nil
 }

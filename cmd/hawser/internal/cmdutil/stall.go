@@ -18,7 +18,7 @@ import (
 )
 
 // errStalled is the cancellation cause for a stalled stream.
-var errStalled = errors.New("the stream stands still")
+var errStalled = errors.New("the stream has stalled")
 
 // StallTimer cancels a context if an operation makes no progress for too long.
 type StallTimer struct {
@@ -33,7 +33,7 @@ type StallTimer struct {
 func WithStallTimeout(ctx context.Context, limit time.Duration) (context.Context, *StallTimer) {
 	ctx, cancel := context.WithCancelCause(ctx)
 	return ctx, &StallTimer{limit: limit, cancel: cancel, timer: time.AfterFunc(limit, func() {
-		cancel(fmt.Errorf("%w: nothing moved for %s", errStalled, limit))
+		cancel(fmt.Errorf("%w: no progress for %s", errStalled, limit))
 	})}
 }
 
@@ -96,7 +96,7 @@ func WithStreamingClient(c *cli.Context, f func(context.Context, *client.Client)
 	}
 	late := errors.Is(err, hawser.ErrUnavailable) || errors.Is(err, hawser.ErrDeadline) || errors.Is(err, context.DeadlineExceeded)
 	if late && a.received.Load() && !hasNodeReason(err) {
-		return WithHint(err, "a node answered, but has now been silent for %s; --%s gives it more time", c.Duration(FlagTimeout), FlagTimeout)
+		return WithHint(err, "a node responded, but then sent nothing for %s; increase --%s to wait longer", c.Duration(FlagTimeout), FlagTimeout)
 	}
 	return Explain(err, Endpoints(c))
 }

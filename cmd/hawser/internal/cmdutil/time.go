@@ -32,9 +32,9 @@ func AgeFromFlag(c *cli.Context, flag string) (time.Duration, error) {
 // optional.
 func ParseAge(flag, text string) (time.Duration, error) {
 	if strings.HasPrefix(text, "-") {
-		return 0, UsageErrorf("--%s %s: is negative", flag, text)
+		return 0, UsageErrorf("--%s %s: must not be negative", flag, text)
 	}
-	wrong := UsageErrorf("--%s %q: is not a duration of at most 292 years, such as 2w, 30d, 1d12h or 90m", flag, text)
+	wrong := UsageErrorf("--%s %q: must be a duration of at most 292 years, such as 2w, 30d, 1d12h or 90m", flag, text)
 	age, rest := time.Duration(0), text
 	for _, unit := range []struct {
 		name   string
@@ -121,9 +121,9 @@ func parsePastTime(text string, now time.Time) (time.Time, error) {
 	}
 	switch {
 	case err != nil:
-		return time.Time{}, UsageErrorf("--%s %q: is no time, such as 14:05, 2026-12-20T14:05 or 2026-12-20T14:05:00Z", FlagAt, text)
+		return time.Time{}, UsageErrorf("--%s %q: must be a time such as 14:05, 2026-12-20T14:05 or 2026-12-20T14:05:00Z", FlagAt, text)
 	case at.After(now):
-		return time.Time{}, UsageErrorf("--%s %s: is still to come", FlagAt, text)
+		return time.Time{}, UsageErrorf("--%s %s: must not be in the future", FlagAt, text)
 	}
 	return at, nil
 }
@@ -139,14 +139,14 @@ func ParseTime(flag, text string, now time.Time) (time.Time, error) {
 	}
 	at, err := parsePastTime(text, now)
 	if err != nil {
-		return at, UsageErrorf("--%s %q: is neither an age such as 90m or 7d, nor a time in the past such as 08:00 or 2026-01-31T08:00:00Z", flag, text)
+		return at, UsageErrorf("--%s %q: must be an age such as 90m or 7d, or a past time such as 08:00 or 2026-01-31T08:00:00Z", flag, text)
 	}
 	return at, nil
 }
 
-// ParseEnd is like [ParseTime], but parses the end of a period whose start is the argument since. A
-// time without a date means the first occurrence of that time after the start. If that occurrence
-// is in the future, the period is still open, and the result is the zero time.
+// ParseEnd is like [ParseTime], but parses the end of a period that starts at the time since. A
+// time without a date means its first occurrence after the start. If that occurrence is in the
+// future, ParseEnd returns the zero time, which means "no end".
 func ParseEnd(flag, text string, since, now time.Time) (time.Time, error) {
 	at, err := ParseTime(flag, text, now)
 	if err != nil || text == "" || !at.Before(since) || !isTimeOfDay(text) {

@@ -56,7 +56,7 @@ func TestParseEnd(t *testing.T) {
 		{"03:00", "03:30", "0001-01-01T00:00:00Z"},
 		{"23:50", "00:10", "2026-03-01T00:10:00Z"},
 		{"04:00", "05:00", "2026-02-28T05:00:00Z"},
-		{"1h", "2h", "2026-03-01T01:10:00Z"}, // the caller rejects this
+		{"1h", "2h", "2026-03-01T01:10:00Z"}, // the end precedes the start, which the caller rejects
 		{"1h", "", "0001-01-01T00:00:00Z"},
 	} {
 		since, err := ParseTime("since", test.since, now)

@@ -51,8 +51,8 @@ func EnvVarName(command *cli.Command, flag string) string {
 // EnvEffectKey holds the idempotency key for a command under "hawser effect run".
 const EnvEffectKey = "HAWSER_EFFECT_KEY"
 
-// FenceFromFlag returns the fence in --fence, or else the fence that "hawser agent run" has set for the
-// agent in the first argument. It returns 0 if there is none.
+// FenceFromFlag returns the value of --fence. Without that flag, it returns HAWSER_FENCE if the
+// command runs under "hawser agent run" for the same agent, and 0 otherwise.
 func FenceFromFlag(env *Env, c *cli.Context) (uint64, error) {
 	if c.IsSet(FlagFence) {
 		return c.Uint64(FlagFence), nil
@@ -62,7 +62,7 @@ func FenceFromFlag(env *Env, c *cli.Context) (uint64, error) {
 	}
 	fence, err := strconv.ParseUint(env.Getenv(EnvFence), 10, 64)
 	if err != nil {
-		return 0, UsageErrorf("%s %q: is not a fence", EnvFence, env.Getenv(EnvFence))
+		return 0, UsageErrorf("%s %q: not a valid fence", EnvFence, env.Getenv(EnvFence))
 	}
 	return fence, nil
 }

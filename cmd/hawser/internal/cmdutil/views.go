@@ -14,7 +14,8 @@ import (
 	"github.com/hawserdb/hawser/internal/rpc/jsonview"
 )
 
-// These aliases are for embedding: a field named Version would hide the field Version of a view.
+// The views embed these aliases instead of the jsonview types. Embedding jsonview.Version directly
+// would create a field named Version, which conflicts with the views' own fields.
 type (
 	sharedVersion = jsonview.Version
 	sharedAgent   = jsonview.Agent
@@ -97,8 +98,8 @@ func NewHoldingView(h hawser.Holding) HoldingView {
 	})}
 }
 
-// EventView is the JSON form of an event. It encodes the fence as [HolderView] does, and adds the
-// cursor that HTTP sends as the event ID.
+// EventView is the JSON form of an event. It encodes the fence as [HolderView] does, and includes
+// the cursor for resuming the watch.
 type EventView struct {
 	jsonview.Event
 	Fence       uint64 `json:"fence,omitempty"`
@@ -125,8 +126,8 @@ func NewEffectView(e hawser.Effect) EffectView {
 	return EffectView{jsonview.OfEffect(e), e.ID, e.Version, e.Reason}
 }
 
-// MessageView is the JSON form of a message. It has its own keys for the number, the ID and the
-// sender. The payload is always base64.
+// MessageView is the JSON form of a message. Its keys for the number, the ID and the sender differ
+// from those of the HTTP API. The payload is always base64.
 type MessageView struct {
 	sharedMessage
 	Message     uint64 `json:"message"`
@@ -144,7 +145,7 @@ func NewMessageView(m hawser.Message) MessageView {
 	if utf8.Valid(m.Payload) {
 		v.Text = string(m.Payload)
 	}
-	v.Bytes = nil // Payload replaces it
+	v.Bytes = nil // the Payload field already contains these bytes
 	return v
 }
 

@@ -46,8 +46,8 @@ Examples:
    hawser demo --steps 20`,
 		Flags: []cli.Flag{
 			&cli.StringFlag{Name: "states", Usage: "save the states in `DIR` instead of a synthetic history"},
-			&cli.IntFlag{Name: "steps", Usage: "save at most `N` versions", DefaultText: "every file, or 60 synthetic ones"},
-			&cli.Uint64Flag{Name: "seed", Value: 1, Usage: "make the synthetic history from `SEED`"},
+			&cli.IntFlag{Name: "steps", Usage: "save at most `N` versions", DefaultText: "all files, or 60 synthetic versions"},
+			&cli.Uint64Flag{Name: "seed", Value: 1, Usage: "generate the synthetic history from `SEED`"},
 		},
 		Action: func(c *cli.Context) error {
 			states, err := demoHistory(c.String("states"), c.Int("steps"), c.Uint64("seed"))
@@ -110,7 +110,7 @@ func (d *demo) run(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	cmdutil.Notef(d.out, "saved %d versions in all; longest time between two acknowledged saves: %s without a failure, %s with the leader killed\n",
+	cmdutil.Notef(d.out, "saved %d versions in total; longest time between two acknowledged saves: %s without a failure, %s with the leader killed\n",
 		len(d.saved), milliseconds(before), milliseconds(after))
 	if err := d.check(ctx, d.conn, "through the cluster"); err != nil {
 		return err
@@ -121,7 +121,7 @@ func (d *demo) run(ctx context.Context) error {
 	return d.takeOver(ctx)
 }
 
-// save saves the remaining states whose index is less than until. It returns the longest wait for
+// save saves the next states, up to but excluding the index until. It returns the longest wait for
 // an acknowledgement.
 func (d *demo) save(ctx context.Context, until int) (time.Duration, error) {
 	var longest time.Duration
@@ -133,7 +133,7 @@ func (d *demo) save(ctx context.Context, until int) (time.Duration, error) {
 			return 0, fmt.Errorf("save step %d: %w", i+1, err)
 		}
 		if v.Number != uint64(i+1) {
-			return 0, fmt.Errorf("step %d was saved as version %d: it was executed more or less than once", i+1, v.Number)
+			return 0, fmt.Errorf("step %d was saved as version %d: a save was not executed exactly once", i+1, v.Number)
 		}
 		d.saved = append(d.saved, v)
 		longest = max(longest, time.Since(last))
@@ -155,7 +155,7 @@ func (d *demo) killLeader(ctx context.Context) error {
 		cmdutil.Notef(d.out, "saved %d versions; kill -9 of the leader, %s (process %d)\n", len(d.saved), n.Name, d.local.Process(i).PID())
 		return d.local.Process(i).Kill()
 	}
-	return fmt.Errorf("node %s says that the leader is %q at %q, which is none of ours", s.Self.ID, s.Leader, s.LeaderAddress)
+	return fmt.Errorf("node %s reports the leader %q at %q, which is not a node of the demo", s.Self.ID, s.Leader, s.LeaderAddress)
 }
 
 // check restores every version and compares it with the saved state.
@@ -176,7 +176,7 @@ func (d *demo) check(ctx context.Context, conn *client.Client, how string) error
 	if len(wrong) > 0 {
 		return errors.Join(wrong...)
 	}
-	cmdutil.Notef(d.out, "restored all %d versions %s, %d bytes: every SHA-256 is equal\n", len(d.states), how, bytes)
+	cmdutil.Notef(d.out, "restored all %d versions %s, %d bytes: every SHA-256 matches\n", len(d.states), how, bytes)
 	return nil
 }
 
@@ -209,10 +209,10 @@ func (d *demo) restart(ctx context.Context) error {
 func caughtUp(ctx context.Context, conn *client.Client, v hawser.Version) error {
 	found, err := conn.Agent(v.Agent.Name).ShowVersion(ctx, v.Number, client.MinRevision(v.Revision))
 	if err != nil {
-		return fmt.Errorf("version %d is not there after the restart: %w", v.Number, err)
+		return fmt.Errorf("version %d is missing after the restart: %w", v.Number, err)
 	}
 	if found.SHA256 != v.SHA256 {
-		return fmt.Errorf("version %d has SHA-256 %s after the restart, was saved with %s", v.Number, found.SHA256, v.SHA256)
+		return fmt.Errorf("version %d has SHA-256 %s after the restart, expected %s", v.Number, found.SHA256, v.SHA256)
 	}
 	return nil
 }
@@ -224,7 +224,7 @@ func milliseconds(d time.Duration) string { return fmt.Sprintf("%d ms", d.Millis
 // states.
 func demoHistory(dir string, steps int, seed uint64) ([][]byte, error) {
 	if steps < 0 || steps == 1 {
-		return nil, cmdutil.UsageErrorf("--steps %d: the leader is killed between two, so at least 2", steps)
+		return nil, cmdutil.UsageErrorf("--steps %d: must be at least 2, because the leader is killed between two steps", steps)
 	}
 	if dir == "" {
 		if steps == 0 {
@@ -243,7 +243,7 @@ func demoHistory(dir string, steps int, seed uint64) ([][]byte, error) {
 		}
 	}
 	if len(states) < 2 {
-		return nil, fmt.Errorf("%s holds %s, at least 2 are needed", dir, cmdutil.Plural(len(states), "state"))
+		return nil, fmt.Errorf("%s contains %s, but at least 2 are needed", dir, cmdutil.Plural(len(states), "state"))
 	}
 	return states, nil
 }
@@ -260,7 +260,7 @@ func (d *demo) takeOver(ctx context.Context) error {
 		return err
 	}
 	defer func() {
-		_ = active.Process.Kill() // normally already killed
+		_ = active.Process.Kill() // the process is still running only after an early return
 		_ = active.Wait()
 	}()
 	passive, err := client.Dial(client.Config{Endpoints: d.local.Endpoints(), Instance: "passive"})
@@ -295,7 +295,7 @@ func (d *demo) takeOver(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	cmdutil.Notef(d.out, "%q had the agent at version %d and saved version %d %s after the kill (time to live %s)\n",
+	cmdutil.Notef(d.out, "%q took over the agent at version %d and saved version %d %s after the kill (time to live %s)\n",
 		"passive", claim.Head().Number, v.Number, milliseconds(time.Since(killed)), demoTTL)
 	_, err = d.agent.Save(ctx, []byte("too late"), client.Overwrite(), client.WithFence(owned.Holders[0].Token))
 	if !errors.Is(err, hawser.ErrFenced) {
@@ -324,7 +324,7 @@ func (d *demo) startOwner() (*exec.Cmd, error) {
 	return owner, owner.Start()
 }
 
-// await waits until the agent's holding satisfies the predicate, and returns the holding.
+// await waits until the agent's owner and waiters satisfy the predicate, and returns them.
 func (d *demo) await(ctx context.Context, is func(hawser.Holding) bool) (hawser.Holding, error) {
 	for h, err := range d.agent.Observe(ctx) {
 		if err != nil || is(h) {

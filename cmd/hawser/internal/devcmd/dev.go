@@ -34,7 +34,7 @@ Examples:
    hawser dev --nodes 3 --data-dir ./hawser-data`,
 		Flags: []cli.Flag{
 			&cli.IntFlag{Name: "nodes", Value: 1, Usage: "run `N` nodes"},
-			&cli.StringFlag{Name: "data-dir", Usage: "keep everything in `DIR`"},
+			&cli.StringFlag{Name: "data-dir", Usage: "store all data in `DIR`"},
 			&cli.IntFlag{Name: "base-port", Value: localcluster.DefaultBasePort, Usage: "client `PORT` of the first node"},
 			servercmd.OriginFlag(),
 		},
@@ -90,7 +90,7 @@ func stillUsed(env *cmdutil.Env, c *cli.Context, dir string) bool {
 	}
 	for _, n := range nodes {
 		if _, err := os.Stat(n.Dir); err == nil && localcluster.CheckFree([]localcluster.Node{n}) != nil {
-			cmdutil.Notef(env.Stderr, "node %s was started again and still runs, so %s is kept: remove it when you have stopped the node\n", n.Name, dir)
+			cmdutil.Notef(env.Stderr, "node %s was restarted and is still running, so %s is kept: remove the directory after you stop the node\n", n.Name, dir)
 			return true
 		}
 	}
@@ -103,7 +103,7 @@ func localDir(given string) (string, func() error, error) {
 	if given == "" {
 		dir, err := os.MkdirTemp("", "hawser-")
 		if err != nil {
-			return "", nil, fmt.Errorf("make a temporary directory: %w", err)
+			return "", nil, fmt.Errorf("create a temporary directory: %w", err)
 		}
 		return dir, func() error { return os.RemoveAll(dir) }, nil
 	}
@@ -120,7 +120,7 @@ func localDir(given string) (string, func() error, error) {
 // printClusterInfo prints the running nodes and some commands to try.
 func printClusterInfo(env *cmdutil.Env, local *localcluster.Cluster, kept bool) {
 	t := cmdutil.NewTable("NODE", "CLIENTS", "HTTP", "PID", "LOG")
-	var urls []string // for programs in Python and TypeScript
+	var urls []string // HTTP addresses, for the Python and TypeScript clients
 	for i, n := range local.Nodes() {
 		urls = append(urls, "http://"+n.HTTP)
 		t.Add(n.Name, n.Client, urls[i], fmt.Sprint(local.Process(i).PID()), n.Log)
@@ -138,7 +138,7 @@ Ready. Type in another terminal:
 
 `, strings.Join(local.Endpoints(), ","), hawser, strings.Join(urls, ","))
 	if !kept {
-		cmdutil.Notef(env.Stdout, "Nothing is kept: the data goes when this command ends (--data-dir DIR keeps it).\n")
+		cmdutil.Notef(env.Stdout, "The data is deleted when this command exits (--data-dir DIR keeps it).\n")
 	}
 	cmdutil.Notef(env.Stdout, "Ctrl-C stops the cluster.\n")
 }
@@ -161,10 +161,10 @@ func selfCommand(name string, executable func() (string, error)) string {
 // watchNodes reports each node that exits. It returns when ctx is canceled or all nodes have exited.
 func watchNodes(ctx context.Context, env *cmdutil.Env, local *localcluster.Cluster) {
 	nodes := local.Nodes()
-	ended := make(chan int, len(nodes)) // one send by each goroutine below
+	ended := make(chan int, len(nodes)) // each goroutine below sends once, and must not block
 	for i := range nodes {
 		process := local.Process(i)
-		go func() { // exits with the process, which dev stops before it returns
+		go func() { // this goroutine ends when the node exits, and dev stops all nodes before it returns
 			<-process.Done()
 			ended <- i
 		}()
@@ -174,11 +174,11 @@ func watchNodes(ctx context.Context, env *cmdutil.Env, local *localcluster.Clust
 		case <-ctx.Done():
 			return
 		case i := <-ended:
-			cmdutil.Notef(env.Stderr, "node %s ended (%s); its log is %s\n  start it again with: %s\n",
+			cmdutil.Notef(env.Stderr, "node %s exited (%s); its log is %s\n  start it again with: %s\n",
 				nodes[i].Name, exitStatus(local.Process(i)), nodes[i].Log, restartCommand(local.Args(i)))
 		}
 	}
-	cmdutil.Notef(env.Stderr, "all nodes that this command started have ended\n")
+	cmdutil.Notef(env.Stderr, "all nodes that this command started have exited\n")
 }
 
 func exitStatus(process *localcluster.Process) string {
@@ -188,8 +188,8 @@ func exitStatus(process *localcluster.Process) string {
 	return "exit code 0"
 }
 
-// restartCommand returns the command line for restarting a node manually. It omits the flag that ties
-// the node to dev.
+// restartCommand returns the command line for restarting a node manually. It omits the flag that
+// makes the node exit together with "hawser dev".
 func restartCommand(args []string) string {
 	words := []string{selfCommand(os.Args[0], os.Executable)}
 	for _, a := range args {

@@ -10,7 +10,8 @@ import (
 	"testing"
 )
 
-// Claim: the command that dev suggests can be pasted, however dev was started.
+// Claim: the command that "hawser dev" suggests works in a shell, regardless of how hawser was
+// started.
 func TestSelfCommand(t *testing.T) {
 	for _, test := range []struct {
 		self string

@@ -40,17 +40,17 @@ func DrillCommand(env *cmdutil.Env) *cli.Command {
 		Name: "drill", Usage: "kill and freeze the processes of a crew, and measure how soon its agents resume", ArgsUsage: "PREFIX",
 		Description: `Kills (SIGKILL) or freezes (SIGSTOP) the processes that own agents below PREFIX,
 one at a time. After each fault the drill waits until the affected agents resume. An agent
-has resumed when it saves, does a step, or waits for a message. If an agent does not
+has resumed when it saves, completes a step, or waits for a message. If an agent does not
 resume, the drill stops with exit code 1.
 
-The drill touches only processes on this machine, which must run Linux. These are commands
-that "hawser agent run" has started and processes that you name with --pid, as long as
-they own such an agent. A freeze stops both the command and its "hawser agent run", as if
-the machine had stalled. A kill hits only the command. The drill restarts nothing: your
+The drill signals only processes on this machine, which must run Linux. It targets commands
+started by "hawser agent run" and processes given with --pid, and only while they own an
+agent below PREFIX. A freeze stops both the command and its "hawser agent run", as if
+the machine had stalled. A kill affects only the command. The drill restarts nothing: your
 supervisor restarts the process, or another instance takes over. Frozen processes resume
 when the drill ends or is interrupted.
 
-The drill asks for confirmation, unless you give --yes.
+The drill asks for confirmation unless you add --yes.
 
 Examples:
    hawser drill crew --kill
@@ -59,20 +59,20 @@ Examples:
 		Flags: []cli.Flag{
 			&cli.BoolFlag{Name: flagKill, Usage: "kill each process"},
 			&cli.BoolFlag{Name: flagFreeze, Usage: "freeze each process"},
-			&cli.DurationFlag{Name: flagFor, Value: 10 * time.Second, Usage: "freeze for this `TIME`, 10m at most"},
-			&cli.IntSliceFlag{Name: flagPID, Usage: "touch process `PID` too; may be given again"},
-			&cli.DurationFlag{Name: flagWithin, Value: time.Minute, Usage: "give up when an agent has not resumed within this `TIME`"},
-			&cli.IntFlag{Name: flagRounds, Value: 1, Usage: "do all of it `N` times"},
-			&cli.BoolFlag{Name: cmdutil.FlagYes, Usage: "do not ask"},
+			&cli.DurationFlag{Name: flagFor, Value: 10 * time.Second, Usage: "freeze for this `TIME`, at most 10m"},
+			&cli.IntSliceFlag{Name: flagPID, Usage: "also target process `PID`; can be repeated"},
+			&cli.DurationFlag{Name: flagWithin, Value: time.Minute, Usage: "fail if an agent has not resumed within this `TIME`"},
+			&cli.IntFlag{Name: flagRounds, Value: 1, Usage: "run the drill `N` times"},
+			&cli.BoolFlag{Name: cmdutil.FlagYes, Usage: "skip the confirmation prompt"},
 		},
 		Action: func(c *cli.Context) error {
 			switch frozen, rounds := c.Duration(flagFor), c.Int(flagRounds); {
 			case !c.Bool(flagKill) && !c.Bool(flagFreeze):
-				return cmdutil.UsageErrorf("say what to do: --%s, --%s or both", flagKill, flagFreeze)
+				return cmdutil.UsageErrorf("specify --%s, --%s or both", flagKill, flagFreeze)
 			case frozen <= 0 || frozen > maxFreeze || c.Duration(flagWithin) <= 0:
-				return cmdutil.UsageErrorf("--%s %s, --%s %s: must be above 0, and the first one %s at most", flagFor, frozen, flagWithin, c.Duration(flagWithin), maxFreeze)
+				return cmdutil.UsageErrorf("--%s %s, --%s %s: both must be positive, and the first must be at most %s", flagFor, frozen, flagWithin, c.Duration(flagWithin), maxFreeze)
 			case rounds < 1 || rounds > maxRounds:
-				return cmdutil.UsageErrorf("--%s %d: must be 1 to %d", flagRounds, rounds, maxRounds)
+				return cmdutil.UsageErrorf("--%s %d: must be between 1 and %d", flagRounds, rounds, maxRounds)
 			}
 			return cmdutil.WithCalls(c, "", func(conn *client.Client, call cmdutil.Caller) error {
 				d := &drill{Env: env, conn: conn, call: call, prefix: c.Args().First(), pids: c.IntSlice(flagPID), frozen: c.Duration(flagFor), within: c.Duration(flagWithin)}
@@ -108,8 +108,8 @@ type drill struct {
 	results        []FaultView
 }
 
-// FaultView is the JSON form of one fault's effect on one agent. Keys are stable: add, never
-// rename.
+// FaultView is the JSON form of the result of one fault for one agent. Its keys must never be
+// renamed.
 type FaultView struct {
 	Agent string `json:"agent"`
 	PID   int    `json:"pid"`
@@ -136,8 +136,8 @@ func (d *drill) run(ctx context.Context, rounds int, confirmed bool) error {
 		return err
 	}
 	if len(targets) == 0 {
-		return cmdutil.WithHint(fmt.Errorf("no process here owns an agent below %q that the drill may touch", d.prefix),
-			"on Linux it touches commands of \"hawser agent run\", and processes named with --%s; %s shows who owns what",
+		return cmdutil.WithHint(fmt.Errorf("no process that the drill can target owns an agent below %q", d.prefix),
+			"the drill targets local Linux processes that \"hawser agent run\" started or that --%s names; %s lists the owners",
 			flagPID, hawser.Suggest("hawser agent claims", []string{d.prefix}).InText())
 	}
 	if err := d.confirm(targets, elsewhere, rounds, confirmed); err != nil {
@@ -193,13 +193,13 @@ func (d *drill) confirm(targets []target, elsewhere, rounds int, confirmed bool)
 		return err
 	}
 	if elsewhere > 0 {
-		cmdutil.Notef(d.Stderr, "%s of other processes are left alone.\n", cmdutil.Plural(elsewhere, "agent"))
+		cmdutil.Notef(d.Stderr, "Skipping %s owned by other processes.\n", cmdutil.Plural(elsewhere, "agent"))
 	}
-	cmdutil.Notef(d.Stderr, "Each process is %s, one at a time, %s.\n", strings.Join(d.faults, " and "), cmdutil.Plural(rounds, "time"))
+	cmdutil.Notef(d.Stderr, "Each process will be %s, one at a time, %s.\n", strings.Join(d.faults, " and "), cmdutil.Plural(rounds, "time"))
 	if confirmed {
 		return nil
 	}
-	return d.Confirm("Calls that they make break off.")
+	return d.Confirm("Their calls in progress will be interrupted.")
 }
 
 // abridge joins the first three names, and counts the rest.
@@ -221,7 +221,7 @@ func (d *drill) inject(ctx context.Context, v target, fault string) error {
 		return now.pid == v.pid || v.holder != 0 && now.holder != 0 && now.agents[0] == v.agents[0]
 	})
 	if i < 0 {
-		cmdutil.Notef(d.Stderr, "%s: process %d owns it no longer, and is left alone\n", cmdutil.Escape(abridge(v.agents)), v.pid)
+		cmdutil.Notef(d.Stderr, "%s: skipping process %d, which is no longer the owner\n", cmdutil.Escape(abridge(v.agents)), v.pid)
 		return nil
 	}
 	v = targets[i]
@@ -274,8 +274,8 @@ func (d *drill) await(ctx context.Context, v target, fault string, began time.Ti
 			for _, name := range left {
 				d.results = append(d.results, FaultView{Agent: name, PID: v.pid, Fault: fault, Seconds: elapsed.Seconds()})
 			}
-			return errors.Join(cmdutil.WithHint(fmt.Errorf("%s has not gone on for %s after process %d was %s", abridge(left), limit, v.pid, fault),
-				"%s and %s show what it waits for",
+			return errors.Join(cmdutil.WithHint(fmt.Errorf("%s did not resume within %s after process %d was %s", abridge(left), limit, v.pid, fault),
+				"%s and %s show what the agent is waiting for",
 				hawser.Suggest("hawser agent claims", left[:1]).InText(), hawser.Suggest("hawser agent health", left[:1]).InText()), err)
 		}
 		if !async.Sleep(ctx, drillPollInterval) {
@@ -294,8 +294,8 @@ type progress struct {
 	age      time.Duration
 }
 
-// resumed reports whether the agent has made progress compared with the earlier reading, before.
-// elapsed is the time since the fault.
+// resumed reports whether the agent has made progress since the earlier sample in before. The
+// argument elapsed is the time since the fault.
 func (p progress) resumed(before progress, elapsed time.Duration) bool {
 	if p.version > before.version {
 		return true

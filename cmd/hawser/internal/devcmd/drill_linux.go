@@ -16,12 +16,13 @@ import (
 	"github.com/hawserdb/hawser/internal/proc/procfs"
 )
 
-// findTargets returns the local processes that own agents: commands under "hawser agent run", and
-// the PIDs in named. owners maps each agent of the namespace to its owning instance.
+// findTargets returns the local processes that own agents. It considers the commands under "hawser
+// agent run" and the PIDs that the user has named. The argument owners maps each agent of the
+// namespace to its owning instance.
 func findTargets(namespace string, owners map[string]string, named []int) (targets []target) {
 	parents := parents()
 	spared := ancestry(parents, os.Getpid())
-	host, _ := os.Hostname() // without a host name, no default instance name matches
+	host, _ := os.Hostname() // if this fails, the empty host name matches no instance name
 	for pid, parent := range parents {
 		if slices.Contains(spared, pid) {
 			continue
@@ -107,7 +108,7 @@ func freezeTarget(v target) (thaw func(), err error) {
 	var stopped []*os.Process
 	thaw = sync.OnceFunc(func() {
 		for _, p := range stopped {
-			_ = p.Signal(syscall.SIGCONT) // it may have been killed
+			_ = p.Signal(syscall.SIGCONT) // the process may have been killed
 			_ = p.Release()
 		}
 	})
@@ -129,7 +130,7 @@ func freezeTarget(v target) (thaw func(), err error) {
 		parents := parents()
 		for pid := range parents {
 			if pid != v.holder && slices.Contains(ancestry(parents, pid), v.holder) {
-				_ = stop(pid) // it may have just exited
+				_ = stop(pid) // the process may have just exited
 			}
 		}
 	}

@@ -7,7 +7,7 @@ package devcmd
 
 import "errors"
 
-var errDrill = errors.New("the drill finds processes by /proc, which only Linux has")
+var errDrill = errors.New("the drill requires Linux, because it finds processes through /proc")
 
 func findTargets(string, map[string]string, []int) []target { return nil }
 

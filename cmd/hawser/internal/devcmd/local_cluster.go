@@ -40,11 +40,11 @@ func NewLocalCluster(dir string, nodes []localcluster.Node, args ...string) (*lo
 		return nil, err
 	}
 	if err := localcluster.CheckFree(nodes); err != nil {
-		return nil, cmdutil.WithHint(err, "another program listens there, perhaps another local cluster; stop it, or choose another --base-port")
+		return nil, cmdutil.WithHint(err, "the port is in use, perhaps by another local cluster; stop that program, or choose another --base-port")
 	}
 	self, err := os.Executable()
 	if err != nil {
-		return nil, fmt.Errorf("find this program: %w", err)
+		return nil, fmt.Errorf("locate the hawser executable: %w", err)
 	}
 	secret, err := localSecret(dir)
 	if err != nil {
@@ -57,11 +57,11 @@ func NewLocalCluster(dir string, nodes []localcluster.Node, args ...string) (*lo
 func checkLocal(dir string, nodes int) error {
 	found, err := filepath.Glob(filepath.Join(dir, "n[1-9]", "node.json"))
 	if err != nil {
-		return fmt.Errorf("look into %s: %w", dir, err)
+		return fmt.Errorf("read the directory %s: %w", dir, err)
 	}
 	if len(found) != 0 && len(found) != nodes {
-		return cmdutil.WithHint(fmt.Errorf("%s holds a cluster of %d, not of %d", dir, len(found), nodes),
-			"give --nodes %d, or another --data-dir", len(found))
+		return cmdutil.WithHint(fmt.Errorf("%s contains a cluster of size %d, not %d", dir, len(found), nodes),
+			"use --nodes %d, or another --data-dir", len(found))
 	}
 	return nil
 }

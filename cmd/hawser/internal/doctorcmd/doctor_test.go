@@ -216,8 +216,8 @@ func TestReport_ExplainsSilentNodes(t *testing.T) {
 		err     error
 		says    string
 	}{
-		{"n3:7420", noTLS, "give --tls-ca"},
-		{"n3:7420", errors.New(`connection error: desc = "error reading server preface: remote error: tls: expired certificate"`), "the certificate of this client"},
+		{"n3:7420", noTLS, "set --tls-ca"},
+		{"n3:7420", errors.New(`connection error: desc = "error reading server preface: remote error: tls: expired certificate"`), "rejected the client certificate"},
 		{"n3:7420", errors.New("context deadline exceeded; last attempt: connect: connection refused"), "process has ended"},
 		{"n3:7420", errors.New("not executed in 1 attempts: context deadline exceeded"), "hangs"},
 		{"n4:7420", errors.New("refused"), "if its node was removed"},

@@ -32,10 +32,10 @@ const (
 
 func listCommand(env *cmdutil.Env) *cli.Command {
 	return &cli.Command{
-		Name: "list", Usage: "list the effects of an agent by their ids", ArgsUsage: "AGENT",
-		Description: "An open effect was begun, and nobody has said how it ended.\n\n" +
+		Name: "list", Usage: "list the effects of an agent, sorted by ID", ArgsUsage: "AGENT",
+		Description: "An open effect has begun, but its outcome has not been recorded.\n\n" +
 			"Examples:\n   hawser effect list researcher-7\n   hawser effect list researcher-7 --open -o json",
-		Flags:  []cli.Flag{cmdutil.LimitFlag(), &cli.BoolFlag{Name: flagOpen, Usage: "only those that are open"}},
+		Flags:  []cli.Flag{cmdutil.LimitFlag(), &cli.BoolFlag{Name: flagOpen, Usage: "list only open effects"}},
 		Action: cmdutil.ListAction(env, listEffects, cmdutil.NewEffectView, effectColumns),
 	}
 }
@@ -84,7 +84,7 @@ func showCommand(env *cmdutil.Env) *cli.Command {
 			case path == "":
 				return printEffect(env, c, e)
 			case e.State != hawser.EffectDone:
-				return &hawser.Error{Code: hawser.CodeNotFound, Op: "effect", Key: e.ID, Msg: "it is " + e.State.String() + " and has no result"}
+				return &hawser.Error{Code: hawser.CodeNotFound, Op: "effect", Key: e.ID, Msg: "the effect is " + e.State.String() + " and has no result"}
 			case e.ResultGone:
 				return hawser.EffectResultGoneError(e.Agent, e.ID)
 			case path == "-":
@@ -123,14 +123,14 @@ func printEffect(env *cmdutil.Env, c *cli.Context, e hawser.Effect) error {
 func resolveCommand(env *cmdutil.Env) *cli.Command {
 	return &cli.Command{
 		Name: "resolve", Usage: "record the outcome of an unknown effect", ArgsUsage: "AGENT EFFECT",
-		Description: `First ask the other system whether the effect happened. "hawser effect show"
-prints the key to look for. If the effect happened, give --done and the result that the
-agent would have received. If it did not happen, give --retry to let the agent run it
+		Description: `First check in the external system whether the effect happened. "hawser effect show"
+prints the key to search for. If the effect happened, pass --done and the result that the
+agent would have received. If it did not happen, pass --retry to let the agent run it
 again, or --failed to prevent that.
 
 While the instance that began the effect owns the agent, the effect may still be running,
 so the command needs --force. A done effect stays done, but --done can replace a result
-that is gone.
+that is no longer stored.
 
 Examples:
    hawser effect resolve researcher-7 charge-4711 --done -f receipt.json \
@@ -140,12 +140,12 @@ Examples:
    hawser effect resolve researcher-7 mail-13 --retry \
       --reason "the mail server never saw it"`,
 		Flags: []cli.Flag{
-			&cli.BoolFlag{Name: flagDone, Usage: "it has happened"},
+			&cli.BoolFlag{Name: flagDone, Usage: "the effect happened"},
 			&cli.StringFlag{Name: cmdutil.FlagFile, Aliases: []string{"f"}, Usage: "with --done: read the result from `FILE`; - is stdin", DefaultText: "no result"},
-			&cli.StringFlag{Name: flagFailed, Usage: "it did not happen and must not run again: tell the agent `WHY`"},
-			&cli.BoolFlag{Name: flagRetry, Usage: "it did not happen, and the agent should run it again"},
-			&cli.StringFlag{Name: cmdutil.FlagReason, Usage: "say how you found out: `TEXT`; required, except with --failed"},
-			&cli.BoolFlag{Name: cmdutil.FlagForce, Usage: "even while the instance that began the effect owns the agent"},
+			&cli.StringFlag{Name: flagFailed, Usage: "the effect did not happen and must not be retried; the agent receives `WHY` as the error"},
+			&cli.BoolFlag{Name: flagRetry, Usage: "the effect did not happen, and the agent should run it again"},
+			&cli.StringFlag{Name: cmdutil.FlagReason, Usage: "`TEXT` that records how you determined the outcome; required, except with --failed"},
+			&cli.BoolFlag{Name: cmdutil.FlagForce, Usage: "resolve even if the instance that began the effect still owns the agent"},
 		},
 		Action: func(c *cli.Context) error {
 			r, err := resolutionFromFlags(env, c)
@@ -182,9 +182,9 @@ func resolutionFromFlags(env *cmdutil.Env, c *cli.Context) (client.Resolution, e
 	}
 	switch {
 	case cmdutil.CountTrue(c.Bool(flagDone), c.IsSet(flagFailed), c.Bool(flagRetry)) != 1:
-		return r, cmdutil.UsageErrorf("one of --%s, --%s and --%s says how it ended", flagDone, flagFailed, flagRetry)
+		return r, cmdutil.UsageErrorf("specify exactly one of --%s, --%s and --%s", flagDone, flagFailed, flagRetry)
 	case c.IsSet(cmdutil.FlagFile) && r.State != hawser.EffectDone:
-		return r, cmdutil.UsageErrorf("--%s is the result of an effect that is --%s", cmdutil.FlagFile, flagDone)
+		return r, cmdutil.UsageErrorf("--%s requires --%s", cmdutil.FlagFile, flagDone)
 	case r.State != hawser.EffectFailed:
 		if err := cmdutil.RequireReason(c); err != nil {
 			return r, err
@@ -202,17 +202,17 @@ func resolutionFromFlags(env *cmdutil.Env, c *cli.Context) (client.Resolution, e
 
 func forgetCommand(env *cmdutil.Env) *cli.Command {
 	return &cli.Command{
-		Name: "forget", Usage: "remove effects that ended long ago", ArgsUsage: "AGENT",
+		Name: "forget", Usage: "remove old completed effects", ArgsUsage: "AGENT",
 		Description: `Removes the effects that had ended by the version in --through. Open,
-rolled-back and inherited effects stay. A forgotten effect runs again if the agent uses
-its id again. So never choose a version newer than the oldest version to which you may
-still roll back. A journal also makes room automatically.
+rolled-back and inherited effects are kept. A forgotten effect runs again if the agent reuses
+its ID, so never choose a version newer than the oldest version that you may still roll
+back to. The journal also frees space automatically.
 
 Examples:
    hawser effect forget researcher-7 --through 4000`,
 		Flags: []cli.Flag{
 			&cli.Uint64Flag{Name: flagThrough, Usage: "remove effects that had ended by version `N`; required"},
-			&cli.Uint64Flag{Name: cmdutil.FlagFence, Usage: "do it only while the claim with the fence `TOKEN` lasts"},
+			&cli.Uint64Flag{Name: cmdutil.FlagFence, Usage: "fail unless the claim with the fence `TOKEN` is current"},
 		},
 		Action: cmdutil.Online(func(ctx context.Context, c *cli.Context, conn *client.Client) error {
 			if c.Uint64(flagThrough) == 0 {

@@ -66,7 +66,7 @@ func lockEffect(env *cmdutil.Env, c *cli.Context, conn *client.Client, call cmdu
 			return nil, cmdutil.WithHint(running, "repeat the command later to learn the outcome")
 		case running != nil && !notified:
 			notified = true
-			cmdutil.Notef(env.Stderr, "hawser: %s; waiting for its end\n", cmdutil.Escape(running.Error()))
+			cmdutil.Notef(env.Stderr, "hawser: %s; waiting for it to finish\n", cmdutil.Escape(running.Error()))
 		case running == nil && !errors.Is(err, hawser.ErrBusy):
 			return func() {}, err
 		}
@@ -86,7 +86,7 @@ func runningError(ctx context.Context, conn *client.Client, lock string, e hawse
 		if h.Resource.Name.Name == lock && len(h.Holders) > 0 {
 			return &hawser.Error{
 				Code: hawser.CodeBusy, Op: "effect", Key: e.Agent.String() + " " + e.ID,
-				Err: fmt.Errorf("it %w at %q since %s", errRunning, h.Holders[0].Instance, cmdutil.FormatTime(e.BegunAt)),
+				Err: fmt.Errorf("the effect %w on instance %q, started at %s", errRunning, h.Holders[0].Instance, cmdutil.FormatTime(e.BegunAt)),
 			}, nil
 		}
 	}

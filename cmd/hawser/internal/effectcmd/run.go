@@ -32,21 +32,20 @@ const (
 func runCommand(env *cmdutil.Env) *cli.Command {
 	return &cli.Command{
 		Name: "run", Usage: "run a command that must not run twice, or print its recorded output", ArgsUsage: "AGENT EFFECT COMMAND [ARG...]",
-		Description: `Runs COMMAND and records what it writes to stdout, up to 1 MB, under the id
-EFFECT. After COMMAND has exited with code 0, the same call prints the recorded output and
-runs nothing. That holds in any process, and after a rollback of the agent. If the output
-was too long, or the journal has dropped it as old, the call runs nothing and fails (exit
-code 4). If the cluster is unavailable, hawser tries for up to five minutes to record the
-outcome.
+		Description: `Runs COMMAND and records its stdout, up to 1 MB, under the ID EFFECT. After COMMAND has
+exited with code 0, the same call prints the recorded output and runs nothing. This applies
+in any process, and after a rollback of the agent. If the output was too long, or has
+expired from the journal, the call runs nothing and fails (exit code 4). If the cluster is
+unavailable, hawser retries recording the outcome for up to five minutes.
 
-While another call runs COMMAND, this call says that the effect is running, and where.
-With --on-unknown retry it waits for that call. Otherwise it ends as for an unknown outcome.
+While another call is running COMMAND, this call reports which instance runs the effect.
+With --on-unknown retry it waits for that call. Otherwise it treats the outcome as unknown.
 
-If COMMAND ended in any other way, or hawser died, the outcome is unknown. --on-unknown
-decides what the next call does. With ask, the call fails (exit code 4) until somebody
-records the outcome with "hawser effect resolve". With retry, it runs COMMAND again. With
-skip, it exits with code 0 and no output. --failed-code names an exit code by which
-COMMAND says that the effect did not happen and must not be retried. Later calls then fail
+If COMMAND ended in any other way, or hawser crashed, the outcome is unknown. --on-unknown
+determines what the next call does. With ask, the call fails (exit code 4) until you
+record the outcome with "hawser effect resolve". With retry, it runs COMMAND again. With
+skip, it exits with code 0 and no output. --failed-code specifies an exit code of COMMAND
+that means the effect did not happen and must not be retried. Later calls then fail
 (exit code 4).
 
 COMMAND gets HAWSER_EFFECT_KEY in its environment. This idempotency key is the same for
@@ -58,10 +57,10 @@ Examples:
    hawser effect run researcher-7 "mail 12" --on-unknown retry -- env`,
 		Flags: []cli.Flag{
 			&cli.StringFlag{Name: flagOnUnknown, Value: hawser.OnUnknownAsk.String(), Usage: "what to do if the outcome is unknown: `POLICY` is ask, retry or skip"},
-			&cli.IntSliceFlag{Name: flagFailedCode, Usage: "exit code `N` of COMMAND means that the effect did not happen and must not be retried; may be given repeatedly"},
-			&cli.StringFlag{Name: flagDescription, Usage: "say what it is in \"hawser effect list\": `TEXT`"},
-			&cli.Uint64Flag{Name: cmdutil.FlagFence, Usage: "do it under the claim with the fence `TOKEN`", DefaultText: "HAWSER_FENCE under hawser agent run"},
-			&cli.DurationFlag{Name: cmdutil.FlagGrace, Value: 10 * time.Second, Usage: "after a signal, let COMMAND end within `TIME` before it is killed"},
+			&cli.IntSliceFlag{Name: flagFailedCode, Usage: "exit code `N` of COMMAND means that the effect did not happen and must not be retried; can be repeated"},
+			&cli.StringFlag{Name: flagDescription, Usage: "`TEXT` that describes the effect in \"hawser effect list\""},
+			&cli.Uint64Flag{Name: cmdutil.FlagFence, Usage: "run under the claim with the fence `TOKEN`", DefaultText: "HAWSER_FENCE under hawser agent run"},
+			&cli.DurationFlag{Name: cmdutil.FlagGrace, Value: 10 * time.Second, Usage: "after a signal, wait this `TIME` for COMMAND to exit before killing it"},
 		},
 		Action: func(c *cli.Context) error { return runEffect(env, c) },
 	}
@@ -87,7 +86,7 @@ func runEffect(env *cmdutil.Env, c *cli.Context) error {
 		defer signal.Stop(sigpipe)
 		unlock, err := lockEffect(env, c, conn, call, policy)
 		if errors.Is(err, errRunning) && policy == hawser.OnUnknownSkip {
-			cmdutil.Notef(env.Stderr, "hawser: %s; it is skipped\n", cmdutil.Escape(err.Error()))
+			cmdutil.Notef(env.Stderr, "hawser: %s; skipping the effect\n", cmdutil.Escape(err.Error()))
 			return nil
 		}
 		if err != nil {
@@ -121,7 +120,7 @@ func runEffect(env *cmdutil.Env, c *cli.Context) error {
 // outcome. commandError returns end unless the outcome could not be recorded.
 func commandError(id string, end, err error) error {
 	if joined, ok := err.(interface{ Unwrap() []error }); ok && len(joined.Unwrap()) == 2 {
-		return fmt.Errorf("effect %q did not happen, and that is not recorded: %w", id, joined.Unwrap()[1])
+		return fmt.Errorf("effect %q did not happen, but recording that outcome failed: %w", id, joined.Unwrap()[1])
 	}
 	return end
 }
@@ -134,7 +133,7 @@ func runRecorded(env *cmdutil.Env, c *cli.Context, path, key string) ([]byte, er
 	child.Env = append(child.Environ(), cmdutil.EnvEffectKey+"="+key)
 	end := subprocess.Run(c.Context, env, child, noHold{}, subprocess.Timeouts{Grace: c.Duration(cmdutil.FlagGrace)})
 	if end == nil && len(out.text) > hawser.MaxLongEffectResult {
-		cmdutil.Notef(env.Stderr, "hawser: the output has more than %d bytes and is not kept; the command will not run again\n", hawser.MaxLongEffectResult)
+		cmdutil.Notef(env.Stderr, "hawser: the output exceeds %d bytes and is not stored; the command will not run again\n", hawser.MaxLongEffectResult)
 		return []byte(hawser.EffectResultNotKept), nil
 	}
 	return out.text, end
@@ -146,7 +145,7 @@ func parsePolicy(text string) (hawser.EffectPolicy, error) {
 			return policy, nil
 		}
 	}
-	return 0, cmdutil.UsageErrorf("--%s %q: is not ask, retry or skip", flagOnUnknown, text)
+	return 0, cmdutil.UsageErrorf("--%s %q: must be ask, retry or skip", flagOnUnknown, text)
 }
 
 // replayOutcome prints or returns the recorded outcome of an effect that this call did not run.
@@ -156,7 +155,7 @@ func replayOutcome(env *cmdutil.Env, output []byte, err error) error {
 	case err == nil:
 		_, err = env.Stdout.Write(output)
 	case isUnknown && unknown.Skipped:
-		cmdutil.Notef(env.Stderr, "hawser: nobody knows whether effect %s has run; it is skipped\n", cmdutil.Escape(unknown.Effect.ID))
+		cmdutil.Notef(env.Stderr, "hawser: the outcome of effect %s is unknown; skipping the effect\n", cmdutil.Escape(unknown.Effect.ID))
 		return nil
 	case isUnknown:
 		return unknown

@@ -21,11 +21,11 @@ import (
 
 func dropCommand(env *cmdutil.Env) *cli.Command {
 	return &cli.Command{
-		Name: "drop", Usage: "move a message that its reader cannot handle into a file", ArgsUsage: "AGENT MESSAGE",
+		Name: "drop", Usage: "move a message that the agent cannot process into a file", ArgsUsage: "AGENT MESSAGE",
 		Description: `Writes the message with the number MESSAGE to a file, and then removes it from the
 inbox. The command prints how to send the message again, with its labels. It does not
-overwrite a file with other content. The agent's state does not change, and the audit
-trail records the drop.
+overwrite a file that has different content. The agent's state does not change, and the
+audit log records the drop.
 
 While the agent has an owner, the owner may be handling the message, so the command
 needs --force.
@@ -33,9 +33,9 @@ needs --force.
 Example:
    hawser message drop researcher-7 12 -f message-12.txt --reason "not a number"`,
 		Flags: []cli.Flag{
-			&cli.StringFlag{Name: cmdutil.FlagFile, Aliases: []string{"f"}, Usage: "keep the message in `FILE`", DefaultText: "message-MESSAGE.dropped"},
-			&cli.StringFlag{Name: cmdutil.FlagReason, Usage: "tell the audit trail why: `TEXT`"},
-			&cli.BoolFlag{Name: cmdutil.FlagForce, Usage: "even while the agent has an owner"},
+			&cli.StringFlag{Name: cmdutil.FlagFile, Aliases: []string{"f"}, Usage: "write the message to `FILE`", DefaultText: "message-MESSAGE.dropped"},
+			&cli.StringFlag{Name: cmdutil.FlagReason, Usage: "`TEXT` to record as the reason in the audit log"},
+			&cli.BoolFlag{Name: cmdutil.FlagForce, Usage: "drop the message even if the agent has an owner"},
 		},
 		Action: func(c *cli.Context) error { return runMessageDrop(env, c) },
 	}
@@ -49,7 +49,7 @@ func runMessageDrop(env *cmdutil.Env, c *cli.Context) error {
 	path := fmt.Sprintf("message-%d.dropped", number)
 	if c.IsSet(cmdutil.FlagFile) {
 		if path = c.String(cmdutil.FlagFile); path == "" || path == "-" {
-			return cmdutil.UsageErrorf("--%s %q: name a file, so that the message is kept", cmdutil.FlagFile, path)
+			return cmdutil.UsageErrorf("--%s %q: specify a file, so that the message is preserved", cmdutil.FlagFile, path)
 		}
 	}
 	return cmdutil.WithClient(c, func(ctx context.Context, conn *client.Client) error {
@@ -99,7 +99,7 @@ func saveMessage(path string, m hawser.Message) error {
 			kept, _ = os.ReadFile(path) // a file that cannot be read is not overwritten either
 		}
 		if len(kept) == 0 || !bytes.Equal(kept, m.Payload) {
-			return fmt.Errorf("%s has other content; name another file with --%s", path, cmdutil.FlagFile)
+			return fmt.Errorf("%s exists with different content; choose another file with --%s", path, cmdutil.FlagFile)
 		}
 	}
 	return cmdutil.WriteFile(path, m.Payload)

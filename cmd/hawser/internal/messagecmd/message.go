@@ -23,23 +23,23 @@ import (
 
 // Command returns the "hawser message" command.
 func Command(env *cmdutil.Env) *cli.Command {
-	return cmdutil.Group("message", "send messages to agents, ask them, wait for messages and list them",
+	return cmdutil.Group("message", "send, list and wait for messages, and ask agents questions",
 		sendCommand(env), askCommand(env), answerCommand(env), waitCommand(env), listCommand(env), dropCommand(env), endSessionsCommand(env))
 }
 
 func sendCommand(env *cmdutil.Env) *cli.Command {
 	return &cli.Command{
 		Name: "send", Usage: "send a message to an agent", ArgsUsage: "AGENT",
-		Description: `The message is read from stdin or a file, at most 64 KiB. It waits in the
+		Description: `The message (at most 64 KiB) is read from stdin or a file. It stays in the
 agent's inbox until a save of the agent consumes it. The agent must have a version or be
-claimed. If the outcome is unknown (exit code 6), the command prints a request id. Repeat
+claimed. If the outcome is unknown (exit code 6), the command prints a request ID. Repeat
 the command with --request-id: the message is delivered only once.
 
 Examples:
-   echo 'go on' | hawser message send researcher-7
+   echo 'continue' | hawser message send researcher-7
    hawser message send researcher-7 -f task.json --label kind=task`,
 		Flags: append(messageFlags(),
-			&cli.StringFlag{Name: cmdutil.FlagRequestID, Usage: "repeat the message that printed this `ID`, unchanged"}),
+			&cli.StringFlag{Name: cmdutil.FlagRequestID, Usage: "retry the send that printed this request `ID`, with the same message"}),
 		Action: func(c *cli.Context) error { return runMessageSend(env, c) },
 	}
 }
@@ -47,7 +47,7 @@ Examples:
 func messageFlags() []cli.Flag {
 	return []cli.Flag{
 		&cli.StringFlag{Name: cmdutil.FlagFile, Aliases: []string{"f"}, Usage: "read the message from `FILE`; - is stdin"},
-		&cli.StringSliceFlag{Name: cmdutil.FlagLabel, KeepSpace: true, Usage: "give it the label `KEY=VALUE`; may be given repeatedly"},
+		&cli.StringSliceFlag{Name: cmdutil.FlagLabel, KeepSpace: true, Usage: "add the label `KEY=VALUE`; can be repeated"},
 	}
 }
 
@@ -70,16 +70,16 @@ func readMessage(env *cmdutil.Env, c *cli.Context) (payload []byte, options []cl
 func askCommand(env *cmdutil.Env) *cli.Command {
 	return &cli.Command{
 		Name: "ask", Usage: "ask an agent a question, and wait for its answer", ArgsUsage: "AGENT",
-		Description: `The question is read from stdin or a file, at most 64 KiB, and the answer is written
-to stdout. The agent must answer (Turn.Answer or client.Answer): it finds the
-question among its messages. Without an answer in time the exit code is 5; the
-agent still gets the question.
+		Description: `The question (at most 64 KiB) is read from stdin or a file, and the answer is written
+to stdout. The agent receives the question as a message, and must answer with Turn.Answer
+or client.Answer. If --wait expires first, the exit code is 5, and the agent still
+receives the question.
 
 Examples:
    echo 'What is a hawser?' | hawser message ask researcher-7
    hawser message ask researcher-7 -f question.json --wait 10m`,
 		Flags: append(messageFlags(),
-			&cli.DurationFlag{Name: cmdutil.FlagWait, Value: time.Minute, Usage: "wait for the answer for this `DURATION`"}),
+			&cli.DurationFlag{Name: cmdutil.FlagWait, Value: time.Minute, Usage: "wait up to this `DURATION` for the answer"}),
 		Action: func(c *cli.Context) error { return runMessageAsk(env, c) },
 	}
 }
@@ -133,10 +133,10 @@ func runMessageSend(env *cmdutil.Env, c *cli.Context) error {
 
 func answerCommand(env *cmdutil.Env) *cli.Command {
 	return &cli.Command{
-		Name: "answer", Usage: "answer a question to an agent that nobody runs", ArgsUsage: "AGENT MESSAGE",
-		Description: `The answer is read from stdin or a file, at most 64 KiB. MESSAGE is the number
-of a question in the agent's inbox ("hawser agent waiting" lists them). The command is
-refused while the agent has an owner, because the owner must answer.
+		Name: "answer", Usage: "answer a question on behalf of an agent that has no owner", ArgsUsage: "AGENT MESSAGE",
+		Description: `The answer (at most 64 KiB) is read from stdin or a file. MESSAGE is the number
+of a question in the agent's inbox ("hawser agent waiting" lists them). The command
+fails while the agent has an owner, because the owner must answer.
 
 Examples:
    echo 'A Hawser at Sea' | hawser message answer editor 12`,
@@ -167,7 +167,7 @@ Examples:
 func messageNumber(text string) (uint64, error) {
 	number, err := strconv.ParseUint(text, 10, 64)
 	if err != nil || number == 0 {
-		return 0, cmdutil.UsageErrorf("MESSAGE %q: is not the number of a message", text)
+		return 0, cmdutil.UsageErrorf("MESSAGE %q: not a valid message number", text)
 	}
 	return number, nil
 }
@@ -177,9 +177,9 @@ const flagAfter = "after"
 func waitCommand(env *cmdutil.Env) *cli.Command {
 	return &cli.Command{
 		Name: "wait", Usage: "wait for an agent's next message", ArgsUsage: "AGENT",
-		Description: `Writes the oldest message that waits for the agent to stdout, and waits for one
-if there is none. The message stays in the inbox until a save consumes it. -o json shows
-the message number that the save needs. Without a message in time the exit code is 5.
+		Description: `Writes the agent's oldest pending message to stdout, and waits if the inbox is empty.
+The message stays in the inbox until a save consumes it. -o json shows the message number
+that the save needs. If no message arrives within --wait, the exit code is 5.
 
 Examples:
    hawser message wait researcher-7
@@ -187,7 +187,7 @@ Examples:
    hawser state save researcher-7 -f state.json --consume 13`,
 		Flags: []cli.Flag{
 			&cli.Uint64Flag{Name: flagAfter, Usage: "skip the messages up to number `N`"},
-			&cli.DurationFlag{Name: cmdutil.FlagWait, Value: time.Minute, Usage: "wait for this `DURATION`"},
+			&cli.DurationFlag{Name: cmdutil.FlagWait, Value: time.Minute, Usage: "wait up to this `DURATION`"},
 		},
 		Action: func(c *cli.Context) error { return runMessageWait(env, c) },
 	}
@@ -207,13 +207,13 @@ func runMessageWait(env *cmdutil.Env, c *cli.Context) error {
 			}
 			return env.Result(c, cmdutil.NewMessageView(m), "%s", m.Payload)
 		}
-		return &hawser.Error{Code: hawser.CodeDeadline, Op: "message", Key: agent.ID().String(), Msg: fmt.Sprintf("none came in %s", c.Duration(cmdutil.FlagWait)), Err: ctx.Err()}
+		return &hawser.Error{Code: hawser.CodeDeadline, Op: "message", Key: agent.ID().String(), Msg: fmt.Sprintf("no message arrived within %s", c.Duration(cmdutil.FlagWait)), Err: ctx.Err()}
 	})
 }
 
 func listCommand(env *cmdutil.Env) *cli.Command {
 	return &cli.Command{
-		Name: "list", Usage: "list the messages that wait for an agent, oldest first", ArgsUsage: "AGENT",
+		Name: "list", Usage: "list an agent's pending messages, oldest first", ArgsUsage: "AGENT",
 		Description: "Messages that a save has consumed are not listed.\n\n" +
 			"Examples:\n   hawser message list researcher-7\n   hawser message list researcher-7 -o json",
 		Flags: []cli.Flag{cmdutil.LimitFlag()},
@@ -250,10 +250,10 @@ const flagAnonymous = "anonymous"
 
 func endSessionsCommand(env *cmdutil.Env) *cli.Command {
 	return &cli.Command{
-		Name: "end-sessions", Usage: "end the sessions in which an identity sends messages", ArgsUsage: "[IDENTITY]",
-		Description: `An identity may have 10,000 sessions in a namespace. This command, for
-administrators, makes room when a program has left them open. Senders that still run open
-new ones. Messages that were sent stay. A send with an unknown outcome can no longer be
+		Name: "end-sessions", Usage: "end an identity's sessions for sending messages", ArgsUsage: "[IDENTITY]",
+		Description: `An identity may have 10,000 sessions in a namespace. Administrators use this command
+to free sessions that a program has left open. Senders that are still running open new
+sessions. Sent messages are kept, but a send with an unknown outcome can no longer be
 retried.
 
 Examples:
@@ -262,7 +262,7 @@ Examples:
 		Flags: []cli.Flag{&cli.BoolFlag{Name: flagAnonymous, Usage: "end the sessions that were opened without an identity"}},
 		Action: cmdutil.Online(func(ctx context.Context, c *cli.Context, conn *client.Client) (err error) {
 			if c.Bool(flagAnonymous) == c.Args().Present() {
-				return cmdutil.UsageErrorf("name either an identity, or give --%s", flagAnonymous)
+				return cmdutil.UsageErrorf("specify either an identity or --%s", flagAnonymous)
 			}
 			var ended uint64
 			if c.Bool(flagAnonymous) {

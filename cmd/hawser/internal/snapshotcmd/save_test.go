@@ -71,7 +71,7 @@ func TestSaveJob_InterruptedLeavesNothing(t *testing.T) {
 		if err == nil {
 			t.Errorf("%s: no error", name)
 		}
-		if from.stall && (!errors.Is(err, hawser.ErrUnavailable) || !strings.Contains(err.Error(), "nothing moved")) {
+		if from.stall && (!errors.Is(err, hawser.ErrUnavailable) || !strings.Contains(err.Error(), "no progress for")) {
 			t.Errorf("%s: %v", name, err)
 		}
 		if names := cmdtest.FilesIn(t, dir); !slices.Equal(names, []string{"a.hawser"}) {

@@ -17,10 +17,10 @@ import (
 // DiffCommand returns the "hawser state diff" command.
 func DiffCommand(env *cmdutil.Env) *cli.Command {
 	return &cli.Command{
-		Name: "diff", Usage: "show what differs between two versions", ArgsUsage: "AGENT FROM TO",
-		Description: `For JSON it lists the paths (RFC 6901) that were added, removed or changed, for
-other bytes the ranges that differ. With --exit-code the exit code is 1 if the versions
-differ.
+		Name: "diff", Usage: "show the differences between two versions", ArgsUsage: "AGENT FROM TO",
+		Description: `For JSON states, lists the paths (RFC 6901) that were added, removed or changed. For
+other states, lists the byte ranges that differ. With --exit-code the exit code is 1 if the
+versions differ.
 
 Examples:
    hawser state diff researcher-7 1 2
@@ -53,7 +53,7 @@ Examples:
 func versionArgument(c *cli.Context, i int) (uint64, error) {
 	n, err := strconv.ParseUint(c.Args().Get(i), 10, 64)
 	if err != nil || n == 0 {
-		return 0, cmdutil.UsageErrorf("%q is not the number of a version: they count from 1", c.Args().Get(i))
+		return 0, cmdutil.UsageErrorf("invalid version number %q: version numbers start at 1", c.Args().Get(i))
 	}
 	return n, nil
 }
@@ -73,7 +73,7 @@ func printStateDiff(env *cmdutil.Env, c *cli.Context, d client.Diff) error {
 		}
 	}
 	if d.NotJSON != "" {
-		cmdutil.Notef(env.Stderr, "hawser: compared as bytes, for this is not JSON: %s\n", d.NotJSON)
+		cmdutil.Notef(env.Stderr, "hawser: compared as bytes, because a state is not JSON: %s\n", d.NotJSON)
 	}
 	if len(d.Changes)+len(d.Ranges) == 0 {
 		cmdutil.Notef(env.Stderr, "version %d and version %d are equal: %d bytes\n", d.From.Number, d.To.Number, d.To.Size)
@@ -83,7 +83,7 @@ func printStateDiff(env *cmdutil.Env, c *cli.Context, d client.Diff) error {
 		return err
 	}
 	if d.Truncated {
-		cmdutil.Notef(env.Stderr, "hawser: there are more differences, or finer ones, than these\n")
+		cmdutil.Notef(env.Stderr, "hawser: the diff is incomplete: some differences are omitted or merged\n")
 	}
 	cmdutil.Notef(env.Stderr, "%d bytes and %d bytes\n", d.From.Size, d.To.Size)
 	return nil

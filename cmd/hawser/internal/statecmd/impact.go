@@ -17,7 +17,7 @@ import (
 // ImpactCommand returns the "hawser state impact" command.
 func ImpactCommand(env *cmdutil.Env) *cli.Command {
 	return &cli.Command{
-		Name: "impact", Usage: "list what was computed from a version", ArgsUsage: "AGENT@VERSION",
+		Name: "impact", Usage: "list the versions that were computed from a version", ArgsUsage: "AGENT@VERSION",
 		Description: `A save can name the versions that it was computed from (--derived-from). This
 command lists every version that depends on the given version, directly or indirectly.
 That includes versions that consumed messages which the given version sent. It also
@@ -36,13 +36,13 @@ Example:
 				return err
 			}
 			if impact.Truncated {
-				cmdutil.Notef(env.Stderr, "hawser: more agents are affected than these\n")
+				cmdutil.Notef(env.Stderr, "hawser: the list is incomplete: more agents are affected\n")
 			}
 			if cmdutil.WantsJSON(c) {
 				return env.WriteJSON(viewImpact(impact))
 			}
 			if len(impact.Affected) == 0 {
-				cmdutil.Notef(env.Stderr, "nothing rests on %s\n", cmdutil.Escape(ref.String()))
+				cmdutil.Notef(env.Stderr, "no version depends on %s\n", cmdutil.Escape(ref.String()))
 				return nil
 			}
 			t := cmdutil.NewTable("AGENT", "VERSIONS", "FIRST", "LAST", "VIA")

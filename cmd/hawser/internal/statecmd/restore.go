@@ -20,10 +20,9 @@ import (
 func RestoreCommand(env *cmdutil.Env) *cli.Command {
 	return &cli.Command{
 		Name: "restore", Aliases: []string{"get"}, Usage: "write a version of an agent's state to stdout or a file", ArgsUsage: "AGENT[@VERSION]",
-		Description: `It changes nothing in the store. The bytes come out as they were saved, checked
-against their SHA-256. A file is replaced whole or not at all. With -o json and a
-file the version's description goes to stdout. A terminal gets control characters
-as escapes such as \x1b.
+		Description: `The command only reads. It writes the bytes exactly as they were saved, after verifying
+their SHA-256. A file is replaced atomically. With -o json and a file, the version's
+metadata is written to stdout. On a terminal, control characters are escaped, as in \x1b.
 
 Examples:
    hawser state restore researcher-7
@@ -36,7 +35,7 @@ Examples:
 			path := c.String(cmdutil.FlagFile)
 			toFile := path != "" && path != "-"
 			if cmdutil.WantsJSON(c) && !toFile && env.Getenv(cmdutil.EnvVarName(c.Command, cmdutil.FlagOutput)) == "" { // HAWSER_OUTPUT applies to all commands, so it is not an error here
-				return cmdutil.UsageError("-o json describes what was restored, so the state itself needs a file: -f FILE")
+				return cmdutil.UsageError("-o json writes the metadata to stdout, so the state needs a file: add -f FILE")
 			}
 			return cmdutil.WithTransfer(c, func(ctx context.Context, conn *client.Client) error {
 				restored, err := atVersion(c, func(name string, version uint64) (client.Checkpoint, error) {
@@ -66,7 +65,7 @@ Examples:
 // RollbackCommand returns the "hawser state rollback" command.
 func RollbackCommand(env *cmdutil.Env) *cli.Command {
 	return &cli.Command{
-		Name: "rollback", Usage: "append a version equal to an older one", ArgsUsage: "AGENT [VERSION]",
+		Name: "rollback", Usage: "append a new version with the content of an older version", ArgsUsage: "AGENT [VERSION]",
 		Description: `Nothing is removed: the agent's head becomes a new version with the content of
 the old one. The command rolls back only if the head has not changed since the command
 started, or is the version in --expect-version. Instead of VERSION, --at chooses the
@@ -77,10 +76,10 @@ Examples:
    hawser state rollback researcher-7 2 --force
    hawser state rollback researcher-7 --at 14:05`,
 		Flags: []cli.Flag{
-			cmdutil.AtFlag("take the version that the agent had at this"),
-			&cli.Uint64Flag{Name: cmdutil.FlagExpectVersion, Usage: "only if the head is version `N`", DefaultText: "the head found at the start"},
-			&cli.BoolFlag{Name: cmdutil.FlagForce, Usage: "even if a process owns the agent: its claim ends, and the next owner resumes from the new head"},
-			&cli.StringFlag{Name: cmdutil.FlagRequestID, Usage: "repeat the rollback that printed this `ID`, unchanged"},
+			cmdutil.AtFlag("roll back to the version that the agent had at this"),
+			&cli.Uint64Flag{Name: cmdutil.FlagExpectVersion, Usage: "roll back only if the head is version `N`", DefaultText: "the head when the command starts"},
+			&cli.BoolFlag{Name: cmdutil.FlagForce, Usage: "roll back even if a process owns the agent: its claim ends, and the next owner resumes from the new head"},
+			&cli.StringFlag{Name: cmdutil.FlagRequestID, Usage: "retry the rollback that printed this request `ID`, with the same arguments"},
 		},
 		Action: cmdutil.Online(func(ctx context.Context, c *cli.Context, conn *client.Client) error {
 			at, err := cmdutil.AtFromFlag(c)
@@ -88,7 +87,7 @@ Examples:
 			switch {
 			case err != nil:
 			case at.IsZero() == (c.NArg() < 2):
-				err = cmdutil.UsageErrorf("which version? Give either its number or --%s", cmdutil.FlagAt)
+				err = cmdutil.UsageErrorf("specify either a version number or --%s", cmdutil.FlagAt)
 			case at.IsZero():
 				number, err = versionArgument(c, 1)
 			}
@@ -119,7 +118,7 @@ func numberAt(ctx context.Context, agent *client.Agent, at time.Time) (uint64, e
 		oldest = v
 	}
 	return 0, hawser.Errorf(hawser.CodeNotFound, "rollback", agent.ID().String(),
-		"has no version from before %s; the oldest that is kept is %d, of %s", cmdutil.FormatTime(at), oldest.Number, cmdutil.FormatTime(oldest.CreatedAt))
+		"no version from before %s; the oldest retained version is %d, saved at %s", cmdutil.FormatTime(at), oldest.Number, cmdutil.FormatTime(oldest.CreatedAt))
 }
 
 func rollback(ctx context.Context, env *cmdutil.Env, c *cli.Context, agent *client.Agent, number uint64) error {
@@ -136,7 +135,7 @@ func rollback(ctx context.Context, env *cmdutil.Env, c *cli.Context, agent *clie
 	case errors.Is(err, hawser.ErrFenced):
 		return cmdutil.WithHint(err, "--%s ends the claim: the next owner resumes from the old version", cmdutil.FlagForce)
 	case errors.Is(err, hawser.ErrConflict):
-		return cmdutil.WithHint(err, "somebody saved in between; look at the head, then decide")
+		return cmdutil.WithHint(err, "another writer has saved in the meantime; check the new head before you retry")
 	case err != nil:
 		return err
 	}
@@ -147,7 +146,7 @@ func rollback(ctx context.Context, env *cmdutil.Env, c *cli.Context, agent *clie
 func rollbackCondition(ctx context.Context, c *cli.Context, agent *client.Agent) (client.WriteOption, error) {
 	switch {
 	case c.IsSet(cmdutil.FlagRequestID) && c.IsSet(cmdutil.FlagExpectVersion):
-		return nil, cmdutil.UsageErrorf("--%s and --%s exclude each other", cmdutil.FlagExpectVersion, cmdutil.FlagRequestID)
+		return nil, cmdutil.UsageErrorf("--%s and --%s are mutually exclusive", cmdutil.FlagExpectVersion, cmdutil.FlagRequestID)
 	case c.IsSet(cmdutil.FlagRequestID):
 		id, err := cmdutil.ParseRequestID(c, hawser.RequestRollback)
 		return client.WithRequestID(id), err

@@ -24,10 +24,10 @@ const (
 // RetentionShowCommand returns the "hawser retention show" command.
 func RetentionShowCommand(env *cmdutil.Env) *cli.Command {
 	return &cli.Command{
-		Name: "show", Usage: "show which versions are kept", ArgsUsage: "[PREFIX]",
-		Description: `Lists the policies of the namespace, and says which policy applies to the agents
-below PREFIX. The policy with the longest matching prefix wins, then the namespace's
-policy, then the default.
+		Name: "show", Usage: "show retention policies", ArgsUsage: "[PREFIX]",
+		Description: `Lists the policies of the namespace, and shows which policy applies to the agents
+below PREFIX. The policy with the longest matching prefix takes precedence, then the
+namespace's policy, then the default.
 
 Examples:
    hawser retention show
@@ -48,15 +48,15 @@ Examples:
 // RetentionSetCommand returns the "hawser retention set" command.
 func RetentionSetCommand(env *cmdutil.Env) *cli.Command {
 	return &cli.Command{
-		Name: "set", Usage: "set which versions are kept", ArgsUsage: "[PREFIX]",
+		Name: "set", Usage: "set or remove a retention policy", ArgsUsage: "[PREFIX]",
 		Description: `Sets the policy of the agents below PREFIX, or of the whole namespace. A version
-is kept when any rule keeps it. The head, pinned versions and versions in cuts are always
+is kept if any rule keeps it. The head, pinned versions and versions in cuts are always
 kept. All other versions are soon removed permanently, so try --dry-run first.
 
-With --expire-after, agents that nobody has saved for that time are deleted. An agent does
+With --expire-after, agents that have not been saved for that long are deleted. An agent does
 not expire while a process owns it or waits for it, or while it is in an open transaction.
-It also stays if it has messages, pinned versions, versions in cuts, or effects that are
-open or newer than the head.
+It also does not expire if it has messages, pinned versions, versions in cuts, or effects
+that are open or newer than the head.
 
 Examples:
    hawser retention set crew/ --keep-last 10 --keep-daily 7 --dry-run
@@ -67,14 +67,14 @@ Examples:
    hawser retention set crew/ --remove`,
 		Flags: []cli.Flag{
 			&cli.Uint64Flag{Name: "keep-last", Usage: "keep the newest `N` versions"},
-			&cli.StringFlag{Name: flagKeepWithin, Usage: "keep what is younger than this `DURATION`, such as 30d, 2w or 1d12h"},
+			&cli.StringFlag{Name: flagKeepWithin, Usage: "keep versions newer than this `DURATION`, such as 30d, 2w or 1d12h"},
 			&cli.Uint64Flag{Name: "keep-hourly", Usage: "keep the newest version of each of the last `N` hours that have one"},
 			&cli.Uint64Flag{Name: "keep-daily", Usage: "keep the newest version of each of the last `N` days that have one"},
 			&cli.Uint64Flag{Name: "keep-weekly", Usage: "keep the newest version of each of the last `N` weeks that have one"},
-			&cli.StringFlag{Name: flagExpireAfter, Usage: "delete agents that nobody has changed for this `DURATION`; needs a rule or --keep-all too"},
+			&cli.StringFlag{Name: flagExpireAfter, Usage: "delete agents that have not changed for this `DURATION`; requires a rule or --keep-all"},
 			&cli.BoolFlag{Name: "keep-all", Usage: "keep every version"},
 			&cli.BoolFlag{Name: "remove", Usage: "remove the policy, so that the next wider policy applies"},
-			&cli.BoolFlag{Name: "dry-run", Usage: "change nothing, say what would be removed"},
+			&cli.BoolFlag{Name: "dry-run", Usage: "show what would be removed, without changing anything"},
 		},
 		Action: cmdutil.Online(func(ctx context.Context, c *cli.Context, conn *client.Client) error {
 			return runRetentionSet(ctx, env, c, conn)
@@ -106,7 +106,7 @@ func runRetentionSet(ctx context.Context, env *cmdutil.Env, c *cli.Context, conn
 		return env.Result(c, jsonview.OfPruning(change, true), "would remove %s of %s, up to %d bytes as stored\n",
 			cmdutil.Plural(change.Versions, "version"), cmdutil.Plural(change.Agents, "agent"), change.Bytes)
 	}
-	return env.Result(c, jsonview.OfPruning(change, false), "%s; what is no longer kept goes in the background\n", done)
+	return env.Result(c, jsonview.OfPruning(change, false), "%s; versions that are no longer retained are removed in the background\n", done)
 }
 
 // retentionRules returns the retention rules from the flags. It requires exactly one of: some
@@ -124,10 +124,10 @@ func retentionRules(c *cli.Context) (hawser.Retention, error) {
 		return r, err
 	}
 	if c.IsSet(flagExpireAfter) && c.Bool("remove") {
-		return r, cmdutil.UsageErrorf("--expire-after is part of a policy, and --remove removes the policy: name one of them")
+		return r, cmdutil.UsageErrorf("--expire-after and --remove are mutually exclusive")
 	}
 	if cmdutil.CountTrue(!r.KeepsAll(), c.Bool("keep-all"), c.Bool("remove")) != 1 {
-		return r, cmdutil.UsageErrorf("name either rules (--keep-last N and so on, N from 1), or --keep-all, or --remove")
+		return r, cmdutil.UsageErrorf("specify exactly one of: rules (such as --keep-last N, with N at least 1), --keep-all, or --remove")
 	}
 	return r, nil
 }

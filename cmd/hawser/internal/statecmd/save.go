@@ -24,12 +24,12 @@ const (
 func SaveCommand(env *cmdutil.Env) *cli.Command {
 	return &cli.Command{
 		Name: "save", Usage: "save a new version of an agent's state", ArgsUsage: "AGENT",
-		Description: `The state is read from stdin or a file. The command notes the head before it
-reads its input, and saves only if the head is unchanged. So it notices a concurrent
-writer (exit code 4). If your state is based on an earlier restore, pass that version as
---expect-version. Empty stdin is refused.
+		Description: `The state is read from stdin or a file. The command reads the head before its
+input, and saves only if the head is unchanged. A concurrent writer therefore causes a
+conflict (exit code 4). If your state is based on an earlier restore, pass that version as
+--expect-version. Empty stdin is rejected.
 
-If the outcome is unknown (exit code 6), the command prints a request id. Repeat the
+If the outcome is unknown (exit code 6), the command prints a request ID. Repeat the
 command with --request-id: the save is executed only once.
 
 Examples:
@@ -41,16 +41,16 @@ Examples:
    hawser state save researcher-7 -f state.json --consume 12 --consume 13`,
 		Flags: []cli.Flag{
 			&cli.StringFlag{Name: cmdutil.FlagFile, Aliases: []string{"f"}, Usage: "read the state from `FILE`; - is stdin"},
-			&cli.Uint64Flag{Name: cmdutil.FlagExpectVersion, Usage: "save only if the head is version `N`; 0: only if there is none", DefaultText: "the head found at the start"},
-			&cli.BoolFlag{Name: flagOverwrite, Usage: "save whatever the head is"},
-			&cli.StringFlag{Name: cmdutil.FlagRequestID, Usage: "repeat the save that printed this `ID`, unchanged"},
-			&cli.StringSliceFlag{Name: cmdutil.FlagLabel, KeepSpace: true, Usage: "record the label `KEY=VALUE`; may be given repeatedly"},
-			&cli.StringFlag{Name: "content-type", Usage: "record that the state is of this `TYPE`"},
+			&cli.Uint64Flag{Name: cmdutil.FlagExpectVersion, Usage: "save only if the head is version `N`; 0 requires that the agent has no version", DefaultText: "the head when the command starts"},
+			&cli.BoolFlag{Name: flagOverwrite, Usage: "save regardless of the current head"},
+			&cli.StringFlag{Name: cmdutil.FlagRequestID, Usage: "retry the save that printed this request `ID`, with the same state and arguments"},
+			&cli.StringSliceFlag{Name: cmdutil.FlagLabel, KeepSpace: true, Usage: "record the label `KEY=VALUE`; can be repeated"},
+			&cli.StringFlag{Name: "content-type", Usage: "record the content `TYPE` of the state"},
 			&cli.Uint64Flag{Name: cmdutil.FlagFence, Usage: "save under the claim with the fence `TOKEN`", DefaultText: "HAWSER_FENCE under hawser agent run"},
 			&cli.BoolFlag{Name: cmdutil.FlagForce, Usage: "end the agent's current claim, and save"},
-			&cli.StringFlag{Name: "schema", Usage: "record the `SCHEMA` by which the state was written"},
-			&cli.Uint64SliceFlag{Name: flagConsume, Usage: "consume message `N` of the agent's inbox with the save; may be given repeatedly"},
-			&cli.StringSliceFlag{Name: flagDerived, Usage: "record that the state was computed from `AGENT@VERSION`; may be given repeatedly"},
+			&cli.StringFlag{Name: "schema", Usage: "record the `SCHEMA` of the state"},
+			&cli.Uint64SliceFlag{Name: flagConsume, Usage: "consume message `N` of the agent's inbox with the save; can be repeated"},
+			&cli.StringSliceFlag{Name: flagDerived, Usage: "record that the state was computed from `AGENT@VERSION`; can be repeated"},
 		},
 		Action: func(c *cli.Context) error { return runStateSave(env, c) },
 	}
@@ -129,10 +129,10 @@ func saveOptions(env *cmdutil.Env, c *cli.Context) ([]client.SaveOption, error) 
 		options = append(options, client.WithRequestID(id))
 	}
 	if cmdutil.CountTrue(c.IsSet(cmdutil.FlagExpectVersion), c.Bool(flagOverwrite), c.IsSet(cmdutil.FlagRequestID)) > 1 {
-		return nil, cmdutil.UsageErrorf("--%s, --%s and --%s exclude each other", cmdutil.FlagExpectVersion, flagOverwrite, cmdutil.FlagRequestID)
+		return nil, cmdutil.UsageErrorf("--%s, --%s and --%s are mutually exclusive", cmdutil.FlagExpectVersion, flagOverwrite, cmdutil.FlagRequestID)
 	}
 	if c.Bool(cmdutil.FlagForce) && c.IsSet(cmdutil.FlagFence) {
-		return nil, cmdutil.UsageErrorf("--%s and --%s exclude each other", cmdutil.FlagForce, cmdutil.FlagFence)
+		return nil, cmdutil.UsageErrorf("--%s and --%s are mutually exclusive", cmdutil.FlagForce, cmdutil.FlagFence)
 	}
 	if c.Bool(cmdutil.FlagForce) {
 		options = append(options, client.Force())

@@ -17,8 +17,8 @@ import (
 func VerifyCommand(env *cmdutil.Env) *cli.Command {
 	return &cli.Command{
 		Name: "verify", Usage: "rebuild every version and compare it with its SHA-256", ArgsUsage: "[PREFIX]",
-		Description: `The node that answers verifies its own copy of all agents in the namespace, or
-of the agents below PREFIX. Exit code 1 when a version does not match.
+		Description: `The node that handles the request verifies its own copy of all agents in the namespace,
+or of the agents below PREFIX. The exit code is 1 if a version does not match.
 
 Examples:
    hawser state verify
@@ -63,12 +63,12 @@ func verify(env *cmdutil.Env, c *cli.Context, conn *client.Client, prefix string
 		}
 	}
 	if view.Agents == 0 && prefix != "" {
-		cmdutil.Notef(env.Stderr, "hawser: there is no agent below %s\n", cmdutil.Escape(prefix))
+		cmdutil.Notef(env.Stderr, "hawser: no agents found below %s\n", cmdutil.Escape(prefix))
 	}
 	err := env.Result(c, view, "%s of %s verified, %d bytes; %d bad\n",
 		cmdutil.Plural(view.Versions, "version"), cmdutil.Plural(view.Agents, "agent"), view.Bytes, len(view.Bad))
 	if err == nil && len(view.Bad) > 0 {
-		err = &hawser.Error{Code: hawser.CodeCorrupt, Op: "verify", Msg: cmdutil.Plural(len(view.Bad), "version") + " cannot be restored; older ones may"}
+		err = &hawser.Error{Code: hawser.CodeCorrupt, Op: "verify", Msg: cmdutil.Plural(len(view.Bad), "version") + " cannot be restored; older versions may be intact"}
 	}
 	return err
 }

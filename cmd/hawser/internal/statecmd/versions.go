@@ -24,7 +24,7 @@ func VersionsCommand(env *cmdutil.Env) *cli.Command {
 		Description: "Examples:\n   hawser state versions researcher-7\n   hawser state versions researcher-7 --limit 5 -o json\n   hawser state versions researcher-7 --label step=2",
 		Flags: []cli.Flag{
 			cmdutil.LimitFlag(),
-			&cli.StringSliceFlag{Name: cmdutil.FlagLabel, KeepSpace: true, Usage: "list only versions with the label `KEY=VALUE`; may be given repeatedly"},
+			&cli.StringSliceFlag{Name: cmdutil.FlagLabel, KeepSpace: true, Usage: "list only versions with the label `KEY=VALUE`; can be repeated"},
 		},
 		Action: cmdutil.ListAction(env, func(ctx context.Context, c *cli.Context, conn *client.Client, limit int) iter.Seq2[hawser.Version, error] {
 			labels, err := cmdutil.LabelsFromFlag(c)
@@ -88,13 +88,13 @@ func atVersion[T any](c *cli.Context, f func(name string, version uint64) (T, er
 func PinCommand(env *cmdutil.Env) *cli.Command {
 	return &cli.Command{
 		Name: "pin", Usage: "protect a version from retention", ArgsUsage: "AGENT VERSION",
-		Description: `A pinned version stays, whatever the retention says, until the pin is removed or
+		Description: `A pinned version is kept regardless of the retention policy, until the pin is removed or
 the agent is deleted.
 
 Examples:
    hawser state pin researcher-7 1
    hawser state pin researcher-7 1 --remove`,
-		Flags: []cli.Flag{&cli.BoolFlag{Name: "remove", Usage: "end the pin"}},
+		Flags: []cli.Flag{&cli.BoolFlag{Name: "remove", Usage: "remove the pin"}},
 		Action: cmdutil.Online(func(ctx context.Context, c *cli.Context, conn *client.Client) error {
 			number, err := versionArgument(c, 1)
 			if err != nil {
@@ -117,10 +117,9 @@ Examples:
 // RemoveCommand returns the "hawser state remove" command.
 func RemoveCommand(env *cmdutil.Env) *cli.Command {
 	return &cli.Command{
-		Name: "remove", Usage: "remove versions for good", ArgsUsage: "AGENT VERSION [VERSION...]",
-		Description: `Removes up to 512 versions: either all of them or none. The head, pinned
-versions and versions in cuts cannot be removed. A version that is already gone causes no
-error.
+		Name: "remove", Usage: "remove versions permanently", ArgsUsage: "AGENT VERSION [VERSION...]",
+		Description: `Removes up to 512 versions atomically. The head, pinned versions and versions in cuts
+cannot be removed. Versions that are already removed are ignored.
 
 Examples:
    hawser state remove researcher-7 3

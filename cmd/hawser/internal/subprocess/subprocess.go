@@ -42,7 +42,7 @@ func wait(ctx context.Context, env *cmdutil.Env, child *exec.Cmd, ended <-chan e
 		}
 		return &cmdutil.ExitError{Code: cmdutil.ExitInterrupted}
 	case <-h.Done():
-		cmdutil.Notef(env.Stderr, "hawser: %s; the command is stopped\n", cmdutil.EscapeLines(h.Err().Error()))
+		cmdutil.Notef(env.Stderr, "hawser: %s; stopping the command\n", cmdutil.EscapeLines(h.Err().Error()))
 		_ = stop(child, ended, Timeouts{Grace: limit.Lost}, nil) // Run returns the loss of the claim or lock instead
 		return &cmdutil.ExitError{Code: cmdutil.ExitConflict}
 	}

@@ -20,7 +20,7 @@ import (
 
 // CutCommand returns the "hawser cut" command.
 func CutCommand(env *cmdutil.Env) *cli.Command {
-	return cmdutil.Group("cut", "record the versions of a crew, and roll it back", cutCreateCommand(env), cutListCommand(env), cutShowCommand(env), cutRollbackCommand(env), cutDeleteCommand(env))
+	return cmdutil.Group("cut", "record the versions of several agents, and roll them back together", cutCreateCommand(env), cutListCommand(env), cutShowCommand(env), cutRollbackCommand(env), cutDeleteCommand(env))
 }
 
 func cutCreateCommand(env *cmdutil.Env) *cli.Command {
@@ -35,15 +35,15 @@ Examples:
    hawser cut create before-upgrade --prefix crew --label "before v2"
    hawser cut create before-merge planner researcher-7`,
 		Flags: []cli.Flag{
-			&cli.StringFlag{Name: "prefix", Usage: "all agents under `PREFIX`, which is whole segments; empty for all of the namespace"},
-			&cli.StringFlag{Name: "label", Usage: "say what it is for: `TEXT`"},
+			&cli.StringFlag{Name: "prefix", Usage: "include all agents below `PREFIX` (whole name segments); empty includes the whole namespace"},
+			&cli.StringFlag{Name: "label", Usage: "`TEXT` that describes the cut"},
 		},
 		Action: cmdutil.Online(func(ctx context.Context, c *cli.Context, conn *client.Client) error {
 			agents := c.Args().Tail()
 			option := client.CutPrefix(c.String("prefix"))
 			switch {
 			case c.IsSet("prefix") == (len(agents) > 0):
-				return cmdutil.UsageErrorf("name agents, or give --prefix")
+				return cmdutil.UsageErrorf("specify agents or --prefix")
 			case len(agents) > 0:
 				option = client.CutAgents(agents...)
 			}
@@ -52,7 +52,7 @@ Examples:
 				return err
 			}
 			if existed {
-				cmdutil.Notef(env.Stderr, "hawser: the cut was there already, made at %s; nothing was recorded now\n", cmdutil.FormatTime(cut.CreatedAt))
+				cmdutil.Notef(env.Stderr, "hawser: the cut already exists, created at %s; nothing was recorded\n", cmdutil.FormatTime(cut.CreatedAt))
 			}
 			return printCut(env, c, cut)
 		}),
@@ -91,7 +91,7 @@ func cutOf(cut hawser.Cut) string {
 func cutShowCommand(env *cmdutil.Env) *cli.Command {
 	return &cli.Command{
 		Name: "show", Usage: "show a cut with its agents", ArgsUsage: "NAME",
-		Description: "If an agent can no longer be restored, the command says why.\n\nExamples:\n   hawser cut show before-upgrade\n   hawser cut show before-upgrade -o json",
+		Description: "If an agent can no longer be restored, the output includes the reason.\n\nExamples:\n   hawser cut show before-upgrade\n   hawser cut show before-upgrade -o json",
 		Action: cmdutil.Online(func(ctx context.Context, c *cli.Context, conn *client.Client) error {
 			cut, err := conn.ShowCut(ctx, c.Args().First())
 			if err != nil {
@@ -129,20 +129,20 @@ func because(reason string) string {
 
 func cutRollbackCommand(env *cmdutil.Env) *cli.Command {
 	return &cli.Command{
-		Name: "rollback", Usage: "roll all agents of a cut back to it, at once", ArgsUsage: "NAME",
-		Description: `Each agent gets a new version equal to the one in the cut. The agent's undecided
-transactions are aborted, its claim ends and its epoch rises, so that no earlier worker
-can write. If any agent cannot be rolled back, nothing changes. Look at --dry-run first.
+		Name: "rollback", Usage: "atomically roll back all agents of a cut", ArgsUsage: "NAME",
+		Description: `Each agent gets a new version with the content of its version in the cut. The agent's
+undecided transactions are aborted, its claim ends and its epoch increases, so that no earlier
+worker can write. If any agent cannot be rolled back, nothing changes. Try --dry-run first.
 
 Examples:
    hawser cut rollback before-upgrade --dry-run
    hawser cut rollback before-upgrade --reason looping
    hawser cut rollback before-upgrade --leave-out`,
 		Flags: []cli.Flag{
-			&cli.BoolFlag{Name: cmdutil.FlagDryRun, Usage: "change nothing, print what would happen"},
+			&cli.BoolFlag{Name: cmdutil.FlagDryRun, Usage: "show what would happen, without changing anything"},
 			&cli.BoolFlag{Name: "leave-out", Usage: "skip agents that cannot be rolled back"},
-			&cli.StringFlag{Name: cmdutil.FlagReason, Usage: "tell the agents why: `TEXT`"},
-			&cli.StringFlag{Name: cmdutil.FlagRequestID, Usage: "repeat the rollback that printed this `ID`, unchanged"},
+			&cli.StringFlag{Name: cmdutil.FlagReason, Usage: "`TEXT` that the agents receive as the reason"},
+			&cli.StringFlag{Name: cmdutil.FlagRequestID, Usage: "retry the rollback that printed this request `ID`, with the same arguments"},
 		},
 		Action: cmdutil.Online(func(ctx context.Context, c *cli.Context, conn *client.Client) error {
 			options := []client.RollbackOption{client.BecauseOf(c.String(cmdutil.FlagReason))}
@@ -189,13 +189,13 @@ func printRollback(env *cmdutil.Env, c *cli.Context, r hawser.RollbackReport) er
 	summary := fmt.Sprintf("%s of %d rolled back to %s at revision %d", cmdutil.Plural(done, "agent"), len(r.Agents), r.Cut.Name, r.Revision)
 	switch {
 	case r.DryRun && r.Problem != "":
-		summary = "nothing was done, and it would be refused: " + r.Problem
+		summary = "dry run: the rollback would fail: " + r.Problem
 	case r.DryRun && done < len(r.Agents):
-		summary = fmt.Sprintf("nothing was done, and it would be refused: %d of %d can be rolled back; --leave-out leaves out the others", done, len(r.Agents))
+		summary = fmt.Sprintf("dry run: the rollback would fail: only %d of %d agents can be rolled back; --leave-out skips the others", done, len(r.Agents))
 	case r.DryRun:
-		summary = fmt.Sprintf("nothing was done; %s would be rolled back to %s", cmdutil.Plural(done, "agent"), r.Cut.Name)
+		summary = fmt.Sprintf("dry run: %s would be rolled back to %s", cmdutil.Plural(done, "agent"), r.Cut.Name)
 	case r.Repeated:
-		summary += ", as was found: it had been done"
+		summary += " by an earlier attempt of this request"
 	}
 	return env.Printf("%s\n", cmdutil.Escape(summary))
 }
@@ -203,7 +203,7 @@ func printRollback(env *cmdutil.Env, c *cli.Context, r hawser.RollbackReport) er
 func cutDeleteCommand(env *cmdutil.Env) *cli.Command {
 	return &cli.Command{
 		Name: "delete", Usage: "delete a cut", ArgsUsage: "NAME",
-		Description: "Its versions stay as long as retention keeps them.\n\nExamples:\n   hawser cut delete before-upgrade",
+		Description: "The cut's versions become subject to the retention policy again.\n\nExamples:\n   hawser cut delete before-upgrade",
 		Action: cmdutil.Online(func(ctx context.Context, c *cli.Context, conn *client.Client) error {
 			if err := conn.DeleteCut(ctx, c.Args().First()); err != nil {
 				return err

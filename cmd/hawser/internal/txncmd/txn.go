@@ -19,13 +19,13 @@ import (
 
 // Command returns the "hawser txn" command.
 func Command(env *cmdutil.Env) *cli.Command {
-	return cmdutil.Group("txn", "show and end transactions", listCommand(env), showCommand(env), abortCommand(env), resolveCommand(env), forgetCommand(env))
+	return cmdutil.Group("txn", "inspect, abort and resolve transactions", listCommand(env), showCommand(env), abortCommand(env), resolveCommand(env), forgetCommand(env))
 }
 
 func listCommand(env *cmdutil.Env) *cli.Command {
 	return &cli.Command{
-		Name: "list", Usage: "list the transactions of a namespace that are not over",
-		Description: "A transaction is over when it is decided, all participants have acknowledged that, and its\ndeadline has passed.\n\n" +
+		Name: "list", Usage: "list the unfinished transactions of a namespace",
+		Description: "A transaction is finished when it is decided, all participants have acknowledged the decision,\nand its deadline has passed.\n\n" +
 			"Examples:\n   hawser txn list\n   hawser txn list -o json",
 		Flags: []cli.Flag{cmdutil.LimitFlag()},
 		Action: cmdutil.ListAction(env, func(ctx context.Context, _ *cli.Context, conn *client.Client, limit int) iter.Seq2[hawser.TxnInfo, error] {
@@ -73,8 +73,8 @@ func waitsFor(t hawser.TxnInfo) string {
 
 func showCommand(env *cmdutil.Env) *cli.Command {
 	return &cli.Command{
-		Name: "show", Usage: "show a transaction, and who waits for whom", ArgsUsage: "TXN",
-		Description: "A transaction that is not found was never begun, or is over.\n\nExamples:\n   hawser txn show order-4711\n   hawser txn show order-4711 -o json",
+		Name: "show", Usage: "show a transaction and the participants that it is waiting for", ArgsUsage: "TXN",
+		Description: "A transaction that is not found has either finished or never begun.\n\nExamples:\n   hawser txn show order-4711\n   hawser txn show order-4711 -o json",
 		Action: cmdutil.Online(func(ctx context.Context, c *cli.Context, conn *client.Client) error {
 			t, err := conn.Txn(ctx, c.Args().First())
 			if err != nil {
@@ -115,10 +115,10 @@ func printTxn(env *cmdutil.Env, c *cli.Context, t hawser.TxnInfo) error {
 
 func abortCommand(env *cmdutil.Env) *cli.Command {
 	return &cli.Command{
-		Name: "abort", Usage: "abort a transaction that is not decided", ArgsUsage: "TXN",
+		Name: "abort", Usage: "abort an undecided transaction", ArgsUsage: "TXN",
 		Description: "All participants get the reason. A committed transaction cannot be aborted.\n\n" +
 			"Examples:\n   hawser txn abort order-4711 --reason \"the shop is closed\"",
-		Flags: []cli.Flag{&cli.StringFlag{Name: cmdutil.FlagReason, Usage: "tell the participants why: `TEXT`; required"}},
+		Flags: []cli.Flag{&cli.StringFlag{Name: cmdutil.FlagReason, Usage: "`TEXT` that the participants receive as the reason; required"}},
 		Action: cmdutil.Online(func(ctx context.Context, c *cli.Context, conn *client.Client) error {
 			if err := cmdutil.RequireReason(c); err != nil {
 				return err
@@ -134,15 +134,15 @@ func abortCommand(env *cmdutil.Env) *cli.Command {
 
 func resolveCommand(env *cmdutil.Env) *cli.Command {
 	return &cli.Command{
-		Name: "resolve", Usage: "acknowledge a decision on behalf of an agent that is gone", ArgsUsage: "TXN AGENT",
-		Description: `The decision does not change. The command does not do AGENT's part in other
-systems, so do that first. The command is refused while the agent has an owner. A
-committed transaction stays listed until it is forgotten (hawser txn forget).
+		Name: "resolve", Usage: "acknowledge a decision on behalf of an agent that no longer runs", ArgsUsage: "TXN AGENT",
+		Description: `The decision does not change. The command does not perform AGENT's actions in external
+systems, so perform them first. The command fails while the agent has an owner. A
+committed transaction stays listed until you run "hawser txn forget".
 
 Examples:
    hawser txn resolve order-4711 warehouse \
-      --reason "moved to the new one by hand"`,
-		Flags: []cli.Flag{&cli.StringFlag{Name: cmdutil.FlagReason, Usage: "say why: `TEXT`; required"}},
+      --reason "moved to the new warehouse manually"`,
+		Flags: []cli.Flag{&cli.StringFlag{Name: cmdutil.FlagReason, Usage: "`TEXT` to record as the reason; required"}},
 		Action: cmdutil.Online(func(ctx context.Context, c *cli.Context, conn *client.Client) error {
 			if err := cmdutil.RequireReason(c); err != nil {
 				return err
@@ -158,7 +158,7 @@ Examples:
 
 func forgetCommand(env *cmdutil.Env) *cli.Command {
 	return &cli.Command{
-		Name: "forget", Usage: "remove a transaction that was resolved by hand", ArgsUsage: "TXN",
+		Name: "forget", Usage: "remove a transaction that was resolved manually", ArgsUsage: "TXN",
 		Description: "Examples:\n   hawser txn forget order-4711",
 		Action: cmdutil.Online(func(ctx context.Context, c *cli.Context, conn *client.Client) error {
 			if err := conn.ForgetTxn(ctx, c.Args().First()); err != nil {
