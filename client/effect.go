@@ -220,7 +220,7 @@ func (a *Agent) finishEffect(ctx context.Context, end *hawserv1.EffectEnd, o eff
 			return a.finishInPieces(ctx, req)
 		}
 	}
-	if err := checkOutcomes(a.id, []*hawserv1.EffectEnd{end}); err != nil {
+	if err := wire.CheckEffectEnds("finish effects", a.id, []*hawserv1.EffectEnd{end}); err != nil {
 		return e, err
 	}
 	resp, err := hawserv1.NewEffectsClient(a.effectCall("finish effect", end.GetId())).FinishEffect(ctx, req)
@@ -351,28 +351,6 @@ func (a *Agent) checkEffect(id string) error {
 		return a.err
 	}
 	return hawser.CheckEffectID(id)
-}
-
-// checkOutcomes validates effect outcomes locally, to save a round trip.
-func checkOutcomes(agent hawser.AgentID, ends []*hawserv1.EffectEnd) error {
-	size := 0
-	for _, end := range ends {
-		if err := hawser.CheckEffectID(end.GetId()); err != nil {
-			return err
-		}
-		size += len(end.GetResult()) + len(end.GetReason())
-	}
-	switch {
-	case len(ends) > hawser.MaxEffectsPerSave:
-		return &hawser.Error{
-			Code: hawser.CodeInvalid, Op: "finish effects", Key: agent.String(), Msg: fmt.Sprintf("%d of them, the limit is %d", len(ends), hawser.MaxEffectsPerSave),
-		}
-	case size > hawser.MaxEffectResult:
-		return &hawser.Error{
-			Code: hawser.CodeTooLarge, Op: "finish effects", Key: agent.String(), Msg: fmt.Sprintf("results of %d bytes, the limit is %d", size, hawser.MaxEffectResult),
-		}
-	}
-	return nil
 }
 
 func effectOptionsOf(opts []EffectOption) (o effectOptions) {

@@ -4,9 +4,6 @@
 package client
 
 import (
-	"fmt"
-	"slices"
-
 	"github.com/hawserdb/hawser"
 	hawserv1 "github.com/hawserdb/hawser/api/hawser/v1"
 	"github.com/hawserdb/hawser/internal/rpc/wire"
@@ -74,64 +71,13 @@ func Emit(agent string, payload []byte, opts ...MessageOption) SaveOption {
 	})
 }
 
-// checkMessages validates the messages that a save consumes and sends.
-func (o *saveOptions) checkMessages(agent hawser.AgentID) error {
-	refuse := func(code hawser.Code, format string, args ...any) error {
-		return &hawser.Error{Code: code, Op: "save", Key: agent.String(), Msg: fmt.Sprintf(format, args...)}
-	}
-	if len(o.consume) > hawser.MaxConsumed || len(o.emit) > hawser.MaxEmitted {
-		return refuse(hawser.CodeInvalid, "%d messages consumed and %d sent, the limits are %d and %d", len(o.consume), len(o.emit), hawser.MaxConsumed, hawser.MaxEmitted)
-	}
-	sorted := slices.Sorted(slices.Values(o.consume))
-	for i, n := range sorted {
-		if n == 0 || i > 0 && n == sorted[i-1] {
-			return refuse(hawser.CodeInvalid, "message %d is consumed, which is none, or twice", n)
-		}
-	}
-	size := 0
-	for _, e := range o.emit {
-		to, err := hawser.NewAgentID(agent.Namespace, e.agent)
-		if err != nil {
-			return err
-		}
-		if err := checkMessage(to, e.labels, e.payload); err != nil {
-			return err
-		}
-		size += len(e.payload) + len(to.Name)
-		for key, value := range e.labels {
-			size += len(key) + len(value)
-		}
-	}
-	if size > hawser.MaxEmittedBytes {
-		return refuse(hawser.CodeTooLarge, "%d bytes of messages are sent, the limit is %d", size, hawser.MaxEmittedBytes)
-	}
-	return nil
-}
-
-// checkMessage validates a message locally, to save a round trip.
-func checkMessage(to hawser.AgentID, labels map[string]string, payload []byte) error {
-	refuse := func(code hawser.Code, format string, args ...any) error {
-		return &hawser.Error{Code: code, Op: "send", Key: to.String(), Msg: fmt.Sprintf(format, args...)}
-	}
-	switch {
-	case len(payload) > hawser.MaxMessage:
-		return refuse(hawser.CodeTooLarge, "the message has %d bytes, the limit is %d", len(payload), hawser.MaxMessage)
-	case len(labels) > hawser.MaxLabels:
-		return refuse(hawser.CodeInvalid, "%d labels, the limit is %d", len(labels), hawser.MaxLabels)
-	}
-	for key, value := range labels {
-		if key == "" || len(key) > hawser.MaxLabelKey || len(value) > hawser.MaxLabelValue {
-			return refuse(hawser.CodeInvalid, "label %.40q needs a key of 1 to %d bytes and a value of at most %d",
-				key, hawser.MaxLabelKey, hawser.MaxLabelValue)
-		}
-	}
-	return nil
-}
-
 func (o *saveOptions) emissions(namespace string) []*hawserv1.Emission {
 	var emissions []*hawserv1.Emission
 	for _, e := range o.emit {
-		to, _ := hawser.NewAgentID(namespace, e.agent) // validated by checkMessages
+		to, err := hawser.NewAgentID(namespace, e.agent)
+		if err != nil {
+			to = hawser.AgentID{Namespace: namespace, Name: e.agent} // wire.CheckEmissions reports the error
+		}
 		emissions = append(emissions, &hawserv1.Emission{Agent: wire.AgentToProto(to), Labels: e.labels, Payload: e.payload})
 	}
 	return emissions

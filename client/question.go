@@ -15,6 +15,7 @@ import (
 
 	"github.com/hawserdb/hawser"
 	"github.com/hawserdb/hawser/internal/async"
+	"github.com/hawserdb/hawser/internal/rpc/wire"
 )
 
 const (
@@ -136,7 +137,7 @@ func (q *Questions) message(agent string, payload []byte, opts []MessageOption) 
 	}
 	to, err := hawser.NewAgentID(q.claim.agent.id.Namespace, q.claim.client().local(agent))
 	if err == nil {
-		err = checkMessage(to, o.labels, payload)
+		err = wire.CheckMessage("send", to, o.labels, payload)
 	}
 	if err == nil && to == q.claim.agent.id {
 		err = &hawser.Error{Code: hawser.CodeInvalid, Op: "ask", Key: to.String(), Msg: "an agent that asks itself would wait for ever"}

@@ -79,40 +79,20 @@ func (o *saveOptions) check(a *Agent, size int) error {
 			e.agent = a.client.local(e.agent)
 		}
 	}
-	refuse := func(code hawser.Code, format string, args ...any) error {
-		return &hawser.Error{Code: code, Op: "save", Key: agent.String(), Msg: fmt.Sprintf(format, args...)}
-	}
-	if size > hawser.MaxStateSize {
-		return refuse(hawser.CodeTooLarge, "the state has %d bytes, the limit is %d", size, hawser.MaxStateSize)
-	}
-	if len(o.labels) > hawser.MaxLabels {
-		return refuse(hawser.CodeInvalid, "%d labels, the limit is %d", len(o.labels), hawser.MaxLabels)
-	}
-	for key, value := range o.labels {
-		if key == "" || len(key) > hawser.MaxLabelKey || len(value) > hawser.MaxLabelValue {
-			return refuse(hawser.CodeInvalid, "label %.40q needs a key of 1 to %d bytes and a value of at most %d",
-				key, hawser.MaxLabelKey, hawser.MaxLabelValue)
-		}
-	}
-	if len(o.contentType) > hawser.MaxContentType || len(o.schema) > hawser.MaxSchema {
-		return refuse(hawser.CodeInvalid, "the content type is limited to %d bytes, the schema to %d",
-			hawser.MaxContentType, hawser.MaxSchema)
-	}
-	if len(o.derivedFrom) > hawser.MaxDerivedFrom {
-		return refuse(hawser.CodeInvalid, "derived from %d versions, the limit is %d", len(o.derivedFrom), hawser.MaxDerivedFrom)
-	}
-	if err := o.checkMessages(agent); err != nil {
-		return err
-	}
 	for _, ref := range o.derivedFrom {
 		if canonical, err := hawser.NewAgentID(ref.Agent.Namespace, ref.Agent.Name); err != nil || canonical != ref.Agent || ref.Number == 0 {
-			return refuse(hawser.CodeInvalid, "derived from %q, which is no version", ref)
+			return hawser.Errorf(hawser.CodeInvalid, "save", agent.String(), "derived from %q, which is not a valid version", ref)
 		}
 	}
-	if err := checkOutcomes(agent, o.effects); err != nil {
-		return err
-	}
-	return o.checkID(hawser.RequestSave, agent)
+	return cmp.Or(
+		wire.CheckStateSize(agent, uint64(size)), //nolint:gosec // a length is never negative
+		wire.CheckSave(agent, &hawserv1.SaveRequest{
+			Labels: o.labels, ContentType: o.contentType, Schema: o.schema, DerivedFrom: convert(o.derivedFrom, wire.RefToProto), Consume: o.consume,
+		}),
+		wire.CheckEmissions("send", agent, o.emissions(agent.Namespace)),
+		wire.CheckEffectEnds("finish effects", agent, o.effects),
+		o.checkID(hawser.RequestSave, agent),
+	)
 }
 
 // checkHash returns an error if the state does not have the hash given to [ExpectSHA256].

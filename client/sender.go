@@ -69,7 +69,7 @@ func (s *Sender) Send(ctx context.Context, agent string, payload []byte, opts ..
 	}
 	to, err := hawser.NewAgentID(s.client.cfg.Namespace, s.client.local(agent))
 	if err == nil {
-		err = checkMessage(to, o.labels, payload)
+		err = wire.CheckMessage("send", to, o.labels, payload)
 	}
 	if err != nil {
 		return hawser.Message{}, err

@@ -67,7 +67,7 @@ func (s *Service) Handover(ctx context.Context, r *hawserv1.HandoverRequest) (*h
 	if err != nil {
 		return nil, err
 	}
-	if why := badText(r.GetTo(), hawser.MaxInstance); why != "" || r.GetTo() == "" {
+	if why := wire.TextProblem(r.GetTo(), hawser.MaxInstance); why != "" || r.GetTo() == "" {
 		return nil, invalid("hand over", agent, "it needs the instance that takes over %s", why)
 	}
 	c := &claim.EndClaim{Agent: agent, Epoch: r.GetEpoch(), To: r.GetTo(), Reason: r.GetReason(), Generation: r.GetGeneration()}

@@ -35,7 +35,7 @@ func cutCommand(r *hawserv1.MakeCutRequest) (*cut.MakeCut, error) {
 	if err != nil {
 		return nil, fmt.Errorf("cut: %w", err)
 	}
-	if why := badText(r.GetLabel(), hawser.MaxCutLabel); why != "" {
+	if why := wire.TextProblem(r.GetLabel(), hawser.MaxCutLabel); why != "" {
 		return nil, invalid("cut", name, "the label %s", why)
 	}
 	c := &cut.MakeCut{Name: name, ByPrefix: r.GetByPrefix(), Label: r.GetLabel(), Generation: r.GetGeneration()}

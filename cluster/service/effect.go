@@ -37,7 +37,7 @@ func (s *Service) BeginEffect(ctx context.Context, r *hawserv1.BeginEffectReques
 	case n != 0:
 		c.Input = hawser.Hash(r.GetInput())
 	}
-	if why := badText(c.Description, hawser.MaxEffectDescription); why != "" {
+	if why := wire.TextProblem(c.Description, hawser.MaxEffectDescription); why != "" {
 		return nil, invalid(op, key, "the description %s", why)
 	}
 	if err := checkInstance(op, agent, c.Instance); err != nil {
@@ -197,30 +197,12 @@ func effectOf(m *hawserv1.Agent, id string) (hawser.AgentID, error) {
 
 // effectEnds validates and converts the reported outcomes of effects.
 func effectEnds(op string, agent hawser.AgentID, list []*hawserv1.EffectEnd) ([]effect.EffectEnd, error) {
-	if n := len(list); n > hawser.MaxEffectsPerSave {
-		return nil, invalid(op, agent, "the ends of %d effects, at most %d are possible", n, hawser.MaxEffectsPerSave)
+	if err := wire.CheckEffectEnds(op, agent, list); err != nil {
+		return nil, err
 	}
 	var ends []effect.EffectEnd
-	size, seen := 0, map[string]bool{}
 	for _, m := range list {
-		if err := hawser.CheckEffectID(m.GetId()); err != nil {
-			return nil, err
-		}
-		why := badText(m.GetReason(), hawser.MaxReason)
-		switch {
-		case why != "":
-			return nil, invalid(op, effectKey{agent, m.GetId()}, "the reason %s", why)
-		case m.GetFailed() && (m.GetReason() == "" || len(m.GetResult()) > 0), !m.GetFailed() && m.GetReason() != "":
-			return nil, invalid(op, effectKey{agent, m.GetId()}, "one that failed has a reason, and one that is done may have a result")
-		case seen[m.GetId()]:
-			return nil, invalid(op, effectKey{agent, m.GetId()}, "is ended twice")
-		}
-		seen[m.GetId()] = true
-		size += len(m.GetResult()) + len(m.GetReason())
 		ends = append(ends, effect.EffectEnd{ID: m.GetId(), Failed: m.GetFailed(), Reason: m.GetReason(), Result: m.GetResult()})
-	}
-	if size > hawser.MaxEffectResult {
-		return nil, tooLarge(op, agent, "results of %d bytes, at most %d are possible; keep what is longer elsewhere and record where", size, hawser.MaxEffectResult)
 	}
 	return ends, nil
 }

@@ -85,7 +85,7 @@ func (s *Service) Send(ctx context.Context, r *hawserv1.SendRequest) (*hawserv1.
 	if r.GetSequence() == 0 {
 		return nil, invalid("send", agent, "the message has no sequence, which counts from 1")
 	}
-	if err := checkMessage("send", agent, r.GetLabels(), r.GetPayload()); err != nil {
+	if err := wire.CheckMessage("send", agent, r.GetLabels(), r.GetPayload()); err != nil {
 		return nil, err
 	}
 	c := &inbox.SendMessage{
@@ -118,51 +118,15 @@ func (s *Service) setSender(c *inbox.SendMessage, r *hawserv1.SendRequest) error
 	return err
 }
 
-// checkMessage returns an error if a message is invalid.
-func checkMessage(op string, to hawser.AgentID, labels map[string]string, payload []byte) error {
-	if len(payload) > hawser.MaxMessage {
-		return tooLarge(op, to, "the message has %d bytes, at most %d are allowed", len(payload), hawser.MaxMessage)
-	}
-	if why := badLabels(labels); why != "" {
-		return invalid(op, to, "the message %s", why)
-	}
-	return nil
-}
-
 // setSaveMessages validates the messages that a save consumes and sends, and adds them to command.
 func setSaveMessages(command *history.Save, r *hawserv1.SaveRequest) error {
-	if n := len(r.GetConsume()); n > hawser.MaxConsumed {
-		return invalid("save", command.Agent, "it consumes %d messages, at most %d are allowed", n, hawser.MaxConsumed)
-	}
-	if n := len(r.GetEmit()); n > hawser.MaxEmitted {
-		return invalid("save", command.Agent, "it sends %d messages, at most %d are allowed", n, hawser.MaxEmitted)
+	if err := wire.CheckEmissions("emit", command.Agent, r.GetEmit()); err != nil {
+		return err
 	}
 	command.Consume = slices.Sorted(slices.Values(r.GetConsume()))
-	for i, n := range command.Consume {
-		if n == 0 || i > 0 && n == command.Consume[i-1] {
-			return invalid("save", command.Agent, "it consumes message %d, which is none, or twice", n)
-		}
-	}
-	size := 0
 	for _, e := range r.GetEmit() {
-		to, err := wire.AgentFromProto(e.GetAgent())
-		if err != nil {
-			return err
-		}
-		if to.Namespace != command.Agent.Namespace {
-			return invalid("save", command.Agent, "it sends a message to %q, which is of another namespace", to)
-		}
-		if err := checkMessage("emit", to, e.GetLabels(), e.GetPayload()); err != nil {
-			return err
-		}
-		size += len(e.GetPayload()) + len(to.Name)
-		for key, value := range e.GetLabels() {
-			size += len(key) + len(value)
-		}
+		to, _ := wire.AgentFromProto(e.GetAgent()) // CheckEmissions validated the name
 		command.Emit = append(command.Emit, inbox.Emission{Agent: to, Labels: e.GetLabels(), Payload: e.GetPayload()})
-	}
-	if size > hawser.MaxEmittedBytes {
-		return tooLarge("save", command.Agent, "it sends %d bytes of messages, at most %d are allowed in one save", size, hawser.MaxEmittedBytes)
 	}
 	return nil
 }

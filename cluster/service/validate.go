@@ -36,8 +36,11 @@ func saveCommand(r *hawserv1.SaveRequest) (*history.Save, hawser.RequestID, erro
 	if err != nil {
 		return nil, none, err
 	}
-	if why := badSave(r); why != "" {
-		return nil, none, invalid("save", agent, "%s", why)
+	if err := wire.CheckSave(agent, r); err != nil {
+		return nil, none, err
+	}
+	if n := len(r.GetSha256()); n != len(hawser.Hash{}) {
+		return nil, none, invalid("save", agent, "the SHA-256 of the state must have 32 bytes, got %d", n)
 	}
 	command := &history.Save{
 		Agent:    agent,
@@ -66,51 +69,6 @@ func saveCommand(r *hawserv1.SaveRequest) (*history.Save, hawser.RequestID, erro
 	return command, id, setContentHeader(command, r)
 }
 
-// badSave describes the first invalid metadata field of r, or returns "".
-func badSave(r *hawserv1.SaveRequest) string {
-	for _, f := range []struct {
-		name, value string
-		limit       int
-	}{
-		{"content type", r.GetContentType(), hawser.MaxContentType},
-		{"schema", r.GetSchema(), hawser.MaxSchema},
-		{"instance", r.GetInstance(), hawser.MaxInstance},
-	} {
-		if why := badText(f.value, f.limit); why != "" {
-			return f.name + " " + why
-		}
-	}
-	if why := badLabels(r.GetLabels()); why != "" {
-		return why
-	}
-	if n := len(r.GetDerivedFrom()); n > hawser.MaxDerivedFrom {
-		return fmt.Sprintf("is derived from %d versions, at most %d are allowed", n, hawser.MaxDerivedFrom)
-	}
-	if n := len(r.GetSha256()); n != len(hawser.Hash{}) {
-		return fmt.Sprintf("needs the SHA-256 of the state, 32 bytes, and has %d", n)
-	}
-	return ""
-}
-
-// badLabels describes why labels are invalid, or returns "".
-func badLabels(labels map[string]string) string {
-	if n := len(labels); n > hawser.MaxLabels {
-		return fmt.Sprintf("has %d labels, at most %d are allowed", n, hawser.MaxLabels)
-	}
-	for key, value := range labels {
-		if key == "" {
-			return "a label has no key"
-		}
-		if why := badText(key, hawser.MaxLabelKey); why != "" {
-			return "label key " + why
-		}
-		if why := badText(value, hawser.MaxLabelValue); why != "" {
-			return fmt.Sprintf("the value of label %q %s", key, why)
-		}
-	}
-	return ""
-}
-
 // setContentHeader copies the payload's metadata from r to command: keyframe or delta, the base,
 // the encoding, the content size and the state size.
 func setContentHeader(command *history.Save, r *hawserv1.SaveRequest) error {
@@ -125,8 +83,8 @@ func setContentHeader(command *history.Save, r *hawserv1.SaveRequest) error {
 	if !isDelta {
 		command.Size = cmp.Or(command.Size, content.Size)
 	}
-	if size := max(command.Size, content.Size); size > hawser.MaxStateSize {
-		return tooLarge("save", command.Agent, "the state has %d bytes, at most %d are allowed", size, hawser.MaxStateSize)
+	if err := wire.CheckStateSize(command.Agent, max(command.Size, content.Size)); err != nil {
+		return err
 	}
 	if !isDelta {
 		if command.Size != content.Size {
@@ -163,14 +121,14 @@ func tooLarge(op string, key fmt.Stringer, format string, args ...any) error {
 }
 
 func checkInstance(op string, key fmt.Stringer, instance string) error {
-	if why := badText(instance, hawser.MaxInstance); why != "" {
+	if why := wire.TextProblem(instance, hawser.MaxInstance); why != "" {
 		return invalid(op, key, "the instance %s", why)
 	}
 	return nil
 }
 
 func checkReason(op string, key fmt.Stringer, reason string, required bool) error {
-	why := badText(reason, hawser.MaxReason)
+	why := wire.TextProblem(reason, hawser.MaxReason)
 	if required && reason == "" {
 		why = "is missing"
 	}
@@ -178,22 +136,6 @@ func checkReason(op string, key fmt.Stringer, reason string, required bool) erro
 		return invalid(op, key, "the reason %s", why)
 	}
 	return nil
-}
-
-// badText describes why a short text is invalid, or returns "".
-func badText(s string, limit int) string {
-	if len(s) > limit {
-		return fmt.Sprintf("is longer than %d bytes", limit)
-	}
-	if !utf8.ValidString(s) {
-		return "is not UTF-8"
-	}
-	for _, r := range s {
-		if unicode.IsControl(r) {
-			return "holds a control character"
-		}
-	}
-	return ""
 }
 
 // deadlineOf converts a deadline in cluster time to Unix nanoseconds. why describes an invalid
