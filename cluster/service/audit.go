@@ -29,32 +29,29 @@ const (
 
 // Audit implements hawserv1.ClusterServer.
 func (s *Service) Audit(ctx context.Context, r *hawserv1.AuditRequest) (*hawserv1.AuditResponse, error) {
-	q, err := auditQuery(r)
+	filter, err := auditQuery(r)
 	if err != nil {
 		return nil, err
 	}
-	b, view, err := s.view(ctx, r.GetRead())
-	if err != nil {
-		return nil, err
-	}
-	defer closeView(view)
-	log, err := audit.Of(view.Snap)
-	if err != nil {
-		return nil, err
-	}
-	entries, last, more, err := log.Read(q, min(pageLimit(r.GetLimit()), maxAudit))
-	if err != nil {
-		return nil, err
-	}
-	info, settings := view.Info(), log.Settings()
-	resp := &hawserv1.AuditResponse{
-		Header: b.header(info, info.Revision), Last: last, More: more,
-		Settings: &hawserv1.AuditSettings{MaxAge: durationpb.New(settings.MaxAge), MaxBytes: settings.MaxBytes, Reads: settings.Reads},
-	}
-	for _, e := range entries {
-		resp.Entries = append(resp.Entries, auditEntry(e))
-	}
-	return resp, nil
+	return query(ctx, s, r.GetRead(), func(q reader) (*hawserv1.AuditResponse, error) {
+		log, err := audit.Of(q.Snap)
+		if err != nil {
+			return nil, err
+		}
+		entries, last, more, err := log.Read(filter, min(pageLimit(r.GetLimit()), maxAudit))
+		if err != nil {
+			return nil, err
+		}
+		settings := log.Settings()
+		resp := &hawserv1.AuditResponse{
+			Header: q.header, Last: last, More: more,
+			Settings: &hawserv1.AuditSettings{MaxAge: durationpb.New(settings.MaxAge), MaxBytes: settings.MaxBytes, Reads: settings.Reads},
+		}
+		for _, e := range entries {
+			resp.Entries = append(resp.Entries, auditEntry(e))
+		}
+		return resp, nil
+	})
 }
 
 func auditQuery(r *hawserv1.AuditRequest) (audit.Query, error) {
@@ -110,39 +107,36 @@ func (b *Backend) auditChange(ctx context.Context, request any, err error) {
 
 // History implements hawserv1.ClusterServer.
 func (s *Service) History(ctx context.Context, r *hawserv1.HistoryRequest) (*hawserv1.HistoryResponse, error) {
-	q := audit.MomentQuery{After: r.GetAfter()}
+	filter := audit.MomentQuery{After: r.GetAfter()}
 	var err error
-	if q.Since, q.Before, err = spanOf("history", r.GetSince(), r.GetBefore()); err != nil {
+	if filter.Since, filter.Before, err = spanOf("history", r.GetSince(), r.GetBefore()); err != nil {
 		return nil, err
 	}
 	if r.GetNamespace() != "" || r.GetName() != "" {
-		if q.Agent.Namespace, q.Agent.Name, err = scopeOf(r.GetNamespace(), r.GetName()); err != nil {
+		if filter.Agent.Namespace, filter.Agent.Name, err = scopeOf(r.GetNamespace(), r.GetName()); err != nil {
 			return nil, err
 		}
 	}
-	b, view, err := s.view(ctx, r.GetRead())
-	if err != nil {
-		return nil, err
-	}
-	defer closeView(view)
-	log, err := audit.Of(view.Snap)
-	if err != nil {
-		return nil, err
-	}
-	q.Sees = b.Access.Sees(ctx)
-	moments, last, more, err := log.Moments(q, min(pageLimit(r.GetLimit()), maxAudit))
-	if err != nil {
-		return nil, err
-	}
-	resp := &hawserv1.HistoryResponse{Header: b.headerOf(view), Last: last, More: more}
-	var members []string
-	for _, m := range b.Describe().GetMembers() {
-		members = append(members, m.GetId())
-	}
-	for _, m := range moments {
-		resp.Moments = append(resp.Moments, momentToProto(m, members))
-	}
-	return resp, nil
+	return query(ctx, s, r.GetRead(), func(q reader) (*hawserv1.HistoryResponse, error) {
+		log, err := audit.Of(q.Snap)
+		if err != nil {
+			return nil, err
+		}
+		filter.Sees = q.node.Access.Sees(ctx)
+		moments, last, more, err := log.Moments(filter, min(pageLimit(r.GetLimit()), maxAudit))
+		if err != nil {
+			return nil, err
+		}
+		resp := &hawserv1.HistoryResponse{Header: q.header, Last: last, More: more}
+		var members []string
+		for _, m := range q.node.Describe().GetMembers() {
+			members = append(members, m.GetId())
+		}
+		for _, m := range moments {
+			resp.Moments = append(resp.Moments, momentToProto(m, members))
+		}
+		return resp, nil
+	})
 }
 
 func momentToProto(m *audit.Moment, members []string) *hawserv1.Moment {

@@ -188,21 +188,14 @@ func (s *Service) Holdings(ctx context.Context, r *hawserv1.HoldingsRequest) (*h
 	if kind != hawser.ResourceClaim && kind != hawser.ResourceLock {
 		return nil, &hawser.Error{Code: hawser.CodeInvalid, Op: "holdings", Msg: "it asks neither for claims nor for locks"}
 	}
-	b, view, err := s.view(ctx, r.GetRead())
-	if err != nil {
-		return nil, err
-	}
-	defer closeView(view)
-	info := view.Info()
-	list := page{kind: pageHoldings, generation: info.Generation, scope: kind.String() + "\x00" + namespace + "\x00" + prefix}
-	name := func(x hawser.Holding) string { return x.Resource.Name.Name }
-	items, next, err := pageOf(list, r.GetPageToken(), r.GetLimit(), func(after string, limit int) ([]hawser.Holding, error) {
-		return mergeLists(b.Access.Parts(ctx, namespace, prefix), limit, func(part string) ([]hawser.Holding, error) {
-			return view.Claims().Holdings(kind, namespace, part, after, limit)
-		}, name)
-	}, wire.HoldingToProto, name)
-	if err != nil {
-		return nil, err
-	}
-	return &hawserv1.HoldingsResponse{Header: b.header(info, info.Revision), Holdings: items, NextPageToken: next}, nil
+	return query(ctx, s, r.GetRead(), func(q reader) (*hawserv1.HoldingsResponse, error) {
+		list := page{kind: pageHoldings, generation: q.Info().Generation, scope: kind.String() + "\x00" + namespace + "\x00" + prefix}
+		name := func(x hawser.Holding) string { return x.Resource.Name.Name }
+		items, next, err := pageOf(list, r.GetPageToken(), r.GetLimit(), func(after string, limit int) ([]hawser.Holding, error) {
+			return mergeLists(q.node.Access.Parts(ctx, namespace, prefix), limit, func(part string) ([]hawser.Holding, error) {
+				return q.Claims().Holdings(kind, namespace, part, after, limit)
+			}, name)
+		}, wire.HoldingToProto, name)
+		return &hawserv1.HoldingsResponse{Header: q.header, Holdings: items, NextPageToken: next}, err
+	})
 }

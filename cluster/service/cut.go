@@ -119,30 +119,18 @@ func (s *Service) DeleteCut(ctx context.Context, r *hawserv1.DeleteCutRequest) (
 
 // ShowCut implements hawserv1.CutsServer.
 func (s *Service) ShowCut(ctx context.Context, r *hawserv1.ShowCutRequest) (*hawserv1.ShowCutResponse, error) {
-	name, b, view, err := s.agentView(ctx, r.GetName(), r.GetRead())
-	if err != nil {
-		return nil, err
-	}
-	defer closeView(view)
-	cut, err := view.Cuts().Info(name)
-	if err != nil {
-		return nil, err
-	}
-	return &hawserv1.ShowCutResponse{Header: b.headerOf(view), Cut: wire.CutToProto(cut)}, nil
+	return queryAgent(ctx, s, r.GetName(), r.GetRead(), func(q reader, name hawser.AgentID) (*hawserv1.ShowCutResponse, error) {
+		cut, err := q.Cuts().Info(name)
+		return &hawserv1.ShowCutResponse{Header: q.header, Cut: wire.CutToProto(cut)}, err
+	})
 }
 
 // PlanRollback implements hawserv1.CutsServer.
 func (s *Service) PlanRollback(ctx context.Context, r *hawserv1.PlanRollbackRequest) (*hawserv1.PlanRollbackResponse, error) {
-	name, b, view, err := s.agentView(ctx, r.GetName(), r.GetRead())
-	if err != nil {
-		return nil, err
-	}
-	defer closeView(view)
-	plan, err := view.Cuts().Plan(name)
-	if err != nil {
-		return nil, err
-	}
-	return &hawserv1.PlanRollbackResponse{Header: b.headerOf(view), Agents: agentRollbacks(plan.Agents), Problem: plan.Problem}, nil
+	return queryAgent(ctx, s, r.GetName(), r.GetRead(), func(q reader, name hawser.AgentID) (*hawserv1.PlanRollbackResponse, error) {
+		plan, err := q.Cuts().Plan(name)
+		return &hawserv1.PlanRollbackResponse{Header: q.header, Agents: agentRollbacks(plan.Agents), Problem: plan.Problem}, err
+	})
 }
 
 // ListCuts implements hawserv1.CutsServer.
@@ -151,27 +139,20 @@ func (s *Service) ListCuts(ctx context.Context, r *hawserv1.ListCutsRequest) (*h
 	if err != nil {
 		return nil, err
 	}
-	b, view, err := s.view(ctx, r.GetRead())
-	if err != nil {
-		return nil, err
-	}
-	defer closeView(view)
-	info := view.Info()
-	list := page{kind: pageCuts, generation: info.Generation, scope: namespace}
-	sees, name := b.Access.Sees(ctx), func(x hawser.Cut) string { return x.Name.Name }
-	items, next, err := pageOf(list, r.GetPageToken(), r.GetLimit(), func(after string, limit int) ([]hawser.Cut, error) {
-		find := func(after string) ([]hawser.Cut, error) { return view.Cuts().List(namespace, after, limit) }
-		if sees == nil || sees(hawser.AgentID{Namespace: namespace}) {
-			return find(after)
-		}
-		cuts, err := filterPage(after, limit, find, name, func(x hawser.Cut) bool { return sees(x.Name) })
-		for i := 0; i < len(cuts) && err == nil; i++ {
-			cuts[i], err = view.Cuts().Info(cuts[i].Name) // the guard counts the agents that the caller may read
-		}
-		return cuts, err
-	}, wire.CutToProto, name)
-	if err != nil {
-		return nil, err
-	}
-	return &hawserv1.ListCutsResponse{Header: b.header(info, info.Revision), Cuts: items, NextPageToken: next}, nil
+	return query(ctx, s, r.GetRead(), func(q reader) (*hawserv1.ListCutsResponse, error) {
+		list := page{kind: pageCuts, generation: q.Info().Generation, scope: namespace}
+		sees, name := q.node.Access.Sees(ctx), func(x hawser.Cut) string { return x.Name.Name }
+		items, next, err := pageOf(list, r.GetPageToken(), r.GetLimit(), func(after string, limit int) ([]hawser.Cut, error) {
+			find := func(after string) ([]hawser.Cut, error) { return q.Cuts().List(namespace, after, limit) }
+			if sees == nil || sees(hawser.AgentID{Namespace: namespace}) {
+				return find(after)
+			}
+			cuts, err := filterPage(after, limit, find, name, func(x hawser.Cut) bool { return sees(x.Name) })
+			for i := 0; i < len(cuts) && err == nil; i++ {
+				cuts[i], err = q.Cuts().Info(cuts[i].Name) // the guard counts the agents that the caller may read
+			}
+			return cuts, err
+		}, wire.CutToProto, name)
+		return &hawserv1.ListCutsResponse{Header: q.header, Cuts: items, NextPageToken: next}, err
+	})
 }

@@ -153,20 +153,13 @@ func (s *Service) ForgetEffects(ctx context.Context, r *hawserv1.ForgetEffectsRe
 
 // ListEffects implements hawserv1.EffectsServer.
 func (s *Service) ListEffects(ctx context.Context, r *hawserv1.ListEffectsRequest) (*hawserv1.ListEffectsResponse, error) {
-	agent, b, view, err := s.agentView(ctx, r.GetAgent(), r.GetRead())
-	if err != nil {
-		return nil, err
-	}
-	defer closeView(view)
-	info := view.Info()
-	list := page{kind: pageEffects, generation: info.Generation, scope: agent.String()}
-	items, next, err := pageOf(list, r.GetPageToken(), r.GetLimit(), func(after string, limit int) ([]hawser.Effect, error) {
-		return view.Journals().Effects(agent, after, limit)
-	}, wire.EffectToProto, func(x hawser.Effect) string { return x.ID })
-	if err != nil {
-		return nil, err
-	}
-	return &hawserv1.ListEffectsResponse{Header: b.header(info, info.Revision), Effects: items, NextPageToken: next}, nil
+	return queryAgent(ctx, s, r.GetAgent(), r.GetRead(), func(q reader, agent hawser.AgentID) (*hawserv1.ListEffectsResponse, error) {
+		list := page{kind: pageEffects, generation: q.Info().Generation, scope: agent.String()}
+		items, next, err := pageOf(list, r.GetPageToken(), r.GetLimit(), func(after string, limit int) ([]hawser.Effect, error) {
+			return q.Journals().Effects(agent, after, limit)
+		}, wire.EffectToProto, func(x hawser.Effect) string { return x.ID })
+		return &hawserv1.ListEffectsResponse{Header: q.header, Effects: items, NextPageToken: next}, err
+	})
 }
 
 // ShowEffect implements hawserv1.EffectsServer.
@@ -174,16 +167,10 @@ func (s *Service) ShowEffect(ctx context.Context, r *hawserv1.ShowEffectRequest)
 	if err := hawser.CheckEffectID(r.GetId()); err != nil {
 		return nil, err
 	}
-	agent, b, view, err := s.agentView(ctx, r.GetAgent(), r.GetRead())
-	if err != nil {
-		return nil, err
-	}
-	defer closeView(view)
-	e, err := view.Journals().Effect(agent, r.GetId())
-	if err != nil {
-		return nil, err
-	}
-	return &hawserv1.ShowEffectResponse{Header: b.headerOf(view), Effect: wire.EffectToProto(e)}, nil
+	return queryAgent(ctx, s, r.GetAgent(), r.GetRead(), func(q reader, agent hawser.AgentID) (*hawserv1.ShowEffectResponse, error) {
+		e, err := q.Journals().Effect(agent, r.GetId())
+		return &hawserv1.ShowEffectResponse{Header: q.header, Effect: wire.EffectToProto(e)}, err
+	})
 }
 
 // effectOf validates the agent and effect ID of a call, and returns the agent.

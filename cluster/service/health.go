@@ -97,47 +97,43 @@ func (s *Service) ListFindings(ctx context.Context, r *hawserv1.ListFindingsRequ
 	if err != nil {
 		return nil, err
 	}
-	b, view, err := s.view(ctx, nil)
-	if err != nil {
-		return nil, err
-	}
-	defer closeView(view)
-	info := view.Info()
-	resp := &hawserv1.ListFindingsResponse{Header: b.header(info, info.Revision)}
-	if r.GetName() != "" {
-		agent, err := wire.AgentFromProto(&hawserv1.Agent{Namespace: r.GetNamespace(), Name: r.GetName()})
+	return query(ctx, s, nil, func(q reader) (*hawserv1.ListFindingsResponse, error) {
+		resp := &hawserv1.ListFindingsResponse{Header: q.header}
+		if r.GetName() != "" {
+			agent, err := wire.AgentFromProto(&hawserv1.Agent{Namespace: r.GetNamespace(), Name: r.GetName()})
+			if err != nil {
+				return nil, err
+			}
+			return resp, addFindings(resp, q.View, agent, q.node.Now(), r.GetOnlyMetrics())
+		}
+		list := page{kind: pageFindings, generation: q.Info().Generation, scope: namespace + "\x00" + prefix}
+		after, err := list.parse(r.GetPageToken())
 		if err != nil {
 			return nil, err
 		}
-		return resp, addFindings(resp, view, agent, b.Now(), r.GetOnlyMetrics())
-	}
-	list := page{kind: pageFindings, generation: info.Generation, scope: namespace + "\x00" + prefix}
-	after, err := list.parse(r.GetPageToken())
-	if err != nil {
-		return nil, err
-	}
-	limit := min(pageLimit(r.GetLimit()), maxFindingsPage)
-	found, err := findingCandidates(view, namespace, b.Access.Parts(ctx, namespace, prefix), after, limit, r.GetOnlyMetrics())
-	if err != nil {
-		return nil, err
-	}
-	if len(found) == limit {
-		resp.NextPageToken = list.token(found[limit-1])
-	}
-	begun := time.Now()
-	for i, name := range found {
-		if i > 0 && time.Since(begun) > findingsPageTimeout {
-			resp.NextPageToken = list.token(found[i-1])
-			break
-		}
-		if err := ctx.Err(); err != nil {
-			return nil, wire.FromStatus(err)
-		}
-		if err := addFindings(resp, view, hawser.AgentID{Namespace: namespace, Name: name}, b.Now(), r.GetOnlyMetrics()); err != nil {
+		limit := min(pageLimit(r.GetLimit()), maxFindingsPage)
+		found, err := findingCandidates(q.View, namespace, q.node.Access.Parts(ctx, namespace, prefix), after, limit, r.GetOnlyMetrics())
+		if err != nil {
 			return nil, err
 		}
-	}
-	return resp, nil
+		if len(found) == limit {
+			resp.NextPageToken = list.token(found[limit-1])
+		}
+		begun := time.Now()
+		for i, name := range found {
+			if i > 0 && time.Since(begun) > findingsPageTimeout {
+				resp.NextPageToken = list.token(found[i-1])
+				break
+			}
+			if err := ctx.Err(); err != nil {
+				return nil, wire.FromStatus(err)
+			}
+			if err := addFindings(resp, q.View, hawser.AgentID{Namespace: namespace, Name: name}, q.node.Now(), r.GetOnlyMetrics()); err != nil {
+				return nil, err
+			}
+		}
+		return resp, nil
+	})
 }
 
 // findingCandidates returns the next agent names to examine. It includes agents with anomalous
@@ -314,30 +310,26 @@ func (s *Service) ListWaiting(ctx context.Context, r *hawserv1.ListWaitingReques
 	if err != nil {
 		return nil, err
 	}
-	b, view, err := s.view(ctx, r.GetRead())
-	if err != nil {
-		return nil, err
-	}
-	defer closeView(view)
-	info := view.Info()
-	list := page{kind: pageWaiting, generation: info.Generation, scope: namespace + "\x00" + prefix}
-	after, err := list.parse(r.GetPageToken())
-	if err != nil {
-		return nil, err
-	}
-	found, last, err := visibleWaiting(view, namespace, b.Access.Parts(ctx, namespace, prefix), after, pageLimit(r.GetLimit()))
-	if err != nil {
-		return nil, err
-	}
-	resp := &hawserv1.ListWaitingResponse{Header: b.header(info, info.Revision)}
-	if last != "" {
-		resp.NextPageToken = list.token(last)
-	}
-	for _, w := range found {
-		resp.Waiting = append(resp.Waiting, &hawserv1.Waiting{
-			Agent: wire.AgentToProto(w.Agent), Kind: uint32(w.Kind), Id: w.ID, Number: w.Number, Since: timestamppb.New(w.Since),
-			Text: w.Text, Key: w.Key, Instance: w.Instance,
-		})
-	}
-	return resp, nil
+	return query(ctx, s, r.GetRead(), func(q reader) (*hawserv1.ListWaitingResponse, error) {
+		list := page{kind: pageWaiting, generation: q.Info().Generation, scope: namespace + "\x00" + prefix}
+		after, err := list.parse(r.GetPageToken())
+		if err != nil {
+			return nil, err
+		}
+		found, last, err := visibleWaiting(q.View, namespace, q.node.Access.Parts(ctx, namespace, prefix), after, pageLimit(r.GetLimit()))
+		if err != nil {
+			return nil, err
+		}
+		resp := &hawserv1.ListWaitingResponse{Header: q.header}
+		if last != "" {
+			resp.NextPageToken = list.token(last)
+		}
+		for _, w := range found {
+			resp.Waiting = append(resp.Waiting, &hawserv1.Waiting{
+				Agent: wire.AgentToProto(w.Agent), Kind: uint32(w.Kind), Id: w.ID, Number: w.Number, Since: timestamppb.New(w.Since),
+				Text: w.Text, Key: w.Key, Instance: w.Instance,
+			})
+		}
+		return resp, nil
+	})
 }

@@ -103,34 +103,31 @@ func (s *Service) Impact(ctx context.Context, r *hawserv1.ImpactRequest) (*hawse
 		return nil, err
 	}
 	defer release()
-	agent, b, view, err := s.agentView(ctx, r.GetAgent(), r.GetRead())
-	if err != nil {
-		return nil, err
-	}
-	defer closeView(view)
-	if r.GetVersion() == 0 {
-		return nil, invalid("impact", agent, "names no version")
-	}
-	limit := defaultImpact
-	if asked := r.GetLimit(); asked != 0 {
-		limit = int(min(asked, maxImpact))
-	}
-	affected, truncated, err := view.Impact(ctx, hawser.VersionRef{Agent: agent, Number: r.GetVersion()}, limit)
-	if err != nil {
-		return nil, err
-	}
-	resp := &hawserv1.ImpactResponse{Header: b.headerOf(view), Truncated: truncated}
-	for _, a := range affected {
-		m := &hawserv1.Affected{Agent: wire.AgentToProto(a.Agent), Versions: a.Versions[:min(len(a.Versions), maxAffected)]}
-		if !a.Via.IsZero() {
-			m.Via = wire.RefToProto(a.Via)
+	return queryAgent(ctx, s, r.GetAgent(), r.GetRead(), func(q reader, agent hawser.AgentID) (*hawserv1.ImpactResponse, error) {
+		if r.GetVersion() == 0 {
+			return nil, invalid("impact", agent, "names no version")
 		}
-		resp.Affected = append(resp.Affected, m)
-	}
-	if n := countFitting(resp.GetAffected()); n < len(resp.GetAffected()) {
-		resp.Affected, resp.Truncated = resp.GetAffected()[:n], true
-	}
-	return resp, nil
+		limit := defaultImpact
+		if asked := r.GetLimit(); asked != 0 {
+			limit = int(min(asked, maxImpact))
+		}
+		affected, truncated, err := q.Impact(ctx, hawser.VersionRef{Agent: agent, Number: r.GetVersion()}, limit)
+		if err != nil {
+			return nil, err
+		}
+		resp := &hawserv1.ImpactResponse{Header: q.header, Truncated: truncated}
+		for _, a := range affected {
+			m := &hawserv1.Affected{Agent: wire.AgentToProto(a.Agent), Versions: a.Versions[:min(len(a.Versions), maxAffected)]}
+			if !a.Via.IsZero() {
+				m.Via = wire.RefToProto(a.Via)
+			}
+			resp.Affected = append(resp.Affected, m)
+		}
+		if n := countFitting(resp.GetAffected()); n < len(resp.GetAffected()) {
+			resp.Affected, resp.Truncated = resp.GetAffected()[:n], true
+		}
+		return resp, nil
+	})
 }
 
 // RemoveVersions implements hawserv1.StateServer. It is idempotent, so it needs no request ID.
@@ -168,25 +165,18 @@ func (s *Service) DeletedAgents(ctx context.Context, r *hawserv1.DeletedAgentsRe
 	if err != nil {
 		return nil, err
 	}
-	b, view, err := s.view(ctx, r.GetRead())
-	if err != nil {
-		return nil, err
-	}
-	defer closeView(view)
-	info := view.Info()
-	list := page{kind: pageDeleted, generation: info.Generation, scope: namespace + "\x00" + prefix}
-	name := func(d hawser.DeletedAgent) string { return d.ID.Name }
-	items, next, err := pageOf(list, r.GetPageToken(), r.GetLimit(), func(after string, limit int) ([]hawser.DeletedAgent, error) {
-		return mergeLists(b.Access.Parts(ctx, namespace, prefix), limit, func(part string) ([]hawser.DeletedAgent, error) {
-			return view.DeletedAgents(namespace, part, after, limit)
+	return query(ctx, s, r.GetRead(), func(q reader) (*hawserv1.DeletedAgentsResponse, error) {
+		list := page{kind: pageDeleted, generation: q.Info().Generation, scope: namespace + "\x00" + prefix}
+		name := func(d hawser.DeletedAgent) string { return d.ID.Name }
+		items, next, err := pageOf(list, r.GetPageToken(), r.GetLimit(), func(after string, limit int) ([]hawser.DeletedAgent, error) {
+			return mergeLists(q.node.Access.Parts(ctx, namespace, prefix), limit, func(part string) ([]hawser.DeletedAgent, error) {
+				return q.DeletedAgents(namespace, part, after, limit)
+			}, name)
+		}, func(d hawser.DeletedAgent) *hawserv1.DeletedAgent {
+			return &hawserv1.DeletedAgent{
+				Agent: wire.AgentToProto(d.ID), Versions: d.Versions, StoredSize: uint64(d.StoredSize), DeletedAt: timestamppb.New(d.DeletedAt), Recreated: d.Recreated,
+			}
 		}, name)
-	}, func(d hawser.DeletedAgent) *hawserv1.DeletedAgent {
-		return &hawserv1.DeletedAgent{
-			Agent: wire.AgentToProto(d.ID), Versions: d.Versions, StoredSize: uint64(d.StoredSize), DeletedAt: timestamppb.New(d.DeletedAt), Recreated: d.Recreated,
-		}
-	}, name)
-	if err != nil {
-		return nil, err
-	}
-	return &hawserv1.DeletedAgentsResponse{Header: b.header(info, info.Revision), Agents: items, NextPageToken: next}, nil
+		return &hawserv1.DeletedAgentsResponse{Header: q.header, Agents: items, NextPageToken: next}, err
+	})
 }

@@ -16,31 +16,28 @@ import (
 
 // Limits implements hawserv1.ClusterServer.
 func (s *Service) Limits(ctx context.Context, r *hawserv1.LimitsRequest) (*hawserv1.LimitsResponse, error) {
-	b, view, err := s.view(ctx, r.GetRead())
-	if err != nil {
-		return nil, err
-	}
-	defer closeView(view)
-	limited, err := quota.All(view.Snap)
-	if err != nil {
-		return nil, err
-	}
-	resp := &hawserv1.LimitsResponse{Header: b.headerOf(view)}
-	for _, l := range limited {
-		m := &hawserv1.Limited{Identity: l.Identity, Namespace: l.Namespace, Limits: wire.LimitsToProto(l.Limits)}
-		if l.Namespace != "" {
-			used, stored, err := quota.Of(view.Tx(), l.Namespace)
-			if err != nil {
-				return nil, err
-			}
-			if stored {
-				m.Used = &hawserv1.LimitValues{Bytes: used.Bytes, Agents: used.Agents, Versions: used.Versions}
-				m.Counting = !used.Complete
-			}
+	return query(ctx, s, r.GetRead(), func(q reader) (*hawserv1.LimitsResponse, error) {
+		limited, err := quota.All(q.Snap)
+		if err != nil {
+			return nil, err
 		}
-		resp.Limited = append(resp.Limited, m)
-	}
-	return resp, nil
+		resp := &hawserv1.LimitsResponse{Header: q.header}
+		for _, l := range limited {
+			m := &hawserv1.Limited{Identity: l.Identity, Namespace: l.Namespace, Limits: wire.LimitsToProto(l.Limits)}
+			if l.Namespace != "" {
+				used, stored, err := quota.Of(q.Tx(), l.Namespace)
+				if err != nil {
+					return nil, err
+				}
+				if stored {
+					m.Used = &hawserv1.LimitValues{Bytes: used.Bytes, Agents: used.Agents, Versions: used.Versions}
+					m.Counting = !used.Complete
+				}
+			}
+			resp.Limited = append(resp.Limited, m)
+		}
+		return resp, nil
+	})
 }
 
 // SetLimits implements hawserv1.ClusterServer. It is idempotent.

@@ -205,32 +205,28 @@ func messagesToProto(messages []hawser.Message) []*hawserv1.Message {
 
 // ListMessages implements hawserv1.MessagesServer.
 func (s *Service) ListMessages(ctx context.Context, r *hawserv1.ListMessagesRequest) (*hawserv1.ListMessagesResponse, error) {
-	agent, b, view, err := s.agentView(ctx, r.GetAgent(), r.GetRead())
-	if err != nil {
-		return nil, err
-	}
-	defer closeView(view)
-	info := view.Info()
-	list := page{kind: pageMessages, generation: info.Generation, scope: agent.String()}
-	last, err := list.parse(r.GetPageToken())
-	if err != nil {
-		return nil, err
-	}
-	after, err := numberOf(last)
-	if err != nil {
-		return nil, err
-	}
-	in, err := view.Inboxes().List(agent, after, pageLimit(r.GetLimit()), maxPageBytes/2)
-	if err != nil {
-		return nil, err
-	}
-	resp := &hawserv1.ListMessagesResponse{
-		Header: b.header(info, info.Revision), Messages: messagesToProto(in.Messages), Count: in.Count, Bytes: in.Bytes,
-	}
-	if in.More {
-		resp.NextPageToken = list.token(numberText(in.Messages[len(in.Messages)-1].Number))
-	}
-	return resp, nil
+	return queryAgent(ctx, s, r.GetAgent(), r.GetRead(), func(q reader, agent hawser.AgentID) (*hawserv1.ListMessagesResponse, error) {
+		list := page{kind: pageMessages, generation: q.Info().Generation, scope: agent.String()}
+		last, err := list.parse(r.GetPageToken())
+		if err != nil {
+			return nil, err
+		}
+		after, err := numberOf(last)
+		if err != nil {
+			return nil, err
+		}
+		in, err := q.Inboxes().List(agent, after, pageLimit(r.GetLimit()), maxPageBytes/2)
+		if err != nil {
+			return nil, err
+		}
+		resp := &hawserv1.ListMessagesResponse{
+			Header: q.header, Messages: messagesToProto(in.Messages), Count: in.Count, Bytes: in.Bytes,
+		}
+		if in.More {
+			resp.NextPageToken = list.token(numberText(in.Messages[len(in.Messages)-1].Number))
+		}
+		return resp, nil
+	})
 }
 
 // maxDropReason is the maximum length in bytes of the reason for a drop. The audit log stores the

@@ -86,18 +86,15 @@ func (s *Service) UsualMetrics(ctx context.Context, r *hawserv1.UsualMetricsRequ
 	if err != nil {
 		return nil, err
 	}
-	b, view, err := s.view(ctx, nil)
-	if err != nil {
-		return nil, err
-	}
-	defer closeView(view)
-	sets, err := health.Usual(view.Tx(), agent)
-	if err != nil {
-		return nil, err
-	}
-	resp := &hawserv1.UsualMetricsResponse{Header: b.headerOf(view)}
-	for _, set := range sets {
-		resp.Sets = append(resp.Sets, &hawserv1.MetricSet{Values: set})
-	}
-	return resp, nil
+	return query(ctx, s, nil, func(q reader) (*hawserv1.UsualMetricsResponse, error) {
+		sets, err := health.Usual(q.Tx(), agent)
+		if err != nil {
+			return nil, err
+		}
+		resp := &hawserv1.UsualMetricsResponse{Header: q.header}
+		for _, set := range sets {
+			resp.Sets = append(resp.Sets, &hawserv1.MetricSet{Values: set})
+		}
+		return resp, nil
+	})
 }

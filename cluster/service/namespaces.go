@@ -17,33 +17,30 @@ import (
 
 // Namespaces implements hawserv1.StateServer.
 func (s *Service) Namespaces(ctx context.Context, r *hawserv1.NamespacesRequest) (*hawserv1.NamespacesResponse, error) {
-	b, view, err := s.view(ctx, r.GetRead())
-	if err != nil {
-		return nil, err
-	}
-	defer closeView(view)
-	info, find := view.Info(), view.Namespaces
-	if r.GetSizes() {
-		find = view.StoringNamespaces
-	}
-	items, next, err := pageOf(page{kind: pageNamespaces, generation: info.Generation}, r.GetPageToken(), r.GetLimit(), find,
-		func(name string) *hawserv1.NamespaceInfo { return &hawserv1.NamespaceInfo{Name: name} }, func(name string) string { return name })
-	if err != nil {
-		return nil, err
-	}
-	for _, item := range items {
-		if !r.GetSizes() || !slices.Contains(b.Access.Parts(ctx, item.GetName(), ""), "") {
-			continue
+	return query(ctx, s, r.GetRead(), func(q reader) (*hawserv1.NamespacesResponse, error) {
+		find := q.Namespaces
+		if r.GetSizes() {
+			find = q.StoringNamespaces
 		}
-		size, at, err := s.sizes.of(ctx, item.GetName(), info.Agents, b.Now(), view.Size)
+		items, next, err := pageOf(page{kind: pageNamespaces, generation: q.Info().Generation}, r.GetPageToken(), r.GetLimit(), find,
+			func(name string) *hawserv1.NamespaceInfo { return &hawserv1.NamespaceInfo{Name: name} }, func(name string) string { return name })
 		if err != nil {
 			return nil, err
 		}
-		item.Size = &hawserv1.NamespaceSize{
-			Agents: size.Agents, Versions: size.Versions, StoredSize: size.Stored, DeletedSize: size.Deleted, CountedAt: timestamppb.New(at),
+		for _, item := range items {
+			if !r.GetSizes() || !slices.Contains(q.node.Access.Parts(ctx, item.GetName(), ""), "") {
+				continue
+			}
+			size, at, err := s.sizes.of(ctx, item.GetName(), q.Info().Agents, q.node.Now(), q.Size)
+			if err != nil {
+				return nil, err
+			}
+			item.Size = &hawserv1.NamespaceSize{
+				Agents: size.Agents, Versions: size.Versions, StoredSize: size.Stored, DeletedSize: size.Deleted, CountedAt: timestamppb.New(at),
+			}
 		}
-	}
-	return &hawserv1.NamespacesResponse{Header: b.header(info, info.Revision), Namespaces: items, NextPageToken: next}, nil
+		return &hawserv1.NamespacesResponse{Header: q.header, Namespaces: items, NextPageToken: next}, nil
+	})
 }
 
 const (

@@ -16,26 +16,23 @@ import (
 
 // Show implements hawserv1.StateServer.
 func (s *Service) Show(ctx context.Context, r *hawserv1.ShowRequest) (*hawserv1.ShowResponse, error) {
-	agent, b, view, err := s.agentView(ctx, r.GetAgent(), r.GetRead())
-	if err != nil {
-		return nil, err
-	}
-	defer closeView(view)
-	found, err := view.Agent(agent)
-	if err != nil {
-		return nil, err
-	}
-	resp := &hawserv1.ShowResponse{Header: b.headerOf(view), Agent: wire.AgentInfoToProto(found)}
-	if r.GetVersion() == 0 {
-		resp.Version = resp.GetAgent().GetVersion()
+	return queryAgent(ctx, s, r.GetAgent(), r.GetRead(), func(q reader, agent hawser.AgentID) (*hawserv1.ShowResponse, error) {
+		found, err := q.Agent(agent)
+		if err != nil {
+			return nil, err
+		}
+		resp := &hawserv1.ShowResponse{Header: q.header, Agent: wire.AgentInfoToProto(found)}
+		if r.GetVersion() == 0 {
+			resp.Version = resp.GetAgent().GetVersion()
+			return resp, nil
+		}
+		version, err := q.Version(agent, r.GetVersion())
+		if err != nil {
+			return nil, err
+		}
+		resp.Version = wire.VersionToProto(version)
 		return resp, nil
-	}
-	version, err := view.Version(agent, r.GetVersion())
-	if err != nil {
-		return nil, err
-	}
-	resp.Version = wire.VersionToProto(version)
-	return resp, nil
+	})
 }
 
 // Agents implements hawserv1.StateServer.
@@ -44,51 +41,40 @@ func (s *Service) Agents(ctx context.Context, r *hawserv1.AgentsRequest) (*hawse
 	if err != nil {
 		return nil, err
 	}
-	b, view, err := s.view(ctx, r.GetRead())
-	if err != nil {
-		return nil, err
-	}
-	defer closeView(view)
-	info := view.Info()
-	list := page{kind: pageAgents, generation: info.Generation, scope: namespace + "\x00" + prefix}
-	items, next, err := pageOf(list, r.GetPageToken(), r.GetLimit(), func(after string, limit int) ([]hawser.Agent, error) {
-		return visibleAgents(view, namespace, b.Access.Parts(ctx, namespace, prefix), after, limit)
-	}, wire.AgentInfoToProto, agentName)
-	if err != nil {
-		return nil, err
-	}
-	return &hawserv1.AgentsResponse{Header: b.header(info, info.Revision), Agents: items, NextPageToken: next}, nil
+	return query(ctx, s, r.GetRead(), func(q reader) (*hawserv1.AgentsResponse, error) {
+		list := page{kind: pageAgents, generation: q.Info().Generation, scope: namespace + "\x00" + prefix}
+		items, next, err := pageOf(list, r.GetPageToken(), r.GetLimit(), func(after string, limit int) ([]hawser.Agent, error) {
+			return visibleAgents(q.View, namespace, q.node.Access.Parts(ctx, namespace, prefix), after, limit)
+		}, wire.AgentInfoToProto, agentName)
+		return &hawserv1.AgentsResponse{Header: q.header, Agents: items, NextPageToken: next}, err
+	})
 }
 
 // Versions implements hawserv1.StateServer.
 func (s *Service) Versions(ctx context.Context, r *hawserv1.VersionsRequest) (*hawserv1.VersionsResponse, error) {
-	agent, b, view, err := s.agentView(ctx, r.GetAgent(), r.GetRead())
-	if err != nil {
-		return nil, err
-	}
-	defer closeView(view)
-	info := view.Info()
-	list := page{kind: pageVersions, generation: info.Generation, scope: agent.Namespace + "\x00" + agent.Name}
-	left := uint64(0)
-	items, next, err := pageOf(list, r.GetPageToken(), r.GetLimit(), func(last string, limit int) ([]hawser.Version, error) {
-		before, err := numberOf(last)
+	return queryAgent(ctx, s, r.GetAgent(), r.GetRead(), func(q reader, agent hawser.AgentID) (*hawserv1.VersionsResponse, error) {
+		list := page{kind: pageVersions, generation: q.Info().Generation, scope: agent.Namespace + "\x00" + agent.Name}
+		left := uint64(0)
+		items, next, err := pageOf(list, r.GetPageToken(), r.GetLimit(), func(last string, limit int) ([]hawser.Version, error) {
+			before, err := numberOf(last)
+			if err != nil {
+				return nil, err
+			}
+			if last == "" {
+				before = r.GetBefore()
+			}
+			found, rest, err := q.Labelled(agent, r.GetLabels(), before, limit)
+			left = rest
+			return found, err
+		}, wire.VersionToProto, func(x hawser.Version) string { return numberText(x.Number) })
 		if err != nil {
 			return nil, err
 		}
-		if last == "" {
-			before = r.GetBefore()
+		if next == "" && left != 0 {
+			next = list.token(numberText(left))
 		}
-		found, rest, err := view.Labelled(agent, r.GetLabels(), before, limit)
-		left = rest
-		return found, err
-	}, wire.VersionToProto, func(x hawser.Version) string { return numberText(x.Number) })
-	if err != nil {
-		return nil, err
-	}
-	if next == "" && left != 0 {
-		next = list.token(numberText(left))
-	}
-	return &hawserv1.VersionsResponse{Header: b.header(info, info.Revision), Versions: items, NextPageToken: next}, nil
+		return &hawserv1.VersionsResponse{Header: q.header, Versions: items, NextPageToken: next}, nil
+	})
 }
 
 // Heads implements hawserv1.StateServer.
@@ -104,16 +90,10 @@ func (s *Service) Heads(ctx context.Context, r *hawserv1.HeadsRequest) (*hawserv
 		}
 		ids[i] = id
 	}
-	b, view, err := s.view(ctx, r.GetRead())
-	if err != nil {
-		return nil, err
-	}
-	defer closeView(view)
-	heads, err := view.Heads(ids)
-	if err != nil {
-		return nil, err
-	}
-	return &hawserv1.HeadsResponse{Header: b.headerOf(view), Versions: heads}, nil
+	return query(ctx, s, r.GetRead(), func(q reader) (*hawserv1.HeadsResponse, error) {
+		heads, err := q.Heads(ids)
+		return &hawserv1.HeadsResponse{Header: q.header, Versions: heads}, err
+	})
 }
 
 // Outcome implements hawserv1.StateServer. It is always linearizable.
@@ -129,28 +109,59 @@ func (s *Service) Outcome(ctx context.Context, r *hawserv1.OutcomeRequest) (*haw
 	if err != nil {
 		return nil, err
 	}
-	b, view, err := s.view(ctx, nil)
+	return query(ctx, s, nil, func(q reader) (*hawserv1.OutcomeResponse, error) {
+		resp := &hawserv1.OutcomeResponse{Header: q.header}
+		outcome, err := q.Outcome(agent, id.Kind, requestOf(id, r.GetRequest().GetAttempt()), id.Expect)
+		if err != nil {
+			return nil, err
+		}
+		switch outcome.State {
+		case history.OutcomeDone:
+			resp.Outcome, resp.Number = hawserv1.OutcomeResponse_OUTCOME_DONE, outcome.Number
+			if id.Kind.MakesVersion() {
+				resp.Version = wire.VersionToProto(outcome.Version)
+			}
+		case history.OutcomeNotDone:
+			resp.Outcome = hawserv1.OutcomeResponse_OUTCOME_NOT_DONE
+		case history.OutcomeExpired:
+			resp.Outcome = hawserv1.OutcomeResponse_OUTCOME_EXPIRED
+		}
+		return resp, nil
+	})
+}
+
+// reader is an open view of the state machine, together with the node that serves the view and the
+// response header that describes it.
+type reader struct {
+	*fsm.View
+	node   *Backend
+	header *hawserv1.Header
+}
+
+// query opens a view with the consistency that o requests, calls read, and closes the view. If read
+// returns an error, query discards the response.
+func query[T any](ctx context.Context, s *Service, o *hawserv1.ReadOptions, read func(reader) (*T, error)) (*T, error) {
+	b, view, err := s.view(ctx, o)
 	if err != nil {
 		return nil, err
 	}
 	defer closeView(view)
-	resp := &hawserv1.OutcomeResponse{Header: b.headerOf(view)}
-	outcome, err := view.Outcome(agent, id.Kind, requestOf(id, r.GetRequest().GetAttempt()), id.Expect)
+	resp, err := read(reader{View: view, node: b, header: b.headerOf(view)})
 	if err != nil {
 		return nil, err
 	}
-	switch outcome.State {
-	case history.OutcomeDone:
-		resp.Outcome, resp.Number = hawserv1.OutcomeResponse_OUTCOME_DONE, outcome.Number
-		if id.Kind.MakesVersion() {
-			resp.Version = wire.VersionToProto(outcome.Version)
-		}
-	case history.OutcomeNotDone:
-		resp.Outcome = hawserv1.OutcomeResponse_OUTCOME_NOT_DONE
-	case history.OutcomeExpired:
-		resp.Outcome = hawserv1.OutcomeResponse_OUTCOME_EXPIRED
-	}
 	return resp, nil
+}
+
+// queryAgent is like [query] for a read of one agent. It validates the agent's name m first.
+func queryAgent[T any](
+	ctx context.Context, s *Service, m *hawserv1.Agent, o *hawserv1.ReadOptions, read func(reader, hawser.AgentID) (*T, error),
+) (*T, error) {
+	agent, err := wire.AgentFromProto(m)
+	if err != nil {
+		return nil, err
+	}
+	return query(ctx, s, o, func(q reader) (*T, error) { return read(q, agent) })
 }
 
 // agentView parses the agent in m, and returns it with a view to read it from.

@@ -51,30 +51,27 @@ func policyOf(r *hawserv1.SetRetentionRequest) (*history.SetRetention, error) {
 
 // tryRetention performs a dry run, and totals the data that policy would remove now.
 func (s *Service) tryRetention(ctx context.Context, policy *history.SetRetention) (*hawserv1.SetRetentionResponse, error) {
-	b, view, err := s.view(ctx, nil)
-	if err != nil {
-		return nil, err
-	}
-	defer closeView(view)
-	info := view.Info()
-	resp := &hawserv1.SetRetentionResponse{Header: b.header(info, info.Revision)}
-	var after hawser.AgentID
-	for more := true; more; {
-		if err := ctx.Err(); err != nil {
-			return nil, err
+	return query(ctx, s, nil, func(q reader) (*hawserv1.SetRetentionResponse, error) {
+		resp := &hawserv1.SetRetentionResponse{Header: q.header}
+		var after hawser.AgentID
+		for more := true; more; {
+			if err := ctx.Err(); err != nil {
+				return nil, err
+			}
+			var items []history.Prunable
+			var err error
+			items, after, more, err = q.PruneDryRun(policy.Namespace, policy.Prefix, policy.Rules, after, 0, q.Info().Time)
+			if err != nil {
+				return nil, err
+			}
+			for _, item := range items {
+				resp.Agents++
+				resp.Versions += item.Versions
+				resp.Bytes += item.Bytes
+			}
 		}
-		var items []history.Prunable
-		items, after, more, err = view.PruneDryRun(policy.Namespace, policy.Prefix, policy.Rules, after, 0, info.Time)
-		if err != nil {
-			return nil, err
-		}
-		for _, item := range items {
-			resp.Agents++
-			resp.Versions += item.Versions
-			resp.Bytes += item.Bytes
-		}
-	}
-	return resp, nil
+		return resp, nil
+	})
 }
 
 // Retention implements hawserv1.StateServer.
@@ -83,27 +80,24 @@ func (s *Service) Retention(ctx context.Context, r *hawserv1.RetentionRequest) (
 	if err != nil {
 		return nil, err
 	}
-	b, view, err := s.view(ctx, r.GetRead())
-	if err != nil {
-		return nil, err
-	}
-	defer closeView(view)
-	policies, err := view.Policies(namespace)
-	if err != nil {
-		return nil, err
-	}
-	rules, source, err := view.RetentionOf(hawser.AgentID{Namespace: namespace, Name: prefix})
-	if err != nil {
-		return nil, err
-	}
-	resp := &hawserv1.RetentionResponse{Header: b.headerOf(view), Rules: wire.RulesToProto(rules)}
-	for _, p := range policies {
-		resp.Policies = append(resp.Policies, policyToProto(p))
-	}
-	if source != nil {
-		resp.Source = policyToProto(*source)
-	}
-	return resp, nil
+	return query(ctx, s, r.GetRead(), func(q reader) (*hawserv1.RetentionResponse, error) {
+		policies, err := q.Policies(namespace)
+		if err != nil {
+			return nil, err
+		}
+		rules, source, err := q.RetentionOf(hawser.AgentID{Namespace: namespace, Name: prefix})
+		if err != nil {
+			return nil, err
+		}
+		resp := &hawserv1.RetentionResponse{Header: q.header, Rules: wire.RulesToProto(rules)}
+		for _, p := range policies {
+			resp.Policies = append(resp.Policies, policyToProto(p))
+		}
+		if source != nil {
+			resp.Source = policyToProto(*source)
+		}
+		return resp, nil
+	})
 }
 
 func policyToProto(p hawser.Policy) *hawserv1.RetentionPolicy {

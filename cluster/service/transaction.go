@@ -345,20 +345,14 @@ func (s *Service) ShowTransaction(ctx context.Context, r *hawserv1.ShowTransacti
 	if err != nil {
 		return nil, err
 	}
-	b, view, err := s.view(ctx, r.GetRead())
-	if err != nil {
-		return nil, err
-	}
-	defer closeView(view)
-	find := view.Txns().Info
-	if r.GetPast() {
-		find = view.Txns().Past
-	}
-	t, err := find(id)
-	if err != nil {
-		return nil, err
-	}
-	return &hawserv1.ShowTransactionResponse{Header: b.headerOf(view), Transaction: wire.TxnToProto(t)}, nil
+	return query(ctx, s, r.GetRead(), func(q reader) (*hawserv1.ShowTransactionResponse, error) {
+		find := q.Txns().Info
+		if r.GetPast() {
+			find = q.Txns().Past
+		}
+		t, err := find(id)
+		return &hawserv1.ShowTransactionResponse{Header: q.header, Transaction: wire.TxnToProto(t)}, err
+	})
 }
 
 // ListTransactions implements hawserv1.TransactionsServer.
@@ -367,22 +361,15 @@ func (s *Service) ListTransactions(ctx context.Context, r *hawserv1.ListTransact
 	if err != nil {
 		return nil, err
 	}
-	b, view, err := s.view(ctx, r.GetRead())
-	if err != nil {
-		return nil, err
-	}
-	defer closeView(view)
-	info := view.Info()
-	list := page{kind: pageTransactions, generation: info.Generation, scope: namespace}
-	sees, name := b.Access.Sees(ctx), func(x hawser.TxnInfo) string { return x.ID.ID }
-	isVisible := func(x hawser.TxnInfo) bool {
-		return sees == nil || slices.ContainsFunc(x.Participants, func(p hawser.TxnParticipant) bool { return sees(p.Agent) })
-	}
-	items, next, err := pageOf(list, r.GetPageToken(), r.GetLimit(), func(after string, limit int) ([]hawser.TxnInfo, error) {
-		return filterPage(after, limit, func(after string) ([]hawser.TxnInfo, error) { return view.Txns().List(namespace, after, limit) }, name, isVisible)
-	}, wire.TxnToProto, name)
-	if err != nil {
-		return nil, err
-	}
-	return &hawserv1.ListTransactionsResponse{Header: b.header(info, info.Revision), Transactions: items, NextPageToken: next}, nil
+	return query(ctx, s, r.GetRead(), func(q reader) (*hawserv1.ListTransactionsResponse, error) {
+		list := page{kind: pageTransactions, generation: q.Info().Generation, scope: namespace}
+		sees, name := q.node.Access.Sees(ctx), func(x hawser.TxnInfo) string { return x.ID.ID }
+		isVisible := func(x hawser.TxnInfo) bool {
+			return sees == nil || slices.ContainsFunc(x.Participants, func(p hawser.TxnParticipant) bool { return sees(p.Agent) })
+		}
+		items, next, err := pageOf(list, r.GetPageToken(), r.GetLimit(), func(after string, limit int) ([]hawser.TxnInfo, error) {
+			return filterPage(after, limit, func(after string) ([]hawser.TxnInfo, error) { return q.Txns().List(namespace, after, limit) }, name, isVisible)
+		}, wire.TxnToProto, name)
+		return &hawserv1.ListTransactionsResponse{Header: q.header, Transactions: items, NextPageToken: next}, err
+	})
 }
