@@ -161,7 +161,7 @@ func (g *Guard) Check(f Fence) error {
 	case f.Token == newest:
 		return nil
 	case f.Token < newest:
-		return &Error{Code: CodeFenced, Op: "guard", Key: f.Resource, Msg: fmt.Sprintf("the fence is %d, and %d was seen", f.Token, newest)}
+		return Errorf(CodeFenced, "guard", f.Resource, "the fence is %d, and %d was seen", f.Token, newest)
 	}
 	if g.Store != nil {
 		if err := g.Store(f.Resource, f.Token); err != nil {

@@ -68,10 +68,8 @@ func (l *LeaderStart) Apply(tx *table.Tx) (table.Result, error) {
 	case tx.State.Cluster == none:
 		tx.State.Cluster, tx.State.Generation = l.ClusterID, l.Generation
 	case tx.State.Cluster != l.ClusterID:
-		return tx.Refuse(&hawser.Error{
-			Code: hawser.CodeRefused, Op: "leader start", Key: l.Node,
-			Msg: fmt.Sprintf("the node is of cluster %x, the data of cluster %x", l.ClusterID, tx.State.Cluster),
-		})
+		return tx.Refuse(hawser.Errorf(hawser.CodeRefused, "leader start", l.Node,
+			"the node is of cluster %x, the data of cluster %x", l.ClusterID, tx.State.Cluster))
 	}
 	before := tx.State.LeaderNode
 	tx.State.LeaderTerm, tx.State.LeaderNode = l.Term, l.Node
@@ -115,7 +113,7 @@ func (t *Continue) Note() *audit.Note {
 func (t *Continue) Apply(tx *table.Tx) (table.Result, error) {
 	c := history.Of(tx)
 	refuse := func(code hawser.Code, format string, args ...any) (table.Result, error) {
-		return c.Refuse(&hawser.Error{Code: code, Op: "continue", Key: fmt.Sprintf("%x", t.Cluster), Msg: fmt.Sprintf(format, args...)})
+		return c.Refuse(hawser.Errorf(code, "continue", fmt.Sprintf("%x", t.Cluster), format, args...))
 	}
 	imported, err := c.Imported()
 	if err != nil {

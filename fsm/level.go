@@ -4,8 +4,6 @@
 package fsm
 
 import (
-	"fmt"
-
 	"github.com/hawserdb/hawser"
 	"github.com/hawserdb/hawser/fsm/table"
 )
@@ -43,7 +41,7 @@ func CheckLevel(c Command, have uint32) error {
 	if have >= need {
 		return nil
 	}
-	return &hawser.Error{Code: hawser.CodeUnavailable, Msg: fmt.Sprintf(
+	return hawser.Errorf(hawser.CodeUnavailable, "", "",
 		"this needs feature level %d and the cluster is at %d: the level rises once all nodes run the new version, "+
-			"or with \"hawser cluster finish-upgrade\" if the upgrade is held", need, have)}
+			"or with \"hawser cluster finish-upgrade\" if the upgrade is held", need, have)
 }

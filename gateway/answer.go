@@ -71,7 +71,7 @@ func answerRun(ctx context.Context, c *client.Client, name, question string, ans
 		return err
 	}
 	refuse := func(code hawser.Code, format string, args ...any) error {
-		return &hawser.Error{Code: code, Op: "answer", Key: name, Msg: fmt.Sprintf(format, args...)}
+		return hawser.Errorf(code, "answer", name, format, args...)
 	}
 	var run map[string]json.RawMessage // preserves the bytes of all other fields
 	var questions map[string]map[string]json.RawMessage

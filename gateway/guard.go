@@ -110,13 +110,11 @@ func ParseOrigins(texts []string) ([]string, error) {
 		u, err := url.Parse(origin)
 		if err != nil || u.Scheme != "http" && u.Scheme != "https" || u.Hostname() == "" || origin != u.Scheme+"://"+u.Host || strings.Contains(origin, "*") {
 			// The text may hold a password, so the error does not repeat it.
-			return nil, &hawser.Error{
-				Code: hawser.CodeInvalid,
-				Msg:  fmt.Sprintf("origin %d is malformed; write https://HOST or http://HOST:PORT, without a path or a wildcard", i+1),
-			}
+			return nil, hawser.Errorf(hawser.CodeInvalid, "", "",
+				"origin %d is malformed; write https://HOST or http://HOST:PORT, without a path or a wildcard", i+1)
 		}
 		if host, err := ASCIIHost(u.Hostname()); err != nil {
-			return nil, &hawser.Error{Code: hawser.CodeInvalid, Msg: fmt.Sprintf("origin %d: %v", i+1, err)}
+			return nil, hawser.Errorf(hawser.CodeInvalid, "", "", "origin %d: %v", i+1, err)
 		} else if host != u.Hostname() {
 			origin = u.Scheme + "://" + strings.TrimSuffix(net.JoinHostPort(host, u.Port()), ":")
 		}

@@ -35,7 +35,7 @@ const (
 func answerThread(ctx context.Context, c *client.Client, name string, version uint64, answer json.RawMessage) error {
 	a := c.Agent(name)
 	refuse := func(code hawser.Code, format string, args ...any) error {
-		return &hawser.Error{Code: code, Op: "answer", Key: name, Msg: fmt.Sprintf(format, args...)}
+		return hawser.Errorf(code, "answer", name, format, args...)
 	}
 	info, err := a.Show(ctx)
 	if err != nil {

@@ -257,7 +257,7 @@ func (t *Txn) abort(reason string, at int64) (actions []Action) {
 }
 
 func (t *Txn) refuse(code hawser.Code, op, format string, args ...any) error {
-	return refusal(code, op, t.ID, format, args...)
+	return hawser.Errorf(code, op, t.ID.String(), format, args...)
 }
 
 func reasonSuffix(reason string) string {

@@ -59,7 +59,7 @@ type Participant struct {
 func Begin(id hawser.TxnID, agents []hawser.AgentID, manual bool, deadline, now int64) (Txn, error) {
 	t := Txn{ID: id, Manual: manual, Begun: now, Deadline: deadline, State: hawser.TxnPending}
 	refuse := func(code hawser.Code, format string, args ...any) (Txn, error) {
-		return Txn{}, refusal(code, "begin transaction", t.ID, format, args...)
+		return Txn{}, hawser.Errorf(code, "begin transaction", t.ID.String(), format, args...)
 	}
 	switch n := len(agents); {
 	case n == 0:
@@ -217,8 +217,4 @@ func (t *Txn) checkTransition(before *Txn) error {
 		}
 	}
 	return nil
-}
-
-func refusal(code hawser.Code, op string, id hawser.TxnID, format string, args ...any) error {
-	return &hawser.Error{Code: code, Op: op, Key: id.String(), Msg: fmt.Sprintf(format, args...)}
 }

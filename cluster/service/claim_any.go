@@ -5,7 +5,6 @@ package service
 
 import (
 	"context"
-	"fmt"
 	"math/rand/v2"
 	"time"
 
@@ -37,9 +36,7 @@ func (s *Service) ClaimAny(ctx context.Context, r *hawserv1.ClaimAnyRequest) (*h
 		return nil, err
 	}
 	if r.GetKnown() > maxAgentsPerLease || r.GetMore() > maxAgentsPerLease {
-		return nil, &hawser.Error{
-			Code: hawser.CodeInvalid, Op: "claim any", Key: prefix, Msg: fmt.Sprintf("%d more agents than %d; a lease holds %d", r.GetMore(), r.GetKnown(), maxAgentsPerLease),
-		}
+		return nil, hawser.Errorf(hawser.CodeInvalid, "claim any", prefix, "%d more agents than %d; a lease holds %d", r.GetMore(), r.GetKnown(), maxAgentsPerLease)
 	}
 	b, err := s.open()
 	if err != nil {

@@ -6,7 +6,6 @@ package service
 import (
 	"context"
 	"errors"
-	"fmt"
 	"slices"
 	"time"
 
@@ -301,7 +300,7 @@ func checkReports(reports []*hawserv1.HealthReport) error {
 	if len(reports) <= maxReports {
 		return nil
 	}
-	return &hawser.Error{Code: hawser.CodeInvalid, Op: "keep alive", Msg: fmt.Sprintf("%d reports, %d are possible", len(reports), maxReports)}
+	return hawser.Errorf(hawser.CodeInvalid, "keep alive", "", "%d reports, %d are possible", len(reports), maxReports)
 }
 
 // ListWaiting implements hawserv1.HealthServer.

@@ -171,10 +171,7 @@ func (s *Service) checkCluster(ctx context.Context) error {
 	case own.IsZero():
 		return &hawser.Error{Code: hawser.CodeUnavailable, Op: "call", Key: b.Self, Msg: "this node does not know its cluster yet"}
 	}
-	return &hawser.Error{
-		Code: hawser.CodeWrongCluster, Op: "call", Key: b.Self,
-		Msg: fmt.Sprintf("it is meant for cluster %s, this node belongs to cluster %x", wanted, info.ClusterID),
-	}
+	return hawser.Errorf(hawser.CodeWrongCluster, "call", b.Self, "it is meant for cluster %s, this node belongs to cluster %x", wanted, info.ClusterID)
 }
 
 // outcome returns the error to report for a call that panicked or returned err.

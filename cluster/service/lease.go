@@ -6,7 +6,6 @@ package service
 import (
 	"context"
 	"errors"
-	"fmt"
 	"io"
 	"maps"
 	"slices"
@@ -175,9 +174,7 @@ func (b *Backend) renew(ctx context.Context, r *hawserv1.KeepAliveRequest) (*haw
 func leasesOf(packed []byte) ([]hawser.LeaseID, error) {
 	const size = len(hawser.LeaseID{})
 	if len(packed)%size != 0 || len(packed) > maxRenewals*size {
-		return nil, &hawser.Error{
-			Code: hawser.CodeInvalid, Op: "keep alive", Msg: fmt.Sprintf("%d bytes of leases; each has %d, and %d are possible", len(packed), size, maxRenewals),
-		}
+		return nil, hawser.Errorf(hawser.CodeInvalid, "keep alive", "", "%d bytes of leases; each has %d, and %d are possible", len(packed), size, maxRenewals)
 	}
 	leases := make([]hawser.LeaseID, len(packed)/size)
 	for i := range leases {

@@ -5,7 +5,6 @@ package service
 
 import (
 	"context"
-	"fmt"
 
 	"github.com/hawserdb/hawser"
 	hawserv1 "github.com/hawserdb/hawser/api/hawser/v1"
@@ -80,7 +79,7 @@ func (s *Service) Versions(ctx context.Context, r *hawserv1.VersionsRequest) (*h
 // Heads implements hawserv1.StateServer.
 func (s *Service) Heads(ctx context.Context, r *hawserv1.HeadsRequest) (*hawserv1.HeadsResponse, error) {
 	if len(r.GetAgents()) > hawser.MaxPage {
-		return nil, &hawser.Error{Code: hawser.CodeInvalid, Op: "heads", Msg: fmt.Sprintf("%d agents, %d are possible", len(r.GetAgents()), hawser.MaxPage)}
+		return nil, hawser.Errorf(hawser.CodeInvalid, "heads", "", "%d agents, %d are possible", len(r.GetAgents()), hawser.MaxPage)
 	}
 	ids := make([]hawser.AgentID, len(r.GetAgents()))
 	for i, m := range r.GetAgents() {

@@ -137,7 +137,7 @@ func (s *Service) SaveAll(ctx context.Context, r *hawserv1.SaveAllRequest) (*haw
 // saveAllCommand validates r, and returns its command and the request ID of each save.
 func (s *Service) saveAllCommand(ctx context.Context, b *Backend, r *hawserv1.SaveAllRequest) (*history.SaveAll, []hawser.RequestID, error) {
 	refuse := func(code hawser.Code, format string, args ...any) error {
-		return &hawser.Error{Code: code, Op: "save all", Msg: fmt.Sprintf(format, args...)}
+		return hawser.Errorf(code, "save all", "", format, args...)
 	}
 	n, size := len(r.GetSaves()), 0
 	if n == 0 || n > hawser.MaxSaves {

@@ -117,7 +117,7 @@ func invalid(op string, key fmt.Stringer, format string, args ...any) error {
 
 // tooLarge is like invalid, for a request that exceeds a size limit.
 func tooLarge(op string, key fmt.Stringer, format string, args ...any) error {
-	return &hawser.Error{Code: hawser.CodeTooLarge, Op: op, Key: key.String(), Msg: fmt.Sprintf(format, args...)}
+	return hawser.Errorf(hawser.CodeTooLarge, op, key.String(), format, args...)
 }
 
 func checkInstance(op string, key fmt.Stringer, instance string) error {

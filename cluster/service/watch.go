@@ -6,7 +6,6 @@ package service
 import (
 	"context"
 	"errors"
-	"fmt"
 	"time"
 
 	"google.golang.org/grpc"
@@ -141,18 +140,14 @@ func (b *Backend) waitForCursor(ctx context.Context, cursor hawser.Cursor) error
 	case cursor.Generation != info.Generation:
 		return wrongGeneration(cursor.Generation, info.Generation)
 	case cursor.Revision > info.Revision:
-		return &hawser.Error{
-			Code: hawser.CodeInvalid, Op: "watch", Msg: fmt.Sprintf("the cursor is at revision %d, the cluster at %d", cursor.Revision, info.Revision),
-		}
+		return hawser.Errorf(hawser.CodeInvalid, "watch", "", "the cursor is at revision %d, the cluster at %d", cursor.Revision, info.Revision)
 	}
 	return nil
 }
 
 func wrongGeneration(asked, have hawser.Generation) error {
-	return &hawser.Error{
-		Code: hawser.CodeWrongGeneration, Op: "watch",
-		Msg: fmt.Sprintf("the cursor is of generation %d, the cluster of %d: it was restored; read the state and watch from now", asked, have),
-	}
+	return hawser.Errorf(hawser.CodeWrongGeneration, "watch", "",
+		"the cursor is of generation %d, the cluster of %d: it was restored; read the state and watch from now", asked, have)
 }
 
 func filterOf(r *hawserv1.WatchRequest) (watch.Filter, error) {
@@ -174,9 +169,7 @@ func filterOf(r *hawserv1.WatchRequest) (watch.Filter, error) {
 	known := hawser.EventKinds()
 	for _, k := range r.GetKinds() {
 		if k <= 0 || int(k) > len(known) {
-			return watch.Filter{}, &hawser.Error{
-				Code: hawser.CodeInvalid, Op: "watch", Msg: fmt.Sprintf("this node knows no events of kind %d", k),
-			}
+			return watch.Filter{}, hawser.Errorf(hawser.CodeInvalid, "watch", "", "this node knows no events of kind %d", k)
 		}
 		f.Kinds = append(f.Kinds, known[k-1])
 	}

@@ -230,5 +230,5 @@ func (e *Enforce) Apply(tx *table.Tx) (table.Result, error) {
 }
 
 func tooMany(op, identity string, n int, what string) error {
-	return &hawser.Error{Code: hawser.CodeRefused, Op: op, Key: identity, Msg: fmt.Sprintf("the cluster has %d %s, which is the most; revoke some", n, what)}
+	return hawser.Errorf(hawser.CodeRefused, op, identity, "the cluster has %d %s, which is the most; revoke some", n, what)
 }

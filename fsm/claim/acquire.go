@@ -120,7 +120,7 @@ func (c Claims) acquireAgain(q *Acquire, r *resource, l *lease, hold *HoldRecord
 // refusal returns an error if a lease can be neither granted the resource nor queued.
 func (c Claims) refusal(q *Acquire, r *resource, l *lease) error {
 	refuse := func(code hawser.Code, format string, args ...any) error {
-		return &hawser.Error{Code: code, Op: "acquire", Key: q.Resource.String(), Msg: fmt.Sprintf(format, args...)}
+		return hawser.Errorf(code, "acquire", q.Resource.String(), format, args...)
 	}
 	switch {
 	case l.Held >= maxHolds:

@@ -113,9 +113,7 @@ func (o *OpenLease) Apply(tx *table.Tx) (table.Result, error) {
 	case l.Ended != "":
 		return c.Refuse(leaseExpired("open lease", o.Lease))
 	case c.State.Leases >= maxLeases:
-		return c.Refuse(&hawser.Error{
-			Code: hawser.CodeOverloaded, Op: "open lease", Key: o.Instance, Msg: fmt.Sprintf("%d leases are open; end some", c.State.Leases),
-		})
+		return c.Refuse(hawser.Errorf(hawser.CodeOverloaded, "open lease", o.Instance, "%d leases are open; end some", c.State.Leases))
 	}
 	l.Instance, l.Owner, l.TTL, l.Opened, l.Changed = o.Instance, o.Owner, int64(o.TTL), c.State.Time, true
 	c.State.Leases++
@@ -254,9 +252,7 @@ func leaseExpired(op string, id hawser.LeaseID) error {
 }
 
 func otherTerm(op, key string, term, now uint64) error {
-	return &hawser.Error{
-		Code: hawser.CodeRefused, Op: op, Key: key, Msg: fmt.Sprintf("its time ran under term %d, and term %d has begun", term, now),
-	}
+	return hawser.Errorf(hawser.CodeRefused, op, key, "its time ran under term %d, and term %d has begun", term, now)
 }
 
 func leaseKey(dst []byte, id hawser.LeaseID) []byte {

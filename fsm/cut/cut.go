@@ -275,7 +275,3 @@ func (k *cutRecord) info() hawser.Cut {
 	}
 	return cut
 }
-
-func cutError(code hawser.Code, op string, name hawser.AgentID, format string, args ...any) error {
-	return &hawser.Error{Code: code, Op: op, Key: name.String(), Msg: fmt.Sprintf(format, args...)}
-}

@@ -31,7 +31,7 @@ func (m *MakeCut) Apply(tx *table.Tx) (table.Result, error) {
 	case err != nil:
 		return table.Result{}, err
 	case k != nil && k.digest != digest:
-		return c.Refuse(cutError(hawser.CodeRequestMismatch, "cut", m.Name,
+		return c.Refuse(hawser.Errorf(hawser.CodeRequestMismatch, "cut", m.Name.String(),
 			"there is one of that name, made at %s of other agents or with another label", table.Unix(k.created).Format("2006-01-02 15:04:05Z")))
 	case k != nil:
 		res := c.cutResult(k)
@@ -39,7 +39,7 @@ func (m *MakeCut) Apply(tx *table.Tx) (table.Result, error) {
 		return res, nil
 	}
 	if n, err := c.cuts(m.Name.Namespace); err != nil || n >= table.MaxCuts {
-		res, _ := c.Refuse(cutError(hawser.CodeRefused, "cut", m.Name, "the namespace has %d cuts, which is all that it may have; delete some", n))
+		res, _ := c.Refuse(hawser.Errorf(hawser.CodeRefused, "cut", m.Name.String(), "the namespace has %d cuts, which is all that it may have; delete some", n))
 		return res, err
 	}
 	agents, refusal, err := c.cutAgents(m)
@@ -93,11 +93,11 @@ func (c Cuts) cutAgents(m *MakeCut) (agents []*table.Agent, refusal, err error) 
 	}
 	switch {
 	case len(missing) > 0:
-		return nil, cutError(hawser.CodeNotFound, "cut", m.Name, "without a version: %s", enumerate(missing)), nil
+		return nil, hawser.Errorf(hawser.CodeNotFound, "cut", m.Name.String(), "without a version: %s", enumerate(missing)), nil
 	case len(agents) == 0:
-		return nil, cutError(hawser.CodeNotFound, "cut", m.Name, "no agent under the prefix %q has a version", m.Prefix), nil
+		return nil, hawser.Errorf(hawser.CodeNotFound, "cut", m.Name.String(), "no agent under the prefix %q has a version", m.Prefix), nil
 	case len(agents) > maxCutAgents:
-		return nil, cutError(hawser.CodeTooLarge, "cut", m.Name, "more than %d agents under the prefix %q have a version", maxCutAgents, m.Prefix), nil
+		return nil, hawser.Errorf(hawser.CodeTooLarge, "cut", m.Name.String(), "more than %d agents under the prefix %q have a version", maxCutAgents, m.Prefix), nil
 	}
 	return agents, nil, nil
 }
@@ -164,7 +164,8 @@ func (c Cuts) makeCut(k *cutRecord, agents []*table.Agent) (table.Result, error)
 		heads[i] = rec
 	}
 	if len(bad) > 0 {
-		return c.Refuse(cutError(hawser.CodeCorrupt, "cut", k.name, "marked bad, and nothing to return to: %s; roll these agents back first", enumerate(bad)))
+		return c.Refuse(hawser.Errorf(hawser.CodeCorrupt, "cut", k.name.String(),
+			"marked bad, and nothing to return to: %s; roll these agents back first", enumerate(bad)))
 	}
 	c.Revise()
 	k.created, k.revision = c.State.Time, c.State.Revision

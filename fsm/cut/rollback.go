@@ -130,9 +130,10 @@ func (p *cutPlan) check(name hawser.AgentID, leaveOut bool) error {
 	n := p.size()
 	switch {
 	case n == 0:
-		return cutError(hawser.CodeRefused, "rollback", name, "none of its agents can be rolled back: %s", enumerate(problems))
+		return hawser.Errorf(hawser.CodeRefused, "rollback", name.String(), "none of its agents can be rolled back: %s", enumerate(problems))
 	case len(problems) > 0 && !leaveOut:
-		return cutError(hawser.CodeRefused, "rollback", name, "nothing was done, because these cannot be rolled back: %s; leave them out, or mend them first", enumerate(problems))
+		return hawser.Errorf(hawser.CodeRefused, "rollback", name.String(),
+			"nothing was done, because these cannot be rolled back: %s; leave them out, or mend them first", enumerate(problems))
 	}
 	return p.checkSize(name)
 }
@@ -142,7 +143,7 @@ func (p *cutPlan) check(name hawser.AgentID, leaveOut bool) error {
 // and the rollback itself emits one.
 func (p *cutPlan) checkSize(name hawser.AgentID) error {
 	if limit := maxCommandEvents - 1 - 2*p.size(); p.abortEvents > limit {
-		return cutError(hawser.CodeRefused, "rollback", name,
+		return hawser.Errorf(hawser.CodeRefused, "rollback", name.String(),
 			"its agents take part in undecided transactions with more than %d participants, which is what one rollback can abort; abort some first (hawser txn abort)", limit)
 	}
 	return nil
@@ -172,9 +173,11 @@ func (q *RollbackCut) Apply(tx *table.Tx) (table.Result, error) {
 	}
 	switch {
 	case q.Request.Seen > k.rolledBack:
-		return c.Refuse(cutError(hawser.CodeInvalid, "rollback", q.Cut, "the request says that it saw rollback %d, and the newest is %d", q.Request.Seen, k.rolledBack))
+		return c.Refuse(hawser.Errorf(hawser.CodeInvalid, "rollback", q.Cut.String(),
+			"the request says that it saw rollback %d, and the newest is %d", q.Request.Seen, k.rolledBack))
 	case k.rolledBack-q.Request.Seen > maxCutRollbacks:
-		return c.Refuse(cutError(hawser.CodeRequestExpired, "rollback", q.Cut, "nobody can tell any more whether an earlier attempt was executed; look at the agents, then decide"))
+		return c.Refuse(hawser.Errorf(hawser.CodeRequestExpired, "rollback", q.Cut.String(),
+			"nobody can tell any more whether an earlier attempt was executed; look at the agents, then decide"))
 	}
 	p, err := c.planCut(k)
 	if err != nil {
@@ -187,7 +190,7 @@ func (q *RollbackCut) Apply(tx *table.Tx) (table.Result, error) {
 }
 
 func unknownCut(op string, name hawser.AgentID) error {
-	return cutError(hawser.CodeNotFound, op, name, "there is no such cut, or not any more")
+	return hawser.Errorf(hawser.CodeNotFound, op, name.String(), "there is no such cut, or not any more")
 }
 
 // execute carries out plan p.
@@ -284,7 +287,7 @@ func (c Cuts) report(k *cutRecord, p *cutPlan) *hawser.RollbackReport {
 // repeat returns the result for a retry of a completed rollback.
 func (q *RollbackCut) repeat(c Cuts, k *cutRecord, back *cutRollback) (table.Result, error) {
 	if back.leaveOut != q.LeaveOut {
-		return c.Refuse(cutError(hawser.CodeRequestMismatch, "rollback", q.Cut, "it was done with another choice of what to leave out"))
+		return c.Refuse(hawser.Errorf(hawser.CodeRequestMismatch, "rollback", q.Cut.String(), "it was done with another choice of what to leave out"))
 	}
 	res := c.Result()
 	res.Repeated, res.Revision = true, hawser.Revision(back.revision)

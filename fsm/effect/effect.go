@@ -7,7 +7,6 @@ import (
 	"crypto/sha256"
 	"encoding/binary"
 	"encoding/hex"
-	"fmt"
 
 	"github.com/hawserdb/hawser"
 	"github.com/hawserdb/hawser/fsm/claim"
@@ -245,7 +244,7 @@ func (f *Effects) effectResult(id string) (table.Result, error) {
 func validEffect(id string) bool { return table.ValidPart(id) && len(id) <= maxEffectID }
 
 func effectError(code hawser.Code, op string, agent hawser.AgentID, id, format string, args ...any) error {
-	return &hawser.Error{Code: code, Op: op, Key: agent.String() + " " + id, Msg: fmt.Sprintf(format, args...)}
+	return hawser.Errorf(code, op, agent.String()+" "+id, format, args...)
 }
 
 func unknownEffect(op string, agent hawser.AgentID, id string) error {

@@ -188,7 +188,7 @@ func CheckEnds(op string, ends []EffectEnd) error {
 	case len(ends) > maxEffectsPerSave:
 		return table.Invalid(op, fmt.Sprintf("the ends of %d effects, %d are possible", len(ends), maxEffectsPerSave))
 	case size > maxEffectResult:
-		return &hawser.Error{Code: hawser.CodeTooLarge, Op: op, Msg: fmt.Sprintf("results of %d bytes, %d are possible", size, maxEffectResult)}
+		return hawser.Errorf(hawser.CodeTooLarge, op, "", "results of %d bytes, %d are possible", size, maxEffectResult)
 	}
 	return nil
 }

@@ -4,8 +4,6 @@
 package effect
 
 import (
-	"fmt"
-
 	"github.com/hawserdb/hawser"
 	"github.com/hawserdb/hawser/fsm/table"
 )
@@ -96,10 +94,8 @@ func (c Journals) CheckFork(source hawser.AgentID) (refusal, err error) {
 	if err != nil || j.depth+1 < maxForkDepth {
 		return nil, err
 	}
-	return &hawser.Error{
-		Code: hawser.CodeOverloaded, Op: "fork", Key: source.String(),
-		Msg: fmt.Sprintf("it is the %dth fork of forks with effects of their own; fork an earlier one, or save the state as a new agent", maxForkDepth),
-	}, nil
+	return hawser.Errorf(hawser.CodeOverloaded, "fork", source.String(),
+		"it is the %dth fork of forks with effects of their own; fork an earlier one, or save the state as a new agent", maxForkDepth), nil
 }
 
 // Rewind records a rollback in the agent's journal. at is the version that the rollback created,

@@ -227,17 +227,11 @@ func expired(op string, id hawser.AgentID) error {
 }
 
 func errSeenAhead(op string, id hawser.AgentID, seen, head uint64) error {
-	return &hawser.Error{
-		Code: hawser.CodeInvalid, Op: op, Key: id.String(),
-		Msg: fmt.Sprintf("the request says that it saw number %d, and the newest is %d", seen, head),
-	}
+	return hawser.Errorf(hawser.CodeInvalid, op, id.String(), "the request says that it saw number %d, and the newest is %d", seen, head)
 }
 
 func mismatch(op string, id hawser.AgentID, number uint64) error {
-	return &hawser.Error{
-		Code: hawser.CodeRequestMismatch, Op: op, Key: id.String(),
-		Msg: fmt.Sprintf("it made number %d with other content or another condition", number),
-	}
+	return hawser.Errorf(hawser.CodeRequestMismatch, op, id.String(), "it made number %d with other content or another condition", number)
 }
 
 // OutcomeState indicates whether a request was executed.

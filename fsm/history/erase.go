@@ -248,10 +248,8 @@ func (v *View) Erase(e Erasure) (c *Erase, parts [][]byte, err error) {
 	c = &Erase{Segment: e.Segment, Stamp: e.Stamp, From: e.From, To: e.To, Same: same.Data}
 	c.Content, err = record.Difference(base, next)
 	if err == nil && len(c.Content.Data) > maxDelta { // clients and imports would reject it
-		return nil, nil, &hawser.Error{
-			Code: hawser.CodeTooLarge, Op: "erase", Key: e.Agent.String(),
-			Msg: fmt.Sprintf("versions %d and %d differ in %d bytes, a delta has %d at most", e.Base, e.Next, len(c.Content.Data), maxDelta),
-		}
+		return nil, nil, hawser.Errorf(hawser.CodeTooLarge, "erase", e.Agent.String(),
+			"versions %d and %d differ in %d bytes, a delta has %d at most", e.Base, e.Next, len(c.Content.Data), maxDelta)
 	}
 	if err == nil && len(c.Content.Data) > record.MaxInline {
 		parts = record.PartsOf(c.Content.Data)

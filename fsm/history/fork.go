@@ -146,7 +146,7 @@ func locate(id hawser.AgentID, a table.AgentRecord, number uint64, read func(uin
 	case a.Live == 0:
 		return nil, table.NotFound("agent", id, "it was deleted"), nil
 	case number > a.Head:
-		return nil, &hawser.Error{Code: hawser.CodeNotFound, Op: "version", Key: key(), Msg: fmt.Sprintf("the newest is %d", a.Live)}, nil
+		return nil, hawser.Errorf(hawser.CodeNotFound, "version", key(), "the newest is %d", a.Live), nil
 	case number <= a.Floor:
 		return nil, &hawser.Error{Code: hawser.CodeVersionGone, Op: "version", Key: key(), Msg: "the agent was deleted and made anew"}, nil
 	}

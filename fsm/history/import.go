@@ -5,7 +5,6 @@ package history
 
 import (
 	"errors"
-	"fmt"
 	"math"
 	"time"
 
@@ -116,7 +115,7 @@ func (i *ImportAbort) Traits() table.Traits { return table.Traits{DuringImport: 
 func (i *ImportAbort) Note() *audit.Note { return &audit.Note{Action: "abort restore of archive"} }
 
 func importError(code hawser.Code, format string, args ...any) error {
-	return &hawser.Error{Code: code, Op: "import", Msg: fmt.Sprintf(format, args...)}
+	return hawser.Errorf(code, "import", "", format, args...)
 }
 
 // Apply implements fsm.Command.

@@ -4,8 +4,6 @@
 package history
 
 import (
-	"fmt"
-
 	"github.com/hawserdb/hawser"
 	"github.com/hawserdb/hawser/fsm/audit"
 	"github.com/hawserdb/hawser/fsm/table"
@@ -55,9 +53,7 @@ func (p *Pin) Apply(tx *table.Tx) (table.Result, error) {
 		return table.Result{}, err
 	}
 	if p.Pinned && a.Pins >= maxPins {
-		return c.Refuse(&hawser.Error{
-			Code: hawser.CodeRefused, Op: "pin", Key: p.Agent.String(), Msg: fmt.Sprintf("%d versions of the agent are pinned already", maxPins),
-		})
+		return c.Refuse(hawser.Errorf(hawser.CodeRefused, "pin", p.Agent.String(), "%d versions of the agent are pinned already", maxPins))
 	}
 	if p.Pinned {
 		a.Pins++

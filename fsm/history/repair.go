@@ -88,7 +88,7 @@ func (v *View) ContentAt(segment uint64, position uint32) (c record.Content, sta
 		s = loneKeyframe(v.State.Level, at, 0)
 	}
 	if err == nil && s.entry(position) == nil {
-		err = &hawser.Error{Code: hawser.CodeNotFound, Op: "content", Msg: fmt.Sprintf("there is no position %d of segment %d", position, segment)}
+		err = hawser.Errorf(hawser.CodeNotFound, "content", "", "there is no position %d of segment %d", position, segment)
 	}
 	if err != nil {
 		return record.Content{}, 0, err
@@ -135,7 +135,7 @@ func (r *Repair) check(src table.Source) error {
 		}
 	}
 	if err == nil && (s.stamp != r.Stamp || !s.holds(r.Position, r.Content)) {
-		err = &hawser.Error{Code: hawser.CodeConflict, Op: "repair", Msg: fmt.Sprintf("segment %d has changed meanwhile", r.Segment)}
+		err = hawser.Errorf(hawser.CodeConflict, "repair", "", "segment %d has changed meanwhile", r.Segment)
 	}
 	return err
 }

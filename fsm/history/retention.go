@@ -133,7 +133,7 @@ func (c Histories) putPolicy(key, have, want []byte) (refusal, err error) {
 	}
 	switch {
 	case have == nil && n >= maxPolicies:
-		return &hawser.Error{Code: hawser.CodeRefused, Op: "retention", Msg: fmt.Sprintf("there are %d policies already; remove one", n)}, nil
+		return hawser.Errorf(hawser.CodeRefused, "retention", "", "there are %d policies already; remove one", n), nil
 	case have == nil:
 		n++
 	case want == nil:

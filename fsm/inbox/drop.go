@@ -56,7 +56,7 @@ func (d *DropMessage) Apply(tx *table.Tx) (table.Result, error) {
 func (d *DropMessage) check(c Inboxes) (refusal, err error) {
 	const op = "drop message"
 	refuse := func(code hawser.Code, format string, args ...any) error {
-		return &hawser.Error{Code: code, Op: op, Key: d.Agent.String(), Msg: fmt.Sprintf(format, args...)}
+		return hawser.Errorf(code, op, d.Agent.String(), format, args...)
 	}
 	switch {
 	case !table.ValidAgent(d.Agent):

@@ -205,10 +205,8 @@ func (c Inboxes) checkDelivery(op string, id hawser.AgentID, count, size uint64)
 		return nil, err
 	}
 	if box.count+count > maxInbox || box.bytes+size > maxInboxBytes {
-		return &hawser.Error{
-			Code: hawser.CodeOverloaded, Op: op, Key: id.String(),
-			Msg: fmt.Sprintf("its inbox is full, with %d messages of %d bytes; repeat it when the agent has caught up", box.count, box.bytes),
-		}, nil
+		return hawser.Errorf(hawser.CodeOverloaded, op, id.String(),
+			"its inbox is full, with %d messages of %d bytes; repeat it when the agent has caught up", box.count, box.bytes), nil
 	}
 	return nil, nil
 }
@@ -241,19 +239,14 @@ func (c Inboxes) checkConsume(id hawser.AgentID, numbers []uint64) (refusal, err
 	}
 	for _, n := range numbers {
 		if n > box.last {
-			return &hawser.Error{
-				Code: hawser.CodeInvalid, Op: "consume", Key: id.String(), Msg: fmt.Sprintf("there is no message %d, the newest is %d", n, box.last),
-			}, nil
+			return hawser.Errorf(hawser.CodeInvalid, "consume", id.String(), "there is no message %d, the newest is %d", n, box.last), nil
 		}
 		m, err := c.message(id, n)
 		if err != nil {
 			return nil, err
 		}
 		if m == nil || n <= box.floor {
-			return &hawser.Error{
-				Code: hawser.CodeMessageGone, Op: "consume", Key: id.String(),
-				Msg: fmt.Sprintf("message %d is consumed; restore, and go on from what is in the inbox", n),
-			}, nil
+			return hawser.Errorf(hawser.CodeMessageGone, "consume", id.String(), "message %d is consumed; restore, and go on from what is in the inbox", n), nil
 		}
 	}
 	return nil, nil

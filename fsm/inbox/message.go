@@ -92,9 +92,7 @@ func checkMessage(op string, to hawser.AgentID, labels map[string]string, payloa
 	case len(labels) > maxMessageLabel:
 		return table.Invalid(op, fmt.Sprintf("the message has %d labels, %d are possible", len(labels), maxMessageLabel))
 	case len(payload) > maxMessage:
-		return &hawser.Error{
-			Code: hawser.CodeTooLarge, Op: op, Key: to.String(), Msg: fmt.Sprintf("the message has %d bytes, %d are possible", len(payload), maxMessage),
-		}
+		return hawser.Errorf(hawser.CodeTooLarge, op, to.String(), "the message has %d bytes, %d are possible", len(payload), maxMessage)
 	}
 	return nil
 }
@@ -115,7 +113,7 @@ func (s *SendMessage) Apply(tx *table.Tx) (table.Result, error) {
 	}
 	digest := s.digest()
 	refuse := func(code hawser.Code, format string, args ...any) (table.Result, error) {
-		return c.Refuse(sessionError(code, "send", s.ID.Session, format, args...))
+		return c.Refuse(hawser.Errorf(code, "send", s.ID.Session.String(), format, args...))
 	}
 	switch {
 	case session == nil:
@@ -211,9 +209,7 @@ func CheckMoves(agent hawser.AgentID, consume []uint64, emit []Emission) error {
 		size += int(messageSize(e.Labels, e.Payload)) + len(e.Agent.Name)
 	}
 	if size > maxEmittedBytes {
-		return &hawser.Error{
-			Code: hawser.CodeTooLarge, Op: "save", Key: agent.String(), Msg: fmt.Sprintf("it sends %d bytes of messages, %d are possible", size, maxEmittedBytes),
-		}
+		return hawser.Errorf(hawser.CodeTooLarge, "save", agent.String(), "it sends %d bytes of messages, %d are possible", size, maxEmittedBytes)
 	}
 	return nil
 }

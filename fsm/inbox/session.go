@@ -240,10 +240,6 @@ func (c Inboxes) countSessions(pool string, change int64) error {
 	return nil
 }
 
-func sessionError(code hawser.Code, op string, id hawser.SessionID, format string, args ...any) error {
-	return &hawser.Error{Code: code, Op: op, Key: id.String(), Msg: fmt.Sprintf(format, args...)}
-}
-
 // Apply opens a session. It checks, in this order: fields, generation, retry, deadline, limits.
 func (o *OpenSession) Apply(tx *table.Tx) (table.Result, error) {
 	c := Inboxes{tx}
@@ -258,15 +254,15 @@ func (o *OpenSession) Apply(tx *table.Tx) (table.Result, error) {
 	case err != nil:
 		return table.Result{}, err
 	case s != nil && s.ended:
-		return c.Refuse(sessionError(hawser.CodeRequestExpired, "open session", o.Session, "it was closed"))
+		return c.Refuse(hawser.Errorf(hawser.CodeRequestExpired, "open session", o.Session.String(), "it was closed"))
 	case s != nil:
 		res := c.Result()
 		res.Repeated = true
 		return res, nil
 	case c.State.Time >= o.Deadline:
-		return c.Refuse(sessionError(hawser.CodeRequestExpired, "open session", o.Session, "it came after its deadline"))
+		return c.Refuse(hawser.Errorf(hawser.CodeRequestExpired, "open session", o.Session.String(), "it came after its deadline"))
 	case o.Deadline > c.State.Time+maxOpening:
-		return c.Refuse(sessionError(hawser.CodeInvalid, "open session", o.Session, "its deadline is more than %s ahead", time.Duration(maxOpening)))
+		return c.Refuse(hawser.Errorf(hawser.CodeInvalid, "open session", o.Session.String(), "its deadline is more than %s ahead", time.Duration(maxOpening)))
 	}
 	s = &sessionRecord{instance: o.Instance, owner: o.Owner, inOwnerPool: c.usesOwnerPool(o.Owner), deadline: o.Deadline, touched: c.State.Time}
 	n, err := c.sessions(s.pool(o.Namespace))
@@ -274,12 +270,12 @@ func (o *OpenSession) Apply(tx *table.Tx) (table.Result, error) {
 		return table.Result{}, err
 	}
 	if n >= maxSessions && s.inOwnerPool {
-		return c.Refuse(sessionError(hawser.CodeOverloaded, "open session", o.Session,
-			"%s has %d sessions of senders in the namespace; send many messages in one session, and close it afterwards. An administrator can end them all: %s",
-			o.Owner, n, hawser.Suggest("hawser message end-sessions", []string{o.Owner}, "--namespace", o.Namespace)))
+		return c.Refuse(hawser.Errorf(hawser.CodeOverloaded, "open session", o.Session.String(),
+			"%s has %d sessions of senders in the namespace; send many messages in one session, and close it afterwards. An administrator can end them all: %s", o.Owner, n, hawser.Suggest("hawser message end-sessions", []string{o.Owner}, "--namespace", o.Namespace)))
 	}
 	if n >= maxSessions {
-		return c.Refuse(sessionError(hawser.CodeOverloaded, "open session", o.Session, "%d sessions of senders are open in the namespace; close those that are not needed (Sender.Close, Client.Close), or wait: one that is not used ends after a day", n))
+		return c.Refuse(hawser.Errorf(hawser.CodeOverloaded, "open session", o.Session.String(),
+			"%d sessions of senders are open in the namespace; close those that are not needed (Sender.Close, Client.Close), or wait: one that is not used ends after a day", n))
 	}
 	c.putSession(o.Namespace, o.Session, s)
 	return c.Result(), c.countSessions(s.pool(o.Namespace), 1)

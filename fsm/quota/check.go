@@ -4,7 +4,6 @@
 package quota
 
 import (
-	"fmt"
 	"regexp"
 
 	"github.com/hawserdb/hawser"
@@ -70,17 +69,14 @@ func CheckJournal(tx *table.Tx, op string, a *table.Agent, bytes uint64) (refusa
 }
 
 func journalFull(op string, a *table.Agent, has, adds, limit uint64) error {
-	return &hawser.Error{Code: hawser.CodeStorageFull, Op: op, Key: a.ID.String(), Msg: fmt.Sprintf(
+	return hawser.Errorf(hawser.CodeStorageFull, op, a.ID.String(),
 		"namespace %q has %d bytes of versions and this journal adds %d, which is more than the %d that it may have; "+
-			"raise the limit (hawser limits set), or forget old effects (hawser effect forget AGENT --through VERSION)",
-		a.ID.Namespace, has, adds, limit)}
+			"raise the limit (hawser limits set), or forget old effects (hawser effect forget AGENT --through VERSION)", a.ID.Namespace, has, adds, limit)
 }
 
 func quotaError(op string, a *table.Agent, has, limit uint64, what string) error {
-	return &hawser.Error{
-		Code: hawser.CodeStorageFull, Op: op, Key: a.ID.String(), Msg: fmt.Sprintf(
-			"namespace %q has %d %s of the %d that it may have; try again once some are removed, or raise the limit (hawser limits set)", a.ID.Namespace, has, what, limit),
-	}
+	return hawser.Errorf(hawser.CodeStorageFull, op, a.ID.String(),
+		"namespace %q has %d %s of the %d that it may have; try again once some are removed, or raise the limit (hawser limits set)", a.ID.Namespace, has, what, limit)
 }
 
 // counts matches the usage figures in the message of a quota error.

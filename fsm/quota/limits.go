@@ -156,7 +156,7 @@ func (s *SetLimits) Apply(tx *table.Tx) (table.Result, error) {
 	case there:
 		limited[i] = s.Limited
 	case len(limited) == maxLimited:
-		return tx.Refuse(&hawser.Error{Code: hawser.CodeRefused, Op: "limits", Msg: fmt.Sprintf("%d identities and namespaces have limits already; remove some", maxLimited)})
+		return tx.Refuse(hawser.Errorf(hawser.CodeRefused, "limits", "", "%d identities and namespaces have limits already; remove some", maxLimited))
 	default:
 		limited = slices.Insert(limited, i, s.Limited)
 	}

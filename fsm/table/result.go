@@ -4,7 +4,6 @@
 package table
 
 import (
-	"fmt"
 	"time"
 
 	"github.com/hawserdb/hawser"
@@ -92,10 +91,8 @@ func (tx *Tx) Conflict(a *Agent, expected *uint64) (Result, error) {
 
 // WrongGeneration returns the error for a request that refers to a version of another generation.
 func WrongGeneration(op string, id hawser.AgentID, asked, have uint64) error {
-	return &hawser.Error{
-		Code: hawser.CodeWrongGeneration, Op: op, Key: id.String(),
-		Msg: fmt.Sprintf("the request is of generation %d, the cluster of %d; restore the head, then decide", asked, have),
-	}
+	return hawser.Errorf(hawser.CodeWrongGeneration, op, id.String(),
+		"the request is of generation %d, the cluster of %d; restore the head, then decide", asked, have)
 }
 
 // NotFound returns the error for a request about an agent that does not exist.
@@ -173,8 +170,5 @@ func OrDamaged(err error, where string) error {
 // OtherGeneration returns the error for a request about something, such as a lease, that ended with
 // an earlier generation.
 func OtherGeneration(op, key string, asked, have uint64) error {
-	return &hawser.Error{
-		Code: hawser.CodeWrongGeneration, Op: op, Key: key,
-		Msg: fmt.Sprintf("the request is of generation %d, the cluster of %d; what was held is lost: begin anew", asked, have),
-	}
+	return hawser.Errorf(hawser.CodeWrongGeneration, op, key, "the request is of generation %d, the cluster of %d; what was held is lost: begin anew", asked, have)
 }

@@ -59,12 +59,12 @@ func (b *BeginTxn) check() error {
 	size := 0
 	for _, p := range b.Participants {
 		if !table.ValidAgent(p.Agent) {
-			return txnError(hawser.CodeInvalid, "begin transaction", b.ID, "the name of a participant is not valid")
+			return hawser.Errorf(hawser.CodeInvalid, "begin transaction", b.ID.String(), "the name of a participant is not valid")
 		}
 		size += len(p.Payload)
 	}
 	if size > maxTxnPayload {
-		return txnError(hawser.CodeTooLarge, "begin transaction", b.ID, "its payloads have %d bytes, %d are possible", size, maxTxnPayload)
+		return hawser.Errorf(hawser.CodeTooLarge, "begin transaction", b.ID.String(), "its payloads have %d bytes, %d are possible", size, maxTxnPayload)
 	}
 	return nil
 }
@@ -90,7 +90,8 @@ func (b *BeginTxn) Apply(tx *table.Tx) (table.Result, error) {
 	case err != nil:
 		return table.Result{}, err
 	case t != nil && t.Digest != digest:
-		return c.Refuse(txnError(hawser.CodeRequestMismatch, "begin transaction", b.ID, "one with other participants, payloads or another deadline has the id"))
+		return c.Refuse(hawser.Errorf(hawser.CodeRequestMismatch, "begin transaction", b.ID.String(),
+			"one with other participants, payloads or another deadline has the id"))
 	case t != nil:
 		if _, err := c.Step(t, txn.Expire{}); err != nil {
 			return table.Result{}, err
@@ -120,7 +121,7 @@ func (c Txns) checkParticipants(b *BeginTxn) (refusal, err error) {
 		return nil, err
 	}
 	if tally.open >= maxOpenTxns {
-		return txnError(hawser.CodeOverloaded, "begin transaction", b.ID, "%d transactions of the namespace are not done", tally.open), nil
+		return hawser.Errorf(hawser.CodeOverloaded, "begin transaction", b.ID.String(), "%d transactions of the namespace are not done", tally.open), nil
 	}
 	for _, p := range b.Participants {
 		a, err := c.Agent(p.Agent)
@@ -131,7 +132,7 @@ func (c Txns) checkParticipants(b *BeginTxn) (refusal, err error) {
 		case a.Live == 0 && !a.Busy:
 			return table.NotFound("begin transaction", p.Agent, "there is no such agent, so it cannot take part"), nil
 		case a.Queued >= maxQueued:
-			return txnError(hawser.CodeOverloaded, "begin transaction", b.ID, "%d transactions wait for agent %q", a.Queued, p.Agent), nil
+			return hawser.Errorf(hawser.CodeOverloaded, "begin transaction", b.ID.String(), "%d transactions wait for agent %q", a.Queued, p.Agent), nil
 		}
 	}
 	return nil, nil

@@ -215,7 +215,8 @@ func (q *ResolveTxn) Apply(tx *table.Tx) (table.Result, error) {
 		return table.Result{}, err
 	}
 	if live != nil {
-		return c.resultOrRefusal(t, txnError(hawser.CodeRefused, "resolve", q.ID, "%q owns agent %q and can acknowledge it itself; end its claim first", live.Instance, q.Agent), nil)
+		return c.resultOrRefusal(t, hawser.Errorf(hawser.CodeRefused, "resolve", q.ID.String(),
+			"%q owns agent %q and can acknowledge it itself; end its claim first", live.Instance, q.Agent), nil)
 	}
 	if refusal, err = c.Step(t, txn.Resolve{Agent: q.Agent, Reason: q.Reason}); err != nil || refusal != nil {
 		return c.resultOrRefusal(t, refusal, err)
@@ -236,9 +237,10 @@ func (q *ForgetTxn) Apply(tx *table.Tx) (table.Result, error) {
 	}
 	switch {
 	case !t.Done():
-		refusal = txnError(hawser.CodeRefused, "forget", q.ID, "it is %s and not done", t.State)
+		refusal = hawser.Errorf(hawser.CodeRefused, "forget", q.ID.String(), "it is %s and not done", t.State)
 	case c.State.Time < t.Deadline:
-		refusal = txnError(hawser.CodeRefused, "forget", q.ID, "its beginning could still be repeated, until %s", table.Unix(t.Deadline).Format("15:04:05Z"))
+		refusal = hawser.Errorf(hawser.CodeRefused, "forget", q.ID.String(),
+			"its beginning could still be repeated, until %s", table.Unix(t.Deadline).Format("15:04:05Z"))
 	}
 	if refusal != nil {
 		return c.resultOrRefusal(t, refusal, nil)

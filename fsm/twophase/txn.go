@@ -6,7 +6,6 @@ package twophase
 import (
 	"encoding/binary"
 	"errors"
-	"fmt"
 
 	"github.com/hawserdb/hawser"
 	"github.com/hawserdb/hawser/fsm/history"
@@ -292,8 +291,4 @@ const noSuchTxn = "there is no such transaction, or not any more: it was never b
 
 func unknownTxn(op string, id hawser.TxnID) error {
 	return &hawser.Error{Code: hawser.CodeNotFound, Op: op, Key: id.String(), Msg: noSuchTxn}
-}
-
-func txnError(code hawser.Code, op string, id hawser.TxnID, format string, args ...any) error {
-	return &hawser.Error{Code: code, Op: op, Key: id.String(), Msg: fmt.Sprintf(format, args...)}
 }

@@ -142,7 +142,7 @@ func (c Txns) refuseTxn(t *table.Txn, refusal, err error) (table.Result, error) 
 // checkVote checks a vote's fence, then the transaction's turn, then the head.
 func (c Txns) checkVote(v *VoteTxn, t *table.Txn, a *table.Agent) (refusal, err error) {
 	if t.Participant(v.Agent) < 0 {
-		return txnError(hawser.CodeInvalid, "vote", v.ID, "agent %q takes no part", v.Agent), nil
+		return hawser.Errorf(hawser.CodeInvalid, "vote", v.ID.String(), "agent %q takes no part", v.Agent), nil
 	}
 	if _, refusal, err = c.Authorise("vote", a, claim.Authority{Fence: v.Fence}); err != nil || refusal != nil {
 		return refusal, err
@@ -175,7 +175,7 @@ func (c Txns) stage(a *table.Agent, v *VoteTxn, epoch uint64) (rec *table.Versio
 		return nil, refusal, err
 	}
 	if tally.staged+content.Bytes > maxVotes {
-		return nil, txnError(hawser.CodeOverloaded, "vote", v.ID, "votes of the namespace have staged %d bytes; repeat after a while", tally.staged), nil
+		return nil, hawser.Errorf(hawser.CodeOverloaded, "vote", v.ID.String(), "votes of the namespace have staged %d bytes; repeat after a while", tally.staged), nil
 	}
 	if rec, refusal, err = v.State.StoreContent(c.Histories, a, content); err != nil || refusal != nil {
 		return nil, refusal, err

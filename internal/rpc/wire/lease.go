@@ -4,8 +4,6 @@
 package wire
 
 import (
-	"fmt"
-
 	"google.golang.org/protobuf/types/known/durationpb"
 	"google.golang.org/protobuf/types/known/timestamppb"
 
@@ -17,7 +15,7 @@ import (
 // hawser.ErrInvalid.
 func LeaseFromProto(b []byte) (hawser.LeaseID, error) {
 	if len(b) != len(hawser.LeaseID{}) || hawser.LeaseID(b).IsZero() {
-		return hawser.LeaseID{}, &hawser.Error{Code: hawser.CodeInvalid, Op: "lease", Msg: fmt.Sprintf("an id has 16 bytes, not all zero; this one has %d", len(b))}
+		return hawser.LeaseID{}, hawser.Errorf(hawser.CodeInvalid, "lease", "", "an id has 16 bytes, not all zero; this one has %d", len(b))
 	}
 	return hawser.LeaseID(b), nil
 }
