@@ -6,7 +6,6 @@ package service
 import (
 	"encoding/base64"
 	"encoding/binary"
-	"hash/crc32"
 	"slices"
 	"strconv"
 	"strings"
@@ -15,6 +14,7 @@ import (
 
 	"github.com/hawserdb/hawser"
 	"github.com/hawserdb/hawser/fsm"
+	"github.com/hawserdb/hawser/internal/codec/record"
 )
 
 // page identifies a paginated list. Its page tokens are the base64url encoding of:
@@ -59,15 +59,13 @@ const (
 	maxPageToken = 2048
 )
 
-var castagnoli = crc32.MakeTable(crc32.Castagnoli)
-
 // token returns the token of the page after last.
 func (p page) token(last string) string {
 	b := []byte{pageFormat, byte(p.kind)}
 	b = binary.AppendUvarint(b, uint64(p.generation))
-	b = binary.BigEndian.AppendUint32(b, crc32.Checksum([]byte(p.scope), castagnoli))
+	b = binary.BigEndian.AppendUint32(b, record.Checksum([]byte(p.scope)))
 	b = append(b, last...)
-	b = binary.BigEndian.AppendUint32(b, crc32.Checksum(b, castagnoli))
+	b = binary.BigEndian.AppendUint32(b, record.Checksum(b))
 	return base64.RawURLEncoding.EncodeToString(b)
 }
 
@@ -87,7 +85,7 @@ func (p page) parse(token string) (last string, err error) {
 		return bad("is not one of ours")
 	}
 	body, sum := b[:len(b)-4], binary.BigEndian.Uint32(b[len(b)-4:])
-	if crc32.Checksum(body, castagnoli) != sum || len(body) < 2 || body[0] != pageFormat {
+	if record.Checksum(body) != sum || len(body) < 2 || body[0] != pageFormat {
 		return bad("is not one of ours")
 	}
 	generation, n := binary.Uvarint(body[2:])
@@ -98,7 +96,7 @@ func (p page) parse(token string) (last string, err error) {
 		return "", &hawser.Error{Code: hawser.CodeWrongGeneration, Op: "list", Msg: "the page token is of another life of this cluster; start again without one"}
 	}
 	scope := binary.BigEndian.Uint32(body[2+n:])
-	if pageKind(body[1]) != p.kind || scope != crc32.Checksum([]byte(p.scope), castagnoli) {
+	if pageKind(body[1]) != p.kind || scope != record.Checksum([]byte(p.scope)) {
 		return bad("belongs to another list")
 	}
 	return string(body[2+n+4:]), nil

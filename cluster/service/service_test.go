@@ -9,7 +9,6 @@ import (
 	"crypto/sha256"
 	"errors"
 	"fmt"
-	"hash/crc32"
 	"log/slog"
 	"strings"
 	"sync"
@@ -198,7 +197,7 @@ func TestService_RefusesMalformedSaves(t *testing.T) {
 		}, hawser.CodeInvalid, "size"},
 		{"garbage", func(r *hawserv1.SaveRequest) {
 			r.Payload.Data = []byte("no zstd at all")
-			r.Payload.Crc32C = crc32.Checksum(r.Payload.Data, castagnoli)
+			r.Payload.Crc32C = record.Checksum(r.Payload.Data)
 		}, hawser.CodeInvalid, "payload"},
 		{"too many labels", func(r *hawserv1.SaveRequest) {
 			r.Labels = map[string]string{}

@@ -365,7 +365,7 @@ func (m *importer) part(item *snapshot.Part) (refusal, err error) {
 		return nil, err
 	}
 	m.c.putPart(u, &Part{Upload: u.id, Index: item.Index, CRC32C: record.Checksum(item.Data), Data: item.Data})
-	m.rec.sum = crc32.Update(m.rec.sum, crc32.MakeTable(crc32.Castagnoli), item.Data)
+	m.rec.sum = crc32.Update(m.rec.sum, castagnoli, item.Data)
 	m.rec.partsReceived++
 	if !last {
 		return nil, nil

@@ -71,11 +71,11 @@ func (v *View) sum(at table.Place) (Sum, error) {
 	return sum, nil
 }
 
-var sumTable = crc32.MakeTable(crc32.Castagnoli)
+var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 
 func (s *Sum) add(raw []byte) {
 	s.Bytes += uint64(len(raw))
-	s.CRC32C = crc32.Update(s.CRC32C, sumTable, raw)
+	s.CRC32C = crc32.Update(s.CRC32C, castagnoli, raw)
 }
 
 // ContentAt returns the content at a place and the stamp of its segment. It verifies inline data,
