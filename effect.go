@@ -152,8 +152,7 @@ func EffectResultGoneError(agent AgentID, id string) error {
 	}
 	return &Error{
 		Code: CodeEffectResultGone, Op: "effect", Key: agent.String() + " " + id,
-		Msg: "it has happened and does not run again, but its result was dropped as old or could not be kept; " +
-			"go on without the result, or supply one: " + Suggest("hawser effect resolve", []string{agent.Name, id}, flags...).InText(),
+		Msg: "the effect has happened and will not run again, but its result has expired or could not be stored; continue without the result, or supply one: " + Suggest("hawser effect resolve", []string{agent.Name, id}, flags...).InText(),
 	}
 }
 
@@ -161,14 +160,14 @@ func EffectResultGoneError(agent AgentID, id string) error {
 // without control characters.
 func CheckEffectID(id string) error {
 	if id == "" || len(id) > MaxEffectID {
-		return invalid("effect id", shorten(id), fmt.Sprintf("has %d bytes; 1 to %d are possible", len(id), MaxEffectID))
+		return invalid("effect id", shorten(id), fmt.Sprintf("has %d bytes, expected 1 to %d", len(id), MaxEffectID))
 	}
 	if !utf8.ValidString(id) {
-		return invalid("effect id", shorten(id), "is not UTF-8")
+		return invalid("effect id", shorten(id), "is not valid UTF-8")
 	}
 	for _, r := range id {
 		if unicode.IsControl(r) {
-			return invalid("effect id", shorten(id), "holds a control character")
+			return invalid("effect id", shorten(id), "contains a control character")
 		}
 	}
 	return nil
@@ -185,9 +184,9 @@ type UnknownEffectError struct {
 // Error implements error.
 func (e *UnknownEffectError) Error() string {
 	if e.Skipped {
-		return fmt.Sprintf("effect %q of agent %q: skipped: nobody knows whether it has run; it stays open", e.Effect.ID, e.Effect.Agent)
+		return fmt.Sprintf("effect %q of agent %q: skipped: its outcome is unknown, and the effect stays open", e.Effect.ID, e.Effect.Agent)
 	}
-	return fmt.Sprintf("effect %q of agent %q: unknown: begun by %q at %s, and nobody knows whether it has run; find out by its key %s, then hawser effect resolve",
+	return fmt.Sprintf("effect %q of agent %q: unknown: begun by %q at %s, and no outcome was recorded; look up its key %s in the external system, then run hawser effect resolve",
 		e.Effect.ID, e.Effect.Agent, e.Effect.Instance, e.Effect.BegunAt.UTC().Format(time.RFC3339), e.Effect.Key)
 }
 

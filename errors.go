@@ -316,9 +316,9 @@ type ConflictError struct {
 
 // Error implements error.
 func (e *ConflictError) Error() string {
-	found := "it has no version"
+	found := "the agent has no versions"
 	if e.Head.Number != 0 {
-		found = fmt.Sprintf("its head is version %d", e.Head.Number)
+		found = fmt.Sprintf("the newest version is %d", e.Head.Number)
 	}
 	want := ""
 	if e.Expected != nil && *e.Expected == 0 {
@@ -326,7 +326,7 @@ func (e *ConflictError) Error() string {
 	} else if e.Expected != nil {
 		want = fmt.Sprintf(", expected version %d", *e.Expected)
 	}
-	return fmt.Sprintf("agent %q: conflict: %s%s; restore it, then decide what to save", e.Agent, found, want)
+	return fmt.Sprintf("agent %q: conflict: %s%s; restore the agent, then decide what to save", e.Agent, found, want)
 }
 
 // Permanent reports whether the failed condition can never hold again, in which case an earlier
@@ -352,7 +352,7 @@ type UnknownOutcomeError struct {
 
 // Error implements error.
 func (e *UnknownOutcomeError) Error() string {
-	msg := fmt.Sprintf("%s %q: outcome unknown, it may have been executed; ask or repeat with request id %s",
+	msg := fmt.Sprintf("%s %q: outcome unknown, it may have been executed; look up the outcome or retry with request id %s",
 		e.RequestID.Kind, e.RequestID.Agent, e.RequestID)
 	if e.Err != nil {
 		msg += ": " + e.Err.Error()
@@ -379,11 +379,11 @@ type FencedError struct {
 
 // Error implements error.
 func (e *FencedError) Error() string {
-	who := "nobody owns it now: claim it first, or open it with unclaim"
+	who := "the agent has no owner: claim it first, or allow writes without a claim with unclaim"
 	if e.Owner != "" {
-		who = fmt.Sprintf("%q owns it", e.Owner)
+		who = fmt.Sprintf("the owner is %q", e.Owner)
 	}
-	return fmt.Sprintf("agent %q: fenced: the write does not carry the fence of the live claim; the epoch is %d and %s", e.Agent, e.Epoch, who)
+	return fmt.Sprintf("agent %q: fenced: the write does not have the fence of the current claim; the epoch is %d and %s", e.Agent, e.Epoch, who)
 }
 
 // HawserCode returns [CodeFenced].
@@ -402,7 +402,7 @@ type CompactedError struct {
 
 // Error implements error.
 func (e *CompactedError) Error() string {
-	return fmt.Sprintf("watch: compacted: the events after the cursor are no longer kept; read the state and watch from now, or from %s", e.Oldest)
+	return fmt.Sprintf("watch: compacted: the events after the cursor are no longer retained; read the state again and watch from the current revision, or from %s", e.Oldest)
 }
 
 // HawserCode returns [CodeCompacted].
@@ -422,7 +422,7 @@ type TxnLockedError struct {
 
 // Error implements error.
 func (e *TxnLockedError) Error() string {
-	return fmt.Sprintf("agent %q: locked by transaction %q until that is decided, at %s at the latest; repeat it then, or see %s",
+	return fmt.Sprintf("agent %q: locked by transaction %q until the transaction is decided, at %s at the latest; retry then, or see %s",
 		e.Agent, e.Txn.ID, e.Deadline.UTC().Format(time.RFC3339), showTxn(e.Txn))
 }
 
@@ -442,7 +442,7 @@ type UnknownTxnError struct {
 
 // Error implements error.
 func (e *UnknownTxnError) Error() string {
-	msg := fmt.Sprintf("transaction %q: outcome unknown; ask with %s", e.ID.ID, showTxn(e.ID))
+	msg := fmt.Sprintf("transaction %q: outcome unknown; check with %s", e.ID.ID, showTxn(e.ID))
 	if e.Err != nil {
 		msg += ": " + e.Err.Error()
 	}

@@ -136,15 +136,15 @@ func TestErrors_Print(t *testing.T) {
 		{&hawser.Error{Code: hawser.CodeUnavailable, Key: "x", Err: io.EOF}, `"x": unavailable: EOF`},
 		{
 			&hawser.ConflictError{Agent: agent, Expected: &twelve, Head: hawser.Version{Number: 14}},
-			`agent "default/a": conflict: its head is version 14, expected version 12; restore it, then decide what to save`,
+			`agent "default/a": conflict: the newest version is 14, expected version 12; restore the agent, then decide what to save`,
 		},
 		{
 			&hawser.ConflictError{Agent: agent, Expected: &zero, Head: hawser.Version{Number: 1}},
-			`agent "default/a": conflict: its head is version 1, expected none; restore it, then decide what to save`,
+			`agent "default/a": conflict: the newest version is 1, expected none; restore the agent, then decide what to save`,
 		},
 		{
 			&hawser.ConflictError{Agent: agent},
-			`agent "default/a": conflict: it has no version; restore it, then decide what to save`,
+			`agent "default/a": conflict: the agent has no versions; restore the agent, then decide what to save`,
 		},
 	} {
 		if got := tc.err.Error(); got != tc.want {

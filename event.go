@@ -172,7 +172,7 @@ func ParseCursor(s string) (Cursor, error) {
 		return Cursor{}, nil
 	}
 	bad := func(why string) (Cursor, error) {
-		return Cursor{}, &Error{Code: CodeInvalid, Op: "cursor", Key: shorten(s), Msg: why + "; copy it whole"}
+		return Cursor{}, &Error{Code: CodeInvalid, Op: "cursor", Key: shorten(s), Msg: why + "; copy the whole value"}
 	}
 	b, err := requestIDEncoding.DecodeString(s)
 	if err != nil || len(b) < 2+2+4 {
@@ -181,21 +181,21 @@ func ParseCursor(s string) (Cursor, error) {
 	body, sum := b[:len(b)-4], binary.BigEndian.Uint32(b[len(b)-4:])
 	switch {
 	case crc32.Checksum(body, castagnoli) != sum:
-		return bad("has a wrong checksum")
+		return bad("has an invalid checksum")
 	case body[0] != cursorFormat || body[1] != 0:
-		return bad("is of a format or shard that this program does not know")
+		return bad("has an unsupported format or shard")
 	}
 	generation, n := binary.Uvarint(body[2:])
 	if n <= 0 {
-		return bad("is cut short")
+		return bad("is truncated")
 	}
 	revision, m := binary.Uvarint(body[2+n:])
 	if m <= 0 || 2+n+m != len(body) {
-		return bad("is cut short")
+		return bad("is truncated")
 	}
 	c := Cursor{Generation: Generation(generation), Revision: Revision(revision)}
 	if c.String() != s { // rejects embedded newlines and non-minimal varints
-		return bad("is not as it was printed")
+		return bad("is malformed")
 	}
 	return c, nil
 }

@@ -50,7 +50,7 @@ func (s *HealthState) UnmarshalText(text []byte) error {
 			return nil
 		}
 	}
-	return &Error{Code: CodeInvalid, Op: "health state", Key: shorten(string(text)), Msg: "is unknown, unhealthy, degrading or healthy"}
+	return &Error{Code: CodeInvalid, Op: "health state", Key: shorten(string(text)), Msg: "must be unknown, unhealthy, degrading or healthy"}
 }
 
 // Worse returns the worse of two states. Unknown ranks between degrading and healthy.

@@ -150,7 +150,7 @@ type Guard struct {
 // returns errors from Load and Store.
 func (g *Guard) Check(f Fence) error {
 	if f.Resource == "" || f.Token == 0 {
-		return &Error{Code: CodeInvalid, Op: "guard", Key: f.Resource, Msg: "a fence has a resource and a token"}
+		return &Error{Code: CodeInvalid, Op: "guard", Key: f.Resource, Msg: "a fence needs a resource and a token"}
 	}
 	g.mu.Lock()
 	defer g.mu.Unlock()
@@ -161,7 +161,7 @@ func (g *Guard) Check(f Fence) error {
 	case f.Token == newest:
 		return nil
 	case f.Token < newest:
-		return Errorf(CodeFenced, "guard", f.Resource, "the fence is %d, and %d was seen", f.Token, newest)
+		return Errorf(CodeFenced, "guard", f.Resource, "the fence is %d, but the newer fence %d was already seen", f.Token, newest)
 	}
 	if g.Store != nil {
 		if err := g.Store(f.Resource, f.Token); err != nil {

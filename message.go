@@ -53,7 +53,7 @@ func ParseMessageID(s string) (MessageID, error) {
 		id = MessageID{Session: SessionID(b), Sequence: n}
 	}
 	if id.Session.IsZero() || id.Sequence == 0 || id.String() != s {
-		return MessageID{}, &Error{Code: CodeInvalid, Op: "message id", Key: shorten(s), Msg: "is not as it was printed; copy it whole"}
+		return MessageID{}, &Error{Code: CodeInvalid, Op: "message id", Key: shorten(s), Msg: "is malformed; copy the whole value"}
 	}
 	return id, nil
 }

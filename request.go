@@ -109,22 +109,22 @@ var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 // ParseRequestID parses the result of [RequestID.String]. Errors match [ErrInvalid].
 func ParseRequestID(s string) (RequestID, error) {
 	bad := func(why string) (RequestID, error) {
-		return RequestID{}, &Error{Code: CodeInvalid, Op: "request id", Key: shorten(s), Msg: why + "; copy it whole"}
+		return RequestID{}, &Error{Code: CodeInvalid, Op: "request id", Key: shorten(s), Msg: why + "; copy the whole value"}
 	}
 	b, err := requestIDEncoding.DecodeString(s)
 	if err != nil || len(b) < 2+16+4 {
-		return bad("is not a printed request id")
+		return bad("is not a request id")
 	}
 	body, sum := b[:len(b)-4], binary.BigEndian.Uint32(b[len(b)-4:])
 	if crc32.Checksum(body, castagnoli) != sum {
-		return bad("has a wrong checksum")
+		return bad("has an invalid checksum")
 	}
 	if body[0] != requestIDFormat {
-		return bad(fmt.Sprintf("has format %d, this program knows %d", body[0], requestIDFormat))
+		return bad(fmt.Sprintf("has format %d, but this program supports format %d", body[0], requestIDFormat))
 	}
 	r := RequestID{Kind: RequestKind(body[1])}
 	if (r.Kind < RequestSave || r.Kind > RequestFork) && r.Kind != RequestCutRollback {
-		return bad("is of an unknown kind")
+		return bad("has an unknown request kind")
 	}
 	copy(r.Nonce[:], body[2:])
 	rest := body[18:]
@@ -150,7 +150,7 @@ func ParseRequestID(s string) (RequestID, error) {
 	}
 	n := uvarint()
 	if !ok || n > uint64(len(rest)) {
-		return bad("is cut short")
+		return bad("is truncated")
 	}
 	r.Agent, err = NewAgentID(string(rest[:n]), string(rest[n:]))
 	if err != nil {

@@ -69,14 +69,14 @@ func TestParseRequestID_Refusals(t *testing.T) {
 		body []byte
 		want string
 	}{
-		{"another format", append(head(2, 1), tail...), "has format 2, this program knows 1"},
-		{"kind 0", append(head(1, 0), tail...), "unknown kind"},
-		{"kind of the future", append(head(1, 9), tail...), "unknown kind"},
-		{"no numbers", head(1, 1), "cut short"},
-		{"condition neither 0 nor 1", append(head(1, 1), "\x00\x00\x02\x07defaulta"...), "cut short"},
-		{"number over 64 bits", append(head(1, 1), strings.Repeat("\xff", 11)...), "cut short"},
-		{"namespace longer than the rest", append(head(1, 1), "\x00\x00\x00\x63defaulta"...), "cut short"},
-		{"namespace longer than an int", append(head(1, 1), "\x00\x00\x00\xff\xff\xff\xff\xff\xff\xff\xff\xff\x01defaulta"...), "cut short"},
+		{"another format", append(head(2, 1), tail...), "has format 2, but this program supports format 1"},
+		{"kind 0", append(head(1, 0), tail...), "unknown request kind"},
+		{"kind of the future", append(head(1, 9), tail...), "unknown request kind"},
+		{"no numbers", head(1, 1), "truncated"},
+		{"condition neither 0 nor 1", append(head(1, 1), "\x00\x00\x02\x07defaulta"...), "truncated"},
+		{"number over 64 bits", append(head(1, 1), strings.Repeat("\xff", 11)...), "truncated"},
+		{"namespace longer than the rest", append(head(1, 1), "\x00\x00\x00\x63defaulta"...), "truncated"},
+		{"namespace longer than an int", append(head(1, 1), "\x00\x00\x00\xff\xff\xff\xff\xff\xff\xff\xff\xff\x01defaulta"...), "truncated"},
 		{"bad namespace", append(head(1, 1), "\x00\x00\x00\x07Defaulta"...), "namespace"},
 		{"empty name", append(head(1, 1), "\x00\x00\x00\x07default"...), "agent name"},
 		{"bad name", append(head(1, 1), "\x00\x00\x00\x07default../x"...), "agent name"},

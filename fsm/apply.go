@@ -131,7 +131,7 @@ func applyCommands(tx *table.Tx, data []byte, out *Applied) error {
 	out.Results = make([]Result, len(b.Commands))
 	for i, cmd := range b.Commands {
 		if level := LevelOf(cmd); level > tx.State.Level {
-			return levelError(fmt.Errorf("a command of feature level %d, the machine is at level %d", level, tx.State.Level))
+			return levelError(fmt.Errorf("the command needs feature level %d, but the state machine is at level %d", level, tx.State.Level))
 		}
 		if tx.State.Importing && !TraitsOf(cmd).DuringImport {
 			out.Results[i], _ = tx.Refuse(table.ErrImporting())
@@ -151,7 +151,7 @@ func applyCommands(tx *table.Tx, data []byte, out *Applied) error {
 			continue
 		}
 		if tx.State.Level < table.Level2 {
-			return levelError(fmt.Errorf("a command with a note, the machine is at level %d", tx.State.Level))
+			return levelError(fmt.Errorf("the command has an audit note, but the state machine is at feature level %d", tx.State.Level))
 		}
 		if err := audit.Add(tx, b.Notes[i], &out.Results[i]); err != nil {
 			return err

@@ -89,7 +89,7 @@ func DecodeBatch(data []byte) (Batch, error) {
 	case format < batchFormat:
 		return Batch{}, errUnreleasedFormat("a log entry")
 	default:
-		return Batch{}, levelError(fmt.Errorf("a log entry has format %d, this binary knows %d", format, batchFormat))
+		return Batch{}, levelError(fmt.Errorf("a log entry has format %d, but this binary supports format %d", format, batchFormat))
 	}
 	var b Batch
 	var time uint64
@@ -131,17 +131,17 @@ func parseCommand(f *table.Fields) (Command, *audit.Note, error) {
 		return parseNoted(body, level)
 	}
 	if kind == 0 || int(kind) >= len(commandTypes) {
-		return nil, nil, levelError(fmt.Errorf("a log entry has command %d of feature level %d, this binary knows levels up to %d", kind, level, MaxLevel))
+		return nil, nil, levelError(fmt.Errorf("a log entry has command %d of feature level %d, but this binary supports levels up to %d", kind, level, MaxLevel))
 	}
 	if level > MaxLevel {
-		return nil, nil, levelError(fmt.Errorf("a log entry has command %d with what feature level %d introduced, this binary knows levels up to %d", kind, level, MaxLevel))
+		return nil, nil, levelError(fmt.Errorf("a log entry has command %d with fields of feature level %d, but this binary supports levels up to %d", kind, level, MaxLevel))
 	}
 	c := commandTypes[kind].make()
 	if err := table.Decode(body, c); err != nil {
 		return nil, nil, malformedEntry(fmt.Errorf("command %d: %w", kind, err))
 	}
 	if known := LevelOf(c); level != known {
-		return nil, nil, levelError(fmt.Errorf("a log entry has command %d of feature level %d, this binary knows it of level %d", kind, level, known))
+		return nil, nil, levelError(fmt.Errorf("a log entry has command %d of feature level %d, but this binary expects level %d for that command", kind, level, known))
 	}
 	return c, nil, nil
 }
@@ -165,18 +165,18 @@ func parseNoted(body []byte, level uint32) (Command, *audit.Note, error) {
 func malformedEntry(err error) error {
 	return &halt.Error{
 		Reason: halt.Entry, Where: "log entry", Err: err,
-		Hint: "all replicas meet it; keep the data directories and report it",
+		Hint: "every replica will stop at this entry; keep the data directories and report a bug",
 	}
 }
 
 func levelError(err error) error {
-	return &halt.Error{Reason: halt.Level, Err: err, Hint: "run a newer hawser on this node"}
+	return &halt.Error{Reason: halt.Level, Err: err, Hint: "upgrade hawser on this node"}
 }
 
 // errUnreleasedFormat returns the error for data in an unreleased format, which is not supported.
 func errUnreleasedFormat(what string) error {
 	return &halt.Error{
-		Reason: halt.Level, Err: errors.New(what + " was made by an earlier development build of Hawser"),
+		Reason: halt.Level, Err: errors.New(what + " was written by an earlier development build of Hawser"),
 		Hint: "start with an empty data directory",
 	}
 }

@@ -64,12 +64,12 @@ func (l *LeaderStart) Apply(tx *table.Tx) (table.Result, error) {
 	none := [16]byte{}
 	switch {
 	case l.ClusterID == none:
-		return tx.Refuse(table.Invalid("leader start", "it names no cluster"))
+		return tx.Refuse(table.Invalid("leader start", "no cluster id specified"))
 	case tx.State.Cluster == none:
 		tx.State.Cluster, tx.State.Generation = l.ClusterID, l.Generation
 	case tx.State.Cluster != l.ClusterID:
 		return tx.Refuse(hawser.Errorf(hawser.CodeRefused, "leader start", l.Node,
-			"the node is of cluster %x, the data of cluster %x", l.ClusterID, tx.State.Cluster))
+			"the node belongs to cluster %x, but the data belongs to cluster %x", l.ClusterID, tx.State.Cluster))
 	}
 	before := tx.State.LeaderNode
 	tx.State.LeaderTerm, tx.State.LeaderNode = l.Term, l.Node
@@ -83,7 +83,7 @@ func (l *LeaderStart) Apply(tx *table.Tx) (table.Result, error) {
 // stops the replica.
 func (l *RaiseLevel) Apply(tx *table.Tx) (table.Result, error) {
 	if l.Level > tx.MaxLevel {
-		return table.Result{}, levelError(fmt.Errorf("the cluster goes to feature level %d, this binary knows levels up to %d", l.Level, tx.MaxLevel))
+		return table.Result{}, levelError(fmt.Errorf("the cluster is moving to feature level %d, but this binary supports levels up to %d", l.Level, tx.MaxLevel))
 	}
 	if l.Level <= tx.State.Level {
 		return tx.Result(), nil
@@ -122,13 +122,13 @@ func (t *Continue) Apply(tx *table.Tx) (table.Result, error) {
 	none := [16]byte{}
 	switch {
 	case t.Cluster == none:
-		return refuse(hawser.CodeInvalid, "it names no cluster")
+		return refuse(hawser.CodeInvalid, "no cluster id specified")
 	case t.Cluster == c.State.Cluster, t.Cluster == c.State.Continues:
 		return c.Result(), nil
 	case c.State.Continues != none:
-		return refuse(hawser.CodeRefused, "this cluster continues cluster %x already", c.State.Continues)
+		return refuse(hawser.CodeRefused, "this cluster already continues cluster %x", c.State.Continues)
 	case !imported:
-		return refuse(hawser.CodeRefused, "only a cluster into which an archive was restored can continue another one")
+		return refuse(hawser.CodeRefused, "only a cluster that was restored from an archive can continue another cluster")
 	}
 	c.State.Continues = t.Cluster
 	return c.Result(), nil
@@ -147,11 +147,11 @@ func (m *Machine) Succeed(cluster [16]byte, generation uint64) error {
 	next := &p.state
 	switch {
 	case next.Cluster == none:
-		return errors.New("the state is of no cluster: no node has led yet")
+		return errors.New("the state has no cluster id because no leader was ever elected")
 	case next.Importing:
-		return errors.New("an archive was being restored into the cluster, and the state is incomplete: restore the archive into a new cluster")
+		return errors.New("the state is incomplete because a restore from an archive did not finish; restore the archive into a new cluster")
 	case cluster == none || cluster == next.Cluster || generation <= next.Generation:
-		return errors.New("the new cluster needs an id of its own and a newer generation")
+		return errors.New("the new cluster needs a different id and a higher generation")
 	}
 	next.Continues, next.Cluster, next.Generation = next.Cluster, cluster, generation
 	next.Level = max(next.Level, table.Level2) // Continues needs level 2, which all nodes of the new cluster support

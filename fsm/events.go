@@ -133,9 +133,9 @@ func (n *Note) Fields(f *table.Fields) {
 func (n *Note) Apply(tx *table.Tx) (table.Result, error) {
 	switch {
 	case !table.ValidAgent(n.Agent) || len(n.Instance) > table.MaxKeyPart || len(n.Reason) > claim.MaxReason:
-		return tx.Refuse(table.Invalid("note", "the agent's name, the instance or the reason is not valid"))
+		return tx.Refuse(table.Invalid("note", "invalid agent name, instance or reason"))
 	case n.Kind != hawser.EventRuntimeStateBad && n.Kind != hawser.EventRuntimeRecovery:
-		return tx.Refuse(table.Invalid("note", "its kind is not one of the runtime's"))
+		return tx.Refuse(table.Invalid("note", "the event kind is not one that the agent runtime may record"))
 	}
 	if g := n.Generation; g != 0 && g != tx.State.Generation {
 		return tx.Refuse(table.WrongGeneration("note", n.Agent, g, tx.State.Generation))

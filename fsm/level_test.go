@@ -90,7 +90,7 @@ func TestLevelOf_NewFieldOfAnOldCommand(t *testing.T) {
 
 	err = applyCommands(table.NewTx(nil, &table.RowCache{}, nil, table.State{Level: table.Level1}), encodeBatch(full), &Applied{})
 	var stop *halt.Error
-	if !errors.As(err, &stop) || stop.Reason != halt.Level || !strings.Contains(err.Error(), "feature level 2, the machine is at level 1") {
+	if !errors.As(err, &stop) || stop.Reason != halt.Level || !strings.Contains(err.Error(), "feature level 2, but the state machine is at level 1") {
 		t.Errorf("a machine at level 1 took it: %v", err)
 	}
 }

@@ -62,7 +62,7 @@ type Machine struct {
 }
 
 // errClosed is the error of a closed machine.
-var errClosed error = &hawser.Error{Code: hawser.CodeUnavailable, Op: "state machine", Msg: "it is closed"}
+var errClosed error = &hawser.Error{Code: hawser.CodeUnavailable, Op: "state machine", Msg: "the state machine is closed"}
 
 // Open opens the machine in dir, creating it if necessary. Errors are *halt.Error values with
 // reason Level for a state written by a newer binary, Damaged for corrupt files, or Directory for

@@ -29,7 +29,7 @@ func checkFormat(state []byte, maxLevel uint32) error {
 	case f.Bad():
 		return table.Damaged("state of the machine", table.ErrMalformed)
 	case level > maxLevel:
-		return levelError(fmt.Errorf("the state is of feature level %d, this binary knows levels up to %d", level, maxLevel))
+		return levelError(fmt.Errorf("the state is at feature level %d, but this binary supports levels up to %d", level, maxLevel))
 	case format > 0 && format < table.StoredFormat:
 		return errUnreleasedFormat("the state")
 	}

@@ -67,7 +67,7 @@ func (m *Machine) Swap(dir string, meta Meta) error {
 		return errClosed
 	}
 	if have := m.published.Load().Index; meta.Index < have {
-		return fmt.Errorf("swap to index %d: the machine has applied %d and never goes back", meta.Index, have)
+		return fmt.Errorf("cannot swap to index %d: the state machine has already applied index %d", meta.Index, have)
 	}
 	meta.Configuration = append([]byte{}, meta.Configuration...)
 	db, err := m.home.Stage(dir)
@@ -96,7 +96,7 @@ func (m *Machine) prepareSwap(db *engine.DB, meta Meta) (*progress, error) {
 	}
 	none, own := [16]byte{}, m.Info().ClusterID
 	if own != none && p.state.Cluster != none && own != p.state.Cluster {
-		return nil, fmt.Errorf("the state is of cluster %x, this machine's of cluster %x", p.state.Cluster, own)
+		return nil, fmt.Errorf("the state belongs to cluster %x, but this state machine belongs to cluster %x", p.state.Cluster, own)
 	}
 	p.Meta = meta
 	batch := db.NewBatch()

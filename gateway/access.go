@@ -12,11 +12,11 @@ import (
 )
 
 type accessRequest struct {
-	Identity string `query:"identity" doc:"only of this one"`
+	Identity string `query:"identity" doc:"show only this identity's tokens and rules"`
 }
 
 type accessAnswer struct {
-	Enforced bool                   `json:"enforced" doc:"callers need a rule for what they do"`
+	Enforced bool                   `json:"enforced" doc:"whether access control is enabled, so that every call needs a matching rule"`
 	Tokens   []jsonview.AccessToken `json:"tokens"`
 	Rules    []jsonview.AccessRule  `json:"rules"`
 }
@@ -30,8 +30,8 @@ type grantRequest struct {
 	Rule struct {
 		Identity  string  `json:"identity" required:"true" exact:"true"`
 		Role      string  `json:"role" required:"true" enum:"read,write,operate,admin"`
-		Namespace *string `json:"namespace,omitempty" doc:"empty for the whole cluster; it may be missing only for the role admin"`
-		Prefix    string  `json:"prefix,omitempty" exact:"true" doc:"the first segments of the agents' names; empty for all of the namespace"`
+		Namespace *string `json:"namespace,omitempty" doc:"empty for the whole cluster; may be omitted only for the admin role"`
+		Prefix    string  `json:"prefix,omitempty" exact:"true" doc:"agent name prefix, in whole path segments; empty for the whole namespace"`
 	} `body:"json"`
 }
 
@@ -41,15 +41,15 @@ func (s *Server) grant(ctx context.Context, in *grantRequest) (*nothing, error) 
 	case in.Rule.Namespace != nil:
 		rule.Namespace = *in.Rule.Namespace
 	case rule.Role != "admin": // in other routes a missing namespace means "default", so the caller may not intend a cluster-wide grant
-		return nil, invalid("namespace", `is missing: name one, such as "default", or send "" for the whole cluster`)
+		return nil, invalid("namespace", `is missing: specify a namespace such as "default", or "" for the whole cluster`)
 	}
 	return nil, s.client.Access().Grant(ctx, rule)
 }
 
 type ungrantRequest struct {
 	Identity  string `query:"identity" required:"true"`
-	Namespace string `query:"namespace" doc:"that of the rule; empty for the whole cluster"`
-	Prefix    string `query:"prefix" doc:"that of the rule"`
+	Namespace string `query:"namespace" doc:"the rule's namespace; empty for the whole cluster"`
+	Prefix    string `query:"prefix" doc:"the rule's prefix"`
 }
 
 func (s *Server) ungrant(ctx context.Context, in *ungrantRequest) (*nothing, error) {
@@ -59,15 +59,15 @@ func (s *Server) ungrant(ctx context.Context, in *ungrantRequest) (*nothing, err
 type createTokenRequest struct {
 	Token struct {
 		Identity string `json:"identity" required:"true" exact:"true"`
-		TTL      int64  `json:"ttl_ms" doc:"0 for a token that does not expire"`
-		Admin    bool   `json:"admin,omitempty" doc:"make the identity an administrator, too"`
+		TTL      int64  `json:"ttl_ms" doc:"lifetime in milliseconds; 0 for a token that never expires"`
+		Admin    bool   `json:"admin,omitempty" doc:"also make the identity an administrator"`
 	} `body:"json"`
 }
 
 type createTokenAnswer struct {
 	jsonview.AccessToken
 
-	Token string `json:"token" doc:"for the header Authorization: Bearer; keep it, nobody can show it again"`
+	Token string `json:"token" doc:"the secret for the Authorization: Bearer header; store it, because it cannot be shown again"`
 }
 
 func (s *Server) createToken(ctx context.Context, in *createTokenRequest) (*createTokenAnswer, error) {
@@ -80,13 +80,13 @@ func (s *Server) createToken(ctx context.Context, in *createTokenRequest) (*crea
 }
 
 type revokeTokensRequest struct {
-	ID       string `query:"id" doc:"of the token"`
-	Identity string `query:"identity" doc:"instead of an id: all of this one"`
+	ID       string `query:"id" doc:"the id of the token to revoke"`
+	Identity string `query:"identity" doc:"revoke all tokens of this identity; use instead of id"`
 }
 
 func (s *Server) revokeTokens(ctx context.Context, in *revokeTokensRequest) (*nothing, error) {
 	if (in.ID == "") == (in.Identity == "") {
-		return nil, invalid("id", "name a token by its id, or an identity")
+		return nil, invalid("id", "specify either a token id or an identity")
 	}
 	if in.ID != "" {
 		return nil, s.client.Access().RevokeToken(ctx, in.ID)
@@ -96,9 +96,9 @@ func (s *Server) revokeTokens(ctx context.Context, in *revokeTokensRequest) (*no
 
 type explainRequest struct {
 	space
-	Identity string `query:"identity" doc:"default: the caller"`
-	Action   string `query:"action" required:"true" doc:"a call of the gRPC API, such as save or rollback-to"`
-	Name     string `query:"name" doc:"of the agent"`
+	Identity string `query:"identity" doc:"the identity to check; default: the caller"`
+	Action   string `query:"action" required:"true" doc:"a gRPC API method, such as save or rollback-to"`
+	Name     string `query:"name" doc:"the agent's name"`
 }
 
 func (s *Server) explain(ctx context.Context, in *explainRequest) (*jsonview.Explanation, error) {
@@ -128,18 +128,18 @@ func (s *Server) strangers(ctx context.Context, _ *struct{}) (*strangersAnswer, 
 }
 
 type auditRequest struct {
-	Namespace string `query:"namespace" doc:"what concerns this namespace; default: all"`
-	Name      string `query:"name" doc:"what concerns this agent or other name; one that ends with a slash: all below it"`
-	Version   uint64 `query:"version" doc:"what concerns this version of the agent"`
-	Identity  string `query:"identity" doc:"what this identity did"`
-	Refused   bool   `query:"refused" doc:"true: only calls that were refused"`
-	Since     string `query:"since" doc:"a time such as 2026-01-31T08:00:00Z, or an age such as 1h"`
-	After     uint64 `query:"after" doc:"the sequence of the last entry of the page before"`
-	Limit     uint64 `query:"limit" doc:"the most entries; default: 100"`
+	Namespace string `query:"namespace" doc:"only entries about this namespace; default: all namespaces"`
+	Name      string `query:"name" doc:"only entries about this agent or other object; a name that ends with a slash matches all names below it"`
+	Version   uint64 `query:"version" doc:"only entries about this version of the agent"`
+	Identity  string `query:"identity" doc:"only calls by this identity"`
+	Refused   bool   `query:"refused" doc:"if true, only rejected calls"`
+	Since     string `query:"since" doc:"only entries since a time such as 2026-01-31T08:00:00Z, or an age such as 1h"`
+	After     uint64 `query:"after" doc:"the sequence number of the last entry on the previous page"`
+	Limit     uint64 `query:"limit" doc:"maximum number of entries; default: 100"`
 }
 
 type auditAnswer struct {
-	Entries []jsonview.AuditEntry `json:"entries" doc:"the oldest first"`
+	Entries []jsonview.AuditEntry `json:"entries" doc:"oldest first"`
 }
 
 // audit lists entries of the audit log.

@@ -17,7 +17,7 @@ import (
 
 // space is embedded in requests that have a namespace.
 type space struct {
-	Namespace string `query:"namespace" doc:"the agents' namespace; default: default"`
+	Namespace string `query:"namespace" doc:"the namespace; default: default"`
 	// client uses the request's namespace and the caller's instance name. open sets it before the
 	// route runs.
 	client *client.Client
@@ -32,7 +32,7 @@ func (in *space) open(s *Server, instance string) (err error) {
 // named is embedded in requests that name an agent.
 type named struct {
 	space
-	Name string `path:"name" doc:"the agent's name; its segments are percent-encoded, the slashes between them are not"`
+	Name string `path:"name" doc:"the agent's name; percent-encode each segment, but not the slashes between segments"`
 	id   hawser.AgentID
 }
 
@@ -57,13 +57,13 @@ func (in *space) openRef(s *Server, ref jsonview.Ref, instance string) (named, e
 
 // reading is embedded in requests that select a read consistency.
 type reading struct {
-	Consistency consistency `header:"Hawser-Consistency" doc:"stale: what this node has; revision=N: at least as new as that; default: the newest of all"`
+	Consistency consistency `header:"Hawser-Consistency" doc:"stale reads this node's copy; revision=N reads data at least as new as revision N; default: linearizable"`
 }
 
 // paged is embedded in requests for one page of a list.
 type paged struct {
-	Limit uint64 `query:"limit" doc:"the most items of a page, up to 1000; default: 100"`
-	Page  string `query:"page" doc:"the next of the page before"`
+	Limit uint64 `query:"limit" doc:"maximum number of items per page, up to 1000; default: 100"`
+	Page  string `query:"page" doc:"page token: the next field of the previous page"`
 }
 
 func (p paged) size() int {
@@ -90,14 +90,14 @@ type agentsRequest struct {
 	space
 	paged
 	reading
-	Prefix   string `query:"prefix" doc:"the first segments of the names"`
-	Contains string `query:"contains" doc:"only names with this text, whatever the case; a page may then be short, or empty, although another one follows"`
-	Detail   bool   `query:"detail" doc:"true tells inbox and sizes too; a page then has up to 100 agents"`
+	Prefix   string `query:"prefix" doc:"name prefix, in whole path segments"`
+	Contains string `query:"contains" doc:"only names that contain this text, ignoring case; a page may then be short or empty even if more pages follow"`
+	Detail   bool   `query:"detail" doc:"if true, include inbox and sizes; a page then has at most 100 agents"`
 }
 
 type agentsAnswer struct {
 	Agents []listedAgent `json:"agents"`
-	Next   string        `json:"next" doc:"the page to ask for next, empty after the last"`
+	Next   string        `json:"next" doc:"token for the next page; empty on the last page"`
 }
 
 func (s *Server) agents(ctx context.Context, in *agentsRequest) (*agentsAnswer, error) {
@@ -153,12 +153,12 @@ type versionsRequest struct {
 	paged
 	reading
 	Labels wanted `query:"label" doc:"key=value: only versions with this label"`
-	Before uint64 `query:"before" doc:"only versions with lower numbers"`
+	Before uint64 `query:"before" doc:"only versions with a lower number"`
 }
 
 type versionsAnswer struct {
 	Versions []jsonview.Version `json:"versions"`
-	Next     string             `json:"next" doc:"the page to ask for next, empty after the last"`
+	Next     string             `json:"next" doc:"token for the next page; empty on the last page"`
 }
 
 func (s *Server) versions(ctx context.Context, in *versionsRequest) (*versionsAnswer, error) {
@@ -188,7 +188,7 @@ func (s *Server) show(ctx context.Context, in *showRequest) (*showAnswer, error)
 type removeRequest struct {
 	named
 	writing
-	Purge bool `query:"purge" doc:"delete it for good: nobody can bring it back"`
+	Purge bool `query:"purge" doc:"delete the agent permanently, so that it cannot be undeleted"`
 }
 
 type removeAnswer struct {
@@ -223,13 +223,13 @@ func invalid(what, why string) error {
 }
 
 type reason struct {
-	Reason string `json:"reason" doc:"why, for people"`
+	Reason string `json:"reason" doc:"human-readable reason"`
 }
 
 type handoverRequest struct {
 	named
 	Handover struct {
-		To string `json:"to" required:"true" doc:"the instance that gets the agent; it must wait for it"`
+		To string `json:"to" required:"true" doc:"the instance that takes over the agent; it must be waiting for the claim"`
 		reason
 	} `body:"json"`
 }
@@ -240,7 +240,7 @@ func (s *Server) handover(ctx context.Context, in *handoverRequest) (*nothing, e
 
 type reasonRequest struct {
 	named
-	Instance string `header:"Hawser-Instance" doc:"who does it"`
+	Instance string `header:"Hawser-Instance" doc:"name of the calling process"`
 	Why      reason `body:"options"`
 }
 
@@ -259,7 +259,7 @@ func (s *Server) unquarantine(ctx context.Context, in *reasonRequest) (*nothing,
 
 type retentionRequest struct {
 	space
-	Prefix string `query:"prefix" doc:"the first segments of the names; default: the whole namespace"`
+	Prefix string `query:"prefix" doc:"agent name prefix, in whole path segments; default: the whole namespace"`
 }
 
 func (s *Server) retention(ctx context.Context, in *retentionRequest) (*jsonview.Retention, error) {
@@ -269,7 +269,7 @@ func (s *Server) retention(ctx context.Context, in *retentionRequest) (*jsonview
 
 type changeRetentionRequest struct {
 	retentionRequest
-	DryRun bool `query:"dry_run" doc:"true only says what would go"`
+	DryRun bool `query:"dry_run" doc:"if true, only report what would be removed"`
 }
 
 func (in *changeRetentionRequest) options() []client.RetentionOption {
@@ -287,11 +287,11 @@ type setRetentionRequest struct {
 func (s *Server) setRetention(ctx context.Context, in *setRetentionRequest) (*jsonview.Pruning, error) {
 	within, err := time.ParseDuration(cmp.Or(in.Rules.KeepWithin, "0s"))
 	if err != nil {
-		return nil, invalid("keep_within", "is no duration such as 720h")
+		return nil, invalid("keep_within", "must be a duration such as 720h")
 	}
 	expire, err := time.ParseDuration(cmp.Or(in.Rules.ExpireAfter, "0s"))
 	if err != nil {
-		return nil, invalid("expire_after", "is no duration such as 720h")
+		return nil, invalid("expire_after", "must be a duration such as 720h")
 	}
 	p, err := in.client.SetRetention(ctx, in.Prefix, hawser.Retention{
 		KeepLast: in.Rules.KeepLast, KeepWithin: within, KeepHourly: in.Rules.KeepHourly, KeepDaily: in.Rules.KeepDaily, KeepWeekly: in.Rules.KeepWeekly,

@@ -21,12 +21,12 @@ import (
 
 type answerRequest struct {
 	named
-	Instance string `header:"Hawser-Instance" doc:"who answers"`
+	Instance string `header:"Hawser-Instance" doc:"name of the calling process"`
 	Reply    struct {
 		Message  uint64          `json:"message,omitempty" doc:"the number of a question in the agent's inbox"`
-		Question string          `json:"question,omitempty" doc:"what a durable run asks, word for word"`
-		Version  uint64          `json:"version,omitempty" doc:"the version of a LangGraph thread that asks"`
-		Answer   json.RawMessage `json:"answer" schema:"required" doc:"a text, or another value"`
+		Question string          `json:"question,omitempty" doc:"the exact text of a durable run's question"`
+		Version  uint64          `json:"version,omitempty" doc:"the version of the LangGraph thread that has the question"`
+		Answer   json.RawMessage `json:"answer" schema:"required" doc:"a string or any other JSON value"`
 	} `body:"json"`
 }
 
@@ -42,9 +42,9 @@ func (s *Server) answer(ctx context.Context, in *answerRequest) (*nothing, error
 	case len(in.Reply.Answer) == 0:
 		return nil, invalid("answer", "is missing")
 	case named != 1:
-		return nil, invalid("question", "is missing, or there is a message or a version too; name one of them")
+		return nil, invalid("question", "specify exactly one of question, message and version")
 	case in.Reply.Version != 0 && string(in.Reply.Answer) == "null":
-		return nil, invalid("answer", "is null, which LangGraph takes for none")
+		return nil, invalid("answer", "must not be null, because LangGraph treats null as no answer")
 	case in.Reply.Version != 0:
 		return nil, answerThread(ctx, in.client, in.Name, in.Reply.Version, in.Reply.Answer)
 	case in.Reply.Question != "":
@@ -76,14 +76,14 @@ func answerRun(ctx context.Context, c *client.Client, name, question string, ans
 	var run map[string]json.RawMessage // preserves the bytes of all other fields
 	var questions map[string]map[string]json.RawMessage
 	if json.Unmarshal(cp.State, &run) != nil || run["steps"] == nil || json.Unmarshal(run["questions"], &questions) != nil {
-		return refuse(hawser.CodeRefused, "it is no durable run")
+		return refuse(hawser.CodeRefused, "the agent is not a durable run")
 	}
 	asked, is := questions[question]
 	if _, answered := asked["answer"]; !is || answered {
-		return refuse(hawser.CodeNotFound, "it does not ask that now")
+		return refuse(hawser.CodeNotFound, "the run is not waiting for an answer to this question")
 	}
 	if choices := asked["choices"]; choices != nil && !isAmong(answer, choices) {
-		return refuse(hawser.CodeInvalid, "the answer is none of %s", choices)
+		return refuse(hawser.CodeInvalid, "the answer must be one of %s", choices)
 	}
 	questions[question] = map[string]json.RawMessage{"answer": answer}
 	if run["questions"], err = json.Marshal(questions); err != nil {
@@ -124,13 +124,13 @@ type waitingRequest struct {
 	space
 	paged
 	reading
-	Prefix string `query:"prefix" doc:"the first segments of the agents' names"`
+	Prefix string `query:"prefix" doc:"agent name prefix, in whole path segments"`
 }
 
 type waitingAnswer struct {
-	Waiting  []jsonview.Waiting `json:"waiting" doc:"by the names of the agents"`
-	Next     string             `json:"next" doc:"the page to ask for next, empty after the last; a page before the last may be short or empty"`
-	LookedTo string             `json:"looked_to,omitempty" doc:"the last agent that was looked at, if another page follows"`
+	Waiting  []jsonview.Waiting `json:"waiting" doc:"sorted by agent name"`
+	Next     string             `json:"next" doc:"token for the next page; empty on the last page. Earlier pages may be short or empty"`
+	LookedTo string             `json:"looked_to,omitempty" doc:"the last agent that was scanned, if another page follows"`
 }
 
 // waits lists the items that wait for a person.

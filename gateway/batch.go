@@ -27,17 +27,17 @@ const partsType = "application/vnd.hawser.parts"
 // it.
 type savePart struct {
 	Agent       string            `json:"agent" required:"true" exact:"true"`
-	Size        int               `json:"size" required:"true" doc:"how many bytes of the state follow the line"`
-	Match       *uint64           `json:"if_match,omitempty" doc:"the number of the newest version, 0 for none; missing for any"`
-	Seen        *seen             `json:"seen,omitzero" doc:"as Hawser-Seen; with an Idempotency-Key either this or if_match is needed"`
+	Size        int               `json:"size" required:"true" doc:"size in bytes of the state that follows this line"`
+	Match       *uint64           `json:"if_match,omitempty" doc:"the expected newest version, or 0 for none; omit to save unconditionally"`
+	Seen        *seen             `json:"seen,omitzero" doc:"same as the Hawser-Seen header; an Idempotency-Key requires either seen or if_match"`
 	Fence       jsonview.Fence    `json:"fence,omitzero"`
 	Labels      map[string]string `json:"labels,omitempty"`
 	ContentType string            `json:"content_type,omitempty"`
 	Schema      string            `json:"schema,omitempty"`
 	DerivedFrom []jsonview.Ref    `json:"derived_from,omitempty" doc:"the versions that the state was computed from"`
-	Consume     []uint64          `json:"consume,omitempty" doc:"numbers of messages that leave the agent's inbox"`
-	Send        []sendPart        `json:"send,omitempty" doc:"messages that go out with the save"`
-	Effects     []effectPart      `json:"effects,omitempty" doc:"effects of which the end is recorded"`
+	Consume     []uint64          `json:"consume,omitempty" doc:"numbers of the messages to remove from the agent's inbox"`
+	Send        []sendPart        `json:"send,omitempty" doc:"messages to send atomically with the save"`
+	Effects     []effectPart      `json:"effects,omitempty" doc:"effect outcomes to record atomically with the save"`
 }
 
 type sendPart struct {
@@ -48,21 +48,21 @@ type sendPart struct {
 
 type effectPart struct {
 	ID     string `json:"id" schema:"required"`
-	Failed string `json:"failed,omitempty" doc:"why it is certain that it did not happen"`
+	Failed string `json:"failed,omitempty" doc:"the reason for the failure; set it only if the effect certainly did not happen"`
 	jsonview.Result
 }
 
 type saveAllRequest struct {
 	space
 	Key      *idempotencyKey `header:"Idempotency-Key" doc:"32 random hex digits or a UUID, the same for all attempts"`
-	Attempt  uint64          `header:"Hawser-Attempt" doc:"2 and more for a repetition"`
-	Instance string          `header:"Hawser-Instance" doc:"the process that saves"`
-	Parts    []byte          `body:"state" doc:"1 to 64 parts: each is a line of JSON (savePart), then the state"`
+	Attempt  uint64          `header:"Hawser-Attempt" doc:"attempt number; 2 or higher for a retry"`
+	Instance string          `header:"Hawser-Instance" doc:"name of the saving process"`
+	Parts    []byte          `body:"state" doc:"1 to 64 parts; each part is one line of JSON (savePart) followed by the state"`
 }
 
 type savedPart struct {
 	version
-	Seen seen `json:"seen" doc:"the Hawser-Seen for the next write"`
+	Seen seen `json:"seen" doc:"the Hawser-Seen value for the next write"`
 }
 
 type saveAllAnswer struct {
@@ -103,16 +103,16 @@ func (s *Server) saveAll(ctx context.Context, in *saveAllRequest) (*saveAllAnswe
 func nextPart(body []byte) (p savePart, state, rest []byte, err error) {
 	line, rest, ok := bytes.Cut(body, []byte("\n"))
 	if !ok {
-		return p, nil, nil, invalid("parts", "a line of JSON does not end")
+		return p, nil, nil, invalid("parts", "a JSON line has no terminating newline")
 	}
 	if bytes.IndexByte(line, 0) >= 0 { // UTF-16 or UTF-32: the rest of the newline would be read as state
 		return p, nil, nil, invalid("parts", "the line before a state is not UTF-8; write it as UTF-8")
 	}
 	if _, err := strictjson.Decode(line, &p, strictjson.RefuseUnknown); err != nil {
-		return p, nil, nil, invalid("parts", "the line before a state is not what it should be: "+err.Error())
+		return p, nil, nil, invalid("parts", "invalid JSON line before a state: "+err.Error())
 	}
 	if p.Size < 0 || p.Size > len(rest) {
-		return p, nil, nil, invalid("parts", fmt.Sprintf("a state of %d bytes is announced, and %d follow", p.Size, len(rest)))
+		return p, nil, nil, invalid("parts", fmt.Sprintf("the declared state size is %d bytes, but only %d bytes follow", p.Size, len(rest)))
 	}
 	return p, rest[:p.Size], rest[p.Size:], nil
 }
@@ -149,17 +149,17 @@ type statesRequest struct {
 	reading
 	carrying
 	Which struct {
-		Get    []jsonview.Ref `json:"get" doc:"up to 1000 agents, each with a version or 0 for the newest. Versions of one agent take least work together, the oldest first"`
-		Deltas bool           `json:"deltas,omitempty" doc:"sends only the difference to the state before, where that is an earlier version of the same agent. Compare the sha256 of what it gives"`
+		Get    []jsonview.Ref `json:"get" doc:"up to 1000 agents, each with a version number or 0 for the newest. For best performance, list an agent's versions together, oldest first"`
+		Deltas bool           `json:"deltas,omitempty" doc:"return a delta against the previous state if that state is an earlier version of the same agent. Verify the sha256 of the result"`
 	} `body:"options"`
 }
 
 // restoredPart is the JSON line that precedes a state.
 type restoredPart struct {
 	version
-	Delta   int      `json:"delta,omitempty" doc:"so many bytes follow instead of the state: the difference to the state before (internal/codec/delta/FORMAT.md, with the format 0x10)"`
-	Seen    seen     `json:"seen,omitzero" doc:"the Hawser-Seen for the next write"`
-	Problem *problem `json:"problem,omitempty" doc:"why there is no state; its size is then 0"`
+	Delta   int      `json:"delta,omitempty" doc:"if set, a delta of this many bytes against the previous state follows instead of the state (internal/codec/delta/FORMAT.md, format 0x10)"`
+	Seen    seen     `json:"seen,omitzero" doc:"the Hawser-Seen value for the next write"`
+	Problem *problem `json:"problem,omitempty" doc:"the error if the state could not be read; size is then 0"`
 }
 
 // parts is a response with several states. It fetches each state just before writing it, so it
@@ -179,7 +179,7 @@ type parts struct {
 
 func (s *Server) manyStates(ctx context.Context, in *statesRequest) (*parts, error) {
 	if len(in.Which.Get) > hawser.MaxPage {
-		return nil, invalid("get", "asks for more than 1000 states")
+		return nil, invalid("get", "lists more than 1000 states")
 	}
 	none, err := s.pinHeads(ctx, in)
 	if err != nil || len(in.Which.Get) == 0 {

@@ -191,7 +191,7 @@ func writeBody(w http.ResponseWriter, r *http.Request, body []byte) error {
 		}
 		tracked.wait()
 		if _, err := w.Write(next); err != nil {
-			return fmt.Errorf("write the answer: %w", err)
+			return fmt.Errorf("write the response: %w", err)
 		}
 		tracked.moved()
 	}

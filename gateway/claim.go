@@ -27,22 +27,22 @@ func (in *named) resource(kind hawserv1.ResourceKind) *hawserv1.Resource {
 
 type acquireRequest struct {
 	named
-	Lease    nonce  `query:"lease" required:"true" doc:"the open lease that is to hold it"`
-	Wait     millis `query:"wait_ms" doc:"how long to wait for it, up to 60000; the lease then keeps its place in the queue for the next request"`
-	Priority int32  `query:"priority" doc:"higher ones are served first"`
+	Lease    nonce  `query:"lease" required:"true" doc:"the open lease that will hold the claim or lock"`
+	Wait     millis `query:"wait_ms" doc:"how long to wait, up to 60000; after a timeout, the lease keeps its place in the queue for the next request"`
+	Priority int32  `query:"priority" doc:"waiters with a higher priority are served first"`
 }
 
 type lockRequest struct {
 	acquireRequest
-	Capacity uint64 `query:"capacity" doc:"how many may hold it at once, the same for all; default: 1"`
+	Capacity uint64 `query:"capacity" doc:"maximum number of concurrent holders; all holders must pass the same value; default: 1"`
 }
 
 type holdAnswer struct {
 	Granted  bool              `json:"granted"`
-	Fence    jsonview.Fence    `json:"fence" doc:"for Hawser-Fence; 0 if it is not granted"`
-	Head     uint64            `json:"head" doc:"claims: the number of the agent's newest version, 0 for none"`
-	Version  *jsonview.Version `json:"version,omitempty" doc:"claims: that version"`
-	Position uint32            `json:"position" doc:"how many wait before this lease"`
+	Fence    jsonview.Fence    `json:"fence" doc:"the value for the Hawser-Fence header; 0 if not granted"`
+	Head     uint64            `json:"head" doc:"claims only: the number of the agent's newest version, or 0 for none"`
+	Version  *jsonview.Version `json:"version,omitempty" doc:"claims only: the agent's newest version"`
+	Position uint32            `json:"position" doc:"number of waiters ahead of this lease"`
 	Seen     seen              `json:"-" header:"Hawser-Seen"`
 }
 
@@ -59,7 +59,7 @@ func (s *Server) lock(ctx context.Context, in *lockRequest) (*holdAnswer, error)
 func (s *Server) acquire(ctx context.Context, kind hawserv1.ResourceKind, in *acquireRequest, capacity uint64) (*holdAnswer, error) {
 	of := in.resource(kind)
 	if capacity > hawser.MaxCapacity {
-		return nil, invalid("capacity", "at most 1000 can hold a lock")
+		return nil, invalid("capacity", "must be at most 1000")
 	}
 	req := &hawserv1.AcquireRequest{Resource: of, Lease: in.Lease[:], Priority: in.Priority, Capacity: uint32(capacity), NoWait: in.Wait == 0}
 	waiting, cancel := s.waiting(ctx, in.Wait)
@@ -112,8 +112,8 @@ func (s *Server) await(ctx context.Context, of *hawserv1.Resource, lease nonce) 
 
 type releaseRequest struct {
 	named
-	Lease nonce          `query:"lease" required:"true" doc:"the lease that holds it or waits for it"`
-	Fence jsonview.Fence `query:"fence" doc:"what is given back; default: whatever the lease has there"`
+	Lease nonce          `query:"lease" required:"true" doc:"the lease that holds or waits for the claim or lock"`
+	Fence jsonview.Fence `query:"fence" doc:"the fence of the grant to release; default: the lease's current grant or place in the queue"`
 }
 
 func (s *Server) release(ctx context.Context, kind hawserv1.ResourceKind, in *releaseRequest) (*nothing, error) {
@@ -132,12 +132,12 @@ func (s *Server) unlock(ctx context.Context, in *releaseRequest) (*nothing, erro
 type holdingsRequest struct {
 	space
 	paged
-	Prefix string `query:"prefix" doc:"the first segments of the names"`
+	Prefix string `query:"prefix" doc:"name prefix, in whole path segments"`
 }
 
 type holdingsAnswer struct {
 	Holdings []jsonview.Holding `json:"holdings"`
-	Next     string             `json:"next" doc:"the page to ask for next, empty after the last"`
+	Next     string             `json:"next" doc:"token for the next page; empty on the last page"`
 }
 
 // holdings lists the claims or locks that have holders or waiters.

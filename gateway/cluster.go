@@ -25,17 +25,17 @@ func (s *Server) status(ctx context.Context, _ *struct{}) (*jsonview.Status, err
 }
 
 type trendPoint struct {
-	Time      time.Time `json:"time" doc:"when the step began"`
-	Saves     uint64    `json:"saves" doc:"calls that saved states and were acknowledged"`
-	SaveP99   float64   `json:"save_p99_ms" doc:"99 % of these calls took at most so long, at the slowest node"`
-	UsedBytes uint64    `json:"used_bytes" doc:"state and log of the node that has most"`
-	FreeBytes uint64    `json:"free_bytes" doc:"free disk of the node that has least; 0 if unknown"`
+	Time      time.Time `json:"time" doc:"start of the interval"`
+	Saves     uint64    `json:"saves" doc:"number of acknowledged save calls"`
+	SaveP99   float64   `json:"save_p99_ms" doc:"99th percentile of save latency, on the slowest node"`
+	UsedBytes uint64    `json:"used_bytes" doc:"size of state and log, on the node that uses the most"`
+	FreeBytes uint64    `json:"free_bytes" doc:"free disk space on the node that has the least; 0 if unknown"`
 }
 
 type trendAnswer struct {
-	Step    int64        `json:"step_ms" doc:"the time that a point covers"`
-	Points  []trendPoint `json:"points" doc:"the oldest first; the last step is under way, and steps in which no node ran are missing"`
-	Missing []string     `json:"missing" doc:"ids of the nodes that did not answer; the points lack their numbers"`
+	Step    int64        `json:"step_ms" doc:"length of the interval that each point covers"`
+	Points  []trendPoint `json:"points" doc:"oldest first; the last interval is incomplete, and intervals in which no node was running are omitted"`
+	Missing []string     `json:"missing" doc:"ids of the nodes that did not respond; the points do not include their data"`
 }
 
 // trend returns statistics about saves, save latency and disks for the last day.
@@ -55,17 +55,17 @@ func (s *Server) trend(ctx context.Context, _ *struct{}) (*trendAnswer, error) {
 }
 
 type momentsRequest struct {
-	Since     string `query:"since" doc:"begin at a time such as 2026-01-31T03:00:00Z, or an age such as 1h ago"`
-	Until     string `query:"until" doc:"end before such a time"`
-	Namespace string `query:"namespace" doc:"only what concerns agents of this namespace"`
-	Agent     string `query:"agent" doc:"only what concerns this agent; a name that ends with a slash: all below it"`
-	After     uint64 `query:"after" doc:"the sequence of the last moment of the page before"`
-	Limit     uint64 `query:"limit" doc:"the most moments, up to 1000; default: 100"`
+	Since     string `query:"since" doc:"start at a time such as 2026-01-31T03:00:00Z, or an age such as 1h"`
+	Until     string `query:"until" doc:"end before this time or age"`
+	Namespace string `query:"namespace" doc:"only entries about agents in this namespace"`
+	Agent     string `query:"agent" doc:"only entries about this agent; a name that ends with a slash matches all agents below it"`
+	After     uint64 `query:"after" doc:"the sequence number of the last entry on the previous page"`
+	Limit     uint64 `query:"limit" doc:"maximum number of entries, up to 1000; default: 100"`
 }
 
 type momentsAnswer struct {
-	Moments []jsonview.Moment `json:"moments" doc:"the oldest first"`
-	More    bool              `json:"more" doc:"whether there are others: ask for those after the last sequence"`
+	Moments []jsonview.Moment `json:"moments" doc:"oldest first"`
+	More    bool              `json:"more" doc:"whether more entries exist; to get them, pass the last sequence number as after"`
 }
 
 // moments lists the cluster's history of automatic events.
@@ -103,7 +103,7 @@ func timeOrAge(name, text string) (time.Time, error) {
 	}
 	at, err := time.Parse(time.RFC3339, text)
 	if err != nil {
-		return at, invalid(name, "is neither a time such as 2026-01-31T08:00:00Z nor an age such as 1h")
+		return at, invalid(name, "must be a time such as 2026-01-31T08:00:00Z or an age such as 1h")
 	}
 	return at, nil
 }
@@ -119,7 +119,7 @@ func (s *Server) limits(ctx context.Context, _ *struct{}) (*limitsAnswer, error)
 
 type limitsRequest struct {
 	space
-	Identity *string `query:"identity" doc:"an identity, in place of the namespace"`
+	Identity *string `query:"identity" doc:"an identity; use instead of namespace"`
 }
 
 type setLimitsRequest struct {
@@ -138,7 +138,7 @@ func (s *Server) removeLimits(ctx context.Context, in *limitsRequest) (*nothing,
 func (s *Server) changeLimits(ctx context.Context, of limitsRequest, l hawser.Limits) error {
 	if of.Identity != nil {
 		if *of.Identity == "" {
-			return invalid("identity", "is empty: name one, or leave it out for the limits of a namespace")
+			return invalid("identity", "is empty: specify an identity, or omit the parameter for the limits of a namespace")
 		}
 		return s.client.Cluster().LimitIdentity(ctx, *of.Identity, l)
 	}

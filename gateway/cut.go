@@ -12,14 +12,14 @@ import (
 
 type cutName struct {
 	space
-	Name string `path:"name" doc:"the name of the cut; its segments are percent-encoded, the slashes between them are not"`
+	Name string `path:"name" doc:"the cut's name; percent-encode each segment, but not the slashes between segments"`
 }
 
 type cutRequest struct {
 	cutName
 	Of struct {
-		Agents []string `json:"agents,omitempty" exact:"true" doc:"up to 250"`
-		Prefix *string  `json:"prefix,omitempty" exact:"true" doc:"in their place: all agents below it"`
+		Agents []string `json:"agents,omitempty" exact:"true" doc:"up to 250 agent names"`
+		Prefix *string  `json:"prefix,omitempty" exact:"true" doc:"include all agents under this prefix; use instead of agents"`
 		Label  string   `json:"label,omitempty"`
 	} `body:"json"`
 }
@@ -51,7 +51,7 @@ type listRequest struct {
 
 type cutsAnswer struct {
 	Cuts []jsonview.Cut `json:"cuts"`
-	Next string         `json:"next" doc:"the page to ask for next, empty after the last"`
+	Next string         `json:"next" doc:"token for the next page; empty on the last page"`
 }
 
 func (s *Server) cuts(ctx context.Context, in *listRequest) (*cutsAnswer, error) {
@@ -62,10 +62,10 @@ func (s *Server) cuts(ctx context.Context, in *listRequest) (*cutsAnswer, error)
 
 type rollbackToRequest struct {
 	cutName
-	Instance string `header:"Hawser-Instance" doc:"who does it"`
+	Instance string `header:"Hawser-Instance" doc:"name of the calling process"`
 	How      struct {
-		DryRun   bool   `json:"dry_run,omitempty" doc:"only say what would happen"`
-		LeaveOut bool   `json:"leave_out,omitempty" doc:"roll back the others if some agents cannot be"`
+		DryRun   bool   `json:"dry_run,omitempty" doc:"only report what would happen"`
+		LeaveOut bool   `json:"leave_out,omitempty" doc:"skip agents that cannot be rolled back, and roll back the rest"`
 		Reason   string `json:"reason,omitempty"`
 	} `body:"options"`
 }

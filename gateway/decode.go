@@ -107,13 +107,13 @@ func (p parameters) instance(r *http.Request) string {
 func (p parameters) checkNames(r *http.Request, query url.Values) error {
 	for _, name := range slices.Sorted(maps.Keys(query)) {
 		if !p.has("query", name) {
-			return refuse(hawser.CodeInvalid, r, fmt.Sprintf("this route has no parameter %.40q", name))
+			return refuse(hawser.CodeInvalid, r, fmt.Sprintf("unknown query parameter %.40q for this route", name))
 		}
 	}
 	for _, name := range slices.Sorted(maps.Keys(r.Header)) {
 		isNoted := name == "Hawser-Instance" // the audit log records it for every call
 		if strings.HasPrefix(name, "Hawser-") && !isNoted && !p.has("header", name) {
-			return refuse(hawser.CodeInvalid, r, fmt.Sprintf("this route takes no header %.40s", name))
+			return refuse(hawser.CodeInvalid, r, fmt.Sprintf("this route does not accept the header %.40s", name))
 		}
 	}
 	return nil
@@ -121,7 +121,7 @@ func (p parameters) checkNames(r *http.Request, query url.Values) error {
 
 func (p parameters) readBody(w http.ResponseWriter, r *http.Request, in reflect.Value, held *reservation) error {
 	if encoding := r.Header.Get("Content-Encoding"); encoding != "" && encoding != "identity" {
-		return refuse(hawser.CodeInvalid, r, "send the body without Content-Encoding; the node packs states itself")
+		return refuse(hawser.CodeInvalid, r, "send the body without Content-Encoding; the node compresses states itself")
 	}
 	if p.body == nil {
 		return checkNoBody(w, r)
@@ -137,10 +137,10 @@ func (p parameters) readBody(w http.ResponseWriter, r *http.Request, in reflect.
 	}
 	isSet, err := strictjson.Decode(body, into.Addr().Interface(), strictjson.RefuseUnknown)
 	if err == nil && !isSet && !p.isOptional {
-		err = errors.New("it sets nothing; GET /v1/openapi.json lists the keys")
+		err = errors.New("no field is set; GET /v1/openapi.json lists the fields")
 	}
 	if err != nil {
-		return refuse(hawser.CodeInvalid, r, "the body is not the JSON that this route takes: "+err.Error())
+		return refuse(hawser.CodeInvalid, r, "invalid JSON body for this route: "+err.Error())
 	}
 	return nil
 }
@@ -162,7 +162,7 @@ func checkNoBody(w http.ResponseWriter, r *http.Request) error {
 			return nil
 		}
 	}
-	return refuse(hawser.CodeInvalid, r, "this route takes no body; put its parameters into the query")
+	return refuse(hawser.CodeInvalid, r, "this route does not accept a body; pass the parameters in the query string")
 }
 
 // set parses a parameter's values into a field. A map or tags field accepts several values, which a
@@ -214,7 +214,7 @@ func setOne(field reflect.Value, value string) (err error) {
 		n, err = strconv.ParseUint(value, 10, 64)
 		field.SetUint(n)
 	default:
-		panic("no parameter can be a " + field.Type().String())
+		panic("unsupported parameter type " + field.Type().String())
 	}
 	if err != nil {
 		return fmt.Errorf("%.40q is not a %s", value, field.Kind())

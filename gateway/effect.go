@@ -31,22 +31,22 @@ func (p *onUnknown) UnmarshalText(text []byte) error {
 
 type effectName struct {
 	named
-	ID    string         `query:"id" required:"true" doc:"names the effect within the agent"`
-	Fence jsonview.Fence `header:"Hawser-Fence" doc:"the fence of the claim under which it runs"`
+	ID    string         `query:"id" required:"true" doc:"the effect's id, unique within the agent"`
+	Fence jsonview.Fence `header:"Hawser-Fence" doc:"the fence of the claim under which the effect runs"`
 }
 
 type beginRequest struct {
 	effectName
-	Policy      onUnknown      `query:"policy" enum:"ask,retry,skip" doc:"ask, retry or skip: what to do if nobody knows whether it has run; default: ask"`
-	Description string         `query:"description" doc:"what it is, for people"`
-	Key         idempotencyKey `header:"Idempotency-Key" doc:"32 random hex digits or a UUID, the same for all attempts: whoever repeats a request whose answer was lost is told to run the effect, if it was told so before"`
-	Attempt     uint64         `header:"Hawser-Attempt" doc:"2 and more for a repetition; it changes nothing here"`
-	Instance    string         `header:"Hawser-Instance" doc:"the process that runs it"`
-	Input       []byte         `body:"bytes" doc:"what the call is made with: another input under the same id is refused"`
+	Policy      onUnknown      `query:"policy" enum:"ask,retry,skip" doc:"what to do if the outcome of an earlier run is unknown: ask, retry or skip; default: ask"`
+	Description string         `query:"description" doc:"human-readable description of the effect"`
+	Key         idempotencyKey `header:"Idempotency-Key" doc:"32 random hex digits or a UUID, the same for all attempts; if a lost response told the caller to run the effect, the retry does too"`
+	Attempt     uint64         `header:"Hawser-Attempt" doc:"attempt number; 2 or higher for a retry. This route ignores it"`
+	Instance    string         `header:"Hawser-Instance" doc:"name of the process that runs the effect"`
+	Input       []byte         `body:"bytes" doc:"the input of the call; a different input with the same id is rejected"`
 }
 
 type beginAnswer struct {
-	Run bool `json:"run" doc:"whether the caller runs it now; else the rest says what is known"`
+	Run bool `json:"run" doc:"whether the caller must run the effect now; if false, the other fields describe the recorded outcome"`
 	jsonview.Effect
 }
 
@@ -61,9 +61,9 @@ func (s *Server) beginEffect(ctx context.Context, in *beginRequest) (*beginAnswe
 
 type finishRequest struct {
 	effectName
-	Failed string         `query:"failed" doc:"why it is certain that it did not happen; missing for one that has run"`
-	Key    idempotencyKey `header:"Idempotency-Key" doc:"the key with which the caller began the effect: the end is then recorded after the claim has ended, unless the agent was claimed again"`
-	Result []byte         `body:"bytes" doc:"what to record, up to 1,000,000 bytes"`
+	Failed string         `query:"failed" doc:"the reason for the failure; set it only if the effect certainly did not happen, and omit it on success"`
+	Key    idempotencyKey `header:"Idempotency-Key" doc:"the key that began the effect; with it, the outcome is recorded even after the claim has ended, unless the agent was claimed again"`
+	Result []byte         `body:"bytes" doc:"the result to record, up to 1,000,000 bytes"`
 }
 
 func (s *Server) finishEffect(ctx context.Context, in *finishRequest) (*jsonview.Effect, error) {
@@ -86,8 +86,8 @@ type effectsRequest struct {
 	paged
 	reading
 	ID    string    `query:"id" doc:"only this effect, with its result"`
-	Since time.Time `query:"since" doc:"only effects that ended since then, such as 2026-01-31T08:00:00Z, and open ones"`
-	Until time.Time `query:"until" doc:"only effects that were begun until then"`
+	Since time.Time `query:"since" doc:"only open effects and effects that finished since this time, such as 2026-01-31T08:00:00Z"`
+	Until time.Time `query:"until" doc:"only effects that began up to this time"`
 }
 
 // of returns the effects in items that fall within the request's time range.
@@ -103,8 +103,8 @@ func (in *effectsRequest) of(items iter.Seq2[hawser.Effect, error]) iter.Seq2[ha
 }
 
 type effectsAnswer struct {
-	Effects []jsonview.Effect `json:"effects" doc:"by their ids, without results"`
-	Next    string            `json:"next" doc:"the page to ask for next, empty after the last"`
+	Effects []jsonview.Effect `json:"effects" doc:"sorted by id, without results"`
+	Next    string            `json:"next" doc:"token for the next page; empty on the last page"`
 }
 
 func (s *Server) effects(ctx context.Context, in *effectsRequest) (*effectsAnswer, error) {
@@ -122,9 +122,9 @@ type resolveRequest struct {
 	named
 	Resolution struct {
 		ID     string `json:"id" schema:"required"`
-		State  string `json:"state" schema:"required" enum:"done,failed,retry" doc:"retry: it did not happen, and the next one that begins it runs it"`
-		Reason string `json:"reason" schema:"required" doc:"how it was found out"`
-		Force  bool   `json:"force,omitempty" doc:"also while the one that began it still owns the agent"`
+		State  string `json:"state" schema:"required" enum:"done,failed,retry" doc:"retry means that the effect did not happen, so the next caller that begins it runs it"`
+		Reason string `json:"reason" schema:"required" doc:"how the outcome was determined"`
+		Force  bool   `json:"force,omitempty" doc:"resolve even if the instance that began the effect still owns the agent"`
 		jsonview.Result
 	} `body:"json"`
 }

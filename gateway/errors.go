@@ -79,16 +79,16 @@ func retryOf(code hawser.Code) string {
 type problem struct {
 	Title  string `json:"title"`
 	Status int    `json:"status"`
-	Code   string `json:"code" doc:"what happened; programs decide by this and by retry"`
-	Retry  string `json:"retry" enum:"never,elsewhere,backoff,same-id" doc:"whether to repeat the request: at another node, after a pause, or with the same Idempotency-Key only, because it may have been executed"`
-	Detail string `json:"detail" doc:"what was wrong and what to do, for people"`
+	Code   string `json:"code" doc:"machine-readable error code; programs should act on code and retry"`
+	Retry  string `json:"retry" enum:"never,elsewhere,backoff,same-id" doc:"whether to retry: never, on another node (elsewhere), after a delay (backoff), or only with the same Idempotency-Key because the request may have been executed (same-id)"`
+	Detail string `json:"detail" doc:"human-readable description of the error and what to do"`
 
-	Head    *uint64           `json:"head,omitempty" doc:"conflict: the number of the version that was found, 0 for none"`
-	Version *jsonview.Version `json:"version,omitempty" doc:"conflict: that version"`
-	Agent   string            `json:"agent,omitempty" doc:"not_found: the agent to which the save could not send a message"`
+	Head    *uint64           `json:"head,omitempty" doc:"conflict: the number of the newest version, or 0 for none"`
+	Version *jsonview.Version `json:"version,omitempty" doc:"conflict: the newest version"`
+	Agent   string            `json:"agent,omitempty" doc:"not_found: the missing recipient of a message that the save sends"`
 	Owner   string            `json:"owner,omitempty" doc:"fenced: the instance that owns the agent"`
-	Key     string            `json:"idempotency_key,omitempty" doc:"outcome_unknown: the Idempotency-Key for the repetition, if the request had none"`
-	Seen    string            `json:"seen,omitempty" doc:"outcome_unknown: the Hawser-Seen for the repetition"`
+	Key     string            `json:"idempotency_key,omitempty" doc:"outcome_unknown: the Idempotency-Key for the retry, if the request had none"`
+	Seen    string            `json:"seen,omitempty" doc:"outcome_unknown: the Hawser-Seen value for the retry"`
 }
 
 // describe returns err as a problem.

@@ -30,7 +30,7 @@ func (k *kinds) UnmarshalText(text []byte) error {
 			}
 		}
 		if len(*k) == before {
-			return fmt.Errorf("%.40q is no kind of event, such as VERSION_SAVED", name)
+			return fmt.Errorf("unknown event kind %.40q; expected a kind such as VERSION_SAVED", name)
 		}
 	}
 	return nil
@@ -49,10 +49,10 @@ func (p *place) UnmarshalText(text []byte) error {
 type eventsRequest struct {
 	space
 	lasting
-	Prefix string `query:"prefix" doc:"the first segments of the names"`
-	Kinds  kinds  `query:"kinds" doc:"such as VERSION_SAVED,CLAIM_GRANTED; default: all"`
-	After  place  `query:"after" doc:"the id after which to begin; default: now"`
-	Last   place  `header:"Last-Event-ID" doc:"the same, as browsers send it when they connect again"`
+	Prefix string `query:"prefix" doc:"name prefix, in whole path segments"`
+	Kinds  kinds  `query:"kinds" doc:"event kinds, such as VERSION_SAVED,CLAIM_GRANTED; default: all"`
+	After  place  `query:"after" doc:"start after this event id; default: now"`
+	Last   place  `header:"Last-Event-ID" doc:"same as after; browsers send this header when they reconnect"`
 }
 
 // stream is a response that streams batches of events.

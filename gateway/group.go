@@ -29,12 +29,12 @@ const (
 
 // group summarizes the agents whose names start with the same segments.
 type group struct {
-	Name       string    `json:"name" doc:"the segments that they share"`
-	IsAgent    bool      `json:"is_agent" doc:"whether that is the name of an agent too"`
-	Agents     int       `json:"agents" doc:"how many there are"`
-	Owned      int       `json:"owned" doc:"how many have an owner"`
+	Name       string    `json:"name" doc:"the name prefix that the group's agents share"`
+	IsAgent    bool      `json:"is_agent" doc:"whether an agent has exactly this name"`
+	Agents     int       `json:"agents" doc:"number of agents in the group"`
+	Owned      int       `json:"owned" doc:"number of agents that have an owner"`
 	StoredSize int64     `json:"stored_size"`
-	SavedAt    time.Time `json:"saved_at,omitzero" doc:"when the newest version of them was saved"`
+	SavedAt    time.Time `json:"saved_at,omitzero" doc:"time of the most recent save in the group"`
 }
 
 func (g *group) add(a hawser.Agent) {
@@ -52,14 +52,14 @@ func (g *group) add(a hawser.Agent) {
 type groupsRequest struct {
 	space
 	reading
-	Prefix string `query:"prefix" doc:"the first segments of the names"`
-	Page   string `query:"page" doc:"the next of the page before"`
+	Prefix string `query:"prefix" doc:"name prefix, in whole path segments"`
+	Page   string `query:"page" doc:"page token: the next field of the previous page"`
 }
 
 type groupsAnswer struct {
-	Groups  []group          `json:"groups" doc:"those of up to 20000 agents; a group that comes again in the next page has more agents there"`
-	Largest []jsonview.Agent `json:"largest" doc:"the 50 of these agents that store most"`
-	Next    string           `json:"next" doc:"the page to ask for next, empty after the last"`
+	Groups  []group          `json:"groups" doc:"groups for up to 20000 agents; a group may continue on the next page with more agents"`
+	Largest []jsonview.Agent `json:"largest" doc:"the 50 agents of this page that use the most storage"`
+	Next    string           `json:"next" doc:"token for the next page; empty on the last page"`
 }
 
 // groups summarizes agents by the name segment that follows the prefix.
@@ -107,8 +107,8 @@ func groupOf(name, prefix string) string {
 // listedAgent is an agent in a list, with optional details.
 type listedAgent struct {
 	agent
-	Inbox *uint64 `json:"inbox,omitempty" doc:"how many messages wait for it"`
-	Sizes []int64 `json:"sizes,omitempty" doc:"those of its newest states, up to 24, the oldest first"`
+	Inbox *uint64 `json:"inbox,omitempty" doc:"number of messages in the agent's inbox"`
+	Sizes []int64 `json:"sizes,omitempty" doc:"sizes of the agent's newest states, up to 24, oldest first"`
 }
 
 // detail adds the sizes and inbox length to each agent. It uses stale reads, so the values may lag
@@ -141,13 +141,13 @@ func (s *Server) detail(ctx context.Context, c *client.Client, agents []listedAg
 type namespacesRequest struct {
 	paged
 	reading
-	Sizes bool `query:"sizes" doc:"adds sizes, and the namespaces that have only deleted agents"`
+	Sizes bool `query:"sizes" doc:"include sizes, and namespaces that have only deleted agents"`
 }
 
 type namespacesAnswer struct {
 	Namespaces []string                 `json:"namespaces"`
-	Sizes      []jsonview.NamespaceSize `json:"sizes,omitempty" doc:"of the namespaces that the caller may read entirely"`
-	Next       string                   `json:"next" doc:"the page to ask for next, empty after the last"`
+	Sizes      []jsonview.NamespaceSize `json:"sizes,omitempty" doc:"sizes of the namespaces that the caller may read in full"`
+	Next       string                   `json:"next" doc:"token for the next page; empty on the last page"`
 }
 
 func (s *Server) namespaces(ctx context.Context, in *namespacesRequest) (*namespacesAnswer, error) {

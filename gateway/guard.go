@@ -58,7 +58,7 @@ func checkOrigin(r *http.Request) error {
 	// Check every request as if it were a write, because other sites must not read data either.
 	asWrite := http.Request{Method: http.MethodPost, Header: r.Header, Host: r.Host}
 	if err := new(http.CrossOriginProtection).Check(&asWrite); err != nil {
-		return refuse(hawser.CodePermissionDenied, r, "it comes from a page of another site; only programs, this node's own pages and the origins of --http-origin may call")
+		return refuse(hawser.CodePermissionDenied, r, "cross-origin request denied; only non-browser clients, this node's own pages and the origins in --http-origin are allowed")
 	}
 	return nil
 }
@@ -98,7 +98,7 @@ func (s *Server) checkHost(r *http.Request) error {
 		return nil
 	}
 	return refuse(hawser.CodePermissionDenied, r,
-		fmt.Sprintf("%q is no name of this node; call it by its IP address, or start it with %s", host, hawser.Suggest("--http-host", nil, fmt.Sprintf("%.100s", host))))
+		fmt.Sprintf("%q is not a known host name of this node; use the node's IP address, or start the node with %s", host, hawser.Suggest("--http-host", nil, fmt.Sprintf("%.100s", host))))
 }
 
 // ParseOrigins returns origins such as https://app.example.com in the form in which browsers send

@@ -23,12 +23,12 @@ type report struct {
 	Lease     nonce              `json:"lease" schema:"required"`
 	Namespace string             `json:"namespace,omitempty"`
 	Agent     string             `json:"agent" schema:"required"`
-	Steps     uint64             `json:"steps" doc:"counts the steps that the agent has done"`
-	Waiting   bool               `json:"waiting,omitempty" doc:"whether no step is to be expected now"`
-	Limit     uint64             `json:"limit_ms,omitempty" doc:"how long there may be no step otherwise; 0 is for ever"`
+	Steps     uint64             `json:"steps" doc:"number of steps that the agent has completed"`
+	Waiting   bool               `json:"waiting,omitempty" doc:"whether the agent is waiting, so that no progress is expected"`
+	Limit     uint64             `json:"limit_ms,omitempty" doc:"maximum time without a step while not waiting; 0 for no limit"`
 	WaitsFor  string             `json:"waits_for,omitempty"`
-	Problem   string             `json:"problem,omitempty" doc:"what is wrong, empty for nothing"`
-	Metrics   map[string]float64 `json:"metrics,omitempty" doc:"up to 16, to be shown"`
+	Problem   string             `json:"problem,omitempty" doc:"description of the current problem; empty if there is none"`
+	Metrics   map[string]float64 `json:"metrics,omitempty" doc:"up to 16 metrics, for display only"`
 	Yield     bool               `json:"yield,omitempty" doc:"whether to hand the agent to a healthy instance while this one is unhealthy"`
 }
 
@@ -46,7 +46,7 @@ func (r report) proto() (*hawserv1.HealthReport, error) {
 
 type healthRequest struct {
 	space
-	Prefix string       `query:"prefix" doc:"the first segments of the names"`
+	Prefix string       `query:"prefix" doc:"name prefix, in whole path segments"`
 	States healthStates `query:"state" doc:"only instances in these states, such as unhealthy,degrading"`
 }
 
@@ -66,8 +66,8 @@ func (s *healthStates) UnmarshalText(text []byte) error {
 }
 
 type healthAnswer struct {
-	Instances []jsonview.Health `json:"instances" doc:"up to 10000"`
-	Owners    map[string]int    `json:"owners" doc:"how many agents have an owner in each state, whichever states were asked for"`
+	Instances []jsonview.Health `json:"instances" doc:"up to 10000 instances"`
+	Owners    map[string]int    `json:"owners" doc:"number of agents by the health state of their owner, regardless of the state filter"`
 }
 
 // maxInstances limits the instances in one response.
@@ -96,7 +96,7 @@ func (s *Server) health(ctx context.Context, in *healthRequest) (*healthAnswer, 
 type observeRequest struct {
 	named
 	Body struct {
-		Metrics map[string]measure `json:"metrics" required:"true" doc:"what the agent has measured: 1 to 64 numbers, under names of at most 64 bytes"`
+		Metrics map[string]measure `json:"metrics" required:"true" doc:"1 to 64 measured values, with names of at most 64 bytes"`
 	} `body:"json"`
 }
 
@@ -107,14 +107,14 @@ type measure float64
 // UnmarshalJSON implements json.Unmarshaler.
 func (m *measure) UnmarshalJSON(data []byte) error {
 	if string(data) == "null" {
-		return errors.New("a metric is null; leave out what is not a finite number")
+		return errors.New("a metric is null; omit values that are not finite numbers")
 	}
 	return json.Unmarshal(data, (*float64)(m))
 }
 
 type metricVerdict struct {
-	Judged bool   `json:"judged" doc:"false for the first 50 sets of an agent"`
-	Odd    string `json:"odd" doc:"what is odd about the set, empty for nothing"`
+	Judged bool   `json:"judged" doc:"whether the set was checked for anomalies; false for an agent's first 50 sets"`
+	Odd    string `json:"odd" doc:"description of the anomaly; empty if there is none"`
 }
 
 func (s *Server) observeMetrics(ctx context.Context, in *observeRequest) (*metricVerdict, error) {
@@ -131,15 +131,15 @@ func (s *Server) observeMetrics(ctx context.Context, in *observeRequest) (*metri
 
 type anomaliesRequest struct {
 	space
-	Prefix      string `query:"prefix" doc:"the first segments of the agents' names"`
+	Prefix      string `query:"prefix" doc:"agent name prefix, in whole path segments"`
 	Agent       string `query:"agent" doc:"only this agent"`
-	OnlyMetrics bool   `query:"only_metrics" doc:"only odd metrics, which is quick also with many agents"`
-	Page        string `query:"page" doc:"the next of the page before"`
+	OnlyMetrics bool   `query:"only_metrics" doc:"only metric anomalies; this is fast even with many agents"`
+	Page        string `query:"page" doc:"page token: the next field of the previous page"`
 }
 
 type anomaliesAnswer struct {
-	Anomalies []jsonview.Anomaly `json:"anomalies" doc:"of up to 100 agents, by their names; a page may be empty although another one follows"`
-	Next      string             `json:"next" doc:"the page to ask for next, empty after the last"`
+	Anomalies []jsonview.Anomaly `json:"anomalies" doc:"anomalies of up to 100 agents, sorted by agent name; a page may be empty even if more pages follow"`
+	Next      string             `json:"next" doc:"token for the next page; empty on the last page"`
 }
 
 // anomalies requests one page directly from the node, because package client would iterate over all

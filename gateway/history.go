@@ -14,10 +14,10 @@ import (
 type rollbackRequest struct {
 	named
 	writing
-	Instance string `header:"Hawser-Instance" doc:"the process that does it"`
+	Instance string `header:"Hawser-Instance" doc:"name of the calling process"`
 	To       struct {
-		Version uint64 `json:"version" required:"true" doc:"the version to go back to"`
-		Force   bool   `json:"force,omitempty" doc:"also if a process owns the agent: its claim ends, and the next owner goes on from there"`
+		Version uint64 `json:"version" required:"true" doc:"the version to roll back to"`
+		Force   bool   `json:"force,omitempty" doc:"roll back even if a process owns the agent; its claim ends, and the next owner resumes from the rollback"`
 	} `body:"json"`
 }
 
@@ -36,14 +36,14 @@ func (s *Server) rollback(ctx context.Context, in *rollbackRequest) (*madeAnswer
 
 type forkRequest struct {
 	named
-	Match    *tags           `header:"If-Match" doc:"never holds, because a fork needs a name that has no version"`
+	Match    *tags           `header:"If-Match" doc:"always fails, because the target of a fork must have no versions"`
 	Key      *idempotencyKey `header:"Idempotency-Key" doc:"32 random hex digits or a UUID, the same for all attempts of one fork"`
-	Seen     *seen           `header:"Hawser-Seen" doc:"that of the newest answer about the new agent, if there was one before"`
-	Attempt  uint64          `header:"Hawser-Attempt" doc:"2 and more for a repetition"`
-	Fence    jsonview.Fence  `header:"Hawser-Fence" doc:"that of a claim of the new agent"`
-	Instance string          `header:"Hawser-Instance" doc:"the process that does it"`
+	Seen     *seen           `header:"Hawser-Seen" doc:"the Hawser-Seen value of the latest response about the target agent, if any"`
+	Attempt  uint64          `header:"Hawser-Attempt" doc:"attempt number; 2 or higher for a retry"`
+	Fence    jsonview.Fence  `header:"Hawser-Fence" doc:"the fence of a claim on the target agent"`
+	Instance string          `header:"Hawser-Instance" doc:"name of the calling process"`
 	Fork     struct {
-		From jsonview.Ref `json:"from" required:"true" doc:"the agent, and the version or 0 for the newest"`
+		From jsonview.Ref `json:"from" required:"true" doc:"the source agent, and a version number or 0 for the newest"`
 	} `body:"json"`
 }
 
@@ -54,10 +54,10 @@ func (s *Server) fork(ctx context.Context, in *forkRequest) (*madeAnswer, error)
 		return nil, err
 	}
 	if source.id.Namespace != in.id.Namespace {
-		return nil, invalid("from", "a fork stays in the namespace of its source")
+		return nil, invalid("from", "a fork must be in the same namespace as its source")
 	}
 	if in.Match != nil {
-		return nil, &hawser.Error{Code: hawser.CodeConflict, Op: "fork", Key: in.id.String(), Msg: "If-Match needs a version, and a fork needs a target without versions"}
+		return nil, &hawser.Error{Code: hawser.CodeConflict, Op: "fork", Key: in.id.String(), Msg: "If-Match cannot succeed, because the target of a fork must have no versions"}
 	}
 	options := []client.ForkOption{client.AtVersion(in.Fork.From.Version), client.WithFence(uint64(in.Fence))}
 	if in.Key != nil {
@@ -75,7 +75,7 @@ type pinRequest struct {
 	named
 	Pin struct {
 		Version uint64 `json:"version" required:"true"`
-		Pinned  bool   `json:"pinned" required:"true" doc:"whether retention leaves it alone"`
+		Pinned  bool   `json:"pinned" required:"true" doc:"whether retention must keep the version"`
 	} `body:"json"`
 }
 
@@ -92,7 +92,7 @@ func (s *Server) pin(ctx context.Context, in *pinRequest) (*jsonview.Version, er
 type removeVersionsRequest struct {
 	named
 	Remove struct {
-		Versions []uint64 `json:"versions" required:"true" doc:"1 to 512; not the newest, none that is pinned or in a cut"`
+		Versions []uint64 `json:"versions" required:"true" doc:"1 to 512 version numbers; the newest version, pinned versions and versions in a cut cannot be removed"`
 	} `body:"json"`
 }
 
@@ -104,8 +104,8 @@ type diffRequest struct {
 	named
 	reading
 	carrying
-	From uint64 `query:"from" required:"true" doc:"a version; 0 is the newest"`
-	To   uint64 `query:"to" required:"true" doc:"a version; 0 is the newest"`
+	From uint64 `query:"from" required:"true" doc:"a version number, or 0 for the newest"`
+	To   uint64 `query:"to" required:"true" doc:"a version number, or 0 for the newest"`
 }
 
 func (s *Server) diff(ctx context.Context, in *diffRequest) (*jsonview.Difference, error) {

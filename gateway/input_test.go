@@ -21,10 +21,10 @@ func TestInput_AbsentSettingsAndGarbledNames(t *testing.T) {
 		a.call("POST", "/v1/pin/a", "\ufeff"+`{"version":1,"pinned":true}`).want(t, http.StatusOK, "")
 		for _, r := range [][4]string{
 			{"PUT", "/v1/access/enforced", `{"enforced":null}`, "is missing"},
-			{"PUT", "/v1/limits", "", "sets nothing"},
+			{"PUT", "/v1/limits", "", "no field is set"},
 			{"PUT", "/v1/limits?identity=", `{"streams":1}`, "is empty"},
 			{"DELETE", "/v1/limits?identity=", "", "is empty"},
-			{"PUT", "/v1/retention", "{}", "sets nothing"},
+			{"PUT", "/v1/retention", "{}", "no field is set"},
 			{"POST", "/v1/pin/a", `{"version":1}`, "is missing"},
 			{"POST", "/v1/save-all", "{\"agent\":\"a\"}\n", "is missing"},
 			{"POST", "/v1/save-all", "{\"agent\":\"a\",\"size\":1}}\nx", "more after"},

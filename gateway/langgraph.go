@@ -55,10 +55,10 @@ func answerThread(ctx context.Context, c *client.Client, name string, version ui
 		return err
 	}
 	if _, asks := head.Version.Labels[hawser.LabelAsks]; !asks || head.Version.Number != version {
-		return refuse(hawser.CodeNotFound, "version %d does not ask anything now", version)
+		return refuse(hawser.CodeNotFound, "version %d is not waiting for an answer", version)
 	}
 	if head.Version.ContentType != threadType {
-		return refuse(hawser.CodeRefused, "it is no thread of LangGraph: only the program that asks can take the answer")
+		return refuse(hawser.CodeRefused, "the agent is not a LangGraph thread; answer in the program that asked")
 	}
 	t, err := parseThread(head.State)
 	if err != nil {
@@ -104,7 +104,7 @@ func newestOf(ctx context.Context, a *client.Agent, head *thread) (*thread, map[
 		t.Last = head.Last
 		return t, maps.Clone(v.Labels), nil
 	}
-	return nil, nil, &hawser.Error{Code: hawser.CodeNotFound, Op: "answer", Key: a.ID().String(), Msg: "the checkpoint that asks is gone"}
+	return nil, nil, &hawser.Error{Code: hawser.CodeNotFound, Op: "answer", Key: a.ID().String(), Msg: "the checkpoint with the question no longer exists"}
 }
 
 // thread is the stored form of a LangGraph checkpoint.
@@ -183,11 +183,11 @@ func parseThread(state []byte) (*thread, error) {
 	d := json.NewDecoder(bytes.NewReader(head))
 	d.DisallowUnknownFields()
 	if err := d.Decode(t); err != nil || t.Format != 1 {
-		return nil, errors.New("this node does not know the format of the thread: upgrade the node, or answer in the program that asks")
+		return nil, errors.New("this node does not support the thread's format; upgrade the node, or answer in the program that asked")
 	}
 	for _, p := range t.Parts {
 		if p == nil || p.size() > len(data) {
-			return nil, errors.New("the thread is cut short")
+			return nil, errors.New("the thread's state is truncated")
 		}
 		p.data, data = data[:p.size()], data[p.size():]
 	}
@@ -216,14 +216,14 @@ func (t *thread) resume(answer json.RawMessage) error {
 	for _, w := range asking {
 		n := interrupts(w)
 		if n == 0 {
-			return errors.New("the thread is encrypted, or has a serializer of its own: only the program that asks can go on with the answer, by Command(resume=...)")
+			return errors.New("the thread is encrypted or uses a custom serializer; answer in the program that asked, with Command(resume=...)")
 		}
 		if !finished[w.task] {
 			questions += n
 		}
 	}
 	if questions != 1 {
-		return fmt.Errorf("it asks %d questions at once: only the program that asks can go on with the answers, by Command(resume={id: answer})", questions)
+		return fmt.Errorf("the thread has %d open questions; answer in the program that asked, with Command(resume={id: answer})", questions)
 	}
 	if w, _ := t.Parts[first].write(); w.task == resumeTask && w.channel == resumeChannel { // the answer to an earlier question
 		t.Parts = slices.Delete(t.Parts, first, first+1)

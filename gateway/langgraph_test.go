@@ -38,7 +38,7 @@ func TestAnswers_Thread(t *testing.T) {
 		save("damaged", `,["write","a",-3,"__interrupt__","","json",99]`, question)
 		save("negative", `,["write","a",-3,"__interrupt__","","json",-1]`, question)
 		a.call("PUT", "/v1/state/other", "{}", "Hawser-Label: hawser.asks=Well%3F").want(t, 201, "")
-		for name, says := range map[string]string{"two": "2 questions", "secret": "encrypted", "strange": "serializer", "damaged": "cut short", "negative": "cut short", "other": "no thread"} {
+		for name, says := range map[string]string{"two": "2 open questions", "secret": "encrypted", "strange": "serializer", "damaged": "truncated", "negative": "truncated", "other": "not a LangGraph thread"} {
 			if got := a.call("POST", "/v1/answers/"+name, answer).want(t, 409, "refused"); !strings.Contains(got.body, says) {
 				t.Errorf("%s: %s", name, got.body)
 			}

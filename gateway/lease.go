@@ -23,8 +23,8 @@ type nothing struct{}
 
 type openRequest struct {
 	ID       nonce  `path:"id" doc:"32 random hex digits"`
-	TTL      millis `query:"ttl_ms" doc:"how long it lives without a renewal: 500 to 3600000; default: 3000"`
-	Instance string `query:"instance" doc:"the process that the lease stands for; default: http"`
+	TTL      millis `query:"ttl_ms" doc:"how long the lease lasts without a renewal: 500 to 3600000; default: 3000"`
+	Instance string `query:"instance" doc:"name of the process that holds the lease; default: http"`
 }
 
 func (s *Server) openLease(ctx context.Context, in *openRequest) (*nothing, error) {
@@ -46,8 +46,8 @@ func (s *Server) endLease(ctx context.Context, in *endRequest) (*nothing, error)
 }
 
 type renewal struct {
-	Leases  []nonce  `json:"leases" doc:"at most 4096"`
-	Reports []report `json:"reports,omitempty" doc:"how the instances of these leases do, at most 1024; about one each second is enough"`
+	Leases  []nonce  `json:"leases" doc:"ids of the leases to renew, at most 4096"`
+	Reports []report `json:"reports,omitempty" doc:"health reports of the leases' instances, at most 1024; about one report per second is enough"`
 }
 
 type renewRequest struct {
@@ -55,15 +55,15 @@ type renewRequest struct {
 }
 
 type renewAnswer struct {
-	Lost []loss `json:"lost" doc:"what the leases do not hold any more; whatever is not listed is renewed"`
+	Lost []loss `json:"lost" doc:"leases, claims and locks that were lost; everything else was renewed"`
 }
 
 // loss is a lease that has ended, or a claim or lock that a lease has lost.
 type loss struct {
 	Lease     nonce          `json:"lease"`
-	Kind      string         `json:"kind,omitempty" enum:"claim,lock" doc:"missing if the lease is over, and all with it"`
+	Kind      string         `json:"kind,omitempty" enum:"claim,lock" doc:"omitted if the lease itself has ended, with all its claims and locks"`
 	Namespace string         `json:"namespace,omitempty"`
-	Name      string         `json:"name,omitempty" doc:"of the agent or the lock"`
+	Name      string         `json:"name,omitempty" doc:"name of the agent or lock"`
 	Fence     jsonview.Fence `json:"fence,omitzero"`
 	Reason    string         `json:"reason"`
 }
@@ -75,7 +75,7 @@ const maxRenewed = 4096
 // arrived, so the caller counts the TTL from the time it sent the request.
 func (s *Server) renew(ctx context.Context, in *renewRequest) (*renewAnswer, error) {
 	if len(in.Renewal.Leases) > maxRenewed {
-		return nil, invalid("leases", "there are more than 4096; renew them in several requests")
+		return nil, invalid("leases", "lists more than 4096 leases; renew them in several requests")
 	}
 	req := &hawserv1.KeepAliveRequest{Sequence: 1}
 	for _, l := range in.Renewal.Leases {

@@ -16,16 +16,16 @@ import (
 
 type sendRequest struct {
 	named
-	Session  nonce  `query:"session" doc:"32 random hex digits of the sender: a message that comes again with the same sequence is sent once"`
-	Sequence uint64 `query:"sequence" doc:"counts the messages of the session from 1; the next is sent when this one is answered"`
-	Attempt  uint64 `header:"Hawser-Attempt" doc:"2 and more for a repetition"`
-	Instance string `header:"Hawser-Instance" doc:"the process that sends"`
+	Session  nonce  `query:"session" doc:"the sender's session id, 32 random hex digits; a retry with the same session and sequence is delivered only once"`
+	Sequence uint64 `query:"sequence" doc:"the message's number in the session, starting at 1; wait for the response before you send the next message"`
+	Attempt  uint64 `header:"Hawser-Attempt" doc:"attempt number; 2 or higher for a retry"`
+	Instance string `header:"Hawser-Instance" doc:"name of the sending process"`
 	Labels   labels `header:"Hawser-Label" doc:"key=value, both percent-encoded; repeatable"`
 	Payload  []byte `body:"bytes" doc:"up to 64 KiB"`
 }
 
 type sentAnswer struct {
-	Number uint64    `json:"number" doc:"its place in the inbox"`
+	Number uint64    `json:"number" doc:"the message's number in the inbox"`
 	ID     string    `json:"id"`
 	SentAt time.Time `json:"sent_at"`
 }
@@ -34,7 +34,7 @@ func (s *Server) send(ctx context.Context, in *sendRequest) (*sentAnswer, error)
 	send, options := in.client.Send, []client.MessageOption{client.Labels(in.Labels)}
 	if id := (hawser.MessageID{Session: hawser.SessionID(in.Session), Sequence: in.Sequence}); !id.Session.IsZero() {
 		if id.Sequence == 0 {
-			return nil, invalid("session", "sequence is missing; it counts from 1")
+			return nil, invalid("session", "sequence is missing; sequence numbers start at 1")
 		}
 		if id.Sequence == 1 {
 			if err := in.client.OpenSession(ctx, id.Session); err != nil {
@@ -56,7 +56,7 @@ func (s *Server) send(ctx context.Context, in *sendRequest) (*sentAnswer, error)
 
 type sessionRequest struct {
 	space
-	ID nonce `path:"id" doc:"the session"`
+	ID nonce `path:"id" doc:"the session id"`
 }
 
 func (s *Server) endSession(ctx context.Context, in *sessionRequest) (*nothing, error) {
@@ -68,8 +68,8 @@ func (s *Server) endSession(ctx context.Context, in *sessionRequest) (*nothing, 
 
 type endSessionsRequest struct {
 	space
-	Identity  string `query:"identity" doc:"whose sessions end"`
-	Anonymous bool   `query:"anonymous" doc:"instead of an identity: the sessions that were opened without one"`
+	Identity  string `query:"identity" doc:"end the sessions of this identity"`
+	Anonymous bool   `query:"anonymous" doc:"end the sessions that were opened without an identity; use instead of identity"`
 }
 
 type endedAnswer struct {
@@ -79,7 +79,7 @@ type endedAnswer struct {
 func (s *Server) endSessions(ctx context.Context, in *endSessionsRequest) (out endedAnswer, err error) {
 	switch {
 	case in.Anonymous == (in.Identity != ""):
-		err = invalid("identity", "name either an identity, or anonymous=true")
+		err = invalid("identity", "specify either an identity or anonymous=true")
 	case in.Anonymous:
 		out.Ended, err = in.client.EndAnonymousSessions(ctx)
 	default:
@@ -91,11 +91,11 @@ func (s *Server) endSessions(ctx context.Context, in *endSessionsRequest) (out e
 type receiveRequest struct {
 	named
 	After uint64 `query:"after" doc:"only messages with a higher number"`
-	Wait  millis `query:"wait_ms" doc:"how long to wait for the first one, up to 60000"`
+	Wait  millis `query:"wait_ms" doc:"how long to wait for the first message, up to 60000"`
 }
 
 type receiveAnswer struct {
-	Messages []jsonview.Message `json:"messages" doc:"the oldest that no save has consumed; ask again after the last of them"`
+	Messages []jsonview.Message `json:"messages" doc:"the oldest unconsumed messages; to get more, pass the last number as after"`
 }
 
 // receive returns the messages in an inbox, and waits if it is empty.

@@ -93,14 +93,14 @@ func newDocument() object {
 		"openapi": "3.1.0",
 		"info": object{
 			"title": "Hawser", "version": "1", "license": object{"name": "Apache-2.0", "identifier": "Apache-2.0"},
-			"description": "The HTTP API of every node. The name of an agent stands at the end of a path, with its slashes as they are.",
+			"description": "The HTTP API of every node. An agent's name is the last part of a path, and its slashes are not escaped.",
 		},
 		"servers": []object{{"url": "http://127.0.0.1:7480"}},
 		// The empty requirement is for clusters without access control, and for client certificates.
 		"security": []object{{"token": []string{}}, {}},
 		"paths":    paths,
 		"components": object{"schemas": d.schemas, "securitySchemes": object{"token": object{
-			"type": "http", "scheme": "bearer", "description": "a token of `hawser token create`, for clusters with access control",
+			"type": "http", "scheme": "bearer", "description": "a token from `hawser token create`, for clusters with access control",
 		}}},
 	}
 }
@@ -155,9 +155,9 @@ func (d document) responses(r route) object {
 	}
 	all := object{fmt.Sprint(r.status): answer}
 	if r.out == reflect.TypeFor[*stateAnswer]() {
-		all["304"] = object{"description": "If-None-Match names this version"}
+		all["304"] = object{"description": "the version matches If-None-Match"}
 		if r.method == http.MethodGet {
-			all["206"] = object{"description": "the Range of the state that was asked for", "content": object{"*/*": object{}}}
+			all["206"] = object{"description": "the requested range of the state", "content": object{"*/*": object{}}}
 			all["416"] = object{"description": "the state has no such Range"}
 		}
 	}

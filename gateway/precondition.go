@@ -58,7 +58,7 @@ func (t *tags) UnmarshalText(text []byte) error {
 		t.quotedStar = t.quotedStar || inner == "*"
 		switch {
 		case isQuoted && (!ends || rest != "" && rest[0] != ','), !isQuoted && !isVersion:
-			return fmt.Errorf("%.40q is neither * nor a list of versions in quotes, as ETag gives them", text)
+			return fmt.Errorf("%.40q must be * or a list of quoted versions, as returned in ETag", text)
 		case isVersion && isWeak:
 			t.weak = append(t.weak, n)
 		case isVersion:

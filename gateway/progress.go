@@ -95,18 +95,18 @@ func (s *Server) track(r *http.Request) (_ *http.Request, end func()) {
 }
 
 type progressRequest struct {
-	ID nonce `path:"id" doc:"the 32 random hex digits in the header Progress-Id of a request that sends or restores states"`
+	ID nonce `path:"id" doc:"the Progress-Id header (32 random hex digits) of a request that saves or restores states"`
 }
 
 type progressAnswer struct {
-	Still int64 `json:"still_ms" doc:"how long the request has waited for its caller or for the cluster without a byte moving"`
+	Still int64 `json:"still_ms" doc:"time since the request last transferred data to or from the caller or the cluster"`
 }
 
 func (s *Server) showProgress(_ context.Context, in *progressRequest) (*progressAnswer, error) {
 	found, _ := s.tracked.Load(in.ID)
 	p, ok := found.(*progress)
 	if !ok {
-		return nil, &hawser.Error{Code: hawser.CodeNotFound, Op: "progress", Msg: "this node works on no request with this Progress-Id"}
+		return nil, &hawser.Error{Code: hawser.CodeNotFound, Op: "progress", Msg: "this node has no active request with this Progress-Id"}
 	}
 	return &progressAnswer{p.stalledFor().Milliseconds()}, nil
 }

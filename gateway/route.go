@@ -153,7 +153,7 @@ func write(w http.ResponseWriter, r *http.Request, status int, out any) {
 func encode(v any) []byte {
 	text, err := json.Marshal(v)
 	if err != nil {
-		panic(fmt.Sprintf("the answer has no JSON form: %v", err)) // a bug; Server.recover reports it
+		panic(fmt.Sprintf("cannot encode the response as JSON: %v", err)) // a bug; Server.recover reports it
 	}
 	return append(text, '\n')
 }

@@ -176,7 +176,7 @@ func (s *Server) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		return
 	}
 	if !s.begin() {
-		fail(w, r, refuse(hawser.CodeUnavailable, r, "this node is stopping; try another one"))
+		fail(w, r, refuse(hawser.CodeUnavailable, r, "this node is stopping; try another node"))
 		return
 	}
 	defer s.end()
@@ -204,7 +204,7 @@ func (s *Server) unknown(w http.ResponseWriter, r *http.Request) {
 	w.Header().Del("Content-Length")
 	err := refuse(hawser.CodeUnimplemented, r, "this node has no such route; GET /v1/openapi.json lists its routes")
 	if answer.status == http.StatusMethodNotAllowed {
-		err = refuse(hawser.CodeUnimplemented, r, "this route takes "+w.Header().Get("Allow"))
+		err = refuse(hawser.CodeUnimplemented, r, "this route allows only "+w.Header().Get("Allow"))
 	}
 	fail(w, r, err)
 }
@@ -226,8 +226,8 @@ func (s *Server) recover(w http.ResponseWriter, r *http.Request) {
 	case http.ErrAbortHandler:
 		panic(v)
 	default:
-		s.cfg.Logger.Error("a request met a defect", "method", r.Method, "path", r.URL.Path, "panic", v, "stack", string(debug.Stack()))
-		fail(w, r, refuse(hawser.CodeInternal, r, "the node's log says more"))
+		s.cfg.Logger.Error("request panicked", "method", r.Method, "path", r.URL.Path, "panic", v, "stack", string(debug.Stack()))
+		fail(w, r, refuse(hawser.CodeInternal, r, "this is a bug; see the node's log for details"))
 	}
 }
 

@@ -22,12 +22,12 @@ type saveRequest struct {
 	named
 	writing
 	carrying
-	Instance    string `header:"Hawser-Instance" doc:"the process that saves"`
+	Instance    string `header:"Hawser-Instance" doc:"name of the saving process"`
 	Labels      labels `header:"Hawser-Label" doc:"key=value, both percent-encoded; repeatable"`
-	Schema      string `header:"Hawser-Schema" doc:"what wrote the state, for later readers"`
-	ContentType string `header:"Content-Type" doc:"what the state is; it is given back with it"`
-	Digest      digest `header:"Repr-Digest" doc:"sha-256=:BASE64: of the state; the node refuses another one"`
-	DeltaOf     string `header:"Hawser-Content-Type" doc:"what the state is, where the body is a delta: with the Content-Type application/vnd.hawser.delta, it is the difference to the version in If-Match (internal/codec/delta/FORMAT.md)"`
+	Schema      string `header:"Hawser-Schema" doc:"schema of the state, for later readers"`
+	ContentType string `header:"Content-Type" doc:"media type of the state; returned when the state is restored"`
+	Digest      digest `header:"Repr-Digest" doc:"the state's digest as sha-256=:BASE64:; the node rejects a state that does not match"`
+	DeltaOf     string `header:"Hawser-Content-Type" doc:"media type of the state if the body is a delta. A body with Content-Type application/vnd.hawser.delta is a delta against the version in If-Match (internal/codec/delta/FORMAT.md)"`
 	State       []byte `body:"state"`
 }
 
@@ -59,9 +59,9 @@ func (s *Server) save(ctx context.Context, in *saveRequest) (*madeAnswer, error)
 	// Package client checks the digest, so that a valid state is hashed only once.
 	if hawser.CodeOf(err) == hawser.CodeInvalid && in.Digest != (digest{}) && sha256.Sum256(in.State) != in.Digest {
 		if isDelta {
-			return nil, needsWhole(a, "the delta does not give the state of the Repr-Digest")
+			return nil, needsWhole(a, "the state that results from the delta does not match Repr-Digest")
 		}
-		return nil, invalid("Repr-Digest", "the body has another SHA-256; nothing was saved")
+		return nil, invalid("Repr-Digest", "does not match the SHA-256 of the body; nothing was saved")
 	}
 	if err != nil {
 		return nil, err
@@ -84,11 +84,11 @@ const deltaType = "application/vnd.hawser.delta"
 func (s *Server) rebuild(ctx context.Context, a *client.Agent, in *saveRequest) error {
 	number, isOne := in.Match.one()
 	if !isOne || in.Digest == (digest{}) {
-		return invalid("delta", "needs If-Match, with the one version that it differs from, and the Repr-Digest of the state")
+		return invalid("delta", "requires If-Match with exactly one base version, and the Repr-Digest of the resulting state")
 	}
 	info, err := delta.Inspect(in.State)
 	if err != nil || info.Size > hawser.MaxStateSize || info.BaseSize > hawser.MaxStateSize {
-		return invalid("delta", "the body is none, or of a state that is too large")
+		return invalid("delta", "the body is not a valid delta, or the resulting state is too large")
 	}
 	if err := in.reservation.grow(int(info.Size)); err != nil {
 		return err
@@ -98,11 +98,11 @@ func (s *Server) rebuild(ctx context.Context, a *client.Agent, in *saveRequest) 
 		return err
 	}
 	if err != nil {
-		return needsWhole(a, fmt.Sprintf("version %d is not there", number))
+		return needsWhole(a, fmt.Sprintf("version %d does not exist", number))
 	}
 	state, err := delta.Apply(base.State, in.State, hawser.MaxStateSize)
 	if err != nil {
-		return needsWhole(a, fmt.Sprintf("the delta does not fit version %d", number))
+		return needsWhole(a, fmt.Sprintf("the delta does not apply to version %d", number))
 	}
 	in.State, in.ContentType = state, in.DeltaOf
 	return nil
@@ -126,11 +126,11 @@ type restoreRequest struct {
 	named
 	reading
 	carrying
-	Version   uint64  `query:"version" doc:"the number of a version; default: the newest"`
+	Version   uint64  `query:"version" doc:"version number; default: the newest"`
 	Labels    wanted  `query:"label" doc:"key=value: the newest version that has this label"`
-	Match     *tags   `header:"If-Match" doc:"answers 412 unless the version is one of these"`
-	NoneMatch *tags   `header:"If-None-Match" doc:"answers 304 if the version is one of these"`
-	IfRange   *string `header:"If-Range" doc:"an ETag: the Range is ignored unless this is the version"`
+	Match     *tags   `header:"If-Match" doc:"respond with 412 unless the version is one of these"`
+	NoneMatch *tags   `header:"If-None-Match" doc:"respond with 304 if the version is one of these"`
+	IfRange   *string `header:"If-Range" doc:"an ETag; Range is ignored unless the version matches"`
 	Range     span    `header:"Range" doc:"bytes=0-65535: only these bytes of the state, with status 206; other forms are ignored"`
 }
 
@@ -143,7 +143,7 @@ type stateAnswer struct {
 	Schema   string `header:"Hawser-Schema"`
 	Instance string `header:"Hawser-Instance"`
 	Created  string `header:"Hawser-Created"`
-	Revision uint64 `header:"Hawser-Revision" doc:"what the answer reflects, for the Hawser-Consistency of later reads; only with a state"`
+	Revision uint64 `header:"Hawser-Revision" doc:"the revision that the response reflects, for Hawser-Consistency in later reads; sent only with a state"`
 
 	found     hawser.Version
 	state     []byte
@@ -205,7 +205,7 @@ func (s *Server) find(ctx context.Context, a *client.Agent, in *restoreRequest) 
 		return v, err
 	}
 	if in.Version != 0 {
-		return hawser.Version{}, invalid("label", "the version is given by its number already")
+		return hawser.Version{}, invalid("label", "cannot be combined with version")
 	}
 	options := in.Labels.options()
 	for _, o := range in.Consistency.options() {

@@ -20,9 +20,9 @@ type transactRequest struct {
 	space
 	lasting
 	Txn struct {
-		ID           string         `json:"id,omitempty" doc:"letters, digits, - _ and .; the same id with the same deadline is the same transaction"`
-		Deadline     time.Time      `json:"deadline,omitzero" doc:"on the cluster's clock, up to 10 min ahead; needed with an id"`
-		Participants []participates `json:"participants" required:"true" doc:"1 to 64; the owner of each votes"`
+		ID           string         `json:"id,omitempty" doc:"letters, digits, '-', '_' and '.'; the same id and deadline identify the same transaction"`
+		Deadline     time.Time      `json:"deadline,omitzero" doc:"a time on the cluster's clock, at most 10 minutes ahead; required with id"`
+		Participants []participates `json:"participants" required:"true" doc:"1 to 64 agents; the owner of each agent votes"`
 	} `body:"json"`
 }
 
@@ -34,7 +34,7 @@ type participates struct {
 // transact starts a transaction and responds when it is decided.
 func (s *Server) transact(ctx context.Context, in *transactRequest) (*jsonview.Transaction, error) {
 	if (in.Txn.ID == "") != in.Txn.Deadline.IsZero() {
-		return nil, invalid("transaction", "give an id and a deadline together: the cluster needs both to recognise a retry")
+		return nil, invalid("transaction", "specify id and deadline together: the cluster needs both to recognize a retry")
 	}
 	ctx, end := s.untilClosing(ctx)
 	defer end()
@@ -59,7 +59,7 @@ func (s *Server) showTxn(ctx context.Context, in *txnRequest) (*jsonview.Transac
 
 type abortRequest struct {
 	txnRequest
-	Reason string `query:"reason" doc:"why, for people"`
+	Reason string `query:"reason" doc:"human-readable reason"`
 }
 
 func (s *Server) abortTxn(ctx context.Context, in *abortRequest) (*jsonview.Transaction, error) {
@@ -70,15 +70,15 @@ func (s *Server) abortTxn(ctx context.Context, in *abortRequest) (*jsonview.Tran
 type resolveTxnRequest struct {
 	txnRequest
 	Resolution struct {
-		Agent  string `json:"agent" required:"true" exact:"true" doc:"the participant that is gone for good"`
-		Reason string `json:"reason" schema:"required" doc:"how its part was looked after"`
+		Agent  string `json:"agent" required:"true" exact:"true" doc:"the participant that is permanently gone"`
+		Reason string `json:"reason" schema:"required" doc:"how the participant's part of the transaction was handled"`
 	} `body:"json"`
 }
 
 // resolveTxn acknowledges a decision on behalf of a participant that has no owner.
 func (s *Server) resolveTxn(ctx context.Context, in *resolveTxnRequest) (*jsonview.Transaction, error) {
 	if strings.TrimSpace(in.Resolution.Reason) == "" {
-		return nil, invalid("reason", "is missing: say how the agent's part of the transaction was handled")
+		return nil, invalid("reason", "is missing: describe how the agent's part of the transaction was handled")
 	}
 	t, err := in.client.ResolveTxn(ctx, in.ID, in.Resolution.Agent, in.Resolution.Reason)
 	return new(jsonview.OfTransaction(t)), err
@@ -86,7 +86,7 @@ func (s *Server) resolveTxn(ctx context.Context, in *resolveTxnRequest) (*jsonvi
 
 type txnsAnswer struct {
 	Transactions []jsonview.Transaction `json:"transactions"`
-	Next         string                 `json:"next" doc:"the page to ask for next, empty after the last"`
+	Next         string                 `json:"next" doc:"token for the next page; empty on the last page"`
 }
 
 func (s *Server) txns(ctx context.Context, in *listRequest) (*txnsAnswer, error) {
@@ -97,15 +97,15 @@ func (s *Server) txns(ctx context.Context, in *listRequest) (*txnsAnswer, error)
 
 type dutiesRequest struct {
 	named
-	Wait millis `query:"wait_ms" doc:"how long to wait until there is something to do, up to 60000"`
+	Wait millis `query:"wait_ms" doc:"how long to wait for a vote request or a decision, up to 60000"`
 }
 
 // dutiesAnswer lists the votes and acknowledgements that transactions need from an agent.
 type dutiesAnswer struct {
-	Turn *jsonview.Transaction `json:"turn,omitempty" doc:"the transaction in which the agent votes now; missing for none"`
+	Turn *jsonview.Transaction `json:"turn,omitempty" doc:"the transaction that the agent must vote on now; omitted if there is none"`
 	jsonview.Payload
 	Head    uint64                 `json:"head" doc:"the number of the agent's newest version, on which the next state is based; 0 for none"`
-	Decided []jsonview.Transaction `json:"decided" doc:"decisions that the agent has not acknowledged, in their order"`
+	Decided []jsonview.Transaction `json:"decided" doc:"decisions that the agent has not acknowledged, oldest first"`
 }
 
 // duties returns an agent's pending vote and acknowledgements, and waits if there are none.
@@ -168,11 +168,11 @@ type voteStateRequest struct {
 	inTxn
 	writing
 	carrying
-	Acknowledges bool   `query:"acknowledges" doc:"the agent has something to do after the decision, and acknowledges it"`
-	Instance     string `header:"Hawser-Instance" doc:"the process that votes"`
+	Acknowledges bool   `query:"acknowledges" doc:"whether the agent has work to do after the decision, and will acknowledge the decision"`
+	Instance     string `header:"Hawser-Instance" doc:"name of the voting process"`
 	Labels       labels `header:"Hawser-Label" doc:"key=value, both percent-encoded; repeatable"`
-	Schema       string `header:"Hawser-Schema" doc:"what wrote the state, for later readers"`
-	ContentType  string `header:"Content-Type" doc:"what the state is; it is given back with it"`
+	Schema       string `header:"Hawser-Schema" doc:"schema of the state, for later readers"`
+	ContentType  string `header:"Content-Type" doc:"media type of the state; returned when the state is restored"`
 	State        []byte `body:"state"`
 }
 
@@ -189,8 +189,8 @@ type voteRequest struct {
 	inTxn
 	Fence jsonview.Fence `header:"Hawser-Fence" doc:"the fence of the claim under which the agent votes"`
 	Vote  struct {
-		Yes          bool `json:"yes,omitempty" doc:"the state stays as it is; a no needs a reason"`
-		Acknowledges bool `json:"acknowledges,omitempty" doc:"the agent has something to do after the decision, and acknowledges it"`
+		Yes          bool `json:"yes,omitempty" doc:"vote yes and leave the state unchanged; a no vote needs a reason"`
+		Acknowledges bool `json:"acknowledges,omitempty" doc:"whether the agent has work to do after the decision, and will acknowledge the decision"`
 		reason
 	} `body:"json"`
 }
@@ -198,7 +198,7 @@ type voteRequest struct {
 // vote votes without a state.
 func (s *Server) vote(ctx context.Context, in *voteRequest) (*nothing, error) {
 	if !in.Vote.Yes && in.Vote.Reason == "" {
-		return nil, invalid("vote", "a no needs a reason, which the others are told")
+		return nil, invalid("vote", "a no vote needs a reason, which is shown to the other participants")
 	}
 	_, err := callNode(ctx, s.transactions.Vote, &hawserv1.VoteRequest{
 		Id: in.txnID(), Agent: wire.AgentToProto(in.id), Yes: in.Vote.Yes, Reason: in.Vote.Reason, Fence: uint64(in.Fence), Quiet: in.Vote.Yes && !in.Vote.Acknowledges,
@@ -209,7 +209,7 @@ func (s *Server) vote(ctx context.Context, in *voteRequest) (*nothing, error) {
 
 type acknowledgeRequest struct {
 	inTxn
-	Committed bool           `query:"committed" doc:"what the agent has done: refused if that was not decided"`
+	Committed bool           `query:"committed" doc:"whether the agent committed; the request is rejected if this differs from the decision"`
 	Fence     jsonview.Fence `header:"Hawser-Fence" doc:"the fence of the claim under which the agent acts"`
 }
 

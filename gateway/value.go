@@ -35,7 +35,7 @@ func (n *nonce) UnmarshalText(text []byte) error {
 		return fmt.Errorf("%.40q is not 32 hex digits", text)
 	}
 	if *n == (nonce{}) {
-		return errors.New("it is all zeros; make a random one")
+		return errors.New("must not be all zeros; generate a random value")
 	}
 	return nil
 }
@@ -90,7 +90,7 @@ func (d *digest) UnmarshalText(text []byte) error {
 		}
 		sum, err := base64.StdEncoding.DecodeString(strings.TrimSuffix(strings.TrimPrefix(value, ":"), ":"))
 		if err != nil || len(sum) != sha256.Size {
-			return fmt.Errorf("%.80q is not sha-256=:BASE64: with the sum", text)
+			return fmt.Errorf("%.80q is not of the form sha-256=:BASE64:", text)
 		}
 		if *d != (digest{}) && *d != digest(sum) {
 			return errors.New("sha-256 is given twice, with different values")
@@ -111,7 +111,7 @@ func (l *labels) UnmarshalText(text []byte) error {
 	key, keyErr := url.PathUnescape(key)
 	value, valueErr := url.PathUnescape(value)
 	if !ok || keyErr != nil || valueErr != nil {
-		return fmt.Errorf("%.80q is not key=value, percent-encoded", text)
+		return fmt.Errorf("%.80q is not a percent-encoded key=value pair", text)
 	}
 	if !utf8.ValidString(key) || !utf8.ValidString(value) {
 		return fmt.Errorf("%.80q is not UTF-8", text)

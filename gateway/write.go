@@ -22,12 +22,12 @@ const (
 
 // writing is embedded in requests that write to an agent, and holds their headers.
 type writing struct {
-	Match     *tags           `header:"If-Match" doc:"write only if the newest version is one of these, as \"17\"; * is any version"`
-	NoneMatch *tags           `header:"If-None-Match" doc:"write only if the newest version is none of these; * writes only if there is no agent"`
-	Key       *idempotencyKey `header:"Idempotency-Key" doc:"32 random hex digits or a UUID, the same for all attempts of one write; with it come If-Match, If-None-Match or Hawser-Seen"`
-	Seen      *seen           `header:"Hawser-Seen" doc:"that of the newest answer about the agent before the first attempt, the same for all attempts"`
-	Attempt   uint64          `header:"Hawser-Attempt" doc:"2 and more for a repetition: errors then tell what became of all attempts"`
-	Fence     jsonview.Fence  `header:"Hawser-Fence" doc:"the fence of the claim under which this is written"`
+	Match     *tags           `header:"If-Match" doc:"write only if the newest version is one of these, such as \"17\"; * matches any version"`
+	NoneMatch *tags           `header:"If-None-Match" doc:"write only if the newest version is none of these; * writes only if the agent does not exist"`
+	Key       *idempotencyKey `header:"Idempotency-Key" doc:"32 random hex digits or a UUID, the same for all attempts of one write; requires If-Match, If-None-Match or Hawser-Seen"`
+	Seen      *seen           `header:"Hawser-Seen" doc:"the Hawser-Seen value of the latest response about the agent before the first attempt; the same for all attempts"`
+	Attempt   uint64          `header:"Hawser-Attempt" doc:"attempt number; 2 or higher for a retry, so that an error describes the outcome of all attempts"`
+	Fence     jsonview.Fence  `header:"Hawser-Fence" doc:"the fence of the claim under which the caller writes"`
 }
 
 // perform calls write under the request's preconditions. The cluster supports only one kind of
@@ -45,7 +45,7 @@ func (w *writing) perform(ctx context.Context, s *Server, kind hawser.RequestKin
 	case w.Match == nil && w.NoneMatch == nil:
 		return on(nil)
 	case w.NoneMatch != nil && w.NoneMatch.quotedStar: // the write would overwrite the state that the caller meant to protect
-		return invalid("If-None-Match", "write * without quotes")
+		return invalid("If-None-Match", "send * without quotes")
 	case w.Match == nil && w.NoneMatch.any:
 		return on(new(uint64))
 	case isOne && w.NoneMatch.noneMatches(number):
@@ -105,7 +105,7 @@ func (w *writing) earlier(ctx context.Context, s *Server, kind hawser.RequestKin
 			continue
 		}
 		if outcome.State == client.OutcomeExpired && w.Attempt > 1 {
-			err = &hawser.Error{Code: hawser.CodeRequestExpired, Op: kind.String(), Key: agent.String(), Msg: "too many versions were made since; restore the newest, then decide"}
+			err = &hawser.Error{Code: hawser.CodeRequestExpired, Op: kind.String(), Key: agent.String(), Msg: "too many versions were saved since the first attempt; restore the newest version, then decide what to save"}
 		}
 		return number, outcome.State == client.OutcomeDone, err
 	}
@@ -127,8 +127,7 @@ func (w *writing) options(s *Server, kind hawser.RequestKind, a *client.Agent, e
 		return append(options, client.Overwrite()), nil
 	}
 	if w.Seen == nil && expect == nil {
-		return nil, invalid("Idempotency-Key", "needs If-Match, If-None-Match or Hawser-Seen beside it, the same for all attempts; "+
-			"without such a header, a retry at another node would be executed twice")
+		return nil, invalid("Idempotency-Key", "requires If-Match, If-None-Match or Hawser-Seen, with the same value in all attempts; without such a header, a retry at another node would be executed twice")
 	}
 	return append(options, w.request(s, kind, a.ID(), expect)), nil
 }

@@ -139,7 +139,7 @@ func (t *Txn) Repeats(b Ballot) bool {
 func (b Ballot) apply(t *Txn, at int64) ([]Action, error) {
 	i := t.Participant(b.Agent)
 	if i < 0 {
-		return nil, t.refuse(hawser.CodeInvalid, "vote", "agent %q takes no part", b.Agent)
+		return nil, t.refuse(hawser.CodeInvalid, "vote", "agent %q is not a participant", b.Agent)
 	}
 	vote := hawser.VoteNo
 	if b.Yes {
@@ -150,11 +150,11 @@ func (b Ballot) apply(t *Txn, at int64) ([]Action, error) {
 	case t.Repeats(b):
 		return nil, nil
 	case p.Vote != hawser.VoteNone:
-		return nil, t.refuse(hawser.CodeRefused, "vote", "agent %q has voted %s already, under epoch %d, and with something else", b.Agent, p.Vote, p.Epoch)
+		return nil, t.refuse(hawser.CodeRefused, "vote", "agent %q has already voted %s in epoch %d, and this vote differs", b.Agent, p.Vote, p.Epoch)
 	case t.State != hawser.TxnPending:
-		return nil, t.refuse(hawser.CodeRefused, "vote", "it is %s%s", t.State, reasonSuffix(t.Reason))
+		return nil, t.refuse(hawser.CodeRefused, "vote", "the transaction is %s%s", t.State, reasonSuffix(t.Reason))
 	case len(b.Reason) > maxReason:
-		return nil, t.refuse(hawser.CodeInvalid, "vote", "a reason has at most %d bytes", maxReason)
+		return nil, t.refuse(hawser.CodeInvalid, "vote", "the reason is longer than %d bytes", maxReason)
 	}
 	p.Vote, p.Epoch, p.Digest, p.Quiet = vote, b.Epoch, b.Digest, b.Quiet
 	if !b.Yes {
@@ -178,15 +178,15 @@ func (b Ballot) apply(t *Txn, at int64) ([]Action, error) {
 func (d Decide) apply(t *Txn, at int64) ([]Action, error) {
 	switch {
 	case !d.Commit && (d.Reason == "" || len(d.Reason) > maxReason):
-		return nil, t.refuse(hawser.CodeInvalid, "abort", "it needs a reason of at most %d bytes", maxReason)
+		return nil, t.refuse(hawser.CodeInvalid, "abort", "a reason of 1 to %d bytes is required", maxReason)
 	case d.Commit && t.State == hawser.TxnCommitted, !d.Commit && t.State == hawser.TxnAborted:
 		return nil, nil // a retry, or already decided as requested
 	case d.Commit && t.State == hawser.TxnPrepared:
 		return t.commit(at), nil
 	case d.Commit:
-		return nil, t.refuse(hawser.CodeRefused, "commit", "it is %s%s", t.State, reasonSuffix(t.Reason))
+		return nil, t.refuse(hawser.CodeRefused, "commit", "the transaction is %s%s", t.State, reasonSuffix(t.Reason))
 	case t.State == hawser.TxnCommitted:
-		return nil, t.refuse(hawser.CodeRefused, "abort", "it is committed")
+		return nil, t.refuse(hawser.CodeRefused, "abort", "the transaction is already committed")
 	}
 	return t.abort(d.Reason, at), nil
 }
@@ -195,14 +195,14 @@ func (Expire) apply(*Txn, int64) ([]Action, error) { return nil, nil } // Step h
 
 func (a Acknowledge) apply(t *Txn, _ int64) ([]Action, error) { //nolint:unparam // implements Input
 	if t.Participant(a.Agent) >= 0 && t.State.Decided() && a.Committed != (t.State == hawser.TxnCommitted) {
-		return nil, t.refuse(hawser.CodeRefused, "acknowledge", "it is %s, and %q has done something else", t.State, a.Agent.Name)
+		return nil, t.refuse(hawser.CodeRefused, "acknowledge", "the transaction is %s, but %q acknowledged the opposite outcome", t.State, a.Agent.Name)
 	}
 	return nil, t.acknowledge("acknowledge", a.Agent, "")
 }
 
 func (r Resolve) apply(t *Txn, _ int64) ([]Action, error) { //nolint:unparam // implements Input
 	if r.Reason == "" || len(r.Reason) > maxReason {
-		return nil, t.refuse(hawser.CodeInvalid, "resolve", "it needs a reason of at most %d bytes", maxReason)
+		return nil, t.refuse(hawser.CodeInvalid, "resolve", "a reason of 1 to %d bytes is required", maxReason)
 	}
 	return nil, t.acknowledge("resolve", r.Agent, r.Reason)
 }
@@ -213,9 +213,9 @@ func (t *Txn) acknowledge(op string, agent hawser.AgentID, reason string) error 
 	i := t.Participant(agent)
 	switch {
 	case i < 0:
-		return t.refuse(hawser.CodeInvalid, op, "agent %q takes no part", agent)
+		return t.refuse(hawser.CodeInvalid, op, "agent %q is not a participant", agent)
 	case !t.State.Decided():
-		return t.refuse(hawser.CodeRefused, op, "it is %s: there is no decision yet", t.State)
+		return t.refuse(hawser.CodeRefused, op, "the transaction is %s and has no decision yet", t.State)
 	}
 	p := &t.Participants[i]
 	if !p.Acknowledged && reason != "" {

@@ -63,21 +63,21 @@ func Begin(id hawser.TxnID, agents []hawser.AgentID, manual bool, deadline, now 
 	}
 	switch n := len(agents); {
 	case n == 0:
-		return refuse(hawser.CodeInvalid, "it has no participants")
+		return refuse(hawser.CodeInvalid, "the transaction has no participants")
 	case n > maxParticipants:
-		return refuse(hawser.CodeInvalid, "%d participants, %d are possible", n, maxParticipants)
+		return refuse(hawser.CodeInvalid, "%d participants, the limit is %d", n, maxParticipants)
 	case now >= deadline:
-		return refuse(hawser.CodeRequestExpired, "its deadline is past; nothing was begun now")
+		return refuse(hawser.CodeRequestExpired, "the deadline has passed; this request did not begin the transaction")
 	case deadline-now > maxTimeout:
-		return refuse(hawser.CodeInvalid, "its deadline is more than 10 minutes ahead")
+		return refuse(hawser.CodeInvalid, "the deadline is more than 10 minutes in the future")
 	}
 	seen := make(map[hawser.AgentID]bool, len(agents)) // never iterated, so deterministic
 	for _, a := range agents {
 		if seen[a] {
-			return refuse(hawser.CodeInvalid, "agent %q takes part twice", a)
+			return refuse(hawser.CodeInvalid, "agent %q is listed twice", a)
 		}
 		if a.Namespace != id.Namespace {
-			return refuse(hawser.CodeInvalid, "agent %q is of another namespace", a)
+			return refuse(hawser.CodeInvalid, "agent %q is in another namespace", a)
 		}
 		seen[a] = true
 		t.Participants = append(t.Participants, Participant{Agent: a})

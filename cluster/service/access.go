@@ -27,11 +27,11 @@ const maxTokenTTL = 100 * 365 * 24 * time.Hour
 func (s *Service) CreateToken(ctx context.Context, r *hawserv1.CreateTokenRequest) (*hawserv1.CreateTokenResponse, error) {
 	c := &access.AddToken{Identity: r.GetIdentity(), Admin: r.GetAdmin()}
 	if len(r.GetId()) != len(c.ID) || len(r.GetSha256()) != len(c.Hash) {
-		return nil, &hawser.Error{Code: hawser.CodeInvalid, Op: "create token", Key: r.GetIdentity(), Msg: "it needs an id of 8 bytes and a SHA-256"}
+		return nil, &hawser.Error{Code: hawser.CodeInvalid, Op: "create token", Key: r.GetIdentity(), Msg: "the token needs an 8-byte id and a SHA-256"}
 	}
 	if ttl := r.GetTtl().AsDuration(); ttl < 0 || ttl > maxTokenTTL {
 		return nil, &hawser.Error{
-			Code: hawser.CodeInvalid, Op: "create token", Key: r.GetIdentity(), Msg: "it can expire after 100 years at most, and not before now; without a time it never does",
+			Code: hawser.CodeInvalid, Op: "create token", Key: r.GetIdentity(), Msg: "the TTL must be between 0 (no expiry) and 100 years",
 		}
 	}
 	if err := auth.CheckIdentity(r.GetIdentity()); err != nil {
@@ -62,7 +62,7 @@ func (s *Service) RevokeTokens(ctx context.Context, r *hawserv1.RevokeTokensRequ
 			return nil, err
 		}
 	default:
-		return nil, &hawser.Error{Code: hawser.CodeInvalid, Op: "revoke token", Key: hex.EncodeToString(r.GetId()), Msg: "an id has 8 bytes"}
+		return nil, &hawser.Error{Code: hawser.CodeInvalid, Op: "revoke token", Key: hex.EncodeToString(r.GetId()), Msg: "the token id must have 8 bytes"}
 	}
 	return changeAccess(ctx, s, r, "revoke token", r.GetIdentity(), c,
 		func(h *hawserv1.Header, result fsm.Result) *hawserv1.RevokeTokensResponse {

@@ -32,7 +32,7 @@ const (
 func (s *Service) Export(r *hawserv1.ExportRequest, stream grpc.ServerStreamingServer[hawserv1.ExportResponse]) error {
 	namespace, prefix := r.GetNamespace(), r.GetPrefix()
 	if namespace == "" && prefix != "" {
-		return &hawser.Error{Code: hawser.CodeInvalid, Op: "export", Key: prefix, Msg: "a prefix needs a namespace"}
+		return &hawser.Error{Code: hawser.CodeInvalid, Op: "export", Key: prefix, Msg: "a prefix requires a namespace"}
 	}
 	if namespace != "" {
 		var err error
@@ -126,7 +126,7 @@ func (s *Service) Import(stream grpc.ClientStreamingServer[hawserv1.ImportReques
 		return recvError(err)
 	}
 	if first.GetStart() == nil || len(first.GetStart().GetArchive()) != len(hawser.Hash{}) {
-		return badImport("it begins with a start and the SHA-256 of the archive, 32 bytes")
+		return badImport("the stream must begin with a start message that has the archive's 32-byte SHA-256")
 	}
 	resp, err := b.importArchive(stream.Context(), first, stream.Recv)
 	if err != nil {
@@ -143,7 +143,7 @@ func (s *Service) Continue(ctx context.Context, r *hawserv1.ContinueRequest) (*h
 	}
 	id := wire.ClusterFromProto(r.GetClusterId())
 	if id.IsZero() {
-		return nil, &hawser.Error{Code: hawser.CodeInvalid, Op: "continue", Msg: "needs the id of a cluster, 16 bytes"}
+		return nil, &hawser.Error{Code: hawser.CodeInvalid, Op: "continue", Msg: "the cluster id must have 16 bytes"}
 	}
 	c := &fsm.Continue{Cluster: id}
 	// Check here too, because an older leader does not know this method.
@@ -196,7 +196,7 @@ func (b *Backend) importArchive(
 // unknownImport returns the error for an import whose final message was sent but not answered.
 func unknownImport(cause error) error {
 	return &hawser.Error{
-		Code: hawser.CodeOutcomeUnknown, Op: "import", Msg: "it may be complete; repeat it with the same archive, that tells", Err: cause,
+		Code: hawser.CodeOutcomeUnknown, Op: "import", Msg: "the import may have completed; retry with the same archive to find out", Err: cause,
 	}
 }
 
@@ -224,7 +224,7 @@ func (b *Backend) restoreArchive(
 			return nil, notExecutedError(recvError(err))
 		}
 		if m.GetStart() != nil {
-			return nil, badImport("a second start in one stream")
+			return nil, badImport("the stream has more than one start message")
 		}
 	}
 }

@@ -56,7 +56,7 @@ func (b *Backend) restoreAccess(ctx context.Context, archived snapshot.Access) e
 			continue
 		}
 		if _, err := b.submitWithRetry(ctx, c); err != nil && !expired() {
-			return fmt.Errorf("restore the tokens of the archive: %w", err)
+			return fmt.Errorf("restore the archive's tokens: %w", err)
 		}
 	}
 	for _, r := range archived.Rules {
@@ -68,7 +68,7 @@ func (b *Backend) restoreAccess(ctx context.Context, archived snapshot.Access) e
 		}
 		rule := auth.Rule{Identity: r.Identity, Role: auth.Role(r.Role), Namespace: r.Namespace, Prefix: r.Prefix}
 		if _, err := b.submitWithRetry(ctx, &access.SetRule{Rule: rule}); err != nil {
-			return fmt.Errorf("restore the rules of the archive: %w", err)
+			return fmt.Errorf("restore the archive's access rules: %w", err)
 		}
 	}
 	return nil
@@ -86,7 +86,7 @@ func (b *Backend) checkRestored(ctx context.Context) error {
 	defer closeView(view)
 	progress, _, err := view.Import()
 	if err == nil && !progress.Done {
-		err = &hawser.Error{Code: hawser.CodeRefused, Op: "enable access control", Msg: "no archive was restored into this cluster; enable it as an administrator"}
+		err = &hawser.Error{Code: hawser.CodeRefused, Op: "enable access control", Msg: "this cluster was not restored from an archive; enable access control as an administrator"}
 	}
 	return err
 }

@@ -107,7 +107,7 @@ func (r *importer) abortIfInvalid(ctx context.Context, err error) error {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), abortTimeout)
 	defer cancel()
 	if _, abortErr := r.b.submitWithRetry(ctx, &history.ImportAbort{Archive: r.archive}); abortErr != nil && !errors.Is(abortErr, hawser.ErrRefused) {
-		return fmt.Errorf("%w; the cluster still waits for the rest of it, until another archive is restored: %w", err, abortErr)
+		return fmt.Errorf("%w; the cluster keeps waiting for the rest of the archive until another archive is restored: %w", err, abortErr)
 	}
 	return err
 }

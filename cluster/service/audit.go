@@ -84,7 +84,7 @@ func auditEntry(e *audit.Entry) *hawserv1.AuditEntry {
 func (s *Service) SetAudit(ctx context.Context, r *hawserv1.SetAuditRequest) (*hawserv1.SetAuditResponse, error) {
 	m := r.GetSettings()
 	if m.GetMaxAge().CheckValid() != nil {
-		return nil, &hawser.Error{Code: hawser.CodeInvalid, Op: "audit", Msg: "it does not say for how long entries are kept"}
+		return nil, &hawser.Error{Code: hawser.CodeInvalid, Op: "audit", Msg: "the retention period for audit entries is missing"}
 	}
 	c := &audit.SetSettings{Settings: audit.Settings{MaxAge: m.GetMaxAge().AsDuration(), MaxBytes: m.GetMaxBytes(), Reads: m.GetReads()}}
 	return execute(ctx, s, r, "audit", "", c, func(h *hawserv1.Header, _ fsm.Result) *hawserv1.SetAuditResponse {
@@ -166,7 +166,7 @@ func spanOf(op string, since, before *timestamppb.Timestamp) (from, to int64, er
 			continue
 		}
 		if bound.m.CheckValid() != nil {
-			return 0, 0, &hawser.Error{Code: hawser.CodeInvalid, Op: op, Msg: "a time is malformed"}
+			return 0, 0, &hawser.Error{Code: hawser.CodeInvalid, Op: op, Msg: "invalid timestamp"}
 		}
 		*bound.to = max(bound.m.AsTime().UnixNano(), 0)
 	}

@@ -4,6 +4,7 @@
 package service
 
 import (
+	"cmp"
 	"context"
 	"time"
 
@@ -68,7 +69,7 @@ func (s *Service) Handover(ctx context.Context, r *hawserv1.HandoverRequest) (*h
 		return nil, err
 	}
 	if why := wire.TextProblem(r.GetTo(), hawser.MaxInstance); why != "" || r.GetTo() == "" {
-		return nil, invalid("hand over", agent, "it needs the instance that takes over %s", why)
+		return nil, invalid("hand over", agent, "the target instance %s", cmp.Or(why, "is missing"))
 	}
 	c := &claim.EndClaim{Agent: agent, Epoch: r.GetEpoch(), To: r.GetTo(), Reason: r.GetReason(), Generation: r.GetGeneration()}
 	if err := checkReason("hand over", agent, r.GetReason(), false); err != nil {
@@ -186,7 +187,7 @@ func (s *Service) Holdings(ctx context.Context, r *hawserv1.HoldingsRequest) (*h
 	}
 	kind := enum[hawser.ResourceKind](r.GetKind())
 	if kind != hawser.ResourceClaim && kind != hawser.ResourceLock {
-		return nil, &hawser.Error{Code: hawser.CodeInvalid, Op: "holdings", Msg: "it asks neither for claims nor for locks"}
+		return nil, &hawser.Error{Code: hawser.CodeInvalid, Op: "holdings", Msg: "the resource kind must be claim or lock"}
 	}
 	return query(ctx, s, r.GetRead(), func(q reader) (*hawserv1.HoldingsResponse, error) {
 		list := page{kind: pageHoldings, generation: q.Info().Generation, scope: kind.String() + "\x00" + namespace + "\x00" + prefix}

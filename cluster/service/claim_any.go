@@ -36,7 +36,7 @@ func (s *Service) ClaimAny(ctx context.Context, r *hawserv1.ClaimAnyRequest) (*h
 		return nil, err
 	}
 	if r.GetKnown() > maxAgentsPerLease || r.GetMore() > maxAgentsPerLease {
-		return nil, hawser.Errorf(hawser.CodeInvalid, "claim any", prefix, "%d more agents than %d; a lease holds %d", r.GetMore(), r.GetKnown(), maxAgentsPerLease)
+		return nil, hawser.Errorf(hawser.CodeInvalid, "claim any", prefix, "requested %d agents in addition to %d; a lease holds at most %d", r.GetMore(), r.GetKnown(), maxAgentsPerLease)
 	}
 	b, err := s.open()
 	if err != nil {
@@ -46,7 +46,7 @@ func (s *Service) ClaimAny(ctx context.Context, r *hawserv1.ClaimAnyRequest) (*h
 	return route(ctx, b, leaderCall[*hawserv1.ClaimAnyResponse]{
 		local:   func(ctx context.Context, _ uint32) (*hawserv1.ClaimAnyResponse, error) { return s.claimAny(ctx, b, c) },
 		request: r,
-		unknown: outcomeUnknown("claim any", prefix, "some may have been claimed; repeating it is harmless"),
+		unknown: outcomeUnknown("claim any", prefix, "some agents may have been claimed; it is safe to retry"),
 	})
 }
 
@@ -107,7 +107,7 @@ func (c claimAny) findCandidates(b *Backend, free *freeAgents) (f claimCandidate
 	}
 	defer closeView(view)
 	if g := uint64(view.Info().Generation); c.generation != 0 && c.generation != g {
-		return f, &hawser.Error{Code: hawser.CodeWrongGeneration, Op: "claim any", Key: c.prefix, Msg: "the lease is of another life of this cluster, and lost; begin anew"}
+		return f, &hawser.Error{Code: hawser.CodeWrongGeneration, Op: "claim any", Key: c.prefix, Msg: "the lease belongs to another generation of this cluster and is lost; open a new lease"}
 	}
 	_, held, err := view.Claims().ClaimsOf(c.lease, c.namespace, c.prefix, 0, 0)
 	if err != nil {

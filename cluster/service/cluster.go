@@ -167,7 +167,7 @@ func change[T proto.Message](
 		return zero, err
 	}
 	if node == "" && required {
-		return zero, &hawser.Error{Code: hawser.CodeInvalid, Op: "change of members", Msg: "names no node"}
+		return zero, &hawser.Error{Code: hawser.CodeInvalid, Op: "change of members", Msg: "no node specified"}
 	}
 	return route(ctx, b, leaderCall[T]{
 		request: r,
@@ -182,7 +182,7 @@ func change[T proto.Message](
 			}
 			return resp, err
 		},
-		unknown: outcomeUnknown("change of members", node, "look at the members before repeating it"),
+		unknown: outcomeUnknown("change of members", node, "check the member list before you retry"),
 	})
 }
 

@@ -41,9 +41,9 @@ func cutCommand(r *hawserv1.MakeCutRequest) (*cut.MakeCut, error) {
 	c := &cut.MakeCut{Name: name, ByPrefix: r.GetByPrefix(), Label: r.GetLabel(), Generation: r.GetGeneration()}
 	switch n := len(r.GetAgents()); {
 	case c.ByPrefix == (n > 0) || !c.ByPrefix && r.GetPrefix() != "":
-		return nil, invalid("cut", name, "it needs the names of agents, or a prefix, and not both")
+		return nil, invalid("cut", name, "specify either agent names or a prefix, but not both")
 	case n > hawser.MaxCutAgents:
-		return nil, tooLarge("cut", name, "%d agents, %d are possible", n, hawser.MaxCutAgents)
+		return nil, tooLarge("cut", name, "%d agents, the limit is %d", n, hawser.MaxCutAgents)
 	}
 	if c.Prefix, err = hawser.NewPrefix(r.GetPrefix()); err != nil {
 		return nil, err
@@ -58,7 +58,7 @@ func cutCommand(r *hawserv1.MakeCutRequest) (*cut.MakeCut, error) {
 	slices.Sort(c.Agents)
 	for i := range c.Agents {
 		if i > 0 && c.Agents[i] == c.Agents[i-1] {
-			return nil, invalid("cut", name, "agent %q is named twice", c.Agents[i])
+			return nil, invalid("cut", name, "agent %q is listed twice", c.Agents[i])
 		}
 	}
 	return c, nil

@@ -29,11 +29,11 @@ func (s *Service) BeginEffect(ctx context.Context, r *hawserv1.BeginEffectReques
 	}
 	switch n := len(r.GetInput()); {
 	case len(r.GetNonce()) != len(c.Nonce):
-		return nil, invalid(op, key, "needs a nonce of %d bytes, and has %d", len(c.Nonce), len(r.GetNonce()))
+		return nil, invalid(op, key, "the nonce must have %d bytes, got %d", len(c.Nonce), len(r.GetNonce()))
 	case !c.Policy.Valid():
 		return nil, invalid(op, key, "the policy must be ask, retry or skip")
 	case n != 0 && n != len(c.Input):
-		return nil, invalid(op, key, "the input's SHA-256 has %d bytes", n)
+		return nil, invalid(op, key, "the SHA-256 of the input must have 32 bytes, got %d", n)
 	case n != 0:
 		c.Input = hawser.Hash(r.GetInput())
 	}
@@ -65,7 +65,7 @@ func (s *Service) FinishEffect(ctx context.Context, r *hawserv1.FinishEffectRequ
 		request: r, op: op, key: key.String(), Command: c,
 		older: func() (fsm.Command, error) {
 			if c.Piece != nil {
-				return nil, tooLarge(op, key, "a result of %d bytes, at most %d are possible until all nodes are upgraded", c.Piece.Size, hawser.MaxEffectResult)
+				return nil, tooLarge(op, key, "the result has %d bytes, the limit is %d until all nodes are upgraded", c.Piece.Size, hawser.MaxEffectResult)
 			}
 			return &effect.FinishEffect{Agent: agent, End: c.End, Fence: c.Fence, Generation: c.Generation}, nil // the older command requires a live claim
 		},
@@ -86,15 +86,15 @@ func finishCommand(agent hawser.AgentID, r *hawserv1.FinishEffectRequest) (*effe
 	end, piece := r.GetEnd(), r.GetPiece()
 	key := effectKey{agent, end.GetId()}
 	if n := len(r.GetNonce()); n != 0 && n != len(c.Nonce) {
-		return nil, invalid(op, key, "a nonce has %d bytes, and this one has %d", len(c.Nonce), n)
+		return nil, invalid(op, key, "the nonce must have %d bytes, got %d", len(c.Nonce), n)
 	}
 	copy(c.Nonce[:], r.GetNonce())
 	if piece != nil {
 		switch {
 		case piece.GetSize() > hawser.MaxLongEffectResult:
-			return nil, tooLarge(op, key, "a result of %d bytes, at most %d are possible; keep it elsewhere and record where", piece.GetSize(), hawser.MaxLongEffectResult)
+			return nil, tooLarge(op, key, "the result has %d bytes, the limit is %d; store the result elsewhere and record its location", piece.GetSize(), hawser.MaxLongEffectResult)
 		case len(piece.GetSha256()) != len(hawser.Hash{}):
-			return nil, invalid(op, key, "a piece needs the SHA-256 of the whole result")
+			return nil, invalid(op, key, "a piece must include the SHA-256 of the whole result")
 		}
 		c.Piece = &effect.Piece{Offset: piece.GetOffset(), Size: piece.GetSize(), SHA256: hawser.Hash(piece.GetSha256())}
 		end = &hawserv1.EffectEnd{Id: end.GetId(), Failed: end.GetFailed(), Reason: end.GetReason()} // omit the result, because the state machine validates the piece
@@ -122,11 +122,11 @@ func (s *Service) ResolveEffect(ctx context.Context, r *hawserv1.ResolveEffectRe
 	}
 	switch {
 	case c.State != hawser.EffectRetry && !c.State.Finished():
-		return nil, invalid(op, key, "an effect is resolved as done, failed, or to be run again")
+		return nil, invalid(op, key, "the resolution must be done, failed or retry")
 	case c.State != hawser.EffectDone && len(c.Result) > 0:
-		return nil, invalid(op, key, "an effect that is not done has no result")
+		return nil, invalid(op, key, "only an effect that is resolved as done can have a result")
 	case len(c.Result) > hawser.MaxEffectResult:
-		return nil, tooLarge(op, key, "a result of %d bytes, at most %d are possible", len(c.Result), hawser.MaxEffectResult)
+		return nil, tooLarge(op, key, "the result has %d bytes, the limit is %d", len(c.Result), hawser.MaxEffectResult)
 	}
 	if err := checkReason(op, key, c.Reason, true); err != nil {
 		return nil, err
@@ -140,7 +140,7 @@ func (s *Service) ResolveEffect(ctx context.Context, r *hawserv1.ResolveEffectRe
 func (s *Service) ForgetEffects(ctx context.Context, r *hawserv1.ForgetEffectsRequest) (*hawserv1.ForgetEffectsResponse, error) {
 	agent, err := wire.AgentFromProto(r.GetAgent())
 	if err == nil && r.GetVersion() == 0 {
-		err = invalid("forget effects", agent, "needs the number of a version; they count from 1")
+		err = invalid("forget effects", agent, "the version number must be at least 1")
 	}
 	if err != nil {
 		return nil, err

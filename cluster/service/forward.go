@@ -186,7 +186,7 @@ func routeCommand[T proto.Message](ctx context.Context, s *Service, c command[T]
 }
 
 // harmless is the advice after an unknown outcome of an idempotent call.
-const harmless = "it may have been executed; repeating it is harmless"
+const harmless = "the request may have been executed; it is safe to retry"
 
 // outcomeUnknown returns a function that builds the error for an unknown outcome of a call that has
 // no request ID. The error contains advice for the caller.
@@ -215,7 +215,7 @@ func (c command[T]) atLevel(ctx context.Context, b *Backend) (fsm.Command, error
 // error wraps unknown to show the caller that there was an earlier attempt.
 func keyframeNeededError(unknown error) error {
 	return &hawser.Error{
-		Code: hawser.CodeKeyframeNeeded, Op: "save", Msg: "an earlier attempt may still be executed: save the whole state with the same request id", Err: unknown,
+		Code: hawser.CodeKeyframeNeeded, Op: "save", Msg: "an earlier attempt may still be executed; save the whole state with the same request id", Err: unknown,
 	}
 }
 

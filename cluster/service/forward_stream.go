@@ -125,7 +125,7 @@ func notExecutedError(err error) error {
 	}
 	switch code := hawser.CodeOf(err); {
 	case code == hawser.CodeNotLeader, code == hawser.CodeOutcomeUnknown:
-		return &hawser.Error{Code: hawser.CodeUnavailable, Msg: "the leader changed before everything was there; send it again", Err: err}
+		return &hawser.Error{Code: hawser.CodeUnavailable, Msg: "the leader changed before the transfer was complete; retry", Err: err}
 	case code == hawser.CodeInternal && errors.Is(err, context.Canceled):
 		return &hawser.Error{Code: hawser.CodeCanceled, Err: err}
 	default:
@@ -136,7 +136,7 @@ func notExecutedError(err error) error {
 // recvError converts the error of a request stream that ended before its final message.
 func recvError(err error) error {
 	if errors.Is(err, io.EOF) {
-		return &hawser.Error{Code: hawser.CodeInvalid, Op: "stream", Msg: "it ends before its end was sent"}
+		return &hawser.Error{Code: hawser.CodeInvalid, Op: "stream", Msg: "the stream closed before its end message"}
 	}
 	return wire.FromStatus(err)
 }

@@ -59,7 +59,7 @@ func (s *Service) ListHealth(ctx context.Context, r *hawserv1.ListHealthRequest)
 		},
 		request: r,
 		unknown: func(cause error) error {
-			return &hawser.Error{Code: hawser.CodeUnavailable, Op: "list health", Msg: "the leader did not answer", Err: cause}
+			return &hawser.Error{Code: hawser.CodeUnavailable, Op: "list health", Msg: "the leader did not respond", Err: cause}
 		},
 	})
 }
@@ -255,7 +255,7 @@ func (s *Service) Note(ctx context.Context, r *hawserv1.NoteRequest) (*hawserv1.
 	}
 	kind := hawser.EventKind(r.GetKind())
 	if uint32(kind) != r.GetKind() || kind != hawser.EventRuntimeStateBad && kind != hawser.EventRuntimeRecovery {
-		return nil, invalid("note", agent, "its kind is not one of the runtime's")
+		return nil, invalid("note", agent, "the event kind is not one that the agent runtime may record")
 	}
 	if err := checkInstance("note", agent, r.GetInstance()); err != nil {
 		return nil, err
@@ -265,7 +265,7 @@ func (s *Service) Note(ctx context.Context, r *hawserv1.NoteRequest) (*hawserv1.
 	}
 	c := &fsm.Note{Agent: agent, Kind: kind, Number: r.GetNumber(), Instance: r.GetInstance(), Reason: r.GetReason(), Generation: r.GetGeneration()}
 	return routeCommand(ctx, s, command[*hawserv1.NoteResponse]{
-		op: "note", key: agent.String(), Command: c, advice: "it may have been executed; repeating it may record it twice",
+		op: "note", key: agent.String(), Command: c, advice: "the event may have been recorded; a retry may record it twice",
 		answer: func(h *hawserv1.Header, _ fsm.Result) *hawserv1.NoteResponse {
 			return &hawserv1.NoteResponse{Header: h}
 		},
@@ -300,7 +300,7 @@ func checkReports(reports []*hawserv1.HealthReport) error {
 	if len(reports) <= maxReports {
 		return nil
 	}
-	return hawser.Errorf(hawser.CodeInvalid, "keep alive", "", "%d reports, %d are possible", len(reports), maxReports)
+	return hawser.Errorf(hawser.CodeInvalid, "keep alive", "", "%d reports, the limit is %d", len(reports), maxReports)
 }
 
 // ListWaiting implements hawserv1.HealthServer.

@@ -28,7 +28,7 @@ func (s *Service) Rollback(ctx context.Context, r *hawserv1.RollbackRequest) (*h
 	}
 	id, err := wire.RequestFromProto(r.GetRequest(), hawser.RequestRollback, agent, r.ExpectVersion)
 	if err == nil && r.GetVersion() == 0 {
-		err = invalid("rollback", agent, "names no version to return to")
+		err = invalid("rollback", agent, "no version specified")
 	}
 	if err == nil {
 		err = checkInstance("rollback", agent, r.GetInstance())
@@ -75,7 +75,7 @@ func (s *Service) Fork(ctx context.Context, r *hawserv1.ForkRequest) (*hawserv1.
 func (s *Service) Pin(ctx context.Context, r *hawserv1.PinRequest) (*hawserv1.PinResponse, error) {
 	agent, err := wire.AgentFromProto(r.GetAgent())
 	if err == nil && r.GetVersion() == 0 {
-		err = invalid("pin", agent, "names no version")
+		err = invalid("pin", agent, "no version specified")
 	}
 	if err != nil {
 		return nil, err
@@ -105,7 +105,7 @@ func (s *Service) Impact(ctx context.Context, r *hawserv1.ImpactRequest) (*hawse
 	defer release()
 	return queryAgent(ctx, s, r.GetAgent(), r.GetRead(), func(q reader, agent hawser.AgentID) (*hawserv1.ImpactResponse, error) {
 		if r.GetVersion() == 0 {
-			return nil, invalid("impact", agent, "names no version")
+			return nil, invalid("impact", agent, "no version specified")
 		}
 		limit := defaultImpact
 		if asked := r.GetLimit(); asked != 0 {
@@ -140,7 +140,7 @@ func (s *Service) RemoveVersions(ctx context.Context, r *hawserv1.RemoveVersions
 	slices.Sort(numbers)
 	numbers = slices.Compact(numbers)
 	if len(numbers) == 0 || numbers[0] == 0 || len(numbers) > hawser.MaxRemoved {
-		return nil, invalid("remove", agent, "name 1 to %d versions; they count from 1", hawser.MaxRemoved)
+		return nil, invalid("remove", agent, "specify 1 to %d versions; version numbers start at 1", hawser.MaxRemoved)
 	}
 	c := &history.Remove{Agent: agent, Numbers: numbers}
 	return execute(ctx, s, r, "remove", agent.String(), c, func(h *hawserv1.Header, _ fsm.Result) *hawserv1.RemoveVersionsResponse {

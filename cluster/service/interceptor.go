@@ -169,9 +169,9 @@ func (s *Service) checkCluster(ctx context.Context) error {
 	case wanted == own, wanted == wire.ClusterID(info.Continues):
 		return nil
 	case own.IsZero():
-		return &hawser.Error{Code: hawser.CodeUnavailable, Op: "call", Key: b.Self, Msg: "this node does not know its cluster yet"}
+		return &hawser.Error{Code: hawser.CodeUnavailable, Op: "call", Key: b.Self, Msg: "this node does not know its cluster id yet"}
 	}
-	return hawser.Errorf(hawser.CodeWrongCluster, "call", b.Self, "it is meant for cluster %s, this node belongs to cluster %x", wanted, info.ClusterID)
+	return hawser.Errorf(hawser.CodeWrongCluster, "call", b.Self, "the request is for cluster %s, but this node belongs to cluster %x", wanted, info.ClusterID)
 }
 
 // outcome returns the error to report for a call that panicked or returned err.
@@ -182,10 +182,10 @@ func (s *Service) checkCluster(ctx context.Context) error {
 func (p *Interceptor) outcome(ctx context.Context, method string, panicked any, err error) error {
 	if panicked != nil {
 		p.Log.ErrorContext(ctx, "call panicked", "method", method, "panic", fmt.Sprint(panicked), "stack", string(debug.Stack()))
-		return &hawser.Error{Code: hawser.CodeInternal, Op: method, Msg: "a defect; the node's log has more"}
+		return &hawser.Error{Code: hawser.CodeInternal, Op: method, Msg: "this is a bug; see the node's log for details"}
 	}
 	if _, stops := errors.AsType[*halt.Error](err); stops && hawser.CodeOf(err) == hawser.CodeInternal {
-		return &hawser.Error{Code: hawser.CodeUnavailable, Msg: "this node stops itself; ask another one", Err: err}
+		return &hawser.Error{Code: hawser.CodeUnavailable, Msg: "this node is stopping because of a fault; try another node", Err: err}
 	}
 	return err
 }
@@ -195,10 +195,10 @@ func (p *Interceptor) logChange(ctx context.Context, method string, req any, err
 	switch r := req.(type) {
 	case *hawserv1.PromoteRequest, *hawserv1.RemoveRequest, *hawserv1.TransferLeadershipRequest:
 		member := r.(interface{ GetNode() string }).GetNode() // "" leaves the choice to the leader
-		p.Log.InfoContext(ctx, "change of members by hand", "method", path.Base(method), "member", member, "code", hawser.CodeOf(err).String())
+		p.Log.InfoContext(ctx, "manual membership change", "method", path.Base(method), "member", member, "code", hawser.CodeOf(err).String())
 	case *hawserv1.SetRetentionRequest:
 		if !r.GetDryRun() {
-			p.Log.InfoContext(ctx, "change of a retention policy", "namespace", r.GetNamespace(), "prefix", r.GetPrefix(),
+			p.Log.InfoContext(ctx, "retention policy change", "namespace", r.GetNamespace(), "prefix", r.GetPrefix(),
 				"rules", r.GetRules().String(), "code", hawser.CodeOf(err).String())
 		}
 	}
@@ -225,6 +225,6 @@ func (p *Interceptor) checkAwaitingArchive(method string) error {
 	}
 	return &hawser.Error{
 		Code: hawser.CodeUnavailable, Op: "call", Key: b.Self,
-		Msg: "this new cluster waits for its archive: give \"hawser snapshot restore FILE\", or restart its nodes without --await-archive",
+		Msg: "this new cluster waits for its archive: run \"hawser snapshot restore FILE\", or restart the nodes without --await-archive",
 	}
 }

@@ -33,7 +33,7 @@ func (s *Service) OpenLease(ctx context.Context, r *hawserv1.OpenLeaseRequest) (
 	}
 	ttl := r.GetTtl().AsDuration()
 	if ttl < hawser.MinTTL || ttl > hawser.MaxTTL {
-		return nil, invalid("open lease", id, "a time to live of %s; %s to %s are possible", ttl, hawser.MinTTL, hawser.MaxTTL)
+		return nil, invalid("open lease", id, "the TTL is %s, but must be between %s and %s", ttl, hawser.MinTTL, hawser.MaxTTL)
 	}
 	if r.GetInstance() == "" {
 		return nil, invalid("open lease", id, "the instance is missing")
@@ -88,7 +88,7 @@ func (s *Service) KeepAlive(stream grpc.BidiStreamingServer[hawserv1.KeepAliveRe
 		resp, err := renew(stream.Context(), r)
 		if err != nil {
 			if errors.Is(err, hawser.ErrNotLeader) {
-				err = &hawser.Error{Code: hawser.CodeUnavailable, Op: "keep alive", Msg: "the leader has changed; begin anew"}
+				err = &hawser.Error{Code: hawser.CodeUnavailable, Op: "keep alive", Msg: "the leader has changed; open a new stream"}
 			}
 			return err
 		}
@@ -126,7 +126,7 @@ func (b *Backend) renew(ctx context.Context, r *hawserv1.KeepAliveRequest) (*haw
 	}
 	if g := r.GetGeneration(); g != 0 && g != uint64(info.Generation) {
 		return nil, &hawser.Error{
-			Code: hawser.CodeWrongGeneration, Op: "keep alive", Msg: "the leases are of another life of this cluster, and lost; begin anew",
+			Code: hawser.CodeWrongGeneration, Op: "keep alive", Msg: "the leases belong to another generation of this cluster and are lost; open new leases",
 		}
 	}
 	leases, err := leasesOf(r.GetLeases())
@@ -174,7 +174,7 @@ func (b *Backend) renew(ctx context.Context, r *hawserv1.KeepAliveRequest) (*haw
 func leasesOf(packed []byte) ([]hawser.LeaseID, error) {
 	const size = len(hawser.LeaseID{})
 	if len(packed)%size != 0 || len(packed) > maxRenewals*size {
-		return nil, hawser.Errorf(hawser.CodeInvalid, "keep alive", "", "%d bytes of leases; each has %d, and %d are possible", len(packed), size, maxRenewals)
+		return nil, hawser.Errorf(hawser.CodeInvalid, "keep alive", "", "invalid list of lease ids (%d bytes): each id has %d bytes, and the limit is %d ids", len(packed), size, maxRenewals)
 	}
 	leases := make([]hawser.LeaseID, len(packed)/size)
 	for i := range leases {

@@ -46,7 +46,7 @@ func (s *Service) SetLimits(ctx context.Context, r *hawserv1.SetLimitsRequest) (
 	var err error
 	switch {
 	case (c.Identity == "") == (c.Namespace == ""):
-		err = &hawser.Error{Code: hawser.CodeInvalid, Op: "limits", Msg: "name either an identity or a namespace"}
+		err = &hawser.Error{Code: hawser.CodeInvalid, Op: "limits", Msg: "specify either an identity or a namespace"}
 	case c.Identity != "":
 		err = auth.CheckIdentity(c.Identity)
 	default:

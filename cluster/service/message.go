@@ -83,7 +83,7 @@ func (s *Service) Send(ctx context.Context, r *hawserv1.SendRequest) (*hawserv1.
 		return nil, err
 	}
 	if r.GetSequence() == 0 {
-		return nil, invalid("send", agent, "the message has no sequence, which counts from 1")
+		return nil, invalid("send", agent, "the message's sequence number must be at least 1")
 	}
 	if err := wire.CheckMessage("send", agent, r.GetLabels(), r.GetPayload()); err != nil {
 		return nil, err
@@ -139,7 +139,7 @@ func executeMessage[T proto.Message](
 	return routeCommand(ctx, s, command[T]{
 		request: r, op: op, key: key, Command: c, answer: answer,
 		settles: func(err error) bool { return errors.Is(err, hawser.ErrRequestMismatch) },
-		advice:  "it may have been executed; repeat it unchanged",
+		advice:  "the request may have been executed; retry it unchanged",
 	})
 }
 
@@ -240,7 +240,7 @@ func (s *Service) DropMessage(ctx context.Context, r *hawserv1.DropMessageReques
 		return nil, err
 	}
 	if len(r.GetReason()) > maxDropReason {
-		return nil, invalid("drop message", agent, "the reason has %d bytes, at most %d are allowed", len(r.GetReason()), maxDropReason)
+		return nil, invalid("drop message", agent, "the reason has %d bytes, the limit is %d", len(r.GetReason()), maxDropReason)
 	}
 	c := &inbox.DropMessage{Agent: agent, Number: r.GetNumber(), Generation: r.GetGeneration(), Reason: r.GetReason(), Force: r.GetForce()}
 	return execute(ctx, s, r, "drop message", agent.String(), c, func(h *hawserv1.Header, _ fsm.Result) *hawserv1.DropMessageResponse {
@@ -260,7 +260,7 @@ func (s *Service) EndSessions(ctx context.Context, r *hawserv1.EndSessionsReques
 	switch {
 	case err != nil:
 	case r.GetAnonymous() == (r.GetIdentity() != ""):
-		err = &hawser.Error{Code: hawser.CodeInvalid, Op: op, Msg: "name either an identity, or the anonymous sessions"}
+		err = &hawser.Error{Code: hawser.CodeInvalid, Op: op, Msg: "specify either an identity or the anonymous sessions"}
 	case !r.GetAnonymous():
 		err = auth.CheckIdentity(r.GetIdentity())
 	}
@@ -283,7 +283,7 @@ func (s *Service) EndSessions(ctx context.Context, r *hawserv1.EndSessionsReques
 			}
 			return &hawserv1.EndSessionsResponse{Header: b.nodeHeader(), Ended: uint64(ended), More: ended == maxEndedSessions}, nil
 		},
-		unknown: outcomeUnknown(op, r.GetIdentity(), "some may have ended; repeating it is harmless"),
+		unknown: outcomeUnknown(op, r.GetIdentity(), "some sessions may have ended; it is safe to retry"),
 	})
 }
 

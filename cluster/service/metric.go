@@ -25,7 +25,7 @@ func (s *Service) ObserveMetrics(ctx context.Context, r *hawserv1.ObserveMetrics
 		return nil, err
 	}
 	if n := len(r.GetSets()); n == 0 || n > hawser.MaxMetricSets {
-		return nil, invalid("observe", agent, "%d sets of metrics; send 1 to %d", n, hawser.MaxMetricSets)
+		return nil, invalid("observe", agent, "%d sets of metrics, expected 1 to %d", n, hawser.MaxMetricSets)
 	}
 	var sets []map[string]float64
 	for _, set := range r.GetSets() {
@@ -58,7 +58,7 @@ func (s *Service) observeMetrics(ctx context.Context, b *Backend, agent hawser.A
 		_ = b.awaitLevel(levelCtx, &metric.Observe{}) // the level is checked below
 	}
 	if b.Machine.Info().Level < table.Level3 { // an agent's step must not wait for an upgrade
-		return nil, &hawser.Error{Code: hawser.CodeUnimplemented, Op: "observe", Key: agent.String(), Msg: "the cluster judges metrics once all nodes run the new version"}
+		return nil, &hawser.Error{Code: hawser.CodeUnimplemented, Op: "observe", Key: agent.String(), Msg: "anomaly detection for metrics is available once all nodes are upgraded"}
 	}
 	view, err := b.Machine.View()
 	if err != nil {

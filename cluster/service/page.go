@@ -75,29 +75,29 @@ func (p page) parse(token string) (last string, err error) {
 		return "", nil
 	}
 	bad := func(why string) (string, error) {
-		return "", &hawser.Error{Code: hawser.CodeInvalid, Op: "list", Msg: "the page token " + why + "; start again without one"}
+		return "", &hawser.Error{Code: hawser.CodeInvalid, Op: "list", Msg: "the page token " + why + "; restart the listing without a page token"}
 	}
 	if len(token) > maxPageToken {
 		return bad("is too long")
 	}
 	b, err := base64.RawURLEncoding.DecodeString(token)
 	if err != nil || len(b) < 4 || base64.RawURLEncoding.EncodeToString(b) != token { // the decoder ignores newlines and unused bits
-		return bad("is not one of ours")
+		return bad("is invalid")
 	}
 	body, sum := b[:len(b)-4], binary.BigEndian.Uint32(b[len(b)-4:])
 	if record.Checksum(body) != sum || len(body) < 2 || body[0] != pageFormat {
-		return bad("is not one of ours")
+		return bad("is invalid")
 	}
 	generation, n := binary.Uvarint(body[2:])
 	if n <= 0 || len(body) < 2+n+4 {
-		return bad("is cut short")
+		return bad("is truncated")
 	}
 	if generation != uint64(p.generation) {
-		return "", &hawser.Error{Code: hawser.CodeWrongGeneration, Op: "list", Msg: "the page token is of another life of this cluster; start again without one"}
+		return "", &hawser.Error{Code: hawser.CodeWrongGeneration, Op: "list", Msg: "the page token belongs to another generation of this cluster; restart the listing without a page token"}
 	}
 	scope := binary.BigEndian.Uint32(body[2+n:])
 	if pageKind(body[1]) != p.kind || scope != record.Checksum([]byte(p.scope)) {
-		return bad("belongs to another list")
+		return bad("belongs to another listing")
 	}
 	return string(body[2+n+4:]), nil
 }
@@ -160,7 +160,7 @@ func numberOf(s string) (uint64, error) {
 	}
 	n, err := strconv.ParseUint(s, 36, 64)
 	if err != nil {
-		return 0, &hawser.Error{Code: hawser.CodeInvalid, Op: "list", Msg: "the page token is not one of ours; start again without one"}
+		return 0, &hawser.Error{Code: hawser.CodeInvalid, Op: "list", Msg: "the page token is invalid; restart the listing without a page token"}
 	}
 	return n, nil
 }

@@ -79,7 +79,7 @@ func (s *Service) Versions(ctx context.Context, r *hawserv1.VersionsRequest) (*h
 // Heads implements hawserv1.StateServer.
 func (s *Service) Heads(ctx context.Context, r *hawserv1.HeadsRequest) (*hawserv1.HeadsResponse, error) {
 	if len(r.GetAgents()) > hawser.MaxPage {
-		return nil, hawser.Errorf(hawser.CodeInvalid, "heads", "", "%d agents, %d are possible", len(r.GetAgents()), hawser.MaxPage)
+		return nil, hawser.Errorf(hawser.CodeInvalid, "heads", "", "%d agents, the limit is %d", len(r.GetAgents()), hawser.MaxPage)
 	}
 	ids := make([]hawser.AgentID, len(r.GetAgents()))
 	for i, m := range r.GetAgents() {
@@ -103,7 +103,7 @@ func (s *Service) Outcome(ctx context.Context, r *hawserv1.OutcomeRequest) (*haw
 	}
 	id, err := wire.RequestFromProto(r.GetRequest(), enum[hawser.RequestKind](r.GetKind()), agent, r.ExpectVersion)
 	if err == nil && id.Kind == hawser.RequestCutRollback {
-		err = invalid("outcome", agent, "what became of a rollback to a cut is told of the cut, or by repeating it")
+		err = invalid("outcome", agent, "cannot look up the outcome of a cut rollback; show the cut, or retry the rollback")
 	}
 	if err != nil {
 		return nil, err
@@ -215,14 +215,14 @@ func sameGeneration(o *hawserv1.ReadOptions, now fsm.Info) error {
 		return nil
 	}
 	return &hawser.Error{
-		Code: hawser.CodeWrongGeneration, Op: "read", Msg: "what is asked for is of another life of this cluster; read again without its generation",
+		Code: hawser.CodeWrongGeneration, Op: "read", Msg: "the requested generation is not the cluster's current generation; read again without a generation",
 	}
 }
 
 // errNoState returns the error of a node that has not applied anything yet. Such a node is behind
 // and has no generation, so it must report neither "not found" nor "wrong generation".
 func errNoState() error {
-	return &hawser.Error{Code: hawser.CodeUnavailable, Msg: "this node has just started and holds nothing yet; ask another one, or again"}
+	return &hawser.Error{Code: hawser.CodeUnavailable, Msg: "this node has just started and has no data yet; retry, or try another node"}
 }
 
 // linearizable waits until a local read would be linearizable. It retries across elections, within
@@ -253,7 +253,7 @@ func (b *Backend) waitForRevision(ctx context.Context, r hawser.Revision) error 
 				return err // the machine is closed or stopped
 			}
 			return &hawser.Error{
-				Code: hawser.CodeDeadline, Op: "stale read", Msg: "this node does not have the revision asked for yet", Err: err,
+				Code: hawser.CodeDeadline, Op: "stale read", Msg: "this node has not reached the requested revision yet", Err: err,
 			}
 		}
 	}

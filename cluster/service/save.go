@@ -141,13 +141,13 @@ func (s *Service) saveAllCommand(ctx context.Context, b *Backend, r *hawserv1.Sa
 	}
 	n, size := len(r.GetSaves()), 0
 	if n == 0 || n > hawser.MaxSaves {
-		return nil, nil, refuse(hawser.CodeInvalid, "%d agents, 1 to %d are possible", n, hawser.MaxSaves)
+		return nil, nil, refuse(hawser.CodeInvalid, "%d agents, expected 1 to %d", n, hawser.MaxSaves)
 	}
 	for _, save := range r.GetSaves() {
 		size += len(save.GetPayload().GetData())
 	}
 	if size > hawser.MaxSavesSize {
-		return nil, nil, refuse(hawser.CodeTooLarge, "the states have %d bytes as they are sent, %d are possible; use a transaction", size, hawser.MaxSavesSize)
+		return nil, nil, refuse(hawser.CodeTooLarge, "the encoded states have %d bytes, the limit is %d; use a transaction", size, hawser.MaxSavesSize)
 	}
 	command, ids, agents := &history.SaveAll{}, make([]hawser.RequestID, n), map[hawser.AgentID]bool{}
 	for i, m := range r.GetSaves() {
@@ -156,7 +156,7 @@ func (s *Service) saveAllCommand(ctx context.Context, b *Backend, r *hawserv1.Sa
 			return nil, nil, err
 		}
 		if agents[save.Agent] || m.GetVote() != nil {
-			return nil, nil, invalid("save", save.Agent, "it is saved twice, or is to be staged as a vote")
+			return nil, nil, invalid("save", save.Agent, "the agent is listed twice, or its save is a vote")
 		}
 		if err := s.takeInline(ctx, b, save, m.GetPayload()); err != nil {
 			return nil, nil, err
@@ -197,10 +197,10 @@ const (
 // forwarding node already has.
 func (s *Service) takeInline(ctx context.Context, b *Backend, command *history.Save, p *hawserv1.Payload) error {
 	if p.GetParts() != 0 {
-		return invalid("save", command.Agent, "the payload has parts; stream it")
+		return invalid("save", command.Agent, "a payload with parts must be sent as a stream")
 	}
 	if len(p.GetData()) > record.MaxInline {
-		return invalid("save", command.Agent, "the payload has %d bytes, and more than %d are streamed", len(p.GetData()), record.MaxInline)
+		return invalid("save", command.Agent, "the payload has %d bytes; a payload of more than %d bytes must be sent as a stream", len(p.GetData()), record.MaxInline)
 	}
 	command.Content.CRC32C, command.Content.Data = p.GetCrc32C(), p.GetData()
 	if isForwarded(ctx) {
@@ -248,7 +248,7 @@ func (b *Backend) checkDelta(command *history.Save) error {
 	}
 	size, err := delta.Check(command.Content.Data, base, hawser.MaxStateSize)
 	if err == nil && uint64(size) != command.Size {
-		err = &hawser.Error{Code: hawser.CodeCorrupt, Op: "delta", Msg: "makes a state of another size"}
+		err = &hawser.Error{Code: hawser.CodeCorrupt, Op: "delta", Msg: "the resulting state does not have the declared size"}
 	}
 	return payloadError(command, err)
 }
@@ -278,7 +278,7 @@ func (b *Backend) baseSize(command *history.Save) (int64, error) {
 func payloadError(command *history.Save, err error) error {
 	switch hawser.CodeOf(err) { //nolint:exhaustive // only these two codes indicate an invalid payload
 	case hawser.CodeCorrupt, hawser.CodeTooLarge:
-		return invalid("save", command.Agent, "the payload is not what its size, checksum and SHA-256 say: %w", err)
+		return invalid("save", command.Agent, "the payload does not match its size, checksum or SHA-256: %w", err)
 	default:
 		return err
 	}

@@ -182,7 +182,7 @@ func (s *Service) open() (*Backend, error) {
 }
 
 func errImporting() error {
-	return &hawser.Error{Code: hawser.CodeUnavailable, Msg: "an archive is being restored into this cluster; wait until that is complete"}
+	return &hawser.Error{Code: hawser.CodeUnavailable, Msg: "an archive is being restored into this cluster; wait for the restore to finish"}
 }
 
 // acquireSlot takes a slot for an expensive call, and returns a function that releases it. It fails
@@ -192,7 +192,7 @@ func acquireSlot(slots chan struct{}, what string) (release func(), err error) {
 	case slots <- struct{}{}:
 		return func() { <-slots }, nil
 	default:
-		return nil, &hawser.Error{Code: hawser.CodeOverloaded, Op: what, Msg: "this node works on as many such calls as it can; repeat it after a while"}
+		return nil, &hawser.Error{Code: hawser.CodeOverloaded, Op: what, Msg: "this node is at its limit of concurrent calls of this kind; retry later"}
 	}
 }
 

@@ -189,7 +189,7 @@ func TestService_RefusesMalformedSaves(t *testing.T) {
 		{"wrong hash", func(r *hawserv1.SaveRequest) { r.Sha256 = make([]byte, 32) }, hawser.CodeInvalid, "SHA-256"},
 		{"wrong checksum", func(r *hawserv1.SaveRequest) { r.Payload.Crc32C++ }, hawser.CodeInvalid, "checksum"},
 		{"wrong size", func(r *hawserv1.SaveRequest) { r.Payload.Size++ }, hawser.CodeInvalid, "size"},
-		{"size too large", func(r *hawserv1.SaveRequest) { r.Payload.Size = hawser.MaxStateSize + 1 }, hawser.CodeTooLarge, "at most"},
+		{"size too large", func(r *hawserv1.SaveRequest) { r.Payload.Size = hawser.MaxStateSize + 1 }, hawser.CodeTooLarge, "the limit is"},
 		{"bomb", func(r *hawserv1.SaveRequest) {
 			bomb := record.EncodeKeyframe(make([]byte, 8<<20))
 			r.Payload = wire.ContentToProto(bomb)

@@ -96,7 +96,7 @@ func (p *timedStream) SendMsg(m any) error {
 // is used by one goroutine at a time.
 type waitBudget struct{ left time.Duration }
 
-var errStreamTimeout error = &hawser.Error{Code: hawser.CodeDeadline, Op: "stream", Msg: "the other side did not go on in time", Err: context.DeadlineExceeded}
+var errStreamTimeout error = &hawser.Error{Code: hawser.CodeDeadline, Op: "stream", Msg: "timed out waiting for the other end of the stream", Err: context.DeadlineExceeded}
 
 func (p *waitBudget) wait(end context.CancelCauseFunc, move func() error, m any) error {
 	if end == nil {

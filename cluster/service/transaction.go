@@ -72,9 +72,9 @@ func beginCommand(r *hawserv1.TransactRequest) (*twophase.BeginTxn, error) {
 	c := &twophase.BeginTxn{ID: id, Manual: r.GetManual(), Deadline: deadline, Generation: r.GetGeneration()}
 	switch n := len(r.GetParticipants()); {
 	case n == 0:
-		return nil, invalid(op, id, "it has no participants")
+		return nil, invalid(op, id, "the transaction has no participants")
 	case n > hawser.MaxParticipants:
-		return nil, invalid(op, id, "%d participants, %d are possible", n, hawser.MaxParticipants)
+		return nil, invalid(op, id, "%d participants, the limit is %d", n, hawser.MaxParticipants)
 	case why != "":
 		return nil, invalid(op, id, "%s", why)
 	}
@@ -88,7 +88,7 @@ func beginCommand(r *hawserv1.TransactRequest) (*twophase.BeginTxn, error) {
 		c.Participants = append(c.Participants, twophase.TxnTask{Agent: agent, Payload: task.GetPayload()})
 	}
 	if size > hawser.MaxTxnPayload {
-		return nil, tooLarge(op, id, "its payloads have %d bytes, %d are possible", size, hawser.MaxTxnPayload)
+		return nil, tooLarge(op, id, "the payloads have %d bytes, the limit is %d", size, hawser.MaxTxnPayload)
 	}
 	return c, nil
 }

@@ -28,13 +28,13 @@ func voteFromSave(command *history.Save, m *hawserv1.StagedVote) (*twophase.Vote
 		return nil, err
 	}
 	if len(command.Effects) > 0 {
-		return nil, invalid("save", command.Agent, "ends of effects are recorded with a save, not with a vote")
+		return nil, invalid("save", command.Agent, "a vote cannot finish effects; use a save")
 	}
 	if command.Expect == nil || command.Force {
-		return nil, invalid("save", command.Agent, "a vote is made from a head, which it names, and by the agent's owner")
+		return nil, invalid("save", command.Agent, "a vote must specify the expected version and cannot be forced")
 	}
 	if len(command.Consume) > 0 || len(command.Emit) > 0 {
-		return nil, invalid("save", command.Agent, "a vote consumes and sends no messages")
+		return nil, invalid("save", command.Agent, "a vote cannot consume or send messages")
 	}
 	return &twophase.VoteTxn{
 		ID: id, Agent: command.Agent, Yes: true, Fence: command.Fence, Quiet: m.GetQuiet(), State: command, Generation: command.Request.Generation,
@@ -74,14 +74,14 @@ func (b *Backend) rebuildVote(ctx context.Context, state *history.Save) error {
 		switch code := hawser.CodeOf(err); {
 		case code == hawser.CodeNotFound || code == hawser.CodeVersionGone || code == hawser.CodeCorrupt || err == nil && base.SHA256 != state.Base.SHA256:
 			return &hawser.Error{
-				Code: hawser.CodeKeyframeNeeded, Op: "vote", Key: state.Agent.String(), Msg: "this node does not have the base of the difference; send the whole state",
+				Code: hawser.CodeKeyframeNeeded, Op: "vote", Key: state.Agent.String(), Msg: "this node does not have the delta's base version; send the whole state",
 			}
 		case err != nil:
 			return err
 		}
 		made, err := delta.Apply(content, state.Content.Data, hawser.MaxStateSize)
 		if err == nil && hawser.Hash(sha256.Sum256(made)) != state.SHA256 {
-			err = &hawser.Error{Code: hawser.CodeCorrupt, Op: "delta", Msg: "makes a state with another SHA-256"}
+			err = &hawser.Error{Code: hawser.CodeCorrupt, Op: "delta", Msg: "the resulting state does not have the declared SHA-256"}
 		}
 		return payloadError(state, err)
 	})

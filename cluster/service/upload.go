@@ -63,9 +63,9 @@ func (s *Service) SaveParts(stream grpc.ClientStreamingServer[hawserv1.SaveParts
 func checkHeader(command *history.Save, p *hawserv1.Payload) error {
 	switch {
 	case len(p.GetData()) > 0 || p.GetCrc32C() != 0:
-		return invalid("save", command.Agent, "a payload in parts has no data of its own, and its checksum comes at the end")
+		return invalid("save", command.Agent, "the first message of a multi-part payload must have no data and no checksum; send the checksum at the end")
 	case p.GetParts() > record.MaxParts:
-		return invalid("save", command.Agent, "the payload has %d parts, at most %d are possible", p.GetParts(), record.MaxParts)
+		return invalid("save", command.Agent, "the payload has %d parts, the limit is %d", p.GetParts(), record.MaxParts)
 	}
 	return nil
 }
@@ -198,7 +198,7 @@ func (b *Backend) assemble(ctx context.Context, in incomingSave) (*hawserv1.Save
 	// end. The length is known in advance only for uncompressed content.
 	if c := in.command.Content; c.Encoding == record.Raw && c.Size <= hawser.MaxStateSize {
 		if !b.staging.TryAcquire("", int(c.Size)) {
-			return nil, &hawser.Error{Code: hawser.CodeOverloaded, Op: "save", Msg: "the cluster takes as many large states as it can; repeat it after a while"}
+			return nil, &hawser.Error{Code: hawser.CodeOverloaded, Op: "save", Msg: "the cluster is at its limit of concurrent large saves; retry later"}
 		}
 		release := sync.OnceFunc(func() { b.staging.Release("", int(c.Size)) })
 		defer release()
@@ -244,7 +244,7 @@ func (b *Backend) stageAll(ctx context.Context, in incomingSave, upload [16]byte
 			}
 			return st.wait()
 		case m.GetSave() != nil:
-			return invalid("save", in.command.Agent, "a second save in one stream")
+			return invalid("save", in.command.Agent, "the stream has more than one save")
 		}
 		ready, err := content.take(m.GetPart())
 		if err != nil {
@@ -268,7 +268,7 @@ func (b *Backend) saveStaged(ctx context.Context, in incomingSave) (*hawserv1.Sa
 	case code == hawser.CodeOutcomeUnknown:
 		return nil, unknownOutcome(in.id)(err)
 	case in.command.Content.Parts > 0 && lostParts(err):
-		return nil, &hawser.Error{Code: hawser.CodeUnavailable, Op: "save", Msg: "its parts were given up meanwhile; send them again", Err: err}
+		return nil, &hawser.Error{Code: hawser.CodeUnavailable, Op: "save", Msg: "the uploaded parts were discarded; send them again", Err: err}
 	case in.command.Content.Parts > 0 && code.Retry() == hawser.RetryNever && ctx.Err() == nil:
 		b.discardUpload(ctx, in.command.Content.Upload)
 	}
@@ -324,11 +324,11 @@ func (b *Backend) precheckSave(ctx context.Context, in incomingSave) (*hawserv1.
 	case err != nil:
 		return nil, err
 	case outcome.State == history.OutcomeDone && (outcome.Version.SHA256 != command.SHA256 || !bytes.Equal(outcome.Moved, command.Moved())):
-		return nil, &hawser.Error{Code: hawser.CodeRequestMismatch, Op: "save", Key: command.Agent.String(), Msg: "the request id saved another state, or consumed or sent other messages"}
+		return nil, &hawser.Error{Code: hawser.CodeRequestMismatch, Op: "save", Key: command.Agent.String(), Msg: "the request id was used to save a different state, or to consume or send different messages"}
 	case outcome.State == history.OutcomeDone:
 		return b.repeatedSaveResponse(view, outcome)
 	case outcome.State == history.OutcomeExpired && command.Request.Attempt > 0:
-		return nil, &hawser.Error{Code: hawser.CodeRequestExpired, Op: "save", Key: command.Agent.String(), Msg: "restore the head, then decide"}
+		return nil, &hawser.Error{Code: hawser.CodeRequestExpired, Op: "save", Key: command.Agent.String(), Msg: "restore the newest version, then decide what to save"}
 	}
 	return nil, checkPreconditions(view, command, in.id)
 }
@@ -365,7 +365,7 @@ func checkPreconditions(view *fsm.View, command *history.Save, id hawser.Request
 		return &hawser.ConflictError{Agent: command.Agent, Expected: id.Expect, Head: head}
 	case base != nil && (base.Number != head.Number || base.SHA256 != head.SHA256 || head.State != hawser.VersionLive):
 		return &hawser.Error{
-			Code: hawser.CodeKeyframeNeeded, Op: "save", Key: command.Agent.String(), Msg: "the head is not what the delta starts from; save the whole state",
+			Code: hawser.CodeKeyframeNeeded, Op: "save", Key: command.Agent.String(), Msg: "the delta's base is not the newest version; save the whole state",
 		}
 	}
 	return nil

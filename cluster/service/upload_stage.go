@@ -56,16 +56,16 @@ func (c *collector) close() {
 func (c *collector) take(part []byte) (ready [][]byte, err error) {
 	switch {
 	case len(part) == 0 || len(part) > record.PartSize:
-		return nil, invalid("save", c.command.Agent, "a part of %d bytes, 1 to %d are possible", len(part), record.PartSize)
+		return nil, invalid("save", c.command.Agent, "a part has %d bytes, expected 1 to %d", len(part), record.PartSize)
 	case c.parts > 0 && c.last < record.PartSize:
-		return nil, invalid("save", c.command.Agent, "a part of %d bytes before another one", c.last)
+		return nil, invalid("save", c.command.Agent, "a short part (%d bytes) must be the last part", c.last)
 	case c.parts == record.MaxParts || c.announced > 0 && c.parts == c.announced:
 		return nil, invalid("save", c.command.Agent, "more than %d parts", c.parts)
 	}
 	c.parts, c.last = c.parts+1, len(part)
 	if c.verifier == nil {
 		if uint64(len(c.delta)+len(part)) > c.command.Content.Size {
-			return nil, invalid("save", c.command.Agent, "a delta of more bytes than the %d declared", c.command.Content.Size)
+			return nil, invalid("save", c.command.Agent, "the delta is larger than the declared %d bytes", c.command.Content.Size)
 		}
 		c.delta = append(c.delta, part...)
 	} else if _, err := c.verifier.Write(part); err != nil {
@@ -86,7 +86,7 @@ func (c *collector) take(part []byte) (ready [][]byte, err error) {
 // part.
 func (c *collector) finish(ctx context.Context, b *Backend, end *hawserv1.PartsEnd) error {
 	if end.GetParts() != c.parts || c.announced > 0 && c.announced != c.parts {
-		return invalid("save", c.command.Agent, "%d parts came, of %d", c.parts, max(end.GetParts(), c.announced))
+		return invalid("save", c.command.Agent, "received %d parts, expected %d", c.parts, max(end.GetParts(), c.announced))
 	}
 	content := &c.command.Content
 	content.CRC32C = end.GetCrc32C()
@@ -182,7 +182,7 @@ func (b *Backend) stage(ctx context.Context, part *history.Part) error {
 	_, err := b.submitWithRetry(ctx, part)
 	if errors.Is(err, hawser.ErrRequestMismatch) {
 		// Do not return ErrRequestMismatch, because that error has a different meaning for a save.
-		return &hawser.Error{Code: hawser.CodeInvalid, Op: "save", Msg: "a part is not what an earlier attempt of the same request sent", Err: err}
+		return &hawser.Error{Code: hawser.CodeInvalid, Op: "save", Msg: "a part differs from the one that an earlier attempt of this request sent", Err: err}
 	}
 	return err
 }

@@ -188,17 +188,17 @@ func TestSaveParts_HostileStreams(t *testing.T) {
 		change func([]*hawserv1.SavePartsRequest) []*hawserv1.SavePartsRequest
 		want   string
 	}{
-		{"nothing", func(m []*hawserv1.SavePartsRequest) []*hawserv1.SavePartsRequest { return nil }, "it ends before"},
+		{"nothing", func(m []*hawserv1.SavePartsRequest) []*hawserv1.SavePartsRequest { return nil }, "closed before its end"},
 		{"no save", func(m []*hawserv1.SavePartsRequest) []*hawserv1.SavePartsRequest { return m[1:] }, "agent name"},
 		{"two saves", func(m []*hawserv1.SavePartsRequest) []*hawserv1.SavePartsRequest {
 			return []*hawserv1.SavePartsRequest{m[0], m[0]}
-		}, "second save"},
+		}, "more than one save"},
 		{"an empty message", func(m []*hawserv1.SavePartsRequest) []*hawserv1.SavePartsRequest {
 			return []*hawserv1.SavePartsRequest{m[0], {}}
 		}, "0 bytes"},
-		{"ends before the parts", func(m []*hawserv1.SavePartsRequest) []*hawserv1.SavePartsRequest { return m[:1] }, "it ends before"},
-		{"ends before the end", func(m []*hawserv1.SavePartsRequest) []*hawserv1.SavePartsRequest { return m[:len(m)-1] }, "it ends before"},
-		{"a part is missing", func(m []*hawserv1.SavePartsRequest) []*hawserv1.SavePartsRequest { return slices.Delete(m, 2, 3) }, "3 parts came"},
+		{"ends before the parts", func(m []*hawserv1.SavePartsRequest) []*hawserv1.SavePartsRequest { return m[:1] }, "closed before its end"},
+		{"ends before the end", func(m []*hawserv1.SavePartsRequest) []*hawserv1.SavePartsRequest { return m[:len(m)-1] }, "closed before its end"},
+		{"a part is missing", func(m []*hawserv1.SavePartsRequest) []*hawserv1.SavePartsRequest { return slices.Delete(m, 2, 3) }, "received 3 parts"},
 		{"a part is missing, well counted", func(m []*hawserv1.SavePartsRequest) []*hawserv1.SavePartsRequest {
 			m[len(m)-1].GetEnd().Parts = 3
 			return slices.Delete(m, 2, 3)
@@ -217,27 +217,27 @@ func TestSaveParts_HostileStreams(t *testing.T) {
 		{"fewer than announced", func(m []*hawserv1.SavePartsRequest) []*hawserv1.SavePartsRequest {
 			m[0].GetSave().GetPayload().Parts = 9
 			return m
-		}, "of 9"},
+		}, "expected 9"},
 		{"impossibly many announced", func(m []*hawserv1.SavePartsRequest) []*hawserv1.SavePartsRequest {
 			m[0].GetSave().GetPayload().Parts = 1 << 30
 			return m
-		}, "at most"},
+		}, "the limit is"},
 		{"a short part within", func(m []*hawserv1.SavePartsRequest) []*hawserv1.SavePartsRequest {
 			m[1] = partMessage([]byte("short"))
 			return m
-		}, "before another"},
+		}, "must be the last part"},
 		{"a long part", func(m []*hawserv1.SavePartsRequest) []*hawserv1.SavePartsRequest {
 			m[1] = partMessage(make([]byte, record.PartSize+1))
 			return m
-		}, "possible"},
+		}, "expected 1 to"},
 		{"an empty part", func(m []*hawserv1.SavePartsRequest) []*hawserv1.SavePartsRequest {
 			m[1] = partMessage(nil)
 			return m
-		}, "possible"},
+		}, "expected 1 to"},
 		{"parts after the end", func(m []*hawserv1.SavePartsRequest) []*hawserv1.SavePartsRequest {
 			m[len(m)-2], m[len(m)-1] = m[len(m)-1], m[len(m)-2]
 			return m
-		}, "3 parts came"},
+		}, "received 3 parts"},
 		{"wrong checksum", func(m []*hawserv1.SavePartsRequest) []*hawserv1.SavePartsRequest {
 			m[len(m)-1].GetEnd().Crc32C++
 			return m
@@ -257,7 +257,7 @@ func TestSaveParts_HostileStreams(t *testing.T) {
 		{"another size of the state", func(m []*hawserv1.SavePartsRequest) []*hawserv1.SavePartsRequest {
 			m[0].GetSave().StateSize = 7
 			return m
-		}, "another size"},
+		}, "but its keyframe has"},
 		{"data of its own", func(m []*hawserv1.SavePartsRequest) []*hawserv1.SavePartsRequest {
 			m[0].GetSave().GetPayload().Data = []byte("x")
 			return m

@@ -88,7 +88,7 @@ func setContentHeader(command *history.Save, r *hawserv1.SaveRequest) error {
 	}
 	if !isDelta {
 		if command.Size != content.Size {
-			return invalid("save", command.Agent, "the state has %d bytes and its keyframe another size, %d", command.Size, content.Size)
+			return invalid("save", command.Agent, "the state has %d bytes, but its keyframe has %d", command.Size, content.Size)
 		}
 		return nil
 	}
@@ -97,9 +97,9 @@ func setContentHeader(command *history.Save, r *hawserv1.SaveRequest) error {
 	case err != nil:
 		return invalid("save", command.Agent, "%w", err)
 	case content.Encoding != record.Raw:
-		return invalid("save", command.Agent, "a delta is never packed itself, and this one says that it is %s", content.Encoding)
+		return invalid("save", command.Agent, "a delta must not be compressed, but its encoding is %s", content.Encoding)
 	case content.Size > record.MaxDelta:
-		return invalid("save", command.Agent, "a delta of %d bytes, at most %d are allowed; save the whole state", content.Size, record.MaxDelta)
+		return invalid("save", command.Agent, "the delta has %d bytes, the limit is %d; save the whole state", content.Size, record.MaxDelta)
 	}
 	command.Base = &history.Base{Number: number, SHA256: sha}
 	return nil
@@ -143,9 +143,9 @@ func checkReason(op string, key fmt.Stringer, reason string, required bool) erro
 func deadlineOf(m *timestamppb.Timestamp) (deadline int64, why string) {
 	switch deadline = wire.TimeFromProto(m); {
 	case m == nil:
-		return 0, "it has no deadline"
+		return 0, "the deadline is missing"
 	case deadline == 0:
-		return 0, "its deadline is not a time between 1970 and 2200"
+		return 0, "the deadline must be between the years 1970 and 2200"
 	}
 	return deadline, ""
 }

@@ -161,7 +161,7 @@ func (v *verification) marked(id hawser.AgentID, report *hawserv1.VerifyResponse
 		for _, version := range versions {
 			before = version.Number
 			if version.State == hawser.VersionBad && len(report.GetBad()) < maxBad {
-				report.Bad = append(report.Bad, &hawserv1.BadVersion{Number: version.Number, Reason: "it was marked bad before"})
+				report.Bad = append(report.Bad, &hawserv1.BadVersion{Number: version.Number, Reason: "the version was already marked bad"})
 			}
 		}
 		more = len(versions) == hawser.MaxPage

@@ -140,19 +140,19 @@ func (b *Backend) waitForCursor(ctx context.Context, cursor hawser.Cursor) error
 	case cursor.Generation != info.Generation:
 		return wrongGeneration(cursor.Generation, info.Generation)
 	case cursor.Revision > info.Revision:
-		return hawser.Errorf(hawser.CodeInvalid, "watch", "", "the cursor is at revision %d, the cluster at %d", cursor.Revision, info.Revision)
+		return hawser.Errorf(hawser.CodeInvalid, "watch", "", "the cursor is at revision %d, but the cluster is only at revision %d", cursor.Revision, info.Revision)
 	}
 	return nil
 }
 
 func wrongGeneration(asked, have hawser.Generation) error {
 	return hawser.Errorf(hawser.CodeWrongGeneration, "watch", "",
-		"the cursor is of generation %d, the cluster of %d: it was restored; read the state and watch from now", asked, have)
+		"the cursor belongs to generation %d, but the cluster was restored and is at generation %d; read the state again and watch from the current revision", asked, have)
 }
 
 func filterOf(r *hawserv1.WatchRequest) (watch.Filter, error) {
 	if r.GetName() != "" && r.GetPrefix() != "" {
-		return watch.Filter{}, &hawser.Error{Code: hawser.CodeInvalid, Op: "watch", Msg: "it names an agent and a prefix; one of them is possible"}
+		return watch.Filter{}, &hawser.Error{Code: hawser.CodeInvalid, Op: "watch", Msg: "specify an agent or a prefix, but not both"}
 	}
 	namespace, prefix, err := scopeOf(r.GetNamespace(), r.GetPrefix())
 	if err != nil {
@@ -169,7 +169,7 @@ func filterOf(r *hawserv1.WatchRequest) (watch.Filter, error) {
 	known := hawser.EventKinds()
 	for _, k := range r.GetKinds() {
 		if k <= 0 || int(k) > len(known) {
-			return watch.Filter{}, hawser.Errorf(hawser.CodeInvalid, "watch", "", "this node knows no events of kind %d", k)
+			return watch.Filter{}, hawser.Errorf(hawser.CodeInvalid, "watch", "", "this node does not support event kind %d", k)
 		}
 		f.Kinds = append(f.Kinds, known[k-1])
 	}

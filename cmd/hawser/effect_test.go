@@ -210,7 +210,7 @@ func TestProcesses_EffectRunSaysRunning(t *testing.T) {
 	wantLine(said, "waiting for it to finish")
 	cmdtest.NoError(t, errors.Join(first[0].Process.Kill(), first[1].Process.Kill()))
 	eventually(t, func() bool { return strings.Contains(second(cmdutil.ExitConflict, "pay", "ask"), "effect resolve") })
-	if said := second(cmdutil.ExitConflict, "pay", "ask"); strings.Count(said, "find out by its key") != 1 {
+	if said := second(cmdutil.ExitConflict, "pay", "ask"); strings.Count(said, "look up its key") != 1 {
 		t.Errorf("want the advice once:\n%s", said)
 	}
 	wantLine(retried, "again")

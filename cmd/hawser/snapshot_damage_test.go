@@ -166,7 +166,7 @@ func TestSnapshotVerify_ByTheRulesOfTheRestore(t *testing.T) {
 		path := cmdtest.ArchiveOf(t, items)
 		for _, command := range []string{"verify", "restore"} {
 			got := piped(t, cluster, strings.NewReader(""), "snapshot", command, path)
-			if got.code != cmdutil.ExitFailure || !strings.Contains(got.stderr, "a cluster would refuse item") || !strings.Contains(got.stderr, what) {
+			if got.code != cmdutil.ExitFailure || !strings.Contains(got.stderr, "a cluster would reject item") || !strings.Contains(got.stderr, what) {
 				t.Errorf("%s: %+v", command, got)
 			}
 		}

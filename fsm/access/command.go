@@ -119,7 +119,7 @@ func (e *Enforce) Note() *audit.Note {
 // Apply adds a token, and removes those of the same identity that have expired.
 func (a *AddToken) Apply(tx *table.Tx) (table.Result, error) {
 	if a.ID == (TokenID{}) || a.Hash == (auth.Hash{}) || !table.ValidPart(a.Identity) {
-		return tx.Refuse(table.Invalid("create token", "its id, its hash or its identity is not valid"))
+		return tx.Refuse(table.Invalid("create token", "invalid token id, hash or identity"))
 	}
 	r, err := Read(tx)
 	if err != nil {
@@ -127,7 +127,7 @@ func (a *AddToken) Apply(tx *table.Tx) (table.Result, error) {
 	}
 	if i, there := r.token(a.ID); there {
 		if r.Tokens[i].Hash != a.Hash {
-			return tx.Refuse(&hawser.Error{Code: hawser.CodeRequestMismatch, Op: "create token", Key: a.Identity, Msg: "another token has this id"})
+			return tx.Refuse(&hawser.Error{Code: hawser.CodeRequestMismatch, Op: "create token", Key: a.Identity, Msg: "another token already has this id"})
 		}
 		res := tx.Result()
 		res.Repeated = true
@@ -135,7 +135,7 @@ func (a *AddToken) Apply(tx *table.Tx) (table.Result, error) {
 	}
 	now := tx.State.Time
 	if a.Expires != 0 && a.Expires <= now {
-		return tx.Refuse(table.Invalid("create token", "it would have expired already, by the cluster's clock"))
+		return tx.Refuse(table.Invalid("create token", "the expiry time is in the past according to the cluster's clock"))
 	}
 	r.Tokens = slices.DeleteFunc(r.Tokens, func(t Token) bool { return t.Identity == a.Identity && !t.IsLive(now) })
 	if len(r.Tokens) >= maxAccessTokens {
@@ -187,7 +187,7 @@ func (e *EndTokens) Apply(tx *table.Tx) (table.Result, error) {
 func (s *SetRule) Apply(tx *table.Tx) (table.Result, error) {
 	if !table.ValidPart(s.Identity) || s.Namespace != "" && !table.ValidPart(s.Namespace) || s.Prefix != "" && !table.ValidPart(s.Prefix) ||
 		s.Role > auth.Admin || s.Role == auth.Admin && s.Namespace != "" || s.Prefix != "" && s.Namespace == "" {
-		return tx.Refuse(table.Invalid("access rule", "its identity, its role or its agents are not valid"))
+		return tx.Refuse(table.Invalid("access rule", "invalid identity, role, namespace or prefix"))
 	}
 	r, err := Read(tx)
 	if err != nil {
@@ -206,7 +206,7 @@ func (s *SetRule) Apply(tx *table.Tx) (table.Result, error) {
 	}
 	if r.Enforced && !r.hasAdmin() {
 		return tx.Refuse(&hawser.Error{
-			Code: hawser.CodeRefused, Op: "access rule", Key: s.Identity, Msg: "it is the last administrator; make another one first, or disable access control",
+			Code: hawser.CodeRefused, Op: "access rule", Key: s.Identity, Msg: "this identity is the last administrator; add another administrator first, or disable access control",
 		})
 	}
 	r.put(tx)
@@ -222,7 +222,7 @@ func (e *Enforce) Apply(tx *table.Tx) (table.Result, error) {
 		return tx.Result(), err
 	}
 	if e.On && !r.hasAdmin() {
-		return tx.Refuse(&hawser.Error{Code: hawser.CodeRefused, Op: "enable access control", Msg: "nobody is an administrator; create a token for one first"})
+		return tx.Refuse(&hawser.Error{Code: hawser.CodeRefused, Op: "enable access control", Msg: "the cluster has no administrator; create an administrator token first"})
 	}
 	r.Enforced = e.On
 	r.put(tx)
@@ -230,5 +230,5 @@ func (e *Enforce) Apply(tx *table.Tx) (table.Result, error) {
 }
 
 func tooMany(op, identity string, n int, what string) error {
-	return hawser.Errorf(hawser.CodeRefused, op, identity, "the cluster has %d %s, which is the most; revoke some", n, what)
+	return hawser.Errorf(hawser.CodeRefused, op, identity, "the cluster has reached its limit of %d %s; revoke some", n, what)
 }

@@ -144,7 +144,7 @@ func Count(tx *table.Tx) (*Counts, error) {
 	}
 	counts, err := table.Parse[Counts](value)
 	if err != nil {
-		return nil, table.Damaged("counts of signals", err)
+		return nil, table.Damaged("signal counters", err)
 	}
 	return counts, nil
 }

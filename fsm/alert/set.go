@@ -59,7 +59,7 @@ func (s *Set) isValid() bool {
 // Apply applies the changes. Only a new signal advances the revision.
 func (s *Set) Apply(tx *table.Tx) (table.Result, error) {
 	if !s.isValid() || s.FieldLevel() > tx.State.Level {
-		return tx.Refuse(table.Invalid("set signals", fmt.Sprintf("a signal is not valid, or there are more than %d", MaxSet)))
+		return tx.Refuse(table.Invalid("set signals", fmt.Sprintf("a signal is invalid, or there are more than %d signals", MaxSet)))
 	}
 	c, err := Count(tx)
 	if err != nil {

@@ -46,7 +46,7 @@ func (m members) compare(tx *table.Tx) (facts []Fact, err error) {
 	}
 	before, err := table.Parse[members](value)
 	if err != nil {
-		return nil, table.Damaged("members in the history of the cluster", err)
+		return nil, table.Damaged("members in the cluster history", err)
 	}
 	for _, now := range m {
 		switch i := slices.IndexFunc(*before, now.is); {

@@ -109,7 +109,7 @@ func (r getter) open(key []byte) (*Moment, uint64, error) {
 		return nil, 0, err
 	}
 	if len(value) != 8 {
-		return nil, 0, table.Damaged("history of the cluster", table.ErrMalformed)
+		return nil, 0, table.Damaged("cluster history", table.ErrMalformed)
 	}
 	number := binary.BigEndian.Uint64(value)
 	if value, err = r(entryKey(agentQueue, number)); err != nil {
@@ -117,7 +117,7 @@ func (r getter) open(key []byte) (*Moment, uint64, error) {
 	}
 	m, err := table.Parse[Moment](value)
 	if err != nil {
-		return nil, 0, table.Damaged("history of the cluster", err)
+		return nil, 0, table.Damaged("cluster history", err)
 	}
 	return m, number, nil
 }
@@ -194,7 +194,7 @@ func (m *Moment) shouldStore(tx *table.Tx) (bool, error) {
 func closePeriod(tx *table.Tx, number uint64, value []byte) error {
 	m, err := table.Parse[Moment](value)
 	if err != nil {
-		return table.Damaged("history of the cluster", err)
+		return table.Damaged("cluster history", err)
 	}
 	if !m.begins() {
 		return nil

@@ -135,7 +135,7 @@ func (r getter) valueAndHeader(queue int, number uint64) (value []byte, s header
 	}
 	f := table.Decoder(value)
 	if s.fields(&f); f.Bad() {
-		err = table.Damaged(fmt.Sprintf("entry %d of shelf %d of the audit trail", number, queue), table.ErrMalformed)
+		err = table.Damaged(fmt.Sprintf("entry %d of queue %d of the audit trail", number, queue), table.ErrMalformed)
 	}
 	return value, s, err
 }

@@ -54,7 +54,7 @@ func (r *Record) Apply(tx *table.Tx) (table.Result, error) {
 	}
 	for i := range r.Facts {
 		if r.Facts[i].Kind.IsOfAgent() {
-			return tx.Refuse(table.Invalid("record", "only the machine tells of agents"))
+			return tx.Refuse(table.Invalid("record", "only the state machine can record facts about agents"))
 		}
 	}
 	if len(r.Notes)+len(r.Facts)+len(r.Members) == 0 {
@@ -101,7 +101,7 @@ type SetSettings struct{ Settings }
 // Apply implements the command.
 func (s *SetSettings) Apply(tx *table.Tx) (table.Result, error) {
 	if s.MaxAge < time.Hour || s.MaxBytes < minBytes {
-		return tx.Refuse(table.Invalid("audit", "keep entries for an hour or more, in 1 MiB or more"))
+		return tx.Refuse(table.Invalid("audit", "the retention period must be at least 1 hour, and the size limit at least 1 MiB"))
 	}
 	b, err := getter(tx.Get).metadata()
 	if err != nil {

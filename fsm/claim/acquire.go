@@ -46,9 +46,9 @@ func (q *Acquire) Traits() table.Traits {
 func (q *Acquire) check() error {
 	switch {
 	case !validResource(q.Resource):
-		return table.Invalid("acquire", "the resource's kind or name is not valid")
+		return table.Invalid("acquire", "invalid resource kind or name")
 	case q.Capacity > maxCapacity || q.Resource.Kind == hawser.ResourceClaim && q.Capacity > 1:
-		return table.Invalid("acquire", fmt.Sprintf("a capacity of %d; a semaphore has at most %d, an agent one owner", q.Capacity, maxCapacity))
+		return table.Invalid("acquire", fmt.Sprintf("invalid capacity %d: a semaphore has at most %d holders, and an agent has one owner", q.Capacity, maxCapacity))
 	}
 	return nil
 }
@@ -101,7 +101,7 @@ func (c Claims) acquireAgain(q *Acquire, r *resource, l *lease, hold *HoldRecord
 	if !hold.Queued {
 		if i := r.holder(l.id); i >= 0 && r.Holders[i].Ended != "" {
 			return c.Refuse(&hawser.Error{
-				Code: hawser.CodeOwnershipLost, Op: "acquire", Key: q.Resource.String(), Msg: r.Holders[i].Ended + "; give it back first (release)",
+				Code: hawser.CodeOwnershipLost, Op: "acquire", Key: q.Resource.String(), Msg: r.Holders[i].Ended + "; release it first",
 			})
 		}
 		res, err := c.grantResult(r, l, nil)
@@ -124,13 +124,13 @@ func (c Claims) refusal(q *Acquire, r *resource, l *lease) error {
 	}
 	switch {
 	case l.Held >= maxHolds:
-		return refuse(hawser.CodeOverloaded, "the lease holds or waits for %d resources; open another one", l.Held)
+		return refuse(hawser.CodeOverloaded, "the lease holds or waits for %d resources, which is the limit; open another lease", l.Held)
 	case r.Capacity != 0 && r.Capacity != uint64(max(q.Capacity, 1)):
-		return refuse(hawser.CodeRefused, "its capacity is %d as long as it is in use, not %d", r.Capacity, max(q.Capacity, 1))
+		return refuse(hawser.CodeRefused, "the lock is in use with capacity %d, which cannot change to %d", r.Capacity, max(q.Capacity, 1))
 	case q.NoWait && r.Capacity != 0 && len(r.Holders) > 0 && (!r.isFree() || r.Waiting > 0):
-		return refuse(hawser.CodeBusy, "%q holds it", r.Holders[0].Instance)
+		return refuse(hawser.CodeBusy, "held by %q", r.Holders[0].Instance)
 	case r.Waiting >= maxWaiters:
-		return refuse(hawser.CodeOverloaded, "%d wait for it", r.Waiting)
+		return refuse(hawser.CodeOverloaded, "the queue is full, with %d waiters", r.Waiting)
 	}
 	return nil
 }

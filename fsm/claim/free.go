@@ -39,11 +39,11 @@ func (q *ClaimFree) Traits() table.Traits { return table.Traits{Lease: &q.Lease}
 
 func (q *ClaimFree) check() error {
 	if len(q.Names) > maxClaimed {
-		return table.Invalid("claim free", fmt.Sprintf("%d agents; %d are possible", len(q.Names), maxClaimed))
+		return table.Invalid("claim free", fmt.Sprintf("%d agents, the limit is %d", len(q.Names), maxClaimed))
 	}
 	for _, name := range q.Names {
 		if !table.ValidAgent(hawser.AgentID{Namespace: q.Namespace, Name: name}) {
-			return table.Invalid("claim free", "an agent's name is not valid")
+			return table.Invalid("claim free", "invalid agent name")
 		}
 	}
 	return nil
@@ -121,7 +121,7 @@ func (c Claims) Free(namespace, prefix string, limit int) (free []string, agents
 		return nil, 0, err
 	}
 	if namespace == "" {
-		return nil, 0, table.Invalid("free", "it needs a namespace")
+		return nil, 0, table.Invalid("free", "no namespace specified")
 	}
 	key := func(name string) []byte {
 		return table.AgentKey(nil, table.PrefixAgent, hawser.AgentID{Namespace: namespace, Name: name})

@@ -51,11 +51,11 @@ const minHealthChange = 5
 func (s *SetHealth) Apply(tx *table.Tx) (table.Result, error) {
 	c := Claims{tx}
 	if len(s.Changes) > maxHealthChanges {
-		return c.Refuse(table.Invalid("set health", fmt.Sprintf("%d changes, %d are possible", len(s.Changes), maxHealthChanges)))
+		return c.Refuse(table.Invalid("set health", fmt.Sprintf("%d changes, the limit is %d", len(s.Changes), maxHealthChanges)))
 	}
 	for i := range s.Changes {
 		if h := &s.Changes[i]; !table.ValidAgent(h.Agent) || h.State > hawser.HealthHealthy || len(h.Reason) > MaxReason {
-			return c.Refuse(table.Invalid("set health", "an agent's name, the state or the reason is not valid"))
+			return c.Refuse(table.Invalid("set health", "invalid agent name, health state or reason"))
 		}
 	}
 	if s.Term != c.State.LeaderTerm {

@@ -97,7 +97,7 @@ func (e *EndLease) Traits() table.Traits { return table.Traits{Lease: &e.Lease} 
 func (o *OpenLease) Apply(tx *table.Tx) (table.Result, error) {
 	c := Claims{tx}
 	if o.Lease.IsZero() || len(o.Instance) > table.MaxKeyPart || len(o.Owner) > table.MaxKeyPart || o.TTL < minTTL || o.TTL > maxTTL {
-		return c.Refuse(table.Invalid("open lease", fmt.Sprintf("it needs an id and a time to live from %s to %s", minTTL, maxTTL)))
+		return c.Refuse(table.Invalid("open lease", fmt.Sprintf("a lease needs an id and a TTL between %s and %s", minTTL, maxTTL)))
 	}
 	if g := o.Generation; g != 0 && g != c.State.Generation {
 		return c.Refuse(table.OtherGeneration("open lease", o.Lease.String(), g, c.State.Generation))
@@ -113,7 +113,7 @@ func (o *OpenLease) Apply(tx *table.Tx) (table.Result, error) {
 	case l.Ended != "":
 		return c.Refuse(leaseExpired("open lease", o.Lease))
 	case c.State.Leases >= maxLeases:
-		return c.Refuse(hawser.Errorf(hawser.CodeOverloaded, "open lease", o.Instance, "%d leases are open; end some", c.State.Leases))
+		return c.Refuse(hawser.Errorf(hawser.CodeOverloaded, "open lease", o.Instance, "the limit of %d open leases is reached; end some leases", c.State.Leases))
 	}
 	l.Instance, l.Owner, l.TTL, l.Opened, l.Changed = o.Instance, o.Owner, int64(o.TTL), c.State.Time, true
 	c.State.Leases++
@@ -126,7 +126,7 @@ func (o *OpenLease) Apply(tx *table.Tx) (table.Result, error) {
 func (e *EndLease) Apply(tx *table.Tx) (table.Result, error) {
 	c := Claims{tx}
 	if e.Lease.IsZero() || len(e.Rankings) > maxEnds {
-		return c.Refuse(table.Invalid("end lease", "it names no lease, or too many rankings"))
+		return c.Refuse(table.Invalid("end lease", "no lease specified, or too many rankings"))
 	}
 	if g := e.Generation; g != 0 && g != c.State.Generation {
 		return c.Refuse(table.OtherGeneration("end lease", e.Lease.String(), g, c.State.Generation))
@@ -247,12 +247,12 @@ func (c Claims) lease(id hawser.LeaseID) (*lease, error) { return leases.Get(c.T
 func leaseExpired(op string, id hawser.LeaseID) error {
 	return &hawser.Error{
 		Code: hawser.CodeLeaseExpired, Op: op, Key: id.String(),
-		Msg: "it is not open; what was held under it is lost: open another one",
+		Msg: "the lease is not open, and its claims and locks are lost; open a new lease",
 	}
 }
 
 func otherTerm(op, key string, term, now uint64) error {
-	return hawser.Errorf(hawser.CodeRefused, op, key, "its time ran under term %d, and term %d has begun", term, now)
+	return hawser.Errorf(hawser.CodeRefused, op, key, "the timeout was measured in term %d, but the current term is %d", term, now)
 }
 
 func leaseKey(dst []byte, id hawser.LeaseID) []byte {

@@ -96,7 +96,7 @@ func (q *Succeed) Fields(f *table.Fields) {
 func (q *Release) Apply(tx *table.Tx) (table.Result, error) {
 	c := Claims{tx}
 	if !validResource(q.Resource) {
-		return c.Refuse(table.Invalid("release", "the resource's kind or name is not valid"))
+		return c.Refuse(table.Invalid("release", "invalid resource kind or name"))
 	}
 	if g := q.Generation; g != 0 && g != c.State.Generation {
 		return c.Refuse(table.OtherGeneration("release", q.Resource.String(), g, c.State.Generation))
@@ -186,7 +186,7 @@ func (c Claims) end(r *resource, i int, reason string) error {
 func (q *EndClaim) Apply(tx *table.Tx) (table.Result, error) {
 	c := Claims{tx}
 	if !table.ValidAgent(q.Agent) || (q.To == "") != q.Unclaim || len(q.To) > table.MaxKeyPart || len(q.Reason) > MaxReason {
-		return c.Refuse(table.Invalid("end claim", "the agent's name, the successor or the reason is not valid"))
+		return c.Refuse(table.Invalid("end claim", "invalid agent name, successor or reason"))
 	}
 	if g := q.Generation; g != 0 && g != c.State.Generation {
 		return c.Refuse(table.OtherGeneration("end claim", q.Agent.String(), g, c.State.Generation))
@@ -248,7 +248,7 @@ func (c Claims) handOver(q *EndClaim, a *table.Agent, r *resource) (table.Result
 		return table.Result{}, err
 	}
 	if successor.IsZero() {
-		return c.Refuse(table.NotFound("hand over", q.Agent, fmt.Sprintf("no instance %q waits for it", q.To)))
+		return c.Refuse(table.NotFound("hand over", q.Agent, fmt.Sprintf("instance %q is not waiting for the agent", q.To)))
 	}
 	c.Revise()
 	if err := c.end(r, 0, reason(`handed over to "`+q.To+`"`, q.Reason)); err != nil {
@@ -301,7 +301,7 @@ func (c Claims) waiting(r *resource, instance string) (found hawser.LeaseID, err
 func (q *Succeed) Apply(tx *table.Tx) (table.Result, error) {
 	c := Claims{tx}
 	if !validResource(q.Resource) {
-		return c.Refuse(table.Invalid("succeed", "the resource's kind or name is not valid"))
+		return c.Refuse(table.Invalid("succeed", "invalid resource kind or name"))
 	}
 	if q.Term != c.State.LeaderTerm {
 		return c.Refuse(otherTerm("succeed", q.Resource.String(), q.Term, c.State.LeaderTerm))

@@ -134,7 +134,7 @@ func parseResource(key, value []byte) (hawser.Resource, *ResourceRecord, error) 
 // checkedResource returns a resource for a read request, after validating the untrusted name.
 func (c Claims) checkedResource(name hawser.Resource) (*resource, error) {
 	if !validResource(name) {
-		return nil, table.Invalid("resource", "its kind or name is not valid")
+		return nil, table.Invalid("resource", "invalid resource kind or name")
 	}
 	if c.State.Importing {
 		return nil, table.ErrImporting()
@@ -236,7 +236,7 @@ func (c Claims) Holdings(kind hawser.ResourceKind, namespace, prefix, after stri
 		return hawser.Resource{Kind: kind, Name: hawser.AgentID{Namespace: namespace, Name: name}}
 	}
 	if !validResource(named("a")) || prefix != "" && !table.ValidPart(prefix) || after != "" && !table.ValidPart(after) {
-		return nil, table.Invalid("holdings", "the kind or a name is not valid")
+		return nil, table.Invalid("holdings", "invalid resource kind, namespace or name")
 	}
 	s, _ := table.Select(namespace, prefix) // checked above
 	limit = table.Page(limit)

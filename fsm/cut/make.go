@@ -32,14 +32,14 @@ func (m *MakeCut) Apply(tx *table.Tx) (table.Result, error) {
 		return table.Result{}, err
 	case k != nil && k.digest != digest:
 		return c.Refuse(hawser.Errorf(hawser.CodeRequestMismatch, "cut", m.Name.String(),
-			"there is one of that name, made at %s of other agents or with another label", table.Unix(k.created).Format("2006-01-02 15:04:05Z")))
+			"a cut with this name was created at %s with different agents or a different label", table.Unix(k.created).Format("2006-01-02 15:04:05Z")))
 	case k != nil:
 		res := c.cutResult(k)
 		res.Repeated, res.Revision = true, hawser.Revision(k.revision)
 		return res, nil
 	}
 	if n, err := c.cuts(m.Name.Namespace); err != nil || n >= table.MaxCuts {
-		res, _ := c.Refuse(hawser.Errorf(hawser.CodeRefused, "cut", m.Name.String(), "the namespace has %d cuts, which is all that it may have; delete some", n))
+		res, _ := c.Refuse(hawser.Errorf(hawser.CodeRefused, "cut", m.Name.String(), "the namespace has reached its limit of %d cuts; delete some cuts", n))
 		return res, err
 	}
 	agents, refusal, err := c.cutAgents(m)
@@ -54,19 +54,19 @@ func (m *MakeCut) check() error {
 	refused := func(code hawser.Code, msg string) error { return &hawser.Error{Code: code, Op: "cut", Msg: msg} }
 	switch {
 	case !table.ValidAgent(m.Name):
-		return refused(hawser.CodeInvalid, "its name is not valid")
+		return refused(hawser.CodeInvalid, "invalid cut name")
 	case len(m.Label) > maxCutLabel:
-		return refused(hawser.CodeInvalid, "its label is too long")
+		return refused(hawser.CodeInvalid, "the label is too long")
 	case m.ByPrefix && (len(m.Agents) > 0 || m.Prefix != "" && !table.ValidPart(m.Prefix)):
-		return refused(hawser.CodeInvalid, "its prefix is not valid, or it names agents too")
+		return refused(hawser.CodeInvalid, "the prefix is invalid, or is combined with agent names")
 	case !m.ByPrefix && (len(m.Agents) == 0 || m.Prefix != ""):
-		return refused(hawser.CodeInvalid, "it names no agents")
+		return refused(hawser.CodeInvalid, "no agents specified")
 	case len(m.Agents) > maxCutAgents:
-		return refused(hawser.CodeTooLarge, fmt.Sprintf("it has %d agents, %d are possible", len(m.Agents), maxCutAgents))
+		return refused(hawser.CodeTooLarge, fmt.Sprintf("the cut has %d agents, the limit is %d", len(m.Agents), maxCutAgents))
 	}
 	for i, name := range m.Agents {
 		if !table.ValidPart(name) || i > 0 && name <= m.Agents[i-1] {
-			return refused(hawser.CodeInvalid, "the names of its agents are not valid, or not ascending")
+			return refused(hawser.CodeInvalid, "the agent names are invalid or not in ascending order")
 		}
 	}
 	return nil
@@ -93,7 +93,7 @@ func (c Cuts) cutAgents(m *MakeCut) (agents []*table.Agent, refusal, err error) 
 	}
 	switch {
 	case len(missing) > 0:
-		return nil, hawser.Errorf(hawser.CodeNotFound, "cut", m.Name.String(), "without a version: %s", enumerate(missing)), nil
+		return nil, hawser.Errorf(hawser.CodeNotFound, "cut", m.Name.String(), "these agents have no version: %s", enumerate(missing)), nil
 	case len(agents) == 0:
 		return nil, hawser.Errorf(hawser.CodeNotFound, "cut", m.Name.String(), "no agent under the prefix %q has a version", m.Prefix), nil
 	case len(agents) > maxCutAgents:
@@ -165,7 +165,7 @@ func (c Cuts) makeCut(k *cutRecord, agents []*table.Agent) (table.Result, error)
 	}
 	if len(bad) > 0 {
 		return c.Refuse(hawser.Errorf(hawser.CodeCorrupt, "cut", k.name.String(),
-			"marked bad, and nothing to return to: %s; roll these agents back first", enumerate(bad)))
+			"the newest versions are marked bad and cannot be restored: %s; roll back these agents first", enumerate(bad)))
 	}
 	c.Revise()
 	k.created, k.revision = c.State.Time, c.State.Revision
@@ -203,7 +203,7 @@ func (c Cuts) cutResult(k *cutRecord) table.Result {
 func (d *DeleteCut) Apply(tx *table.Tx) (table.Result, error) {
 	c := Cuts{twophase.Of(tx)}
 	if !table.ValidAgent(d.Cut) {
-		return c.Refuse(table.Invalid("delete cut", "its name is not valid"))
+		return c.Refuse(table.Invalid("delete cut", "invalid cut name"))
 	}
 	if g := d.Generation; g != 0 && g != c.State.Generation {
 		return c.Refuse(table.OtherGeneration("delete cut", d.Cut.String(), g, c.State.Generation))

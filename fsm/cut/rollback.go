@@ -69,7 +69,7 @@ func (c Cuts) planCut(k *cutRecord) (*cutPlan, error) {
 // cutProblem returns the reason why an agent cannot be rolled back to a version, or "" if it can.
 func (c Cuts) cutProblem(a *table.Agent, number uint64) (string, error) {
 	if number <= a.Floor || a.Live == 0 {
-		return "the agent was deleted since", nil
+		return "the agent was deleted after the cut", nil
 	}
 	rec, err := c.Record(a.ID, number)
 	switch {
@@ -78,7 +78,7 @@ func (c Cuts) cutProblem(a *table.Agent, number uint64) (string, error) {
 	case rec == nil || rec.State == hawser.VersionGone || rec.Cuts == 0:
 		return "", table.DamagedKey("record", a.ID, number)
 	case rec.State == hawser.VersionBad:
-		return fmt.Sprintf("version %d turned out to be bad", number), nil
+		return fmt.Sprintf("version %d is marked bad", number), nil
 	}
 	return "", nil
 }
@@ -130,10 +130,10 @@ func (p *cutPlan) check(name hawser.AgentID, leaveOut bool) error {
 	n := p.size()
 	switch {
 	case n == 0:
-		return hawser.Errorf(hawser.CodeRefused, "rollback", name.String(), "none of its agents can be rolled back: %s", enumerate(problems))
+		return hawser.Errorf(hawser.CodeRefused, "rollback", name.String(), "no agent of the cut can be rolled back: %s", enumerate(problems))
 	case len(problems) > 0 && !leaveOut:
 		return hawser.Errorf(hawser.CodeRefused, "rollback", name.String(),
-			"nothing was done, because these cannot be rolled back: %s; leave them out, or mend them first", enumerate(problems))
+			"nothing was changed, because these agents cannot be rolled back: %s; leave them out, or repair them first", enumerate(problems))
 	}
 	return p.checkSize(name)
 }
@@ -144,7 +144,7 @@ func (p *cutPlan) check(name hawser.AgentID, leaveOut bool) error {
 func (p *cutPlan) checkSize(name hawser.AgentID) error {
 	if limit := maxCommandEvents - 1 - 2*p.size(); p.abortEvents > limit {
 		return hawser.Errorf(hawser.CodeRefused, "rollback", name.String(),
-			"its agents take part in undecided transactions with more than %d participants, which is what one rollback can abort; abort some first (hawser txn abort)", limit)
+			"the cut's agents are in undecided transactions with more than %d participants, the most that one rollback can abort; abort some transactions first (hawser txn abort)", limit)
 	}
 	return nil
 }
@@ -154,7 +154,7 @@ func (p *cutPlan) checkSize(name hawser.AgentID) error {
 func (q *RollbackCut) Apply(tx *table.Tx) (table.Result, error) {
 	c := Cuts{twophase.Of(tx)}
 	if !table.ValidAgent(q.Cut) || len(q.Instance) > table.MaxKeyPart || len(q.Reason) > claim.MaxReason {
-		return c.Refuse(table.Invalid("rollback", "the cut's name, the instance or the reason is not valid"))
+		return c.Refuse(table.Invalid("rollback", "invalid cut name, instance or reason"))
 	}
 	if g := q.Request.Generation; g != 0 && g != c.State.Generation {
 		return c.Refuse(table.OtherGeneration("rollback", q.Cut.String(), g, c.State.Generation))
@@ -174,10 +174,10 @@ func (q *RollbackCut) Apply(tx *table.Tx) (table.Result, error) {
 	switch {
 	case q.Request.Seen > k.rolledBack:
 		return c.Refuse(hawser.Errorf(hawser.CodeInvalid, "rollback", q.Cut.String(),
-			"the request says that it saw rollback %d, and the newest is %d", q.Request.Seen, k.rolledBack))
+			"the request claims to have seen rollback %d, but the newest rollback is %d", q.Request.Seen, k.rolledBack))
 	case k.rolledBack-q.Request.Seen > maxCutRollbacks:
 		return c.Refuse(hawser.Errorf(hawser.CodeRequestExpired, "rollback", q.Cut.String(),
-			"nobody can tell any more whether an earlier attempt was executed; look at the agents, then decide"))
+			"it is too late to determine whether an earlier attempt was executed; check the agents before you roll back again"))
 	}
 	p, err := c.planCut(k)
 	if err != nil {
@@ -190,7 +190,7 @@ func (q *RollbackCut) Apply(tx *table.Tx) (table.Result, error) {
 }
 
 func unknownCut(op string, name hawser.AgentID) error {
-	return hawser.Errorf(hawser.CodeNotFound, op, name.String(), "there is no such cut, or not any more")
+	return hawser.Errorf(hawser.CodeNotFound, op, name.String(), "the cut does not exist or was deleted")
 }
 
 // execute carries out plan p.
@@ -287,7 +287,7 @@ func (c Cuts) report(k *cutRecord, p *cutPlan) *hawser.RollbackReport {
 // repeat returns the result for a retry of a completed rollback.
 func (q *RollbackCut) repeat(c Cuts, k *cutRecord, back *cutRollback) (table.Result, error) {
 	if back.leaveOut != q.LeaveOut {
-		return c.Refuse(hawser.Errorf(hawser.CodeRequestMismatch, "rollback", q.Cut.String(), "it was done with another choice of what to leave out"))
+		return c.Refuse(hawser.Errorf(hawser.CodeRequestMismatch, "rollback", q.Cut.String(), "the earlier attempt had a different setting for leaving out agents"))
 	}
 	res := c.Result()
 	res.Repeated, res.Revision = true, hawser.Revision(back.revision)
@@ -295,7 +295,7 @@ func (q *RollbackCut) repeat(c Cuts, k *cutRecord, back *cutRollback) (table.Res
 	for i, made := range back.made {
 		r.Agents[i] = hawser.AgentRollback{Agent: k.agent(i), Number: k.agents[i].number, Made: made}
 		if made == 0 {
-			r.Agents[i].Problem = "it was left out"
+			r.Agents[i].Problem = "the agent was left out"
 			continue
 		}
 		rec, err := c.Record(k.agent(i), made)

@@ -12,7 +12,7 @@ import (
 func (c Cuts) checkedCut(name hawser.AgentID) (*cutRecord, error) {
 	switch {
 	case !table.ValidAgent(name):
-		return nil, table.Invalid("cut", "its name is not valid")
+		return nil, table.Invalid("cut", "invalid cut name")
 	case c.State.Importing:
 		return nil, table.ErrImporting()
 	}
@@ -48,7 +48,7 @@ func (c Cuts) Info(name hawser.AgentID) (hawser.Cut, error) {
 // the name after. A limit of 0 means hawser.DefaultPage, and the maximum is hawser.MaxPage.
 func (c Cuts) List(namespace, after string, limit int) ([]hawser.Cut, error) {
 	if !table.ValidPart(namespace) || after != "" && !table.ValidPart(after) {
-		return nil, table.Invalid("cuts", "a name is not valid")
+		return nil, table.Invalid("cuts", "invalid namespace or name")
 	}
 	if c.State.Importing {
 		return nil, table.ErrImporting()

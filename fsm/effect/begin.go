@@ -52,16 +52,16 @@ func (b *BeginEffect) Apply(tx *table.Tx) (table.Result, error) {
 	c := Journals{claim.Claims{Tx: tx}}
 	switch {
 	case !table.ValidAgent(b.Agent) || !validEffect(b.ID):
-		return c.Refuse(table.Invalid("begin effect", "the agent's name or the effect's id is not valid"))
+		return c.Refuse(table.Invalid("begin effect", "invalid agent name or effect id"))
 	case !b.Policy.Valid() || len(b.Description) > maxEffectDescription:
-		return c.Refuse(table.Invalid("begin effect", "the policy is unknown, or the description too long"))
+		return c.Refuse(table.Invalid("begin effect", "unknown policy, or the description is too long"))
 	}
 	f, epoch, refusal, err := c.authorized("begin effect", b.Agent, claim.Authority{Fence: b.Fence}, b.Generation)
 	if err != nil || refusal != nil {
 		return c.RefuseOr(refusal, err)
 	}
 	if f.a.Live == 0 && !f.a.Busy {
-		return c.Refuse(table.NotFound("begin effect", b.Agent, "there is no such agent: save its first state, or claim it"))
+		return c.Refuse(table.NotFound("begin effect", b.Agent, "there is no such agent; save its first state, or claim it"))
 	}
 	e, inherited, err := f.find(b.ID)
 	if err != nil {
@@ -76,7 +76,7 @@ func (b *BeginEffect) Apply(tx *table.Tx) (table.Result, error) {
 		e = &effectRecord{key: c.effectKeyOf(b.Agent, b.ID)}
 		return b.run(f, nil, e, epoch)
 	case b.Input != none && e.input != none && b.Input != e.input:
-		return c.Refuse(effectError(hawser.CodeRequestMismatch, "begin effect", b.Agent, b.ID, "it was begun with another input; another call needs another id"))
+		return c.Refuse(effectError(hawser.CodeRequestMismatch, "begin effect", b.Agent, b.ID, "the effect was begun with a different input; use a new id for a different call"))
 	case e.state == hawser.EffectOpen && e.nonce == b.Nonce:
 		res, err := f.effectResult(b.ID)
 		res.Begun, res.Repeated = true, true

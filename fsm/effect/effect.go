@@ -52,7 +52,7 @@ func (c Journals) newestJournal() (number uint64, err error) {
 	}
 	f := table.Decoder(value)
 	if f.Uint(&number); f.End() != nil {
-		return 0, table.Damaged("counter of journals", table.ErrMalformed)
+		return 0, table.Damaged("journal counter", table.ErrMalformed)
 	}
 	return number, nil
 }
@@ -110,7 +110,7 @@ func before(e *effectRecord, inherited bool) *effectRecord {
 
 // checkCapacity returns an error if the journal is full. It applies only below [table.Level3].
 func (f *Effects) checkCapacity(id string) error {
-	const advice = "journals make room by themselves once all nodes run the new version: finish the upgrade"
+	const advice = "finish the upgrade: journals are trimmed automatically once all nodes run the new version"
 	j := f.links[0]
 	full := hawser.CodeRefused
 	if j.open > 0 { // finishing them may free space
@@ -119,10 +119,10 @@ func (f *Effects) checkCapacity(id string) error {
 	switch reserved := j.bytes + j.inheritedBytes + (j.open+1)*maxEffectResult; {
 	case j.count+j.inherited >= maxEffects:
 		return effectError(hawser.CodeRefused, "begin effect", f.a.ID, id,
-			"the journal holds %d effects, the most there can be; %s", j.count+j.inherited, advice)
+			"the journal has reached its limit of %d effects; %s", j.count+j.inherited, advice)
 	case reserved > maxEffectResults:
 		return effectError(full, "begin effect", f.a.ID, id,
-			"the results in the journal, with %d bytes for each of %d that are open, leave no room; %s",
+			"the journal has no space for more results (%d bytes are reserved for each of %d open effects); %s",
 			maxEffectResult, j.open, advice)
 	}
 	return nil
@@ -248,12 +248,12 @@ func effectError(code hawser.Code, op string, agent hawser.AgentID, id, format s
 }
 
 func unknownEffect(op string, agent hawser.AgentID, id string) error {
-	return effectError(hawser.CodeNotFound, op, agent, id, "nobody has begun it, or it was forgotten")
+	return effectError(hawser.CodeNotFound, op, agent, id, "the effect was never begun, or was forgotten")
 }
 
 // otherOutcomeError returns the error for an effect that already finished with a different outcome.
 func otherOutcomeError(op string, agent hawser.AgentID, id string, e *effectRecord) error {
-	return effectError(hawser.CodeRequestMismatch, op, agent, id, "it is %s already, with another result", e.state)
+	return effectError(hawser.CodeRequestMismatch, op, agent, id, "the effect is already %s, with a different result", e.state)
 }
 
 // Journals provides access to the effects of agents, in a batch with its pending changes or in a

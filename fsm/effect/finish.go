@@ -122,12 +122,12 @@ func (q *FinishEffect) Apply(tx *table.Tx) (table.Result, error) {
 // check rejects a malformed command, which no correct node proposes.
 func (q *FinishEffect) check() error {
 	if !table.ValidAgent(q.Agent) {
-		return table.Invalid("finish effect", "the agent's name is not valid")
+		return table.Invalid("finish effect", "invalid agent name")
 	}
 	end := q.End
 	if q.Piece != nil {
 		if !q.Piece.holds(end.Result) || end.Failed {
-			return table.Invalid("finish effect", "the piece is not one of a result")
+			return table.Invalid("finish effect", "invalid piece of a result")
 		}
 		end.Result = nil
 	}
@@ -173,22 +173,22 @@ func CheckEnds(op string, ends []EffectEnd) error {
 	for i, e := range ends {
 		switch {
 		case !validEffect(e.ID):
-			return table.Invalid(op, "the effect's id is not valid")
+			return table.Invalid(op, "invalid effect id")
 		case e.Failed && len(e.Result) > 0 || !e.Failed && e.Reason != "":
-			return table.Invalid(op, "an effect that failed has a reason, one that is done a result")
+			return table.Invalid(op, "a failed effect must have a reason and no result, and a successful effect must have no reason")
 		}
 		for _, other := range ends[:i] {
 			if other.ID == e.ID {
-				return table.Invalid(op, "two ends of one effect")
+				return table.Invalid(op, "the request finishes an effect twice")
 			}
 		}
 		size += len(e.Result) + len(e.Reason)
 	}
 	switch {
 	case len(ends) > maxEffectsPerSave:
-		return table.Invalid(op, fmt.Sprintf("the ends of %d effects, %d are possible", len(ends), maxEffectsPerSave))
+		return table.Invalid(op, fmt.Sprintf("the request finishes %d effects, the limit is %d", len(ends), maxEffectsPerSave))
 	case size > maxEffectResult:
-		return hawser.Errorf(hawser.CodeTooLarge, op, "", "results of %d bytes, %d are possible", size, maxEffectResult)
+		return hawser.Errorf(hawser.CodeTooLarge, op, "", "the results have %d bytes, the limit is %d", size, maxEffectResult)
 	}
 	return nil
 }

@@ -29,7 +29,7 @@ func (q *ForgetEffects) Fields(f *table.Fields) {
 func (q *ForgetEffects) Apply(tx *table.Tx) (table.Result, error) {
 	c := Journals{claim.Claims{Tx: tx}}
 	if !table.ValidAgent(q.Agent) || q.Version == 0 {
-		return c.Refuse(table.Invalid("forget effects", "the agent's name is not valid, or no version is named"))
+		return c.Refuse(table.Invalid("forget effects", "invalid agent name, or no version specified"))
 	}
 	by := claim.Authority{Fence: q.Fence, Force: c.State.Level >= table.Level3}
 	f, _, refusal, err := c.authorized("forget effects", q.Agent, by, q.Generation)

@@ -95,7 +95,7 @@ func (c Journals) CheckFork(source hawser.AgentID) (refusal, err error) {
 		return nil, err
 	}
 	return hawser.Errorf(hawser.CodeOverloaded, "fork", source.String(),
-		"it is the %dth fork of forks with effects of their own; fork an earlier one, or save the state as a new agent", maxForkDepth), nil
+		"the limit of %d nested forks with their own effects is reached; fork an earlier agent, or save the state as a new agent", maxForkDepth), nil
 }
 
 // Rewind records a rollback in the agent's journal. at is the version that the rollback created,

@@ -51,12 +51,12 @@ func (f *Effects) assemble(id string, p *Piece, data []byte) (whole []byte, refu
 	case err != nil || p.Offset < have:
 		return nil, nil, err
 	case p.Offset > have:
-		return nil, effectError(hawser.CodeInvalid, "finish effect", f.a.ID, id, "a piece begins at byte %d of the result, and %d bytes came before; send the pieces in order", p.Offset, have), nil
+		return nil, effectError(hawser.CodeInvalid, "finish effect", f.a.ID, id, "a piece starts at byte %d of the result, but %d bytes were received; send the pieces in order", p.Offset, have), nil
 	}
 	whole = slices.Concat(staged, data)
 	switch isLast := uint64(len(whole)) == p.Size; {
 	case isLast && sha256.Sum256(whole) != p.SHA256:
-		return nil, effectError(hawser.CodeInvalid, "finish effect", f.a.ID, id, "the pieces do not have the SHA-256 of the result"), nil
+		return nil, effectError(hawser.CodeInvalid, "finish effect", f.a.ID, id, "the pieces do not match the SHA-256 of the result"), nil
 	case isLast:
 		return whole, nil, nil
 	case j.staged+uint64(len(data)) > maxStagedPieces:

@@ -47,11 +47,11 @@ func (q *ResolveEffect) Apply(tx *table.Tx) (table.Result, error) {
 	d := outcome{failed: q.State == hawser.EffectFailed, reason: q.Reason, result: q.Result, resolved: true}
 	switch {
 	case !table.ValidAgent(q.Agent) || !validEffect(q.ID):
-		return c.Refuse(table.Invalid("resolve effect", "the agent's name or the effect's id is not valid"))
+		return c.Refuse(table.Invalid("resolve effect", "invalid agent name or effect id"))
 	case q.State != hawser.EffectRetry && !q.State.Finished():
-		return c.Refuse(table.Invalid("resolve effect", "to be resolved it is done, failed, or to be run again"))
+		return c.Refuse(table.Invalid("resolve effect", "the resolution must be done, failed or retry"))
 	case q.State != hawser.EffectDone && len(q.Result) > 0 || len(q.Result) > maxEffectResult:
-		return c.Refuse(table.Invalid("resolve effect", "the result is too long, or of an effect that is not done"))
+		return c.Refuse(table.Invalid("resolve effect", "the result is too long, or the effect is not resolved as done"))
 	case q.Generation != 0 && q.Generation != c.State.Generation:
 		return c.Refuse(table.WrongGeneration("resolve effect", q.Agent, q.Generation, c.State.Generation))
 	}
@@ -76,7 +76,7 @@ func (q *ResolveEffect) Apply(tx *table.Tx) (table.Result, error) {
 		return res, err
 	case e.isGone() && q.State == hawser.EffectDone && c.State.Level >= table.Level3:
 	case e.state == hawser.EffectDone, e.state == hawser.EffectFailed && q.State == hawser.EffectDone:
-		return c.Refuse(effectError(hawser.CodeRefused, "resolve effect", q.Agent, q.ID, "it is %s; to call once more is another effect, with another id", e.state))
+		return c.Refuse(effectError(hawser.CodeRefused, "resolve effect", q.Agent, q.ID, "the effect is already %s; use a new id to make the call again", e.state))
 	}
 	if refusal, err := q.checkOwner(f, e, inherited); err != nil || refusal != nil {
 		return c.RefuseOr(refusal, err)
@@ -108,7 +108,7 @@ func (q *ResolveEffect) checkOwner(f *Effects, e *effectRecord, inherited bool) 
 		return nil, err
 	}
 	if live != nil && live.Number == e.epoch {
-		return effectError(hawser.CodeRefused, "resolve effect", q.Agent, q.ID, "%q has begun it, still owns the agent, and may be running it; end its claim first, or force", live.Instance), nil
+		return effectError(hawser.CodeRefused, "resolve effect", q.Agent, q.ID, "%q began the effect, still owns the agent, and may be running the effect; end its claim first, or use force", live.Instance), nil
 	}
 	return nil, nil
 }

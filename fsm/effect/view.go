@@ -18,7 +18,7 @@ import (
 func (c Journals) seenFrom(agent hawser.AgentID, number uint64) ([]journalLink, error) {
 	switch {
 	case !table.ValidAgent(agent):
-		return nil, table.Invalid("effects", "the agent's name is not valid")
+		return nil, table.Invalid("effects", "invalid agent name")
 	case c.State.Importing:
 		return nil, table.ErrImporting()
 	}
@@ -101,7 +101,7 @@ func (c Journals) Effect(agent hawser.AgentID, id string) (hawser.Effect, error)
 		return hawser.Effect{}, err
 	}
 	if !validEffect(id) {
-		return hawser.Effect{}, table.Invalid("effect", "its id is not valid")
+		return hawser.Effect{}, table.Invalid("effect", "invalid effect id")
 	}
 	e, depth, err := c.find(links, id)
 	if err != nil {

@@ -62,17 +62,17 @@ func (r *Replace) check(s *segment) error {
 	}
 	switch {
 	case s == nil:
-		return refused("there is no such segment")
+		return refused("the segment does not exist")
 	case s.stamp != r.Stamp:
-		return refused("it has changed meanwhile")
+		return refused("the segment has changed")
 	case s.entry(r.Position) == nil || s.entry(r.Position).refs == 0:
-		return refused("nothing refers to it")
+		return refused("the position is not in use")
 	case r.Position == s.first && s.parent.Segment == 0:
-		return refused("it is a keyframe already")
+		return refused("the position is already a keyframe")
 	}
 	for _, e := range s.entries[:r.Position-s.first] {
 		if e.refs != 0 {
-			return refused("something before it is in use")
+			return refused("an earlier position is still in use")
 		}
 	}
 	return nil

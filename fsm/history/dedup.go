@@ -222,16 +222,16 @@ func findRequest(
 func expired(op string, id hawser.AgentID) error {
 	return &hawser.Error{
 		Code: hawser.CodeRequestExpired, Op: op, Key: id.String(),
-		Msg: "nobody can tell any more whether an earlier attempt was executed; restore the head, then decide",
+		Msg: "it is too late to determine whether an earlier attempt was executed; restore the newest version, then decide what to save",
 	}
 }
 
 func errSeenAhead(op string, id hawser.AgentID, seen, head uint64) error {
-	return hawser.Errorf(hawser.CodeInvalid, op, id.String(), "the request says that it saw number %d, and the newest is %d", seen, head)
+	return hawser.Errorf(hawser.CodeInvalid, op, id.String(), "the request claims to have seen version %d, but the newest number is %d", seen, head)
 }
 
 func mismatch(op string, id hawser.AgentID, number uint64) error {
-	return hawser.Errorf(hawser.CodeRequestMismatch, op, id.String(), "it made number %d with other content or another condition", number)
+	return hawser.Errorf(hawser.CodeRequestMismatch, op, id.String(), "the request id created version %d with different content or a different condition", number)
 }
 
 // OutcomeState indicates whether a request was executed.
@@ -278,7 +278,7 @@ type Outcome struct {
 // Errors match hawser.ErrWrongGeneration or hawser.ErrRequestMismatch.
 func (v *View) Outcome(id hawser.AgentID, kind hawser.RequestKind, q Request, expect *uint64) (Outcome, error) {
 	if !table.ValidAgent(id) {
-		return Outcome{}, table.Invalid("outcome", "the agent's name is not valid")
+		return Outcome{}, table.Invalid("outcome", "invalid agent name")
 	}
 	if q.Generation != 0 && q.Generation != v.State.Generation {
 		return Outcome{}, table.WrongGeneration("outcome", id, q.Generation, v.State.Generation)

@@ -76,7 +76,7 @@ func (r *Reclaim) Fields(f *table.Fields) {
 func (d *Delete) Apply(tx *table.Tx) (table.Result, error) {
 	c := Of(tx)
 	if !table.ValidAgent(d.Agent) {
-		return c.Refuse(table.Invalid("delete", "the agent's name is not valid"))
+		return c.Refuse(table.Invalid("delete", "invalid agent name"))
 	}
 	if g := d.Request.Generation; g != 0 && g != c.State.Generation {
 		return c.Refuse(table.WrongGeneration("delete", d.Agent, g, c.State.Generation))
@@ -182,7 +182,7 @@ const (
 func (r *Reclaim) Apply(tx *table.Tx) (table.Result, error) {
 	c := Of(tx)
 	if !table.ValidAgent(r.Agent) {
-		return c.Refuse(table.Invalid("reclaim", "the agent's name is not valid"))
+		return c.Refuse(table.Invalid("reclaim", "invalid agent name"))
 	}
 	a, err := c.Agent(r.Agent)
 	if err != nil {

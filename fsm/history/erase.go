@@ -43,7 +43,7 @@ func (e *Erase) Apply(tx *table.Tx) (table.Result, error) {
 		return c.Refuse(table.Invalid("erase", "the contents are not deltas"))
 	}
 	if e.Content.Size > maxDelta {
-		return c.Refuse(table.Invalid("erase", fmt.Sprintf("a delta of %d bytes, %d are possible", e.Content.Size, maxDelta)))
+		return c.Refuse(table.Invalid("erase", fmt.Sprintf("the delta has %d bytes, the limit is %d", e.Content.Size, maxDelta)))
 	}
 	s, err := c.segment(e.Segment)
 	if err != nil {
@@ -91,15 +91,15 @@ func (e *Erase) check(s *segment) error {
 	}
 	switch {
 	case s == nil:
-		return refused("there is no such segment")
+		return refused("the segment does not exist")
 	case s.stamp != e.Stamp:
-		return refused("it has changed meanwhile")
+		return refused("the segment has changed")
 	case e.From >= e.To || e.From <= s.first || s.entry(e.To) == nil || s.entry(e.To).refs == 0:
-		return refused("there is nothing before them or at their end")
+		return refused("the range must follow another position and end at a position that is in use")
 	}
 	for p := e.From; p < e.To; p++ {
 		if s.entry(p).refs != 0 {
-			return refused("one of them is in use")
+			return refused("a position in the range is still in use")
 		}
 	}
 	return nil
@@ -249,7 +249,7 @@ func (v *View) Erase(e Erasure) (c *Erase, parts [][]byte, err error) {
 	c.Content, err = record.Difference(base, next)
 	if err == nil && len(c.Content.Data) > maxDelta { // clients and imports would reject it
 		return nil, nil, hawser.Errorf(hawser.CodeTooLarge, "erase", e.Agent.String(),
-			"versions %d and %d differ in %d bytes, a delta has %d at most", e.Base, e.Next, len(c.Content.Data), maxDelta)
+			"the delta between versions %d and %d has %d bytes, the limit is %d", e.Base, e.Next, len(c.Content.Data), maxDelta)
 	}
 	if err == nil && len(c.Content.Data) > record.MaxInline {
 		parts = record.PartsOf(c.Content.Data)

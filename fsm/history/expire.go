@@ -40,7 +40,7 @@ func (e *Expire) Note() *audit.Note {
 func (e *Expire) Apply(tx *table.Tx) (table.Result, error) {
 	c := Of(tx)
 	if !table.ValidAgent(e.Agent) || e.Head == 0 {
-		return c.Refuse(table.Invalid("expire", "it names no version"))
+		return c.Refuse(table.Invalid("expire", "no version specified"))
 	}
 	a, err := c.Agent(e.Agent)
 	if err != nil {
@@ -53,7 +53,7 @@ func (e *Expire) Apply(tx *table.Tx) (table.Result, error) {
 		return refused("a retention policy has changed")
 	}
 	if a.Live != e.Head {
-		return refused("somebody has changed it")
+		return refused("the agent has changed")
 	}
 	head, err := c.Record(e.Agent, a.Live)
 	if err != nil || head == nil {
@@ -65,7 +65,7 @@ func (e *Expire) Apply(tx *table.Tx) (table.Result, error) {
 	}
 	// Only the head can have joined a cut since the scan, because cuts consist of heads.
 	if needed || head.Cuts > 0 {
-		return refused("somebody needs it")
+		return refused("the agent is still in use")
 	}
 	return c.deleteAgent(a, &Delete{Agent: e.Agent, Request: Request{Nonce: e.Nonce, Seen: a.Live}}, "expired")
 }

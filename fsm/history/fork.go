@@ -46,7 +46,7 @@ func (q *Fork) Traits() table.Traits {
 func (q *Fork) Apply(tx *table.Tx) (table.Result, error) {
 	c := Of(tx)
 	if !table.ValidAgent(q.Agent) || !table.ValidAgent(q.Source) {
-		return c.Refuse(table.Invalid("fork", "an agent's name is not valid"))
+		return c.Refuse(table.Invalid("fork", "invalid agent name"))
 	}
 	none := uint64(0)
 	same := func(rec *table.VersionRecord) bool {
@@ -144,11 +144,11 @@ func locate(id hawser.AgentID, a table.AgentRecord, number uint64, read func(uin
 	key := func() string { return fmt.Sprintf("%s@%d", id, number) }
 	switch {
 	case a.Live == 0:
-		return nil, table.NotFound("agent", id, "it was deleted"), nil
+		return nil, table.NotFound("agent", id, "the agent was deleted"), nil
 	case number > a.Head:
-		return nil, hawser.Errorf(hawser.CodeNotFound, "version", key(), "the newest is %d", a.Live), nil
+		return nil, hawser.Errorf(hawser.CodeNotFound, "version", key(), "the newest version is %d", a.Live), nil
 	case number <= a.Floor:
-		return nil, &hawser.Error{Code: hawser.CodeVersionGone, Op: "version", Key: key(), Msg: "the agent was deleted and made anew"}, nil
+		return nil, &hawser.Error{Code: hawser.CodeVersionGone, Op: "version", Key: key(), Msg: "the agent was deleted and created again"}, nil
 	}
 	rec, err = read(number)
 	switch {

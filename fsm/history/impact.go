@@ -69,7 +69,7 @@ func (v *View) impact(ctx context.Context, ref hawser.VersionRef, limit, reads i
 		affected = append(affected, Affected{Agent: r.id, Versions: r.versions, Via: r.via})
 	}
 	if ref.Number > rec.Head && len(affected) == 0 && !im.truncated { // an empty list would wrongly suggest that nothing is affected
-		return nil, false, table.NotFound("impact", ref.Agent, fmt.Sprintf("it has no version %d; its newest number is %d", ref.Number, rec.Head))
+		return nil, false, table.NotFound("impact", ref.Agent, fmt.Sprintf("the agent has no version %d; its highest number is %d", ref.Number, rec.Head))
 	}
 	return affected, im.truncated, nil
 }

@@ -127,13 +127,13 @@ func (i *ImportStart) Apply(tx *table.Tx) (table.Result, error) {
 	}
 	switch {
 	case i.Generation > maxToken || i.Revision > maxCounter:
-		return c.Refuse(importError(hawser.CodeInvalid, "generation %d and revision %d are absurd", i.Generation, i.Revision))
+		return c.Refuse(importError(hawser.CodeInvalid, "generation %d or revision %d is out of range", i.Generation, i.Revision))
 	case rec != nil && rec.archive == i.Archive && (c.State.Importing || rec.end != 0):
 		return c.importResult(rec)
 	case c.State.Importing:
-		return c.Refuse(importError(hawser.CodeRefused, "another archive, %s, is being restored; abort that first", rec.archive))
+		return c.Refuse(importError(hawser.CodeRefused, "another archive, %s, is being restored; abort that restore first", rec.archive))
 	case c.State.Revision != 0:
-		return c.Refuse(importError(hawser.CodeRefused, "the cluster is in use, at revision %d; restore all of an archive into a new one", c.State.Revision))
+		return c.Refuse(importError(hawser.CodeRefused, "the cluster is in use, at revision %d; a full restore needs a new cluster", c.State.Revision))
 	}
 	rec = &importRecord{archive: i.Archive, generation: i.Generation, revision: i.Revision}
 	c.State.Importing = true
@@ -145,7 +145,7 @@ func (i *ImportStart) Apply(tx *table.Tx) (table.Result, error) {
 // import has ended, the result always has the revision of the ImportEnd.
 func (c Histories) importResult(rec *importRecord) (table.Result, error) {
 	if rec.failure != "" {
-		return c.Refuse(importError(hawser.CodeCorrupt, "item %d was refused: %s; abort the import", rec.items, rec.failure))
+		return c.Refuse(importError(hawser.CodeCorrupt, "item %d was rejected: %s; abort the import", rec.items, rec.failure))
 	}
 	res := c.Result()
 	res.Number = rec.items
@@ -221,13 +221,13 @@ func (c Histories) importItems(
 	}
 	switch {
 	case size > maxImport:
-		return c.Refuse(importError(hawser.CodeInvalid, "%d bytes of items, the most is %d", size, maxImport))
+		return c.Refuse(importError(hawser.CodeInvalid, "the items have %d bytes, the limit is %d", size, maxImport))
 	case sequence > rec.items:
-		return c.Refuse(importError(hawser.CodeRefused, "items from %d on, but %d were applied", sequence, rec.items))
+		return c.Refuse(importError(hawser.CodeRefused, "the batch starts at item %d, but %d items were applied", sequence, rec.items))
 	case rec.failure != "" || uint64(len(items)) <= rec.items-sequence:
 		return c.importResult(rec) // already applied, or the import has failed
 	case !c.State.Importing:
-		return c.Refuse(importError(hawser.CodeRefused, "the archive has %d items more than were restored", sequence+uint64(len(items))-rec.items))
+		return c.Refuse(importError(hawser.CodeRefused, "the archive has %d more items than were restored", sequence+uint64(len(items))-rec.items))
 	}
 	for _, encoded := range items[rec.items-sequence:] {
 		item, refusal := snapshot.ParseItem(encoded)
@@ -263,7 +263,7 @@ func (i *ImportEnd) Apply(tx *table.Tx) (table.Result, error) {
 	case missing != "":
 		return c.Refuse(importError(hawser.CodeCorrupt, "the archive is incomplete: %s", missing))
 	case rec.agents != i.Agents || rec.versions != i.Versions:
-		return c.Refuse(importError(hawser.CodeCorrupt, "%d agents and %d versions are there, the archive has %d and %d",
+		return c.Refuse(importError(hawser.CodeCorrupt, "restored %d agents and %d versions, but the archive declares %d and %d",
 			rec.agents, rec.versions, i.Agents, i.Versions))
 	case !c.State.Importing: // a retry
 		return c.importResult(rec)

@@ -77,7 +77,7 @@ func (r *DryRunImporter) apply(command func(*table.Tx) (table.Result, error)) er
 	case err != nil:
 		return err
 	case rec != nil && rec.failure != "":
-		return importError(hawser.CodeCorrupt, "a cluster would refuse item %d%s: %s", rec.items, ofAgent(rec.agent), rec.failure)
+		return importError(hawser.CodeCorrupt, "a cluster would reject item %d%s: %s", rec.items, ofAgent(rec.agent), rec.failure)
 	case result.Err != nil:
 		return result.Err
 	}
@@ -116,5 +116,5 @@ type emptySource struct{}
 func (emptySource) Get([]byte) ([]byte, bool, error) { return nil, false, nil }
 
 func (emptySource) Iter(_, _ []byte) (*engine.Iterator, error) {
-	return nil, errors.New("an import lists nothing")
+	return nil, errors.New("a dry run of an import does not support iteration")
 }

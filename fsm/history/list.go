@@ -32,7 +32,7 @@ func (v *View) Labelled(id hawser.AgentID, labels map[string]string, before uint
 		return nil, 0, err
 	}
 	if a.Live == 0 {
-		return nil, 0, table.NotFound("agent", id, "it was deleted")
+		return nil, 0, table.NotFound("agent", id, "the agent was deleted")
 	}
 	newest := a.Head
 	if before != 0 {
@@ -93,7 +93,7 @@ func (v *View) Heads(ids []hawser.AgentID) ([]uint64, error) {
 // maximum is hawser.MaxPage. prefix is as in [table.Select].
 func (v *View) Agents(namespace, prefix, after string, limit int) ([]hawser.Agent, error) {
 	if !table.ValidPart(namespace) || prefix != "" && !table.ValidPart(prefix) || after != "" && !table.ValidPart(after) {
-		return nil, table.Invalid("agents", "a name is not valid")
+		return nil, table.Invalid("agents", "invalid namespace or name")
 	}
 	s, _ := table.Select(namespace, prefix) // checked above
 	limit = table.Page(limit)
@@ -226,7 +226,7 @@ func (v *View) StoringNamespaces(after string, limit int) ([]string, error) {
 // namespaces lists the namespaces that have a key in a family.
 func (v *View) namespaces(family byte, after string, limit int) ([]string, error) {
 	if after != "" && !table.ValidPart(after) {
-		return nil, table.Invalid("namespaces", "a name is not valid")
+		return nil, table.Invalid("namespaces", "invalid namespace or name")
 	}
 	if v.State.Importing {
 		return nil, table.ErrImporting()

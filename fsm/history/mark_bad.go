@@ -29,7 +29,7 @@ func (m *MarkBad) Fields(f *table.Fields) {
 func (m *MarkBad) Apply(tx *table.Tx) (table.Result, error) {
 	c := Of(tx)
 	if !table.ValidAgent(m.Agent) || m.Number == 0 {
-		return c.Refuse(table.Invalid("mark bad", "it names no version"))
+		return c.Refuse(table.Invalid("mark bad", "no version specified"))
 	}
 	rec, refusal, err := c.version(m.Agent, m.Number)
 	if err != nil {
@@ -40,7 +40,7 @@ func (m *MarkBad) Apply(tx *table.Tx) (table.Result, error) {
 	}
 	if rec.SHA != m.SHA256 {
 		return c.Refuse(&hawser.Error{
-			Code: hawser.CodeRefused, Op: "mark bad", Key: fmt.Sprintf("%s@%d", m.Agent, m.Number), Msg: "it has another hash",
+			Code: hawser.CodeRefused, Op: "mark bad", Key: fmt.Sprintf("%s@%d", m.Agent, m.Number), Msg: "the version has a different SHA-256",
 		})
 	}
 	if rec.State == hawser.VersionBad {

@@ -81,7 +81,7 @@ func (v *View) Load(c record.Content) (record.Content, error) {
 		c.Data = append(c.Data, part...)
 	}
 	if record.Checksum(c.Data) != c.CRC32C {
-		return record.Content{}, uploadError(hawser.CodeCorrupt, c.Upload, "the parts together do not match their checksum")
+		return record.Content{}, uploadError(hawser.CodeCorrupt, c.Upload, "the combined parts do not match their checksum")
 	}
 	return c, nil
 }

@@ -36,7 +36,7 @@ func (p *Pin) Note() *audit.Note {
 func (p *Pin) Apply(tx *table.Tx) (table.Result, error) {
 	c := Of(tx)
 	if !table.ValidAgent(p.Agent) || p.Number == 0 {
-		return c.Refuse(table.Invalid("pin", "it names no version"))
+		return c.Refuse(table.Invalid("pin", "no version specified"))
 	}
 	rec, refusal, err := c.version(p.Agent, p.Number)
 	if err != nil {
@@ -53,7 +53,7 @@ func (p *Pin) Apply(tx *table.Tx) (table.Result, error) {
 		return table.Result{}, err
 	}
 	if p.Pinned && a.Pins >= maxPins {
-		return c.Refuse(hawser.Errorf(hawser.CodeRefused, "pin", p.Agent.String(), "%d versions of the agent are pinned already", maxPins))
+		return c.Refuse(hawser.Errorf(hawser.CodeRefused, "pin", p.Agent.String(), "the agent has reached its limit of %d pinned versions", maxPins))
 	}
 	if p.Pinned {
 		a.Pins++

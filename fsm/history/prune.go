@@ -53,7 +53,7 @@ func (p *Prune) Apply(tx *table.Tx) (table.Result, error) {
 		return c.Refuse(err)
 	}
 	if p.Stamp != c.State.Retention {
-		return c.Refuse(&hawser.Error{Code: hawser.CodeRefused, Op: "prune", Key: p.Agent.String(), Msg: "a retention policy has changed, or a version turned out to be bad"})
+		return c.Refuse(&hawser.Error{Code: hawser.CodeRefused, Op: "prune", Key: p.Agent.String(), Msg: "a retention policy has changed, or a version was marked bad"})
 	}
 	a, err := c.Agent(p.Agent)
 	if err != nil {
@@ -82,12 +82,12 @@ func (p *Prune) Apply(tx *table.Tx) (table.Result, error) {
 
 func (p *Prune) check() error {
 	if !table.ValidAgent(p.Agent) {
-		return table.Invalid("prune", "the agent's name is not valid")
+		return table.Invalid("prune", "invalid agent name")
 	}
 	last, count := uint64(0), uint64(0)
 	for _, r := range p.Ranges {
 		if r.From <= last || r.To < r.From {
-			return table.Invalid("prune", "its ranges are not ascending")
+			return table.Invalid("prune", "the ranges are not in ascending order")
 		}
 		last = r.To
 		if count += r.To - r.From + 1; count > maxPrune {

@@ -67,7 +67,7 @@ func (r *Remove) Apply(tx *table.Tx) (table.Result, error) {
 
 func (r *Remove) check() error {
 	if !table.ValidAgent(r.Agent) || len(r.Numbers) == 0 {
-		return table.Invalid("remove", "it names no version")
+		return table.Invalid("remove", "no version specified")
 	}
 	if len(r.Numbers) > maxRemove {
 		return table.Invalid("remove", fmt.Sprintf("more than %d versions", maxRemove))
@@ -75,7 +75,7 @@ func (r *Remove) check() error {
 	last := uint64(0)
 	for _, number := range r.Numbers {
 		if number <= last {
-			return table.Invalid("remove", "its versions are not ascending")
+			return table.Invalid("remove", "the versions are not in ascending order")
 		}
 		last = number
 	}
@@ -87,11 +87,11 @@ func checkRemovable(a *table.Agent, rec *table.VersionRecord) error {
 	var msg string
 	switch {
 	case rec.Number == a.Live:
-		msg = "it is the newest; save or roll back first (hawser state rollback), or delete the agent (hawser agent delete)"
+		msg = "this is the newest version; save or roll back first (hawser state rollback), or delete the agent (hawser agent delete)"
 	case rec.Pinned:
-		msg = "it is pinned; end the pin first (hawser state pin --remove)"
+		msg = "the version is pinned; unpin it first (hawser state pin --remove)"
 	case rec.Cuts > 0:
-		msg = "a cut needs it; delete the cut first (hawser cut list, hawser cut delete)"
+		msg = "the version is part of a cut; delete the cut first (hawser cut list, hawser cut delete)"
 	default:
 		return nil
 	}

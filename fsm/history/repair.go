@@ -88,7 +88,7 @@ func (v *View) ContentAt(segment uint64, position uint32) (c record.Content, sta
 		s = loneKeyframe(v.State.Level, at, 0)
 	}
 	if err == nil && s.entry(position) == nil {
-		err = hawser.Errorf(hawser.CodeNotFound, "content", "", "there is no position %d of segment %d", position, segment)
+		err = hawser.Errorf(hawser.CodeNotFound, "content", "", "position %d of segment %d does not exist", position, segment)
 	}
 	if err != nil {
 		return record.Content{}, 0, err
@@ -112,7 +112,7 @@ type Repair struct {
 // hawser.ErrConflict if the segment has changed since the content was read.
 func (r *Repair) Put(src table.Source) (key, value []byte, err error) {
 	if err := checkInline(r.Content); err != nil {
-		return nil, nil, corruptBytes("the content to repair with: " + err.Error())
+		return nil, nil, corruptBytes("invalid replacement content: " + err.Error())
 	}
 	return contentKey(nil, r.Segment, r.Position), record.AppendContent(nil, r.Content), r.check(src)
 }
@@ -135,7 +135,7 @@ func (r *Repair) check(src table.Source) error {
 		}
 	}
 	if err == nil && (s.stamp != r.Stamp || !s.holds(r.Position, r.Content)) {
-		err = hawser.Errorf(hawser.CodeConflict, "repair", "", "segment %d has changed meanwhile", r.Segment)
+		err = hawser.Errorf(hawser.CodeConflict, "repair", "", "segment %d has changed", r.Segment)
 	}
 	return err
 }

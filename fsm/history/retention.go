@@ -108,7 +108,7 @@ func (s *SetRetention) check() error {
 	prefix := strings.TrimSuffix(s.Prefix, "/")
 	switch {
 	case !table.ValidPart(s.Namespace) || s.Prefix != "" && !table.ValidPart(prefix):
-		return table.Invalid("retention", "a name is not valid")
+		return table.Invalid("retention", "invalid namespace or name")
 	case s.Rules != nil && s.Rules.KeepWithin < 0:
 		return table.Invalid("retention", "keep-within is negative")
 	case s.Rules != nil && s.Rules.ExpireAfter < 0:
@@ -133,7 +133,7 @@ func (c Histories) putPolicy(key, have, want []byte) (refusal, err error) {
 	}
 	switch {
 	case have == nil && n >= maxPolicies:
-		return hawser.Errorf(hawser.CodeRefused, "retention", "", "there are %d policies already; remove one", n), nil
+		return hawser.Errorf(hawser.CodeRefused, "retention", "", "the limit of %d policies is reached; remove a policy", n), nil
 	case have == nil:
 		n++
 	case want == nil:

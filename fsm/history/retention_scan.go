@@ -63,7 +63,7 @@ func (v *View) Prunable(id hawser.AgentID, now time.Time) (Prunable, error) {
 		return Prunable{}, err
 	}
 	if a.Live == 0 {
-		return Prunable{}, table.NotFound("agent", id, "it was deleted")
+		return Prunable{}, table.NotFound("agent", id, "the agent was deleted")
 	}
 	rules, _, err := v.RetentionOf(id)
 	if err != nil {

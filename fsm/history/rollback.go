@@ -62,7 +62,7 @@ func (r *Rollback) Note() *audit.Note {
 func (r *Rollback) Apply(tx *table.Tx) (table.Result, error) {
 	c := Of(tx)
 	if !table.ValidAgent(r.Agent) || r.Number == 0 {
-		return c.Refuse(table.Invalid("rollback", "it names no version"))
+		return c.Refuse(table.Invalid("rollback", "no version specified"))
 	}
 	same := func(rec *table.VersionRecord) bool { return rec.Origin.Number == r.Number }
 	a, res, done, err := c.begin(r.Agent, hawser.RequestRollback, r.Request, claim.Authority{Fence: r.Fence, Force: r.Force}, r.Expect, same)

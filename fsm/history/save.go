@@ -177,14 +177,14 @@ func (s *Save) store(c Histories, a *table.Agent, content Stored) (table.Result,
 // a later version could change.
 func (s *Save) Check() error {
 	if !table.ValidAgent(s.Agent) {
-		return table.Invalid("save", "the agent's name is not valid")
+		return table.Invalid("save", "invalid agent name")
 	}
 	if err := inbox.CheckMoves(s.Agent, s.Consume, s.Emit); err != nil {
 		return err
 	}
 	for _, ref := range s.DerivedFrom {
 		if !table.ValidAgent(ref.Agent) || ref.Number == 0 {
-			return table.Invalid("save", "what it is derived from is not a version")
+			return table.Invalid("save", "invalid version in derived-from")
 		}
 	}
 	if err := effect.CheckEnds("save", s.Effects); err != nil {
@@ -194,17 +194,17 @@ func (s *Save) Check() error {
 	case s.Content.Encoding != record.Raw && s.Content.Encoding != record.Zstd:
 		return table.Invalid("save", "the content's encoding is unknown")
 	case len(s.DerivedFrom) > maxDerived:
-		return table.Invalid("save", fmt.Sprintf("it is derived from %d versions, %d are possible", len(s.DerivedFrom), maxDerived))
+		return table.Invalid("save", fmt.Sprintf("derived from %d versions, the limit is %d", len(s.DerivedFrom), maxDerived))
 	case s.Base == nil && s.Content.Kind != record.Keyframe:
 		return table.Invalid("save", "the content is not a keyframe and has no base")
 	case s.Base == nil && s.Size != 0 && s.Size != s.Content.Size:
-		return table.Invalid("save", "the keyframe is of another size than the state")
+		return table.Invalid("save", "the keyframe's size differs from the state's size")
 	case s.Base == nil:
 		return nil
 	case s.Content.Kind != record.Delta || s.Content.Encoding != record.Raw:
-		return table.Invalid("save", "the content has a base and is not a plain delta")
+		return table.Invalid("save", "the content has a base but is not an uncompressed delta")
 	case s.Content.Size > maxDelta || len(s.Content.Data) > maxDelta:
-		return table.Invalid("save", fmt.Sprintf("a delta of %d bytes, %d are possible", s.Content.Size, maxDelta))
+		return table.Invalid("save", fmt.Sprintf("the delta has %d bytes, the limit is %d", s.Content.Size, maxDelta))
 	}
 	return nil
 }
@@ -230,7 +230,7 @@ func (c Histories) checkDelta(a *table.Agent, base *Base, content Stored) (head 
 		return nil, nil, keyframeNeeded(a.ID, "the agent has no version"), nil
 	}
 	if a.Live != base.Number {
-		return nil, nil, keyframeNeeded(a.ID, fmt.Sprintf("the head is version %d, the delta's base version %d", a.Live, base.Number)), nil
+		return nil, nil, keyframeNeeded(a.ID, fmt.Sprintf("the newest version is %d, but the delta's base is version %d", a.Live, base.Number)), nil
 	}
 	head, err = c.Record(a.ID, a.Live)
 	switch {
@@ -239,7 +239,7 @@ func (c Histories) checkDelta(a *table.Agent, base *Base, content Stored) (head 
 	case head == nil:
 		return nil, nil, nil, table.DamagedKey("record", a.ID, a.Live)
 	case head.SHA != base.SHA256:
-		return nil, nil, keyframeNeeded(a.ID, fmt.Sprintf("version %d is not what the delta starts from", a.Live)), nil
+		return nil, nil, keyframeNeeded(a.ID, fmt.Sprintf("version %d does not match the delta's base", a.Live)), nil
 	case head.State != hawser.VersionLive:
 		return nil, nil, keyframeNeeded(a.ID, fmt.Sprintf("version %d is %s", a.Live, head.State)), nil
 	}
@@ -248,7 +248,7 @@ func (c Histories) checkDelta(a *table.Agent, base *Base, content Stored) (head 
 	}
 	chain := s.chain(head.Position)
 	if chain.NeedsKeyframe(int64(content.Bytes)) || head.Position == math.MaxUint32 {
-		return nil, nil, keyframeNeeded(a.ID, fmt.Sprintf("a delta of %d bytes would follow a keyframe of %d and %d deltas of %d",
+		return nil, nil, keyframeNeeded(a.ID, fmt.Sprintf("the delta chain is full (new delta: %d bytes, keyframe: %d bytes, %d earlier deltas: %d bytes)",
 			content.Bytes, chain.Keyframe, chain.Deltas, chain.DeltaBytes)), nil
 	}
 	return head, s, nil, nil

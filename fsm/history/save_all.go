@@ -58,7 +58,7 @@ func (s *SaveAll) Note() *audit.Note {
 
 func (s *SaveAll) check() error {
 	if n := len(s.Saves); n == 0 || n > maxSaves {
-		return table.Invalid("save all", fmt.Sprintf("%d saves, 1 to %d are possible", n, maxSaves))
+		return table.Invalid("save all", fmt.Sprintf("%d saves, expected 1 to %d", n, maxSaves))
 	}
 	agents := map[hawser.AgentID]bool{}
 	for _, save := range s.Saves {
@@ -67,11 +67,11 @@ func (s *SaveAll) check() error {
 		}
 		switch {
 		case agents[save.Agent]:
-			return &hawser.Error{Code: hawser.CodeInvalid, Op: "save all", Key: save.Agent.String(), Msg: "it is saved twice"}
+			return &hawser.Error{Code: hawser.CodeInvalid, Op: "save all", Key: save.Agent.String(), Msg: "the agent is listed twice"}
 		case len(save.Consume) > 0 || len(save.Emit) > 0 || len(save.Effects) > 0:
-			return &hawser.Error{Code: hawser.CodeInvalid, Op: "save all", Key: save.Agent.String(), Msg: "it moves messages or ends effects, which a save of its own does"}
+			return &hawser.Error{Code: hawser.CodeInvalid, Op: "save all", Key: save.Agent.String(), Msg: "a save that consumes or sends messages, or finishes effects, must be sent on its own"}
 		case save.Content.Parts != 0:
-			return &hawser.Error{Code: hawser.CodeInvalid, Op: "save all", Key: save.Agent.String(), Msg: "its content is in parts"}
+			return &hawser.Error{Code: hawser.CodeInvalid, Op: "save all", Key: save.Agent.String(), Msg: "a multi-part save must be sent on its own"}
 		}
 		agents[save.Agent] = true
 	}

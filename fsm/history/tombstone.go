@@ -43,7 +43,7 @@ func (p *PruneTombstones) Apply(tx *table.Tx) (table.Result, error) {
 	res := c.Result()
 	for _, id := range p.Agents {
 		if !table.ValidAgent(id) {
-			return c.Refuse(table.Invalid("prune tombs", "an agent's name is not valid"))
+			return c.Refuse(table.Invalid("prune tombs", "invalid agent name"))
 		}
 	}
 	for _, id := range p.Agents {

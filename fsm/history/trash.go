@@ -73,7 +73,7 @@ func (u *Undelete) Note() *audit.Note {
 func (u *Undelete) Apply(tx *table.Tx) (table.Result, error) {
 	c := Of(tx)
 	if !table.ValidAgent(u.Agent) {
-		return c.Refuse(table.Invalid("undelete", "the agent's name is not valid"))
+		return c.Refuse(table.Invalid("undelete", "invalid agent name"))
 	}
 	a, err := c.Agent(u.Agent)
 	if err != nil {
@@ -85,13 +85,13 @@ func (u *Undelete) Apply(tx *table.Tx) (table.Result, error) {
 	}
 	switch {
 	case g == nil && a.Live == 0:
-		return c.Refuse(table.NotFound("undelete", u.Agent, "there is no such agent, and none that can come back"))
+		return c.Refuse(table.NotFound("undelete", u.Agent, "there is no such agent, and no deleted agent with this name can be recovered"))
 	case g == nil:
 		return c.undeleteResult(a)
 	case !g.isSafe && (a.Live != 0 || a.Head != g.agents[0].Head+1):
 		return c.Refuse(&hawser.Error{
 			Code: hawser.CodeRefused, Op: "undelete", Key: u.Agent.String(),
-			Msg: "somebody has made a new agent of that name since, and the delete was before the upgrade was final; restore it from an archive",
+			Msg: "a new agent has this name, and the old agent was deleted before the upgrade was finished; restore the old agent from an archive",
 		})
 	}
 	if refusal, err := c.checkLock(a); err != nil || refusal != nil {
@@ -174,7 +174,7 @@ func (b *EmptyTrash) Apply(tx *table.Tx) (table.Result, error) {
 	}
 	for _, id := range b.Agents {
 		if !table.ValidAgent(id) {
-			return c.Refuse(table.Invalid("bury", "an agent's name is not valid"))
+			return c.Refuse(table.Invalid("bury", "invalid agent name"))
 		}
 	}
 	for _, id := range b.Agents {
@@ -310,7 +310,7 @@ func (v *View) Trashed(before time.Time, limit int) ([]hawser.AgentID, error) {
 func (v *View) DeletedAgents(namespace, prefix, after string, limit int) (agents []hawser.DeletedAgent, err error) {
 	s, err := table.Select(namespace, prefix)
 	if err != nil || namespace == "" || after != "" && !table.ValidPart(after) {
-		return nil, table.Invalid("deleted agents", "a name is not valid")
+		return nil, table.Invalid("deleted agents", "invalid namespace or name")
 	}
 	limit = table.Page(limit)
 	key := func(name string) []byte { return trashKey(hawser.AgentID{Namespace: namespace, Name: name}) }

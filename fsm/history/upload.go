@@ -165,16 +165,16 @@ func (p *Part) Apply(tx *table.Tx) (table.Result, error) {
 	short := len(p.Data) < partSize
 	switch {
 	case exists && crc != p.CRC32C:
-		return c.Refuse(uploadError(hawser.CodeRequestMismatch, p.Upload, fmt.Sprintf("part %d is there with other content", p.Index)))
+		return c.Refuse(uploadError(hawser.CodeRequestMismatch, p.Upload, fmt.Sprintf("part %d was already uploaded with different content", p.Index)))
 	case exists:
 		u.touch(c.State.Time)
 		return c.Result(), nil
 	case taken:
-		return c.Refuse(uploadError(hawser.CodeRequestMismatch, p.Upload, "it is complete and belongs to a version"))
+		return c.Refuse(uploadError(hawser.CodeRequestMismatch, p.Upload, "the upload is complete and belongs to a version"))
 	case short && u.open && u.short != 0:
-		return c.Refuse(uploadError(hawser.CodeInvalid, p.Upload, "two parts are shorter than the others"))
+		return c.Refuse(uploadError(hawser.CodeInvalid, p.Upload, "only the last part may be shorter than the others"))
 	case c.State.Staged+uint64(len(p.Data)) > MaxStaged:
-		return c.Refuse(uploadError(hawser.CodeOverloaded, p.Upload, "too much is being uploaded; repeat after a while"))
+		return c.Refuse(uploadError(hawser.CodeOverloaded, p.Upload, "too much data is being uploaded; retry later"))
 	}
 	c.putPart(u, p)
 	return c.Result(), nil
@@ -183,11 +183,11 @@ func (p *Part) Apply(tx *table.Tx) (table.Result, error) {
 func (p *Part) check() error {
 	switch {
 	case p.Upload == [16]byte{}:
-		return table.Invalid("upload", "it has no id")
+		return table.Invalid("upload", "the upload id is missing")
 	case p.Index >= maxParts:
-		return table.Invalid("upload", fmt.Sprintf("part %d is beyond the last possible one, %d", p.Index, maxParts-1))
+		return table.Invalid("upload", fmt.Sprintf("part index %d exceeds the maximum of %d", p.Index, maxParts-1))
 	case len(p.Data) == 0 || len(p.Data) > partSize:
-		return table.Invalid("upload", fmt.Sprintf("a part of %d bytes, 1 to %d are possible", len(p.Data), partSize))
+		return table.Invalid("upload", fmt.Sprintf("a part has %d bytes, expected 1 to %d", len(p.Data), partSize))
 	}
 	return nil
 }
@@ -277,7 +277,7 @@ func (c Histories) dropParts(id [16]byte) {
 func (e *ExpireUploads) Apply(tx *table.Tx) (table.Result, error) {
 	c := Of(tx)
 	if len(e.Uploads) > maxExpire {
-		return c.Refuse(table.Invalid("expire uploads", fmt.Sprintf("%d uploads, %d are possible", len(e.Uploads), maxExpire)))
+		return c.Refuse(table.Invalid("expire uploads", fmt.Sprintf("%d uploads, the limit is %d", len(e.Uploads), maxExpire)))
 	}
 	for _, id := range e.Uploads {
 		u, err := c.upload(id)
@@ -304,7 +304,7 @@ func (v *View) Part(upload [16]byte, index uint32) ([]byte, error) {
 		return nil, err
 	}
 	if !ok {
-		return nil, uploadError(hawser.CodeNotFound, upload, fmt.Sprintf("part %d is not there", index))
+		return nil, uploadError(hawser.CodeNotFound, upload, fmt.Sprintf("part %d is missing", index))
 	}
 	crc, data, err := parsePart(value)
 	if err != nil || record.Checksum(data) != crc {

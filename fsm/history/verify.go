@@ -43,7 +43,7 @@ func (v *View) Verify(id hawser.AgentID, from, to uint64, yield func(Verdict) bo
 		return 0, err
 	}
 	if a.Live == 0 {
-		return 0, table.NotFound("agent", id, "it was deleted")
+		return 0, table.NotFound("agent", id, "the agent was deleted")
 	}
 	from, last := max(from, a.Floor+1, a.Oldest), a.Head
 	if to != 0 {

@@ -35,7 +35,7 @@ func (v *View) Agent(id hawser.AgentID) (hawser.Agent, error) {
 
 func (v *View) agent(id hawser.AgentID) (table.AgentRecord, error) {
 	if !table.ValidAgent(id) {
-		return table.AgentRecord{}, table.Invalid("agent", "its name is not valid")
+		return table.AgentRecord{}, table.Invalid("agent", "invalid agent name")
 	}
 	rec, err := v.agentOrFloor(id)
 	if err == nil && rec.Head == 0 {
@@ -131,7 +131,7 @@ func (v *View) versionOf(id hawser.AgentID, a table.AgentRecord, number uint64) 
 func badVersion(id hawser.AgentID, rec *table.VersionRecord) error {
 	return &hawser.Error{
 		Code: hawser.CodeCorrupt, Op: "version", Key: fmt.Sprintf("%s@%d", id, rec.Number),
-		Msg: "it is marked bad; list the versions (hawser state versions), and restore or roll back to one that is live (hawser state rollback)",
+		Msg: "the version is marked bad; list the versions (hawser state versions), then restore or roll back to a live version (hawser state rollback)",
 	}
 }
 

@@ -60,7 +60,7 @@ func (d *DropMessage) check(c Inboxes) (refusal, err error) {
 	}
 	switch {
 	case !table.ValidAgent(d.Agent):
-		return table.Invalid(op, "the agent's name is not valid"), nil
+		return table.Invalid(op, "invalid agent name"), nil
 	case d.Generation != 0 && d.Generation != c.State.Generation:
 		return table.WrongGeneration(op, d.Agent, d.Generation, c.State.Generation), nil
 	}

@@ -198,7 +198,7 @@ func (c Inboxes) checkDelivery(op string, id hawser.AgentID, count, size uint64)
 		return nil, err
 	}
 	if a.Live == 0 && !a.Busy {
-		return table.NotFound(op, id, "there is no such agent, and nobody claims it"), nil
+		return table.NotFound(op, id, "there is no such agent, and no claim on the name"), nil
 	}
 	box, err := c.inbox(id)
 	if err != nil {
@@ -206,7 +206,7 @@ func (c Inboxes) checkDelivery(op string, id hawser.AgentID, count, size uint64)
 	}
 	if box.count+count > maxInbox || box.bytes+size > maxInboxBytes {
 		return hawser.Errorf(hawser.CodeOverloaded, op, id.String(),
-			"its inbox is full, with %d messages of %d bytes; repeat it when the agent has caught up", box.count, box.bytes), nil
+			"the inbox is full (%d messages, %d bytes); retry when the agent has caught up", box.count, box.bytes), nil
 	}
 	return nil, nil
 }
@@ -239,14 +239,14 @@ func (c Inboxes) checkConsume(id hawser.AgentID, numbers []uint64) (refusal, err
 	}
 	for _, n := range numbers {
 		if n > box.last {
-			return hawser.Errorf(hawser.CodeInvalid, "consume", id.String(), "there is no message %d, the newest is %d", n, box.last), nil
+			return hawser.Errorf(hawser.CodeInvalid, "consume", id.String(), "message %d does not exist; the newest message is %d", n, box.last), nil
 		}
 		m, err := c.message(id, n)
 		if err != nil {
 			return nil, err
 		}
 		if m == nil || n <= box.floor {
-			return hawser.Errorf(hawser.CodeMessageGone, "consume", id.String(), "message %d is consumed; restore, and go on from what is in the inbox", n), nil
+			return hawser.Errorf(hawser.CodeMessageGone, "consume", id.String(), "message %d was already consumed; restore the agent and read its inbox again", n), nil
 		}
 	}
 	return nil, nil

@@ -78,11 +78,11 @@ func (s *SendMessage) digest() hawser.Hash {
 func (s *SendMessage) check() error {
 	switch {
 	case !table.ValidAgent(s.Agent):
-		return table.Invalid("send", "the agent's name is not valid")
+		return table.Invalid("send", "invalid agent name")
 	case s.ID.Session.IsZero() || s.ID.Sequence == 0:
-		return table.Invalid("send", "the message has no session or no sequence")
+		return table.Invalid("send", "the message has no session or no sequence number")
 	case s.FieldLevel() != 0 && !table.ValidAgent(s.sender()):
-		return table.Invalid("send", "the name of the agent that sends it is not valid")
+		return table.Invalid("send", "invalid name of the sending agent")
 	}
 	return checkMessage("send", s.Agent, s.Labels, s.Payload)
 }
@@ -117,17 +117,17 @@ func (s *SendMessage) Apply(tx *table.Tx) (table.Result, error) {
 	}
 	switch {
 	case session == nil:
-		return refuse(hawser.CodeRequestExpired, "there is no such session, or not any more; nobody can tell whether message %d of it was sent", s.ID.Sequence)
+		return refuse(hawser.CodeRequestExpired, "the session does not exist or has expired; it is unknown whether its message %d was sent", s.ID.Sequence)
 	case s.ID.Sequence == session.sequence && digest == session.digest:
 		return c.sentBefore(s, session), nil
 	case s.ID.Sequence == session.sequence:
-		return refuse(hawser.CodeRequestMismatch, "message %d of it was another one", s.ID.Sequence)
+		return refuse(hawser.CodeRequestMismatch, "sequence number %d was already used for a different message", s.ID.Sequence)
 	case s.ID.Sequence < session.sequence:
-		return refuse(hawser.CodeRequestExpired, "message %d was sent after message %d, of which nobody can tell any more what it was", session.sequence, s.ID.Sequence)
+		return refuse(hawser.CodeRequestExpired, "the session is at message %d, so it is too late to check message %d", session.sequence, s.ID.Sequence)
 	case s.ID.Sequence > session.sequence+1:
 		return refuse(hawser.CodeInvalid, "message %d would leave a gap after message %d", s.ID.Sequence, session.sequence)
 	case session.ended:
-		return refuse(hawser.CodeRefused, "it is closed")
+		return refuse(hawser.CodeRefused, "the session is closed")
 	}
 	version, refusal, err := c.sentFrom(s)
 	if err != nil || refusal != nil {
@@ -191,17 +191,17 @@ func (e *Emission) Fields(f *table.Fields) {
 // proposes.
 func CheckMoves(agent hawser.AgentID, consume []uint64, emit []Emission) error {
 	if len(consume) > maxConsumed || len(emit) > maxEmitted {
-		return table.Invalid("save", fmt.Sprintf("it consumes %d messages and sends %d, %d and %d are possible", len(consume), len(emit), maxConsumed, maxEmitted))
+		return table.Invalid("save", fmt.Sprintf("the save consumes %d messages and sends %d, the limits are %d and %d", len(consume), len(emit), maxConsumed, maxEmitted))
 	}
 	for i, n := range consume {
 		if n == 0 || i > 0 && n <= consume[i-1] {
-			return table.Invalid("save", "the messages that it consumes are not in ascending order")
+			return table.Invalid("save", "the consumed messages are not in ascending order")
 		}
 	}
 	size := 0
 	for _, e := range emit {
 		if !table.ValidAgent(e.Agent) || e.Agent.Namespace != agent.Namespace {
-			return table.Invalid("save", "it sends a message to a name that is not valid, or of another namespace")
+			return table.Invalid("save", "a recipient's name is invalid or in another namespace")
 		}
 		if err := checkMessage("save", e.Agent, e.Labels, e.Payload); err != nil {
 			return err
@@ -209,7 +209,7 @@ func CheckMoves(agent hawser.AgentID, consume []uint64, emit []Emission) error {
 		size += int(messageSize(e.Labels, e.Payload)) + len(e.Agent.Name)
 	}
 	if size > maxEmittedBytes {
-		return hawser.Errorf(hawser.CodeTooLarge, "save", agent.String(), "it sends %d bytes of messages, %d are possible", size, maxEmittedBytes)
+		return hawser.Errorf(hawser.CodeTooLarge, "save", agent.String(), "the save sends %d bytes of messages, the limit is %d", size, maxEmittedBytes)
 	}
 	return nil
 }
@@ -256,7 +256,7 @@ func (c Inboxes) checkOwn(agent hawser.AgentID, consume []uint64, count, size ui
 		limit += m.size() // checkConsume has checked that it exists
 	}
 	if box.count+count > maxInbox+uint64(len(consume)) || box.bytes+size > limit {
-		return &hawser.Error{Code: hawser.CodeOverloaded, Op: "emit", Key: agent.String(), Msg: "its own inbox is full; consume first"}, nil
+		return &hawser.Error{Code: hawser.CodeOverloaded, Op: "emit", Key: agent.String(), Msg: "the agent's own inbox is full; consume messages first"}, nil
 	}
 	return nil, nil
 }

@@ -244,7 +244,7 @@ func (c Inboxes) countSessions(pool string, change int64) error {
 func (o *OpenSession) Apply(tx *table.Tx) (table.Result, error) {
 	c := Inboxes{tx}
 	if !table.ValidPart(o.Namespace) || o.Session.IsZero() || len(o.Instance) > table.MaxKeyPart || len(o.Owner) > table.MaxKeyPart {
-		return c.Refuse(table.Invalid("open session", "its id, its namespace or its instance is not valid"))
+		return c.Refuse(table.Invalid("open session", "invalid session id, namespace or instance"))
 	}
 	if g := o.Generation; g != 0 && g != c.State.Generation {
 		return c.Refuse(table.OtherGeneration("open session", o.Session.String(), g, c.State.Generation))
@@ -254,15 +254,15 @@ func (o *OpenSession) Apply(tx *table.Tx) (table.Result, error) {
 	case err != nil:
 		return table.Result{}, err
 	case s != nil && s.ended:
-		return c.Refuse(hawser.Errorf(hawser.CodeRequestExpired, "open session", o.Session.String(), "it was closed"))
+		return c.Refuse(hawser.Errorf(hawser.CodeRequestExpired, "open session", o.Session.String(), "the session was closed"))
 	case s != nil:
 		res := c.Result()
 		res.Repeated = true
 		return res, nil
 	case c.State.Time >= o.Deadline:
-		return c.Refuse(hawser.Errorf(hawser.CodeRequestExpired, "open session", o.Session.String(), "it came after its deadline"))
+		return c.Refuse(hawser.Errorf(hawser.CodeRequestExpired, "open session", o.Session.String(), "the request arrived after its deadline"))
 	case o.Deadline > c.State.Time+maxOpening:
-		return c.Refuse(hawser.Errorf(hawser.CodeInvalid, "open session", o.Session.String(), "its deadline is more than %s ahead", time.Duration(maxOpening)))
+		return c.Refuse(hawser.Errorf(hawser.CodeInvalid, "open session", o.Session.String(), "the deadline is more than %s in the future", time.Duration(maxOpening)))
 	}
 	s = &sessionRecord{instance: o.Instance, owner: o.Owner, inOwnerPool: c.usesOwnerPool(o.Owner), deadline: o.Deadline, touched: c.State.Time}
 	n, err := c.sessions(s.pool(o.Namespace))
@@ -271,11 +271,11 @@ func (o *OpenSession) Apply(tx *table.Tx) (table.Result, error) {
 	}
 	if n >= maxSessions && s.inOwnerPool {
 		return c.Refuse(hawser.Errorf(hawser.CodeOverloaded, "open session", o.Session.String(),
-			"%s has %d sessions of senders in the namespace; send many messages in one session, and close it afterwards. An administrator can end them all: %s", o.Owner, n, hawser.Suggest("hawser message end-sessions", []string{o.Owner}, "--namespace", o.Namespace)))
+			"%s has %d sender sessions in the namespace; reuse one session for many messages, and close it afterwards. An administrator can end all sessions: %s", o.Owner, n, hawser.Suggest("hawser message end-sessions", []string{o.Owner}, "--namespace", o.Namespace)))
 	}
 	if n >= maxSessions {
 		return c.Refuse(hawser.Errorf(hawser.CodeOverloaded, "open session", o.Session.String(),
-			"%d sessions of senders are open in the namespace; close those that are not needed (Sender.Close, Client.Close), or wait: one that is not used ends after a day", n))
+			"%d sender sessions are open in the namespace; close unused sessions (Sender.Close, Client.Close), or wait: an idle session expires after a day", n))
 	}
 	c.putSession(o.Namespace, o.Session, s)
 	return c.Result(), c.countSessions(s.pool(o.Namespace), 1)
@@ -286,7 +286,7 @@ func (o *OpenSession) Apply(tx *table.Tx) (table.Result, error) {
 func (o *CloseSession) Apply(tx *table.Tx) (table.Result, error) {
 	c := Inboxes{tx}
 	if !table.ValidPart(o.Namespace) || o.Session.IsZero() {
-		return c.Refuse(table.Invalid("close session", "its id or its namespace is not valid"))
+		return c.Refuse(table.Invalid("close session", "invalid session id or namespace"))
 	}
 	if g := o.Generation; g != 0 && g != c.State.Generation {
 		return c.Refuse(table.OtherGeneration("close session", o.Session.String(), g, c.State.Generation))
@@ -310,7 +310,7 @@ func (e *ExpireSessions) Apply(tx *table.Tx) (table.Result, error) {
 	}
 	for _, ref := range e.Sessions {
 		if !table.ValidPart(ref.Namespace) || ref.Session.IsZero() {
-			return c.Refuse(table.Invalid("expire sessions", "a session's id or namespace is not valid"))
+			return c.Refuse(table.Invalid("expire sessions", "invalid session id or namespace"))
 		}
 	}
 	res := c.Result()

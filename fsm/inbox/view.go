@@ -26,7 +26,7 @@ type Page struct {
 // exist has no messages.
 func (c Inboxes) List(id hawser.AgentID, after uint64, limit, size int) (Page, error) {
 	if !table.ValidAgent(id) {
-		return Page{}, table.Invalid("inbox", "the agent's name is not valid")
+		return Page{}, table.Invalid("inbox", "invalid agent name")
 	}
 	if c.State.Importing {
 		return Page{}, table.ErrImporting()

@@ -56,7 +56,7 @@ func (o *Observe) Apply(tx *table.Tx) (table.Result, error) {
 	}
 	isLong := func(value []byte) bool { return len(value) > maxSetBytes }
 	if !table.ValidAgent(o.Agent) || len(values) == 0 || len(values) > maxSets || slices.ContainsFunc(values, isLong) || len(o.Why) > maxWhy {
-		return tx.Refuse(table.Invalid("observe", "the agent's name or the sets of metrics are not valid"))
+		return tx.Refuse(table.Invalid("observe", "invalid agent name or metric sets"))
 	}
 	s, err := Of(tx, o.Agent)
 	if err != nil {

@@ -124,11 +124,11 @@ func (s *SetLimits) text() string {
 func (s *SetLimits) check() error {
 	switch {
 	case (s.Identity == "") == (s.Namespace == ""):
-		return table.Invalid("limits", "name either an identity or a namespace")
+		return table.Invalid("limits", "specify either an identity or a namespace")
 	case s.Identity != "" && s.StoresLess():
-		return table.Invalid("limits", "an identity has no limits for what is stored: an agent belongs to its namespace, whoever saves it")
+		return table.Invalid("limits", "storage limits apply to namespaces, not to identities: an agent counts toward its namespace, whoever saves it")
 	case s.Identity != "" && !table.ValidPart(s.Identity), s.Namespace != "" && !table.ValidPart(s.Namespace):
-		return table.Invalid("limits", "a name is not valid")
+		return table.Invalid("limits", "invalid namespace or name")
 	}
 	return nil
 }
@@ -156,7 +156,7 @@ func (s *SetLimits) Apply(tx *table.Tx) (table.Result, error) {
 	case there:
 		limited[i] = s.Limited
 	case len(limited) == maxLimited:
-		return tx.Refuse(hawser.Errorf(hawser.CodeRefused, "limits", "", "%d identities and namespaces have limits already; remove some", maxLimited))
+		return tx.Refuse(hawser.Errorf(hawser.CodeRefused, "limits", "", "%d identities and namespaces already have limits, which is the maximum; remove some limits", maxLimited))
 	default:
 		limited = slices.Insert(limited, i, s.Limited)
 	}

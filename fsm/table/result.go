@@ -92,7 +92,7 @@ func (tx *Tx) Conflict(a *Agent, expected *uint64) (Result, error) {
 // WrongGeneration returns the error for a request that refers to a version of another generation.
 func WrongGeneration(op string, id hawser.AgentID, asked, have uint64) error {
 	return hawser.Errorf(hawser.CodeWrongGeneration, op, id.String(),
-		"the request is of generation %d, the cluster of %d; restore the head, then decide", asked, have)
+		"the request is for generation %d, but the cluster is at generation %d; restore the newest version, then decide what to save", asked, have)
 }
 
 // NotFound returns the error for a request about an agent that does not exist.
@@ -146,7 +146,7 @@ func Damaged(where string, err error) error {
 
 // ErrImporting returns the error for operations that must wait until a restore has finished.
 func ErrImporting() error {
-	return &hawser.Error{Code: hawser.CodeUnavailable, Op: "cluster", Msg: "an archive is being restored into it"}
+	return &hawser.Error{Code: hawser.CodeUnavailable, Op: "cluster", Msg: "an archive is being restored into this cluster"}
 }
 
 // DamagedOr returns err if it is not nil, and otherwise [DamagedKey] for a required record that is
@@ -170,5 +170,5 @@ func OrDamaged(err error, where string) error {
 // OtherGeneration returns the error for a request about something, such as a lease, that ended with
 // an earlier generation.
 func OtherGeneration(op, key string, asked, have uint64) error {
-	return hawser.Errorf(hawser.CodeWrongGeneration, op, key, "the request is of generation %d, the cluster of %d; what was held is lost: begin anew", asked, have)
+	return hawser.Errorf(hawser.CodeWrongGeneration, op, key, "the request is for generation %d, but the cluster is at generation %d; leases, claims and sessions of other generations are lost, so start again", asked, have)
 }

@@ -22,7 +22,7 @@ func Select(namespace, prefix string) (Selection, error) {
 	s := Selection{Namespace: namespace, Root: strings.TrimSuffix(prefix, "/")}
 	var err error
 	if namespace != "" && !ValidPart(namespace) || prefix != "" && (namespace == "" || !ValidPart(s.Root)) {
-		err = Invalid("export", "a name is not valid, or a prefix has no namespace")
+		err = Invalid("export", "invalid name, or a prefix without a namespace")
 	}
 	if prefix != "" {
 		s.Below = s.Root + "/"

@@ -54,17 +54,17 @@ func (b *BeginTxn) Traits() table.Traits {
 
 func (b *BeginTxn) check() error {
 	if !validTxn(b.ID) {
-		return table.Invalid("begin transaction", "its id is not valid")
+		return table.Invalid("begin transaction", "invalid transaction id")
 	}
 	size := 0
 	for _, p := range b.Participants {
 		if !table.ValidAgent(p.Agent) {
-			return hawser.Errorf(hawser.CodeInvalid, "begin transaction", b.ID.String(), "the name of a participant is not valid")
+			return hawser.Errorf(hawser.CodeInvalid, "begin transaction", b.ID.String(), "invalid participant name")
 		}
 		size += len(p.Payload)
 	}
 	if size > maxTxnPayload {
-		return hawser.Errorf(hawser.CodeTooLarge, "begin transaction", b.ID.String(), "its payloads have %d bytes, %d are possible", size, maxTxnPayload)
+		return hawser.Errorf(hawser.CodeTooLarge, "begin transaction", b.ID.String(), "the payloads have %d bytes, the limit is %d", size, maxTxnPayload)
 	}
 	return nil
 }
@@ -91,7 +91,7 @@ func (b *BeginTxn) Apply(tx *table.Tx) (table.Result, error) {
 		return table.Result{}, err
 	case t != nil && t.Digest != digest:
 		return c.Refuse(hawser.Errorf(hawser.CodeRequestMismatch, "begin transaction", b.ID.String(),
-			"one with other participants, payloads or another deadline has the id"))
+			"a transaction with this id has different participants, payloads or deadline"))
 	case t != nil:
 		if _, err := c.Step(t, txn.Expire{}); err != nil {
 			return table.Result{}, err
@@ -121,7 +121,7 @@ func (c Txns) checkParticipants(b *BeginTxn) (refusal, err error) {
 		return nil, err
 	}
 	if tally.open >= maxOpenTxns {
-		return hawser.Errorf(hawser.CodeOverloaded, "begin transaction", b.ID.String(), "%d transactions of the namespace are not done", tally.open), nil
+		return hawser.Errorf(hawser.CodeOverloaded, "begin transaction", b.ID.String(), "the namespace has reached its limit of %d unfinished transactions", tally.open), nil
 	}
 	for _, p := range b.Participants {
 		a, err := c.Agent(p.Agent)
@@ -130,9 +130,9 @@ func (c Txns) checkParticipants(b *BeginTxn) (refusal, err error) {
 		}
 		switch {
 		case a.Live == 0 && !a.Busy:
-			return table.NotFound("begin transaction", p.Agent, "there is no such agent, so it cannot take part"), nil
+			return table.NotFound("begin transaction", p.Agent, "there is no such agent, so it cannot be a participant"), nil
 		case a.Queued >= maxQueued:
-			return hawser.Errorf(hawser.CodeOverloaded, "begin transaction", b.ID.String(), "%d transactions wait for agent %q", a.Queued, p.Agent), nil
+			return hawser.Errorf(hawser.CodeOverloaded, "begin transaction", b.ID.String(), "%d transactions are already queued for agent %q", a.Queued, p.Agent), nil
 		}
 	}
 	return nil, nil

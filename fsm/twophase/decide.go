@@ -122,7 +122,7 @@ func (s *SweepTxns) Fields(f *table.Fields) {
 // that is past its deadline.
 func (c Txns) knownTxn(op string, id hawser.TxnID, generation uint64) (t *table.Txn, refusal, err error) {
 	if !validTxn(id) {
-		return nil, table.Invalid(op, "the transaction's id is not valid"), nil
+		return nil, table.Invalid(op, "invalid transaction id"), nil
 	}
 	if generation != 0 && generation != c.State.Generation {
 		return nil, table.OtherGeneration(op, id.String(), generation, c.State.Generation), nil
@@ -167,7 +167,7 @@ func (c Txns) resultOrRefusal(t *table.Txn, refusal, err error) (table.Result, e
 func (a *AcknowledgeTxn) Apply(tx *table.Tx) (table.Result, error) {
 	c := Of(tx)
 	if !table.ValidAgent(a.Agent) {
-		return c.Refuse(table.Invalid("acknowledge", "the agent's name is not valid"))
+		return c.Refuse(table.Invalid("acknowledge", "invalid agent name"))
 	}
 	t, refusal, err := c.knownTxn("acknowledge", a.ID, a.Generation)
 	if err != nil || refusal != nil {
@@ -197,7 +197,7 @@ func (a *AcknowledgeTxn) Apply(tx *table.Tx) (table.Result, error) {
 func (q *ResolveTxn) Apply(tx *table.Tx) (table.Result, error) {
 	c := Of(tx)
 	if !table.ValidAgent(q.Agent) {
-		return c.Refuse(table.Invalid("resolve", "the agent's name is not valid"))
+		return c.Refuse(table.Invalid("resolve", "invalid agent name"))
 	}
 	t, refusal, err := c.knownTxn("resolve", q.ID, q.Generation)
 	if err != nil || refusal != nil {
@@ -216,7 +216,7 @@ func (q *ResolveTxn) Apply(tx *table.Tx) (table.Result, error) {
 	}
 	if live != nil {
 		return c.resultOrRefusal(t, hawser.Errorf(hawser.CodeRefused, "resolve", q.ID.String(),
-			"%q owns agent %q and can acknowledge it itself; end its claim first", live.Instance, q.Agent), nil)
+			"%q owns agent %q and can acknowledge the decision itself; end its claim first", live.Instance, q.Agent), nil)
 	}
 	if refusal, err = c.Step(t, txn.Resolve{Agent: q.Agent, Reason: q.Reason}); err != nil || refusal != nil {
 		return c.resultOrRefusal(t, refusal, err)
@@ -237,10 +237,10 @@ func (q *ForgetTxn) Apply(tx *table.Tx) (table.Result, error) {
 	}
 	switch {
 	case !t.Done():
-		refusal = hawser.Errorf(hawser.CodeRefused, "forget", q.ID.String(), "it is %s and not done", t.State)
+		refusal = hawser.Errorf(hawser.CodeRefused, "forget", q.ID.String(), "the transaction is %s but not finished", t.State)
 	case c.State.Time < t.Deadline:
 		refusal = hawser.Errorf(hawser.CodeRefused, "forget", q.ID.String(),
-			"its beginning could still be repeated, until %s", table.Unix(t.Deadline).Format("15:04:05Z"))
+			"the request that began the transaction can still be retried until %s", table.Unix(t.Deadline).Format("15:04:05Z"))
 	}
 	if refusal != nil {
 		return c.resultOrRefusal(t, refusal, nil)
@@ -259,7 +259,7 @@ func (s *SweepTxns) Apply(tx *table.Tx) (table.Result, error) {
 	}
 	for _, id := range s.IDs {
 		if !validTxn(id) {
-			return c.Refuse(table.Invalid("sweep", "a transaction's id is not valid"))
+			return c.Refuse(table.Invalid("sweep", "invalid transaction id"))
 		}
 	}
 	var pruned uint64

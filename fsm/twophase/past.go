@@ -60,7 +60,7 @@ func (c Txns) forget(namespace string, slot []byte) error {
 	}
 	rec, err := table.ParseTxn(value)
 	if err != nil {
-		return table.Damaged("transaction "+id.String()+", which is over", err)
+		return table.Damaged("transaction "+id.String()+" (finished)", err)
 	}
 	if rec.DecidedRev == decided {
 		c.Drop(pastKey(id))
@@ -71,7 +71,7 @@ func (c Txns) forget(namespace string, slot []byte) error {
 // parseSlot decodes a slot: the revision of the decision and the transaction's ID.
 func parseSlot(namespace string, slot []byte) (decided uint64, id hawser.TxnID, err error) {
 	if len(slot) < 8 {
-		return 0, id, table.Damaged("place of a transaction that is over", table.ErrMalformed)
+		return 0, id, table.Damaged("index of finished transactions", table.ErrMalformed)
 	}
 	return binary.BigEndian.Uint64(slot), hawser.TxnID{Namespace: namespace, ID: string(slot[8:])}, nil
 }

@@ -34,7 +34,7 @@ func txnInfo(t *table.TxnRecord) hawser.TxnInfo {
 func (c Txns) checkedTxn(id hawser.TxnID) (*table.Txn, error) {
 	switch {
 	case !validTxn(id):
-		return nil, table.Invalid("transaction", "its id is not valid")
+		return nil, table.Invalid("transaction", "invalid transaction id")
 	case c.State.Importing:
 		return nil, table.ErrImporting()
 	}
@@ -96,7 +96,7 @@ func (c Txns) explain(rec *table.TxnRecord) (hawser.TxnInfo, error) {
 // limit of 0 means hawser.DefaultPage, and the maximum is hawser.MaxPage.
 func (c Txns) List(namespace, after string, limit int) ([]hawser.TxnInfo, error) {
 	if !table.ValidPart(namespace) || after != "" && !table.ValidPart(after) {
-		return nil, table.Invalid("transactions", "a name is not valid")
+		return nil, table.Invalid("transactions", "invalid namespace or name")
 	}
 	limit = table.Page(limit)
 	lower := table.TxnKey(nil, hawser.TxnID{Namespace: namespace})
@@ -164,7 +164,7 @@ const maxListedDecisions = 100
 func (c Txns) Work(agent hawser.AgentID) (Work, error) {
 	switch {
 	case !table.ValidAgent(agent):
-		return Work{}, table.Invalid("transactions", "the agent's name is not valid")
+		return Work{}, table.Invalid("transactions", "invalid agent name")
 	case c.State.Importing:
 		return Work{}, table.ErrImporting()
 	}

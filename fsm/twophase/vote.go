@@ -59,17 +59,17 @@ func (v *VoteTxn) Traits() table.Traits {
 func (v *VoteTxn) check() error {
 	switch {
 	case !validTxn(v.ID) || !table.ValidAgent(v.Agent):
-		return table.Invalid("vote", "the transaction's id or the agent's name is not valid")
+		return table.Invalid("vote", "invalid transaction id or agent name")
 	case !v.Yes && v.State != nil:
-		return table.Invalid("vote", "a no with a state")
+		return table.Invalid("vote", "a no vote cannot have a state")
 	case v.State == nil:
 		return nil
 	case len(v.State.Effects) > 0:
-		return table.Invalid("vote", "ends of effects are recorded with a save, not with a vote")
+		return table.Invalid("vote", "a vote cannot finish effects; use a save")
 	case v.State.Agent != v.Agent || v.State.Expect == nil:
-		return table.Invalid("vote", "the state is another agent's, or does not say from which head it was made")
+		return table.Invalid("vote", "the staged state belongs to another agent, or has no expected version")
 	case len(v.State.Consume) > 0 || len(v.State.Emit) > 0:
-		return table.Invalid("vote", "a vote consumes and sends no messages")
+		return table.Invalid("vote", "a vote cannot consume or send messages")
 	}
 	return v.State.Check()
 }
@@ -142,7 +142,7 @@ func (c Txns) refuseTxn(t *table.Txn, refusal, err error) (table.Result, error) 
 // checkVote checks a vote's fence, then the transaction's turn, then the head.
 func (c Txns) checkVote(v *VoteTxn, t *table.Txn, a *table.Agent) (refusal, err error) {
 	if t.Participant(v.Agent) < 0 {
-		return hawser.Errorf(hawser.CodeInvalid, "vote", v.ID.String(), "agent %q takes no part", v.Agent), nil
+		return hawser.Errorf(hawser.CodeInvalid, "vote", v.ID.String(), "agent %q is not a participant", v.Agent), nil
 	}
 	if _, refusal, err = c.Authorise("vote", a, claim.Authority{Fence: v.Fence}); err != nil || refusal != nil {
 		return refusal, err
@@ -175,7 +175,7 @@ func (c Txns) stage(a *table.Agent, v *VoteTxn, epoch uint64) (rec *table.Versio
 		return nil, refusal, err
 	}
 	if tally.staged+content.Bytes > maxVotes {
-		return nil, hawser.Errorf(hawser.CodeOverloaded, "vote", v.ID.String(), "votes of the namespace have staged %d bytes; repeat after a while", tally.staged), nil
+		return nil, hawser.Errorf(hawser.CodeOverloaded, "vote", v.ID.String(), "pending votes in the namespace have staged %d bytes; retry later", tally.staged), nil
 	}
 	if rec, refusal, err = v.State.StoreContent(c.Histories, a, content); err != nil || refusal != nil {
 		return nil, refusal, err

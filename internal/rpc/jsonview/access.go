@@ -14,7 +14,7 @@ type AccessRule struct {
 	Identity  string `json:"identity"`
 	Role      string `json:"role" enum:"read,write,operate,admin"`
 	Namespace string `json:"namespace" doc:"empty for the whole cluster"`
-	Prefix    string `json:"prefix" doc:"the first segments of the agents' names; empty for all of the namespace"`
+	Prefix    string `json:"prefix" doc:"agent name prefix, in whole path segments; empty for the whole namespace"`
 }
 
 // OfAccessRule returns the view of a rule.
@@ -27,7 +27,7 @@ type AccessToken struct {
 	ID        string    `json:"id"`
 	Identity  string    `json:"identity"`
 	CreatedAt time.Time `json:"created_at"`
-	ExpiresAt time.Time `json:"expires_at,omitzero" doc:"missing for never"`
+	ExpiresAt time.Time `json:"expires_at,omitzero" doc:"omitted if the token never expires"`
 }
 
 // OfAccessToken returns the view of a token.
@@ -40,9 +40,9 @@ type Explanation struct {
 	Identity     string      `json:"identity"`
 	Allowed      bool        `json:"allowed"`
 	Needed       string      `json:"needed" enum:"none,read,write,operate,admin"`
-	WholeCluster bool        `json:"whole_cluster" doc:"the role is needed for the whole cluster"`
-	Rule         *AccessRule `json:"rule,omitempty" doc:"the rule that allows it"`
-	Enforced     bool        `json:"enforced" doc:"false: everybody may do everything"`
+	WholeCluster bool        `json:"whole_cluster" doc:"whether the role is required for the whole cluster"`
+	Rule         *AccessRule `json:"rule,omitempty" doc:"the rule that allows the call"`
+	Enforced     bool        `json:"enforced" doc:"if false, access control is disabled and all calls are allowed"`
 }
 
 // OfExplanation returns the view of an explanation.
@@ -56,9 +56,9 @@ func OfExplanation(x client.AccessExplanation) Explanation {
 type Stranger struct {
 	Address  string    `json:"address"`
 	Instance string    `json:"instance"`
-	Identity string    `json:"identity" doc:"empty for a caller that has not proved who it is"`
-	Action   string    `json:"action" doc:"the newest call that would be refused"`
-	Needed   string    `json:"needed" doc:"the role that it takes"`
+	Identity string    `json:"identity" doc:"empty for an unauthenticated caller"`
+	Action   string    `json:"action" doc:"the most recent call that would be rejected"`
+	Needed   string    `json:"needed" doc:"the role that the call requires"`
 	At       time.Time `json:"at"`
 	Node     string    `json:"node"`
 }
@@ -70,22 +70,22 @@ func OfStranger(x client.Stranger) Stranger {
 
 // LimitValues holds limits or the usage counted against them, in a request or response.
 type LimitValues struct {
-	Bytes    uint64 `json:"bytes" doc:"what the versions of the namespace may store"`
-	Agents   uint64 `json:"agents" doc:"how many agents it may have"`
-	Versions uint64 `json:"versions" doc:"how many versions they may have together"`
-	Requests uint64 `json:"requests" doc:"calls that a node takes in a second"`
-	Traffic  uint64 `json:"traffic" doc:"bytes that a node moves in a second"`
-	Streams  uint64 `json:"streams" doc:"streams that a node keeps open"`
-	Saves    uint64 `json:"saves" doc:"saves a second of each agent"`
+	Bytes    uint64 `json:"bytes" doc:"total stored size of the namespace's versions"`
+	Agents   uint64 `json:"agents" doc:"number of agents in the namespace"`
+	Versions uint64 `json:"versions" doc:"total number of versions in the namespace"`
+	Requests uint64 `json:"requests" doc:"calls per second, per node"`
+	Traffic  uint64 `json:"traffic" doc:"bytes per second, per node"`
+	Streams  uint64 `json:"streams" doc:"open streams per node"`
+	Saves    uint64 `json:"saves" doc:"saves per second, per agent"`
 }
 
 // Limited is a namespace or an identity with its limits.
 type Limited struct {
 	Namespace string      `json:"namespace,omitempty"`
 	Identity  string      `json:"identity,omitempty"`
-	Limits    LimitValues `json:"limits" doc:"0 is no limit"`
-	Used      LimitValues `json:"used" doc:"what the namespace has stored, where that is limited"`
-	Counting  bool        `json:"counting" doc:"whether that is still being counted, and not limited yet"`
+	Limits    LimitValues `json:"limits" doc:"0 means no limit"`
+	Used      LimitValues `json:"used" doc:"the namespace's current usage, if it has storage limits"`
+	Counting  bool        `json:"counting" doc:"whether usage is still being counted; storage limits are not enforced until the count is complete"`
 }
 
 // OfLimited returns the view of a namespace or an identity.

@@ -14,14 +14,14 @@ import (
 type Agent struct {
 	Namespace  string    `json:"namespace"`
 	Agent      string    `json:"agent"`
-	Head       uint64    `json:"head" doc:"the newest number, also that of a delete"`
+	Head       uint64    `json:"head" doc:"the highest number in the agent's history; a delete also uses a number"`
 	Versions   uint64    `json:"versions"`
 	StoredSize int64     `json:"stored_size"`
 	CreatedAt  time.Time `json:"created_at"`
 	Epoch      uint64    `json:"epoch"`
-	Owner      string    `json:"owner" doc:"the instance that owns it, empty for none"`
-	Fenced     bool      `json:"fenced" doc:"whether it takes no write without a fence"`
-	Version    *Version  `json:"version,omitempty" doc:"its head; missing for a deleted agent"`
+	Owner      string    `json:"owner" doc:"the instance that owns the agent; empty if there is none"`
+	Fenced     bool      `json:"fenced" doc:"whether writes to the agent require a fence"`
+	Version    *Version  `json:"version,omitempty" doc:"the newest version; omitted for a deleted agent"`
 }
 
 // OfAgent returns the view of an agent.
@@ -38,32 +38,32 @@ type NamespaceSize struct {
 	Agents      uint64    `json:"agents"`
 	Versions    uint64    `json:"versions"`
 	StoredSize  int64     `json:"stored_size" doc:"the bytes stored for live agents"`
-	DeletedSize int64     `json:"deleted_size" doc:"the bytes stored for deleted agents that can come back"`
-	CountedAt   time.Time `json:"counted_at" doc:"up to a minute ago in a cluster with more than 10000 agents"`
+	DeletedSize int64     `json:"deleted_size" doc:"the bytes stored for deleted agents that can still be undeleted"`
+	CountedAt   time.Time `json:"counted_at" doc:"when the sizes were counted; up to a minute ago in a cluster with more than 10000 agents"`
 }
 
 // Version describes a version, without its state.
 type Version struct {
 	Namespace   string            `json:"namespace"`
 	Agent       string            `json:"agent"`
-	Version     uint64            `json:"version" doc:"its number, from 1"`
+	Version     uint64            `json:"version" doc:"version number, starting at 1"`
 	Size        int64             `json:"size"`
-	StoredSize  int64             `json:"stored_size" doc:"bytes that were stored for it"`
+	StoredSize  int64             `json:"stored_size" doc:"bytes stored for this version"`
 	SHA256      string            `json:"sha256"`
-	Parent      uint64            `json:"parent" doc:"the version that it followed, 0 for none"`
-	Epoch       uint64            `json:"epoch" doc:"the ownership under which it was saved, 0 for none"`
+	Parent      uint64            `json:"parent" doc:"the previous version, or 0 for none"`
+	Epoch       uint64            `json:"epoch" doc:"the ownership epoch in which the version was saved, or 0 for none"`
 	Instance    string            `json:"instance"`
 	Labels      map[string]string `json:"labels"`
 	ContentType string            `json:"content_type"`
 	Schema      string            `json:"schema"`
-	CreatedAt   time.Time         `json:"created_at" doc:"the cluster's clock"`
+	CreatedAt   time.Time         `json:"created_at" doc:"time on the cluster's clock"`
 	Revision    uint64            `json:"revision"`
 	State       string            `json:"state" enum:"live,gone,bad"`
-	Origin      *Ref              `json:"origin,omitempty" doc:"the version whose content a fork or a rollback repeats"`
+	Origin      *Ref              `json:"origin,omitempty" doc:"the version that a fork or rollback copied"`
 	DerivedFrom []Ref             `json:"derived_from,omitempty"`
 	Pinned      bool              `json:"pinned"`
-	Txn         string            `json:"txn,omitempty" doc:"the transaction that made it"`
-	Moved       bool              `json:"moved_messages,omitempty" doc:"whether its save consumed messages of the agent's inbox, or sent some"`
+	Txn         string            `json:"txn,omitempty" doc:"the transaction that created the version"`
+	Moved       bool              `json:"moved_messages,omitempty" doc:"whether the save consumed or sent messages"`
 }
 
 // OfVersion returns the view of a version.
@@ -96,19 +96,19 @@ func optionalRef(r hawser.VersionRef) *Ref {
 type Difference struct {
 	From      Version      `json:"from"`
 	To        Version      `json:"to"`
-	Kind      string       `json:"kind" enum:"json,bytes" doc:"whether changes or ranges tell it"`
+	Kind      string       `json:"kind" enum:"json,bytes" doc:"json if the difference is in changes, bytes if it is in ranges"`
 	Changes   []PathChange `json:"changes"`
 	Ranges    []ByteChange `json:"ranges"`
-	Truncated bool         `json:"truncated" doc:"whether more may differ"`
-	NotJSON   string       `json:"not_json,omitempty" doc:"why states that begin like JSON are compared as bytes"`
+	Truncated bool         `json:"truncated" doc:"whether there may be more differences than are listed"`
+	NotJSON   string       `json:"not_json,omitempty" doc:"why states that look like JSON were compared as bytes"`
 }
 
 // PathChange is a difference between two JSON states.
 type PathChange struct {
 	Change string `json:"change" enum:"added,removed,changed"`
 	Path   string `json:"path" doc:"a JSON Pointer (RFC 6901)"`
-	Old    string `json:"old,omitempty" doc:"as JSON, shortened"`
-	New    string `json:"new,omitempty" doc:"as JSON, shortened"`
+	Old    string `json:"old,omitempty" doc:"the old value as JSON, possibly truncated"`
+	New    string `json:"new,omitempty" doc:"the new value as JSON, possibly truncated"`
 }
 
 // ByteChange is a range in which two states differ.

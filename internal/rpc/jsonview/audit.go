@@ -13,21 +13,21 @@ import (
 // AuditEntry is an entry of the audit log.
 type AuditEntry struct {
 	Sequence  uint64         `json:"sequence"`
-	Time      time.Time      `json:"time" doc:"the cluster's clock"`
+	Time      time.Time      `json:"time" doc:"time on the cluster's clock"`
 	Revision  uint64         `json:"revision"`
-	Identity  string         `json:"identity,omitempty" doc:"a name that was proved"`
+	Identity  string         `json:"identity,omitempty" doc:"the caller's authenticated identity"`
 	Proof     string         `json:"proof,omitempty" enum:"token,certificate"`
-	Address   string         `json:"address,omitempty" doc:"where the call came from; missing for what the cluster did by itself"`
-	Instance  string         `json:"instance,omitempty" doc:"what the caller calls itself"`
+	Address   string         `json:"address,omitempty" doc:"the caller's address; omitted for the cluster's own actions"`
+	Instance  string         `json:"instance,omitempty" doc:"the instance name that the caller reported"`
 	Node      string         `json:"node,omitempty"`
 	Action    string         `json:"action"`
 	Namespace string         `json:"namespace,omitempty"`
 	Name      string         `json:"name,omitempty"`
 	Versions  []VersionRange `json:"versions,omitempty"`
-	Number    uint64         `json:"number,omitempty" doc:"the version that it has made"`
+	Number    uint64         `json:"number,omitempty" doc:"the version that the call created"`
 	Detail    string         `json:"detail,omitempty"`
-	Refused   string         `json:"refused,omitempty" doc:"the code of the error; missing for what was done"`
-	Count     uint64         `json:"count" doc:"how many calls the entry stands for"`
+	Refused   string         `json:"refused,omitempty" doc:"the error code; omitted if the call succeeded"`
+	Count     uint64         `json:"count" doc:"number of calls that this entry represents"`
 }
 
 // VersionRange is the versions from First to Last.
@@ -54,21 +54,21 @@ func OfAuditEntry(e client.AuditEntry, codeName func(hawser.Code) string) AuditE
 // Moment is an event in the cluster's history.
 type Moment struct {
 	Sequence  uint64    `json:"sequence"`
-	Time      time.Time `json:"time" doc:"the cluster's clock"`
-	Revision  uint64    `json:"revision" doc:"the state after it"`
-	Kind      string    `json:"kind" doc:"such as LEADER_ELECTED; more may come"`
-	Text      string    `json:"text" doc:"what happened, with the evidence, for people"`
+	Time      time.Time `json:"time" doc:"time on the cluster's clock"`
+	Revision  uint64    `json:"revision" doc:"the cluster's revision after the event"`
+	Kind      string    `json:"kind" doc:"the kind of entry, such as LEADER_ELECTED; later releases may add kinds"`
+	Text      string    `json:"text" doc:"human-readable description, with the evidence"`
 	Node      string    `json:"node,omitempty"`
 	Namespace string    `json:"namespace,omitempty"`
 	Agent     string    `json:"agent,omitempty"`
-	Instance  string    `json:"instance,omitempty" doc:"who owns the agent, has lost it, or was refused"`
-	Other     string    `json:"other,omitempty" doc:"who came before or after that, or owns the agent instead; the leader before this one"`
-	Name      string    `json:"name,omitempty" doc:"a condition, or the version of a node's program"`
+	Instance  string    `json:"instance,omitempty" doc:"the instance that owns the agent, lost it, or was rejected"`
+	Other     string    `json:"other,omitempty" doc:"the previous, next or current owner, or the previous leader, depending on kind"`
+	Name      string    `json:"name,omitempty" doc:"a condition's name, or a node's software version"`
 	Number    uint64    `json:"number,omitempty" doc:"a term, a feature level or a version"`
-	Since     time.Time `json:"since,omitzero" doc:"when it began, if it has a length"`
+	Since     time.Time `json:"since,omitzero" doc:"start time, for an entry that covers a period"`
 	Reason    string    `json:"reason,omitempty"`
-	Count     uint64    `json:"count" doc:"how many times it happened"`
-	Until     time.Time `json:"until,omitzero" doc:"until when it was counted"`
+	Count     uint64    `json:"count" doc:"number of occurrences"`
+	Until     time.Time `json:"until,omitzero" doc:"end of the period in which occurrences were counted"`
 }
 
 // OfMoment returns the view of a moment.

@@ -13,12 +13,12 @@ import (
 type Status struct {
 	Node          string      `json:"node"`
 	Ready         bool        `json:"ready"`
-	Reason        string      `json:"reason" doc:"why it is not ready"`
+	Reason        string      `json:"reason" doc:"why the node is not ready"`
 	ClusterID     string      `json:"cluster_id"`
 	Generation    Fence       `json:"generation"`
 	Revision      uint64      `json:"revision"`
-	MachineTime   time.Time   `json:"machine_time" doc:"the cluster's clock"`
-	Leader        string      `json:"leader" doc:"empty while the node knows none"`
+	MachineTime   time.Time   `json:"machine_time" doc:"time on the cluster's clock"`
+	Leader        string      `json:"leader" doc:"empty if the node knows of no leader"`
 	LeaderAddress string      `json:"leader_address"`
 	Term          uint64      `json:"term"`
 	CommitIndex   uint64      `json:"commit_index"`
@@ -77,7 +77,7 @@ type Condition struct {
 	Node     string    `json:"node" doc:"empty for the whole cluster"`
 	Text     string    `json:"text"`
 	Since    time.Time `json:"since"`
-	Follows  string    `json:"follows,omitempty" doc:"what it leads to if nobody acts"`
-	Do       []string  `json:"do,omitempty" doc:"commands to type"`
-	Runbook  string    `json:"runbook,omitempty" doc:"the page that says more"`
+	Follows  string    `json:"follows,omitempty" doc:"the consequence if no action is taken"`
+	Do       []string  `json:"do,omitempty" doc:"suggested commands"`
+	Runbook  string    `json:"runbook,omitempty" doc:"link to the runbook"`
 }

@@ -12,14 +12,14 @@ import (
 // Cut records the versions that several agents had at one revision.
 type Cut struct {
 	Namespace  string        `json:"namespace"`
-	Cut        string        `json:"cut" doc:"its name"`
+	Cut        string        `json:"cut" doc:"the cut's name"`
 	Label      string        `json:"label,omitempty"`
-	Prefix     *string       `json:"prefix" doc:"null for one of agents by name"`
+	Prefix     *string       `json:"prefix" doc:"null if the cut was created from a list of agent names"`
 	CreatedAt  time.Time     `json:"created_at"`
-	Revision   uint64        `json:"revision" doc:"at which all its versions were the newest"`
-	Size       int           `json:"size" doc:"how many agents it has"`
-	Agents     []CutAgent    `json:"agents,omitempty" doc:"missing in a list"`
-	RolledBack uint64        `json:"rolled_back" doc:"how often agents were rolled back to it"`
+	Revision   uint64        `json:"revision" doc:"the revision at which all of the cut's versions were the newest"`
+	Size       int           `json:"size" doc:"number of agents in the cut"`
+	Agents     []CutAgent    `json:"agents,omitempty" doc:"omitted in listings"`
+	RolledBack uint64        `json:"rolled_back" doc:"number of rollbacks to this cut"`
 	Rollbacks  []CutRollback `json:"rollbacks"`
 }
 
@@ -27,7 +27,7 @@ type Cut struct {
 type CutAgent struct {
 	Agent   string `json:"agent"`
 	Version uint64 `json:"version"`
-	Problem string `json:"problem,omitempty" doc:"why it cannot be restored any more"`
+	Problem string `json:"problem,omitempty" doc:"why the version can no longer be restored"`
 }
 
 // CutRollback is a past rollback to a cut.
@@ -60,23 +60,23 @@ func OfCut(c hawser.Cut) Cut {
 type RollbackReport struct {
 	DryRun    bool            `json:"dry_run"`
 	Revision  uint64          `json:"revision"`
-	Problem   string          `json:"problem,omitempty" doc:"why all would be refused"`
+	Problem   string          `json:"problem,omitempty" doc:"why the whole rollback would be rejected"`
 	Agents    []AgentRollback `json:"agents"`
 	Namespace string          `json:"namespace"`
 	Cut       string          `json:"cut"`
-	Repeated  bool            `json:"repeated" doc:"whether an earlier attempt had done it"`
+	Repeated  bool            `json:"repeated" doc:"whether an earlier attempt had already executed the rollback"`
 	Time      time.Time       `json:"time,omitzero"`
 }
 
 // AgentRollback is the result of a rollback for one agent.
 type AgentRollback struct {
 	Agent   string   `json:"agent"`
-	Head    uint64   `json:"head" doc:"the newest version before"`
-	Version uint64   `json:"version" doc:"that in the cut"`
-	Made    uint64   `json:"made,omitempty" doc:"the version that was made"`
-	Owner   string   `json:"owner,omitempty" doc:"whose claim is ended"`
-	Txns    []string `json:"txns" doc:"transactions that are aborted"`
-	Problem string   `json:"problem,omitempty" doc:"why it cannot be rolled back"`
+	Head    uint64   `json:"head" doc:"the newest version before the rollback"`
+	Version uint64   `json:"version" doc:"the version in the cut"`
+	Made    uint64   `json:"made,omitempty" doc:"the version that the rollback created"`
+	Owner   string   `json:"owner,omitempty" doc:"the instance whose claim the rollback ends"`
+	Txns    []string `json:"txns" doc:"the transactions that the rollback aborts"`
+	Problem string   `json:"problem,omitempty" doc:"why the agent cannot be rolled back"`
 	Epoch   uint64   `json:"epoch,omitempty"`
 }
 

@@ -16,21 +16,21 @@ type Effect struct {
 	ID          string    `json:"id"`
 	State       string    `json:"state" enum:"open,done,failed,retry"`
 	Policy      string    `json:"policy" enum:"ask,retry,skip"`
-	Key         string    `json:"key" doc:"by which the other side recognises a second call"`
+	Key         string    `json:"key" doc:"idempotency key by which the external system recognizes a repeated call"`
 	Description string    `json:"description"`
 	Attempts    uint32    `json:"attempts"`
-	Instance    string    `json:"instance" doc:"who began it last"`
+	Instance    string    `json:"instance" doc:"the instance that last began the effect"`
 	BegunAt     time.Time `json:"begun_at"`
 	FinishedAt  time.Time `json:"finished_at,omitzero"`
-	Version     uint64    `json:"version" doc:"the version with which its end was recorded, 0 for none"`
-	Reason      string    `json:"reason" doc:"why it failed, or how somebody found out"`
-	Resolved    bool      `json:"resolved" doc:"whether somebody found out later how it ended"`
-	Inherited   bool      `json:"inherited" doc:"whether a fork has it of its source"`
-	ResultGone  bool      `json:"result_gone,omitempty" doc:"whether it is done and the journal does not have its result"`
+	Version     uint64    `json:"version" doc:"the version with which the outcome was recorded, or 0 for none"`
+	Reason      string    `json:"reason" doc:"why the effect failed, or how its outcome was determined"`
+	Resolved    bool      `json:"resolved" doc:"whether the outcome was recorded later, by resolving the effect"`
+	Inherited   bool      `json:"inherited" doc:"whether a fork inherited the effect from its source"`
+	ResultGone  bool      `json:"result_gone,omitempty" doc:"whether the effect is done but its result is not in the journal"`
 	ResultSize  int64     `json:"result_size"`
 	InputSHA256 string    `json:"input_sha256,omitempty"`
-	Epoch       uint64    `json:"epoch" doc:"the ownership under which it was begun, 0 for none"`
-	Head        uint64    `json:"head" doc:"the agent's newest version when it was begun"`
+	Epoch       uint64    `json:"epoch" doc:"the ownership epoch in which the effect began, or 0 for none"`
+	Head        uint64    `json:"head" doc:"the agent's newest version when the effect began"`
 	Revision    uint64    `json:"revision"`
 	Result
 }
@@ -60,8 +60,8 @@ func OfEffectWithResult(e hawser.Effect) Effect {
 
 // Result is the return value of an effect, in a request or response.
 type Result struct {
-	Text  *string `json:"result,omitempty" doc:"what was recorded, if that is text"`
-	Bytes []byte  `json:"result_base64,omitempty" doc:"what was recorded, if that is no text"`
+	Text  *string `json:"result,omitempty" doc:"the recorded result, if it is text"`
+	Bytes []byte  `json:"result_base64,omitempty" doc:"the recorded result, if it is not text"`
 }
 
 // Data returns the bytes of the result.

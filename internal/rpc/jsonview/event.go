@@ -12,19 +12,19 @@ import (
 // Event is something that happened to an agent, a lock or a cut.
 type Event struct {
 	Revision  uint64    `json:"revision"`
-	Time      time.Time `json:"time" doc:"the cluster's clock"`
+	Time      time.Time `json:"time" doc:"time on the cluster's clock"`
 	Kind      string    `json:"kind"`
 	Namespace string    `json:"namespace"`
-	Name      string    `json:"name" doc:"of the agent, lock or cut"`
-	Number    uint64    `json:"number,omitempty" doc:"the version or message, or the first of several"`
-	Last      uint64    `json:"last,omitempty" doc:"the last of several"`
+	Name      string    `json:"name" doc:"name of the agent, lock or cut"`
+	Number    uint64    `json:"number,omitempty" doc:"the version or message number, or the first number of a range"`
+	Last      uint64    `json:"last,omitempty" doc:"the last number of a range"`
 	Size      int64     `json:"size,omitempty"`
 	Fence     Fence     `json:"fence,omitzero"`
 	Instance  string    `json:"instance,omitempty"`
 	Reason    string    `json:"reason,omitempty"`
 	Txn       string    `json:"txn,omitempty"`
 	Effect    string    `json:"effect,omitempty"`
-	Health    string    `json:"health,omitempty" doc:"what the owner of an agent has become"`
+	Health    string    `json:"health,omitempty" doc:"the new health state of the agent's owner"`
 }
 
 // OfEvent returns the view of an event.

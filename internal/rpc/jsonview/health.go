@@ -15,18 +15,18 @@ type Health struct {
 	Instance  string             `json:"instance"`
 	Role      string             `json:"role" enum:"owner,waiting"`
 	State     hawser.HealthState `json:"state"`
-	Reasons   []string           `json:"reasons" doc:"why it is not healthy"`
-	AgeMS     int64              `json:"age_ms" doc:"since the newest report"`
-	IdleMS    int64              `json:"idle_ms" doc:"since the newest step"`
+	Reasons   []string           `json:"reasons" doc:"why the instance is not healthy"`
+	AgeMS     int64              `json:"age_ms" doc:"time since the last report"`
+	IdleMS    int64              `json:"idle_ms" doc:"time since the last step"`
 	Steps     uint64             `json:"steps"`
 	Waiting   bool               `json:"waiting"`
 	WaitsFor  string             `json:"waits_for,omitempty"`
 	Problem   string             `json:"problem,omitempty"`
 	Metrics   map[string]float64 `json:"metrics,omitempty"`
-	Trend     hawser.HealthTrend `json:"trend" doc:"of the newest results"`
+	Trend     hawser.HealthTrend `json:"trend" doc:"trend of the most recent results"`
 	TookMS    int64              `json:"took_ms"`
 	Anomalies *OwnAnomalies      `json:"anomalies,omitempty"`
-	Results   []HealthResult     `json:"results,omitempty" doc:"missing in a list of several agents"`
+	Results   []HealthResult     `json:"results,omitempty" doc:"omitted in listings of several agents"`
 }
 
 // OwnAnomalies counts the anomalies that an instance detected in its own metrics.

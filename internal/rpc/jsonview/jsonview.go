@@ -37,7 +37,7 @@ func (f Fence) MarshalText() ([]byte, error) { return strconv.AppendUint(nil, ui
 func (f *Fence) UnmarshalText(text []byte) error {
 	n, err := strconv.ParseUint(string(text), 10, 64)
 	if err != nil {
-		return fmt.Errorf("%.40q is not a fence, which is a number", text)
+		return fmt.Errorf("invalid fence %.40q: expected a number", text)
 	}
 	*f = Fence(n)
 	return nil

@@ -12,13 +12,13 @@ import (
 // Holding is a claim or a lock, with the leases that hold it and wait for it.
 type Holding struct {
 	Namespace string   `json:"namespace"`
-	Name      string   `json:"name" doc:"of the agent or the lock"`
+	Name      string   `json:"name" doc:"name of the agent or lock"`
 	Capacity  uint32   `json:"capacity"`
 	Holders   []Holder `json:"holders"`
-	Waiters   []Waiter `json:"waiters" doc:"the first 100"`
-	Waiting   int      `json:"waiting" doc:"how many wait"`
+	Waiters   []Waiter `json:"waiters" doc:"the first 100 waiters"`
+	Waiting   int      `json:"waiting" doc:"total number of waiters"`
 	Epoch     uint64   `json:"epoch"`
-	Fenced    bool     `json:"fenced" doc:"claims: writes without a fence are refused"`
+	Fenced    bool     `json:"fenced" doc:"whether writes to the agent require a fence"`
 }
 
 // Holder is a lease that holds a claim or a lock.
@@ -28,9 +28,9 @@ type Holder struct {
 	Fence    Fence              `json:"fence"`
 	TTL      int64              `json:"ttl_ms"`
 	Since    time.Time          `json:"since"`
-	Ending   bool               `json:"ending" doc:"taken away, and not given back yet"`
+	Ending   bool               `json:"ending" doc:"whether the grant was revoked but not yet released"`
 	Reason   string             `json:"reason"`
-	Health   hawser.HealthState `json:"health" doc:"how the owner of an agent does"`
+	Health   hawser.HealthState `json:"health" doc:"health state of the agent's owner"`
 }
 
 // Waiter is a lease that waits for a claim or a lock.

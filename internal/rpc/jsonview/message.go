@@ -12,15 +12,15 @@ import (
 // Message is a message in an inbox.
 type Message struct {
 	Namespace string            `json:"namespace"`
-	Agent     string            `json:"agent" doc:"the agent that gets it"`
-	Number    uint64            `json:"number" doc:"its place in the inbox; a save consumes it by this"`
+	Agent     string            `json:"agent" doc:"the recipient"`
+	Number    uint64            `json:"number" doc:"the message's number in the inbox; a save consumes the message by this number"`
 	ID        string            `json:"id,omitempty"`
-	From      *Ref              `json:"from,omitempty" doc:"the version that was saved with it"`
-	Instance  string            `json:"instance" doc:"the process that sent it"`
+	From      *Ref              `json:"from,omitempty" doc:"the version whose save sent the message"`
+	Instance  string            `json:"instance" doc:"the process that sent the message"`
 	Labels    map[string]string `json:"labels"`
 	SentAt    time.Time         `json:"sent_at"`
 	Revision  uint64            `json:"revision"`
-	Size      int               `json:"size" doc:"of the payload"`
+	Size      int               `json:"size" doc:"payload size in bytes"`
 	Payload
 }
 
@@ -34,8 +34,8 @@ func OfMessage(m hawser.Message) Message {
 
 // Payload is the body of a message or transaction, in a request or response.
 type Payload struct {
-	Text  *string `json:"payload,omitempty" doc:"what it says, if that is text"`
-	Bytes []byte  `json:"payload_base64,omitempty" doc:"what it says, if that is no text"`
+	Text  *string `json:"payload,omitempty" doc:"the payload, if it is text"`
+	Bytes []byte  `json:"payload_base64,omitempty" doc:"the payload, if it is not text"`
 }
 
 // OfPayload returns b as text if it is UTF-8, and otherwise as bytes.
@@ -51,12 +51,12 @@ func (p Payload) Data() []byte { return bytesOf(p.Text, p.Bytes) }
 type Waiting struct {
 	Kind      string    `json:"kind" enum:"question,message,effect,transaction,quarantine"`
 	Agent     string    `json:"agent"`
-	ID        string    `json:"id,omitempty" doc:"the effect or transaction"`
-	Number    uint64    `json:"number,omitempty" doc:"the message, or the version that asks"`
+	ID        string    `json:"id,omitempty" doc:"id of the effect or transaction"`
+	Number    uint64    `json:"number,omitempty" doc:"number of the message, or of the version that has the question"`
 	Since     time.Time `json:"since"`
-	Text      string    `json:"text,omitempty" doc:"what it is, as far as a line can say that"`
-	Key       string    `json:"key,omitempty" doc:"by which the other side of an effect recognises the call"`
-	Instance  string    `json:"instance,omitempty" doc:"who began the effect, or waits for the answer"`
+	Text      string    `json:"text,omitempty" doc:"one-line summary"`
+	Key       string    `json:"key,omitempty" doc:"idempotency key by which the external system recognizes a repeated call"`
+	Instance  string    `json:"instance,omitempty" doc:"the instance that began the effect or waits for the answer"`
 	Namespace string    `json:"namespace"`
 }
 

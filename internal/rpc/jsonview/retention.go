@@ -10,9 +10,9 @@ import (
 
 // Retention describes which versions are kept.
 type Retention struct {
-	Rules    Rules    `json:"rules" doc:"those that hold for the prefix"`
-	Source   *Policy  `json:"source,omitempty" doc:"the policy that says so; missing for the default"`
-	Policies []Policy `json:"policies" doc:"all of the namespace"`
+	Rules    Rules    `json:"rules" doc:"the rules in effect for the prefix"`
+	Source   *Policy  `json:"source,omitempty" doc:"the policy that defines the rules; omitted if the default applies"`
+	Policies []Policy `json:"policies" doc:"all policies of the namespace"`
 }
 
 // OfRetention returns the view of the retention of a prefix.
@@ -22,12 +22,12 @@ func OfRetention(r client.EffectiveRetention) Retention {
 
 // Rules holds retention rules, in a request or response.
 type Rules struct {
-	KeepLast    uint64 `json:"keep_last" doc:"the newest versions"`
-	KeepWithin  string `json:"keep_within" doc:"what is younger, such as 720h"`
-	KeepHourly  uint64 `json:"keep_hourly" doc:"the newest version of so many hours"`
+	KeepLast    uint64 `json:"keep_last" doc:"number of newest versions to keep"`
+	KeepWithin  string `json:"keep_within" doc:"keep versions younger than this duration, such as 720h"`
+	KeepHourly  uint64 `json:"keep_hourly" doc:"number of hours for which to keep the newest version of each hour"`
 	KeepDaily   uint64 `json:"keep_daily"`
 	KeepWeekly  uint64 `json:"keep_weekly"`
-	ExpireAfter string `json:"expire_after,omitempty" doc:"delete agents that nobody has changed for so long, such as 720h"`
+	ExpireAfter string `json:"expire_after,omitempty" doc:"delete agents that have not changed for this duration, such as 720h"`
 }
 
 func ofRules(r hawser.Retention) Rules {
@@ -49,10 +49,10 @@ func ofPolicy(p hawser.Policy) Policy { return Policy{p.Namespace, p.Prefix, ofR
 
 // Pruning counts the versions that a retention change removes.
 type Pruning struct {
-	Agents   uint64 `json:"agents" doc:"how many lose versions"`
+	Agents   uint64 `json:"agents" doc:"number of agents that lose versions"`
 	Versions uint64 `json:"versions"`
 	Bytes    int64  `json:"bytes"`
-	DryRun   bool   `json:"dry_run" doc:"whether nothing was changed"`
+	DryRun   bool   `json:"dry_run" doc:"whether this was a dry run that changed nothing"`
 }
 
 // OfPruning returns the view of a change, or of its dry run.

@@ -12,17 +12,17 @@ import (
 // Transaction is a transaction between the owners of agents.
 type Transaction struct {
 	Namespace    string        `json:"namespace"`
-	Txn          string        `json:"txn" doc:"its id"`
+	Txn          string        `json:"txn" doc:"the transaction's id"`
 	State        string        `json:"state" enum:"PENDING,PREPARED,COMMITTED,ABORTED"`
 	Done         bool          `json:"done" doc:"whether every participant knows the decision"`
 	BegunAt      time.Time     `json:"begun_at"`
-	DeadlineAt   time.Time     `json:"deadline_at" doc:"when it is aborted if it is undecided"`
-	Reason       string        `json:"reason,omitempty" doc:"why it was aborted"`
-	Revision     uint64        `json:"revision,omitempty" doc:"at which it was decided"`
+	DeadlineAt   time.Time     `json:"deadline_at" doc:"when the transaction aborts if it is still undecided"`
+	Reason       string        `json:"reason,omitempty" doc:"why the transaction was aborted"`
+	Revision     uint64        `json:"revision,omitempty" doc:"the revision at which the transaction was decided"`
 	Participants []Participant `json:"participants"`
 	DecidedAt    time.Time     `json:"decided_at,omitzero"`
-	Kept         bool          `json:"kept" doc:"whether it was resolved by hand, and stays listed until somebody forgets it"`
-	Manual       bool          `json:"manual" doc:"whether its initiator decides it"`
+	Kept         bool          `json:"kept" doc:"whether the transaction was resolved manually, and stays listed until it is forgotten"`
+	Manual       bool          `json:"manual" doc:"whether the initiator decides the transaction"`
 }
 
 // Participant is an agent in a transaction.
@@ -30,11 +30,11 @@ type Participant struct {
 	Agent        string `json:"agent"`
 	Vote         string `json:"vote"`
 	Reason       string `json:"reason,omitempty"`
-	Version      uint64 `json:"version,omitempty" doc:"that it became"`
+	Version      uint64 `json:"version,omitempty" doc:"the version that the commit created"`
 	Acknowledged bool   `json:"acknowledged"`
-	WaitingFor   string `json:"waiting_for,omitempty" doc:"the transaction that its agent decides first"`
-	Epoch        uint64 `json:"epoch" doc:"the ownership under which it voted"`
-	Resolved     bool   `json:"resolved" doc:"whether somebody acknowledged in its place"`
+	WaitingFor   string `json:"waiting_for,omitempty" doc:"an earlier transaction that the agent must finish first"`
+	Epoch        uint64 `json:"epoch" doc:"the ownership epoch in which the participant voted"`
+	Resolved     bool   `json:"resolved" doc:"whether the decision was acknowledged on the participant's behalf"`
 }
 
 // OfTransaction returns the view of a transaction.

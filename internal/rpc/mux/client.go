@@ -69,7 +69,7 @@ func (l *Client) Unary(
 }
 
 // errDirect means that a call was not executed and must be made directly.
-var errDirect = errors.New("not carried")
+var errDirect = errors.New("the call cannot be multiplexed")
 
 // call makes a multiplexed call, or returns errDirect.
 func (l *Client) call(ctx context.Context, method string, req, reply any, conn *grpc.ClientConn, opts []grpc.CallOption) error {
@@ -178,10 +178,10 @@ func (c *pendingCall) read(reply any) error {
 	}
 	m, ok := reply.(proto.Message)
 	if !ok {
-		return status.Errorf(codes.Internal, "the reply is a %T", reply)
+		return status.Errorf(codes.Internal, "unexpected reply type %T", reply)
 	}
 	if err := proto.Unmarshal(a.GetResponse(), m); err != nil {
-		return status.Errorf(codes.Internal, "an answer that makes no sense: %v", err)
+		return status.Errorf(codes.Internal, "malformed response: %v", err)
 	}
 	return nil
 }

@@ -163,7 +163,7 @@ func (s *stream) answered(m *hawserv1.ExchangeResponse, from *peer.Peer) {
 func (s *stream) end(err error, taken bool) {
 	isRefused := !taken && isRefusal(err)
 	if errors.Is(err, io.EOF) {
-		err = status.Error(codes.Unavailable, "the node ended the stream before it answered")
+		err = status.Error(codes.Unavailable, "the node closed the stream without a response")
 	}
 	s.line.mu.Lock()
 	defer s.line.mu.Unlock()

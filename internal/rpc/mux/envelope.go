@@ -35,7 +35,7 @@ type envelope struct {
 	method, request, trace []byte
 }
 
-var errEnvelope = status.Error(codes.Internal, "a message that makes no sense")
+var errEnvelope = status.Error(codes.Internal, "malformed message")
 
 // fields calls take for each field of the encoded message m. It passes the field's tag, the whole
 // encoded field, and the field's value both as a number and as bytes. fields reports whether m is

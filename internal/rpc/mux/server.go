@@ -99,7 +99,7 @@ func (s *Server) Close() {
 func (s *Server) Exchange(in grpc.BidiStreamingServer[hawserv1.ExchangeRequest, hawserv1.ExchangeResponse]) error {
 	select {
 	case <-s.closed:
-		return wire.ToStatus(&hawser.Error{Code: hawser.CodeUnavailable, Op: "exchange", Msg: "this node is about to stop"}, wire.Leader{})
+		return wire.ToStatus(&hawser.Error{Code: hawser.CodeUnavailable, Op: "exchange", Msg: "this node is stopping"}, wire.Leader{})
 	default:
 	}
 	x := newSession(s, in)
@@ -151,7 +151,7 @@ func statusOf(err error) *status.Status {
 	return status.FromContextError(err)
 }
 
-var errMethod = status.New(codes.Unimplemented, "this method is not carried: call it alone")
+var errMethod = status.New(codes.Unimplemented, "this method cannot be multiplexed; call it directly")
 
 const (
 	// MaxResponse is the maximum size of a multiplexed restore response.
@@ -161,7 +161,7 @@ const (
 	maxHeld = 64 << 20
 )
 
-var errTooLarge = status.New(codes.OutOfRange, "the answer is too long for this stream: call alone")
+var errTooLarge = status.New(codes.OutOfRange, "the response is too large for a multiplexed stream; call the method directly")
 
 // streamHandlers adapts server-streaming methods to return a single message.
 //

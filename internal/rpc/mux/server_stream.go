@@ -105,7 +105,7 @@ func (x *session) dispatch(c envelope) *status.Status {
 	case m == nil:
 		return errMethod
 	case len(c.request) > maxRequest:
-		return status.Newf(codes.ResourceExhausted, "a request of %d bytes, the limit is %d: call it alone", len(c.request), maxRequest)
+		return status.Newf(codes.ResourceExhausted, "the request has %d bytes, the limit is %d; call the method directly", len(c.request), maxRequest)
 	case m.name == hawserv1.State_Restore_FullMethodName && x.server.held.Load() > maxHeld:
 		return errTooLarge
 	}
@@ -139,7 +139,7 @@ func (t *task) decode(into any) error {
 	err := proto.Unmarshal(t.request, into.(proto.Message)) // every request is a proto.Message
 	t.request = nil
 	if err != nil {
-		return status.Errorf(codes.Internal, "a request that makes no sense: %v", err)
+		return status.Errorf(codes.Internal, "malformed request: %v", err)
 	}
 	return nil
 }
@@ -157,7 +157,7 @@ func (t *task) run(b []byte, decode func(any) error) []byte {
 	if err == nil {
 		m, _ := resp.(proto.Message) // every response is a proto.Message
 		if b, err = appendAnswer(b, t.number, m); err != nil {
-			err = status.Errorf(codes.Internal, "an answer that cannot be sent: %v", err)
+			err = status.Errorf(codes.Internal, "cannot encode the response: %v", err)
 		}
 	}
 	if err != nil {

@@ -33,7 +33,7 @@ func ContentFromProto(m *hawserv1.Payload, delta bool) (record.Content, error) {
 	case hawserv1.Encoding_ENCODING_ZSTD:
 		c.Encoding = record.Zstd
 	case hawserv1.Encoding_ENCODING_UNSPECIFIED:
-		return c, badPayload("the payload names no encoding")
+		return c, badPayload("the payload's encoding is missing")
 	default:
 		return c, badPayload(fmt.Sprintf("the payload's encoding %d is unknown", m.GetEncoding()))
 	}
@@ -49,7 +49,7 @@ func BaseToProto(number uint64, sha hawser.Hash) *hawserv1.Base {
 // hawser.ErrInvalid.
 func BaseFromProto(m *hawserv1.Base) (number uint64, sha hawser.Hash, err error) {
 	if m.GetNumber() == 0 || len(m.GetSha256()) != len(sha) {
-		return 0, sha, badPayload("the base needs a number from 1 and a SHA-256 of 32 bytes")
+		return 0, sha, badPayload("the base needs a version number of at least 1 and a 32-byte SHA-256")
 	}
 	return m.GetNumber(), hawser.Hash(m.GetSha256()), nil
 }

@@ -39,7 +39,7 @@ func RefToProto(r hawser.VersionRef) *hawserv1.VersionRef {
 func RefFromProto(m *hawserv1.VersionRef) (hawser.VersionRef, error) {
 	agent, err := AgentFromProto(m.GetAgent())
 	if err == nil && m.GetNumber() == 0 {
-		err = &hawser.Error{Code: hawser.CodeInvalid, Op: "version", Key: agent.String(), Msg: "needs a number from 1"}
+		err = &hawser.Error{Code: hawser.CodeInvalid, Op: "version", Key: agent.String(), Msg: "the version number must be at least 1"}
 	}
 	return hawser.VersionRef{Agent: agent, Number: m.GetNumber()}, err
 }
@@ -196,7 +196,7 @@ func RequestFromProto(m *hawserv1.RequestID, kind hawser.RequestKind, agent haws
 	}
 	if len(m.GetNonce()) != len(id.Nonce) {
 		return id, &hawser.Error{
-			Code: hawser.CodeInvalid, Op: kind.String(), Key: agent.String(), Msg: "needs a request id with a nonce of 16 bytes",
+			Code: hawser.CodeInvalid, Op: kind.String(), Key: agent.String(), Msg: "a request id with a 16-byte nonce is required",
 		}
 	}
 	copy(id.Nonce[:], m.GetNonce())

@@ -85,15 +85,15 @@ func healthReport(m *hawserv1.HealthReport) HealthReport {
 func badReport(r *hawser.HealthReport) string {
 	for _, text := range [...]string{r.Problem, r.LastOdd, r.WaitsFor} {
 		if len(text) > hawser.MaxProblem || !utf8.ValidString(text) {
-			return fmt.Sprintf("a text of %d bytes; %d are possible, of valid UTF-8", len(text), hawser.MaxProblem)
+			return fmt.Sprintf("invalid text of %d bytes: it must be valid UTF-8 of at most %d bytes", len(text), hawser.MaxProblem)
 		}
 	}
 	if len(r.Metrics) > hawser.MaxMetrics {
-		return fmt.Sprintf("%d metrics, %d are possible", len(r.Metrics), hawser.MaxMetrics)
+		return fmt.Sprintf("%d metrics, the limit is %d", len(r.Metrics), hawser.MaxMetrics)
 	}
 	for _, m := range r.Metrics {
 		if m.Name == "" || len(m.Name) > hawser.MaxMetricName || !utf8.ValidString(m.Name) || math.IsNaN(m.Value) || math.IsInf(m.Value, 0) {
-			return "a metric has no name, one that is too long, or a value that is no number"
+			return "a metric's name is empty or too long, or its value is not a finite number"
 		}
 	}
 	return ""
@@ -105,13 +105,13 @@ func CheckMetricSet(agent hawser.AgentID, set map[string]float64) error {
 	for name, value := range set {
 		switch {
 		case len(name) > hawser.MaxMetricName || name == "" || !utf8.ValidString(name) || strings.ContainsFunc(name, unicode.IsControl):
-			why = fmt.Sprintf("%.80q is no name of a metric; use 1 to %d bytes without control characters", name, hawser.MaxMetricName)
+			why = fmt.Sprintf("invalid metric name %.80q; use 1 to %d bytes without control characters", name, hawser.MaxMetricName)
 		case math.IsNaN(value) || math.IsInf(value, 0):
-			why = fmt.Sprintf("metric %q is %v; leave out what is not a finite number", name, value)
+			why = fmt.Sprintf("metric %q is %v; omit values that are not finite numbers", name, value)
 		}
 	}
 	if len(set) == 0 || len(set) > hawser.MaxSetMetrics {
-		why = fmt.Sprintf("a set has %d metrics; give it 1 to %d", len(set), hawser.MaxSetMetrics)
+		why = fmt.Sprintf("a set has %d metrics, expected 1 to %d", len(set), hawser.MaxSetMetrics)
 	}
 	if why == "" {
 		return nil

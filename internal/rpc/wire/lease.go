@@ -15,7 +15,7 @@ import (
 // hawser.ErrInvalid.
 func LeaseFromProto(b []byte) (hawser.LeaseID, error) {
 	if len(b) != len(hawser.LeaseID{}) || hawser.LeaseID(b).IsZero() {
-		return hawser.LeaseID{}, hawser.Errorf(hawser.CodeInvalid, "lease", "", "an id has 16 bytes, not all zero; this one has %d", len(b))
+		return hawser.LeaseID{}, hawser.Errorf(hawser.CodeInvalid, "lease", "", "the lease id must have 16 bytes and must not be all zeros, got %d bytes", len(b))
 	}
 	return hawser.LeaseID(b), nil
 }
@@ -37,7 +37,7 @@ func ResourceToProto(r hawser.Resource) *hawserv1.Resource {
 func ResourceFromProto(m *hawserv1.Resource) (hawser.Resource, error) {
 	kind := hawser.ResourceKind(m.GetKind())
 	if hawserv1.ResourceKind(kind) != m.GetKind() || kind != hawser.ResourceClaim && kind != hawser.ResourceLock {
-		return hawser.Resource{}, &hawser.Error{Code: hawser.CodeInvalid, Op: "resource", Msg: "is neither a claim nor a lock"}
+		return hawser.Resource{}, &hawser.Error{Code: hawser.CodeInvalid, Op: "resource", Msg: "the resource kind must be claim or lock"}
 	}
 	name, err := AgentFromProto(m.GetName())
 	return hawser.Resource{Kind: kind, Name: name}, err

@@ -15,7 +15,7 @@ import (
 func SessionFromProto(b []byte) (hawser.SessionID, error) {
 	id := sessionFromNode(b)
 	if id.IsZero() {
-		return id, &hawser.Error{Code: hawser.CodeInvalid, Op: "session", Msg: "its id has 16 bytes, which are not all zero"}
+		return id, &hawser.Error{Code: hawser.CodeInvalid, Op: "session", Msg: "the session id must have 16 bytes and must not be all zeros"}
 	}
 	return id, nil
 }

@@ -77,7 +77,7 @@ func ParseCluster(s string) (ClusterID, error) {
 	if id := ClusterFromProto(b); err == nil && !id.IsZero() {
 		return id, nil
 	}
-	return ClusterID{}, &hawser.Error{Code: hawser.CodeInvalid, Op: "cluster", Key: s, Msg: "an id has 32 hex digits; \"hawser cluster status\" shows it"}
+	return ClusterID{}, &hawser.Error{Code: hawser.CodeInvalid, Op: "cluster", Key: s, Msg: "the cluster id must have 32 hex digits; \"hawser cluster status\" shows the id"}
 }
 
 // IsZero reports whether id names no cluster.

@@ -51,7 +51,7 @@ func TestExitCode_OtherErrors(t *testing.T) {
 		{nil, 0, ""},
 		{errors.New("odd"), 1, "hawser: odd\n"},
 		{UsageError("bad words"), 2, "hawser: bad words\nrun \"hawser help\""},
-		{&hawser.ConflictError{Agent: id.Agent, Head: hawser.Version{Number: 7}}, 4, "head is version 7"},
+		{&hawser.ConflictError{Agent: id.Agent, Head: hawser.Version{Number: 7}}, 4, "newest version is 7"},
 		{&hawser.UnknownOutcomeError{RequestID: id, Err: context.DeadlineExceeded}, 6, "\nrepeat with --request-id " + id.String() + "\n"},
 		{&hawser.FencedError{Agent: id.Agent, Epoch: 1, Owner: "one"}, 4, `run "hawser agent unclaim a --namespace default"`},
 		{context.DeadlineExceeded, 5, "hawser: context deadline exceeded\n"},
