@@ -54,9 +54,8 @@ func (a AgentID) String() string { return a.Namespace + "/" + a.Name }
 // IsZero reports whether a is the zero value.
 func (a AgentID) IsZero() bool { return a == AgentID{} }
 
-// CheckNamespace returns an error that matches [ErrInvalid] unless ns is 1 to
-// 64 bytes of lower-case letters, digits, '-', '_' and '.', and starts with a
-// letter or digit.
+// CheckNamespace returns an error that matches [ErrInvalid] unless ns is 1 to 64 bytes of
+// lower-case letters, digits, '-', '_' and '.', and starts with a letter or digit.
 func CheckNamespace(ns string) error {
 	switch {
 	case ns == "":
@@ -131,6 +130,8 @@ func joins(before, after string) bool {
 	return before != "" && after != "" && character(left) && character(right) && max(left, right) >= beyondLatin
 }
 
+// invalid returns the error for an invalid name or id. The state machine stores the errors about
+// namespaces and agent names when it rejects an archive item, so never reword them.
 func invalid(what, value, why string) error {
 	return &Error{Code: CodeInvalid, Op: what, Key: value, Msg: why}
 }
@@ -234,13 +235,13 @@ type Agent struct {
 	ID AgentID
 	// Head is the agent's highest version number.
 	Head uint64
-	// Version is the head version; nil when no live version is left.
+	// Version is the agent's newest version, or nil if the agent has no live version.
 	Version *Version
 	// Versions counts the live versions. StoredSize is their stored size in bytes.
 	Versions   uint64
 	StoredSize int64
 	CreatedAt  time.Time
-	// Epoch is the ownership counter.
+	// Epoch increases each time the agent is claimed, and so identifies one period of ownership.
 	Epoch uint64
 	// Owner is the instance that owns the agent, if any.
 	Owner string
@@ -253,8 +254,8 @@ type Agent struct {
 // resource, where the higher token is newer.
 type Fence struct {
 	Resource string
-	// Token is generation<<32 | epoch for a claim, generation<<32 | grant
-	// number for a lock.
+	// Token is the fencing token. Its upper 32 bits hold the cluster's generation. Its lower 32
+	// bits hold the agent's epoch for a claim, or the grant number for a lock.
 	Token uint64
 }
 

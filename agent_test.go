@@ -175,7 +175,7 @@ func TestHash_String(t *testing.T) {
 	}
 }
 
-// Claim: version states have the names that lists show.
+// Claim: each version state prints as the name that appears in version listings.
 func TestVersionState_String(t *testing.T) {
 	for state, want := range map[hawser.VersionState]string{
 		hawser.VersionLive: "live", hawser.VersionGone: "gone", hawser.VersionBad: "bad", 0: "unknown", 9: "unknown",

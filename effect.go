@@ -76,7 +76,7 @@ type Effect struct {
 	// ID identifies the effect within the agent. The caller that begins the effect chooses the id.
 	ID    string
 	State EffectState
-	// Policy is the policy of the caller that last began the effect.
+	// Policy is the [EffectPolicy] that was passed when the effect was last begun.
 	Policy EffectPolicy
 	// Key is the idempotency key with which the external system can detect a duplicate call. It is
 	// the same for every attempt, and for forks that inherit the effect.

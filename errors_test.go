@@ -207,7 +207,8 @@ func TestTxnAbortedError_NamesWhoHasNotVoted(t *testing.T) {
 	}
 }
 
-// Claim: only a conflict that no later state can undo is permanent.
+// Claim: ConflictError.Permanent returns true only if the failed condition can never become true
+// again.
 func TestConflictError_Permanent(t *testing.T) {
 	number := func(n uint64) *uint64 { return &n }
 	for name, tt := range map[string]struct {

@@ -43,8 +43,8 @@ func FuzzParseCursor(f *testing.F) {
 	})
 }
 
-// Claim: tokens of one generation grow with the number, and those of a later
-// generation are higher.
+// Claim: within one generation, a higher number gives a higher fencing token. Every token of a
+// later generation is higher still.
 func TestToken_Order(t *testing.T) {
 	tokens := []uint64{hawser.NewToken(1, 1), hawser.NewToken(1, 2), hawser.NewToken(1, 1<<32-1), hawser.NewToken(2, 1), hawser.NewToken(1_800_000_000, 7)}
 	for i, token := range tokens[1:] {

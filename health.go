@@ -88,8 +88,8 @@ type HealthReport struct {
 	Took    time.Duration
 	// Metrics are for display. Only the instance itself evaluates them.
 	Metrics []Metric
-	// Observed counts the metric vectors that the instance evaluated recently, and Odd counts the
-	// anomalies among them. LastOdd describes the last anomaly.
+	// Observed is the number of metric sets that the instance recently checked for anomalies. Odd
+	// is the number of anomalies that it found, and LastOdd describes the most recent anomaly.
 	Observed, Odd uint64
 	LastOdd       string
 	// Yield asks the leader to hand the agent over to a healthy waiting instance when this instance

@@ -30,8 +30,9 @@ func accessOf(t *testing.T, m *fsm.Machine) *access.Record {
 	return r
 }
 
-// An administrator must exist before rules are enforced, and the last one cannot be removed while
-// they are. Token commands are idempotent, and tokens rotate and expire by machine time.
+// Claim: access control cannot be enabled without an administrator, and the last administrator
+// cannot be removed while it is enabled. Token commands are idempotent. Tokens can be rotated, and
+// expire by the machine's clock.
 func TestAccess_KeepsAnAdministrator(t *testing.T) {
 	g := newGenerator(t, rand.New(rand.NewPCG(1, 2)))
 	i := newImporter(t, g.stamp(0))

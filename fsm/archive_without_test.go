@@ -63,7 +63,7 @@ func checkWithout(t *testing.T, m *fsm.Machine) {
 		}
 		less := opened(t, file.Bytes())
 		report, err := less.Verify(t.Context(), nil)
-		if err != nil || before.OK() && !report.OK() { // scripts may store invalid states
+		if err != nil || before.OK() && !report.OK() { // a script may store invalid states on purpose, so require only that a valid archive stays valid
 			t.Fatal(err, report.Err())
 		}
 		checkOthers(t, a, less, gone)
@@ -93,8 +93,8 @@ func checkWithout(t *testing.T, m *fsm.Machine) {
 	}
 }
 
-// checkOthers checks that the archive less equals the archive a without the agents for which gone
-// returns true.
+// checkOthers removes the agents for which gone returns true from the items of archive a, and fails
+// the test unless the archive named less has exactly the remaining items.
 func checkOthers(t *testing.T, a, less *snapshot.Archive, gone func(hawser.AgentID) bool) {
 	t.Helper()
 	for change, err := range snapshot.Diff(a, less) {

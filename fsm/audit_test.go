@@ -64,9 +64,9 @@ func (d *driver) auditLog(q audit.Query) (found []string) {
 	return found
 }
 
-// A change and its audit entry are atomic, and replicas have the same entries regardless of
-// batching. A rejected command has an entry, and a retry has none. An aborted import keeps the
-// entries. A query for who removed version 2 finds only the removal and the delete of the agent.
+// Claim: a change and its audit entry are stored atomically, and replicas store the same entries
+// regardless of batching. A rejected command gets an entry, but a retry does not. Entries survive
+// an aborted import. A query by version number finds only the entries that concern that version.
 func TestAudit_ChangeAndEntryAreAtomic(t *testing.T) {
 	one, many := newDriver(t), newDriver(t)
 	archive, id := hawser.Hash{1}, inDefault("crew/a")

@@ -86,7 +86,7 @@ func BenchmarkDelta(b *testing.B) {
 		for i := range size {
 			at := (n + i) % agents
 			s := &history.Save{Agent: agentID(fmt.Sprintf("crew/agent-%d", at)), Request: history.Request{Seen: heads[at]}, Instance: "bench-1", Content: keyframe}
-			if heads[at]%65 != 0 { // the chain rule does not check the delta's result
+			if heads[at]%65 != 0 { // the machine does not apply deltas, so the delta need not be correct
 				s.Content, s.Base = delta, &history.Base{Number: heads[at]}
 			}
 			binary.BigEndian.PutUint64(s.Request.Nonce[:], uint64(n+i)+1)
@@ -167,7 +167,7 @@ func BenchmarkWaiting(b *testing.B) {
 	if err != nil {
 		b.Fatal(err)
 	}
-	defer func() { _ = v.Close() }() // a read would have failed first
+	defer func() { _ = v.Close() }() // any error would already have failed a read
 	b.ReportAllocs()
 	for b.Loop() {
 		for after, calls := "", 1; ; calls++ {

@@ -58,7 +58,7 @@ func (x *effectChecker) value(key, value []byte) error {
 		f.Bool(&j.owned)
 		f.Uint(&j.children, &j.parent, &j.position, &j.depth, &j.from, &j.inherited, &j.inheritedBytes, &j.next, &j.shared, &j.count, &j.open, &j.bytes, &j.last)
 		var unused uint64
-		for range 3 * f.Count(3) { // rollbacks
+		for range 3 * f.Count(3) { // skip the recorded rollbacks
 			f.Uint(&unused)
 		}
 		if f.More(false) {
@@ -75,7 +75,7 @@ func (x *effectChecker) value(key, value []byte) error {
 		f.Format()
 		f.Byte((*byte)(&e.state))
 		f.Byte(&policy)
-		f.Take(uint64(len(hawser.Nonce{}) + 2*len(hawser.Hash{}))) // nonce, input, digest
+		f.Take(uint64(len(hawser.Nonce{}) + 2*len(hawser.Hash{}))) // skip the nonce, the input hash and the result digest
 		f.Uint(&e.sequence, &attempts, &unused, &unused, &unused, &unused, &e.since, &unused, &e.size)
 		if x.effects[number] == nil {
 			x.effects[number] = map[string]*storedEffect{}

@@ -221,7 +221,7 @@ func (k *checker) value(key, value []byte) (err error) {
 		if k.parts[id] == nil {
 			k.parts[id] = map[uint32][]byte{}
 		}
-		k.parts[id][binary.BigEndian.Uint32(key[17:])] = value[5:] // after the format and a checksum
+		k.parts[id][binary.BigEndian.Uint32(key[17:])] = value[5:] // skip the format byte and the checksum
 	case key[0] == table.PrefixMetric: // the TestMetrics_ tests check these keys
 	case key[0] == table.PrefixSignal: // the tests of cluster/leader/alert check these keys
 	case key[0] == table.PrefixJournal:
@@ -240,7 +240,8 @@ func (k *checker) cut(key, value []byte) error {
 		k.countedCuts[string(key[1:])] = n
 		return f.End()
 	}
-	// The layout of package cut: the request and its time, the agents, then the rollbacks.
+	// Decode the record as package cut stores it: first the request and its time, then the agents,
+	// then the rollbacks.
 	f := table.Decoder(value)
 	var asked struct {
 		name          hawser.AgentID
@@ -359,7 +360,7 @@ func (k *checker) checkSegments() {
 	refs := map[table.Place]uint64{}
 	refer := func(rec *table.VersionRecord) {
 		refs[rec.Place()]++
-		if k.segments[rec.Segment] == nil && k.v.State.Level >= table.Level3 { // a lone keyframe
+		if k.segments[rec.Segment] == nil && k.v.State.Level >= table.Level3 { // a segment with a single keyframe has no record
 			k.segments[rec.Segment] = &storedSegment{entries: []storedEntry{{refs: 1, bytes: rec.Stored}}}
 		}
 	}

@@ -18,7 +18,7 @@ import (
 type txnChecker struct {
 	txns     map[hawser.TxnID]table.TxnRecord
 	payloads map[string][]byte
-	queues   map[string]string // transaction IDs by key, as in open
+	queues   map[string]string // transaction IDs by storage key
 	open     map[string]string
 	due      map[string]bool
 	staged   map[hawser.AgentID]*table.StagedVote
@@ -27,8 +27,8 @@ type txnChecker struct {
 	queued map[hawser.AgentID]uint64
 	asked  map[hawser.AgentID]uint64 // unacknowledged decisions
 	first  map[hawser.AgentID]*table.TxnRecord
-	// past holds the finished transactions, and places holds the contents of each namespace's slots
-	// for them.
+	// past holds the remembered finished transactions. places holds each namespace's slots, which
+	// record the order in which those transactions are evicted.
 	past   map[hawser.TxnID]table.TxnRecord
 	places map[string][][]byte
 }

@@ -53,15 +53,15 @@ func numbered(n int) (id hawser.LeaseID) {
 	return id
 }
 
-// A queue accepts 10,000 waiters, rejects the next, and is served in order. The cost of a step
-// depends neither on the queue's length nor on the number of waiters that have left. A step
-// allocates for each slot that it reads, so the test compares allocations for a long and a short
-// queue.
+// Claim: a queue accepts 10,000 waiters, rejects the next one, and grants the resource in order.
+// The cost of a grant depends neither on the queue's length nor on the number of waiters that have
+// left. Method: reading a waiter allocates memory, so the test compares allocation counts for a
+// long and a short queue.
 func TestAcquire_LongQueue(t *testing.T) {
 	testutil.Long(t)
 	const waiters = 10_000
 	m := newMachine(t)
-	long := strings.Repeat("long", 20) // reading a short name does not allocate
+	long := strings.Repeat("long", 20) // use a long name, because reading a short name does not allocate
 	short := hawser.Resource{Kind: hawser.ResourceLock, Name: agentID("short" + long)}
 	m.enqueue(short, 20)
 	least := m.serve(short, 0, 20) / 20
@@ -174,7 +174,8 @@ func TestEndLease_InPieces(t *testing.T) {
 	fsm.CheckStore(t, m.m)
 }
 
-// Events are listed by whole revisions, and the trim point is found by count and by age.
+// Claim: a page of events never splits a revision, and EventsToTrim honors both the count limit and
+// the age limit.
 func TestEvents_ListAndTrim(t *testing.T) {
 	m := newMachine(t)
 	for i := range uint64(100) {

@@ -17,8 +17,8 @@ import (
 	"github.com/hawserdb/hawser/internal/testutil"
 )
 
-// Applying a save costs no more engine keys, engine bytes, allocations and log bytes than the
-// checked-in counts.
+// Claim: applying a save does not exceed the costs recorded in testdata: keys and bytes written to
+// the engine, allocations, and log bytes.
 func TestCosts(t *testing.T) {
 	m := open(t, "state", fsm.Options{FS: vfs.NewMem()})
 	base := bytes.Repeat([]byte("0123456789abcdef"), 64)

@@ -55,8 +55,8 @@ func TestRollbackCut_EventsAreBounded(t *testing.T) {
 		}
 		apply(b)
 	}
-	// Of the 1,000 events, the rollback takes one and each agent takes two. That leaves 499 for
-	// transaction participants, which is 7*64 + 51.
+	// A command may emit 1,000 events. The rollback emits one, and each of the 250 agents emits
+	// two. That leaves 499 for transaction participants, which is 7*64 + 51.
 	for i := range 7 {
 		begin(fmt.Sprint("t", i), 64)
 	}

@@ -14,9 +14,9 @@ import (
 	"github.com/hawserdb/hawser/internal/storage/engine"
 )
 
-// A corrupt record on one replica changes the digest as soon as an entry's effect depends on it,
-// and the difference persists across restarts. Until then the replicas agree, because the digest
-// covers writes, not data at rest.
+// Claim: if one replica has a corrupt record, its digest diverges as soon as a command's writes
+// depend on that record, and stays different across restarts. Until then the digests agree, because
+// they cover writes and not data at rest.
 func TestCheckDigest_ShowsADifference(t *testing.T) {
 	a, b := agentID("a"), agentID("b")
 	dirs := [2]string{filepath.Join(t.TempDir(), "one"), filepath.Join(t.TempDir(), "two")}

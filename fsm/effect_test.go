@@ -31,14 +31,13 @@ type effectModel struct {
 	// heads holds the highest version number of each deleted agent.
 	heads map[hawser.AgentID]uint64
 	level uint32
-	// Each step chooses among twelve consecutively numbered effects. first is the lowest of those
-	// numbers.
+	// first is the lowest of the twelve consecutive effect numbers among which each step chooses.
 	first int
 }
 
 type effectAgent struct {
 	effects map[string]*modelEffect
-	mine    map[string]bool // written by this agent, not only inherited
+	mine    map[string]bool // effects that this agent has written itself, as opposed to only inherited
 	// versions holds the effects that each version reflects, or nil for a number that is not a
 	// version.
 	versions map[uint64]map[string]bool
@@ -198,7 +197,7 @@ func (x *effectModel) step(
 		if x.level >= table.Level3 && rng.IntN(2) == 0 {
 			end.Result = append(end.Result, " and more"...)
 			if apply(pieceOf(id, call, end.Result, 0, 4, 0)); rng.IntN(3) == 0 {
-				return // the caller dies between two pieces
+				return // simulate a caller that dies between two pieces of a result
 			}
 			finish = pieceOf(id, call, end.Result, 4, uint64(len(end.Result)), 0)
 			counts["in pieces"]++
@@ -368,7 +367,8 @@ func (x *effectModel) compare(t *testing.T, m *fsm.Machine) {
 				t.Fatal(err)
 			}
 			for call, e := range a.effects {
-				// Reporting an effect that is already reflected is harmless.
+				// A restore may also report an effect that the version already includes, so check
+				// only for missing effects.
 				got, is := told[call]
 				if must := e.state == hawser.EffectOpen || !reflects[call]; must && !is && len(told) < hawser.MaxEffects {
 					t.Errorf("%s@%d: nothing is told of %s, which is %v", id, number, call, e.state)

@@ -29,9 +29,9 @@ func openFullSize(t *testing.T) *fsm.Machine {
 }
 
 // Claim: a journal forgets only effects that no rollback or fork can reach, and never reruns an
-// effect whose result it has dropped. Method: the model of [TestEffects_Model] with pins,
-// retention, and more effects than a journal keeps. The journal decides when to forget, and the
-// model checks that it may.
+// effect whose result it has dropped. Method: the test extends the model of [TestEffects_Model]
+// with pins, retention, and more effects than a journal keeps. Whenever the journal forgets an
+// effect, the model checks that this was allowed.
 func TestEffects_ModelWithTrimming(t *testing.T) {
 	testutil.Long(t)
 	r := newEffectRun(t, table.Level3, openFullSize(t))
@@ -251,9 +251,9 @@ func TestEffects_FullJournalContinuesAfterUpgrade(t *testing.T) {
 	fsm.CheckStore(t, r.m)
 }
 
-// A journal grows while an old version or a fork can reach its effects, and then shrinks to 10,000
-// effects. Rolled-back effects are kept. A restore lists at most 10,000 effects, and the excess
-// counts toward the namespace's quota.
+// Claim: a journal keeps its effects for as long as an old version or a fork can reach them, and
+// then shrinks to 10,000 effects. Rolled-back effects are always kept. A restore lists at most
+// 10,000 effects. The journal's size above its free allowance counts toward the namespace's quota.
 func TestEffects_RememberedWhileReachable(t *testing.T) {
 	testutil.Medium(t)
 	r := newEffectRun(t, table.Level3, openFullSize(t))

@@ -18,9 +18,9 @@ import (
 	"github.com/hawserdb/hawser/internal/testutil"
 )
 
-// Claim: after garbage collection, the store holds no data that only removed versions had, wherever
-// they were in their chain, and the other versions are unchanged. Method: each version has a secret
-// that its neighbors lack.
+// Claim: after garbage collection, no data of a removed version remains in the store, wherever the
+// version was in its delta chain. The other versions are unchanged. Method: each version contains a
+// unique secret, and the test searches the store for it.
 func TestErase_LeavesNothing(t *testing.T) {
 	const versions = 12
 	id := hawser.AgentID{Namespace: "default", Name: "a"}
@@ -57,7 +57,7 @@ func TestErase_LeavesNothing(t *testing.T) {
 				if _, state, err := v.Materialise(id, n); gone != (hawser.CodeOf(err) == hawser.CodeVersionGone) || !gone && !bytes.Equal(state, states[n]) {
 					t.Errorf("version %d: %v", n, err)
 				}
-				inner := secrets[n][10:50] // a delta leaves out bytes at the ends that are equal by chance
+				inner := secrets[n][10:50] // search for the middle of the secret, because a delta may omit end bytes that match by chance
 				if found := bytes.Contains(stored, inner); found == gone {
 					t.Errorf("version %d: removed %t, and its secret is stored: %t", n, gone, found)
 				}

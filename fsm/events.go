@@ -84,7 +84,7 @@ func loggedBelow(tx *table.Tx, before uint64) ([]table.Logged, error) {
 		return l.Revision < before && len(revisions) < maxTrim
 	})
 	tx.WriteEvents()
-	for _, l := range tx.Logged { // these are newer than all stored revisions
+	for _, l := range tx.Logged { // the current batch's revisions are newer than all stored revisions
 		if l.Revision > tx.State.Trimmed && l.Revision < before && len(revisions) < maxTrim {
 			revisions = append(revisions, l)
 		}
@@ -112,7 +112,7 @@ func (v *View) EventsToTrim(keep uint64, before time.Time) (hawser.Revision, err
 // event.
 type Note struct {
 	Agent hawser.AgentID
-	// Kind is one of the RUNTIME kinds.
+	// Kind is [hawser.EventRuntimeStateBad] or [hawser.EventRuntimeRecovery].
 	Kind hawser.EventKind
 	// Number is the version concerned, or 0.
 	Number           uint64

@@ -49,8 +49,9 @@ func failingFS(fs vfs.FS, n int64) (vfs.FS, *atomic.Int64) {
 	})), left
 }
 
-// A disk failure at any point stops the machine with a halt error, which is also passed to Halt.
-// The disk then holds an exact prefix of the log that includes the index last returned by Durable.
+// Claim: a disk failure at any point stops the machine with a halt error, which is also passed to
+// Options.Halt. The state on disk then corresponds to a prefix of the log that includes the index
+// last returned by Durable.
 func TestMachine_DiskError(t *testing.T) {
 	seed := testutil.Seed(t)
 	rng := rand.New(rand.NewPCG(seed, 0))
@@ -77,9 +78,9 @@ func TestMachine_DiskError(t *testing.T) {
 	}
 }
 
-// untilStopped is like applyAndFlush, but gives up on a machine that has reported a fatal error and
-// does not return. An in-flight read may block forever on a store lock held by the goroutine that
-// hit the error. A real node's process exits regardless.
+// untilStopped is like applyAndFlush, but returns as soon as the machine reports a fatal error. It
+// does not wait for calls in flight, which may block forever on a lock held by the failed
+// goroutine. A real node exits in that case.
 func untilStopped(log []fsm.Entry, opts fsm.Options, halted <-chan error) (uint64, error) {
 	var durable atomic.Uint64
 	done := make(chan error, 1)

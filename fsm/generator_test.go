@@ -67,7 +67,8 @@ type generator struct {
 	sent   []fsm.Command
 	// newer enables commands of level 2. raised is set once the first such command is generated.
 	newer, raised bool
-	// marks counts the states that came with votes.
+	// marks is the number of states that votes have carried. It gives each such state a unique
+	// marker.
 	marks int
 }
 
@@ -75,7 +76,7 @@ func newGenerator(t *testing.T, rng *rand.Rand) *generator {
 	t.Helper()
 	states := map[hawser.Hash][]byte{}
 	opts := smallEngine(vfs.NewMem())
-	opts.AgentBytes = 200 // caches a few agents; not random, because a test knows the digest of the log that rng produces
+	opts.AgentBytes = 200 // a cache for only a few agents; not drawn from rng, because a test expects a fixed digest for a fixed seed
 	return &generator{
 		t: t, rng: rng, m: open(t, "state", opts), states: states,
 		model: &model{
@@ -280,7 +281,7 @@ func (g *generator) replace(id hawser.AgentID, a *modelAgent) []fsm.Command {
 		return []fsm.Command{&history.Replace{Segment: g.rng.Uint64N(9), Stamp: 1 << 40, Content: record.EncodeKeyframe(nil)}}
 	}
 	at := path.Places[len(path.Places)-1]
-	info, _, err := v.Segment(at.Segment) // a lone keyframe has no segment record
+	info, _, err := v.Segment(at.Segment) // a segment with a single keyframe has no record
 	if err != nil {
 		g.t.Fatal(err)
 	}

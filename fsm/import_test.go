@@ -192,8 +192,9 @@ func TestImport_MatchesExport(t *testing.T) {
 	}
 }
 
-// An imported version deduplicates a retry of its request, even if everything arrives in one Apply
-// call and another request is looked up in between.
+// Claim: a retry of a request is still recognized after the request's version was imported from an
+// archive. This holds even if the import, another request and the retry all arrive in one Apply
+// call.
 func TestImport_DeduplicatesRetries(t *testing.T) {
 	source, id := open(t, "state", smallEngine(vfs.NewMem())), agentID("a")
 	save := func(number uint64) *history.Save {
@@ -340,8 +341,8 @@ func outline(t *testing.T, items [][]byte) string {
 	return strings.Join(words, " ")
 }
 
-// Shared contents are exported once, and only as far as an agent needs them. A later agent
-// continues the segment if it needs more.
+// Claim: an export writes shared contents only once, and only up to the position that an agent
+// needs. If a later agent needs more of the segment, the export continues it.
 func TestExport_SharedSegments(t *testing.T) {
 	i := newImporter(t, 1e18)
 	s := &script{t: t, m: i.m}

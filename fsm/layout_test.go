@@ -28,8 +28,8 @@ func firstSaves(from, to int) (saves []fsm.Command) {
 	return saves
 }
 
-// At level 3, a save writes three keys. An entry writes one key for its events, unless it has many
-// events. An Apply call writes one key for the machine's own record.
+// Claim: at feature level 3, each save writes three keys. Each log entry adds one key for its
+// events, unless it has very many. Each Apply call adds one key for the machine's own record.
 func TestLayout_Keys(t *testing.T) {
 	i := newImporter(t, 1)
 	i.must(&fsm.RaiseLevel{Level: table.Level3})
@@ -45,10 +45,10 @@ func TestLayout_Keys(t *testing.T) {
 	}
 }
 
-// Claim: events that share a key are listed and trimmed by revision like events with their own
-// keys, even in the entry that created them, and the stored bytes do not depend on batching.
-// Method: apply one log at level 2 and with the level raised within an entry, both entry by entry
-// and all at once.
+// Claim: storing the events of several revisions under one key does not change how they are listed
+// or trimmed, even within the entry that created them. The stored bytes do not depend on batching.
+// Method: the test applies one log at level 2, and again with the level raised within an entry. It
+// applies each log both entry by entry and all at once.
 func TestLayout_SharedEvents(t *testing.T) {
 	trim := func(before hawser.Revision) []fsm.Command { return []fsm.Command{&fsm.TrimEvents{Before: before}} }
 	logAt := func(level uint32) (log []fsm.Entry) {
@@ -101,8 +101,8 @@ func TestLayout_SharedEvents(t *testing.T) {
 	}
 }
 
-// A damaged lone keyframe does not affect a replica's decisions. It can be repaired only while its
-// version exists.
+// Claim: corruption of a keyframe that has no segment record does not change the results of
+// commands. The keyframe can be repaired only while its version exists.
 func TestLayout_DamagedLoneKeyframe(t *testing.T) {
 	fs, ids := vfs.NewMem(), []hawser.AgentID{agentID("alone"), agentID("forked"), agentID("pruned")}
 	var savers [2]*saver

@@ -62,8 +62,8 @@ func TestMachine_SeparatesPartsAtLevel3(t *testing.T) {
 	}
 }
 
-// A command needs the level of a new field only if the field is set. Otherwise its encoding is
-// unchanged.
+// Claim: a command with a newer field needs that field's feature level only if the field is set. If
+// the field is not set, the command is encoded as before.
 func TestLevelOf_NewFieldOfAnOldCommand(t *testing.T) {
 	old := &history.Pin{Agent: sampleSave.Agent, Number: 3, Pinned: true}
 	plain, full := &extendedPin{Pin: *old}, &extendedPin{Pin: *old, Why: "audit"}

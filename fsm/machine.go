@@ -262,7 +262,7 @@ func (m *Machine) acquire() (*store, error) {
 	if m.store == nil {
 		return nil, errClosed
 	}
-	m.store.refs.Add(1) // already positive, because the machine holds a reference
+	m.store.refs.Add(1) // the count is already positive, because the machine holds a reference
 	return m.store, nil
 }
 
@@ -273,7 +273,7 @@ func (m *Machine) release(s *store) error {
 		return nil
 	}
 	dir := s.db.Dir()
-	if err := s.db.Discard(); err != nil { // callers that need durability have flushed
+	if err := s.db.Discard(); err != nil { // callers that need durability have already flushed
 		return err
 	}
 	if !s.retired.Load() {

@@ -160,9 +160,9 @@ func TestMachine_ReadersConcurrentWithApply(t *testing.T) {
 func TestMachine_StopsAtUnknownEntry(t *testing.T) {
 	good := command(1, 1, newSave(agentID("a"), "x", "1"))
 	later := command(2, 1, &fsm.RaiseLevel{Level: 1})
-	later.Data[27]++ // the level of the command
+	later.Data[27]++ // raise the command's feature level
 	unknown := command(2, 1, &fsm.RaiseLevel{Level: 1})
-	unknown.Data[26] = 99 // the kind of the command
+	unknown.Data[26] = 99 // give the command an unknown kind
 	format := command(2, 1)
 	format.Data[0] = 99
 	earlier := command(2, 1)
@@ -368,7 +368,7 @@ func TestMachine_Preload(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	if warm := blocks(99); warm > 10 { // two nonces may have the same 16 bits
+	if warm := blocks(99); warm > 10 { // allow a few reads, because two nonces may have the same fingerprint
 		t.Errorf("100 saves read %d blocks", warm)
 	}
 	for _, n := range []int{0, 99, 5555} {

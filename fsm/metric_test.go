@@ -41,8 +41,8 @@ func (d *driver) metricSets(id hawser.AgentID) (sets []metric.Set) {
 	return sets
 }
 
-// An agent keeps its newest 500 sets in order, an anomalous set counts for an hour, and a delete
-// leaves nothing behind.
+// Claim: the machine keeps an agent's newest 500 metric sets, in order. An agent counts as
+// anomalous for an hour after an anomalous set. Deleting the agent removes all of its metrics.
 func TestMetrics_NewestAreKept(t *testing.T) {
 	d, id := newDriver(t), inDefault("crew/a")
 	d.now = int64(1e18)

@@ -70,7 +70,8 @@ func (r *modelResource) live() *modelHolder {
 	return nil
 }
 
-// fence returns the code that the fence check must give a write with this authority.
+// fence returns the error code that the machine must return for a write with the given fence and
+// force flag.
 func (m *model) fence(id hawser.AgentID, fence uint64, force bool) hawser.Code {
 	a, live := m.agent(id), m.resource(claimOf(id)).live()
 	switch {
@@ -388,7 +389,8 @@ func (m *model) checkHoldings(v *fsm.View) {
 	}
 }
 
-// fence usually returns the fence of an agent's claim, or 0 if there is none.
+// fence returns a fence for a generated write. It is usually the valid fence of the agent's claim,
+// or 0 if the agent has no claim.
 func (g *generator) fence(id hawser.AgentID) uint64 {
 	live := g.model.resource(claimOf(id)).live()
 	switch n := g.rng.IntN(30); {

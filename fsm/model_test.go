@@ -27,8 +27,8 @@ type model struct {
 	agents     map[hawser.AgentID]*modelAgent
 	generation uint64
 	revision   uint64
-	// refused counts deltas that were rejected although their base was the head, which the model
-	// cannot predict.
+	// refused counts the deltas that the machine rejected although their base was the head. The
+	// model cannot predict such rejections, because it does not track delta chains.
 	refused      int
 	coordination modelCoordination
 	txns         map[hawser.TxnID]*modelTxn
@@ -38,7 +38,7 @@ type model struct {
 	states    map[hawser.Hash][]byte
 	committed map[hawser.Hash]bool
 	outcomes  map[string]int
-	// retention is the stamp that a prune needs.
+	// retention is the current retention stamp, which a Prune command must carry.
 	retention uint64
 	cuts      map[hawser.AgentID]*modelCut
 	level     uint32
@@ -48,7 +48,7 @@ type modelAgent struct {
 	live, floor uint64
 	// trash holds the agent's state before each delete that can be undone, oldest first.
 	trash []modelTrash
-	// numbers describes the request that took each number of the chain. Number n is at index n-1.
+	// numbers describes the request that used each version number. Number n is at index n-1.
 	numbers []*modelNumber
 	// epoch and fenced model the agent's claim epoch, and whether writes need a fence.
 	epoch  uint64
@@ -102,7 +102,7 @@ func (a *modelAgent) restorable(number uint64) (*modelNumber, hawser.Code) {
 	return v, code
 }
 
-// find returns the number that request q took in the chain, or 0 if q is not among the 64 newest
+// find returns the version number that request q used, or 0 if q is not among the agent's 64 newest
 // requests.
 func (a *modelAgent) find(q history.Request) uint64 {
 	for n := a.head(); n > 0 && n+64 > a.head() && n > q.Seen; n-- {

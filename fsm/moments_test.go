@@ -60,9 +60,9 @@ func (d *driver) auditMeta() (book string) {
 	return book
 }
 
-// The cluster history records who lost an agent, how long it had no owner, who took it over and
-// whose writes were fenced, and counts those rejections. Orderly changes of owner and saves add
-// nothing. Replicas agree regardless of batching.
+// Claim: the cluster history records which instance lost an agent, how long the agent had no owner,
+// and which instance took over. It also records and counts fenced writes. Normal releases and saves
+// add no entries. Replicas store the same history regardless of batching.
 func TestMoments_OfAgents(t *testing.T) {
 	id := inDefault("crew/a")
 	resource := claim.Of(id)
@@ -138,8 +138,9 @@ func TestMoments_OfAgents(t *testing.T) {
 	}
 }
 
-// Agents that repeatedly lose their owners evict only the oldest agent moments, never an election.
-// They stay within the size limit and leave no keys behind.
+// Claim: a flood of agent events in the cluster history evicts only older agent events, never a
+// node event such as an election. The history stays within its size limit, and evicted entries
+// leave no keys behind.
 func TestMoments_AreBounded(t *testing.T) {
 	testutil.Medium(t)
 	d := newDriver(t)
@@ -182,8 +183,9 @@ func TestMoments_AreBounded(t *testing.T) {
 	})
 }
 
-// Each leader reports the members, and the machine records each change once. A node's observations
-// are stored, but a node cannot record agent moments, which only the machine creates.
+// Claim: the machine records each membership change once, although every new leader reports the
+// full member list. A Record command can add node events to the cluster history, but not agent
+// events, which only the machine creates.
 func TestMoments_OfNodes(t *testing.T) {
 	d := newDriver(t)
 	d.now = int64(time.Hour)

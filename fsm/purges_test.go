@@ -58,9 +58,9 @@ func (i *importer) see(look func(*fsm.View) error) {
 	}
 }
 
-// The machine remembers which agents were purged and up to which revision archives hold them. A
-// delete that can be undone is not a purge, a retry counts once, and a later agent with the same
-// name is unaffected.
+// Claim: the machine remembers each purged agent with the revision of the purge, so that the agent
+// can be removed from older archives. An ordinary delete is not a purge, a retried purge counts
+// once, and a later agent with the same name is unaffected.
 func TestPurges(t *testing.T) {
 	i := newImporter(t, 1e18)
 	i.must(&fsm.LeaderStart{Term: 1, Node: "n1-aaaaaaaa", ClusterID: [16]byte{8}, Generation: 77})
@@ -120,8 +120,8 @@ func TestPurges_DeletedBefore(t *testing.T) {
 	fsm.CheckStore(t, i.m)
 }
 
-// However many agents are purged, each purge is remembered at least as long as the tombstone, even
-// for an agent that exists only in archives. 65,536 purges are remembered permanently.
+// Claim: the machine remembers 65,536 purges permanently. It remembers any further purge for as
+// long as the agent's tombstone exists, even if the agent exists only in archives.
 func TestPurges_Many(t *testing.T) {
 	testutil.Medium(t)
 	const kept, more, group = 1 << 16, 300, 512

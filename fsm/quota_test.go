@@ -36,9 +36,10 @@ func (d *driver) agent(id hawser.AgentID) (a *table.Agent) {
 	return a
 }
 
-// Claim: a namespace's usage is exact, also for data from a released version, regardless of
-// batching and of changes before, during and after the count. Method: create 2,300 agents at level
-// 1, then make random changes between the steps of the count. CheckStore recounts.
+// Claim: a namespace's usage is counted exactly, even if agents change while the count is in
+// progress or were stored by an older release. Batching does not affect the result. Method: the
+// test creates 2,300 agents at level 1, makes random changes between the steps of the count, and
+// lets CheckStore recount.
 func TestQuota_CountsExactly(t *testing.T) {
 	seed := testutil.Seed(t)
 	rng := rand.New(rand.NewPCG(seed, 1))

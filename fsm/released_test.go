@@ -29,10 +29,10 @@ var notRules = []string{
 	"packedPage", "minPreload", "preloadStep", "records", "runLabel", "runs", "sampled", "samples", "scanWaiting", "valueBytes", "waitingEach",
 }
 
-// Claim: the constants that determine replicated behavior equal those of the releases, since a
-// replica with different values would diverge during a rolling upgrade. To change a rule, add a
-// feature level and a new constant beside the old one. Method: a constant of a subpackage of fsm
-// counts as a constant of fsm, exported or not, so that it may move.
+// Claim: every constant that determines replicated behavior has the same value as in the releases.
+// Otherwise replicas would diverge during a rolling upgrade. To change a rule, add a feature level
+// and a new constant beside the old one. Method: the test compares constants by name, exported or
+// not, across fsm and its subpackages, so a constant may move between them.
 func TestReleased_Rules(t *testing.T) {
 	testutil.Medium(t)
 	var lines []string
@@ -98,7 +98,8 @@ func recordedName(name string) string { return cmp.Or(oldNames[name], name) }
 // releasedName returns the name of a command's type in the recordings.
 func releasedName(command reflect.Type) string { return recordedName(command.Name()) }
 
-// inFSM matches subpackages of fsm in a type name. The recordings name their types as part of fsm.
+// inFSM matches the name of a subpackage of fsm within a type name. The recordings list these types
+// under package fsm.
 var inFSM = regexp.MustCompile(`\b(claim|cut|effect|history|inbox|table|twophase)\.`)
 
 // releasedPackages replaces the names of renamed packages with their names in the recordings.

@@ -23,7 +23,7 @@ type replica struct {
 	fs   *vfs.MemFS
 	m    *fsm.Machine
 	log  []fsm.Entry
-	want [][]table.Result // by position in log; nil for the first replica
+	want [][]table.Result // the expected results by log position; nil for the first replica
 	got  [][]table.Result
 	next int // position in log of the next entry
 }

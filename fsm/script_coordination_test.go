@@ -45,7 +45,7 @@ func (p *parser) token(number uint64) uint64 {
 	return hawser.NewToken(p.s.m.Info().Generation, number)
 }
 
-// coordination reads
+// coordination parses one of these script commands:
 //
 //	open LEASE INSTANCE · close LEASE [term=N] [rank=RESOURCE,LEASE...]
 //	acquire RESOURCE LEASE [priority=N] [capacity=N] [nowait=1]

@@ -24,7 +24,7 @@ func sessionID(word string) (id hawser.SessionID) {
 
 func sessionName(id hawser.SessionID) string { return strings.TrimRight(string(id[:]), "\x00") }
 
-// messages reads
+// messages parses one of these script commands:
 //
 //	session S [instance=I] deadline=SECONDS · endsession S · expiresessions S...
 //	send AGENT PAYLOAD session=S seq=N [label=K:V]... [generation=N] [by=AGENT [fence=N]]
@@ -84,7 +84,7 @@ func describeMessage(m hawser.Message) string {
 	return line
 }
 
-// askInbox answers "inbox AGENT [after=N] [limit=N] [size=N]".
+// askInbox runs the script query "inbox AGENT [after=N] [limit=N] [size=N]".
 func askInbox(v *fsm.View, id hawser.AgentID, d *datadriven.TestData) string {
 	a := args{d}
 	in, err := v.Inboxes().List(id, uint64(a.number("after", 0)), int(a.number("limit", 100)), int(a.number("size", 1<<20)))
@@ -99,7 +99,7 @@ func askInbox(v *fsm.View, id hawser.AgentID, d *datadriven.TestData) string {
 	return b.String()
 }
 
-// askSessions answers "sessions at=SECONDS".
+// askSessions runs the script query "sessions at=SECONDS".
 func askSessions(v *fsm.View, d *datadriven.TestData) string {
 	refs, err := v.ExpiredSessions(time.Unix(args{d}.number("at", 0), 0), 100)
 	var names []string

@@ -146,8 +146,8 @@ func TestSave_ChainRule(t *testing.T) {
 	}
 }
 
-// A keyframe is required for a delta that is too long, for deltas that together outweigh their
-// keyframe, and after an empty state.
+// Claim: the machine asks for a keyframe if a delta is too long, if the deltas together would be
+// larger than their keyframe, or if the previous state is empty.
 func TestSave_OversizedDeltasNeedKeyframe(t *testing.T) {
 	h := newChainWriter(t, 1000)
 	random := rand.NewChaCha8([32]byte{2})

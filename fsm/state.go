@@ -139,9 +139,9 @@ func load(src table.Source, maxLevel uint32) (p progress, err error) {
 	return p, err
 }
 
-// put writes the records of p that differ from those of stored. These writes belong to no log
-// entry, so they are left out of the write sum of the replica digest. The digest hashes the state
-// after each entry separately.
+// put writes the records of p that differ from those of stored. These writes belong to no single
+// log entry, so the replica digest does not include them. Instead, the digest hashes the
+// cluster-wide state after each entry.
 func (p *progress) put(batch *engine.Batch, stored *progress) {
 	value := table.Encode(make([]byte, 0, 256), p)
 	batch.Set([]byte(appliedKey), value)

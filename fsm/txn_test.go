@@ -66,7 +66,7 @@ func newTxn(id string, until int64, agents ...string) *twophase.BeginTxn {
 	return b
 }
 
-// newVote returns a yes vote with a state based on version n.
+// newVote returns a yes vote that stages a state based on version n.
 func newVote(id, agent, state string, n uint64) *twophase.VoteTxn {
 	s := newSave(agentID(agent), state, id+agent)
 	s.Expect = &n
@@ -114,7 +114,7 @@ func TestTxn_Limits(t *testing.T) {
 			t.Errorf("4 bytes more than %d: %v", c.staged, err)
 		}
 	}
-	if err := fsm.PretendTally(m.m, "default", queued+1, 0); err != nil { // the actual count
+	if err := fsm.PretendTally(m.m, "default", queued+1, 0); err != nil { // restore the real counters
 		t.Fatal(err)
 	}
 	fsm.CheckStore(t, m.m)
@@ -276,8 +276,8 @@ func TestExport_DuringTransactions(t *testing.T) {
 	fsm.CheckStore(t, into.m)
 }
 
-// A caller that retries a BeginTxn can read the transaction's state from a view. The caller is not
-// shown a different transaction that has the same ID.
+// Claim: Txns.Begun finds the transaction that an earlier attempt of a BeginTxn began. It does not
+// return a different transaction that has the same ID.
 func TestTxns_Begun(t *testing.T) {
 	m := newMachine(t)
 	m.at(1, newSave(agentID("a"), "x", "a"))

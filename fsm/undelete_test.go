@@ -134,8 +134,9 @@ func TestUndelete_KeepsEffects(t *testing.T) {
 	fsm.CheckStore(t, l.m)
 }
 
-// Below level 3, a new agent drops versions of the deleted one. The deleted agent is then not
-// restored with gaps, and a cut that lost its version can still be deleted.
+// Claim: below feature level 3, saving a new agent can drop versions of a deleted agent with the
+// same name. Undelete then refuses to restore an incomplete history, and a cut that lost its
+// version can still be deleted.
 func TestUndelete_TrashOfLevel2(t *testing.T) {
 	l := newRecreator(t, table.Level2)
 	l.save(1)

@@ -126,8 +126,9 @@ func numbers(from, to uint64) (list []uint64) {
 	return list
 }
 
-// A walk over a chain with several keyframes, a branch and a rollback verifies every version once,
-// from any start. It reports exactly the versions whose bytes do not match their hash.
+// Claim: Verify checks every version exactly once, from any starting version, in a history with
+// several keyframes, a branch and a rollback. It reports exactly the versions whose bytes do not
+// match their hash.
 func TestView_Verify(t *testing.T) {
 	m := open(t, "state", smallEngine(vfs.NewMem()))
 	s, id := newSaver(t, m), agentID("a")
@@ -234,8 +235,9 @@ func alter(t *testing.T, fs vfs.FS, dir string, change func(key, value []byte) [
 	}
 }
 
-// Corrupt bytes in a content or a part fail exactly the versions that need them, and the checksums
-// differ from a healthy replica's. A repair from that replica's contents makes the states equal.
+// Claim: a corrupt content or part makes exactly those versions unreadable that depend on it, and
+// changes their checksums. Repairing the contents from a healthy replica makes both replicas'
+// states equal again.
 func TestMachine_Repair(t *testing.T) {
 	for name, change := range map[string]func(key, value []byte) []byte{
 		"inline": func(key, value []byte) []byte {

@@ -45,7 +45,7 @@ func (m *Machine) View() (*View, error) {
 		_ = v.Close() // report the first error
 		return nil, err
 	}
-	v.State = state.(table.State) // this is the only use of snap.Once
+	v.State = state.(table.State) // the assertion is safe, because no other code calls snap.Once
 	return v, nil
 }
 

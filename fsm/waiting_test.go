@@ -39,8 +39,9 @@ func TestView_WaitingBehindMessages(t *testing.T) {
 	})
 }
 
-// Claim: agents without a version are listed among the others, by name, for every prefix and page size.
-// Their namespaces are listed too, and an unresolved effect is never pruned.
+// Claim: View.Waiting lists agents without a version together with the other agents, in name order,
+// for every prefix and page size. The namespaces of such agents are listed too. An agent with an
+// unresolved effect is never pruned.
 func TestView_WaitingWithoutVersion(t *testing.T) {
 	d := newDriver(t)
 	d.now = int64(1e18)

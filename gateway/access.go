@@ -40,7 +40,7 @@ func (s *Server) grant(ctx context.Context, in *grantRequest) (*nothing, error) 
 	switch {
 	case in.Rule.Namespace != nil:
 		rule.Namespace = *in.Rule.Namespace
-	case rule.Role != "admin": // in other routes a missing namespace means "default", so the caller may not intend a cluster-wide grant
+	case rule.Role != "admin": // require an explicit namespace: other routes default to "default", so a cluster-wide grant could be a surprise
 		return nil, invalid("namespace", `is missing: specify a namespace such as "default", or "" for the whole cluster`)
 	}
 	return nil, s.client.Access().Grant(ctx, rule)
@@ -118,7 +118,8 @@ func (s *Server) enforce(ctx context.Context, in *enforceRequest) (*nothing, err
 
 type strangersAnswer struct {
 	Strangers []jsonview.Stranger `json:"strangers"`
-	// Silent lists the nodes that did not respond. Callers that used only those nodes are missing.
+	// Silent lists the nodes that did not respond. The response omits callers that connected only
+	// to these nodes.
 	Silent []string `json:"silent"`
 }
 

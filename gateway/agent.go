@@ -18,8 +18,8 @@ import (
 // space is embedded in requests that have a namespace.
 type space struct {
 	Namespace string `query:"namespace" doc:"the namespace; default: default"`
-	// client uses the request's namespace and the caller's instance name. open sets it before the
-	// route runs.
+	// client is the Hawser client for the request's namespace and the caller's instance name. The
+	// method open sets this field before the route's handler runs.
 	client *client.Client
 }
 
@@ -107,7 +107,7 @@ func (s *Server) agents(ctx context.Context, in *agentsRequest) (*agentsAnswer, 
 	out := &agentsAnswer{Agents: []listedAgent{}, Next: in.Page}
 	batch := in.size()
 	if in.Contains != "" {
-		batch = hawser.MaxPage // most names will not match
+		batch = hawser.MaxPage // fetch large batches, because the filter drops most names
 	}
 	for scanned := 0; scanned < maxScanned; scanned += batch {
 		before, found := out.Next, []listedAgent{}
@@ -119,7 +119,7 @@ func (s *Server) agents(ctx context.Context, in *agentsRequest) (*agentsAnswer, 
 				found = append(found, listedAgent{agent: jsonview.OfAgent(a)})
 			}
 		}
-		if len(out.Agents)+len(found) > in.size() { // leave these for the next page
+		if len(out.Agents)+len(found) > in.size() { // the page is full, so the next page returns these agents
 			if out.Next = before; len(out.Agents) > 0 {
 				break
 			}
@@ -244,7 +244,7 @@ type reasonRequest struct {
 	Why      reason `body:"options"`
 }
 
-// open lets any caller write to an agent until it is claimed again.
+// open ends an agent's claim, and lets any caller write to the agent until it is claimed again.
 func (s *Server) open(ctx context.Context, in *reasonRequest) (*nothing, error) {
 	return nil, in.agent().Unclaim(ctx, in.Why.Reason)
 }

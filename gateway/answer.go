@@ -30,7 +30,7 @@ type answerRequest struct {
 	} `body:"json"`
 }
 
-// answer answers a question that waits for a person.
+// answer records a person's answer to a question that an agent has asked.
 func (s *Server) answer(ctx context.Context, in *answerRequest) (*nothing, error) {
 	named := 0
 	for _, isNamed := range []bool{in.Reply.Message != 0, in.Reply.Question != "", in.Reply.Version != 0} {
@@ -65,7 +65,7 @@ func answerRun(ctx context.Context, c *client.Client, name, question string, ans
 	if err != nil {
 		return err
 	}
-	defer func() { _ = own.Release(context.WithoutCancel(ctx)) }() // otherwise the claim expires with its lease
+	defer func() { _ = own.Release(context.WithoutCancel(ctx)) }() // if the release fails, the claim expires with its lease
 	cp, err := own.Restore(ctx, client.WithoutMessages())
 	if err != nil {
 		return err
@@ -117,7 +117,8 @@ func decoded(text json.RawMessage) (value any) {
 	return value
 }
 
-// scanTimeout limits the search of one request, which then returns partial results.
+// scanTimeout limits how long one request scans for waiting items. After the timeout, the request
+// returns the items found so far.
 const scanTimeout = time.Second
 
 type waitingRequest struct {

@@ -105,7 +105,7 @@ func nextPart(body []byte) (p savePart, state, rest []byte, err error) {
 	if !ok {
 		return p, nil, nil, invalid("parts", "a JSON line has no terminating newline")
 	}
-	if bytes.IndexByte(line, 0) >= 0 { // UTF-16 or UTF-32: the rest of the newline would be read as state
+	if bytes.IndexByte(line, 0) >= 0 { // a zero byte indicates UTF-16 or UTF-32, whose multi-byte newline would corrupt the state
 		return p, nil, nil, invalid("parts", "the line before a state is not UTF-8; write it as UTF-8")
 	}
 	if _, err := strictjson.Decode(line, &p, strictjson.RefuseUnknown); err != nil {
@@ -169,7 +169,7 @@ type restoredPart struct {
 type parts struct {
 	server  *Server
 	request *statesRequest
-	// none marks the indexes of agents that had no version.
+	// none holds the positions in the request of the agents that had no version.
 	none map[int]bool
 	last client.Checkpoint
 	// head and state hold the JSON line and the state of the first part.
@@ -200,7 +200,7 @@ func (s *Server) pinHeads(ctx context.Context, in *statesRequest) (none map[int]
 	var newest []int
 	for i, of := range in.Which.Get {
 		a, err := in.openRef(s, of, "")
-		if of.Version == 0 && err == nil { // an invalid name is reported in its part
+		if of.Version == 0 && err == nil { // skip an invalid name here; its own part of the response reports the error
 			ids, newest = append(ids, a.id), append(newest, i)
 		}
 	}
@@ -209,7 +209,7 @@ func (s *Server) pinHeads(ctx context.Context, in *statesRequest) (none map[int]
 	}
 	heads, revision, err := s.client.Heads(ctx, ids, in.Consistency.options()...)
 	if errors.Is(err, hawser.ErrUnimplemented) {
-		return nil, nil // nodes of release 0.0.1 cannot do this, so each part gets the version that is newest when the part is read
+		return nil, nil // a 0.0.1 node cannot read several heads at once, so each part reads its own newest version
 	}
 	if err != nil {
 		return nil, err
@@ -229,7 +229,7 @@ func (p *parts) write(w http.ResponseWriter, r *http.Request) {
 	for i := range p.request.Which.Get {
 		head, state := p.head, p.state
 		if p.state = nil; i > 0 {
-			head, state, _ = p.fetch(r.Context(), i) // head reports the error
+			head, state, _ = p.fetch(r.Context(), i) // the part's JSON line (head) contains any error
 		}
 		allowWrite(w, longWriteTimeout)
 		if writeBody(w, r, encode(head)) != nil || writeBody(w, r, state) != nil {
@@ -240,7 +240,8 @@ func (p *parts) write(w http.ResponseWriter, r *http.Request) {
 	}
 }
 
-// fetch returns part i. An error is also recorded in the part's head.
+// fetch restores the i-th requested state, and returns its JSON line and its content. If the
+// restore fails, the JSON line also describes the error.
 func (p *parts) fetch(ctx context.Context, i int) (restoredPart, []byte, error) {
 	of := p.request.Which.Get[i]
 	name, err := p.request.openRef(p.server, of, "")
@@ -264,7 +265,7 @@ func (p *parts) fetch(ctx context.Context, i int) (restoredPart, []byte, error) 
 		p.last.State = out.state
 	}
 	if p.request.Consistency == (consistency{}) {
-		p.request.Consistency = consistency{revision: hawser.Revision(out.Revision)} // this revision includes all saves before the request
+		p.request.Consistency = consistency{revision: hawser.Revision(out.Revision)} // later parts read at this revision, which includes every save made before the request
 	}
 	return part, body, nil
 }

@@ -23,8 +23,8 @@ const (
 	maxStateBytes = 1 << 30
 	// maxRequestBytes limits the memory of one request.
 	maxRequestBytes = maxStateBytes / 4 * 3
-	// smallShare is the divisor that reserves a sixteenth of the memory for small states, which
-	// have at most piece bytes.
+	// smallShare sets the memory reserved for small states to 1/smallShare of the total. A state is
+	// small if it fits in a body's initial buffer.
 	smallShare = 16
 	// maxJSON limits a body that is not a state.
 	maxJSON = 1 << 20
@@ -46,8 +46,8 @@ const (
 // identity may use seven eighths of the capacity that other identities leave free.
 type stateLimiter struct {
 	requests, bytes *flowcontrol.FairSemaphore
-	// large counts the bytes by which each request exceeds the size piece. Its limit is lower than
-	// the total, which leaves memory for small states.
+	// large limits the memory that requests use beyond their initial buffers. Its limit is lower
+	// than the total, which leaves memory for small states.
 	large *flowcontrol.FairSemaphore
 }
 
@@ -77,8 +77,8 @@ func (l *stateLimiter) begin(identity string) (*reservation, error) {
 	return &reservation{load: l, identity: identity}, nil
 }
 
-// beyondPiece returns the number of bytes by which a reservation exceeds the size piece. These
-// bytes count against stateLimiter.large.
+// beyondPiece returns the number of bytes by which a reservation exceeds the initial buffer size.
+// These bytes count against stateLimiter.large.
 func beyondPiece(bytes int) int { return max(bytes-piece, 0) }
 
 // grow reserves n more bytes.
@@ -161,7 +161,7 @@ func readBody(w http.ResponseWriter, r *http.Request, s *reservation, limit int)
 			body = append(make([]byte, 0, room), body...)
 		}
 		if len(body) >= due {
-			_ = control.SetReadDeadline(time.Now().Add(ioTimeout)) // fails in tests without a real connection
+			_ = control.SetReadDeadline(time.Now().Add(ioTimeout)) // fails only in tests that have no real connection
 			due = len(body) + step
 		}
 		tracked.wait()
@@ -200,7 +200,7 @@ func writeBody(w http.ResponseWriter, r *http.Request, body []byte) error {
 
 // allowWrite sets the write deadline to d from now.
 func allowWrite(w http.ResponseWriter, d time.Duration) {
-	_ = http.NewResponseController(w).SetWriteDeadline(time.Now().Add(d)) // fails in tests without a real connection
+	_ = http.NewResponseController(w).SetWriteDeadline(time.Now().Add(d)) // fails only in tests that have no real connection
 }
 
 func tooLarge(r *http.Request, limit int) error {

@@ -101,7 +101,7 @@ func TestReadBody_RefusesALargeOneAtOnce(t *testing.T) {
 	}
 	text := strings.Repeat("x", 4*piece)
 	if err := read(27*piece, &failing{strings.NewReader(text), io.ErrUnexpectedEOF}); hawser.CodeOf(err) != hawser.CodeCanceled {
-		t.Fatal(err) // the reservation is kept, as if the request were in flight
+		t.Fatal(err)
 	}
 	body := strings.NewReader(text)
 	if err := read(5*piece, body); !errors.Is(err, hawser.ErrOverloaded) || body.Len() != 3*piece {
@@ -236,7 +236,7 @@ func TestServer_TooManyStates(t *testing.T) {
 		_ = resp.Body.Close()
 		first <- resp.StatusCode
 	}()
-	if _, err := sender.Write([]byte("begins")); err != nil { // returns once the server has read it
+	if _, err := sender.Write([]byte("begins")); err != nil { // Write returns once the server has read the bytes
 		t.Fatal(err)
 	}
 	unread := strings.NewReader("another")

@@ -42,7 +42,7 @@ func TestClaims(t *testing.T) {
 		a.call("PUT", "/v1/state/x", "2").want(t, 409, "fenced")
 		a.call("PUT", "/v1/state/x", "2", "Hawser-Fence: "+h.Fence).want(t, 201, "")
 		var queued held
-		for wait := range 20 { // either side may notice the timeout first
+		for wait := range 20 { // repeat, because either the gateway or the node may time out first
 			if a.call("POST", fmt.Sprintf("/v1/claims/x?wait_ms=%d&lease=%s", wait+1, second), "").want(t, 200, "").decode(t, &queued); queued.Granted || queued.Fence != "0" {
 				t.Fatalf("queued: %+v", queued)
 			}
@@ -102,8 +102,8 @@ func TestLocks(t *testing.T) {
 	})
 }
 
-// Claim: only the caller that is granted an effect runs it, and later callers get its result,
-// whether text or binary.
+// Claim: an effect runs only in the first caller that begins it. Later callers get the recorded
+// result, whether it is text or binary.
 func TestEffects(t *testing.T) {
 	simtest.Run(t, func(t *testing.T) {
 		a := serve(t, simtest.StartCluster(t, 1, simtest.InMemory), 0)

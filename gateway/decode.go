@@ -111,7 +111,7 @@ func (p parameters) checkNames(r *http.Request, query url.Values) error {
 		}
 	}
 	for _, name := range slices.Sorted(maps.Keys(r.Header)) {
-		isNoted := name == "Hawser-Instance" // the audit log records it for every call
+		isNoted := name == "Hawser-Instance" // every route accepts this header, because the audit log records it
 		if strings.HasPrefix(name, "Hawser-") && !isNoted && !p.has("header", name) {
 			return refuse(hawser.CodeInvalid, r, fmt.Sprintf("this route does not accept the header %.40s", name))
 		}
@@ -196,7 +196,7 @@ func (x parameter) set(field reflect.Value, values []string) error {
 
 func setOne(field reflect.Value, value string) (err error) {
 	if text, ok := reflect.TypeAssert[encoding.TextUnmarshaler](field.Addr()); ok {
-		return text.UnmarshalText([]byte(value)) //nolint:wrapcheck // this package's own error
+		return text.UnmarshalText([]byte(value)) //nolint:wrapcheck // the error comes from this package
 	}
 	switch field.Kind() { //nolint:exhaustive // routes use no other kinds; see TestRoutes
 	case reflect.String:

@@ -31,8 +31,9 @@ var optional = []string{
 	"PUT /v1/quarantine/{name...}", "DELETE /v1/quarantine/{name...}",
 }
 
-// Claim: no route treats a missing setting as a command, or accepts ambiguous JSON. Method: every
-// route with a JSON body gets the same bad bodies.
+// Claim: every route with a JSON body rejects an empty or ambiguous body, so that a missing setting
+// is never applied as a zero value. Method: the test sends the same invalid bodies to every such
+// route.
 func TestRoutes_RefuseEmptyAndAmbiguousBodies(t *testing.T) {
 	tried := 0
 	for _, r := range routes {

@@ -68,8 +68,8 @@ type finishRequest struct {
 
 func (s *Server) finishEffect(ctx context.Context, in *finishRequest) (*jsonview.Effect, error) {
 	a := in.agent()
-	// Without a key, use a random nonce. A nonce that did not begin the effect has only one
-	// purpose: it allows a long result.
+	// Only a request with a nonce can record a large result, so use a random nonce if the caller
+	// sent no idempotency key.
 	options := []client.EffectOption{client.WithFence(uint64(in.Fence)), client.EffectNonce(cmp.Or(hawser.Nonce(in.Key), hawser.NewNonce()))}
 	var e hawser.Effect
 	var err error

@@ -107,12 +107,12 @@ func describe(err error) problem {
 		}
 	}
 	if e, ok := errors.AsType[*hawser.Error](err); ok && e.Code == hawser.CodeNotFound && e.Op == "emit" {
-		_, p.Agent, _ = strings.Cut(e.Key, "/") // the agent's name follows the namespace
+		_, p.Agent, _ = strings.Cut(e.Key, "/") // the key has the form "namespace/name"
 	}
 	if e, ok := errors.AsType[*hawser.FencedError](err); ok {
 		p.Owner = e.Owner
 	}
-	_, several := errors.AsType[*client.UnknownSavesError](err) // each save has its own key
+	_, several := errors.AsType[*client.UnknownSavesError](err) // the saves of a batch have separate keys, so no single key can be reported
 	if e, ok := errors.AsType[*hawser.UnknownOutcomeError](err); ok && !several {
 		p.Key, p.Seen = hex.EncodeToString(e.RequestID.Nonce[:]), seen{e.RequestID.Generation, e.RequestID.Seen}.String()
 	}
@@ -123,11 +123,11 @@ func describe(err error) problem {
 func fail(w http.ResponseWriter, r *http.Request, err error) {
 	p := describe(err)
 	h := w.Header()
-	for _, name := range []string{"ETag", "Repr-Digest", "Content-Length"} { // left over from the abandoned response
+	for _, name := range []string{"ETag", "Repr-Digest", "Content-Length"} { // remove headers that were set for the successful response
 		h.Del(name)
 	}
 	h.Set("Content-Type", "application/problem+json")
-	h.Set("Hawser-Error", p.Code+"; retry="+p.Retry) // a response to HEAD has no body
+	h.Set("Hawser-Error", p.Code+"; retry="+p.Retry) // repeat the error in a header, because a response to HEAD has no body
 	if p.Status == http.StatusTooManyRequests || p.Status == http.StatusServiceUnavailable {
 		h.Set("Retry-After", "1")
 	}

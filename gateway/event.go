@@ -105,10 +105,10 @@ func (s *stream) write(w http.ResponseWriter, _ *http.Request) {
 			return
 		case err != nil:
 			fmt.Fprintf(&text, "event: error\ndata: %s\n", encode(describe(err)))
-		case len(batch.Events) == 0: // a heartbeat for both ends
+		case len(batch.Events) == 0: // an empty batch is a heartbeat, which lets both ends detect a dead connection
 			fmt.Fprintf(&text, "id: %s\n\n", batch.Cursor)
 		}
-		_ = control.SetWriteDeadline(time.Now().Add(ioTimeout)) // fails in tests without a real connection
+		_ = control.SetWriteDeadline(time.Now().Add(ioTimeout)) // fails only in tests that have no real connection
 		if _, writeErr := w.Write(text.Bytes()); writeErr != nil || control.Flush() != nil || err != nil {
 			return
 		}

@@ -13,8 +13,9 @@ import (
 	"github.com/hawserdb/hawser/internal/testutil/simtest"
 )
 
-// Claim: agents are grouped by the next segment of their names, even if other names sort between
-// those of a group. On request, a list includes each agent's inbox length and growth.
+// Claim: agents are grouped by the next segment of their names, even if a group's names are not
+// adjacent in sort order. With detail=true, the agent list also includes each agent's inbox length
+// and recent state sizes.
 func TestGroups(t *testing.T) {
 	simtest.Run(t, func(t *testing.T) {
 		a := serve(t, simtest.StartCluster(t, 1, simtest.InMemory), 0)
@@ -95,8 +96,8 @@ func TestGroups(t *testing.T) {
 	})
 }
 
-// Claim: a client can read a range of a state, a history from its middle, and the effects of a
-// period.
+// Claim: a client can read a byte range of a state, list versions starting from a given number, and
+// list the effects within a time range.
 func TestParts_OfStatesAndHistories(t *testing.T) {
 	simtest.Run(t, func(t *testing.T) {
 		a := serve(t, simtest.StartCluster(t, 1, simtest.InMemory), 0)

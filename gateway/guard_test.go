@@ -145,7 +145,7 @@ func TestParseOrigins(t *testing.T) {
 	}
 }
 
-// Claim: an origin with an internationalized host has the form that browsers send.
+// Claim: ParseOrigins converts an internationalized host name to the ASCII form that browsers send.
 func TestParseOrigins_InternationalHost(t *testing.T) {
 	got, err := gateway.ParseOrigins([]string{"https://Bücher.example:443", "http://straße.example:8080/", "https://xn--bcher-kva.example", "http://[::1]:80"})
 	want := []string{"https://xn--bcher-kva.example", "http://xn--strae-oqa.example:8080", "https://xn--bcher-kva.example", "http://[::1]"}

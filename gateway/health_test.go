@@ -33,9 +33,9 @@ func teach(t *testing.T, agent *client.Agent, count int, latency float64) (odd i
 	return odd
 }
 
-// Claim: normal metric sets are not flagged. Every outlier is flagged, even if the first call was
-// slow. A lasting change becomes normal. An agent with anomalies is listed even if it has no
-// version. Invalid sets are rejected.
+// Claim: anomaly detection flags every outlier in an agent's metrics, even if the first sample was
+// slow, and flags no normal set. After a lasting change, the new values count as normal. An agent
+// with anomalies is listed even if it has no version. Invalid sets are rejected.
 func TestMetrics_AreScored(t *testing.T) {
 	simtest.Run(t, func(t *testing.T) {
 		cluster := simtest.StartCluster(t, 1, simtest.InMemory)

@@ -110,7 +110,7 @@ func TestEvents(t *testing.T) {
 			t.Fatalf("%v %v", resp, err)
 		}
 		lines := bufio.NewScanner(resp.Body)
-		lines.Scan() // the response starts with an id, after which no event is missed
+		lines.Scan() // read the initial event id; the stream delivers every event after it
 		last = strings.TrimPrefix(lines.Text(), "id: ")
 		a.call("PUT", "/v1/state/other", "1").want(t, 201, "")
 		a.call("PUT", "/v1/state/x", "1").want(t, 201, "")

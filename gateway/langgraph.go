@@ -21,7 +21,7 @@ import (
 const (
 	threadType      = "application/vnd.langgraph.checkpoint"
 	checkpointLabel = "checkpoint"
-	answeredLabel   = "answered" // lets the program find threads that can resume
+	answeredLabel   = "answered" // this label lets the program find the threads that are ready to resume
 
 	// LangGraph stores a graph's questions and resume values among the writes to its checkpoint.
 	interruptChannel, resumeChannel = "__interrupt__", "__resume__"
@@ -47,7 +47,7 @@ func answerThread(ctx context.Context, c *client.Client, name string, version ui
 		if err != nil {
 			return err
 		}
-		defer func() { _ = own.Release(context.WithoutCancel(ctx)) }() // otherwise the claim expires with its lease
+		defer func() { _ = own.Release(context.WithoutCancel(ctx)) }() // if the release fails, the claim expires with its lease
 		restore, save = own.Restore, own.Save
 	}
 	head, err := restore(ctx, client.WithoutMessages())
@@ -225,7 +225,7 @@ func (t *thread) resume(answer json.RawMessage) error {
 	if questions != 1 {
 		return fmt.Errorf("the thread has %d open questions; answer in the program that asked, with Command(resume={id: answer})", questions)
 	}
-	if w, _ := t.Parts[first].write(); w.task == resumeTask && w.channel == resumeChannel { // the answer to an earlier question
+	if w, _ := t.Parts[first].write(); w.task == resumeTask && w.channel == resumeChannel { // this write holds the answer to an earlier question
 		t.Parts = slices.Delete(t.Parts, first, first+1)
 	}
 	text, err := json.Marshal([]any{"write", resumeTask, resumeIndex, resumeChannel, "", "json", len(answer)})

@@ -14,8 +14,9 @@ import (
 	"github.com/hawserdb/hawser/internal/testutil/simtest"
 )
 
-// Claim: every restored state counts against the node's memory limit, including its assembly
-// buffers, even if it is only the base of a save.
+// Claim: every state that the gateway restores counts against the node's memory limit, including
+// the buffers used to rebuild the state. This also applies to a state that is restored only as the
+// base of a delta.
 func TestServer_RestoresReserveMemory(t *testing.T) {
 	simtest.Run(t, func(t *testing.T) {
 		const size = 2 << 20
@@ -33,7 +34,7 @@ func TestServer_RestoresReserveMemory(t *testing.T) {
 		state := make([]byte, size)
 		_, _ = rand.Read(state) // documented never to fail
 		a := c.Client().Agent("a")
-		for range 2 { // a keyframe and a delta
+		for range 2 { // the first save stores a keyframe, and the second a delta
 			state[0]++
 			if _, err := a.Save(t.Context(), state); err != nil {
 				t.Fatal(err)
@@ -43,7 +44,8 @@ func TestServer_RestoresReserveMemory(t *testing.T) {
 		node.call("GET", "/v1/diff/a?from=1&to=1", "").want(t, http.StatusTooManyRequests, "overloaded")
 		node.call("GET", "/v1/state/a?version=1", "").want(t, http.StatusOK, "") // the memory was released
 
-		// Without memory for the previous version, a state is saved whole.
+		// If there is not enough memory to restore the previous version, the gateway saves the
+		// whole state instead of a delta.
 		first, err := c.Client().Agent("b").Save(t.Context(), state)
 		if err != nil {
 			t.Fatal(err)

@@ -48,7 +48,7 @@ func (s *Server) send(ctx context.Context, in *sendRequest) (*sentAnswer, error)
 		}
 		send = in.client.Sender().Send
 	} else {
-		defer func() { _ = in.client.Close() }() // also closes the session of this single message
+		defer func() { _ = in.client.Close() }() // Close also ends the sender session that was opened for this message
 	}
 	m, err := send(ctx, in.Name, in.Payload, options...)
 	return &sentAnswer{m.Number, m.ID.String(), m.SentAt.UTC()}, err
@@ -105,7 +105,8 @@ func (s *Server) receive(ctx context.Context, in *receiveRequest) (*receiveAnswe
 	return &receiveAnswer{jsonview.All(jsonview.All(found, wire.MessageFromProto), jsonview.OfMessage)}, err
 }
 
-// inbox returns the oldest messages, or the first messages that arrive before waiting ends.
+// inbox returns the oldest messages in an inbox. If the inbox is empty, it waits for messages until
+// the context waiting is done.
 func (s *Server) inbox(ctx, waiting context.Context, req *hawserv1.InboxRequest) ([]*hawserv1.Message, error) {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()

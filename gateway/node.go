@@ -19,7 +19,7 @@ import (
 // therefore go directly to the node and bypass package client, which would renew the leases itself.
 
 const (
-	// longestWait limits the wait of one request.
+	// longestWait is the maximum time for which one long-polling request waits.
 	longestWait = time.Minute
 	firstPause  = 25 * time.Millisecond
 	longPause   = 400 * time.Millisecond

@@ -61,9 +61,9 @@ type schemaUse struct {
 type document struct {
 	schemas object
 	types   map[string]schemaUse
-	// isRequest is true while the generator is describing a request. In a response, every key
-	// without omitempty is required. In a request, a key is required only if it has the tag
-	// required, which strictjson checks, or the tag schema:"required", which the handler checks.
+	// isRequest is true while the generator describes a request, because required keys are
+	// determined differently. In a response, every key without omitempty is required. In a request,
+	// a key is required only if its field has the tag required:"true" or schema:"required".
 	isRequest bool
 }
 
@@ -112,7 +112,7 @@ func (d document) operation(r route) object {
 	takes := parametersOf(r.in)
 	var list []object
 	for _, x := range takes.list {
-		if x.name == "Content-Type" { // OpenAPI describes it as part of the body
+		if x.name == "Content-Type" { // OpenAPI describes Content-Type with the body, not as a parameter
 			continue
 		}
 		p := object{"name": x.name, "in": x.in, "schema": d.text(x.field), "description": x.field.Tag.Get("doc")}

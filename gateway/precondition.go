@@ -15,7 +15,7 @@ import (
 // This file implements the preconditions of RFC 9110, section 13. A state has no Last-Modified, so
 // If-Modified-Since and If-Unmodified-Since are ignored, and a date in If-Range never matches.
 
-// etag is the number of a version, in quotes.
+// etag is a version number that is formatted as an HTTP entity tag, in quotes.
 type etag uint64
 
 func (e etag) String() string { return strconv.Quote(strconv.FormatUint(uint64(e), 10)) }

@@ -92,8 +92,9 @@ func TestWrite_Preconditions(t *testing.T) {
 	})
 }
 
-// Claim: all attempts with the same idempotency key create one version, however the key is
-// formatted. This holds whether or not the new version also satisfies the precondition.
+// Claim: a write that is retried with the same idempotency key creates only one version, however
+// the key is formatted. This holds whether or not the new version satisfies the write's
+// precondition.
 func TestWrite_RepeatsWithAnyPrecondition(t *testing.T) {
 	simtest.Run(t, func(t *testing.T) {
 		a := serve(t, simtest.StartCluster(t, 1, simtest.InMemory), 0)

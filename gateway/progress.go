@@ -22,8 +22,8 @@ import (
 // Progress-Id header, and checks on another connection before it gives up. Interim responses (102)
 // would be simpler, but fetch hides them and some proxies treat them as final.
 
-// sentAhead is a message count that is larger than the number of messages that a stream can buffer
-// while the receiver is not reading.
+// sentAhead exceeds the number of messages that a gRPC stream can buffer. Once this many messages
+// were sent, the receiver must have read some of them.
 const sentAhead = 8
 
 // progress tracks how long a request has been stalled. A request is stalled while it waits for its
@@ -84,7 +84,7 @@ func (p *progress) stalledFor() time.Duration {
 func (s *Server) track(r *http.Request) (_ *http.Request, end func()) {
 	var id nonce
 	if text := r.Header.Get("Progress-Id"); text == "" || id.UnmarshalText([]byte(text)) != nil {
-		if r.ContentLength > piece && r.Header.Get("Idempotency-Key") != "" { // an SDK that cannot poll for progress, and uses a fixed timeout
+		if r.ContentLength > piece && r.Header.Get("Idempotency-Key") != "" { // the caller is probably an SDK that uses a fixed timeout and cannot poll for progress
 			r = r.WithContext(wire.WithIdleTimeout(r.Context(), wire.ShortIdleTimeout))
 		}
 		return r, func() {}

@@ -18,8 +18,8 @@ import (
 	"time"
 )
 
-// Claim: a request makes progress while its body arrives, is stalled while it retries against an
-// unresponsive cluster, and is unknown once it has ended.
+// Claim: the progress route reports a request as moving while its body arrives, as stalled while
+// the gateway retries an unresponsive cluster, and as not found once the request has ended.
 func TestProgress(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s, err := New(Config{Endpoint: "node:1", Dial: func(context.Context) (net.Conn, error) { return nil, errors.New("there is no node") }})
@@ -51,8 +51,9 @@ func TestProgress(t *testing.T) {
 	})
 }
 
-// Claim: a request and a response complete at 10 KB/s, far beyond the server's own timeouts, and so
-// does a response without a body. Method: an in-memory connection with virtual time.
+// Claim: the server's timeouts do not interrupt a slow but steady connection. At 10 KB/s, a request
+// body, a response body and an empty response all complete. Method: an in-memory connection with
+// virtual time.
 func TestRoute_SlowConnection(t *testing.T) {
 	type upload struct {
 		State []byte `body:"state"`

@@ -75,7 +75,7 @@ func (s *stateCache) read(ctx context.Context, key cacheKey, size, n int64, rest
 		return client.Checkpoint{}, &hawser.Error{Code: hawser.CodeCanceled, Op: "restore", Key: key.agent.String(), Err: ctx.Err()}
 	case <-state.ready:
 	}
-	if state.err != nil || state.cp.State == nil { // the other request has failed
+	if state.err != nil || state.cp.State == nil { // the concurrent request that was filling this entry has failed
 		return restore()
 	}
 	return state.cp, nil
@@ -154,7 +154,7 @@ func (s *Server) restorePiece(ctx context.Context, in *restoreRequest) (*stateAn
 	v, err := s.find(ctx, a, in)
 	n := min(in.Range.end, v.Size) - in.Range.first
 	if err != nil || v.State != hawser.VersionLive || v.Size < minCachedSize || n == v.Size || !keepsRange(in.IfRange, v.Number) {
-		return nil, nil //nolint:nilerr,nilnil // the normal restore reports any error
+		return nil, nil //nolint:nilerr,nilnil // the caller falls back to a normal restore, which reports the error
 	}
 	out, err := s.answerState(a, v, in)
 	if err != nil || out.unchanged || n <= 0 {

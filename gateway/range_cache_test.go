@@ -11,8 +11,8 @@ import (
 	"github.com/hawserdb/hawser/client"
 )
 
-// Claim: all ranges of a state need one restore in total, the cache is bounded, and every entry is
-// eventually evicted.
+// Claim: reading a state in several ranges restores the state only once. The cache stays within its
+// size limit, and eventually evicts every entry.
 func TestStateCache(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		const size = maxCacheBytes / 2

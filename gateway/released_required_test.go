@@ -15,13 +15,14 @@ import (
 	"github.com/hawserdb/hawser/internal/testutil/compat"
 )
 
-// requiredFile returns the file that lists what the requests of a release must contain.
-// It is derived from the release's openapi.json.
+// requiredFile returns the path of the recording that lists the required parameters and keys of a
+// release's HTTP API. The recording is derived from the release's openapi.json.
 func requiredFile(commit string) string {
 	return filepath.Join("testdata", "required", commit+".txt")
 }
 
-// Claim: no request needs a parameter, body or key that a release did not require.
+// Claim: the current HTTP API requires no parameter, body or key that was optional or absent in a
+// release.
 func TestReleased_HTTPRequiresNothingNew(t *testing.T) {
 	now := listRequired(readOpenAPI(t, description))
 	if compat.Writing() {
@@ -123,8 +124,8 @@ func listRequired(l *httpLister) requirements {
 	return all
 }
 
-// addedSince returns the requirements that were added to a release's routes and objects since that
-// release.
+// addedSince returns the requirements in r that the release was did not have. It considers only
+// routes and objects that exist in that release.
 func (r requirements) addedSince(was requirements) (added []string) {
 	for where, before := range was {
 		for _, name := range r[where] {

@@ -78,7 +78,7 @@ func TestCreate_AfterADelete(t *testing.T) {
 			"together": {"POST", "/v1/save-all", part(`"agent":"together","if_match":0`, "new") + part(`"agent":"other","if_match":0`, "new")},
 		} {
 			agent := c.Client().Agent(name)
-			for i := range 70 { // more than the 64 newest versions among which a retry is recognized
+			for i := range 70 { // exceed the window of 64 versions within which the cluster recognizes a retry
 				if _, err := agent.Save(t.Context(), fmt.Append(nil, i)); err != nil {
 					t.Fatal(err)
 				}

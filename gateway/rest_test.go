@@ -213,8 +213,8 @@ type waitingList struct {
 }
 
 // Claim: a page of waiting items reports how far the node scanned, even if the page is empty, and
-// the next page continues there. Method: a node scans 5,000 agents per page, and only the agent
-// after those has a question.
+// the next page continues from that position. Method: a node scans 5,000 agents per page, and only
+// agent 5,001 has a question.
 func TestWaiting_ReportsScanPosition(t *testing.T) {
 	simtest.Run(t, func(t *testing.T) {
 		c := simtest.StartCluster(t, 1, simtest.InMemory)
@@ -277,7 +277,7 @@ func TestAnswers(t *testing.T) {
 			t.Errorf("no worker finds it: %s", got.body)
 		}
 
-		a.call("PUT", "/v1/state/runs/18", run).want(t, 201, "") // without labels
+		a.call("PUT", "/v1/state/runs/18", run).want(t, 201, "")
 		a.call("POST", "/v1/answers/runs/18", `{"question":"Why?","answer":"so"}`).want(t, 204, "")
 
 		for _, name := range []string{"asker", "poet"} {

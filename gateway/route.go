@@ -85,7 +85,7 @@ func on[In, Out any](
 				if c, ok := any(in).(carrier); ok {
 					c.carry(held)
 				} else if waits {
-					held.end() // the request carries no state, and may wait for minutes
+					held.end() // release the reservation early: this request carries no state, and may wait for minutes
 				}
 				if held.load != nil {
 					r = r.WithContext(flowcontrol.WithMemoryBudget(r.Context(), held))
@@ -165,7 +165,8 @@ func send(w http.ResponseWriter, r *http.Request, status int, body []byte) {
 	_ = writeBody(w, r, body) // the client may have disconnected
 }
 
-// These aliases are for embedding: a field named Version would hide the field Version of a view.
+// These lower-case aliases let responses embed a view. Embedding jsonview.Version directly would
+// add a field named Version, which would hide the view's own Version field.
 type (
 	version = jsonview.Version
 	agent   = jsonview.Agent

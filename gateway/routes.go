@@ -5,7 +5,7 @@ package gateway
 
 import (
 	"context"
-	_ "embed" // for the description
+	_ "embed" // for openapi.json
 	"net/http"
 	"slices"
 

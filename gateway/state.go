@@ -56,7 +56,8 @@ func (s *Server) save(ctx context.Context, in *saveRequest) (*madeAnswer, error)
 			client.ReadBase(), client.ExpectSHA256(hawser.Hash(in.Digest)))...)
 		return err
 	})
-	// Package client checks the digest, so that a valid state is hashed only once.
+	// The client has already hashed the state and compared the digest. Hash the state again only
+	// after an error, to find out whether the digest was the cause.
 	if hawser.CodeOf(err) == hawser.CodeInvalid && in.Digest != (digest{}) && sha256.Sum256(in.State) != in.Digest {
 		if isDelta {
 			return nil, needsWhole(a, "the state that results from the delta does not match Repr-Digest")
@@ -184,7 +185,7 @@ func (a *stateAnswer) write(w http.ResponseWriter, r *http.Request) {
 		return
 	}
 	status, part, ok := a.part.of(a.state)
-	if !ok || a.found.Size > 0 && a.part.first >= a.found.Size { // the state may not have been restored in this case
+	if !ok || a.found.Size > 0 && a.part.first >= a.found.Size { // compare with the version's size, because the state itself may not have been restored
 		w.Header().Set("Content-Range", fmt.Sprintf("bytes */%d", a.found.Size))
 		w.WriteHeader(http.StatusRequestedRangeNotSatisfiable)
 		return
@@ -265,7 +266,7 @@ func (s *Server) restoreFrom(ctx context.Context, in *restoreRequest, base clien
 	if err != nil {
 		return nil, err
 	}
-	out, err := s.answerState(a, cp.Version, in) // the restored version may be newer than v
+	out, err := s.answerState(a, cp.Version, in) // a concurrent save may have made the restored version newer than v
 	if err != nil {
 		return nil, err
 	}

@@ -113,7 +113,8 @@ func (s *Server) duties(ctx context.Context, in *dutiesRequest) (*dutiesAnswer, 
 	return poll(ctx, s, in.Wait, func(waiting context.Context) (*dutiesAnswer, error) { return s.awaitDuties(ctx, waiting, in.id) })
 }
 
-// awaitDuties returns an agent's duties as soon as there are any, or when waiting ends.
+// awaitDuties waits until an agent has a vote to cast or a decision to acknowledge, and returns
+// these duties. It stops waiting when the context waiting is done.
 func (s *Server) awaitDuties(ctx, waiting context.Context, id hawser.AgentID) (*dutiesAnswer, error) {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
@@ -195,7 +196,7 @@ type voteRequest struct {
 	} `body:"json"`
 }
 
-// vote votes without a state.
+// vote casts a vote that does not change the agent's state.
 func (s *Server) vote(ctx context.Context, in *voteRequest) (*nothing, error) {
 	if !in.Vote.Yes && in.Vote.Reason == "" {
 		return nil, invalid("vote", "a no vote needs a reason, which is shown to the other participants")

@@ -44,7 +44,7 @@ func (w *writing) perform(ctx context.Context, s *Server, kind hawser.RequestKin
 	switch number, isOne := w.Match.one(); {
 	case w.Match == nil && w.NoneMatch == nil:
 		return on(nil)
-	case w.NoneMatch != nil && w.NoneMatch.quotedStar: // the write would overwrite the state that the caller meant to protect
+	case w.NoneMatch != nil && w.NoneMatch.quotedStar: // reject the quoted star, which would overwrite the state that the caller meant to protect
 		return invalid("If-None-Match", "send * without quotes")
 	case w.Match == nil && w.NoneMatch.any:
 		return on(new(uint64))
@@ -79,7 +79,7 @@ func (w *writing) resolve(ctx context.Context, s *Server, kind hawser.RequestKin
 		}
 	}
 	switch {
-	case head.Number == 0 && (kind == hawser.RequestDelete || kind == hawser.RequestRollback): // the request would fail without preconditions too
+	case head.Number == 0 && (kind == hawser.RequestDelete || kind == hawser.RequestRollback): // a missing agent is "not found", regardless of the preconditions
 		return 0, &hawser.Error{Code: hawser.CodeNotFound, Op: kind.String(), Key: a.ID().String(), Msg: "there is no such agent"}
 	case !w.Match.matches(head.Number) || !w.NoneMatch.noneMatches(head.Number):
 		return 0, unmet(a.ID(), head)
@@ -141,7 +141,7 @@ func (w *writing) id(s *Server, kind hawser.RequestKind, agent hawser.AgentID, e
 	if expect != nil {
 		id.Seen = max(id.Seen, *expect)
 	}
-	if kind == hawser.RequestDelete { // a delete is conditional on Seen
+	if kind == hawser.RequestDelete { // a delete uses Seen as its expected version
 		id.Seen, id.Expect = *expect, nil
 	}
 	return id
@@ -155,7 +155,7 @@ func (w *writing) request(s *Server, kind hawser.RequestKind, agent hawser.Agent
 	return client.WithNewRequestID(w.id(s, kind, agent, expect))
 }
 
-// withWrites appends writes to the options of a save.
+// withWrites returns the save options followed by the write options, as one list.
 func withWrites(writes []client.WriteOption, options ...client.SaveOption) []client.SaveOption {
 	for _, o := range writes {
 		options = append(options, o)

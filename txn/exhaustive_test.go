@@ -47,14 +47,14 @@ func TestStep_AllInterleavings(t *testing.T) {
 	}
 }
 
-// minWorlds is slightly below the number of worlds over all shapes. A lower count means that the
-// exploration misses states.
+// minWorlds is a lower bound on the total number of model states that the test must visit. A lower
+// count means that the exploration misses states.
 const minWorlds = 800_000
 
-// shapes returns the configurations to explore, each in automatic and manual form. They are single
-// transactions of one to three agents, and pairs of transactions that share an agent, cross,
-// overlap or are disjoint. To bound the state space, pairs have fewer agents that are quiet,
-// restart or are gone. Single transactions cover all of these cases.
+// shapes returns the test configurations to explore, each with automatic and with manual commit. A
+// configuration is either one transaction of one to three agents, or a pair of transactions whose
+// agents are shared, crossed, overlapping or disjoint. Single transactions cover all combinations
+// of quiet, restarting and missing agents. Pairs cover only some, to bound the state space.
 func shapes() (all []shape) {
 	for _, agents := range []string{"a", "ab", "abc"} {
 		for _, manual := range []bool{false, true} {
@@ -115,9 +115,10 @@ func (e *explorer) checkDecidable(w world) {
 	}
 }
 
-// checkRepeats fails if retrying an accepted input has any effect. The proof is by induction. (a)
-// An immediate retry has no effect. (b) An input that has no effect still has none after any other
-// step. An abort due to the deadline does not count as an effect of the retry.
+// checkRepeats fails the test if retrying an accepted input ever has an effect. It checks the two
+// cases of a proof by induction: (a) an immediate retry has no effect, and (b) an input without an
+// effect still has no effect after any other step. An abort due to the deadline does not count as
+// an effect of the retry.
 func (e *explorer) checkRepeats() {
 	for known := -1; known != e.steps; { // until no new steps are discovered
 		known = e.steps
@@ -160,7 +161,8 @@ func (e *explorer) asked(number int) (all []question) {
 
 func (e *explorer) answer(q question) *answer { return e.answers[q.txn][q.input*len(clock)+q.clock] }
 
-// checkNothingDone retries an input after a step, at the same time and at later times.
+// checkNothingDone fails the test if retrying an input after a step has an effect, at the same time
+// or at any later time.
 func (e *explorer) checkNothingDone(after, asked question, number int) {
 	t := &e.txns[number]
 	i := 0
@@ -201,7 +203,7 @@ func (e *explorer) checkReached() {
 		if p.quiet != p.agents {
 			want = append(want, fate{state: hawser.TxnCommitted}, fate{state: hawser.TxnCommitted, done: true, kept: true})
 		}
-		if p.quiet != p.agents && (p.manual || len(p.agents) > 1) { // otherwise a yes vote commits
+		if p.quiet != p.agents && (p.manual || len(p.agents) > 1) { // in all other cases, the only yes vote commits the transaction immediately
 			want = append(want, fate{state: hawser.TxnAborted})
 		}
 		for _, f := range want {

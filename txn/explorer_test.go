@@ -20,10 +20,10 @@ import (
 type explorer struct {
 	t *testing.T
 	shape
-	txns    []txn.Txn // by number, starting at 1
+	txns    []txn.Txn // all transaction states seen so far, indexed by their number, starting at 1
 	numbers map[frozen]int
-	inputs  [2][]txn.Input // of each transaction
-	answers [][]*answer    // by number of the transaction, then input and time
+	inputs  [2][]txn.Input // the inputs to try on each of the two transactions
+	answers [][]*answer    // memoized step results, indexed by transaction number, then by input and time
 	steps   int
 	worlds  map[world]origin
 	pending []world
@@ -40,7 +40,7 @@ type answer struct {
 // move is a transition between worlds: an input to a transaction, or an event in the environment.
 type move struct {
 	kind  moveKind
-	which int8 // transaction, or agent
+	which int8 // index of the transaction or agent that the move applies to
 	input int8
 }
 
@@ -51,7 +51,7 @@ const (
 	begin
 	restart
 	input
-	agree // all agents vote yes where they may; tried from every world, but adds no world
+	agree // every agent that may vote votes yes; the resulting model state is checked but not explored further
 )
 
 // origin records how a world was reached, so that a failure can print its trace.
@@ -91,7 +91,7 @@ func inputs(p plan, s shape) (all []txn.Input) {
 	return append(all, txn.Decide{Commit: true}, txn.Decide{Reason: "enough"}, txn.Expire{})
 }
 
-// otherContent is the content of votes that are never cast first.
+// otherContent is a vote digest that the explorer uses only for a second, conflicting vote.
 var otherContent = hawser.Hash{2}
 
 func (e *explorer) explore() {
@@ -110,7 +110,7 @@ func (e *explorer) explore() {
 	}
 }
 
-// visit makes a move and checks the world to which it leads.
+// visit applies move m to a model state, and checks the resulting state.
 func (e *explorer) visit(from world, m move) {
 	w := from
 	if err := e.perform(&w, m); err != nil {

@@ -18,12 +18,12 @@ import (
 // each.
 func FuzzStep(f *testing.F) {
 	f.Add([]byte{2, 0, 0, 0, 1, 0, 1, 0, 1, 0, 2, 0, 1, 3, 0, 0, 0}) // all vote yes, one acknowledges
-	f.Add([]byte{5, 0, 0, 0, 1, 0, 1, 0, 1, 2, 0, 0, 1, 3, 0, 0, 1}) // manual: two yes, commit
+	f.Add([]byte{5, 0, 0, 0, 1, 0, 1, 0, 1, 2, 0, 0, 1, 3, 0, 0, 1}) // a manual transaction gets two yes votes, then a commit
 	f.Add([]byte{5, 0, 0, 0, 1, 0, 1, 0, 1, 1, 0, 0, 90, 4, 0, 1, 0})
 	f.Add([]byte{6, 0, 0, 0, 0, 0, 1, 1, 0, 0, 0, 2, 0, 0, 3, 0, 0, 4, 0, 3, 0})
 	f.Fuzz(func(t *testing.T, data []byte) {
 		if len(data) == 0 || len(data) > 1+4*64 {
-			return // no transaction needs more inputs
+			return // longer input sequences reach no new states
 		}
 		agents := "abc"[:1+int(data[0]&3)%3]
 		x, err := txn.Begin(t1, ids(agents), data[0]&4 != 0, 100, 10)

@@ -18,7 +18,7 @@ import (
 
 // plan describes one transaction of a [shape].
 type plan struct {
-	agents string // a letter each, in the order of the participants
+	agents string // one letter per participant, in order
 	manual bool
 	// quiet lists the agents that have nothing to do after the decision.
 	quiet    string
@@ -56,8 +56,8 @@ func (s shape) String() string {
 // world is a state of the model. It is comparable, so that visited states can be stored as map
 // keys.
 type world struct {
-	clock  int8     // index in clock
-	txns   [2]int16 // number of each transaction's value, 0 before it is begun
+	clock  int8     // the current time, as an index into the array clock
+	txns   [2]int16 // the explorer's number for each transaction's state, or 0 before the transaction begins
 	agents [3]agent
 	deeds  [2]performed
 }
@@ -72,13 +72,14 @@ type agent struct {
 // party identifies a transaction in an agent's queue or lock: its index plus 1, or 0 for none.
 type party int8
 
-// performed records the actions performed for a transaction. Each is allowed once.
+// performed records which actions the model has performed for a transaction. Each action may be
+// performed only once.
 type performed struct {
 	locked, published, discarded, left set
 	finished                           bool
 }
 
-// set is a set of agents, a bit each.
+// set is a bit set of agents.
 type set uint8
 
 func (s *set) add(agent int) error {

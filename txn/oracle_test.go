@@ -40,8 +40,8 @@ func freeze(t txn.Txn) frozen {
 	return f
 }
 
-// Transactions that the exploration treats as equal are equal in every field. A new field must be
-// added to frozen.
+// Claim: the type frozen has every field of a transaction, so the explorer never treats two
+// different transactions as equal. Add any new field to frozen.
 func TestFreeze_KnowsEveryField(t *testing.T) {
 	known, all := reflect.TypeFor[frozen](), reflect.TypeFor[txn.Txn]()
 	if known.NumField() != all.NumField() {

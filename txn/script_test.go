@@ -38,9 +38,10 @@ type script struct {
 	txns map[string]txn.Txn
 }
 
-// Directives, of a transaction T and an agent A; reasons are in parentheses:
+// run executes one directive of a script. T is a transaction and A is an agent. Reasons are written
+// in parentheses:
 //
-//	tick SECONDS                                      the time, which only this changes
+//	tick SECONDS                                      sets the time; nothing else changes it
 //	begin T A... deadline=SECONDS [manual]
 //	vote T A yes [content=TEXT] [epoch=N] [quiet]
 //	vote T A no [reason=(TEXT)] [epoch=N]

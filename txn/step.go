@@ -59,7 +59,8 @@ type Resolve struct {
 // Action is a side effect that the caller must perform in the same command.
 type Action struct {
 	Kind ActionKind
-	// Agent is the participant concerned; zero for the transaction as a whole.
+	// Agent is the participant that the action applies to. It is zero for an action on the whole
+	// transaction.
 	Agent hawser.AgentID
 }
 
@@ -180,7 +181,7 @@ func (d Decide) apply(t *Txn, at int64) ([]Action, error) {
 	case !d.Commit && (d.Reason == "" || len(d.Reason) > maxReason):
 		return nil, t.refuse(hawser.CodeInvalid, "abort", "a reason of 1 to %d bytes is required", maxReason)
 	case d.Commit && t.State == hawser.TxnCommitted, !d.Commit && t.State == hawser.TxnAborted:
-		return nil, nil // a retry, or already decided as requested
+		return nil, nil // the request is a retry, or the transaction already has the requested outcome
 	case d.Commit && t.State == hawser.TxnPrepared:
 		return t.commit(at), nil
 	case d.Commit:

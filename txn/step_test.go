@@ -24,8 +24,8 @@ func numbered(n int) (agents []hawser.AgentID) {
 	return agents
 }
 
-// Begin accepts arguments at the limits. Beyond them it returns no transaction, and a code that
-// distinguishes an invalid request from an expired one.
+// Claim: Begin accepts arguments that are exactly at the limits. For arguments beyond the limits,
+// it returns an error whose code distinguishes an invalid request from an expired request.
 func TestBegin_Limits(t *testing.T) {
 	other := hawser.AgentID{Namespace: "other", Name: "a"}
 	for _, row := range []struct {
@@ -78,8 +78,8 @@ func no(agent, reason string) txn.Ballot {
 	return txn.Ballot{Agent: id(agent), Epoch: 1, Reason: reason}
 }
 
-// after returns a transaction of agents a and b with a deadline of 20, after applying inputs, which
-// must all be accepted.
+// after begins a transaction of agents a and b with a deadline of 20, applies the inputs, and
+// returns the result. It fails the test if an input is rejected.
 func after(t *testing.T, manual bool, inputs ...txn.Input) txn.Txn {
 	t.Helper()
 	x, err := txn.Begin(t1, ids("ab"), manual, 20, 10)

@@ -24,7 +24,8 @@ type Txn struct {
 	ID hawser.TxnID
 	// Manual leaves the decision to the initiator once all have voted yes.
 	Manual bool
-	// Begun is before Deadline. At or past Deadline, any input aborts an undecided transaction.
+	// Begun is the start time, and always precedes Deadline. Any input at or after Deadline aborts
+	// an undecided transaction.
 	Begun, Deadline int64
 	State           hawser.TxnState
 	// Decided is the time of the commit or abort, or 0 while undecided.
@@ -38,7 +39,7 @@ type Txn struct {
 // Participant is an agent of a transaction.
 type Participant struct {
 	Agent hawser.AgentID
-	// Vote is cast once.
+	// Vote is the participant's vote, which cannot change once it is cast.
 	Vote hawser.Vote
 	// Epoch is the epoch under which the participant voted, or 0.
 	Epoch uint64
@@ -71,7 +72,7 @@ func Begin(id hawser.TxnID, agents []hawser.AgentID, manual bool, deadline, now 
 	case deadline-now > maxTimeout:
 		return refuse(hawser.CodeInvalid, "the deadline is more than 10 minutes in the future")
 	}
-	seen := make(map[hawser.AgentID]bool, len(agents)) // never iterated, so deterministic
+	seen := make(map[hawser.AgentID]bool, len(agents)) // the map is never iterated, so Begin stays deterministic
 	for _, a := range agents {
 		if seen[a] {
 			return refuse(hawser.CodeInvalid, "agent %q is listed twice", a)

@@ -229,8 +229,8 @@ func (b *Backend) restoreArchive(
 	}
 }
 
-// awaitLevel waits until the feature level allows c. A new cluster raises its level during its
-// first seconds.
+// awaitLevel waits until the cluster's feature level is high enough for command c. A new cluster
+// raises its level within a few seconds of starting.
 func (b *Backend) awaitLevel(ctx context.Context, c fsm.Command) error {
 	budget, cancel := withBudget(ctx, routeBudget)
 	defer cancel()
@@ -265,8 +265,8 @@ func (b *Backend) startImport(ctx context.Context, start *hawserv1.ImportStart) 
 	return &importer{b: b, archive: command.Archive, done: result.Number}, nil
 }
 
-// abandonedImport reports whether there is an unfinished import that an import of the archive next
-// cannot resume. If so, it returns the hash of the unfinished import's archive.
+// abandonedImport reports whether an unfinished import blocks the import of the archive with hash
+// next. If so, it returns the hash of the unfinished import's archive.
 func (b *Backend) abandonedImport(next hawser.Hash) (archive hawser.Hash, there bool, err error) {
 	view, err := b.Machine.View()
 	if err != nil {

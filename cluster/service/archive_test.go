@@ -89,9 +89,9 @@ func filled(t *testing.T) (s *Service, states [][]byte, large []byte) {
 	return s, states, large
 }
 
-// An export contains all requested data in messages of bounded size. Importing it into an empty
-// cluster restores every state with a higher generation and revision, and the cluster does no other
-// work meanwhile.
+// Claim: an export contains all requested data, in messages of bounded size. Importing it into an
+// empty cluster restores every state, and raises the generation and the revision. The cluster
+// rejects other work during the import.
 func TestArchive_ExportAndImport(t *testing.T) {
 	s, states, large := filled(t)
 	messages, err := export(t, s, &hawserv1.ExportRequest{})
@@ -111,7 +111,7 @@ func TestArchive_ExportAndImport(t *testing.T) {
 	}
 	there, l := start(t)
 	l.fail = func(call int, c fsm.Command) (bool, error) {
-		if call%3 == 0 { // lost commands are resent
+		if call%3 == 0 { // lose every third command, so that the service must resend it
 			return call%2 == 0, hawser.ErrOutcomeUnknown
 		}
 		return false, nil

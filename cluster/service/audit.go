@@ -93,8 +93,9 @@ func (s *Service) SetAudit(ctx context.Context, r *hawserv1.SetAuditRequest) (*h
 }
 
 // auditChange writes an audit entry for an operation that is not a command, such as a membership
-// change. Callers record the request first, and then its failure, if any. It ignores errors,
-// because the change must not fail for lack of an entry, and the node's log records it too.
+// change. Call it once before the operation, and again with the error if the operation fails.
+// auditChange ignores its own errors: the operation must not fail for lack of an entry, and the
+// node's log also records it.
 func (b *Backend) auditChange(ctx context.Context, request any, err error) {
 	n := clusteraudit.OfMembers(ctx, request, err)
 	if n == nil || b.Machine.Info().Level < table.Level2 {

@@ -95,9 +95,9 @@ func (s *Service) Unclaim(ctx context.Context, r *hawserv1.UnclaimRequest) (*haw
 	})
 }
 
-// Observe also polls the resource, because its queue changes without events. A stream for a waiter
-// polls less often, because there may be many waiters and each one learns of its own grant through
-// an event.
+// These are the intervals at which Observe polls a resource, whose queue can change without an
+// event. A waiter's stream polls less often, because there may be many waiters and each learns of
+// its own grant through an event.
 const (
 	observePollInterval = 200 * time.Millisecond
 	waiterPollInterval  = 2 * time.Second

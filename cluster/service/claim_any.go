@@ -95,8 +95,8 @@ func (s *Service) claimAny(ctx context.Context, b *Backend, c claimAny) (*hawser
 type claimCandidates struct {
 	free   []string
 	agents int
-	// held lists the lease's claims. It is set only if the caller reported a different number of
-	// claims.
+	// held lists all claims of the lease. It is set only if the caller's count of its claims is
+	// wrong.
 	held []table.Claimed
 }
 
@@ -152,7 +152,7 @@ const (
 // freeAgents finds unclaimed agents for ClaimAny. It briefly caches the results for prefixes with
 // many agents. It is not safe for concurrent use.
 type freeAgents struct {
-	scans map[hawser.AgentID]*freeScan // by the prefix
+	scans map[hawser.AgentID]*freeScan // cached scans, keyed by namespace and prefix
 }
 
 // freeScan is the result of one scan of the agents under a prefix.

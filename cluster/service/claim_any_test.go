@@ -74,9 +74,9 @@ func TestService_ClaimAny(t *testing.T) {
 	}
 }
 
-// Claim: the members of a large pool, each polling every two seconds, cost the leader at most a
-// quarter of a core, and one scan never offers an agent to two members. A small pool is scanned on
-// every call.
+// Claim: when the members of a large pool each poll every two seconds, scanning for free agents
+// costs the leader at most a quarter of a core. One scan never offers an agent to two members. A
+// small pool is scanned on every call.
 func TestFreeAgents(t *testing.T) {
 	testutil.Medium(t)
 	for agents, want := range map[int]struct{ least, most int }{500: {3000, 3000}, 100_000: {10, 60}} {
@@ -94,7 +94,7 @@ func TestFreeAgents(t *testing.T) {
 				return free, agents, nil
 			}
 			begun := time.Now()
-			for range 30 { // a minute
+			for range 30 { // 30 rounds of two seconds simulate one minute
 				next := time.Now().Add(2 * time.Second)
 				for member := range 100 {
 					free, n, err := f.take(hawser.AgentID{Namespace: "default", Name: "crew"}, member%10, look)

@@ -147,17 +147,17 @@ func (s *Service) TransferLeadership(ctx context.Context, r *hawserv1.TransferLe
 	})
 }
 
-// changeSize is a nominal request size that lets one attempt at a configuration change run as long
-// as the routing budget allows. The change must be committed, and a transfer must also elect a
-// leader.
+// changeSize is a pretended request size for membership changes. An attempt's timeout grows with
+// the request size, and this value gives one attempt the whole routing budget. A change needs that
+// time to be committed, and a leadership transfer also needs an election.
 const changeSize = 100 << 20
 
 // changeBudget limits the total time of all attempts at a configuration change.
 const changeBudget = 15 * time.Second
 
-// change runs a configuration change on the leader. A change that names a node is idempotent and is
-// retried. A leadership transfer that names no node is not idempotent. Retries are not
-// deduplicated, so a rejected retry reveals nothing about the previous attempt.
+// change runs a membership change on the leader. If the request names a node, the change is
+// idempotent and is retried. A leadership transfer without a target node is not retried. A rejected
+// retry does not prove that the previous attempt failed, because retries are not deduplicated.
 func change[T proto.Message](
 	ctx context.Context, s *Service, r proto.Message, node string, required bool, local func(context.Context, *Backend) (T, error),
 ) (T, error) {

@@ -98,8 +98,9 @@ func startWithMembers(t *testing.T, answers ...error) (*Service, *changes) {
 	return s, members
 }
 
-// If the response to a membership change is lost and the retry is rejected, the outcome stays
-// unknown. A name that is not found may belong to the node that the first attempt removed.
+// Claim: if the response to a membership change is lost and the retry is rejected, the service
+// reports an unknown outcome. For example, a retry may fail with "not found" because the first
+// attempt removed the node.
 func TestService_RefusedRepetitionOfAChangeIsNoFailure(t *testing.T) {
 	for _, refusal := range []error{hawser.ErrNotFound, hawser.ErrRefused, hawser.ErrConflict} {
 		s, members := startWithMembers(t, hawser.ErrOutcomeUnknown, refusal)

@@ -149,7 +149,7 @@ func (s *Service) ListCuts(ctx context.Context, r *hawserv1.ListCutsRequest) (*h
 			}
 			cuts, err := filterPage(after, limit, find, name, func(x hawser.Cut) bool { return sees(x.Name) })
 			for i := 0; i < len(cuts) && err == nil; i++ {
-				cuts[i], err = q.Cuts().Info(cuts[i].Name) // the guard counts the agents that the caller may read
+				cuts[i], err = q.Cuts().Info(cuts[i].Name) // load the cut's agents, so that access control can count the ones that the caller may read
 			}
 			return cuts, err
 		}, wire.CutToProto, name)

@@ -67,7 +67,7 @@ func (s *Service) FinishEffect(ctx context.Context, r *hawserv1.FinishEffectRequ
 			if c.Piece != nil {
 				return nil, tooLarge(op, key, "the result has %d bytes, the limit is %d until all nodes are upgraded", c.Piece.Size, hawser.MaxEffectResult)
 			}
-			return &effect.FinishEffect{Agent: agent, End: c.End, Fence: c.Fence, Generation: c.Generation}, nil // the older command requires a live claim
+			return &effect.FinishEffect{Agent: agent, End: c.End, Fence: c.Fence, Generation: c.Generation}, nil // fall back to the form without a nonce, which requires a live claim
 		},
 		answer: func(h *hawserv1.Header, res fsm.Result) *hawserv1.FinishEffectResponse {
 			e := wire.EffectToProto(*res.Effect)

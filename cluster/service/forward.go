@@ -133,14 +133,15 @@ type command[T proto.Message] struct {
 	fsm.Command
 	// before runs on the leader before the command is proposed. It may be nil.
 	before func(*Backend)
-	// older returns the command to propose instead while the cluster is below the command's feature
-	// level. If older is nil, the command is rejected until then.
+	// older returns a fallback command, which is proposed if the cluster's feature level is too low
+	// for the regular command. If older is nil, the request is rejected in that case.
 	older  func() (fsm.Command, error)
 	answer func(*hawserv1.Header, fsm.Result) T
 	// settles reports whether err proves that earlier attempts were not executed either. It may be
 	// nil.
 	settles func(err error) bool
-	// advice is the error message for an unknown outcome. It defaults to the constant harmless.
+	// advice is the error message for an unknown outcome. By default, the message says that a retry
+	// is safe.
 	advice string
 	// duringImport allows the command while an archive is being restored.
 	duringImport bool
@@ -209,10 +210,10 @@ func (c command[T]) atLevel(ctx context.Context, b *Backend) (fsm.Command, error
 	return c.older()
 }
 
-// keyframeNeededError returns the error for a delta that does not apply to the head while an
-// earlier attempt may still be executed. The outcome of that attempt stays unknown. But if the
-// caller resends the whole state with the same request ID, the state is saved exactly once. The
-// error wraps unknown to show the caller that there was an earlier attempt.
+// keyframeNeededError returns the error for a delta that does not apply to the head while the
+// outcome of an earlier attempt is unknown. The error tells the caller to resend the whole state
+// with the same request ID, which saves the state exactly once. It wraps the argument unknown, so
+// that the caller knows of the earlier attempt.
 func keyframeNeededError(unknown error) error {
 	return &hawser.Error{
 		Code: hawser.CodeKeyframeNeeded, Op: "save", Msg: "an earlier attempt may still be executed; save the whole state with the same request id", Err: unknown,

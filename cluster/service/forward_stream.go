@@ -116,9 +116,9 @@ func relayError(err error) error {
 	return &hawser.Error{Code: hawser.CodeUnavailable, Op: "forward to leader", Err: err}
 }
 
-// notExecutedError converts the error of a stream that was rejected, or that ended before its
-// command was submitted. Whether some parts were staged does not matter to the caller, because they
-// can be resent.
+// notExecutedError converts the error of a streaming call whose command was never submitted, so
+// that the caller knows that nothing was executed. Parts that were already staged do not count,
+// because they can safely be resent.
 func notExecutedError(err error) error {
 	if _, reported := errors.AsType[*hawser.UnknownOutcomeError](err); reported {
 		return err

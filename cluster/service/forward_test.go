@@ -71,7 +71,8 @@ func dialTo(t *testing.T, server *grpc.Server) *grpc.ClientConn {
 	return conn
 }
 
-// follow makes s serve as the leader, and returns a client of a follower.
+// follow serves s as the leader and starts a follower that forwards to it. It returns a client of
+// the follower.
 func follow(t *testing.T, s *Service) (client hawserv1.StateClient, follower *Service, leads *grpc.Server) {
 	t.Helper()
 	server, toLeader := serve(t, s, true)
@@ -88,7 +89,8 @@ func follow(t *testing.T, s *Service) (client hawserv1.StateClient, follower *Se
 	return hawserv1.NewStateClient(conn), follower, server
 }
 
-// send sends messages until the other side has answered.
+// send streams the messages of a multi-part save, stops early if the server responds, and returns
+// the response.
 func send(t *testing.T, client hawserv1.StateClient, messages []*hawserv1.SavePartsRequest) (*hawserv1.SaveResponse, error) {
 	t.Helper()
 	stream, err := client.SaveParts(t.Context())
@@ -97,7 +99,7 @@ func send(t *testing.T, client hawserv1.StateClient, messages []*hawserv1.SavePa
 	}
 	for _, m := range messages {
 		if stream.Send(m) != nil {
-			break // the response has the cause
+			break // the server has ended the stream, and its response has the cause
 		}
 	}
 	resp, err := stream.CloseAndRecv()
@@ -187,8 +189,8 @@ func TestRelay_LeaderGoesAway(t *testing.T) {
 	}
 }
 
-// A relay does not wait for a replaced leader, and a node without a leader reports that before its
-// caller times out.
+// Claim: a node that relays a stream stops waiting for the old leader once a new leader is elected.
+// A node that has no leader reports this before its caller times out.
 func TestRelay_WaitsNoLongerThanItHelps(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var leader atomic.Value
@@ -209,7 +211,8 @@ func TestRelay_WaitsNoLongerThanItHelps(t *testing.T) {
 	})
 }
 
-// A caller that goes away in the middle leaves nothing running at either node.
+// Claim: if the caller disconnects in the middle of a relayed stream, neither the follower nor the
+// leader keeps any goroutine running for it.
 func TestRelay_CallerGoesAway(t *testing.T) {
 	s, _ := start(t)
 	client, follower, _ := follow(t, s)

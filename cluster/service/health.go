@@ -79,7 +79,7 @@ func (b *Backend) listHealth(ctx context.Context, r *hawserv1.ListHealthRequest,
 		return nil, err
 	}
 	limit := min(pageLimit(r.GetLimit()), maxHealthPage)
-	found, _ := mergeLists(b.Access.Parts(ctx, namespace, prefix), limit, func(part string) ([]hawser.InstanceHealth, error) { // never fails
+	found, _ := mergeLists(b.Access.Parts(ctx, namespace, prefix), limit, func(part string) ([]hawser.InstanceHealth, error) { // the callback never returns an error
 		return b.Health.List(namespace, part, after, limit), nil
 	}, func(x hawser.InstanceHealth) string { return x.Agent.Name })
 	resp := &hawserv1.ListHealthResponse{Header: b.header(info, info.Revision)}
@@ -230,9 +230,9 @@ func (b *Backend) withInstanceNames(list []hawser.InstanceHealth) ([]*hawserv1.I
 	return out, nil
 }
 
-// markServiceWait adds an open alert to h if the owner is waiting for a service. It lowers the
-// owner's state to degrading, unless the state is already worse, and adds a reason that starts with
-// the alert's name. The doctor command and the console match that name.
+// markServiceWait updates h if the agent's owner has an open alert about waiting for a service. It
+// sets the health state to degrading, unless the state is already worse. It also adds a reason that
+// starts with the alert's name, which the doctor command and the console match.
 func markServiceWait(view *fsm.View, h *hawser.InstanceHealth) error {
 	if h.Token == 0 || h.Report.WaitsFor == "" {
 		return nil

@@ -80,9 +80,10 @@ func TestService_RollbackAndFork(t *testing.T) {
 	}
 }
 
-// The service rejects invalid requests with a clear message, and passes on the state machine's
-// rejections unchanged. A "not found" error on a retry leaves an unknown outcome unknown, because
-// the version may still be created. The service always reports that a keyframe is required.
+// Claim: the service rejects invalid history requests with a clear message, and returns the state
+// machine's rejections unchanged. If an attempt has an unknown outcome, a "not found" error on the
+// retry does not settle it, because the version may still be created. A "keyframe needed" error
+// always reaches the caller.
 func TestService_HistoryRefusals(t *testing.T) {
 	s, l := start(t)
 	if _, err := s.Save(t.Context(), saveOf("a", []byte("x"), 0)); err != nil {
@@ -147,8 +148,8 @@ func saveDerived(t *testing.T, s *Service, refs ...*hawserv1.VersionRef) error {
 	return err
 }
 
-// A pin protects a version, and pinning and unpinning are idempotent. An attempt with an unknown
-// outcome is therefore retried.
+// Claim: a pin protects a version from removal. Pinning and unpinning are idempotent, so the
+// service retries an attempt whose outcome is unknown.
 func TestService_Pin(t *testing.T) {
 	s, l := start(t)
 	if _, err := s.Save(t.Context(), saveOf("a", []byte("x"), 0)); err != nil {
@@ -293,7 +294,7 @@ func TestService_Verify(t *testing.T) {
 	verify := func(r *hawserv1.VerifyRequest) ([]*hawserv1.VerifyResponse, error) {
 		stream := &sent[hawserv1.VerifyResponse]{ctx: t.Context()}
 		err := s.Verify(r, stream)
-		return slices.DeleteFunc(stream.messages, func(m *hawserv1.VerifyResponse) bool { // a progress message
+		return slices.DeleteFunc(stream.messages, func(m *hawserv1.VerifyResponse) bool { // drop progress messages
 			return m.GetAgent() == nil && m != stream.messages[len(stream.messages)-1]
 		}), err
 	}
@@ -342,7 +343,7 @@ func TestImpact_LimitsConcurrency(t *testing.T) {
 		t.Fatalf("with all places taken: %v", err)
 	}
 	<-s.impacts
-	for range 2 { // the slot is released
+	for range 2 { // the second call succeeds only if the first released its slot
 		if _, err := s.Impact(t.Context(), ask); err != nil {
 			t.Fatal(err)
 		}

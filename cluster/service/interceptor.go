@@ -43,10 +43,9 @@ type Interceptor struct {
 	Log     *slog.Logger
 	// Tracer may be nil.
 	Tracer *tracing.Tracer
-	// Forwarded is set on the peer port. Calls on that port are handled locally or rejected, and
-	// never forwarded again. The node that received the call from the client has already counted
-	// it. So if Forwarded is set, the fields below are zero, except Limits; see
-	// [ratelimit.Limiter.Forwarded].
+	// Forwarded is set for the interceptor of the peer port. A call on that port is handled locally
+	// or rejected, and never forwarded again. The forwarding node has already logged and counted
+	// the call, so the fields below are zero, except Limits; see [ratelimit.Limiter.Forwarded].
 	Forwarded bool
 
 	Limits *ratelimit.Limiter
@@ -156,9 +155,9 @@ func (p *Interceptor) end(span trace.Span, err error) error {
 	return err
 }
 
-// checkCluster rejects a call that is addressed to another cluster. It accepts a call that is
-// addressed to the cluster that this cluster continues. A call reaches the wrong cluster if the
-// address belonged to another node when the caller learned it.
+// checkCluster rejects a call that is addressed to another cluster, which happens if the caller's
+// address for a node is outdated. It accepts a call that is addressed to a cluster that this
+// cluster has replaced.
 func (s *Service) checkCluster(ctx context.Context) error {
 	wanted, b := wire.TargetCluster(ctx), s.backend.Load()
 	if wanted.IsZero() || b == nil {
@@ -194,7 +193,7 @@ func (p *Interceptor) outcome(ctx context.Context, method string, panicked any, 
 func (p *Interceptor) logChange(ctx context.Context, method string, req any, err error) {
 	switch r := req.(type) {
 	case *hawserv1.PromoteRequest, *hawserv1.RemoveRequest, *hawserv1.TransferLeadershipRequest:
-		member := r.(interface{ GetNode() string }).GetNode() // "" leaves the choice to the leader
+		member := r.(interface{ GetNode() string }).GetNode() // an empty name lets the leader choose the node
 		p.Log.InfoContext(ctx, "manual membership change", "method", path.Base(method), "member", member, "code", hawser.CodeOf(err).String())
 	case *hawserv1.SetRetentionRequest:
 		if !r.GetDryRun() {

@@ -77,7 +77,7 @@ func (s *sizeCache) of(
 	if c, ok, err := s.await(ctx, namespace); ok || err != nil {
 		return c.size, c.at, err
 	}
-	defer s.endCount() // also after a panic, which the server survives
+	defer s.endCount() // deferred, so that a recovered panic does not block later counts
 	size, err := count(namespace)
 	s.mu.Lock()
 	defer s.mu.Unlock()

@@ -15,7 +15,8 @@ import (
 	hawserv1 "github.com/hawserdb/hawser/api/hawser/v1"
 )
 
-// A token parses back to its item, and only for its own list.
+// Claim: parsing a page token returns the item that it was made from, but only for the listing that
+// issued the token.
 func TestPage_TokenRoundTrip(t *testing.T) {
 	list := page{kind: pageAgents, generation: 7, scope: "default\x00crew"}
 	for _, last := range []string{"a", "crew/ä", strings.Repeat("n", hawser.MaxAgentName)} {
@@ -67,7 +68,8 @@ func TestPage_Limit(t *testing.T) {
 	}
 }
 
-// parse never panics, and accepts only tokens that token would produce.
+// Claim: parsing a page token never panics, and accepts only tokens that the service could have
+// issued.
 func FuzzPageToken(f *testing.F) {
 	list := page{kind: pageAgents, generation: 7, scope: "default\x00"}
 	f.Add(list.token("crew/one"))

@@ -182,7 +182,7 @@ func (s *Service) view(ctx context.Context, o *hawserv1.ReadOptions) (*Backend, 
 	}
 	if o.GetConsistency() == hawserv1.Consistency_CONSISTENCY_LINEARIZABLE {
 		err = b.linearizable(ctx)
-	} else if err = sameGeneration(o, b.Machine.Info()); err == nil { // in another generation the revision may never arrive
+	} else if err = sameGeneration(o, b.Machine.Info()); err == nil { // check before waiting, because another generation may never reach the revision
 		waiting, cancel := withBudget(ctx, routeBudget)
 		defer cancel()
 		err = b.waitForRevision(waiting, hawser.Revision(o.GetMinRevision()))

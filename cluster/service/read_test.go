@@ -31,8 +31,8 @@ func TestSameGeneration(t *testing.T) {
 	}
 }
 
-// A node without state reports neither a missing agent nor a wrong generation for leases and page
-// tokens.
+// Claim: a node that has applied nothing yet reports that it is unavailable. It must not claim that
+// an agent is missing, or that a lease or page token has the wrong generation.
 func TestEmptyNode(t *testing.T) {
 	s, _ := start(t)
 	empty, err := fsm.Open(t.TempDir(), fsm.Options{})

@@ -55,8 +55,8 @@ func (s *Service) Restore(r *hawserv1.RestoreRequest, stream grpc.ServerStreamin
 	return err
 }
 
-// heldContents returns how many contents on the path to version the caller already has, given that
-// it holds base. It returns 0 if base is not on the path.
+// heldContents returns how many of a version's stored contents can be skipped because the caller
+// already has the version base. It returns 0 if base is not in the version's delta chain.
 func heldContents(view *fsm.View, version hawser.Version, path history.Path, base *hawserv1.Base) (int, error) {
 	if base == nil {
 		return 0, nil

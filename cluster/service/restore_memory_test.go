@@ -33,9 +33,9 @@ func (s *slow) Send(m *hawserv1.RestoreResponse) error {
 	return nil
 }
 
-// Claim: a restore buffers one message and one content, whatever the length of the path, and with
-// or without a base. Method: on a path of 6 MiB, check that only a few messages' worth of memory is
-// allocated before the first send.
+// Claim: a restore buffers only one message and one stored content, however long the version's
+// delta chain is, with or without a base. Method: the test restores a 6 MiB chain, and checks that
+// only a few messages' worth of memory is allocated before the first send.
 func TestRestore_Memory(t *testing.T) {
 	testutil.Medium(t)
 	s, _ := start(t)

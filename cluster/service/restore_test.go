@@ -56,8 +56,8 @@ func grow(t *testing.T, s *Service, name string, n, step int) [][]byte {
 	return states
 }
 
-// Every version in a delta chain is restored exactly, in messages of bounded size. With a base on
-// its path, only the later deltas are sent.
+// Claim: every version in a delta chain is restored exactly, in messages of bounded size. If the
+// caller already has an earlier version of the chain, only the later deltas are sent.
 func TestRestore_DeltasAndBases(t *testing.T) {
 	s, _ := start(t)
 	states := grow(t, s, "a", 12, 5<<10)

@@ -119,8 +119,11 @@ type Service struct {
 	sizes   sizeCache
 	stopped atomic.Bool
 	waiting func() string
-	// These semaphores limit, in order: multi-part saves, multi-part saves with slow senders,
-	// verifications of big states, and Verify, Impact, Export and Import calls.
+	// These channels are semaphores for expensive calls:
+	//   - uploads limits multi-part saves, and slowUploads limits those with slow senders.
+	//   - unpacking limits the decompression of large states.
+	//   - verifying, impacts, exporting and importing limit Verify, Impact, Export and Import
+	//     calls.
 	uploads, slowUploads, unpacking, verifying, impacts, exporting, importing chan struct{}
 	// choosing is a lock that is held while a ClaimAny chooses and claims agents. It guards free.
 	choosing chan struct{}
@@ -213,7 +216,7 @@ func (b *Backend) header(info fsm.Info, revision hawser.Revision) *hawserv1.Head
 		time            timestamppb.Timestamp
 		cluster, before wire.ClusterID
 	}{cluster: info.ClusterID, before: info.Continues}
-	m.time.Seconds, m.time.Nanos = now.Unix(), int32(now.Nanosecond()) //nolint:gosec // below 1e9
+	m.time.Seconds, m.time.Nanos = now.Unix(), int32(now.Nanosecond()) //nolint:gosec // nanoseconds are below 1e9
 	h := &m.header
 	h.Generation, h.Revision, h.MachineTime = uint64(info.Generation), uint64(revision), &m.time
 	h.Node, h.Leader, h.LeaderAddress, h.Term = b.Self, leader.ID, leader.Address, b.Term()

@@ -316,7 +316,7 @@ func TestService_DoesNotRepeatRefusals(t *testing.T) {
 	}
 }
 
-// Pages join to the whole list, without gap or repetition, in order.
+// Claim: the pages of a listing together contain every item exactly once, in order.
 func TestService_ListsInPages(t *testing.T) {
 	s, _ := start(t)
 	for i := range 25 {
@@ -363,7 +363,7 @@ func TestService_ListsInPages(t *testing.T) {
 	}
 }
 
-// The outcome of a request can be asked for without executing it.
+// Claim: a caller can look up the outcome of a request without executing the request.
 func TestService_Outcome(t *testing.T) {
 	s, _ := start(t)
 	r := saveOf("a", []byte("x"), 0)

@@ -16,9 +16,8 @@ import (
 	hawserv1 "github.com/hawserdb/hawser/api/hawser/v1"
 )
 
-// A streaming call has no fixed deadline. Instead, the other side has a wait budget of
-// maxStreamWait. Waiting uses up the budget, and every byte transferred refills it, up to the
-// initial value.
+// maxStreamWait is a streaming call's budget for waiting on its peer, which replaces a fixed
+// deadline. Waiting uses up the budget, and every byte transferred refills it, up to this value.
 const (
 	maxStreamWait = 30 * time.Second
 	// minStreamRate is the refill rate in bytes per second. Any usable network link is faster.

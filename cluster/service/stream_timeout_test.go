@@ -57,7 +57,7 @@ func TestStream_EndsStalledStreams(t *testing.T) {
 		name  string
 		after time.Duration
 		m     any
-		lasts int // messages until the end, 0 for no end
+		lasts int // the number of messages after which the stream ends, or 0 if it never does
 	}{
 		{"fast", time.Millisecond, part, 0},
 		{"just fast enough", 15 * time.Second, part, 0},
@@ -86,7 +86,8 @@ func TestStream_EndsStalledStreams(t *testing.T) {
 	}
 }
 
-// Unary calls keep their context; only streams can be ended by the server.
+// Claim: Tap leaves the context of a unary call unchanged. It makes only streams cancelable by the
+// server.
 func TestTap_LeavesOtherCallsAlone(t *testing.T) {
 	if ctx, err := Tap(t.Context(), &tap.Info{FullMethodName: hawserv1.State_Save_FullMethodName}); ctx != t.Context() || err != nil {
 		t.Fatal("a save has another context", err)

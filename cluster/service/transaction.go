@@ -21,8 +21,8 @@ import (
 	"github.com/hawserdb/hawser/internal/rpc/wire"
 )
 
-// streamPollInterval is the interval at which a stream rereads state whose changes all produce
-// events. It is a safety net, because nothing else would correct a missed event.
+// streamPollInterval is the interval at which a stream rereads its state even without an event.
+// Every change should produce an event, so this is only a safety net against a missed one.
 const streamPollInterval = 30 * time.Second
 
 // begunNoticeDelay is the time from the start of a Transact call until the node notifies the
@@ -93,9 +93,8 @@ func beginCommand(r *hawserv1.TransactRequest) (*twophase.BeginTxn, error) {
 	return c, nil
 }
 
-// begun returns the state of a transaction that this node knows has begun, or nil. A client repeats
-// the request to learn the outcome if the first message lacked it or the stream broke. Such a
-// repeat needs no log entry.
+// begun returns the state of the transaction if this node knows that it has already begun, and
+// otherwise nil. It lets the node answer a client's retry without writing a log entry.
 func (b *Backend) begun(command *twophase.BeginTxn) *hawserv1.TransactResponse {
 	view, err := b.Machine.View()
 	if err != nil {
@@ -133,15 +132,15 @@ func (b *Backend) begin(ctx context.Context, r *hawserv1.TransactRequest, comman
 	})
 }
 
-// streamDecision streams the state of a begun transaction until the transaction is decided. At the
-// time notifyAt it reports that the transaction has begun, unless it has newer state by then. It
-// subscribes to the events of the first participant, which include all events of the transaction.
+// streamDecision streams the state of a transaction until the transaction is decided. If there is
+// no decision by the time notifyAt, it sends a message that the transaction has begun. It watches
+// only the first participant's events, which include all events of the transaction.
 func (s *Service) streamDecision(
 	stream grpc.ServerStreamingServer[hawserv1.TransactResponse], command *twophase.BeginTxn, last *hawserv1.TransactResponse, notifyAt time.Time,
 ) (err error) {
 	sent := false
 	defer func() {
-		if err != nil && !sent { // the initiator must not assume that it never began
+		if err != nil && !sent { // report that the transaction began, or the initiator would assume that it did not
 			err = &hawser.UnknownTxnError{ID: command.ID, Err: err}
 		}
 	}()
@@ -189,7 +188,7 @@ func (s *Service) streamDecision(
 		}
 		resp, err := b.transaction(view, command.ID)
 		closeView(view)
-		if errors.Is(err, hawser.ErrNotFound) { // finished and removed before this read
+		if errors.Is(err, hawser.ErrNotFound) { // the transaction finished and was removed before this read
 			if changes.event.Kind != hawser.EventTxnAborted {
 				return &hawser.UnknownTxnError{ID: command.ID, Err: err}
 			}

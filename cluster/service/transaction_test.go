@@ -32,10 +32,10 @@ func (h *heard) Send(m *hawserv1.TransactResponse) error {
 	return h.sent.Send(m)
 }
 
-// Claim: an initiator learns that its transaction has begun shortly after its call, however long it
-// took to begin the transaction. An initiator that must make the decision itself learns it
-// immediately. A client allows 500 ms per attempt. Method: take the fastest of several attempts,
-// because the machine may be busy.
+// Claim: the service tells the initiator that its transaction has begun well within a client's 500
+// ms attempt timeout, however long beginning took. The initiator of a manual transaction is told
+// immediately. Method: the test takes the fastest of several attempts, because the machine may be
+// busy.
 func TestTransact_RespondsInTime(t *testing.T) {
 	for name, prepared := range map[string]bool{"a slow beginning": false, "a decision to make": true} {
 		t.Run(name, func(t *testing.T) {
@@ -71,7 +71,7 @@ func TestTransact_RespondsInTime(t *testing.T) {
 				}
 				ctx, release := context.WithCancel(t.Context())
 				stream := &heard{sent: sent[hawserv1.TransactResponse]{ctx: ctx}, leave: release}
-				_ = s.Transact(r, stream) // ends as its caller leaves
+				_ = s.Transact(r, stream) // Transact returns when the caller disconnects
 				release()
 				if len(stream.messages) != 1 {
 					t.Fatalf("told %v", stream.messages)

@@ -56,10 +56,10 @@ func (b *Backend) stageVote(ctx context.Context, vote *twophase.VoteTxn) (*hawse
 	return &hawserv1.SaveResponse{Header: b.headerAfter(result), Repeated: result.Repeated, Chain: wire.ChainToProto(result.Chain)}, nil
 }
 
-// rebuildVote applies a delta to its base and checks the hash of the result. A keyframe was already
-// verified on arrival. rebuildVote rejects a delta whose base is missing or different. Otherwise
-// the right base might exist by the time that the state machine checks for it, and the delta would
-// be accepted unverified.
+// rebuildVote applies a vote's delta to its base and checks the hash of the result. A keyframe
+// needs no check, because it was verified on arrival. If this node lacks the right base,
+// rebuildVote rejects the delta. Otherwise the base might appear before the state machine applies
+// the vote, and the delta would be accepted unverified.
 func (b *Backend) rebuildVote(ctx context.Context, state *history.Save) error {
 	if state.Base == nil {
 		return nil

@@ -192,13 +192,14 @@ const (
 	// corresponds to 4 MiB/s.
 	maxPartGap = 31 * time.Millisecond
 	// bufferedParts is twice the number of parts that the buffers between a client and the leader
-	// can hold. The client sees no progress while the leader drains them.
+	// can hold. It bounds the delay per part, because the client sees no progress while the leader
+	// drains these buffers.
 	bufferedParts = 200
 )
 
-// uploadScheduler admits the parts of all saves to the log one at a time, with a pause after each,
-// while short commands are being committed. A short command then waits behind at most one part, and
-// finds the CPU and disk idle half of the time.
+// uploadScheduler keeps large saves from delaying small commands. While small commands are being
+// committed, it admits one part at a time to the log, and pauses after each. A small command then
+// waits behind at most one part, and the CPU and disk are idle half of the time.
 type uploadScheduler struct {
 	// free is a channel of capacity 1 that serves as a lock. While no part is being staged, it
 	// holds the time at which the last pause ends.

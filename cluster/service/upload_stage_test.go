@@ -30,9 +30,9 @@ func (l slowLog) Submit(context.Context, fsm.Command) (fsm.Result, error) {
 	return fsm.Result{}, nil
 }
 
-// Claim: while short commands are running, the parts of all saves are staged one at a time with
-// pauses, but no save waits longer than its gap. An idle node stages four at a time. Method: saves
-// of 8 parts in virtual time.
+// Claim: while small commands are being committed, the parts of all saves are staged one at a time
+// with pauses, but no part is delayed beyond its save's limit. An idle node stages four parts at a
+// time. Method: saves of 8 parts, in virtual time.
 func TestStager_TakesTurns(t *testing.T) {
 	const ms = time.Millisecond
 	for _, tt := range []struct {
@@ -131,7 +131,8 @@ func (s slowly) Recv() (*hawserv1.SavePartsRequest, error) {
 // Claim: a slow save does not block others for long, still succeeds, and releases its capacity
 // exactly once.
 func TestSaveParts_SlowSaveReleasesCapacity(t *testing.T) {
-	// Pooled compressors contain channels that only this bubble may use. Two collections empty the pools.
+	// Empty the pools of compressors, which takes two garbage collections. Pooled compressors
+	// contain channels that only this synctest bubble may use.
 	defer runtime.GC()
 	defer runtime.GC()
 	synctest.Test(t, func(t *testing.T) {

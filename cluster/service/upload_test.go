@@ -72,7 +72,7 @@ func inParts(name string, state []byte, seen uint64) []*hawserv1.SavePartsReques
 	return cutInParts(r, content)
 }
 
-// cutInParts returns the messages of r with content in parts.
+// cutInParts returns the stream of messages that sends request r with its content split into parts.
 func cutInParts(r *hawserv1.SaveRequest, content record.Content) []*hawserv1.SavePartsRequest {
 	base := r.GetPayload().GetBase()
 	r.Payload = &hawserv1.Payload{Encoding: hawserv1.Encoding(content.Encoding), Size: content.Size, Base: base}
@@ -99,7 +99,7 @@ func saveParts(t *testing.T, s *Service, messages []*hawserv1.SavePartsRequest) 
 	return stream.answer, err
 }
 
-// staged returns how many uploads wait for their save.
+// staged returns the number of uploads whose parts are staged but not yet used by a save.
 func staged(t *testing.T, l *leader) int {
 	t.Helper()
 	view, err := l.machine.View()
@@ -344,8 +344,9 @@ func TestSaveParts_BrokenOffAndRepeated(t *testing.T) {
 	}
 }
 
-// A save that was already executed or would be rejected is answered without reading its parts. The
-// outcome of the save itself can stay unknown.
+// Claim: if a multi-part save was already executed or would be rejected, the service responds
+// without reading the parts. If the save's final command has an unknown outcome, the service
+// reports that.
 func TestSaveParts_AnswersBeforeTheParts(t *testing.T) {
 	s, l := start(t)
 	state := noise(4*record.PartSize, 1)

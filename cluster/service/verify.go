@@ -128,7 +128,7 @@ func (v *verification) agent(id hawser.AgentID) error {
 	for from, more := uint64(1), true; more; more = from != 0 {
 		next, err := v.numbers(id, from, report)
 		if errors.Is(err, hawser.ErrNotFound) {
-			return nil // deleted meanwhile
+			return nil // the agent was deleted during the verification
 		}
 		if err != nil {
 			return err
@@ -153,7 +153,7 @@ func (v *verification) marked(id hawser.AgentID, report *hawserv1.VerifyResponse
 	for before, more := uint64(0), true; more; {
 		versions, err := view.Versions(id, before, hawser.MaxPage)
 		if errors.Is(err, hawser.ErrNotFound) {
-			return nil // deleted meanwhile
+			return nil // the agent was deleted during the verification
 		}
 		if err != nil {
 			return err

@@ -85,7 +85,7 @@ func (s *Service) deliver(
 			}
 		}
 		if len(events) > 0 && len(resp.GetEvents()) == 0 && time.Since(lastSent) < bookmarkInterval/2 {
-			continue // all were hidden
+			continue // the caller may not see any of these events
 		}
 		lastSent = time.Now()
 		if err := stream.Send(resp); err != nil {

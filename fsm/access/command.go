@@ -13,7 +13,8 @@ import (
 	"github.com/hawserdb/hawser/internal/auth"
 )
 
-// Limits frozen at [table.Level2]. Tokens and rules share one record, so both limits are low.
+// These limits are part of [table.Level2] and must not change. They are low because all tokens and
+// rules are stored in one record.
 const (
 	maxAccessTokens = 2_000
 	maxAccessRules  = 2_000
@@ -38,8 +39,9 @@ type EndTokens struct {
 	Identity string
 }
 
-// SetRule grants an identity a role on a set of agents, replacing its rule for exactly that set.
-// Role [auth.None] removes the rule. Result.Released reports whether a rule existed.
+// SetRule grants an identity a role on a set of agents. It replaces any rule that has the same
+// identity, namespace and prefix. The role [auth.None] removes the rule. Result.Released reports
+// whether a rule existed.
 type SetRule struct{ auth.Rule }
 
 // Enforce turns access control on or off. While it is on, every call needs a rule that allows it.

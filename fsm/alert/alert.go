@@ -16,19 +16,19 @@ type Kind uint8
 
 // These are the kinds of signals. The comment on each kind gives the meaning of [Key.Number].
 const (
-	Question   Kind = iota + 1 // the first version that asks the question
-	Message                    // the number of a question in an inbox
-	Hang                       // the newest version of a run
-	NoWorker                   // the newest version of a run
-	Quarantine                 // the first version of the supervisor's record that shows the quarantine
-	Token                      // the token's expiry in Unix nanoseconds
-	kindCount                  // ends the kinds of [table.Level3]
+	Question   Kind = iota + 1 // Key.Number is the first version that asks the question
+	Message                    // Key.Number is the number of the question in the inbox
+	Hang                       // Key.Number is the run's newest version
+	NoWorker                   // Key.Number is the run's newest version
+	Quarantine                 // Key.Number is the first version of the supervisor's record that shows the quarantine
+	Token                      // Key.Number is the token's expiry in Unix nanoseconds
+	kindCount                  // marks the end of the kinds that [table.Level3] supports
 )
 
 // The kinds of [table.Level4].
 const (
-	UnknownEffect = kindCount + iota // the revision at which the effect began
-	ServiceWait                      // the epoch of the owner's claim
+	UnknownEffect = kindCount + iota // Key.Number is the revision at which the effect began
+	ServiceWait                      // Key.Number is the epoch of the owner's claim
 	kindEnd
 )
 
@@ -40,8 +40,8 @@ func (k Kind) Level() uint32 {
 	return table.Level3
 }
 
-// names holds the name of each kind, as in the doctor's findings. Events store the names, so each
-// is frozen at the level of its kind.
+// names holds the name of each kind, which the doctor's findings also use. Events store these
+// names, so a released name must never change.
 var names = [kindEnd]string{
 	Question: "agent-waits", Message: "agent-waits", Hang: "run-stalled", NoWorker: "worker-missing", Quarantine: "agent-quarantined", Token: "token-ends",
 	UnknownEffect: "effect-unknown", ServiceWait: "service-unavailable",

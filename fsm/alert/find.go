@@ -40,7 +40,7 @@ type Found struct {
 	// Lock is set if a signal of kind [NoWorker] is due. It names the workflow's lock, which no
 	// worker holds.
 	Lock string
-	// Owner holds the agent's claim, and is nil if no process does.
+	// Owner is the holder of the agent's claim, or nil if the agent has no owner.
 	Owner *claim.Holder
 	// Again is the time at which the agent must be checked again, or zero for never.
 	Again time.Time
@@ -107,9 +107,10 @@ func (f *finder) open(kind Kind) *Signal {
 	return nil
 }
 
-// lasting adds a signal whose text the function text derives from the labels of the agent's head.
-// An open signal continues if all versions since the signal began yield the same text. Otherwise a
-// person has responded in between, and a new signal begins.
+// lasting adds a signal for a condition that can last across several versions. The function text
+// computes the signal's text from a version's labels. If every version since an open signal began
+// has the same text, that signal continues. Otherwise a person has responded in between, and a new
+// signal begins.
 func (f *finder) lasting(kind Kind, id hawser.AgentID, head *table.VersionRecord, text func(Labels) string) error {
 	due := clip(text(head.Labels))
 	if due == "" {
@@ -179,7 +180,8 @@ func (f *finder) messages(_ *table.VersionRecord, owner *claim.Holder) error {
 	return err
 }
 
-// effects finds the effects with an unknown outcome. The text omits their descriptions, because events outlast a purge.
+// effects adds a signal for each effect with an unknown outcome. The signal's text omits the
+// effect's description, because purging an agent does not remove its events.
 func (f *finder) effects(_ *table.VersionRecord, owner *claim.Holder) error {
 	if f.claims.State.Level < UnknownEffect.Level() {
 		return nil
@@ -189,7 +191,7 @@ func (f *finder) effects(_ *table.VersionRecord, owner *claim.Holder) error {
 		f.recheckAt(next)
 	}
 	for _, e := range unknown {
-		f.recheckAt(f.now.Add(Poll)) // the leader does not follow the commands that finish effects
+		f.recheckAt(f.now.Add(Poll)) // poll, because the leader is not notified when an effect finishes
 		f.add(UnknownEffect, uint64(e.Revision), fmt.Sprintf("effect %q has an unknown outcome, and must be resolved", e.ID))
 	}
 	return err

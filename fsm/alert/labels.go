@@ -25,8 +25,8 @@ const (
 	Records = "recovery/"
 	// HangAfter is the time without progress after which a run counts as hung.
 	HangAfter = 10 * time.Minute
-	// lineLength limits the excerpt of a message, and lockLength limits the part of a workflow's
-	// name that is used in its lock.
+	// lineLength is the maximum length of a message excerpt. lockLength is the maximum length of
+	// the workflow name within a lock name.
 	lineLength, lockLength = 200, 400
 )
 
@@ -65,7 +65,7 @@ func (l Labels) Due() (time.Time, bool) {
 	return time.Unix(int64(math.Ceil(seconds)), 0), true
 }
 
-// formatPrefix matches the version of a run's format at the start of the label "workflow".
+// formatPrefix matches a format version, such as "v3:", at the start of a run's "workflow" label.
 var formatPrefix = regexp.MustCompile(`^v[0-9]+:`)
 
 // Workflow returns the name of a run's workflow for display: MODULE:FUNCTION, without a prefix such as "v3:".

@@ -11,7 +11,7 @@ import (
 	"github.com/hawserdb/hawser/fsm/table"
 )
 
-// Rules frozen at [table.Level3].
+// These limits are part of [table.Level3] and must not change.
 const (
 	// MaxSet limits the changes in one [Set].
 	MaxSet = 200
@@ -117,8 +117,8 @@ func (c *Counts) begin(tx *table.Tx, s Signal) error {
 	return nil
 }
 
-// reason returns the reason for the signal's event. It quotes no question or message, because
-// events outlast a purge.
+// reason returns the Reason of the signal's event. The reason never quotes a question or message,
+// because purging an agent does not remove its events.
 func (s *Signal) reason() string {
 	text := s.Text
 	switch s.Kind { //nolint:exhaustive // the other kinds quote only names and errors

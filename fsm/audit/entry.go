@@ -31,7 +31,8 @@ type Note struct {
 	// the number of similar calls that the note represents; 0 means one.
 	Code  hawser.Code
 	Count uint64
-	// Aside puts the entry in the secondary queue.
+	// Aside puts the entry in the secondary queue, which holds rejected calls, reads and the work
+	// of retention.
 	Aside bool
 }
 

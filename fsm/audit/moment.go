@@ -73,9 +73,9 @@ func (m *Moment) Fields(f *table.Fields) {
 	m.Fact.Fields(f)
 }
 
-// openKey returns the key of the period that the fact begins or ends, or nil if the fact does
-// neither. The value under the key is the number of the moment that began the period. That moment
-// is in the agent queue.
+// openKey returns the storage key that tracks the period which the fact begins or ends, such as a
+// time without an owner. It returns nil for an instantaneous fact. The stored value is the
+// position, in the agent queue, of the moment that began the period.
 func (x *Fact) openKey() []byte {
 	var what byte
 	var instance string
@@ -93,7 +93,8 @@ func (x *Fact) openKey() []byte {
 	return append(key, instance...)
 }
 
-// begins reports whether a later fact may end this one or increase its count.
+// begins reports whether the fact begins a period, which a later fact may end or add an occurrence
+// to.
 func (x *Fact) begins() bool {
 	return x.Kind == hawser.MomentClaimLost && x.Other == "" || x.Kind == hawser.MomentUnhealthy || x.Kind == hawser.MomentWriteRefused
 }
@@ -122,9 +123,9 @@ func (r getter) open(key []byte) (*Moment, uint64, error) {
 	return m, number, nil
 }
 
-// AddFacts stores facts as moments. It skips orderly changes of owner, and reports of health that end
-// no unhealthy period. For an hour after an instance's first rejected write, further rejections
-// only increase that moment's count.
+// AddFacts stores facts in the cluster history. It skips a change of owner after a normal release,
+// and a healthy report that does not follow an unhealthy one. For an hour after an instance's first
+// rejected write, further rejections only increase the count of the existing entry.
 func AddFacts(tx *table.Tx, facts ...Fact) error {
 	var added []*Moment
 	for i := range facts {

@@ -12,11 +12,12 @@ import (
 	"github.com/hawserdb/hawser/fsm/table"
 )
 
-// Rules frozen at [table.Level2].
+// These limits are part of [table.Level2] and must not change.
 const (
 	defaultAge   = 90 * 24 * time.Hour
 	defaultBytes = 64 << 20
-	// minBytes is large enough for the longest entries.
+	// minBytes is the smallest allowed size of the audit log. It is large enough for the longest
+	// entries.
 	minBytes = 1 << 20
 	// maxTrimmed limits the entries that one write removes from each queue.
 	maxTrimmed = 64
@@ -26,7 +27,8 @@ const (
 	nodeBytes, agentBytes = 8 << 20, 32 << 20
 )
 
-// The queues. The first two hold entries, and the others hold moments.
+// These constants identify the queues. The first two queues hold audit entries, and the other two
+// hold the cluster history.
 const (
 	changeQueue = iota
 	secondaryQueue
@@ -58,7 +60,7 @@ type entryQueue struct{ first, next, bytes uint64 }
 // metadata is the stored metadata of the audit log.
 type metadata struct {
 	Settings
-	// sequence is the sequence of the newest entry or moment.
+	// sequence is the sequence number of the newest entry or moment.
 	sequence uint64
 	queues   [queueCount]entryQueue
 }

@@ -106,8 +106,8 @@ type MomentQuery struct {
 	// Agent selects the moments about an agent, about all agents under a name that ends with a
 	// slash, or about a namespace.
 	Agent hawser.AgentID
-	// Sees reports whether the caller may see an agent's moments; the zero ID represents the
-	// conditions of nodes. If Sees is nil, the caller may see everything.
+	// Sees reports whether the caller may see the history of an agent. It is called with the zero
+	// ID for the conditions of nodes. If Sees is nil, the caller may see everything.
 	Sees func(hawser.AgentID) bool
 }
 

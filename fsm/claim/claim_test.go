@@ -38,8 +38,8 @@ func newClaims(t *testing.T) (claim.Claims, func(command) table.Result) {
 	}
 }
 
-// A lease expires only by the clock of the current leader, because each new leader restarts the
-// TTL.
+// Claim: only the current leader can expire a lease. An expiry from an earlier term is rejected,
+// because each new leader restarts the TTL.
 func TestEndLease_ByTheTimeOfALeader(t *testing.T) {
 	c, apply := newClaims(t)
 	lease := hawser.LeaseID{1}

@@ -11,7 +11,7 @@ import (
 	"github.com/hawserdb/hawser/fsm/table"
 )
 
-// Rules of coordination that are frozen at [table.Level1].
+// These limits are part of [table.Level1] and must not change.
 const (
 	minTTL      = 500 * time.Millisecond
 	maxTTL      = time.Hour
@@ -168,7 +168,7 @@ func (c Claims) releaseAll(l *lease, rankings []Ranking) (more bool, err error) 
 	if more = len(resources) > maxEnds; more {
 		resources = resources[:maxEnds]
 	}
-	ranked := make(map[hawser.Resource][]hawser.LeaseID, len(rankings)) // never iterated, so deterministic
+	ranked := make(map[hawser.Resource][]hawser.LeaseID, len(rankings)) // the map is never iterated, so the command stays deterministic
 	for _, ranking := range rankings {
 		ranked[ranking.Resource] = ranking.Candidates
 	}

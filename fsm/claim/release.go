@@ -46,7 +46,8 @@ type Succeed struct {
 	Resource hawser.Resource
 	// Token identifies the hold.
 	Token uint64
-	// Term is as in [EndLease].
+	// Term is the term of the leader that observed the timeout. The command is rejected if another
+	// leader has started since.
 	Term    uint64
 	Ranking []hawser.LeaseID
 }
@@ -155,7 +156,8 @@ func (c Claims) removeHolder(r *resource, l *lease, reason string, ranking []haw
 	return c.finishChange(r)
 }
 
-// end invalidates a holder's fence, unless it is already invalid.
+// end invalidates the fence of the i-th holder of r. It does nothing if the fence is already
+// invalid.
 func (c Claims) end(r *resource, i int, reason string) error {
 	h := &r.Holders[i]
 	if h.Ended != "" {

@@ -42,7 +42,7 @@ type ResourceRecord struct {
 	// Waiting counts the current waiters. Sequence counts all waiters since the resource was last
 	// unused.
 	Waiting, Sequence uint64
-	// Front is a lower bound on the turn of the first waiter.
+	// Front is a lower bound on the queue position of the first waiter.
 	Front Turn
 	// Holders lists the holders in grant order.
 	Holders []Holder
@@ -55,7 +55,8 @@ type Holder struct {
 	Lease    hawser.LeaseID
 	Instance string
 	TTL      int64
-	// Number is the agent's epoch or the grant number of the lock.
+	// Number identifies the grant. It is the agent's epoch for a claim, and the grant number for a
+	// lock.
 	Number uint64
 	Since  int64
 	// Ended is the reason why the hold was revoked, or empty while it is valid. A revoked holder
@@ -130,7 +131,8 @@ func validResource(r hawser.Resource) bool {
 	return (r.Kind == hawser.ResourceClaim || r.Kind == hawser.ResourceLock) && table.ValidAgent(r.Name)
 }
 
-// resourceKey appends the key of a resource under prefix h or w.
+// resourceKey appends the storage key of resource r to dst. prefix selects the table of holders or
+// of waiters.
 func resourceKey(dst []byte, prefix byte, r hawser.Resource) []byte {
 	dst = append(append(dst, prefix, byte(r.Kind)), r.Name.Namespace...)
 	return append(append(dst, 0), r.Name.Name...)

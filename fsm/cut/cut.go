@@ -15,7 +15,7 @@ import (
 	"github.com/hawserdb/hawser/fsm/twophase"
 )
 
-// Rules of cuts that are frozen at [table.Level1].
+// These limits are part of [table.Level1] and must not change.
 const (
 	maxCutAgents    = 250
 	maxCutRollbacks = 16
@@ -58,7 +58,8 @@ type RollbackCut struct {
 // if the cut did not exist.
 type DeleteCut struct {
 	Cut hawser.AgentID
-	// Revision is as in [RollbackCut].
+	// Revision is the revision at which the cut was created. It distinguishes the cut from earlier
+	// cuts with the same name.
 	Revision   uint64
 	Generation uint64
 }
@@ -81,7 +82,7 @@ func (m *MakeCut) digest() hawser.Hash {
 	return sha256.Sum256(table.Encode(nil, cutSelection{m}))
 }
 
-// cutSelection names the fields that select the agents of a cut.
+// cutSelection wraps a MakeCut in order to encode only the fields that select the cut's agents.
 type cutSelection struct{ *MakeCut }
 
 // Fields implements [table.Record].

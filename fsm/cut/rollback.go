@@ -18,9 +18,9 @@ import (
 // cutPlan lists the steps of a rollback to a cut.
 type cutPlan struct {
 	steps []cutStep
-	// txns lists the agents' undecided transactions, each once, and abortEvents counts the
-	// events for their participants. Collection stops once that count exceeds the limit of one
-	// command.
+	// txns lists the undecided transactions of the cut's agents, without duplicates. abortEvents
+	// counts the events that aborting them would emit. Both stop growing once abortEvents exceeds
+	// the limit of one command.
 	txns        []*table.Txn
 	abortEvents int
 }
@@ -119,7 +119,7 @@ func (p *cutPlan) size() (n int) {
 	return n
 }
 
-// check refuses a rollback that is not possible.
+// check returns an error if the planned rollback is not possible.
 func (p *cutPlan) check(name hawser.AgentID, leaveOut bool) error {
 	var problems []string
 	for i := range p.steps {
@@ -272,7 +272,7 @@ func cutReason(cut, reason string) string {
 	return strings.TrimSpace(why)
 }
 
-// report describes a plan.
+// report converts plan p to the report that the caller receives.
 func (c Cuts) report(k *cutRecord, p *cutPlan) *hawser.RollbackReport {
 	r := &hawser.RollbackReport{Cut: k.name, Revision: hawser.Revision(c.State.Revision), Time: table.Unix(c.State.Time), Agents: make([]hawser.AgentRollback, len(p.steps))}
 	for i := range p.steps {

@@ -53,8 +53,9 @@ func (c Journals) each(s table.Selection, f func(id hawser.AgentID, journal uint
 
 // inheritedJournal tracks a journal that forks inherit from.
 type inheritedJournal struct {
-	// owner is the journal's agent, or zero if that agent is not selected. If owner is zero, the
-	// export needs only the effects whose sequence is less than the field below.
+	// owner is the agent that owns the journal, or zero if that agent is not being exported. In
+	// that case the export includes only the effects that forks inherit, whose sequence numbers are
+	// less than the field named below.
 	owner hawser.AgentID
 	below uint64
 	done  bool
@@ -86,7 +87,7 @@ func (x *exporter) note(id hawser.AgentID, number uint64) error {
 		if j.parent != 0 {
 			p := x.of(j.parent)
 			if p.below >= j.position {
-				return nil // the ancestors are already covered too
+				return nil // the journal's ancestors were recorded by an earlier call
 			}
 			p.below = j.position
 		}
@@ -127,10 +128,11 @@ func (x *exporter) journal(number uint64, owner hawser.AgentID) error {
 	return x.effects(number, below)
 }
 
-// exportWindow is the number of a journal's sequences that an export sorts in memory at a time.
+// exportWindow is the number of a journal's effects that an export sorts in memory at a time.
 const exportWindow = 1 << 20
 
-// effects yields the effects of a journal below a sequence, in the order of their sequences.
+// effects yields a journal's effects in sequence order, up to but excluding the sequence number
+// below.
 func (x *exporter) effects(journal, below uint64) error {
 	type entry struct {
 		sequence uint64
@@ -189,10 +191,10 @@ func (x *exporter) effect(journal uint64, id string) error {
 	return nil
 }
 
-// ImportJournal creates a journal. A journal without an owner must be followed by a fork that
-// inherits from it. To enforce that order, ImportJournal returns the journal's number as next if
-// the journal has no owner, and otherwise 0. The caller must pass next as waiting in the following
-// call.
+// ImportJournal creates a journal from an archive item. In an archive, a journal without an owner
+// must be followed by a fork that inherits from it. ImportJournal therefore returns such a
+// journal's number as next, and the caller passes that number as waiting in the following call.
+// next is 0 for a journal with an owner.
 func (c Journals) ImportJournal(item *snapshot.Journal, waiting uint64) (next uint64, refusal, err error) {
 	there, err := c.Get(journalKey(item.Number))
 	if err != nil {

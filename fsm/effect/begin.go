@@ -9,8 +9,8 @@ import (
 	"github.com/hawserdb/hawser/fsm/table"
 )
 
-// BeginEffect asks whether the caller may run an effect. If so, Result.Begun is set. Result.Effect
-// describes the effect.
+// BeginEffect is the command that asks whether the caller may run an effect. Result.Begun is set if
+// the caller may run it. Result.Effect describes the effect.
 type BeginEffect struct {
 	Agent hawser.AgentID
 	ID    string
@@ -83,7 +83,7 @@ func (b *BeginEffect) Apply(tx *table.Tx) (table.Result, error) {
 		return res, err
 	case e.state == hawser.EffectRetry, e.state == hawser.EffectOpen && b.Policy == hawser.OnUnknownRetry:
 		return b.run(f, before(e, inherited), e, epoch)
-	case e.isGone(): // reject at every level, or old clients would accept an empty result; neither response changes the state
+	case e.isGone(): // reject at every feature level, or old clients would accept an empty result; replicas stay identical, because this case never changes the state
 		return c.Refuse(hawser.EffectResultGoneError(b.Agent, b.ID))
 	}
 	return f.effectResult(b.ID)

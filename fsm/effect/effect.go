@@ -113,7 +113,7 @@ func (f *Effects) checkCapacity(id string) error {
 	const advice = "finish the upgrade: journals are trimmed automatically once all nodes run the new version"
 	j := f.links[0]
 	full := hawser.CodeRefused
-	if j.open > 0 { // finishing them may free space
+	if j.open > 0 { // finishing the open effects may free space
 		full = hawser.CodeOverloaded
 	}
 	switch reserved := j.bytes + j.inheritedBytes + (j.open+1)*maxEffectResult; {
@@ -190,10 +190,10 @@ func (f *Effects) finish(id string, e *effectRecord, inherited bool, d outcome) 
 	return f.put(id, before(e, inherited), next, d.result)
 }
 
-// sinceNow returns the number of the first version that can reflect an effect that finishes now.
-// That is normally the next version. If a vote has already staged the next version, the staged
-// state predates the outcome, so the number is one higher. If the vote's transaction then aborts,
-// the outcome is reported for one more version than necessary.
+// sinceNow returns the number of the first version that can include the outcome of an effect that
+// finishes now. That is normally the agent's next version. If a transaction vote has already staged
+// the next version, that state predates the outcome, so sinceNow returns the number after it. If
+// the transaction then aborts, restores report the outcome for one more version than necessary.
 func (f *Effects) sinceNow() (uint64, error) {
 	if !f.a.Locked {
 		return f.a.Head + 1, nil
@@ -260,8 +260,8 @@ func otherOutcomeError(op string, agent hawser.AgentID, id string, e *effectReco
 // view.
 type Journals struct{ claim.Claims }
 
-// Effects gives a command access to one agent's effects. The first link is the agent's own journal.
-// There are no links until the agent has a journal.
+// Effects gives a command access to one agent's effects. Its field links lists the journals that
+// the agent reads, starting with the agent's own. The list is empty until the agent has a journal.
 type Effects struct {
 	c     Journals
 	a     *table.Agent

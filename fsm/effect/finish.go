@@ -219,9 +219,9 @@ func (c Journals) Ended(agent hawser.AgentID, ends []EffectEnd) (bool, error) {
 	return true, nil
 }
 
-// Ending checks the outcomes that a save carries, and returns the agent's effects, or nil if there
-// are no outcomes. It rejects an outcome for an effect that was never begun or that finished
-// differently.
+// Ending validates the effect outcomes that a save carries. It returns the agent's effects, or nil
+// if the save has no outcomes. It rejects an outcome if the effect was never begun or already has a
+// different outcome.
 func (c Journals) Ending(a *table.Agent, ends []EffectEnd) (f *Effects, refusal, err error) {
 	if len(ends) == 0 {
 		return nil, nil, nil

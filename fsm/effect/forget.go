@@ -9,9 +9,9 @@ import (
 	"github.com/hawserdb/hawser/fsm/table"
 )
 
-// ForgetEffects removes up to 1,000 finished effects that Version reflects. Result.More is set if
-// more remain. Effects that forks inherit are kept. From [table.Level3] on it needs no fence, so
-// that operators can use it while the agent runs.
+// ForgetEffects removes up to 1,000 effects whose outcomes are already included in the state of
+// Version. Result.More is set if more remain. Effects that forks inherit are kept. From
+// [table.Level3] on, the command needs no fence, so that operators can use it while the agent runs.
 type ForgetEffects struct {
 	Agent      hawser.AgentID
 	Version    uint64

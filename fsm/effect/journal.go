@@ -13,7 +13,7 @@ import (
 	"github.com/hawserdb/hawser/fsm/table"
 )
 
-// The rules of effects are frozen at [table.Level1].
+// These limits are part of [table.Level1] and must not change.
 const (
 	maxEffectID          = 128
 	maxEffectDescription = 256
@@ -34,22 +34,23 @@ type journalRecord struct {
 	// this journal. Invariant: owned or children > 0.
 	owned    bool
 	children uint64
-	// parent is the journal that this one inherits from, or 0. Effects with a sequence below
-	// position are inherited. depth counts the journal's ancestors.
+	// parent is the journal that this journal inherits from, or 0. This journal inherits the
+	// parent's effects whose sequence numbers are less than position. depth is the number of
+	// ancestors.
 	parent, position, depth uint64
 	// from is the version at which the parent's agent was forked.
 	from uint64
 	// inherited counts the inherited effects, and inheritedBytes is the size of their results. An
 	// open effect counts as a result of the maximum size.
 	inherited, inheritedBytes uint64
-	// next is the sequence of the next effect. shared is the highest position field of any child
-	// journal. Effects with a sequence below shared cannot be forgotten, because a child inherits
-	// them.
+	// next is the sequence number of the next effect. Child journals inherit the effects whose
+	// sequence numbers are less than shared, so those effects must not be removed.
 	next, shared uint64
 	// count is the number of this journal's effects, open the number of open ones, and bytes the
 	// total size of the results.
 	count, open, bytes uint64
-	// last is the highest since value of any effect in this journal.
+	// last is the highest effectRecord.since in this journal, that is, the first version that can
+	// include the newest outcome.
 	last uint64
 	// rewinds lists the agent's rollbacks in ascending order. It includes only rollbacks whose
 	// target version predates an effect's outcome or an earlier rollback.
@@ -57,9 +58,9 @@ type journalRecord struct {
 
 	// The following fields were added in [table.Level3].
 
-	// dropped and forgotten are trimming cursors. No effect before dropped has a result. All
-	// effects before forgotten have been removed, except those that were rolled back or are shared
-	// with another journal.
+	// dropped and forgotten are the positions that trimming has reached. Effects before dropped
+	// have lost their results. Effects before forgotten have been removed, unless they were rolled
+	// back or are shared with another journal.
 	dropped, forgotten indexPos
 	// staged is the total size of the pieces of incomplete results.
 	staged uint64
@@ -81,13 +82,13 @@ func indexPosOf(key []byte) indexPos {
 	return indexPos{binary.BigEndian.Uint64(key[len(key)-16:]), binary.BigEndian.Uint64(key[len(key)-8:])}
 }
 
-// rewind records a rollback. The field at is the version that the rollback created, and to is the
-// version that it copied.
+// rewind records a rollback of the journal's agent. The rollback created version number at as a
+// copy of version number to.
 //
-// A rewind may summarize several rollbacks, and start is then the version that the first rollback
-// created. In that case, no version from start on counts as reflecting an effect that finished
-// between versions to and at, even if the version does reflect it. Invariant: start <= at, and to <
-// at.
+// One rewind may summarize several rollbacks. start is then the version that the first of them
+// created. The summary is conservative: an effect that finished between the versions to and at
+// counts as missing from every version from start on, even if a version does include it. Invariant:
+// start <= at, and to < at.
 type rewind struct{ start, at, to uint64 }
 
 // Fields implements [table.Record].
@@ -123,11 +124,11 @@ func (j *journalRecord) reflects(number, since uint64) bool {
 	return since <= number
 }
 
-// span is the set of finished effects whose since value is in [low, high].
+// span selects the finished effects whose effectRecord.since is between low and high, inclusive.
 type span struct{ low, high uint64 }
 
-// unreflected returns the spans of outcomes that the given version does not reflect, newest first.
-// It agrees with [journalRecord.reflects].
+// unreflected returns the ranges of finished effects whose outcomes the given version does not
+// include, newest first. The result is consistent with [journalRecord.reflects].
 func (j *journalRecord) unreflected(number uint64) (spans []span) {
 	high := uint64(math.MaxUint64 - 1)
 	above := func(since uint64) {
@@ -215,13 +216,13 @@ func (e *effectRecord) info(agent hawser.AgentID, id string, inherited bool) haw
 	return info
 }
 
-// A journal's keys consist of the journal's number, one of these kinds, and the suffix shown.
+// A key of a journal consists of the journal's number, one of these bytes, and a suffix.
 const (
-	journalEffect = 'e' // id
-	journalResult = 'r' // id
-	journalOpen   = 'o' // sequence
-	journalEnded  = 'd' // since, sequence
-	journalPieces = 'p' // id, 0, digest
+	journalEffect = 'e' // an effect's record; the suffix is the effect's id
+	journalResult = 'r' // an effect's result; the suffix is the effect's id
+	journalOpen   = 'o' // the index of open effects; the suffix is the sequence number
+	journalEnded  = 'd' // the index of finished effects; the suffix is effectRecord.since and the sequence number
+	journalPieces = 'p' // an incomplete result; the suffix is the effect's id, a zero byte and the result's digest
 )
 
 func journalKey(journal uint64) []byte {
@@ -243,7 +244,8 @@ func (e *effectRecord) indexKey(journal uint64) []byte {
 	return binary.BigEndian.AppendUint64(append(journalKey(journal), journalOpen), e.sequence)
 }
 
-// endedKey returns the key prefix of the finished effects with the given since value.
+// endedKey returns the prefix of the index keys of all finished effects whose effectRecord.since
+// equals since.
 func endedKey(journal, since uint64) []byte {
 	return binary.BigEndian.AppendUint64(append(journalKey(journal), journalEnded), since)
 }
@@ -293,13 +295,13 @@ func (c Journals) result(journal uint64, id string, e *effectRecord) ([]byte, er
 	return result, err
 }
 
-// journalLink is one of the journals that an agent reads. The agent sees only the effects whose
-// sequence is less than the field below.
+// journalLink is one journal that an agent reads: its own, or an inherited one. The agent sees only
+// the effects whose sequence numbers are less than the field named below.
 type journalLink struct {
 	number uint64
 	*journalRecord
 	below uint64
-	// at is the version of the journal's agent from which the journal is viewed.
+	// at is the version of the journal's own agent that the reader's state descends from.
 	at uint64
 }
 

@@ -12,8 +12,8 @@ import (
 	"github.com/hawserdb/hawser/fsm/table/tabletest"
 )
 
-// A version reflects the effects that finished on its line of versions, and none that were rolled
-// back.
+// Claim: a version includes the outcomes of the effects that finished before it in its own
+// ancestry, but not the outcomes that a rollback abandoned.
 func TestJournal_Reflects(t *testing.T) {
 	j := journalRecord{rewinds: []rewind{{10, 10, 7}, {12, 12, 4}, {15, 15, 9}}} // versions 13 and 14 continue from version 4, and version 15 is a copy of version 9
 	for _, c := range []struct {

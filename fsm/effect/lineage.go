@@ -125,10 +125,10 @@ func (c Journals) Rewind(a *table.Agent, at, to uint64) error {
 	return nil
 }
 
-// redate caps the since value of the journal's effects at the version that a rollback creates,
-// which is the argument at. An effect has a higher value if it finished while a vote had staged a
-// version, and the vote's transaction then aborted. Without the cap, versions after the rollback
-// would seem to reflect the effect.
+// redate lowers each effectRecord.since in the journal to at most the argument at, which is the
+// version that a rollback creates. A value can be higher if the effect finished while a vote had
+// staged a version, and the transaction then aborted. Without this correction, versions after the
+// rollback would appear to include the effect's outcome.
 func (c Journals) redate(journal uint64, j *journalRecord, at uint64) error {
 	if j.last <= at {
 		return nil

@@ -12,7 +12,7 @@ import (
 	"github.com/hawserdb/hawser/fsm/table"
 )
 
-// Rules frozen at [table.Level3].
+// These limits are part of [table.Level3] and must not change.
 const (
 	maxLongResult = 1_000_000
 	maxPiece      = 256 << 10

@@ -11,7 +11,7 @@ import (
 	"github.com/hawserdb/hawser/fsm/table"
 )
 
-// Rules frozen at [table.Level3].
+// These limits are part of [table.Level3] and must not change.
 const (
 	// maxUnsavedResults limits the total size of the results of effects that finished after the
 	// newest version. It applies instead of maxEffectResults, because a retried step needs those
@@ -29,7 +29,8 @@ const (
 	effectWeight = 256
 )
 
-// trim trims the agent's journal for a new effect, or rejects the effect.
+// trim makes room for a new effect in the agent's journal. It returns a refusal if the journal
+// cannot accept the effect.
 func (f *Effects) trim(id string) (refusal, err error) {
 	switch {
 	case len(f.links) == 0:
@@ -53,8 +54,9 @@ func (j *journalRecord) excess() uint64 {
 	return max(j.bytes+j.staged, maxEffectResults) - maxEffectResults + (max(j.count, maxEffects)-maxEffects)*effectWeight
 }
 
-// forgetUnreachable forgets the oldest effects that every version of the agent reflects, since no
-// rollback can return to a state before them. The newest maxEffects are always kept.
+// forgetUnreachable removes the oldest effects whose outcomes are included in every remaining
+// version of the agent. No rollback can return to a state before those effects. The newest
+// maxEffects effects are always kept.
 func (f *Effects) forgetUnreachable(j *journalLink) error {
 	if j.count < maxEffects {
 		return nil
@@ -64,7 +66,8 @@ func (f *Effects) forgetUnreachable(j *journalLink) error {
 		return err
 	}
 	return f.c.walk(j, &j.forgotten, oldest, func(at indexPos, id string) (bool, error) {
-		// An agent may reach a rolled-back effect again at any later version.
+		// Keep an effect that was rolled back, because the agent may begin it again at any later
+		// version.
 		isRolledBack := slices.ContainsFunc(j.rewinds, func(w rewind) bool { return w.to < at.since && at.since <= w.at })
 		switch {
 		case isRolledBack || at.sequence < j.shared:
@@ -73,7 +76,7 @@ func (f *Effects) forgetUnreachable(j *journalLink) error {
 			return false, nil
 		}
 		if hidden, _, err := f.c.find(f.links[1:], id); hidden != nil || err != nil {
-			return true, err // forgetting it would expose the inherited open effect again
+			return true, err // keep the effect, because removing it would expose an inherited open effect with the same id
 		}
 		return true, f.c.forget(j, id)
 	})
@@ -84,7 +87,7 @@ func (f *Effects) forgetUnreachable(j *journalLink) error {
 // function advances the field past removed versions.
 func (f *Effects) oldest() (uint64, error) {
 	a := f.a
-	for _, n := range [...]uint64{1, maxSkipped} { // usually the first one exists
+	for _, n := range [...]uint64{1, maxSkipped} { // try one version first, because it usually exists
 		if a.Oldest >= a.Live {
 			break
 		}
@@ -148,8 +151,8 @@ func (c Journals) walk(j *journalLink, cursor *indexPos, last uint64, visit func
 	return nil
 }
 
-// storedResult returns the result to store for an effect that is about to be written, and moves the cursor
-// so that dropResults will find it.
+// storedResult returns the result to store for an effect that is about to be written. If necessary,
+// it moves the journal's trimming position back, so that dropResults visits the effect later.
 func (c Journals) storedResult(j *journalRecord, e *effectRecord, result []byte) []byte {
 	switch at := (indexPos{e.since, e.sequence}); {
 	case c.State.Level < table.Level3 || len(result) == 0:

@@ -14,7 +14,7 @@ import (
 	"github.com/hawserdb/hawser/fsm/table"
 )
 
-// seenFrom returns the journals that an agent reads, as viewed from a version.
+// seenFrom returns the journals that an agent reads when it resumes from the given version.
 func (c Journals) seenFrom(agent hawser.AgentID, number uint64) ([]journalLink, error) {
 	switch {
 	case !table.ValidAgent(agent):
@@ -43,10 +43,11 @@ func (c Journals) Unsaved(a *table.AgentRecord) (bool, error) {
 const mayRun = time.Minute
 
 // Unknown returns up to limit effects of an agent's own journal that a person must resolve, oldest
-// first. Those effects are open, have the policy "ask", and are not in flight. An effect is in
-// flight while owner, which may be nil, holds the claim under which the effect began. An effect
-// that began without a claim counts as in flight for a minute; next is the time at which such a
-// minute ends, or zero.
+// first. These are the open effects with the policy "ask" that are no longer running.
+//
+// An effect counts as running while owner, which may be nil, still holds the claim under which the
+// effect began. An effect that began without a claim counts as running for one minute. next is the
+// time at which such a minute ends, or zero.
 func (c Journals) Unknown(agent hawser.AgentID, owner *claim.Holder, now time.Time, limit int) (found []hawser.Effect, next time.Time, err error) {
 	a, err := c.Agent(agent)
 	if err != nil {

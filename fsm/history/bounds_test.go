@@ -22,7 +22,8 @@ import (
 
 var id = hawser.AgentID{Namespace: "default", Name: "a"}
 
-// saved returns a machine with a history of n versions of one agent, and applies commands to it.
+// saved returns a machine that holds n versions of one agent, and a function that applies a command
+// to the machine.
 func saved(t *testing.T, n uint64) (*fsm.Machine, func(fsm.Command) table.Result) {
 	t.Helper()
 	m, err := fsm.Open(t.TempDir(), fsm.Options{})

@@ -55,7 +55,8 @@ func (r *Replace) Apply(tx *table.Tx) (table.Result, error) {
 	return c.Result(), c.replace(s, r.Position, content)
 }
 
-// check returns an error if the command cannot be applied to s, which may be nil.
+// check returns an error if the command cannot be applied to segment s. s is nil if the segment
+// does not exist.
 func (r *Replace) check(s *segment) error {
 	refused := func(msg string) error {
 		return &hawser.Error{Code: hawser.CodeRefused, Op: "replace", Key: fmt.Sprintf("segment %d, position %d", r.Segment, r.Position), Msg: msg}
@@ -109,9 +110,9 @@ type Rewrite struct {
 	Segment  uint64
 	Position uint32
 	Stamp    uint64
-	// Dead, Own and Rest are stored sizes. Dead is the size of the contents that only this
-	// version's delta chain still needs. Own is the size of the content at the place, and Rest is
-	// the size of the later contents in the segment.
+	// Dead, Own and Rest are stored sizes in bytes. Dead covers the earlier contents that a
+	// keyframe would free. Own covers the content that the keyframe would replace. Rest covers the
+	// later contents of the segment.
 	Dead, Own, Rest int64
 	// Keyframe estimates the size of the new keyframe: the size of the chain's current keyframe,
 	// but at most the size of the state.
@@ -170,10 +171,10 @@ func (v *View) rewrites(id hawser.AgentID, before uint64, reads int) (rewrites [
 	return rewrites, next, nil
 }
 
-// lowest returns the live version with the lowest position in each segment, sorted by number. It
-// considers only the numbers in [from, to], so it may miss a lower version outside that range;
-// rewrite detects this case. If lowest stops at the limit of reads, next is the number below which
-// to continue.
+// lowest returns, for each segment, the live version at the lowest position. The result is sorted
+// by version number. lowest scans only the version numbers from..to, so it may miss a lower
+// position; rewrite detects that case. If lowest reaches its limit of reads, the scan should
+// continue below next.
 func (v *View) lowest(id hawser.AgentID, from, to uint64, reads int) (order []candidate, next uint64, err error) {
 	index := map[uint64]int{}
 	s := retentionScan{v: v}

@@ -11,8 +11,9 @@ import (
 	"github.com/hawserdb/hawser/fsm/table"
 )
 
-// dedupWindow is the size of the deduplication window. The newest dedupWindow numbers of a chain
-// keep their record even if their content is removed. It is frozen at [table.Level1].
+// dedupWindow is the number of an agent's newest version numbers among which a retried request is
+// recognized. These numbers keep their records even if their content is removed. The value is part
+// of [table.Level1] and must not change.
 const dedupWindow = 64
 
 // Request makes a mutating command safe to retry. All fields except Attempt are fixed at the first
@@ -21,7 +22,7 @@ type Request struct {
 	Nonce hawser.Nonce
 	// Generation is the generation that the client knew, or 0.
 	Generation uint64
-	// Seen is the newest number of the agent's chain that the client had seen.
+	// Seen is the agent's highest version number that the client knew before the first attempt.
 	Seen uint64
 	// Attempt is 0 for the first attempt.
 	Attempt uint32
@@ -145,7 +146,8 @@ func matchesRequest(c *table.VersionRecord, kind hawser.RequestKind, expect *uin
 	return c.Kind == kind && sameExpect
 }
 
-// visible returns the version of rec as readers see it: a version at or below the floor is gone.
+// visible returns the version that rec describes, as readers see it. A version at or below floor
+// was deleted with its agent, and is reported as gone.
 func visible(id hawser.AgentID, floor uint64, rec *table.VersionRecord) hawser.Version {
 	v := rec.Version(id)
 	if rec.Number <= floor {
@@ -168,7 +170,7 @@ func (c Histories) findAttempt(a *table.Agent, q Request) (*table.VersionRecord,
 		if rec.Nonce == q.Nonce {
 			return rec, nil
 		}
-		a.Nonces.Found(n, rec.Nonce) // an import may have written the record
+		a.Nonces.Found(n, rec.Nonce) // fill the cache, which does not know records that an import wrote
 	}
 	rec, err := findRequest(c.Source, a.ID, a.Head, low, q.Nonce, a.Nonces.Found)
 	if err != nil {
@@ -176,7 +178,7 @@ func (c Histories) findAttempt(a *table.Agent, q Request) (*table.VersionRecord,
 	}
 	if rec == nil {
 		a.Nonces.Searched(a.Head - low)
-		return nil, nil //nolint:nilnil // as above
+		return nil, nil //nolint:nilnil // nil means no record, as documented
 	}
 	if changed, ok := c.WrittenRecord(a.ID, rec.Number); ok && changed == nil {
 		return nil, nil //nolint:nilnil // the record was removed with the tombstone
@@ -243,8 +245,8 @@ const (
 	// OutcomeNotDone means that the request has not been executed so far. An attempt that is still
 	// in flight may execute it later.
 	OutcomeNotDone
-	// OutcomeExpired means that the outcome is unknown, because the agent's head is too far ahead
-	// of the request's Seen.
+	// OutcomeExpired means that the outcome is unknown, because too many versions were saved after
+	// the request was first sent.
 	OutcomeExpired
 )
 
@@ -264,7 +266,8 @@ func (o OutcomeState) String() string {
 // Outcome describes the outcome of a request.
 type Outcome struct {
 	State OutcomeState
-	// Number is the request's number in the chain, or 0 unless it was executed.
+	// Number is the version number that the request was assigned, or 0 if the request was not
+	// executed.
 	Number   uint64
 	Revision hawser.Revision
 	// Version is the current description of the version that a save, rollback or fork created.

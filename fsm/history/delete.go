@@ -17,7 +17,7 @@ import (
 type Delete struct {
 	Agent   hawser.AgentID
 	Request Request
-	// Fence is as in [Save].
+	// Fence is the fencing token of the caller's claim, or 0 if the caller has no claim.
 	Fence uint64
 	// Keep moves the agent to the trash, from which [Undelete] can restore it until [EmptyTrash] removes
 	// it.
@@ -58,7 +58,7 @@ func (d *Delete) Note() *audit.Note {
 	return n
 }
 
-// Reclaim frees the storage of a deleted agent's versions, for at most Limit numbers.
+// Reclaim frees the storage of up to Limit versions of a deleted agent.
 type Reclaim struct {
 	Agent hawser.AgentID
 	Limit uint32
@@ -70,9 +70,9 @@ func (r *Reclaim) Fields(f *table.Fields) {
 	f.Uint32(&r.Limit)
 }
 
-// Apply deletes an agent by raising its floor above all its versions, and the floor of its inbox
-// above all its messages. That takes constant time; [Reclaim] frees the data later. The delete
-// takes a number in the chain, which is not a version.
+// Apply deletes an agent in constant time. It raises the agent's floor, the number at or below
+// which versions count as deleted, and does the same for the inbox. [Reclaim] frees the data later.
+// The delete uses up a version number but creates no version.
 func (d *Delete) Apply(tx *table.Tx) (table.Result, error) {
 	c := Of(tx)
 	if !table.ValidAgent(d.Agent) {
@@ -142,10 +142,10 @@ func (c Histories) deleteAgent(a *table.Agent, d *Delete, reason string) (table.
 		if err := c.moveToTrash(a); err != nil {
 			return table.Result{}, err
 		}
-		if err := c.assignNumber(a, rec); err != nil { // before the floor rises, so that no version is dropped
+		if err := c.assignNumber(a, rec); err != nil { // assign the number before the floor rises, so that assignNumber drops no version
 			return table.Result{}, err
 		}
-	} else if err := c.emptyTrash(a.ID); err != nil { // earlier agents with this name
+	} else if err := c.emptyTrash(a.ID); err != nil { // a permanent delete also removes earlier deleted agents with this name
 		return table.Result{}, err
 	}
 	a.Live, a.Versions, a.Stored, a.Pins, a.Floor = 0, 0, 0, 0, rec.Number

@@ -84,7 +84,8 @@ func (c Histories) replaceContent(s *segment, position uint32, content Stored) t
 	return at
 }
 
-// check returns an error if the command cannot be applied to s, which may be nil.
+// check returns an error if the command cannot be applied to segment s. s is nil if the segment
+// does not exist.
 func (e *Erase) check(s *segment) error {
 	refused := func(msg string) error {
 		return &hawser.Error{Code: hawser.CodeRefused, Op: "erase", Key: fmt.Sprintf("segment %d, positions %d to %d", e.Segment, e.From, e.To), Msg: msg}
@@ -182,7 +183,7 @@ func (v *View) Erasures(after table.Place) (list []Erasure, last table.Place, er
 		}
 		last = table.Place{Segment: binary.BigEndian.Uint64(it.Key()[1:]), Position: binary.BigEndian.Uint32(it.Key()[9:])}
 		if len(list) > 0 && list[len(list)-1].Segment == last.Segment {
-			continue // erasing the previous run changes the segment's stamp
+			continue // return one run per segment, because erasing a run changes the segment's stamp
 		}
 		var e Erasure
 		var ok bool
@@ -210,7 +211,7 @@ func (v *View) erasure(at table.Place, removed hawser.VersionRef) (e Erasure, ok
 	for e.From > s.first && s.entry(e.From-1).refs == 0 {
 		e.From--
 	}
-	for s.entry(e.To).refs == 0 { // terminates because the tip is always referenced
+	for s.entry(e.To).refs == 0 { // the loop ends, because the last content of a segment is always referenced
 		e.To++
 	}
 	scan := retentionScan{v: v}
@@ -247,7 +248,7 @@ func (v *View) Erase(e Erasure) (c *Erase, parts [][]byte, err error) {
 	}
 	c = &Erase{Segment: e.Segment, Stamp: e.Stamp, From: e.From, To: e.To, Same: same.Data}
 	c.Content, err = record.Difference(base, next)
-	if err == nil && len(c.Content.Data) > maxDelta { // clients and imports would reject it
+	if err == nil && len(c.Content.Data) > maxDelta { // clients and imports would reject such a large delta
 		return nil, nil, hawser.Errorf(hawser.CodeTooLarge, "erase", e.Agent.String(),
 			"the delta between versions %d and %d has %d bytes, the limit is %d", e.Base, e.Next, len(c.Content.Data), maxDelta)
 	}

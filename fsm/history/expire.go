@@ -20,7 +20,7 @@ type Expire struct {
 	Head uint64
 	// Stamp is the [View.RetentionStamp] at the time of that scan.
 	Stamp uint64
-	// Nonce is a random nonce for the number that the delete takes in the chain.
+	// Nonce is the random request nonce that is recorded for the delete.
 	Nonce hawser.Nonce
 }
 
@@ -135,7 +135,7 @@ func (s *retentionScan) isExpired(id hawser.AgentID, a table.AgentRecord, rules 
 	}
 	held := false
 	err = s.newestFirst(id, max(a.Floor+1, a.Oldest), a.Head, func(c candidate) bool {
-		held = held || c.pinned // held by a cut, since the agent has no pins
+		held = held || c.pinned // the agent has no pins, so a protected version must belong to a cut
 		return !held
 	})
 	return !held, err

@@ -119,7 +119,7 @@ func (v *View) between(lower, upper []byte, f func(hawser.AgentID, table.AgentRe
 		if err != nil || !ok || (rec.Live != 0) != (next == &streams[0]) {
 			return table.DamagedKey("agent", id, 0)
 		}
-		if rec.Head > 0 { // otherwise it was only claimed or named in a transaction
+		if rec.Head > 0 { // skip an agent that was claimed or named in a transaction but never saved
 			if err := f(id, *rec); err != nil {
 				return err
 			}
@@ -146,8 +146,8 @@ func (s *agentStream) next() {
 type exporter struct {
 	v    *View
 	emit func(snapshot.Item) error
-	// records and contents both iterate over all segments, where a segment's contents follow its
-	// record.
+	// records iterates over segment records, and contents iterates over stored contents. Both cover
+	// the same key range, in which a segment's contents follow its record.
 	records, contents *engine.Iterator
 	// shared holds, for each shared segment, the position after the last content yielded.
 	shared map[uint64]uint32

@@ -154,7 +154,7 @@ func locate(id hawser.AgentID, a table.AgentRecord, number uint64, read func(uin
 	switch {
 	case err != nil:
 		return nil, nil, err
-	case rec == nil && number+dedupWindow > a.Head && number > a.MissingUpTo: // only numbers outside the window may lack a record
+	case rec == nil && number+dedupWindow > a.Head && number > a.MissingUpTo: // a number inside the deduplication window must have a record
 		return nil, nil, table.DamagedKey("record", id, number)
 	case rec == nil || rec.State == hawser.VersionGone:
 		return nil, &hawser.Error{Code: hawser.CodeVersionGone, Op: "version", Key: key()}, nil

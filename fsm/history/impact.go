@@ -84,16 +84,16 @@ type impact struct {
 	limit     int
 	truncated bool
 	agents    map[hawser.AgentID]*reached
-	// order holds the agents in the order in which they were reached. todo holds those with new
-	// seeds to follow.
+	// order lists the agents in the order in which the search reached them. todo lists the agents
+	// whose newly reached versions must still be followed.
 	order, todo []*reached
 }
 
 // reached lists the versions of one agent that were reached.
 type reached struct {
 	id hawser.AgentID
-	// seeds maps each number that was reached through the index to the version it depends on. The
-	// starting version maps to zero.
+	// seeds maps each version number that the search reached through the index of derived versions
+	// to the version that it depends on. The version at which the search started maps to zero.
 	seeds  map[uint64]hawser.VersionRef
 	queued bool
 	// versions lists the existing dependent versions, and via is the version on which the first of
@@ -124,8 +124,9 @@ func (im *impact) reach(ref, via hawser.VersionRef) {
 	}
 }
 
-// follow finds the versions in r's chain that depend on its seeds, and then the versions derived
-// from those.
+// follow extends the search from the versions that were reached in one agent. It finds the agent's
+// later versions that depend on them, and then the versions of other agents that were derived from
+// those.
 func (im *impact) follow(ctx context.Context, r *reached) error {
 	r.queued, r.versions = false, nil
 	a, _, err := table.ReadAgent(im.v.Snap, new([]byte), r.id)
@@ -212,7 +213,7 @@ func (im *impact) links(ctx context.Context, dst []link, id hawser.AgentID, olde
 func dependsOn(c *table.VersionRecord) uint64 {
 	switch c.Kind {
 	case hawser.RequestRollback:
-		if c.State == hawser.VersionGone { // the rollback's target is no longer known
+		if c.State == hawser.VersionGone { // a removed version no longer records the target of its rollback
 			return c.Number - 1
 		}
 		return c.Origin.Number
@@ -246,9 +247,9 @@ func (im *impact) derived(ctx context.Context, id hawser.AgentID, line lineage) 
 	return it.Close()
 }
 
-// lineage records which numbers of a chain depend on the starting version. numbers is in ascending
-// order, and on[i] is set if numbers[i] depends on the starting version. A number up to head that
-// is not listed has the same value as the nearest listed number below it.
+// lineage records which versions of one agent depend on the version at which the search started.
+// numbers is in ascending order, and on[i] is set if numbers[i] is such a dependent version. An
+// unlisted number up to head has the same value as the nearest listed number below it.
 type lineage struct {
 	numbers []uint64
 	on      []bool

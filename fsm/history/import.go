@@ -35,7 +35,7 @@ const (
 type ImportStart struct {
 	// Archive is the archive's SHA-256, which names the import.
 	Archive hawser.Hash
-	// Generation and Revision are the generation and revision that the archive records.
+	// Generation and Revision are copied from the archive's header.
 	Generation, Revision uint64
 }
 
@@ -205,6 +205,9 @@ func (c Histories) ImportWork(
 }
 
 // importItems applies the items that have not been applied yet.
+//
+// The text of an item's refusal is stored, and so enters the replica digest. Never reword an error
+// that snapshot.ParseItem or take can return, or replicas of different releases would diverge.
 func (c Histories) importItems(
 	archive hawser.Hash, sequence uint64, items [][]byte, take func(*importRecord, snapshot.Item) (refusal, err error),
 ) (table.Result, error) {
@@ -265,7 +268,7 @@ func (i *ImportEnd) Apply(tx *table.Tx) (table.Result, error) {
 	case rec.agents != i.Agents || rec.versions != i.Versions:
 		return c.Refuse(importError(hawser.CodeCorrupt, "restored %d agents and %d versions, but the archive declares %d and %d",
 			rec.agents, rec.versions, i.Agents, i.Versions))
-	case !c.State.Importing: // a retry
+	case !c.State.Importing: // the import has already ended, so this is a retry
 		return c.importResult(rec)
 	}
 	c.State.Importing = false
@@ -348,14 +351,15 @@ type importRecord struct {
 	// stage and last are the type and key of the last policy, floor or agent.
 	stage importStage
 	last  string
-	// agent is the agent being imported. remaining counts its versions that have not arrived yet,
-	// whose numbers must be greater than seen. inVersions is set once a version has arrived, after
-	// which segments are not allowed.
+	// agent is the agent being imported. remaining is the number of its versions that have not
+	// arrived yet. seen is the highest version number so far. inVersions is set once a version has
+	// arrived, after which no further segments are allowed for the agent.
 	agent      hawser.AgentID
 	remaining  uint64
 	seen       uint64
 	inVersions bool
-	// segment is the agent's current segment, which parent, first and shared describe.
+	// segment is the number of the segment being imported. The fields parent, first and shared are
+	// its attributes.
 	segment uint64
 	parent  table.Place
 	first   uint32
@@ -368,7 +372,8 @@ type importRecord struct {
 	partsReceived uint32
 	sum           uint32
 
-	// journal stores the Journal field of [Work].
+	// journal is the number of an imported journal that still awaits the fork that inherits from
+	// it; see [Work].
 	journal uint64
 }
 

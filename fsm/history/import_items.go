@@ -17,7 +17,7 @@ import (
 )
 
 // importer applies archive items one at a time, and validates every reference between them. After a
-// refusal, the state can only be wiped.
+// refusal, the import can only be aborted. The texts of refusals are stored, so never reword them.
 type importer struct {
 	c   Histories
 	rec *importRecord
@@ -98,7 +98,7 @@ func (m *importer) policy(p *snapshot.Policy) (refusal, err error) {
 	if refusal := m.advance(importPolicies, string(key)); refusal != nil {
 		return refusal, nil
 	}
-	if p.Retention.ExpireAfter != 0 && m.c.State.Level < table.Level2 { // older members refuse the item
+	if p.Retention.ExpireAfter != 0 && m.c.State.Level < table.Level2 { // reject the item as older members do, so that replicas stay identical
 		return fmt.Errorf("the policy of %q has rules of a later feature level", p.Prefix), nil
 	}
 	return m.c.putPolicy(key, nil, table.Encode(nil, &policyRecord{p.Retention}))
@@ -163,7 +163,7 @@ func (m *importer) agent(item *snapshot.Agent) (refusal, err error) {
 	a.AgentRecord = table.AgentRecord{
 		Head: item.Head, Live: item.Live, Floor: item.Floor, Cleared: item.Floor, Oldest: item.Floor + 1, MissingUpTo: item.Head,
 		Created: item.Created, Deleted: item.Deleted, Epoch: item.Epoch,
-		Fenced: item.Epoch > 0, // archives hold no claims, and earlier holders must be fenced
+		Fenced: item.Epoch > 0, // archives contain no claims, so require a new claim to fence out earlier owners
 	}
 	a.Changed = true
 	m.rec.all++

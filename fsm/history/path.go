@@ -16,8 +16,8 @@ type Path struct {
 	// Places locates a keyframe and the deltas to apply to it, oldest first. [View.ContentAt] reads
 	// them.
 	Places []table.Place
-	// Chain summarizes the contents as the chain rule sees them, which may not reflect a keyframe
-	// that was inserted later.
+	// Chain summarizes the delta chain, for the limits on its length and size. It may not reflect a
+	// keyframe that was inserted later.
 	Chain record.Chain
 	// HasEffects indicates that the agent has a journal, which may contain effects.
 	HasEffects bool
@@ -46,8 +46,9 @@ func (v *View) Path(id hawser.AgentID, number uint64) (hawser.Version, Path, err
 	return rec.Version(id), path, nil
 }
 
-// segment returns the segment of a place that must exist. stored is the length of a lone keyframe,
-// or 0 if the caller does not need it.
+// segment returns the segment record for a place that must exist. A segment with a single keyframe
+// has no stored record, so segment builds one, using stored as the keyframe's length. Pass 0 if the
+// length is not needed.
 func (v *View) segment(at table.Place, stored uint64) (segmentRecord, error) {
 	rec, err := readSegment(v.Snap, at.Segment)
 	if rec.entries == nil {

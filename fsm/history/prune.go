@@ -11,7 +11,7 @@ import (
 	"github.com/hawserdb/hawser/fsm/table"
 )
 
-// Rules frozen at [table.Level1].
+// These limits are part of [table.Level1] and must not change.
 const (
 	// maxPrune limits the numbers in one [Prune].
 	maxPrune = 512

@@ -124,8 +124,8 @@ func (c Histories) remove(id hawser.AgentID, versions []*table.VersionRecord) (t
 		return table.Result{}, table.DamagedOr(err, "record", id, a.Live)
 	}
 	if head.State == hawser.VersionBad {
-		// As in MarkBad, invalidate pending prunes, which may now target the only restorable
-		// versions.
+		// Invalidate prunes that are already planned. After this removal, they might remove the
+		// only restorable versions.
 		c.State.Retention = c.State.Revision
 	}
 	c.prunedEvents(id, gone)
@@ -134,7 +134,7 @@ func (c Histories) remove(id hawser.AgentID, versions []*table.VersionRecord) (t
 	return res, nil
 }
 
-// ranges returns ascending numbers as ranges.
+// ranges converts a list of ascending numbers to ranges of consecutive numbers.
 func ranges(numbers []uint64) (list []audit.Range) {
 	for _, n := range numbers {
 		if last := len(list) - 1; last >= 0 && list[last].Last+1 == n {

@@ -59,7 +59,7 @@ func (v *View) sum(at table.Place) (Sum, error) {
 	sum.add(raw)
 	content, err := record.ParseContent(raw)
 	if err != nil {
-		return sum, nil //nolint:nilerr // the differing sum already reveals the corruption
+		return sum, nil //nolint:nilerr // do not fail: the checksum differs from the other replicas', which reveals the corruption
 	}
 	for index := range min(content.Parts, maxParts) {
 		raw, _, err := v.Snap.Get(partKey(nil, content.Upload, index))
@@ -128,7 +128,7 @@ func (r *Repair) PutPart(src table.Source, index uint32, data []byte) (key, valu
 
 func (r *Repair) check(src table.Source) error {
 	s, err := readSegment(src, r.Segment)
-	if err == nil && s.entries == nil { // only the version record shows that a lone keyframe still exists
+	if err == nil && s.entries == nil { // a segment with a single keyframe has no record, so check the version's record instead
 		var rec *table.VersionRecord
 		if rec, err = table.ReadVersion(src, new([]byte), r.Version.Agent, r.Version.Number); rec != nil && rec.Segment == r.Segment {
 			s = loneKeyframe(table.Level3, rec.Place(), rec.Stored)

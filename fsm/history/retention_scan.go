@@ -194,7 +194,7 @@ func (s *retentionScan) rulesOf(id hawser.AgentID) (rules hawser.Retention, conc
 	return rules, true
 }
 
-// due returns the versions of a live agent that the rules do not keep.
+// due returns the versions of a live agent that the retention rules allow to be removed.
 func (s *retentionScan) due(id hawser.AgentID, a table.AgentRecord, rules hawser.Retention) (p Prunable, err error) {
 	p.Agent = id
 	if s.try != nil {

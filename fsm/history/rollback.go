@@ -18,12 +18,13 @@ import (
 type Rollback struct {
 	Agent   hawser.AgentID
 	Request Request
-	// Expect is as in [Save].
+	// Expect is the required number of the head version. If it is nil, the rollback is
+	// unconditional.
 	Expect *uint64
 	// Number is the version to return to.
 	Number   uint64
 	Instance string
-	// Fence and Force are as in [Save].
+	// Fence is the token of the writer's claim, or 0. Alternatively, Force ends any existing claim.
 	Fence uint64
 	Force bool
 }

@@ -71,7 +71,7 @@ type Base struct {
 
 // Fields implements [table.Record].
 func (s *Save) Fields(f *table.Fields) {
-	f.Grow(len(s.Content.Data) + 512) // usually enough for the other fields
+	f.Grow(len(s.Content.Data) + 512) // 512 bytes are usually enough for the other fields
 	f.Agent(&s.Agent)
 	s.Request.Fields(f)
 	f.Optional(&s.Expect)
@@ -312,7 +312,7 @@ func (c Histories) AddVersion(a *table.Agent, rec *table.VersionRecord, forced b
 	if err := c.assignNumber(a, rec); err != nil {
 		return table.Result{}, err
 	}
-	if err := c.Account(a); err != nil { // the next command's quota check needs it
+	if err := c.Account(a); err != nil { // update the namespace's usage now, for the next command's quota check
 		return table.Result{}, err
 	}
 	e := hawser.Event{Kind: hawser.EventVersionSaved, Name: a.ID, Number: rec.Number, Size: int64(rec.Size), Instance: rec.Instance, Txn: rec.Txn}
@@ -358,8 +358,9 @@ func (c Histories) assignNumber(a *table.Agent, rec *table.VersionRecord) error 
 	return c.dropVersion(a, old)
 }
 
-// dropVersion removes a version, or a number that is not a version. It releases the content and
-// drops the record, but keeps a stub while the number is in the deduplication window.
+// dropVersion removes a version, or the record of a delete. It releases the content. While the
+// number is inside the deduplication window, it keeps a stub record so that retries are still
+// recognized.
 func (c Histories) dropVersion(a *table.Agent, rec *table.VersionRecord) error {
 	if rec.State != hawser.VersionGone {
 		c.dropDerived(a.ID, rec)

@@ -27,11 +27,12 @@ type segmentRecord struct {
 	first uint32
 	// stamp counts the contents that were removed or replaced.
 	stamp uint64
-	// Invariant: entries is not empty, and the last entry is referenced, except during an import.
+	// entries describes the segment's contents, in order. Except during an import, it is not empty
+	// and its last entry is referenced.
 	entries []segmentEntry
 }
 
-// segmentEntry is one content.
+// segmentEntry describes one stored content of a segment: a keyframe or a delta.
 type segmentEntry struct {
 	// refs counts the versions at the place and the segments that start from it.
 	refs uint64
@@ -119,7 +120,8 @@ func (s *segmentRecord) entry(position uint32) *segmentEntry {
 	return &s.entries[position-s.first]
 }
 
-// chain summarizes the delta chain up to a position of s, for the rule that limits chains.
+// chain returns the length and size of the delta chain up to a position of s. A save uses the
+// result to decide whether a new keyframe is needed.
 func (s *segmentRecord) chain(position uint32) record.Chain {
 	chain := s.base
 	for i, e := range s.entries[:position-s.first+1] {

@@ -15,10 +15,11 @@ import (
 // maxTombstones limits the agents in one [PruneTombstones]. It is frozen at [table.Level1].
 const maxTombstones = 512
 
-// PruneTombstones removes the tombstones of agents that were deleted before Before, in Unix nanoseconds
-// of machine time. New agents in their namespaces then start above their numbers. It skips agents
-// that were deleted later or whose versions are not reclaimed yet. An agent that was claimed but
-// never saved may have messages; those are deleted first, as by a [Delete].
+// PruneTombstones removes the tombstones of agents that were deleted before the time Before, in
+// Unix nanoseconds of machine time. New agents in the same namespace then start with higher version
+// numbers than the removed agents had. The command skips agents that were deleted later, or whose
+// versions have not been reclaimed yet. An agent that was claimed but never saved may have
+// messages, which are deleted first.
 type PruneTombstones struct {
 	Agents []hawser.AgentID
 	Before int64
@@ -32,9 +33,8 @@ func (p *PruneTombstones) Fields(f *table.Fields) {
 	f.Int63(&p.Before)
 }
 
-// Apply removes tombstones. That does not change the revision, because an agent without a tombstone
-// behaves like one that never existed and starts at the floor. Deleting messages does change the
-// revision.
+// Apply removes tombstones. The revision does not change, because readers cannot distinguish a
+// deleted agent from a forgotten one. The revision does change if Apply deletes messages.
 func (p *PruneTombstones) Apply(tx *table.Tx) (table.Result, error) {
 	c := Of(tx)
 	if len(p.Agents) > maxTombstones {

@@ -68,8 +68,8 @@ func (u *Undelete) Note() *audit.Note {
 	return &audit.Note{Action: "undelete agent", Subject: u.Agent}
 }
 
-// Apply lowers the agent's floor to its earlier value. The numbers that the deletes took are not
-// reused.
+// Apply makes the deleted versions visible again, by lowering the agent's floor to its value before
+// the delete. The version numbers that the deletes used up are not reused.
 func (u *Undelete) Apply(tx *table.Tx) (table.Result, error) {
 	c := Of(tx)
 	if !table.ValidAgent(u.Agent) {

@@ -18,7 +18,7 @@ import (
 const (
 	partSize = 128 << 10
 	maxParts = 2056
-	// MaxStaged bounds the parts that belong to no content yet, in bytes.
+	// MaxStaged is the maximum total size in bytes of uploaded parts that no save has adopted yet.
 	MaxStaged = 1 << 30
 	// maxExpire limits the uploads in one [ExpireUploads].
 	maxExpire = 1024
@@ -234,7 +234,8 @@ func (s Stored) entry() segmentEntry {
 	return e
 }
 
-// Staged checks that all bytes of a content are available. It changes nothing.
+// Staged checks that all bytes of a content are available. It changes nothing. An import stores the
+// text of a refusal, so never reword these texts.
 func (c Histories) Staged(content record.Content) (s Stored, refusal, err error) {
 	s = Stored{Content: content, Bytes: uint64(len(content.Data))}
 	if content.Parts == 0 {

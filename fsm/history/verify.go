@@ -78,7 +78,7 @@ func (v *View) live(id hawser.AgentID, from, to uint64) ([]*table.VersionRecord,
 	if from > to {
 		return nil, nil
 	}
-	if from == to { // an iterator cannot use Bloom filters, and reads a block in every level of the engine
+	if from == to { // read a single version directly, because an iterator cannot use Bloom filters and reads a block in every level of the engine
 		rec, err := table.ReadVersion(v.Snap, new([]byte), id, to)
 		if rec == nil || rec.State != hawser.VersionLive {
 			return nil, err
@@ -388,7 +388,7 @@ func (c *Contents) step(at table.Place) (read int, ok bool) {
 		state, err = content.Apply(c.spare, c.state, c.limit)
 	case content.Kind == record.Keyframe:
 		state, err = content.Decode(c.limit)
-		state = append(c.spare[:0], state...) // Decode may return the iterator's memory
+		state = append(c.spare[:0], state...) // copy the state, because Decode may return the iterator's memory
 	default:
 		return 0, false
 	}

@@ -21,10 +21,10 @@ type View struct {
 	State table.State
 }
 
-// Agent describes an agent. For a deleted agent, Version is nil and Head is the number from which
-// its chain continues. An agent that never existed or was forgotten is described like a deleted
-// agent if its namespace's floor is above 0. If the floor is 0, the error for such an agent matches
-// hawser.ErrNotFound.
+// Agent describes an agent. For a deleted agent, Version is nil and Head is the number after which
+// new versions continue. An unknown agent is described in the same way if its namespace has a
+// floor, because the agent may have been deleted and forgotten. Otherwise the error for an unknown
+// agent matches hawser.ErrNotFound.
 func (v *View) Agent(id hawser.AgentID) (hawser.Agent, error) {
 	rec, err := v.agent(id)
 	if err != nil {

@@ -79,7 +79,7 @@ func (x *exporter) message(ref hawser.VersionRef, value []byte) error {
 	if x.box == nil || x.id != ref.Agent {
 		return table.DamagedKey("inbox", ref.Agent, 0)
 	}
-	if ref.Number <= x.box.floor { // deleted with its agent
+	if ref.Number <= x.box.floor { // skip a message that was deleted with its agent
 		return nil
 	}
 	m, err := table.Parse[messageRecord](value)
@@ -99,7 +99,7 @@ func (x *exporter) close() error {
 
 func exportSession(key, value []byte, yield func(snapshot.Item) error) error {
 	ref, ok := splitSessionKey(key)
-	if ok && ref.Session.IsZero() { // a counter, not a session
+	if ok && ref.Session.IsZero() { // this key holds a session counter, not a session
 		return nil
 	}
 	s, err := table.Parse[sessionRecord](value)
@@ -176,7 +176,7 @@ func (c Inboxes) ImportSession(item *snapshot.Session) (refusal, err error) {
 	}
 	limit := uint64(maxSessions)
 	if s.inOwnerPool {
-		limit *= 2 // the owner may also have filled the namespace's pool before it had its own
+		limit *= 2 // the owner may have sessions both in the namespace's shared pool and in its own pool
 	}
 	n, err := c.sessions(s.pool(item.Namespace))
 	switch {

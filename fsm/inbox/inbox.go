@@ -12,7 +12,7 @@ import (
 	"github.com/hawserdb/hawser/fsm/table"
 )
 
-// The rules of messages are frozen at [table.Level1].
+// These limits are part of [table.Level1] and must not change.
 const (
 	maxMessage      = 64 << 10
 	maxConsumed     = 100
@@ -177,7 +177,7 @@ func (c Inboxes) Sender(id hawser.AgentID, number uint64) (hawser.VersionRef, er
 	return m.sender(id.Namespace), nil
 }
 
-// message returns a message, nil for none.
+// message returns a stored message, or nil if it does not exist.
 func (c Inboxes) message(id hawser.AgentID, number uint64) (*messageRecord, error) {
 	value, err := c.Get(messageKey(id, number))
 	if err != nil || value == nil {

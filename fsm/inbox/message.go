@@ -87,6 +87,7 @@ func (s *SendMessage) check() error {
 	return checkMessage("send", s.Agent, s.Labels, s.Payload)
 }
 
+// checkMessage validates a message. An import stores the text of the error, so never reword it.
 func checkMessage(op string, to hawser.AgentID, labels map[string]string, payload []byte) error {
 	switch {
 	case len(labels) > maxMessageLabel:
@@ -248,12 +249,12 @@ func (c Inboxes) checkOwn(agent hawser.AgentID, consume []uint64, count, size ui
 		return nil, err
 	}
 	limit := uint64(maxInboxBytes)
-	for i := 0; i < len(consume) && box.bytes+size > limit; i++ { // usually the messages fit without this
+	for i := 0; i < len(consume) && box.bytes+size > limit; i++ { // the loop rarely runs, because the messages usually fit anyway
 		m, err := c.message(agent, consume[i])
 		if err != nil {
 			return nil, err
 		}
-		limit += m.size() // checkConsume has checked that it exists
+		limit += m.size() // checkConsume has verified that the message exists
 	}
 	if box.count+count > maxInbox+uint64(len(consume)) || box.bytes+size > limit {
 		return &hawser.Error{Code: hawser.CodeOverloaded, Op: "emit", Key: agent.String(), Msg: "the agent's own inbox is full; consume messages first"}, nil

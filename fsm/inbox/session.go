@@ -12,7 +12,7 @@ import (
 	"github.com/hawserdb/hawser/fsm/table"
 )
 
-// The rules of sessions are frozen at [table.Level1].
+// These limits are part of [table.Level1] and must not change.
 const (
 	// maxSessions bounds the sessions of a pool; see [sessionRecord.pool].
 	maxSessions = 10_000
@@ -193,7 +193,7 @@ func (c Inboxes) OwnerOf(namespace string, id hawser.SessionID) (string, error) 
 	return s.owner, err
 }
 
-// session returns a session, nil when there is none.
+// session returns a stored session, or nil if it does not exist.
 func (c Inboxes) session(namespace string, id hawser.SessionID) (*sessionRecord, error) {
 	value, err := c.Get(sessionKey(namespace, id))
 	if err != nil || value == nil {
@@ -220,7 +220,7 @@ func (c Inboxes) sessions(pool string) (uint64, error) {
 	if err != nil || value == nil {
 		return 0, err
 	}
-	n, err := table.Parse[countRecord](value) // counters have the same encoding
+	n, err := table.Parse[countRecord](value) // all counters share this encoding
 	if err != nil {
 		err = table.Damaged(fmt.Sprintf("number of sessions of %q", pool), err)
 	}

@@ -64,7 +64,7 @@ func (c Inboxes) ExpiredSessions(now time.Time, limit int) ([]SessionRef, error)
 		if !ok {
 			return false, table.Damaged("session", table.ErrMalformed)
 		}
-		if ref.Session.IsZero() { // a counter, not a session
+		if ref.Session.IsZero() { // this key holds a session counter, not a session
 			return true, nil
 		}
 		s, err := table.Parse[sessionRecord](value)

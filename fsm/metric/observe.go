@@ -11,14 +11,16 @@ import (
 	"github.com/hawserdb/hawser/fsm/table"
 )
 
-// Rules frozen at [table.Level3].
+// These limits are part of [table.Level3] and must not change.
 const (
-	// The limits on the sets of one agent and on the bytes of one namespace.
+	// maxSetsPerAgent limits the metric sets of one agent, and maxNamespaceBytes limits the total
+	// size of all sets in a namespace.
 	maxSetsPerAgent   = 500
 	maxNamespaceBytes = 64 << 20
 	// seriesBytes is the fixed size counted for an agent, in addition to its sets and its name.
 	seriesBytes = 512
-	// maxSets, maxSetBytes and maxWhy bound a command.
+	// maxSets, maxSetBytes and maxWhy limit the number of sets in an [Observe], the size of each
+	// set, and the length of its Why field.
 	maxSets, maxSetBytes, maxWhy = 50, 5 << 10, 256
 	hour                         = int64(time.Hour)
 )

@@ -46,15 +46,15 @@ type Series struct {
 	// Count counts all sets since Begun, 0 for an agent without sets.
 	Count uint64
 	Begun int64
-	// Odd counts the anomalous sets from OddSince to OddAt. Within that period, consecutive
-	// anomalous sets are less than an hour apart. Why explains the latest anomalous set, and Worst
-	// explains the most anomalous set. worstScore is the [Observe.Far] of the most anomalous set.
+	// Odd is the number of anomalous sets in the latest burst, which lasted from OddSince to OddAt.
+	// A burst ends after an hour without an anomaly. Why explains the latest anomaly. Worst
+	// explains the strongest anomaly, and worstScore is its score.
 	Odd             uint64
 	OddSince, OddAt int64
 	Why, Worst      string
 	worstScore      uint64
-	// used is the agent's time in the index by last use, and bytes is its share of the namespace's
-	// total.
+	// used is the time of last use under which the agent is indexed for eviction. bytes is the size
+	// that the agent's sets add to the namespace's total.
 	used  int64
 	bytes uint64
 }

@@ -68,7 +68,7 @@ func count(tx *table.Tx, namespace string, limit hawser.Limits) (table.Result, e
 func countMore(tx *table.Tx, u *table.Usage) error {
 	var loaded []*table.Agent
 	for _, a := range tx.Seen() {
-		if err := tx.Account(a); err != nil { // account for earlier changes before the counted range grows
+		if err := tx.Account(a); err != nil { // apply the agent's pending changes to the totals before the counted range grows
 			return err
 		}
 		if a.ID.Namespace == u.Namespace && a.ID.Name > u.Upto {
@@ -107,7 +107,7 @@ func countMore(tx *table.Tx, u *table.Usage) error {
 			loaded = loaded[1:]
 		}
 		if !more || len(loaded) > 0 && loaded[0].ID.Name == id.Name {
-			continue // counted from the loaded agents instead
+			continue // this batch has loaded the agent, so its pending state is counted instead
 		}
 		var rec table.AgentRecord
 		if table.Decode(it.Value(), &rec) != nil {

@@ -13,20 +13,22 @@ import (
 type Agent struct {
 	ID hawser.AgentID
 	AgentRecord
-	// wasLive and wasTomb indicate under which key prefix the engine or the batch stores the agent.
+	// wasLive and wasTomb record whether the agent is currently stored as a live agent or as a
+	// tombstone, which have different key prefixes.
 	wasLive, wasTomb bool
 	Changed          bool
 	// counted is the agent's contribution to its namespace's usage, as last accounted.
 	counted agentUsage
 	// WriteEpoch is the epoch under which the current command writes, or 0.
 	WriteEpoch uint64
-	// Nonces summarizes the request nonces of the agent's newest numbers.
+	// Nonces holds fingerprints of the agent's most recent requests, to detect retries quickly.
 	Nonces Nonces
 }
 
 // AgentRecord is the stored form of an agent.
 type AgentRecord struct {
-	// Head is the highest number in the agent's chain. It never decreases.
+	// Head is the highest version number that the agent has used, including numbers used by
+	// deletes. It never decreases.
 	Head uint64
 	// Live is the number of the newest live version, 0 for none.
 	Live uint64
@@ -36,8 +38,8 @@ type AgentRecord struct {
 	Floor, Cleared uint64
 	// Oldest is a lower bound on the number of the oldest existing version.
 	Oldest uint64
-	// Stubs is an upper bound on the number of the newest stub above Floor. A stub is the record of
-	// a pruned version that is kept because it is in the deduplication window.
+	// Stubs is an upper bound on the version number of the agent's newest stub. A stub is the
+	// remaining record of a pruned version, kept so that retries are still recognized.
 	Stubs uint64
 	// MissingUpTo marks a gap in the deduplication window: the records of removed versions up to
 	// this number may be missing. That happens if the agent's tombstone was removed or the agent
@@ -53,9 +55,9 @@ type AgentRecord struct {
 	// Fenced is set if writes need a claim's fence. Busy is set if the agent is claimed or has
 	// waiters; its resource row has the details.
 	Fenced, Busy bool
-	// Queued counts the agent's undecided transactions. Turn is the revision at which the oldest of
-	// those transactions began, or 0. Locked is set if the agent has voted yes in that transaction.
-	// Open counts the decisions that the agent has not acknowledged.
+	// Queued is the number of the agent's undecided transactions. Turn is the revision at which the
+	// oldest of them began, or 0. Locked is set if the agent has voted yes in that oldest
+	// transaction. Open is the number of decisions that the agent has not acknowledged.
 	Queued, Turn, Open uint64
 	Locked             bool
 	// Journal is the number of the agent's effect journal, or 0.
@@ -206,8 +208,9 @@ func (tx *Tx) DropAgent(a *Agent) error {
 	return nil
 }
 
-// FloorRecord holds the number and epoch at which new agents of a namespace start. No agent whose
-// tombstone was removed had higher values.
+// FloorRecord is the floor of a namespace: the version number and epoch at which new agents start.
+// The floor is at least as high as the values of every agent whose tombstone was removed, so that a
+// recreated agent never reuses a number.
 type FloorRecord struct{ Number, Epoch uint64 }
 
 // Fields implements [Record].
@@ -229,7 +232,7 @@ func (r FloorRecord) Start() AgentRecord {
 // FloorKey returns the key of a namespace's floor.
 func FloorKey(namespace string) []byte { return append([]byte{PrefixFloor}, namespace...) }
 
-// floor returns the floor of a namespace, zero when there is none.
+// floor returns the floor of a namespace, or the zero value if none is stored.
 func (tx *Tx) floor(namespace string) (FloorRecord, error) {
 	value, err := tx.Get(FloorKey(namespace))
 	if err != nil {

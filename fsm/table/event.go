@@ -17,7 +17,8 @@ const sharedEventBytes = 16 << 10
 // Logged is a revision and its number of events.
 type Logged struct {
 	Revision, Events uint64
-	// isKey is set for the last revision of a stored value.
+	// isKey is set if this revision is the last one in a stored value, and so provides the value's
+	// key.
 	isKey bool
 }
 

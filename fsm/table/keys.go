@@ -151,7 +151,7 @@ func KeyAfter(prefix []byte) []byte {
 			return upper[:i+1]
 		}
 	}
-	return upper // no family starts with 0xff
+	return upper // not reached for real keys, because no prefix starts with 0xff
 }
 
 // SplitRef parses a leading "ns 0 name 0 number" from key and returns the rest.
@@ -188,9 +188,9 @@ func ValidPart(s string) bool {
 	return true
 }
 
-// JoinerLevel returns the feature level that a name needs, or 0. A name with a zero-width joiner or
-// non-joiner counts as a newer field of the commands that store it. Older members would apply those
-// commands identically, but would reject every call for such an agent.
+// JoinerLevel returns the feature level that is needed to store a name, or 0 for an ordinary name.
+// A name with a zero-width joiner or non-joiner needs a newer level. Older members would store such
+// an agent correctly, but would reject every call for it.
 func JoinerLevel(name hawser.AgentID) uint32 {
 	if strings.ContainsAny(name.Name, "\u200c\u200d") {
 		return Level2

@@ -12,10 +12,10 @@ import (
 // maxNonces is the number of nonces that [Nonces] covers.
 const maxNonces = 64
 
-// Nonces holds a 16-bit fingerprint of the request nonce of each of an agent's newest numbers. It
-// identifies most new requests as new without a search of the store.
+// Nonces holds 16-bit fingerprints of the request nonces of an agent's newest versions. With them,
+// the machine can tell that most requests are not retries, without searching the store.
 type Nonces struct {
-	// known counts the newest numbers whose fingerprints are known.
+	// known is the number of most recent versions whose fingerprints are known.
 	known        uint64
 	fingerprints [maxNonces]uint16 // the fingerprint of number n is at n%maxNonces
 }
@@ -31,8 +31,9 @@ func (n *Nonces) Found(number uint64, nonce hawser.Nonce) {
 	n.fingerprints[number%maxNonces] = fingerprint(nonce)
 }
 
-// Searched records that a search has covered the given count of newest numbers, and called Found
-// for each one that has a record.
+// Searched records that a search has covered the agent's most recent version numbers. The argument
+// is the count of numbers covered. The search must have called Found for each of them that has a
+// record.
 func (n *Nonces) Searched(numbers uint64) { n.known = max(n.known, min(numbers, maxNonces)) }
 
 // MayHave reports whether any number in (low, newest] may have the given nonce.

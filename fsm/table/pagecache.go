@@ -67,7 +67,7 @@ func (p *pageCache) set(key, value []byte) {
 			oldest += packedHead + int(binary.LittleEndian.Uint16(b[oldest:])) + int(binary.LittleEndian.Uint16(b[oldest+2:]))
 		}
 		b = append(b[:0], b[oldest:]...)
-		if len(b)+size > cap(b) { // append would allocate 25% extra
+		if len(b)+size > cap(b) { // grow the page exactly, because append would allocate 25% extra
 			b = append(make([]byte, 0, min((len(b)+size+0xff)&^0xff, packedPage)), b...)
 		}
 		b = binary.LittleEndian.AppendUint16(b, uint16(len(key)))

@@ -11,8 +11,8 @@ import (
 	"github.com/hawserdb/hawser"
 )
 
-// A value is either absent or as last set. The newest value is always present, and the cache stays
-// within its size limit.
+// Claim: the cache never returns a stale value for a key. It always contains the value that was set
+// last, and stays within its size limit.
 func TestPageCache(t *testing.T) {
 	for _, bytes := range []int{1, 100, packedPage, 10 * packedPage} {
 		t.Run(fmt.Sprint(bytes), func(t *testing.T) {

@@ -32,10 +32,10 @@ func (tx *Tx) Preload(records int) (more bool, err error) {
 		a := Agent{wasLive: true}
 		r.loadFrom, records = append(append(r.loadFrom[:0], agents.Key()[1:]...), 0), records-1
 		if a.ID, _ = SplitAgentKey(agents.Key()); Decode(agents.Value(), &a.AgentRecord) != nil || a.Live == 0 {
-			continue // the command that needs the agent reports the damage
+			continue // skip a corrupt record; the first command that needs the agent reports the error
 		}
 		tx.Key = VersionKey(tx.Key[:0], a.ID, a.Head)
-		if !ok || bytes.Compare(chains.Key(), tx.Key) < 0 { // usually the iterator is already there
+		if !ok || bytes.Compare(chains.Key(), tx.Key) < 0 { // seek only if necessary; the iterator is usually at the right key already
 			ok = chains.Seek(tx.Key)
 		}
 		for ; ok && bytes.HasPrefix(chains.Key(), tx.Key[:len(tx.Key)-8]); ok = chains.Next() {

@@ -24,7 +24,7 @@ type Result struct {
 	Chain record.Chain
 	// Place is the location of a new version's content. It is zero for a retry.
 	Place Place
-	// Number is the number in the agent's chain that the save or delete was assigned.
+	// Number is the version number that the save or delete was assigned.
 	Number uint64
 	// Pruned is the number of versions that a Prune removed.
 	Pruned uint64

@@ -43,7 +43,7 @@ type Keyed interface {
 // families.
 type Family[K comparable, R Keyed] struct {
 	Prefix byte
-	// What names a row in errors, before its key.
+	// What is the name of the row type, for error messages.
 	What string
 	// New returns an empty row, for which [Keyed.Exists] is false.
 	New func(K) R
@@ -168,8 +168,9 @@ func (r *Rows[K, R]) finish(tx *Tx) {
 	}
 }
 
-// Sift calls change for each row, and replaces the row with the result. If change returns true for
-// leave, the row is no longer written, cached or passed to later calls of Sift.
+// Sift calls change for each loaded row, and replaces the row with the result. If change also
+// returns true, Sift removes the row from the batch: the row is not written, cached or visited
+// again.
 func (r *Rows[K, R]) Sift(change func(K, R) (_ R, leave bool)) {
 	r.order = slices.DeleteFunc(r.order, func(x keyedRow[K, R]) (leave bool) {
 		r.known[x.key], leave = change(x.key, x.row)
@@ -206,8 +207,8 @@ type RowCache struct {
 	// which the next save is checked.
 	versions map[hawser.AgentID]*VersionRecord
 	rows     []familyRows
-	// values caches, in encoded form, rows that were read or written and versions that were read.
-	// It is updated when they change, and holds more entries than the maps.
+	// values is a larger, second-level cache of encoded rows and version records. It is updated
+	// whenever they change.
 	values pageCache
 	// events is the value that [Tx.LogEvents] is building.
 	events []byte

@@ -69,8 +69,8 @@ func TestFamily_Recent(t *testing.T) {
 	}
 }
 
-// The value cache grows with the number of agents, up to a limit. It serves written rows that the
-// maps have evicted.
+// Claim: the cache of encoded values grows with the number of agents, up to a limit. It still
+// serves a written row after the smaller cache of decoded rows has evicted that row.
 func TestRecent_GrowsWithAgents(t *testing.T) {
 	const agentBytes, rows = 512 << 10, 3 * maxRecent
 	for agents, want := range map[uint64]int{1024: agentBytes / 2, 1025: agentBytes, 1 << 40: 2 * agentBytes} {

@@ -28,14 +28,15 @@ type Traits struct {
 
 	// Forces is an agent whose claim the command ends by force.
 	Forces *hawser.AgentID
-	// Lease and Session must belong to the caller; Session is in Namespace. AnySession exempts
-	// administrators from that check.
+	// The caller must own Lease and Session, if they are set. Namespace is the session's namespace.
+	// If AnySession is set, an administrator may use another caller's session.
 	Lease      *hawser.LeaseID
 	Session    *hawser.SessionID
 	Namespace  string
 	AnySession bool
-	// Joins is a transaction that the caller must be allowed to see. Decides is a transaction, and
-	// Cut is a cut, for which the caller needs the required role on every agent involved.
+	// Joins is a transaction that the caller must be allowed to see. Decides and Cut are a
+	// transaction and a cut that the command changes. The caller needs the required role on every
+	// agent in them.
 	Joins, Decides *hawser.TxnID
 	Cut            *hawser.AgentID
 

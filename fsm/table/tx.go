@@ -214,7 +214,7 @@ func (tx *Tx) Scan(lower, upper []byte, yield func(key, value []byte) (bool, err
 		return err
 	}
 	i, _ := slices.BinarySearch(tx.listed, string(lower))
-	// written yields the pending values whose keys sort below a key.
+	// written yields the batch's pending values whose keys are less than before.
 	written := func(before string) (more bool, err error) {
 		for more = true; more && err == nil && i < len(tx.listed) && tx.listed[i] < before; i++ {
 			if value := tx.values[tx.listed[i]]; value != nil {
@@ -229,7 +229,7 @@ func (tx *Tx) Scan(lower, upper []byte, yield func(key, value []byte) (bool, err
 		if more, err = written(key); !more || err != nil {
 			break
 		}
-		if _, changed := tx.values[key]; !changed { // otherwise written yields it, unless it was removed
+		if _, changed := tx.values[key]; !changed { // skip a key that the batch changed, because written yields its new value
 			more, err = yield(it.Key(), it.Value())
 		}
 	}

@@ -9,7 +9,7 @@ import "github.com/hawserdb/hawser"
 type Usage struct {
 	Row
 	UsageRecord
-	// Namespace is part of the key.
+	// Namespace is stored in the row's key, not in its value.
 	Namespace string
 }
 

@@ -11,12 +11,12 @@ import (
 	"github.com/hawserdb/hawser"
 )
 
-// VersionRecord is the stored form of one number in an agent's chain. It describes a version, and
-// allows a retry of the command to be recognized.
+// VersionRecord is the stored record of one version number of an agent. It describes the version,
+// and lets the machine recognize a retry of the command that created it.
 type VersionRecord struct {
 	Number uint64
 	Kind   hawser.RequestKind
-	// State is VersionGone for a number that is not a version.
+	// State is VersionGone if the version was removed, or if a delete used the number.
 	State hawser.VersionState
 	Nonce hawser.Nonce
 	// Expect is the command's condition on the head.
@@ -70,8 +70,8 @@ func (c *VersionRecord) Fields(f *Fields) {
 	f.Check(c.State >= hawser.VersionLive && c.State <= hawser.VersionBad && (c.State == hawser.VersionGone || c.Segment != 0))
 }
 
-// Head encodes or decodes the leading fields, which need no memory for strings or lists. They are
-// all that retention reads.
+// Head encodes or decodes only the leading fields of the record, which can be decoded without
+// allocating. Retention needs no other fields.
 func (c *VersionRecord) Head(f *Fields) {
 	f.Format()
 	f.Byte((*byte)(&c.Kind))
@@ -167,7 +167,7 @@ func (tx *Tx) WrittenRecord(id hawser.AgentID, number uint64) (rec *VersionRecor
 	return rec, ok
 }
 
-// Record returns the record of a number, nil when there is none.
+// Record returns the record of an agent's version number, or nil if there is none.
 func (tx *Tx) Record(id hawser.AgentID, number uint64) (*VersionRecord, error) {
 	if rec, ok := tx.chain[chainRef{id, number}]; ok {
 		return rec, nil
@@ -175,7 +175,7 @@ func (tx *Tx) Record(id hawser.AgentID, number uint64) (*VersionRecord, error) {
 	if rec := tx.cache.versions[id]; rec != nil && rec.Number == number {
 		return rec, nil
 	}
-	tx.Key = AgentKey(tx.Key[:0], PrefixChain, id) // cache key; no stored record has it
+	tx.Key = AgentKey(tx.Key[:0], PrefixChain, id) // this key is used only in the cache, and cannot collide with a stored record
 	if kept := tx.cache.values.get(tx.Key); kept != nil {
 		if rec, err := Parse[VersionRecord](kept); err == nil && rec.Number == number {
 			return rec, nil
@@ -190,7 +190,7 @@ func (tx *Tx) Record(id hawser.AgentID, number uint64) (*VersionRecord, error) {
 	return rec, err
 }
 
-// HeadOf describes the newest version of an agent, nil when it has none.
+// HeadOf describes the newest version of an agent, or returns nil if the agent has none.
 func (tx *Tx) HeadOf(a *Agent) (*hawser.Version, error) {
 	if a.Live == 0 {
 		return nil, nil //nolint:nilnil // nil means no head, as documented

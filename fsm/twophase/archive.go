@@ -70,7 +70,7 @@ func (c Txns) exportPast(namespace string, past uint64, yield func(snapshot.Item
 		if err != nil {
 			return err
 		}
-		if !ok || rec.DecidedRev != decided { // a later transaction with the same ID has its own slot
+		if !ok || rec.DecidedRev != decided { // a later transaction has reused the ID, and is exported from its own slot
 			continue
 		}
 		if err := yield(itemOf(&rec, true)); err != nil {

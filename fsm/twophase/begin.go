@@ -24,7 +24,7 @@ type BeginTxn struct {
 	Generation uint64
 }
 
-// TxnTask is the task of a participant.
+// TxnTask names a participant and the payload that the transaction sends to it.
 type TxnTask struct {
 	Agent   hawser.AgentID
 	Payload []byte

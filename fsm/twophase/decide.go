@@ -38,7 +38,7 @@ type AcknowledgeTxn struct {
 	Agent hawser.AgentID
 	// Committed is the decision that the participant acted on.
 	Committed bool
-	// Fence is as in [history.Save].
+	// Fence is the fencing token of the caller's claim, or 0 if the caller has no claim.
 	Fence      uint64
 	Generation uint64
 }

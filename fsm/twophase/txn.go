@@ -14,7 +14,7 @@ import (
 	"github.com/hawserdb/hawser/txn"
 )
 
-// Rules of transactions that are frozen at [table.Level1].
+// These limits are part of [table.Level1] and must not change.
 const (
 	maxTxnID      = 64
 	maxTxnPayload = 128 << 10
@@ -71,7 +71,8 @@ func (c Txns) applyStep(t *table.Txn, next txn.Txn, actions []txn.Action, vote *
 			return err
 		}
 	}
-	// Undecided and removable transactions are due at their deadline.
+	// The sweep handles a transaction at its deadline if the transaction is still undecided, or is
+	// finished and can be removed.
 	decided, over := t.State.Decided() && !wasDecided, t.Done() && !t.Kept()
 	switch {
 	case decided && !over:
@@ -268,7 +269,7 @@ func splitDueKey(key []byte) (id hawser.TxnID, ok bool) {
 	if len(key) < 9 {
 		return id, false
 	}
-	return table.SplitTxnKey(key[8:]) // the last byte of the time serves as the prefix byte
+	return table.SplitTxnKey(key[8:]) // SplitTxnKey skips a prefix byte, so include the last byte of the time
 }
 
 // openKey returns the key of an unacknowledged decision. It is unique, because among the

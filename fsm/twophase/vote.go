@@ -21,7 +21,7 @@ type VoteTxn struct {
 	Yes   bool
 	// Fence is the fencing token of the voter's claim, or 0 if the voter has no claim.
 	Fence uint64
-	// Reason explains a no.
+	// Reason explains a no vote.
 	Reason string
 	// Quiet indicates that the participant has nothing to do after the decision, so its vote also
 	// counts as its acknowledgement.
@@ -139,7 +139,8 @@ func (c Txns) refuseTxn(t *table.Txn, refusal, err error) (table.Result, error) 
 	return res, nil
 }
 
-// checkVote checks a vote's fence, then the transaction's turn, then the head.
+// checkVote checks, in this order, the vote's fence, that the transaction is first in the agent's
+// queue, and that the vote is based on the agent's newest version.
 func (c Txns) checkVote(v *VoteTxn, t *table.Txn, a *table.Agent) (refusal, err error) {
 	if t.Participant(v.Agent) < 0 {
 		return hawser.Errorf(hawser.CodeInvalid, "vote", v.ID.String(), "agent %q is not a participant", v.Agent), nil

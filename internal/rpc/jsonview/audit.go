@@ -30,7 +30,7 @@ type AuditEntry struct {
 	Count     uint64         `json:"count" doc:"number of calls that this entry represents"`
 }
 
-// VersionRange is the versions from First to Last.
+// VersionRange is an inclusive range of version numbers.
 type VersionRange struct {
 	First uint64 `json:"first"`
 	Last  uint64 `json:"last"`

@@ -44,7 +44,7 @@ func OfStatus(s client.Status) Status {
 	}
 }
 
-// Member is a node.
+// Member describes a node of the cluster.
 type Member struct {
 	ID            string `json:"id"`
 	Name          string `json:"name"`

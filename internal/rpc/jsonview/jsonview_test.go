@@ -24,7 +24,8 @@ func encode(t *testing.T, v any) string {
 	return string(text)
 }
 
-// Claim: a list or map of an empty answer is empty or missing, never null.
+// Claim: in the JSON form of an empty response, a list or map is either empty or omitted, and never
+// null.
 func TestViews_HaveNoNull(t *testing.T) {
 	for _, v := range []any{
 		jsonview.OfAgent(hawser.Agent{Version: &hawser.Version{}}), jsonview.OfDifference(client.Diff{}), jsonview.OfStatus(client.Status{}),
@@ -38,7 +39,8 @@ func TestViews_HaveNoNull(t *testing.T) {
 	}
 }
 
-// Claim: a fence above 2^53 keeps its digits as text, and a time is in UTC.
+// Claim: an event's JSON form encodes the fence as a string, so that values above 2^53 stay exact,
+// and encodes times in UTC.
 func TestOfEvent(t *testing.T) {
 	at := time.Date(2026, 1, 31, 9, 0, 0, 0, time.FixedZone("", 3600))
 	text := encode(t, jsonview.OfEvent(hawser.Event{Time: at, Token: 1<<63 + 1}))

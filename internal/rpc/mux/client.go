@@ -62,7 +62,7 @@ func (l *Client) Unary(
 	ctx context.Context, method string, req, reply any, conn *grpc.ClientConn, invoke grpc.UnaryInvoker, opts ...grpc.CallOption,
 ) error {
 	err := l.call(ctx, method, req, reply, conn, opts)
-	if err == errDirect { //nolint:errorlint // it is never wrapped
+	if err == errDirect { //nolint:errorlint // errDirect is never wrapped
 		return invoke(ctx, method, req, reply, conn, opts...)
 	}
 	return err
@@ -100,7 +100,7 @@ func canMultiplex(method string, opts []grpc.CallOption) (from *peer.Peer, ok bo
 		switch o := o.(type) {
 		case grpc.PeerCallOption:
 			from = o.PeerAddr
-		case grpc.StaticMethodCallOption, grpc.MaxSendMsgSizeCallOption, grpc.MaxRecvMsgSizeCallOption: // irrelevant for small calls
+		case grpc.StaticMethodCallOption, grpc.MaxSendMsgSizeCallOption, grpc.MaxRecvMsgSizeCallOption: // these options do not affect small calls
 		default:
 			return nil, false
 		}
@@ -121,7 +121,7 @@ func newPendingCall(ctx context.Context, method string, req any) *pendingCall {
 	}
 	c := &pendingCall{message: &hawserv1.ExchangeCall{Method: method, Request: request}, done: make(chan struct{}, 1)}
 	if deadline, ok := ctx.Deadline(); ok {
-		c.message.Timeout = uint64(max(time.Until(deadline).Microseconds(), 1)) //nolint:gosec // it is positive
+		c.message.Timeout = uint64(max(time.Until(deadline).Microseconds(), 1)) //nolint:gosec // the value is positive
 	}
 	return c
 }
@@ -189,8 +189,8 @@ func (c *pendingCall) read(reply any) error {
 // enqueue queues c on a stream with the metadata of ctx, opening one if necessary. It returns nil
 // if c must be made directly.
 func (l *Client) enqueue(ctx context.Context, conn *grpc.ClientConn, c *pendingCall) *stream {
-	headers, _ := metadata.FromOutgoingContext(ctx)        // a copy
-	if trace := headers.Get(traceParent); len(trace) > 0 { // differs for each call
+	headers, _ := metadata.FromOutgoingContext(ctx)        // FromOutgoingContext returns a copy, which may be modified
+	if trace := headers.Get(traceParent); len(trace) > 0 { // the trace header differs per call, so send it with the call and not with the stream
 		c.message.Trace = trace[0]
 		delete(headers, traceParent)
 	}
@@ -274,7 +274,7 @@ func (s *streamingCall) RecvMsg(m any) error {
 	case !s.tried:
 		s.tried = true
 		err := s.line.call(s.ctx, s.method, s.request, m, s.conn, s.opts)
-		if err != errDirect { //nolint:errorlint // it is never wrapped
+		if err != errDirect { //nolint:errorlint // errDirect is never wrapped
 			s.ended = err != nil || !hasMore(m)
 			return err
 		}

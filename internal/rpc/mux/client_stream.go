@@ -115,7 +115,7 @@ func (s *stream) abandon(c *pendingCall) bool {
 // run opens the stream and receives until it ends.
 func (s *stream) run(conn *grpc.ClientConn) {
 	ctx, cancel := context.WithCancel(metadata.NewOutgoingContext(context.Background(), s.headers))
-	defer cancel() // ends the sender, too
+	defer cancel() // also stops the sending goroutine
 	out, err := hawserv1.NewCallsClient(bareConn{conn}).Exchange(ctx)
 	if err != nil {
 		s.end(err, false)
@@ -284,7 +284,7 @@ var streamer = sync.OnceValue(func() (open grpc.Streamer) {
 	if err != nil {
 		panic(err) // the options are constant
 	}
-	_, _ = conn.NewStream(context.Background(), &grpc.StreamDesc{}, "") // connects to nothing
+	_, _ = conn.NewStream(context.Background(), &grpc.StreamDesc{}, "") // the interceptor captures the function and returns without connecting
 	_ = conn.Close()
 	return open
 })

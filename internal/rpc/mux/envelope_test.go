@@ -21,7 +21,7 @@ func FuzzReadCalls(f *testing.F) {
 		Calls: []*hawserv1.ExchangeCall{{Number: 300, Method: "m", Request: []byte("r"), Timeout: 1 << 40, Trace: "t"}, {}}, Canceled: []uint64{1, 1000},
 	})
 	f.Add(seed)
-	f.Add(append(slices.Clone(seed), 2<<3, 7, 9<<3, 1, 1<<3, 1)) // a number that is not packed, and unknown fields
+	f.Add(append(slices.Clone(seed), 2<<3, 7, 9<<3, 1, 1<<3, 1)) // a repeated field that is not packed, followed by unknown fields
 	f.Add(seed[:len(seed)-1])
 	f.Fuzz(func(t *testing.T, m []byte) {
 		calls, canceled, err := readCalls(m)

@@ -80,7 +80,7 @@ func (n *node) start(exchanges bool, interceptors ...grpc.UnaryServerInterceptor
 	if exchanges {
 		hawserv1.RegisterCallsServer(n.server, n.exchanges)
 	}
-	go func() { _ = n.server.Serve(n.listener) }() // ends with the server
+	go func() { _ = n.server.Serve(n.listener) }() // Serve returns when the server stops
 	return n
 }
 
@@ -109,7 +109,7 @@ func (n *node) dialConn(t *testing.T, line *Client, options ...grpc.DialOption) 
 	if _, err := client.Namespaces(t.Context(), &hawserv1.NamespacesRequest{}); status.Code(err) != codes.Unimplemented {
 		t.Fatal(err)
 	}
-	for s := conn.GetState(); s != connectivity.Ready; s = conn.GetState() { // the state changes slightly later
+	for s := conn.GetState(); s != connectivity.Ready; s = conn.GetState() { // the connection becomes ready shortly after it is established
 		conn.WaitForStateChange(t.Context(), s)
 	}
 	n.alone.Store(0)
@@ -231,7 +231,7 @@ func TestLine_SlowCall(t *testing.T) {
 	}
 }
 
-// The node knows the deadline of each call.
+// Claim: the handler of a multiplexed call sees the caller's deadline.
 func TestLine_Deadline(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var left time.Duration

@@ -117,7 +117,7 @@ func (s *Server) start(t task) {
 	select {
 	case s.work <- t:
 	default:
-		first := t // only this copy escapes to the heap
+		first := t // copy t, so that it escapes to the heap only when a new worker starts
 		s.running.Go(func() { s.serve(first) })
 	}
 }
@@ -189,10 +189,10 @@ func collect[S, Q, A any](method string, onlyFirst bool, serve func(S, *Q, grpc.
 				out.ctx, out.end = context.WithCancel(ctx)
 				defer out.end()
 			}
-			err := serve(service.(S), r, &grpc.GenericServerStream[Q, A]{ServerStream: out}) // it was registered as an S
+			err := serve(service.(S), r, &grpc.GenericServerStream[Q, A]{ServerStream: out}) // the service was registered with type S
 			switch {
 			case out.size > MaxResponse:
-				return nil, nil //nolint:nilnil // as documented
+				return nil, nil //nolint:nilnil // no response and no error tell the client to call directly
 			case out.whole == nil:
 				return new(A), err
 			case onlyFirst:
@@ -211,7 +211,7 @@ func collect[S, Q, A any](method string, onlyFirst bool, serve func(S, *Q, grpc.
 type collector struct {
 	grpc.ServerStream
 	ctx context.Context //nolint:containedctx // grpc.ServerStream requires it
-	// end is set if the stream ends with its first message.
+	// end, if not nil, is called to end the stream after its first message.
 	end   context.CancelFunc
 	whole proto.Message
 	size  int

@@ -33,7 +33,7 @@ type session struct {
 	// wake has capacity 1 and signals the sender.
 	wake chan struct{}
 
-	mu sync.Mutex // guards all below
+	mu sync.Mutex // guards the fields below
 	// unsent holds the queued responses.
 	unsent []responseBatch
 	// cancel holds the cancel functions of running calls, by call number.
@@ -114,12 +114,12 @@ func (x *session) dispatch(c envelope) *status.Status {
 	}
 	t := task{session: x, method: m, number: c.number, request: c.request, ctx: grpc.NewContextWithServerTransportStream(x.stream.Context(), m)}
 	if len(c.trace) > 0 {
-		headers, _ := metadata.FromIncomingContext(t.ctx) // a copy
+		headers, _ := metadata.FromIncomingContext(t.ctx) // FromIncomingContext returns a copy, which may be modified
 		headers.Set(traceParent, string(c.trace))
 		t.ctx = metadata.NewIncomingContext(t.ctx, headers)
 	}
 	if c.timeout > 0 {
-		t.ctx, t.cancel = context.WithTimeout(t.ctx, time.Duration(min(c.timeout, maxTimeout))*time.Microsecond) //nolint:gosec // it is bounded
+		t.ctx, t.cancel = context.WithTimeout(t.ctx, time.Duration(min(c.timeout, maxTimeout))*time.Microsecond) //nolint:gosec // the value is at most maxTimeout
 	} else {
 		t.ctx, t.cancel = context.WithCancel(t.ctx)
 	}
@@ -131,7 +131,7 @@ func (x *session) dispatch(c envelope) *status.Status {
 	return nil
 }
 
-// maxTimeout is a day, in microseconds.
+// maxTimeout is the maximum timeout of a multiplexed call: one day, in microseconds.
 const maxTimeout = 24 * 60 * 60 * 1e6
 
 // decode decodes the request and releases the message that contained it.

@@ -42,8 +42,8 @@ func TestLine_Restore(t *testing.T) {
 		err      error
 		options  []grpc.CallOption
 		earlier  bool
-		// restores and streams count the handler invocations and streams for two calls, including
-		// the Exchange stream.
+		// restores is the expected number of handler invocations for two calls. streams is the
+		// expected number of gRPC streams, including the multiplexed one.
 		restores, streams int64
 	}{
 		"one message":     {restored: [][]byte{short}, restores: 2, streams: 1},
@@ -160,8 +160,9 @@ func TestLine_Transact(t *testing.T) {
 		told    []hawser.TxnState
 		err     error
 		earlier bool
-		// want lists the states that each of two calls receives. begun and streams count the
-		// handler invocations and streams for both, including the Exchange stream.
+		// want lists the states that each of two calls must receive. begun is the expected number
+		// of handler invocations for both calls. streams is the expected number of gRPC streams,
+		// including the multiplexed one.
 		want           []hawser.TxnState
 		begun, streams int64
 	}{

@@ -44,7 +44,7 @@ func RefFromProto(m *hawserv1.VersionRef) (hawser.VersionRef, error) {
 	return hawser.VersionRef{Agent: agent, Number: m.GetNumber()}, err
 }
 
-// refFromNode returns the version in a node's answer, the zero value for nil.
+// refFromNode converts a version reference in a response. It returns the zero value if m is nil.
 func refFromNode(m *hawserv1.VersionRef) hawser.VersionRef {
 	if m == nil {
 		return hawser.VersionRef{}
@@ -75,7 +75,7 @@ func RulesFromProto(m *hawserv1.RetentionRules) hawser.Retention {
 
 // VersionToProto returns v as a message.
 func VersionToProto(v hawser.Version) *hawserv1.Version {
-	all := &struct { // one allocation for the fields that every version has
+	all := &struct { // allocate the message and its fixed submessages together
 		version hawserv1.Version
 		agent   hawserv1.Agent
 		created timestamppb.Timestamp
@@ -98,13 +98,12 @@ func VersionToProto(v hawser.Version) *hawserv1.Version {
 	}
 	if !v.CreatedAt.IsZero() {
 		m.CreatedAt = &all.created
-		m.CreatedAt.Seconds, m.CreatedAt.Nanos = v.CreatedAt.Unix(), int32(v.CreatedAt.Nanosecond()) //nolint:gosec // below 1e9
+		m.CreatedAt.Seconds, m.CreatedAt.Nanos = v.CreatedAt.Unix(), int32(v.CreatedAt.Nanosecond()) //nolint:gosec // nanoseconds are below 1e9
 	}
 	return m
 }
 
-// VersionFromProto returns the version in a node's answer. A nil m gives the
-// zero Version.
+// VersionFromProto converts a version in a response. It returns the zero Version if m is nil.
 func VersionFromProto(m *hawserv1.Version) hawser.Version {
 	if m == nil {
 		return hawser.Version{}
@@ -161,7 +160,7 @@ func AgentInfoToProto(a hawser.Agent) *hawserv1.AgentInfo {
 	return m
 }
 
-// AgentInfoFromProto returns the agent in a node's answer.
+// AgentInfoFromProto converts an agent's description in a response.
 func AgentInfoFromProto(m *hawserv1.AgentInfo) hawser.Agent {
 	a := hawser.Agent{
 		ID:         agentFromNode(m.GetAgent()),

@@ -28,7 +28,7 @@ func CutToProto(c hawser.Cut) *hawserv1.Cut {
 	return m
 }
 
-// CutFromProto returns the cut in a node's answer.
+// CutFromProto converts a cut in a response.
 func CutFromProto(m *hawserv1.Cut) hawser.Cut {
 	c := hawser.Cut{
 		Name: agentFromNode(m.GetName()), Label: m.GetLabel(), ByPrefix: m.GetByPrefix(), Prefix: m.GetPrefix(), CreatedAt: timeFromProto(m.GetCreatedAt()),

@@ -30,7 +30,7 @@ func EffectToProto(e hawser.Effect) *hawserv1.Effect {
 	return m
 }
 
-// EffectFromProto returns the effect in a node's answer.
+// EffectFromProto converts an effect in a response.
 func EffectFromProto(m *hawserv1.Effect) hawser.Effect {
 	e := hawser.Effect{
 		Agent: agentFromNode(m.GetAgent()), ID: m.GetId(), State: hawser.EffectState(m.GetState()), Policy: hawser.EffectPolicy(m.GetPolicy()), Key: m.GetKey(),

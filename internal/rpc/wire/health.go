@@ -46,8 +46,8 @@ func HealthReportToProto(r HealthReport) *hawserv1.HealthReport {
 	return m
 }
 
-// HealthReportFromProto returns the report in a request, without recognizable secrets. Errors
-// match hawser.ErrInvalid.
+// HealthReportFromProto validates and converts a health report in a request, and redacts any
+// secrets that it recognizes. Errors match hawser.ErrInvalid.
 func HealthReportFromProto(m *hawserv1.HealthReport) (HealthReport, error) {
 	lease, err := LeaseFromProto(m.GetLease())
 	if err != nil {
@@ -62,7 +62,8 @@ func HealthReportFromProto(m *hawserv1.HealthReport) (HealthReport, error) {
 	if why := badReport(&r.HealthReport); why != "" {
 		return HealthReport{}, &hawser.Error{Code: hawser.CodeInvalid, Op: "health report", Key: agent.String(), Msg: why}
 	}
-	// These texts quote errors of the application, and reach logs, events and the webhook.
+	// Redact these texts, because they quote the application's errors and end up in logs, events
+	// and the webhook.
 	for _, text := range [...]*string{&r.Problem, &r.WaitsFor} {
 		redacted := config.RedactError(*text)
 		*text = strings.ToValidUTF8(redacted[:min(len(redacted), hawser.MaxProblem)], "")
@@ -132,7 +133,7 @@ func InstanceHealthToProto(h hawser.InstanceHealth) *hawserv1.InstanceHealth {
 	return m
 }
 
-// InstanceHealthFromProto returns the instance in a node's answer.
+// InstanceHealthFromProto converts an instance's health in a response.
 func InstanceHealthFromProto(m *hawserv1.InstanceHealth) hawser.InstanceHealth {
 	r := healthReport(m.GetReport())
 	h := hawser.InstanceHealth{
@@ -163,7 +164,7 @@ func FindingsToProto(f hawser.AgentFindings) *hawserv1.AgentFindings {
 	return m
 }
 
-// FindingsFromProto returns the findings in a node's answer.
+// FindingsFromProto converts an agent's findings in a response.
 func FindingsFromProto(m *hawserv1.AgentFindings) hawser.AgentFindings {
 	f := hawser.AgentFindings{Agent: agentFromNode(m.GetAgent())}
 	for _, found := range m.GetFindings() {

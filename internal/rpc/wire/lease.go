@@ -43,7 +43,7 @@ func ResourceFromProto(m *hawserv1.Resource) (hawser.Resource, error) {
 	return hawser.Resource{Kind: kind, Name: name}, err
 }
 
-// ResourceFromNode returns the resource in a node's answer.
+// ResourceFromNode converts a resource in a response, without validating it.
 func ResourceFromNode(m *hawserv1.Resource) hawser.Resource {
 	return hawser.Resource{Kind: hawser.ResourceKind(m.GetKind()), Name: agentFromNode(m.GetName())}
 }
@@ -68,7 +68,7 @@ func HoldingToProto(h hawser.Holding) *hawserv1.Holding {
 	return m
 }
 
-// HoldingFromProto returns the resource in a node's answer.
+// HoldingFromProto converts a resource with its holders and waiters in a response.
 func HoldingFromProto(m *hawserv1.Holding) hawser.Holding {
 	h := hawser.Holding{
 		Resource: ResourceFromNode(m.GetResource()), Capacity: m.GetCapacity(), Waiting: int(m.GetWaiting()), Epoch: m.GetEpoch(), Fenced: m.GetFenced(),

@@ -42,7 +42,7 @@ func MessageToProto(m hawser.Message) *hawserv1.Message {
 	return out
 }
 
-// MessageFromProto returns the message in a node's answer.
+// MessageFromProto converts an inbox message in a response.
 func MessageFromProto(m *hawserv1.Message) hawser.Message {
 	return hawser.Message{
 		Agent: agentFromNode(m.GetAgent()), Number: m.GetNumber(), From: refFromNode(m.GetFrom()),

@@ -124,7 +124,7 @@ func ToStatus(err error, hint Leader) error {
 		detail.Leader, detail.LeaderAddress = hint.ID, hint.Address
 	}
 	s, detailErr := status.New(statusCodes[code], err.Error()).WithDetails(detail)
-	if detailErr != nil { // only for codes.OK, which a non-nil error never has
+	if detailErr != nil { // WithDetails fails only for codes.OK, which a non-nil error never has
 		return status.Error(codes.Internal, err.Error())
 	}
 	return s.Err()

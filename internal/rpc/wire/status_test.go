@@ -131,8 +131,9 @@ func TestStatus_LeaderHint(t *testing.T) {
 	}
 }
 
-// An error proves that earlier attempts failed only if it comes from the state machine and no later
-// state can undo it. A conflict qualifies if it is permanent.
+// Claim: Settles treats an error as proof that earlier attempts failed only if the error comes from
+// the state machine and no later change can undo its cause. A conflict qualifies only if it is
+// permanent.
 func TestSettles_EveryCode(t *testing.T) {
 	kinds := []hawser.RequestKind{hawser.RequestSave, hawser.RequestDelete, hawser.RequestRollback, hawser.RequestFork}
 	want := map[hawser.Code]bool{hawser.CodeFenced: true, hawser.CodeRequestMismatch: true}

@@ -49,7 +49,7 @@ func TxnToProto(t hawser.TxnInfo) *hawserv1.Transaction {
 	return m
 }
 
-// TxnFromProto returns the transaction in a node's answer.
+// TxnFromProto converts a transaction in a response.
 func TxnFromProto(m *hawserv1.Transaction) hawser.TxnInfo {
 	t := hawser.TxnInfo{
 		ID: txnIDFromNode(m.GetId()), State: hawser.TxnState(m.GetState()), Done: m.GetDone(), Manual: m.GetManual(), BegunAt: timeFromProto(m.GetBegunAt()),

@@ -89,7 +89,7 @@ func CheckEmissions(op string, agent hawser.AgentID, emissions []*hawserv1.Emiss
 	return nil
 }
 
-// CheckMessage validates the labels and payload of a message to the agent to.
+// CheckMessage validates the labels and payload of a message. The argument to is the recipient.
 func CheckMessage(op string, to hawser.AgentID, labels map[string]string, payload []byte) error {
 	if len(payload) > hawser.MaxMessage {
 		return hawser.Errorf(hawser.CodeTooLarge, op, to.String(), "the message has %d bytes, the limit is %d", len(payload), hawser.MaxMessage)
