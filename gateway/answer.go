@@ -82,7 +82,7 @@ func answerRun(ctx context.Context, c *client.Client, name, question string, ans
 	if _, answered := asked["answer"]; !is || answered {
 		return refuse(hawser.CodeNotFound, "the run is not waiting for an answer to this question")
 	}
-	if choices := asked["choices"]; choices != nil && !isAmong(answer, choices) {
+	if choices := asked["choices"]; choices != nil && !isAllowedValue(answer, choices) {
 		return refuse(hawser.CodeInvalid, "the answer must be one of %s", choices)
 	}
 	questions[question] = map[string]json.RawMessage{"answer": answer}
@@ -100,8 +100,8 @@ func answerRun(ctx context.Context, c *client.Client, name, question string, ans
 	return err
 }
 
-// isAmong reports whether a JSON value is in a JSON list. An empty list accepts every value.
-func isAmong(value, list json.RawMessage) bool {
+// isAllowedValue reports whether a JSON value is in a JSON list. An empty list accepts every value.
+func isAllowedValue(value, list json.RawMessage) bool {
 	one, all := decoded(value), decoded(list)
 	choices, _ := all.([]any)
 	return len(choices) == 0 || slices.ContainsFunc(choices, func(choice any) bool { return reflect.DeepEqual(choice, one) })

@@ -28,12 +28,12 @@ const (
 	smallShare = 16
 	// maxJSON limits a body that is not a state.
 	maxJSON = 1 << 20
-	// piece is the size of a body's initial buffer.
-	piece = 1 << 20
+	// initialBufferSize is the size of a body's initial buffer.
+	initialBufferSize = 1 << 20
 	// ioTimeout is the time that a client gets to send the next chunk of a body, or to read a short
-	// response. step is the size of that chunk in bytes.
+	// response. chunkSize is the size of that chunk in bytes.
 	ioTimeout = 10 * time.Second
-	step      = 64 << 10
+	chunkSize = 64 << 10
 	// longWriteTimeout limits the write of each chunk of a long response. It is longer than
 	// ioTimeout, because the kernel accepts no more data until it has sent a megabyte or two.
 	longWriteTimeout = time.Minute
@@ -77,16 +77,16 @@ func (l *stateLimiter) begin(identity string) (*reservation, error) {
 	return &reservation{load: l, identity: identity}, nil
 }
 
-// beyondPiece returns the number of bytes by which a reservation exceeds the initial buffer size.
+// beyondInitialBuffer returns the number of bytes by which a reservation exceeds the initial buffer size.
 // These bytes count against stateLimiter.large.
-func beyondPiece(bytes int) int { return max(bytes-piece, 0) }
+func beyondInitialBuffer(bytes int) int { return max(bytes-initialBufferSize, 0) }
 
 // grow reserves n more bytes.
 func (s *reservation) grow(n int) error {
 	if n <= 0 {
 		return nil
 	}
-	large := beyondPiece(s.bytes+n) - beyondPiece(s.bytes)
+	large := beyondInitialBuffer(s.bytes+n) - beyondInitialBuffer(s.bytes)
 	if !s.load.large.TryAcquire("", large) {
 		return errLoad
 	}
@@ -100,7 +100,7 @@ func (s *reservation) grow(n int) error {
 
 // shrink releases n bytes that grow reserved.
 func (s *reservation) shrink(n int) {
-	s.load.large.Release("", beyondPiece(s.bytes)-beyondPiece(s.bytes-n))
+	s.load.large.Release("", beyondInitialBuffer(s.bytes)-beyondInitialBuffer(s.bytes-n))
 	s.load.bytes.Release(s.identity, n)
 	s.bytes -= n
 }
@@ -130,14 +130,14 @@ func (s *reservation) end() {
 }
 
 // bufferSize returns the buffer size for a body, given the number of bytes received so far and the
-// time that they took. The first buffer has piece bytes. After that, a fast client gets a buffer
+// time that they took. The first buffer has initialBufferSize bytes. After that, a fast client gets a buffer
 // for its announced length. A slow client gets only twice the bytes that it has sent, because
 // otherwise a few slow clients could block other large states for hours.
 func bufferSize(sent int, announced int64, took time.Duration) int {
-	if sent >= piece && announced > 0 && (took-ioTimeout).Seconds() < fastUploadTime.Seconds()*float64(sent)/float64(announced) {
+	if sent >= initialBufferSize && announced > 0 && (took-ioTimeout).Seconds() < fastUploadTime.Seconds()*float64(sent)/float64(announced) {
 		return int(announced) + 1 // one extra byte to detect EOF
 	}
-	return max(2*sent, piece)
+	return max(2*sent, initialBufferSize)
 }
 
 // readBody reads a body of at most limit bytes, or returns errLoad if memory is unavailable. After
@@ -162,7 +162,7 @@ func readBody(w http.ResponseWriter, r *http.Request, s *reservation, limit int)
 		}
 		if len(body) >= due {
 			_ = control.SetReadDeadline(time.Now().Add(ioTimeout)) // fails only in tests that have no real connection
-			due = len(body) + step
+			due = len(body) + chunkSize
 		}
 		tracked.wait()
 		n, err := r.Body.Read(body[len(body):cap(body)])
@@ -185,8 +185,8 @@ func readBody(w http.ResponseWriter, r *http.Request, s *reservation, limit int)
 // writeBody writes all or part of a response body, for as long as the client keeps reading.
 func writeBody(w http.ResponseWriter, r *http.Request, body []byte) error {
 	tracked := progressOf(r.Context())
-	for next := range slices.Chunk(body, step) {
-		if len(body) > step {
+	for next := range slices.Chunk(body, chunkSize) {
+		if len(body) > chunkSize {
 			allowWrite(w, longWriteTimeout)
 		}
 		tracked.wait()

@@ -40,7 +40,7 @@ func (f *failing) Read(b []byte) (int, error) {
 // The first reservation is at most the initial buffer size, whatever length the client announces.
 // All memory is released afterwards.
 func TestReadBody(t *testing.T) {
-	const room, limit = 4 * piece, 3 * piece
+	const room, limit = 4 * initialBufferSize, 3 * initialBufferSize
 	for _, tt := range []struct {
 		name      string
 		announced int64
@@ -50,12 +50,12 @@ func TestReadBody(t *testing.T) {
 	}{
 		{"whole", 5, strings.NewReader("state"), hawser.CodeOK, 6},
 		{"empty", 0, strings.NewReader(""), hawser.CodeOK, 1},
-		{"unannounced", -1, strings.NewReader("state"), hawser.CodeOK, piece},
+		{"unannounced", -1, strings.NewReader("state"), hawser.CodeOK, initialBufferSize},
 		{"longest", limit, strings.NewReader(strings.Repeat("x", limit)), hawser.CodeOK, limit + 1},
 		{"announced too long", limit + 1, strings.NewReader("x"), hawser.CodeTooLarge, 0},
 		{"too long unannounced", -1, strings.NewReader(strings.Repeat("x", limit+1)), hawser.CodeTooLarge, limit + 1},
-		{"slow", limit, &failing{strings.NewReader("x"), os.ErrDeadlineExceeded}, hawser.CodeDeadline, piece},
-		{"cut off", limit, &failing{strings.NewReader("x"), io.ErrUnexpectedEOF}, hawser.CodeCanceled, piece},
+		{"slow", limit, &failing{strings.NewReader("x"), os.ErrDeadlineExceeded}, hawser.CodeDeadline, initialBufferSize},
+		{"cut off", limit, &failing{strings.NewReader("x"), io.ErrUnexpectedEOF}, hawser.CodeCanceled, initialBufferSize},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			l := newStateLimiter(1, room)
@@ -80,8 +80,8 @@ func TestReadBody(t *testing.T) {
 			}
 		})
 	}
-	s, _ := newStateLimiter(1, piece/2).begin("")
-	r := httptest.NewRequest(http.MethodPut, "/v1/state/x", strings.NewReader(strings.Repeat("x", piece)))
+	s, _ := newStateLimiter(1, initialBufferSize/2).begin("")
+	r := httptest.NewRequest(http.MethodPut, "/v1/state/x", strings.NewReader(strings.Repeat("x", initialBufferSize)))
 	if _, err := readBody(httptest.NewRecorder(), r, s, limit); !errors.Is(err, hawser.ErrOverloaded) {
 		t.Errorf("a body without room: %v", err)
 	}
@@ -90,7 +90,7 @@ func TestReadBody(t *testing.T) {
 // Claim: a large body either gets its full reservation or is rejected once it has filled the
 // initial buffer. Memory for small bodies remains available.
 func TestReadBody_RefusesALargeOneAtOnce(t *testing.T) {
-	const room = 32 * piece
+	const room = 32 * initialBufferSize
 	l := newStateLimiter(3, room)
 	read := func(announced int, body io.Reader) error {
 		s, _ := l.begin("")
@@ -99,16 +99,16 @@ func TestReadBody_RefusesALargeOneAtOnce(t *testing.T) {
 		_, err := readBody(httptest.NewRecorder(), r, s, room)
 		return err
 	}
-	text := strings.Repeat("x", 4*piece)
-	if err := read(27*piece, &failing{strings.NewReader(text), io.ErrUnexpectedEOF}); hawser.CodeOf(err) != hawser.CodeCanceled {
+	text := strings.Repeat("x", 4*initialBufferSize)
+	if err := read(27*initialBufferSize, &failing{strings.NewReader(text), io.ErrUnexpectedEOF}); hawser.CodeOf(err) != hawser.CodeCanceled {
 		t.Fatal(err)
 	}
 	body := strings.NewReader(text)
-	if err := read(5*piece, body); !errors.Is(err, hawser.ErrOverloaded) || body.Len() != 3*piece {
+	if err := read(5*initialBufferSize, body); !errors.Is(err, hawser.ErrOverloaded) || body.Len() != 3*initialBufferSize {
 		t.Errorf("%v, with %d bytes unread", err, body.Len())
 	}
 	s, _ := l.begin("")
-	if err := s.grow(piece); err != nil {
+	if err := s.grow(initialBufferSize); err != nil {
 		t.Errorf("a short one: %v", err)
 	}
 }
@@ -117,7 +117,7 @@ func TestReadBody_RefusesALargeOneAtOnce(t *testing.T) {
 // body, and still reads the body completely.
 func TestReadBody_SlowBodyReleasesMemory(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		const room, size = 16 * piece, 12 * piece
+		const room, size = 16 * initialBufferSize, 12 * initialBufferSize
 		l, state := newStateLimiter(2, room), strings.Repeat("abc", size/3)
 		read := func(body io.Reader) error {
 			s, _ := l.begin("")
@@ -140,12 +140,12 @@ func TestReadBody_SlowBodyReleasesMemory(t *testing.T) {
 			sent += n
 			synctest.Wait()
 		}
-		send(0, piece)
-		send(ioTimeout-time.Second, step)
+		send(0, initialBufferSize)
+		send(ioTimeout-time.Second, chunkSize)
 		if err := read(strings.NewReader(state)); !errors.Is(err, hawser.ErrOverloaded) {
 			t.Errorf("beside one that has just begun: %v", err)
 		}
-		send(ioTimeout-time.Second, step)
+		send(ioTimeout-time.Second, chunkSize)
 		if err := read(strings.NewReader(state)); err != nil {
 			t.Errorf("beside a slow one: %v", err)
 		}
@@ -179,9 +179,9 @@ func TestReadBody_ClientStops(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		here, there := net.Pipe()
 		server := http.Server{Handler: http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-			s, err := newStateLimiter(1, 2*piece).begin("")
+			s, err := newStateLimiter(1, 2*initialBufferSize).begin("")
 			if err == nil {
-				_, err = readBody(w, r, s, piece)
+				_, err = readBody(w, r, s, initialBufferSize)
 			}
 			fail(w, r, err)
 		})}
@@ -221,7 +221,7 @@ func TestServer_TooManyStates(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer func() { _ = s.Close(t.Context()) }()
-	s.states = newStateLimiter(1, 2*piece)
+	s.states = newStateLimiter(1, 2*initialBufferSize)
 	call := func(method, path string, body io.Reader) *http.Response {
 		r := httptest.NewRequest(method, path, body)
 		r.Host = "localhost"
@@ -264,9 +264,9 @@ func TestServer_FairStateSlots(t *testing.T) {
 		name, identity, method, path, body string
 		requests, bytes, refused           int
 	}{
-		{"saves by number", "greedy", "PUT", "/v1/state/a", "x", 16, piece, 6},
+		{"saves by number", "greedy", "PUT", "/v1/state/a", "x", 16, initialBufferSize, 6},
 		{"saves by size", "greedy", "PUT", "/v1/state/a", strings.Repeat("x", 999), 100, 16_000, 6},
-		{"transactions", "", "POST", "/v1/transactions", txn, 16, piece, 0},
+		{"transactions", "", "POST", "/v1/transactions", txn, 16, initialBufferSize, 0},
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			s, err := New(Config{Endpoint: "node:1", Dial: func(ctx context.Context) (net.Conn, error) { <-ctx.Done(); return nil, ctx.Err() }})

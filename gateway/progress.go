@@ -22,9 +22,9 @@ import (
 // Progress-Id header, and checks on another connection before it gives up. Interim responses (102)
 // would be simpler, but fetch hides them and some proxies treat them as final.
 
-// sentAhead exceeds the number of messages that a gRPC stream can buffer. Once this many messages
+// maxBufferedMessages exceeds the number of messages that a gRPC stream can buffer. Once this many messages
 // were sent, the receiver must have read some of them.
-const sentAhead = 8
+const maxBufferedMessages = 8
 
 // progress tracks how long a request has been stalled. A request is stalled while it waits for its
 // caller or the cluster, but not while this server computes. A nil progress records nothing.
@@ -84,7 +84,7 @@ func (p *progress) stalledFor() time.Duration {
 func (s *Server) track(r *http.Request) (_ *http.Request, end func()) {
 	var id nonce
 	if text := r.Header.Get("Progress-Id"); text == "" || id.UnmarshalText([]byte(text)) != nil {
-		if r.ContentLength > piece && r.Header.Get("Idempotency-Key") != "" { // the caller is probably an SDK that uses a fixed timeout and cannot poll for progress
+		if r.ContentLength > initialBufferSize && r.Header.Get("Idempotency-Key") != "" { // the caller is probably an SDK that uses a fixed timeout and cannot poll for progress
 			r = r.WithContext(wire.WithIdleTimeout(r.Context(), wire.ShortIdleTimeout))
 		}
 		return r, func() {}
@@ -144,7 +144,7 @@ type trackedStream struct {
 func (s *trackedStream) SendMsg(m any) error {
 	s.progress.wait()
 	err := s.ClientStream.SendMsg(m)
-	if s.sent++; err == nil && s.sent > sentAhead {
+	if s.sent++; err == nil && s.sent > maxBufferedMessages {
 		s.progress.moved()
 	}
 	return err //nolint:wrapcheck // gRPC errors must pass through unchanged

@@ -58,7 +58,7 @@ func TestRoute_SlowConnection(t *testing.T) {
 	type upload struct {
 		State []byte `body:"state"`
 	}
-	const size, each = 2 * piece, 10_000
+	const size, each = 2 * initialBufferSize, 10_000
 	for _, status := range []int{http.StatusOK, http.StatusNoContent} {
 		synctest.Test(t, func(t *testing.T) {
 			echo := on("PUT", "/", "", status, "", func(_ *Server, _ context.Context, in *upload) ([]byte, error) { return in.State, nil })

@@ -146,10 +146,10 @@ func (s *stateCache) clear() {
 	}
 }
 
-// restorePiece serves a Range request. It asks the node for the version every time, so that the
+// restoreRange serves a Range request. It asks the node for the version every time, so that the
 // node authorizes the caller and checks that the version still exists. It returns nil if the cache
 // does not apply.
-func (s *Server) restorePiece(ctx context.Context, in *restoreRequest) (*stateAnswer, error) {
+func (s *Server) restoreRange(ctx context.Context, in *restoreRequest) (*stateAnswer, error) {
 	a := in.agent()
 	v, err := s.find(ctx, a, in)
 	n := min(in.Range.end, v.Size) - in.Range.first

@@ -231,7 +231,7 @@ func (s *Server) headState(ctx context.Context, in *restoreRequest) (*stateAnswe
 
 func (s *Server) restore(ctx context.Context, in *restoreRequest) (*stateAnswer, error) {
 	if in.Range != (span{}) {
-		if out, err := s.restorePiece(ctx, in); out != nil || err != nil {
+		if out, err := s.restoreRange(ctx, in); out != nil || err != nil {
 			return out, err
 		}
 	}

@@ -114,7 +114,7 @@ func (s *Service) Promote(ctx context.Context, r *hawserv1.PromoteRequest) (*haw
 // Remove implements hawserv1.ClusterServer.
 func (s *Service) Remove(ctx context.Context, r *hawserv1.RemoveRequest) (*hawserv1.RemoveResponse, error) {
 	if b, err := s.ready(); err == nil {
-		r.Node = b.idOf(r.GetNode())
+		r.Node = b.memberID(r.GetNode())
 	}
 	return change(ctx, s, r, r.GetNode(), true, func(ctx context.Context, b *Backend) (*hawserv1.RemoveResponse, error) {
 		err := b.Members.Remove(ctx, r.GetNode(), r.GetExpectConfiguration(), r.GetForce())
@@ -122,10 +122,10 @@ func (s *Service) Remove(ctx context.Context, r *hawserv1.RemoveRequest) (*hawse
 	})
 }
 
-// idOf returns the ID of the only member with the given name, or the name itself if there is no
+// memberID returns the ID of the only member with the given name, or the name itself if there is no
 // single such member. Remove uses the ID because a retry by name would fail once the member is
 // removed, while a retry by ID succeeds.
-func (b *Backend) idOf(name string) string {
+func (b *Backend) memberID(name string) string {
 	id := name
 	for _, m := range b.Describe().GetMembers() {
 		switch {
@@ -221,7 +221,7 @@ func (s *Service) FinishUpgrade(ctx context.Context, r *hawserv1.FinishUpgradeRe
 			b.auditChange(ctx, r, nil)
 			return &hawserv1.FinishUpgradeResponse{Header: b.nodeHeader(), FeatureLevel: fsm.MaxLevel}, nil
 		},
-		unknown: outcomeUnknown("finish upgrade", "", harmless),
+		unknown: outcomeUnknown("finish upgrade", "", adviceSafeToRetry),
 	})
 }
 

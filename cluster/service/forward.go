@@ -182,12 +182,12 @@ func routeCommand[T proto.Message](ctx context.Context, s *Service, c command[T]
 			}
 			return c.answer(b.headerAfter(result), result), nil
 		},
-		unknown: outcomeUnknown(c.op, c.key, cmp.Or(c.advice, harmless)),
+		unknown: outcomeUnknown(c.op, c.key, cmp.Or(c.advice, adviceSafeToRetry)),
 	})
 }
 
-// harmless is the advice after an unknown outcome of an idempotent call.
-const harmless = "the request may have been executed; it is safe to retry"
+// adviceSafeToRetry is the advice after an unknown outcome of an idempotent call.
+const adviceSafeToRetry = "the request may have been executed; it is safe to retry"
 
 // outcomeUnknown returns a function that builds the error for an unknown outcome of a call that has
 // no request ID. The error contains advice for the caller.

@@ -43,7 +43,7 @@ func (s *Service) ObserveMetrics(ctx context.Context, r *hawserv1.ObserveMetrics
 		local: func(ctx context.Context, _ uint32) (*hawserv1.ObserveMetricsResponse, error) {
 			return s.observeMetrics(ctx, b, agent, sets)
 		},
-		unknown: outcomeUnknown("observe", agent.String(), harmless),
+		unknown: outcomeUnknown("observe", agent.String(), adviceSafeToRetry),
 	})
 }
 

@@ -33,7 +33,7 @@ func (s *Service) Restore(r *hawserv1.RestoreRequest, stream grpc.ServerStreamin
 	if err != nil {
 		return err
 	}
-	held, err := heldContents(view, version, path, r.GetBase())
+	held, err := countKnownContents(view, version, path, r.GetBase())
 	if err != nil {
 		return err
 	}
@@ -55,9 +55,9 @@ func (s *Service) Restore(r *hawserv1.RestoreRequest, stream grpc.ServerStreamin
 	return err
 }
 
-// heldContents returns how many of a version's stored contents can be skipped because the caller
+// countKnownContents returns how many of a version's stored contents can be skipped because the caller
 // already has the version base. It returns 0 if base is not in the version's delta chain.
-func heldContents(view *fsm.View, version hawser.Version, path history.Path, base *hawserv1.Base) (int, error) {
+func countKnownContents(view *fsm.View, version hawser.Version, path history.Path, base *hawserv1.Base) (int, error) {
 	if base == nil {
 		return 0, nil
 	}

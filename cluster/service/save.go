@@ -26,7 +26,7 @@ func (s *Service) Save(ctx context.Context, r *hawserv1.SaveRequest) (*hawserv1.
 	}
 	command, id, err := saveCommand(r)
 	if err == nil {
-		err = s.takeInline(ctx, b, command, r.GetPayload())
+		err = s.acceptInline(ctx, b, command, r.GetPayload())
 	}
 	if err != nil {
 		return nil, err
@@ -158,7 +158,7 @@ func (s *Service) saveAllCommand(ctx context.Context, b *Backend, r *hawserv1.Sa
 		if agents[save.Agent] || m.GetVote() != nil {
 			return nil, nil, invalid("save", save.Agent, "the agent is listed twice, or its save is a vote")
 		}
-		if err := s.takeInline(ctx, b, save, m.GetPayload()); err != nil {
+		if err := s.acceptInline(ctx, b, save, m.GetPayload()); err != nil {
 			return nil, nil, err
 		}
 		command.Saves, ids[i], agents[save.Agent] = append(command.Saves, save), id, true
@@ -188,14 +188,14 @@ const (
 	// bigState is the state size above which concurrent decompression is limited. A malicious
 	// keyframe of 128 KiB can expand to 256 MiB.
 	bigState = 1 << 20
-	// maxUnpacking is the maximum number of big states decompressed concurrently. Each uses at most
+	// maxDecompressions is the maximum number of big states decompressed concurrently. Each uses at most
 	// 8 MiB.
-	maxUnpacking = 8
+	maxDecompressions = 8
 )
 
-// takeInline moves the data of an inline payload into command. It verifies the data unless the
+// acceptInline moves the data of an inline payload into command. It verifies the data unless the
 // forwarding node already has.
-func (s *Service) takeInline(ctx context.Context, b *Backend, command *history.Save, p *hawserv1.Payload) error {
+func (s *Service) acceptInline(ctx context.Context, b *Backend, command *history.Save, p *hawserv1.Payload) error {
 	if p.GetParts() != 0 {
 		return invalid("save", command.Agent, "a payload with parts must be sent as a stream")
 	}

@@ -135,7 +135,7 @@ type Service struct {
 func New(waiting func() string) *Service {
 	return &Service{
 		waiting: waiting, uploads: make(chan struct{}, maxUploads), slowUploads: make(chan struct{}, maxUploads),
-		unpacking: make(chan struct{}, maxUnpacking), verifying: make(chan struct{}, maxVerifying), impacts: make(chan struct{}, maxImpacts),
+		unpacking: make(chan struct{}, maxDecompressions), verifying: make(chan struct{}, maxVerifying), impacts: make(chan struct{}, maxImpacts),
 		exporting: make(chan struct{}, maxExports), importing: make(chan struct{}, 1),
 		choosing: make(chan struct{}, 1), free: &freeAgents{},
 	}
