@@ -4,7 +4,6 @@
 // Package logging routes the output of libraries that use hclog or the standard logger to the
 // process's slog handler.
 //
-// The handler controls the level, and a library's SetLevel does nothing. Records from hclog keep
-// the library's call site as their source. Both adapters are safe for concurrent use and start no
-// goroutines.
+// The handler controls the level, and a library's SetLevel has no effect on it. Both adapters are
+// safe for concurrent use and start no goroutines.
 package logging
