@@ -8,6 +8,8 @@ import (
 	"log/slog"
 	"sync"
 	"time"
+
+	"github.com/hawserdb/hawser/internal/telemetry/logging"
 )
 
 // maxLines limits memberlist's log lines per second, because any incoming packet can cause one.
@@ -17,39 +19,16 @@ const maxLines = 10
 // are not errors of this node.
 type throttled struct {
 	slog.Handler
-	budget *budget
+	limiter *logging.Limiter
 }
 
-// budget counts records within one second.
-type budget struct {
-	mu         sync.Mutex
-	window     time.Time
-	used       int
-	suppressed int
+func newThrottled(h slog.Handler) *throttled {
+	return &throttled{Handler: h, limiter: logging.NewLimiter(maxLines, time.Second)}
 }
-
-// take reports whether another record may be logged at now. At the start of a new window, it also
-// returns the number of records suppressed in the previous one.
-func (b *budget) take(now time.Time) (ok bool, suppressed int) {
-	b.mu.Lock()
-	defer b.mu.Unlock()
-	if now.Sub(b.window) >= time.Second {
-		suppressed = b.suppressed
-		b.window, b.used, b.suppressed = now, 0, 0
-	}
-	if b.used >= maxLines {
-		b.suppressed++
-		return false, 0
-	}
-	b.used++
-	return true, suppressed
-}
-
-func newThrottled(h slog.Handler) *throttled { return &throttled{Handler: h, budget: &budget{}} }
 
 // Handle implements slog.Handler.
 func (t *throttled) Handle(ctx context.Context, r slog.Record) error {
-	ok, suppressed := t.budget.take(r.Time)
+	ok, suppressed := t.limiter.Allow("", r.Time)
 	if !ok {
 		return nil
 	}

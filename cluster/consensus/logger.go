@@ -7,26 +7,24 @@ import (
 	"context"
 	"log/slog"
 	"strings"
-	"sync"
 	"time"
+
+	"github.com/hawserdb/hawser/internal/telemetry/logging"
 )
 
 // repeatInterval is the minimum time between identical raft warnings about the same member. Raft
 // logs several per second while a member is down.
 const repeatInterval = 10 * time.Second
 
-// maxRepeats is the maximum number of distinct messages tracked.
-const maxRepeats = 256
-
 // raftLogHandler adjusts the levels of raft's log messages for operators (see levelOf), and logs a
 // repeated warning only once per repeatInterval.
 type raftLogHandler struct {
 	slog.Handler
-	repeats *repeatLimiter
+	repeats *logging.Limiter
 }
 
 func newRaftLogHandler(h slog.Handler) *raftLogHandler {
-	return &raftLogHandler{Handler: h, repeats: &repeatLimiter{lines: map[string]*repeatedLine{}}}
+	return &raftLogHandler{Handler: h, repeats: logging.NewLimiter(1, repeatInterval)}
 }
 
 // Handle implements slog.Handler.
@@ -36,7 +34,7 @@ func (l *raftLogHandler) Handle(ctx context.Context, r slog.Record) error {
 		return nil
 	}
 	if r.Level == slog.LevelWarn {
-		ok, suppressed := l.repeats.allow(r.Message+memberOf(r), r.Time)
+		ok, suppressed := l.repeats.Allow(r.Message+memberOf(r), r.Time)
 		if !ok {
 			return nil
 		}
@@ -82,37 +80,4 @@ func memberOf(r slog.Record) string {
 		return true
 	})
 	return member
-}
-
-// repeatLimiter tracks when each message was last logged.
-type repeatLimiter struct {
-	mu    sync.Mutex
-	lines map[string]*repeatedLine
-}
-
-type repeatedLine struct {
-	logged     time.Time
-	suppressed int
-}
-
-// allow reports whether the message key may be logged at now, and how many were suppressed since it
-// was last logged.
-func (r *repeatLimiter) allow(key string, now time.Time) (ok bool, suppressed int) {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	known := r.lines[key]
-	if known == nil {
-		if len(r.lines) >= maxRepeats {
-			clear(r.lines)
-		}
-		r.lines[key] = &repeatedLine{logged: now}
-		return true, 0
-	}
-	if now.Sub(known.logged) < repeatInterval {
-		known.suppressed++
-		return false, 0
-	}
-	suppressed = known.suppressed
-	known.logged, known.suppressed = now, 0
-	return true, suppressed
 }

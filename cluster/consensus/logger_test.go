@@ -54,14 +54,3 @@ func TestRaftLog_KeepsErrors(t *testing.T) {
 		t.Errorf("logged:\n%s", b.String())
 	}
 }
-
-// Claim: the number of tracked messages is bounded.
-func TestRaftLog_Bounded(t *testing.T) {
-	r := &repeatLimiter{lines: map[string]*repeatedLine{}}
-	for i := range 3 * maxRepeats {
-		r.allow(strings.Repeat("x", i), time.Unix(1, 0))
-	}
-	if len(r.lines) > maxRepeats {
-		t.Errorf("%d lines remembered", len(r.lines))
-	}
-}

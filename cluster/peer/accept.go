@@ -9,7 +9,6 @@ import (
 	"crypto/tls"
 	"errors"
 	"fmt"
-	"log/slog"
 	"net"
 	"sync"
 	"time"
@@ -65,7 +64,7 @@ func (p *Port) pause(ctx context.Context, err error, delay time.Duration) bool {
 		return false
 	default:
 	}
-	p.failures.warn(ctx, "listener", err.Error())
+	p.logRejection(ctx, "listener", err.Error())
 	timer := time.NewTimer(delay)
 	defer timer.Stop()
 	select {
@@ -109,7 +108,7 @@ func (p *Port) admit(ctx context.Context, raw net.Conn) {
 			if t.acceptor[flagsByte]&succeedsBit != 0 {
 				reason = fmt.Sprintf("node %s comes back, whose place this cluster has taken: start it with an empty data directory", remote)
 			}
-			p.failures.warn(ctx, raw.RemoteAddr().String(), reason)
+			p.logRejection(ctx, raw.RemoteAddr().String(), reason)
 		}
 		return
 	}
@@ -148,7 +147,7 @@ func (p *Port) logFailedHandshake(ctx context.Context, remote net.Addr, err erro
 	case errors.Is(err, net.ErrClosed):
 		reason = "given up as the oldest of too many"
 	}
-	p.failures.warn(ctx, remote.String(), reason)
+	p.logRejection(ctx, remote.String(), reason)
 }
 
 // handshakeLimiter limits concurrent handshakes. At the limit, it aborts the oldest handshake. That
@@ -286,31 +285,9 @@ func (in *connQueue) Close() error {
 // Addr implements net.Listener.
 func (in *connQueue) Addr() net.Addr { return in.addr }
 
-// logLimiter logs at most one message per interval, and counts the suppressed ones.
-type logLimiter struct {
-	log      *slog.Logger
-	interval time.Duration
-
-	mu         sync.Mutex
-	next       time.Time
-	suppressed int
-}
-
-func newLogLimiter(log *slog.Logger, interval time.Duration) *logLimiter {
-	return &logLimiter{log: log, interval: interval}
-}
-
-// warn logs a rejected connection with the reason and the number of suppressed messages.
-func (l *logLimiter) warn(ctx context.Context, remote, reason string) {
-	now := time.Now()
-	l.mu.Lock()
-	if now.Before(l.next) {
-		l.suppressed++
-		l.mu.Unlock()
-		return
+// logRejection logs a rejected connection, unless one was logged within the last second.
+func (p *Port) logRejection(ctx context.Context, remote, reason string) {
+	if ok, suppressed := p.failures.Allow("", time.Now()); ok {
+		p.log.WarnContext(ctx, "peer connection refused", "remote", remote, "reason", reason, "suppressed", suppressed)
 	}
-	suppressed := l.suppressed
-	l.suppressed, l.next = 0, now.Add(l.interval)
-	l.mu.Unlock()
-	l.log.WarnContext(ctx, "peer connection refused", "remote", remote, "reason", reason, "suppressed", suppressed)
 }
