@@ -52,7 +52,7 @@ func (n *Node) openComponents() error {
 		return errors.Join(err, n.discovery.close())
 	}
 	n.clock = propose.NewClock(propose.ClockConfig{Self: n.id, Voters: n.replica.voters, Wall: n.cfg.Tuning.Wall.Now})
-	proposer, err := propose.New(propose.Config{
+	n.proposer = propose.New(propose.Config{
 		Sample: func(ctx context.Context, term uint64) error { return n.reads.Sample(ctx, term) },
 		Raft:   n.replica, Node: n.id, Machine: n.machine, Clock: n.clock, Logger: n.componentLog("propose"),
 		ClusterID:   func() [16]byte { id, _ := n.dir.Node().State().Identity(); return id },
@@ -60,21 +60,13 @@ func (n *Node) openComponents() error {
 		StorageFull: n.storageFull.Load, Held: n.digests.Held, Note: audit.Of, OnEntry: n.writes.proposed, OnCommand: n.traceCommand,
 		ElectionReason: n.electionReason,
 	})
-	if err != nil {
-		return errors.Join(err, n.checkpoints.Source.Close(), n.discovery.close())
-	}
-	n.proposer, n.replica.proposer = proposer, proposer
+	n.replica.proposer = n.proposer
 	readClient := readindex.RPCClient{Port: n.port, Self: n.id, Leader: n.replica.Leader}
-	reads, err := readindex.New(readindex.Config{
+	n.reads = readindex.New(readindex.Config{
 		Self: n.id, Term: n.replica.Term, ReadyTerm: n.proposer.ReadyTerm, CommitIndex: n.replica.CommitIndex,
 		Voters: n.replica.voters, Ask: readClient.Term, ReadIndexAtLeader: readClient.ReadIndex, Machine: n.machine,
 		OnAnswer: func(voter string, a readindex.Answer) { n.clock.Observe(voter, a.Wall) },
 	})
-	if err != nil {
-		n.proposer.Close()
-		return errors.Join(err, n.checkpoints.Source.Close(), n.discovery.close())
-	}
-	n.reads = reads
 	n.health = health.New(health.Config{Self: n.id, View: func() (health.View, error) { return n.claims() }})
 	n.leases = n.newLeases()
 	n.tracker = membership.NewTracker(membership.TrackerConfig{

@@ -67,7 +67,7 @@ type Config struct {
 	Dial func(ctx context.Context, network, address string) (net.Conn, error)
 	// Delivers reports whether to send a packet to address. Nil sends all packets.
 	Delivers func(address string) bool
-	// Logger receives at most a few lines per second. Nil discards them.
+	// Logger receives at most a few lines per second. It is required.
 	Logger *slog.Logger
 }
 
@@ -111,9 +111,6 @@ func (c *Config) validate() error {
 	}
 	if c.Delivers == nil {
 		c.Delivers = func(string) bool { return true }
-	}
-	if c.Logger == nil {
-		c.Logger = slog.New(slog.DiscardHandler)
 	}
 	if err := errors.Join(errs...); err != nil {
 		return &hawser.Error{Code: hawser.CodeInvalid, Op: "gossip", Err: err}

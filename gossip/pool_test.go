@@ -415,7 +415,7 @@ func TestOpen_Refuses(t *testing.T) {
 		"odd advertised": {func(c *Config) { c.AdvertiseAddr = "nowhere" }, hawser.ErrInvalid, "nowhere"},
 	} {
 		t.Run(name, func(t *testing.T) {
-			cfg := Config{ID: "a", BindAddr: "127.0.0.1:0", Key: testKey}
+			cfg := Config{ID: "a", BindAddr: "127.0.0.1:0", Key: testKey, Logger: testLog(t)}
 			c.change(&cfg)
 			p, err := Open(cfg)
 			if err == nil {

@@ -175,17 +175,6 @@ func (c Config) withDefaults() Config {
 
 func (c Config) validate() error {
 	var errs []error
-	need := func(ok bool, field string) {
-		if !ok {
-			errs = append(errs, fmt.Errorf("consensus config: %s is required", field))
-		}
-	}
-	need(c.ID != "", "ID")
-	need(c.Dir != "", "Dir")
-	need(c.Machine != nil, "Machine")
-	need(c.Streams != nil, "Streams")
-	need(c.Logger != nil, "Logger")
-	need(c.Halt != nil, "Halt")
 	if c.LogStore != LogWAL && c.LogStore != LogBoltDB {
 		errs = append(errs, fmt.Errorf("consensus config: LogStore is %q, want %q or %q", c.LogStore, LogWAL, LogBoltDB))
 	}

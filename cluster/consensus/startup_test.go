@@ -89,7 +89,7 @@ func TestOpen_RefusesTheOtherKindOfLog(t *testing.T) {
 // All errors in a Config are reported together.
 func TestConfig_Validate(t *testing.T) {
 	_, err := Open(Config{LogStore: "paper", Timeouts: Timeouts{Heartbeat: 1, Lease: 2}})
-	for _, want := range []string{"ID", "Dir", "Machine", "Streams", "Logger", "Halt", "paper", "Lease"} {
+	for _, want := range []string{"paper", "Lease"} {
 		if err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("%q is not in %v", want, err)
 		}

@@ -32,7 +32,7 @@ const (
 	maxWaiting = 128
 )
 
-// Config configures a [Port].
+// Config configures a [Port]. Listener, Secret, Identity and Logger are required.
 type Config struct {
 	// Listener accepts the connections. Open takes ownership of it, even if Open fails.
 	Listener net.Listener
@@ -59,8 +59,7 @@ type Config struct {
 	Dial func(ctx context.Context, network, address string) (net.Conn, error)
 	// CallOptions are additional dial options for clients of other members.
 	CallOptions []grpc.DialOption
-	// Logger receives failed handshakes, at most one line per second. If it is nil, they are not
-	// logged.
+	// Logger receives failed handshakes, at most one line per second.
 	Logger *slog.Logger
 
 	// handshakeTimeout and maxHandshakes are the defaults unless tests set them.
@@ -71,12 +70,7 @@ type Config struct {
 // validate fills in defaults, and returns all errors in c.
 func (c *Config) validate() error {
 	var errs []error
-	if c.Listener == nil {
-		errs = append(errs, errors.New("listener is missing"))
-	}
-	if c.Identity == nil {
-		errs = append(errs, errors.New("identity is missing"))
-	} else if err := checkNodeID(c.Identity().NodeID); err != nil {
+	if err := checkNodeID(c.Identity().NodeID); err != nil {
 		errs = append(errs, fmt.Errorf("identity: %w", err))
 	}
 	if err := checkSecret(c.Secret); err != nil {
@@ -99,9 +93,6 @@ func (c *Config) validate() error {
 	}
 	if c.Dial == nil {
 		c.Dial = (&net.Dialer{KeepAliveConfig: keepAlive}).DialContext
-	}
-	if c.Logger == nil {
-		c.Logger = slog.New(slog.DiscardHandler)
 	}
 	if c.handshakeTimeout == 0 {
 		c.handshakeTimeout = defaultHandshakeTimeout

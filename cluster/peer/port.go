@@ -51,9 +51,7 @@ type Port struct {
 // invalid.
 func Open(cfg Config) (*Port, error) {
 	fail := func(err error) (*Port, error) {
-		if cfg.Listener != nil {
-			_ = cfg.Listener.Close()
-		}
+		_ = cfg.Listener.Close()
 		return nil, err
 	}
 	if err := cfg.validate(); err != nil {

@@ -560,7 +560,6 @@ func TestOpen_Refuses(t *testing.T) {
 		"no secret":    {func(c *Config) { c.Secret = nil }, "secret: is shorter"},
 		"short secret": {func(c *Config) { c.Secret = []byte("short but secret") }, "secret: is shorter"},
 		"dull secret":  {func(c *Config) { c.Secret = []byte(strings.Repeat("ab", 40)) }, "secret: repeats"},
-		"no identity":  {func(c *Config) { c.Identity = nil }, "identity is missing"},
 		"no id":        {func(c *Config) { c.Identity = func() Identity { return Identity{} } }, "is empty"},
 		"long id":      {func(c *Config) { c.Identity = func() Identity { return Identity{NodeID: strings.Repeat("x", 65)} } }, "longer than 64"},
 		"odd id":       {func(c *Config) { c.Identity = func() Identity { return Identity{NodeID: "a\nb"} } }, "printable ASCII"},
@@ -586,9 +585,6 @@ func TestOpen_Refuses(t *testing.T) {
 				t.Error("the listener was left open")
 			}
 		})
-	}
-	if _, err := Open(Config{}); err == nil {
-		t.Error("an empty configuration is taken")
 	}
 }
 

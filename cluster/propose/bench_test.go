@@ -5,6 +5,7 @@ package propose
 
 import (
 	"fmt"
+	"log/slog"
 	"sync/atomic"
 	"testing"
 	"time"
@@ -59,14 +60,11 @@ func (q *quickRaft) run() {
 func benchmarkSubmit(b *testing.B, callers, inFlight int, delay time.Duration) {
 	b.Helper()
 	q := &quickRaft{delay: delay, entries: make(chan fsm.Applied, 64), results: make([]fsm.Result, 16384)}
-	p, err := New(Config{
-		Raft: q, Machine: q, Node: "a", maxInFlight: inFlight,
+	p := New(Config{
+		Raft: q, Machine: q, Node: "a", maxInFlight: inFlight, Logger: slog.New(slog.DiscardHandler),
 		Clock:     NewClock(ClockConfig{Self: "a", Voters: func() []string { return []string{"a"} }}),
 		ClusterID: func() [16]byte { return [16]byte{1} }, Generation: func() uint64 { return 1 },
 	})
-	if err != nil {
-		b.Fatal(err)
-	}
 	q.proposer = p
 	go q.run()
 	defer close(q.entries)

@@ -5,7 +5,6 @@ package propose
 
 import (
 	"context"
-	"errors"
 	"log/slog"
 	"time"
 
@@ -67,7 +66,7 @@ type Leadership struct {
 // Times records when a command was queued and when it was passed to raft.
 type Times struct{ Submitted, Proposed time.Time }
 
-// Config configures a [Proposer]. Zero fields take their defaults, if they have any.
+// Config configures a [Proposer]. Exported fields are required unless their comment allows nil.
 type Config struct {
 	Raft    Raft
 	Machine Machine
@@ -121,23 +120,13 @@ type Config struct {
 	maxQueueBytes, maxQueue int
 }
 
-func (c *Config) check() error {
-	switch {
-	case c.Raft == nil, c.Machine == nil, c.Clock == nil, c.ClusterID == nil, c.Generation == nil:
-		return errors.New("propose: config: Raft, Machine, Clock, ClusterID or Generation is nil")
-	case c.Node == "":
-		return errors.New("propose: config: Node is empty")
-	}
-	if c.Logger == nil {
-		c.Logger = slog.New(slog.DiscardHandler)
-	}
+func (c *Config) setDefaults() {
 	orDefault(&c.maxBatchBytes, defaultMaxBatchBytes)
 	orDefault(&c.maxInFlight, defaultMaxInFlight)
 	orDefault(&c.fullCommands, defaultFullCommands)
 	orDefault(&c.maxQueueBytes, defaultMaxQueueBytes)
 	orDefault(&c.maxQueue, defaultMaxQueue)
 	orDefault(&c.maxBulk, defaultMaxBulk)
-	return nil
 }
 
 func orDefault(value *int, def int) {

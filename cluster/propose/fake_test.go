@@ -6,6 +6,7 @@ package propose
 import (
 	"context"
 	"fmt"
+	"log/slog"
 	"strconv"
 	"sync"
 	"sync/atomic"
@@ -44,7 +45,8 @@ func newRig(t *testing.T, change func(*Config)) *rig {
 	t.Helper()
 	r := &rig{t: t}
 	cfg := Config{
-		Raft: r, Machine: r, Node: "a",
+		Logger: slog.New(slog.DiscardHandler),
+		Raft:   r, Machine: r, Node: "a",
 		Clock:      NewClock(ClockConfig{Self: "a", Voters: func() []string { return []string{"a"} }}),
 		ClusterID:  func() [16]byte { return [16]byte{1} },
 		Generation: func() uint64 { return 1 }, fullCommands: 1,
@@ -52,11 +54,7 @@ func newRig(t *testing.T, change func(*Config)) *rig {
 	if change != nil {
 		change(&cfg)
 	}
-	p, err := New(cfg)
-	if err != nil {
-		t.Fatal(err)
-	}
-	r.Proposer = p
+	r.Proposer = New(cfg)
 	return r
 }
 

@@ -78,16 +78,14 @@ type Stats struct {
 }
 
 // New starts a Proposer in the non-leader state. The caller must call Close.
-func New(cfg Config) (*Proposer, error) {
-	if err := cfg.check(); err != nil {
-		return nil, err
-	}
+func New(cfg Config) *Proposer {
+	cfg.setDefaults()
 	p := &Proposer{cfg: cfg, wake: make(chan struct{}, 1), bulkSlots: make(chan struct{}, cfg.maxBulk)}
 	p.proposals.New = func() any { return &proposal{done: make(chan struct{}, 1)} }
 	p.mu.registered, p.mu.readyChanged = make(map[fsm.BatchID]*batch), make(chan struct{})
 	_, _ = rand.Read(p.instance[:]) // documented never to fail
 	p.tasks.Go(p.run)
-	return p, nil
+	return p
 }
 
 // Submit proposes c and waits until the local state machine has applied it. It does not retain c.

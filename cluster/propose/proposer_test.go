@@ -323,13 +323,3 @@ func TestProposer_Close(t *testing.T) {
 		}
 	})
 }
-
-// Claim: New rejects an invalid configuration and names the field.
-func TestNew_ChecksConfig(t *testing.T) {
-	if _, err := New(Config{}); err == nil {
-		t.Error("an empty configuration is taken")
-	}
-	if _, err := New(Config{Raft: &rig{}, Machine: &rig{}, Clock: &Clock{}, ClusterID: func() [16]byte { return [16]byte{} }, Generation: func() uint64 { return 1 }}); err == nil {
-		t.Error("a node without an id is taken")
-	}
-}

@@ -48,7 +48,7 @@ func newCluster(t *testing.T, voters ...string) *cluster {
 	for _, v := range voters {
 		c.nodes[v] = &node{term: 5, delay: time.Millisecond}
 	}
-	x, err := New(Config{
+	x := New(Config{
 		Self:        "a",
 		Term:        func() uint64 { return c.get(&c.term) },
 		ReadyTerm:   func() uint64 { return c.get(&c.ready) },
@@ -73,9 +73,6 @@ func newCluster(t *testing.T, voters ...string) *cluster {
 			c.answered[voter]++
 		},
 	})
-	if err != nil {
-		t.Fatal(err)
-	}
 	c.Indexer = x
 	return c
 }

@@ -69,17 +69,6 @@ type Config struct {
 	OnAnswer func(voter string, a Answer)
 }
 
-func (c *Config) check() error {
-	switch {
-	case c.Self == "":
-		return errors.New("read: config: Self is empty")
-	case c.Term == nil, c.ReadyTerm == nil, c.CommitIndex == nil, c.Voters == nil, c.Ask == nil,
-		c.ReadIndexAtLeader == nil, c.Machine == nil:
-		return errors.New("read: config: a required function or the Machine is nil")
-	}
-	return nil
-}
-
 const op = "read index"
 
 // Indexer determines the index that a linearizable read must wait for; the package comment
@@ -96,10 +85,7 @@ type Indexer struct {
 }
 
 // New starts an Indexer. Call Close to stop it.
-func New(cfg Config) (*Indexer, error) {
-	if err := cfg.check(); err != nil {
-		return nil, err
-	}
+func New(cfg Config) *Indexer {
 	x := &Indexer{
 		cfg:     cfg,
 		poller:  &poller{ask: cfg.Ask, onAnswer: cfg.OnAnswer, timeout: roundTimeout, inFlight: make(map[string]struct{})},
@@ -109,7 +95,7 @@ func New(cfg Config) (*Indexer, error) {
 	}
 	x.loops.Go(x.serveLeader)
 	x.loops.Go(func(ctx context.Context) { x.remote.serve(ctx, x.askLeader) })
-	return x, nil
+	return x
 }
 
 // Close fails all callers with [hawser.CodeUnavailable], ends the goroutines

@@ -446,12 +446,3 @@ func TestIndexer_MaxWaiting(t *testing.T) {
 		x.read(t.Context(), x.LeaderIndex).want(t, hawser.CodeOK)
 	})
 }
-
-// Claim: an invalid configuration is rejected.
-func TestNew_ChecksConfig(t *testing.T) {
-	for _, cfg := range []Config{{}, {Self: "a"}} {
-		if _, err := New(cfg); err == nil {
-			t.Errorf("%+v is taken", cfg)
-		}
-	}
-}
