@@ -193,10 +193,7 @@ func (q *permissionCheck) somewhere(role auth.Role, namespace string) {
 	}
 	q.lacks = lacks
 	grant := auth.Rule{Identity: q.identity, Role: role, Namespace: cmp.Or(namespace, hawser.DefaultNamespace), Prefix: "PREFIX"}.Grant()
-	q.err = &hawser.Error{
-		Code: hawser.CodePermissionDenied, Op: q.row.Action, Key: namespace,
-		Msg: fmt.Sprintf("%s has the role %s for no agent; an administrator can grant it: %s", q.identity, role, grant),
-	}
+	q.err = hawser.Errorf(hawser.CodePermissionDenied, q.row.Action, namespace, "%s has the role %s for no agent; an administrator can grant it: %s", q.identity, role, grant)
 }
 
 // partly requires read access to at least some of the agents under a prefix.

@@ -136,10 +136,8 @@ func (g *Guard) checkTransaction(p *policy, c *caller, id hawser.TxnID) error {
 	q := permissionCheck{rules: p.rules, identity: c.Identity, row: c.row, err: err}
 	for _, x := range all {
 		if !p.reads(c.Identity, x.Agent.Namespace, x.Agent.Name) {
-			return &hawser.Error{
-				Code: hawser.CodePermissionDenied, Op: c.row.Action, Key: id.String(),
-				Msg: "the transaction has participants for which " + c.Identity + " lacks the role " + c.row.Role.String() + "; \"hawser txn show\" names them to an administrator",
-			}
+			return hawser.Errorf(hawser.CodePermissionDenied, c.row.Action, id.String(),
+				`the transaction has participants for which %s lacks the role %s; "hawser txn show" names them to an administrator`, c.Identity, c.row.Role)
 		}
 		q.need(c.row.Role, x.Agent.Namespace, x.Agent.Name)
 	}
@@ -158,10 +156,8 @@ func (g *Guard) checkCut(p *policy, c *caller, name hawser.AgentID) error {
 			q.need(c.row.Role, a.Agent.Namespace, a.Agent.Name)
 		}
 		if q.err != nil && err == nil { // omit the agent's name, which the caller may not see
-			return &hawser.Error{
-				Code: hawser.CodePermissionDenied, Op: c.row.Action, Key: name.String(),
-				Msg: "the cut has agents for which " + c.Identity + " lacks the role " + c.row.Role.String() + "; \"hawser cut show\" names them to an administrator",
-			}
+			return hawser.Errorf(hawser.CodePermissionDenied, c.row.Action, name.String(),
+				`the cut has agents for which %s lacks the role %s; "hawser cut show" names them to an administrator`, c.Identity, c.row.Role)
 		}
 		return q.err
 	})

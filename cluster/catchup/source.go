@@ -7,7 +7,6 @@ import (
 	"context"
 	"crypto/rand"
 	"encoding/hex"
-	"fmt"
 	"log/slog"
 	"os"
 	"path/filepath"
@@ -145,7 +144,7 @@ func (s *Source) Manifest(ctx context.Context, id string, minIndex uint64, onPro
 		select {
 		case <-o.done:
 			if o.err == nil && o.manifest.Meta.Index < minIndex && o.id != id {
-				return nil, &hawser.Error{Code: hawser.CodeUnavailable, Op: "checkpoint", Msg: fmt.Sprintf("the state here is at %d, before %d", o.manifest.Meta.Index, minIndex)}
+				return nil, hawser.Errorf(hawser.CodeUnavailable, "checkpoint", "", "the state here is at %d, before %d", o.manifest.Meta.Index, minIndex)
 			}
 			return o.manifest, o.err
 		case <-tick.C:
@@ -218,7 +217,7 @@ func (s *Source) evictLocked(now time.Time) error {
 		s.dropLocked(idle)
 		return nil
 	}
-	return &hawser.Error{Code: hawser.CodeOverloaded, Op: "checkpoint", Msg: fmt.Sprintf("%d checkpoints are being fetched from this node", maxCheckpoints)}
+	return hawser.Errorf(hawser.CodeOverloaded, "checkpoint", "", "%d checkpoints are being fetched from this node", maxCheckpoints)
 }
 
 // dropLocked removes a checkpoint. Its open files remain readable.

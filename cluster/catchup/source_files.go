@@ -173,7 +173,7 @@ func (s *Source) Read(ctx context.Context, id, name string, offset int64, send f
 	}
 	f := o.manifest.Files[i]
 	if offset < 0 || offset > f.Size {
-		return &hawser.Error{Code: hawser.CodeInvalid, Op: "read checkpoint", Key: name, Msg: fmt.Sprintf("has %d bytes, asked for from %d", f.Size, offset)}
+		return hawser.Errorf(hawser.CodeInvalid, "read checkpoint", name, "has %d bytes, asked for from %d", f.Size, offset)
 	}
 	src, err := s.cfg.Keys.Open(s.cfg.FS, filepath.Join(o.dir, f.Name))
 	if err != nil {

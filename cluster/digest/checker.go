@@ -195,10 +195,7 @@ func (c *Checker) Doubt() error {
 	if c.suspect == 0 {
 		return nil
 	}
-	return &hawser.Error{
-		Code: hawser.CodeUnavailable, Op: "give the state",
-		Msg: fmt.Sprintf("replicas differ since log entry %d or before, and this node's may be wrong", c.suspect),
-	}
+	return hawser.Errorf(hawser.CodeUnavailable, "give the state", "", "replicas differ since log entry %d or before, and this node's may be wrong", c.suspect)
 }
 
 // hold rejects writes until the mismatch at index is resolved.
@@ -208,10 +205,7 @@ func (c *Checker) hold(index uint64) {
 	if c.suspect != index {
 		return
 	}
-	var err error = &hawser.Error{
-		Code: hawser.CodeUnavailable, Op: "write",
-		Msg: fmt.Sprintf("replicas differ since log entry %d or before, and no majority of the voters is known to agree; writes are refused until one is", index),
-	}
+	var err error = hawser.Errorf(hawser.CodeUnavailable, "write", "", "replicas differ since log entry %d or before, and no majority of the voters is known to agree; writes are refused until one is", index)
 	c.held.Store(&err)
 }
 

@@ -66,15 +66,11 @@ func (u *Upgrade) Due() uint32 {
 func (u *Upgrade) CheckUpgraded() error {
 	switch {
 	case len(u.older) > 0:
-		return &hawser.Error{
-			Code: hawser.CodeRefused, Op: "finish upgrade",
-			Msg: "an earlier version still runs on " + strings.Join(u.older, ", ") + "; upgrade every node first",
-		}
+		return hawser.Errorf(hawser.CodeRefused, "finish upgrade", "",
+			"an earlier version still runs on %s; upgrade every node first", strings.Join(u.older, ", "))
 	case len(u.Silent) > 0:
-		return &hawser.Error{
-			Code: hawser.CodeUnavailable, Op: "finish upgrade",
-			Msg: "the leader has no answer from " + strings.Join(u.Silent, ", ") + "; start every node with the new version, or remove those that are gone",
-		}
+		return hawser.Errorf(hawser.CodeUnavailable, "finish upgrade", "",
+			"the leader has no answer from %s; start every node with the new version, or remove those that are gone", strings.Join(u.Silent, ", "))
 	}
 	return nil
 }

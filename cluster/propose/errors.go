@@ -6,27 +6,22 @@ package propose
 import (
 	"context"
 	"errors"
-	"fmt"
 
 	"github.com/hawserdb/hawser"
 )
 
 const op = "propose"
 
-func newError(code hawser.Code, msg string) error {
-	return &hawser.Error{Code: code, Op: op, Msg: msg}
-}
-
-func notLeader() error { return newError(hawser.CodeNotLeader, "this node does not lead") }
+func notLeader() error { return hawser.Errorf(hawser.CodeNotLeader, op, "", "this node does not lead") }
 
 func closing() error {
-	return newError(hawser.CodeUnavailable, "this node is stopping; ask another one")
+	return hawser.Errorf(hawser.CodeUnavailable, op, "", "this node is stopping; ask another one")
 }
 
-func unknown(why string) error { return newError(hawser.CodeOutcomeUnknown, why) }
+func unknown(why string) error { return hawser.Errorf(hawser.CodeOutcomeUnknown, op, "", "%s", why) }
 
 func tooLarge(size int) error {
-	return newError(hawser.CodeTooLarge, fmt.Sprintf("the command takes %d bytes, at most %d fit", size, maxCommandBytes))
+	return hawser.Errorf(hawser.CodeTooLarge, op, "", "the command takes %d bytes, at most %d fit", size, maxCommandBytes)
 }
 
 // withdrawnError returns the error for a command that was withdrawn before it was proposed.

@@ -162,7 +162,7 @@ func (p *Proposer) admit(ctx context.Context, size int, grows bool) error {
 	case size > maxCommandBytes:
 		return tooLarge(size)
 	case grows && p.cfg.StorageFull != nil && p.cfg.StorageFull():
-		return newError(hawser.CodeStorageFull, "too few nodes have free disk space; delete something or add space")
+		return hawser.Errorf(hawser.CodeStorageFull, op, "", "too few nodes have free disk space; delete something or add space")
 	}
 	return nil
 }
@@ -211,7 +211,7 @@ func (p *Proposer) enqueue(c *proposal, bulk bool) error {
 	if bulk {
 		q = &p.mu.bulk
 	} else if q.count >= p.cfg.maxQueue || q.bytes+len(c.encoded) > p.cfg.maxQueueBytes {
-		return newError(hawser.CodeOverloaded, "too many commands wait on the leader")
+		return hawser.Errorf(hawser.CodeOverloaded, op, "", "too many commands wait on the leader")
 	}
 	q.push(c)
 	if !bulk {
@@ -229,9 +229,9 @@ func (p *Proposer) refusalLocked() error {
 	case p.mu.term == 0:
 		return notLeader()
 	case p.ready.Load() == 0:
-		return newError(hawser.CodeUnavailable, "the new leader is starting")
+		return hawser.Errorf(hawser.CodeUnavailable, op, "", "the new leader is starting")
 	case p.mu.pauses > 0:
-		return newError(hawser.CodeUnavailable, "leadership is being handed over")
+		return hawser.Errorf(hawser.CodeUnavailable, op, "", "leadership is being handed over")
 	}
 	return nil
 }

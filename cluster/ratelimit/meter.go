@@ -187,8 +187,8 @@ func (m *meter) countSaves(req any, n int) error {
 	defer m.mu.Unlock()
 	for _, id := range agents {
 		if wait := m.refilledAt[id].Sub(now.Add(time.Second - cost)); n > 0 && wait > 0 {
-			return &hawser.Error{Code: hawser.CodeOverloaded, Op: wire.OpLimitSaves, Key: id.String(), Msg: fmt.Sprintf(
-				"%s limits the saves of each agent to %d a second; try again in %s", m.name, m.limits.Saves, max(wait.Round(time.Millisecond), time.Millisecond))}
+			return hawser.Errorf(hawser.CodeOverloaded, wire.OpLimitSaves, id.String(),
+				"%s limits the saves of each agent to %d a second; try again in %s", m.name, m.limits.Saves, max(wait.Round(time.Millisecond), time.Millisecond))
 		}
 	}
 	for _, id := range agents {

@@ -4,7 +4,6 @@
 package watch
 
 import (
-	"fmt"
 	"sync"
 
 	"github.com/hawserdb/hawser"
@@ -178,10 +177,7 @@ func (h *Hub) Close() {
 var errClosed error = &hawser.Error{Code: hawser.CodeUnavailable, Op: "watch", Msg: "this node stops; go on at another one"}
 
 func tooMany(limit int) error {
-	return &hawser.Error{
-		Code: hawser.CodeOverloaded, Op: "watch",
-		Msg: fmt.Sprintf("this node has %d watches open, which is the most; end some, or watch at another node", limit),
-	}
+	return hawser.Errorf(hawser.CodeOverloaded, "watch", "", "this node has %d watches open, which is the most; end some, or watch at another node", limit)
 }
 
 func closeView(v View) { _ = v.Close() }
