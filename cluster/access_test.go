@@ -355,7 +355,7 @@ func TestAccess_RefusalsSayWhatToAskFor(t *testing.T) {
 		err  error
 		want string // "" if the call is allowed
 	}{
-		{restore("planner"), "ci lacks the role read there; an administrator can grant it: hawser access grant ci read planner"},
+		{restore("planner"), "ci lacks the role read; an administrator can grant it: hawser access grant ci read planner"},
 		{verify(), "ci has the role read only for default/crew; an administrator can grant it: hawser access grant ci read"},
 		{list("planner"), "hawser access grant ci read planner"},
 		{list(""), ""},
@@ -363,10 +363,10 @@ func TestAccess_RefusalsSayWhatToAskFor(t *testing.T) {
 		{history("planner"), "hawser access grant ci read planner"},
 		{history("crew/a"), ""},
 		{history(""), ""},
-		{show(""), `ci is no administrator; ask one to do it; "hawser access list ci" shows your own roles`},
+		{show(""), `ci is not an administrator; ask an administrator to do this; "hawser access list ci" shows your own roles`},
 		{show("ci"), ""},
-		{ci.Agent("planner").Delete(ctx), "hawser access grant ci read planner; to change it too, write instead of read"},
-		{ci.Access().Enforce(ctx, false), "ask one to do it"},
+		{ci.Agent("planner").Delete(ctx), "hawser access grant ci read planner; to allow changes too, grant write instead of read"},
+		{ci.Access().Enforce(ctx, false), "ask an administrator to do this"},
 	} {
 		if tt.want == "" && tt.err != nil || tt.want != "" && (!errors.Is(tt.err, hawser.ErrPermissionDenied) || !strings.Contains(tt.err.Error(), tt.want)) {
 			t.Errorf("%v, want %q", tt.err, tt.want)

@@ -66,20 +66,20 @@ func (n *Node) bootstrapAccess(ctx context.Context) {
 			n.logAdminToken(record, waited)
 			return
 		case !isNew:
-			n.log.Warn("access control is off: everybody who reaches this node may do everything",
+			n.log.Warn("access control is off: anyone who can reach this node has full access",
 				"client_addr", n.cfg.ClientAddr, "next", "hawser access enable --dry-run")
 			return
 		case isUsed && !n.cfg.isExposed():
-			n.log.Warn("--admin-token-file has no effect: this cluster is in use without access control", "next", "hawser access enable --dry-run")
+			n.log.Warn("--admin-token-file is ignored: this cluster is already in use without access control", "next", "hawser access enable --dry-run")
 			n.guard.Require(false)
 			return
 		case isUsed:
-			n.log.Error("this node serves nobody", "error", n.guard.CheckOn())
+			n.log.Error("this node rejects all clients", "error", n.guard.CheckOn())
 			return
 		case n.Leads():
 			if err := n.enforceAccess(ctx, record); err != nil && err.Error() != lastErr && ctx.Err() == nil && time.Since(start) > bootstrapAccessWarnAfter {
 				lastErr = err.Error()
-				n.log.Warn("access control is not on yet, and clients are refused until then", "error", err)
+				n.log.Warn("failed to enable access control; clients are rejected until it is enabled", "error", err)
 			}
 		}
 		waited = true
@@ -151,15 +151,15 @@ func (n *Node) adminToken() (string, error) {
 // readAdminToken returns the token in the file at path. Errors never contain the file's content.
 func readAdminToken(files disk.FS, path string) (string, error) {
 	if err := config.CheckPath(path); err != nil {
-		return "", fmt.Errorf("token of the first administrator: %w", err)
+		return "", fmt.Errorf("initial administrator token: %w", err)
 	}
 	text, err := disk.ReadFile(files, path)
 	if err != nil {
-		return "", fmt.Errorf("token of the first administrator: %w; \"hawser cluster prepare\" makes one", err)
+		return "", fmt.Errorf("initial administrator token: %w; create one with \"hawser cluster prepare\"", err)
 	}
 	token := config.Clean(string(text))
 	if _, ok := auth.HashToken(token); !ok {
-		return "", fmt.Errorf("token of the first administrator: %s does not hold a whole token of Hawser alone; \"hawser cluster prepare\" makes one", path)
+		return "", fmt.Errorf("initial administrator token: %s must contain exactly one complete Hawser token; create one with \"hawser cluster prepare\"", path)
 	}
 	return token, nil
 }
@@ -172,23 +172,23 @@ func (n *Node) logAdminToken(record *access.Record, isNew bool) {
 	own, err := readAdminToken(n.dir.FS(), path)
 	switch {
 	case err == nil && isValidToken(record, own):
-		n.log.Warn("access control is on; this file has the token of the first administrator: keep it in a safe place, and delete the file",
+		n.log.Warn("access control is on; this file contains the initial administrator token: store the token safely, then delete the file",
 			"file", path, "next", string(hawser.Suggest("hawser token create NAME", nil, "--token-file", path)))
 	case err == nil: // the cluster adopted another leader's token, or this token was replaced
 		if err := n.dir.FS().Remove(path); err != nil {
-			n.log.Warn("this token is not good, and its file can go", "file", path, "error", err)
+			n.log.Warn("the token in this file is not valid; the file can be deleted", "file", path, "error", err)
 		}
 	case n.cfg.AdminTokenFile != "":
 		token, err := readAdminToken(disk.OS, n.cfg.AdminTokenFile)
 		switch {
 		case err != nil: // the file is no longer needed
 		case !isValidToken(record, token):
-			n.log.Warn("the token of --admin-token-file is not good here: it counts only when a cluster is founded", "file", n.cfg.AdminTokenFile)
+			n.log.Warn("the token in --admin-token-file is not valid in this cluster: the flag applies only when a cluster is bootstrapped", "file", n.cfg.AdminTokenFile)
 		case isNew:
-			n.log.Info("access control is on; the first administrator has the token of --admin-token-file", "file", n.cfg.AdminTokenFile)
+			n.log.Info("access control is on; the initial administrator token is the one in --admin-token-file", "file", n.cfg.AdminTokenFile)
 		}
 	case isNew:
-		n.log.Info("access control is on; the log of the node that switched it on says where the first administrator's token is", "leader", n.replica.Leader())
+		n.log.Info("access control is on; for the location of the initial administrator token, see the log of the node that enabled access control", "leader", n.replica.Leader())
 	}
 }
 

@@ -82,16 +82,16 @@ func (n *Node) recoverAccess(ctx context.Context) {
 		err = json.Unmarshal(text, &r)
 	}
 	if err != nil {
-		n.log.Error("the file for a new administrator cannot be read; give \"hawser recover token\" again, as the user of this node", "file", path, "error", err)
+		n.log.Error("failed to read the administrator recovery file; run \"hawser recover token\" again as the user that runs this node", "file", path, "error", err)
 		return
 	}
-	n.log.Warn("SOMEBODY WITH ACCESS TO THIS DATA DIRECTORY BECOMES AN ADMINISTRATOR", "identity", r.Identity, "file", path, "for", recoveryTokenTTL)
+	n.log.Warn("ADMINISTRATOR RECOVERY: A USER WITH ACCESS TO THIS DATA DIRECTORY IS BECOMING AN ADMINISTRATOR", "identity", r.Identity, "file", path, "for", recoveryTokenTTL)
 	for {
 		err := n.submitRecoveryToken(ctx, r)
 		if err == nil || hawser.CodeOf(err).Retry() == hawser.RetryNever {
-			n.log.Warn("a recovered administrator was brought into the cluster", "identity", r.Identity, "error", err)
+			n.log.Warn("submitted the recovered administrator to the cluster", "identity", r.Identity, "error", err)
 			if err := errors.Join(n.dir.FS().Remove(path), disk.SyncDir(n.dir.FS(), n.dir.Path())); err != nil {
-				n.log.Error("remove the file, or the next start brings it again", "file", path, "error", err)
+				n.log.Error("failed to remove the administrator recovery file; remove it, or the next start repeats the recovery", "file", path, "error", err)
 			}
 			return
 		}

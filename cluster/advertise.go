@@ -29,8 +29,8 @@ func retryUntilResolved[T any](ctx context.Context, log *slog.Logger, open func(
 			return opened, err
 		}
 		if !logged {
-			log.Warn("the node waits until the DNS knows its own name",
-				"error", err, "hint", "a headless service of Kubernetes needs publishNotReadyAddresses: true")
+			log.Warn("waiting for this node's host name to resolve in DNS",
+				"error", err, "hint", "a Kubernetes headless service needs publishNotReadyAddresses: true")
 		}
 		select {
 		case <-ctx.Done():

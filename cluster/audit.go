@@ -24,7 +24,7 @@ import (
 // minReportedGap is the minimum time without a leader that electionReason reports.
 const minReportedGap = 100 * time.Millisecond
 
-var errNoHistory = errors.New("the cluster has no history yet, as far as this node knows")
+var errNoHistory = errors.New("the cluster history is not available on this node yet")
 
 // startAudit starts collecting this node's refused calls, reads and observed events for the audit
 // log.

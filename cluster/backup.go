@@ -49,7 +49,7 @@ func (b Backup) validate() error {
 	case b.Every < time.Second:
 		return fmt.Errorf("--backup-every %v: must be at least a second", b.Every)
 	case b.Keep < 0 || b.Keep > 0 && b.Keep < b.Every:
-		return fmt.Errorf("--backup-keep %v: is less than --backup-every %v; 0 keeps all archives", b.Keep, b.Every)
+		return fmt.Errorf("--backup-keep %v: must be at least --backup-every %v, or 0 to keep all archives", b.Keep, b.Every)
 	}
 	return nil
 }
@@ -101,7 +101,7 @@ func (n *Node) leaderTime(ctx context.Context) (time.Time, error) {
 	if h := status.GetHeader(); h.GetLeader() == leader && h.GetMachineTime() != nil {
 		return h.GetMachineTime().AsTime(), nil
 	}
-	return time.Time{}, fmt.Errorf("%s leads no more", leader)
+	return time.Time{}, fmt.Errorf("%s is no longer the leader", leader)
 }
 
 // linearizableView returns a view that contains every write acknowledged before the call.

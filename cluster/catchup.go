@@ -48,7 +48,7 @@ func (n *Node) installCheckpoint(ctx context.Context, dir string, meta fsm.Meta)
 	}
 	resume, err := n.replica.Quiesce(context.WithoutCancel(ctx))
 	if err != nil {
-		return &halt.Error{Reason: halt.Hung, Where: "raft", Err: fmt.Errorf("stop raft to take over a checkpoint: %w", err)}
+		return &halt.Error{Reason: halt.Hung, Where: "raft", Err: fmt.Errorf("stop raft to install a checkpoint: %w", err)}
 	}
 	defer resume()
 	return consensus.InstallCheckpoint(n.raftConfig(), dir, meta)
@@ -65,7 +65,7 @@ func (n *Node) localLog() catchup.Log {
 // checkStateHealthy returns an error if this node's state must not be sent to another node.
 func (n *Node) checkStateHealthy() error {
 	if err := n.Err(); err != nil {
-		return &hawser.Error{Code: hawser.CodeUnavailable, Op: "give the state", Msg: "this node stops itself", Err: err}
+		return &hawser.Error{Code: hawser.CodeUnavailable, Op: "give the state", Msg: "this node is stopping after a fatal error", Err: err}
 	}
 	return n.digests.Doubt()
 }
@@ -78,7 +78,7 @@ func (n *Node) verifyCheckpoint(ctx context.Context, dir string) error {
 		return err
 	}
 	if err := n.digests.VerifyCheckpoint(ctx, n.discovery.others(), marks); err != nil {
-		return fmt.Errorf("a fetched state is not taken over: %w", err)
+		return fmt.Errorf("cannot install the fetched state: %w", err)
 	}
 	return nil
 }

@@ -31,7 +31,7 @@ func (n *Node) Crash() {
 	_ = n.Close(context.Background())
 }
 
-var errCrash = errors.New("crashed on purpose")
+var errCrash = errors.New("simulated crash")
 
 func (n *Node) close(ctx context.Context) error {
 	if n.grpcHealth != nil {
@@ -83,7 +83,7 @@ func (n *Node) transferLeadership(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(ctx, transferTimeout)
 	defer cancel()
 	if err := n.replica.Transfer(ctx, ""); err != nil {
-		n.log.Warn("leadership was not handed over", "error", err)
+		n.log.Warn("failed to transfer leadership", "error", err)
 	}
 }
 

@@ -125,14 +125,14 @@ func (n *Node) onApplied(applied []fsm.Applied) {
 // onStateReplaced notifies the components that a checkpoint has replaced the state.
 func (n *Node) onStateReplaced() {
 	if err := n.guard.Reload(); err != nil {
-		n.log.Error("the rules of access cannot be read, and stay as they were", "error", err)
+		n.log.Error("failed to reload the access rules; keeping the previous rules", "error", err)
 	}
 	n.encryption.rescan()
 	if err := n.digests.OnSwapped(); err != nil {
-		n.log.Warn("the replica digest of the new state is not known yet", "error", err)
+		n.log.Warn("failed to read the replica digest of the new state", "error", err)
 	}
 	if err := n.hub.Reset(); err != nil {
-		n.log.Warn("watchers look again only after the next change", "error", err)
+		n.log.Warn("failed to notify watchers of the new state; they will catch up after the next change", "error", err)
 	}
 }
 

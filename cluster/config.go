@@ -143,7 +143,7 @@ func (c Config) Validate() error {
 	var errs []error
 	addErr := func(format string, args ...any) { errs = append(errs, fmt.Errorf(format, args...)) }
 	if c.DataDir == "" {
-		addErr("data directory: none given; choose one with --data-dir")
+		addErr("data directory: not set; set it with --data-dir")
 	}
 	if err := datadir.CheckNodeName(c.Name); err != nil {
 		errs = append(errs, err)
@@ -161,25 +161,25 @@ func (c Config) Validate() error {
 		}
 	}
 	if c.AdvertiseHost == "" && listener.IsUnspecified(c.PeerAddr) {
-		addErr("peer address %q: other nodes cannot dial it; give the host under which they reach this node with --advertise-host", c.PeerAddr)
+		addErr("peer address %q: other nodes cannot dial this address; set --advertise-host to a host that they can reach", c.PeerAddr)
 	}
 	if c.AdvertiseHost != "" && listener.IsUnspecified(net.JoinHostPort(c.AdvertiseHost, "1")) {
-		addErr("advertise host %q: is not an address that others can dial", c.AdvertiseHost)
+		addErr("advertise host %q: other nodes cannot dial this address", c.AdvertiseHost)
 	}
 	if c.LogStore != "wal" && c.LogStore != "boltdb" {
-		addErr("log store %q: is neither wal nor boltdb", c.LogStore)
+		addErr("log store %q: must be wal or boltdb", c.LogStore)
 	}
 	if c.EncryptionKeyFile != "" && c.EncryptionKeyCommand != "" {
-		addErr("encryption key: --encryption-key-file and --encryption-key-command exclude each other")
+		addErr("encryption key: --encryption-key-file and --encryption-key-command are mutually exclusive")
 	}
 	if c.LogStore == "boltdb" && c.encryptionKey().IsSet() {
-		addErr("log store boltdb: cannot be encrypted; start with an empty data directory and the log store wal, and the node joins again as a new one")
+		addErr("log store boltdb: does not support encryption; start the node with an empty data directory and the log store wal, so that it rejoins as a new member")
 	}
 	if c.BootstrapExpect < 0 || c.BootstrapExpect > maxVoters || c.Voters < 1 || c.Voters > maxVoters {
-		addErr("bootstrap expect %d, voters %d: must be at most %d and not negative", c.BootstrapExpect, c.Voters, maxVoters)
+		addErr("bootstrap expect %d, voters %d: must be between 0 and %d", c.BootstrapExpect, c.Voters, maxVoters)
 	}
 	if c.BootstrapExpect == 0 && len(c.Join) == 0 {
-		addErr("neither --bootstrap-expect nor --join is given: a node founds a cluster (--bootstrap-expect 1 for one alone) or joins one")
+		addErr("--bootstrap-expect or --join is required: use --bootstrap-expect to bootstrap a cluster (1 for a single node), or --join to join one")
 	}
 	if err := c.Backup.validate(); err != nil {
 		errs = append(errs, err)
@@ -196,19 +196,19 @@ const maxVoters = 7
 
 func (c Config) checkSecurity() (errs []error) {
 	if c.SecretFile == "" && !c.isStandalone() {
-		errs = append(errs, errors.New("cluster secret: a file is needed (--cluster-secret-file) with other nodes or with a peer or gossip address that is not loopback; make one with \"hawser secret generate\""))
+		errs = append(errs, errors.New("cluster secret: --cluster-secret-file is required if there are other nodes, or if the peer or gossip address is not loopback; create a secret with \"hawser secret generate\""))
 	}
 	if (c.TLSCert == "") != (c.TLSKey == "") {
-		errs = append(errs, errors.New("client TLS: certificate and key are given together or not at all; a file that holds both is given twice"))
+		errs = append(errs, errors.New("client TLS: the certificate and the key must be set together; if one file contains both, pass it to both flags"))
 	}
 	if c.TLSClientCA != "" && c.TLSCert == "" {
-		errs = append(errs, errors.New("client TLS: --tls-client-ca asks clients for certificates, which needs TLS: --tls-cert and --tls-key"))
+		errs = append(errs, errors.New("client TLS: --tls-client-ca requires --tls-cert and --tls-key"))
 	}
 	if c.TLSClientRequired && c.TLSClientCA == "" {
-		errs = append(errs, errors.New("client TLS: --tls-client-required needs the authorities of those certificates: --tls-client-ca"))
+		errs = append(errs, errors.New("client TLS: --tls-client-required requires --tls-client-ca"))
 	}
 	if !listener.IsLoopback(c.ClientAddr) && c.TLSCert == "" && !c.Insecure {
-		errs = append(errs, fmt.Errorf("client address %q: is not loopback, so it needs TLS: make certificates with \"hawser cert create-ca\" and %s, and name them with --tls-cert and --tls-key (or say --insecure, which sends states in clear and lets everybody do everything)", c.ClientAddr,
+		errs = append(errs, fmt.Errorf("client address %q: is not loopback, so TLS is required: create certificates with \"hawser cert create-ca\" and %s, and pass them with --tls-cert and --tls-key (or use --insecure, which sends states unencrypted and gives everyone full access)", c.ClientAddr,
 			hawser.Suggest("hawser cert create-node", []string{cmp.Or(c.Name, "NAME")}, "--host", "HOST").InText()))
 	}
 	return errs
@@ -233,14 +233,14 @@ func compareText(a, b error) int {
 func checkAddr(addr string, zeroPort bool) error {
 	host, port, err := net.SplitHostPort(addr)
 	if err != nil {
-		return errors.New("is not host:port")
+		return errors.New("must be host:port")
 	}
 	n, err := strconv.ParseUint(port, 10, 16)
 	if err != nil || n == 0 && !zeroPort {
-		return errors.New("its port is not a number from 1 to 65535")
+		return errors.New("the port must be a number from 1 to 65535")
 	}
 	if !zeroPort && (host == "" || listener.IsUnspecified(addr)) {
-		return errors.New("its host cannot be dialled")
+		return errors.New("the host cannot be dialed")
 	}
 	return nil
 }

@@ -243,7 +243,7 @@ func (r *discovery) learnMembers(book *peerpb.BookResponse) (ids []string) {
 func (p *peerServer) Book(context.Context, *peerpb.BookRequest) (*peerpb.BookResponse, error) {
 	configuration, leader := p.node.replica.Configuration(), p.node.replica.Leader()
 	if leader != "" && p.node.replica.CommitIndex() < configuration.Index {
-		return nil, &hawser.Error{Code: hawser.CodeUnavailable, Op: "book", Msg: "the newest configuration known here is not known to be committed"}
+		return nil, &hawser.Error{Code: hawser.CodeUnavailable, Op: "book", Msg: "this node cannot confirm that its latest configuration is committed"}
 	}
 	resp := &peerpb.BookResponse{Leader: leader, ConfigurationIndex: configuration.Index}
 	for _, s := range configuration.Servers {
@@ -268,7 +268,7 @@ func (r *discovery) findMembers(ctx context.Context) {
 	for a := range async.PollEach(ctx, findTimeout, r.candidates(r.node.gossipMembers()), r.identify) {
 		addr, foreign := a.Node, errors.Is(a.Err, peer.ErrWrongCluster)
 		if foreign && !r.foreign[addr] {
-			n.componentLog("membership").Warn("an address where a member of this cluster was, or that --join names, belongs to another cluster, or to none yet; it is not used",
+			n.componentLog("membership").Warn("ignoring a former member address or --join address: the node there belongs to another cluster, or to no cluster yet",
 				"address", addr, "error", a.Err)
 		}
 		if foreign {
@@ -280,7 +280,7 @@ func (r *discovery) findMembers(ctx context.Context) {
 		at := datadir.Address{ID: a.Value.GetNode(), Peer: cmp.Or(a.Value.GetPeerAddress(), addr)}
 		_, member := r.node.replica.Configuration().Find(at.ID)
 		if known, _ := n.addressBook.Resolve(at.ID); a.Err == nil && member && at.ID != n.id && known != at.Peer {
-			n.componentLog("membership").Info("a member has moved", "member", at.ID, "address", at.Peer)
+			n.componentLog("membership").Info("member address changed", "member", at.ID, "address", at.Peer)
 			r.learn(at)
 		}
 	}

@@ -62,7 +62,7 @@ func (n *Node) openEncryption(ctx context.Context) error {
 		if keys, err = encryption.Create(n.dir.FS(), dir, secrets, hasData); err != nil {
 			return &halt.Error{Reason: halt.Directory, Where: dir, Err: err}
 		}
-		log.Info("the files of this node are encrypted from now on", "key", keys.SecretID(), "encrypts_old_files", hasData)
+		log.Info("encryption at rest is enabled for this node", "key", keys.SecretID(), "encrypts_old_files", hasData)
 	} else if changed, err := keys.Use(secrets); err != nil {
 		return &halt.Error{Reason: halt.Directory, Where: dir, Err: err}
 	} else if changed {
@@ -81,14 +81,14 @@ func (n *Node) openEncryption(ctx context.Context) error {
 func loadKeys(files disk.FS, dir string, state datadir.State, secrets encryption.Secrets) (*encryption.Keys, error) {
 	keys, err := encryption.Load(files, dir, secrets)
 	if err == nil && keys == nil && state.Encrypted() {
-		err = errors.New("it is encrypted, and the file \"keys\" is missing, without which nobody can read it")
+		err = errors.New("the data is encrypted, and cannot be read because the file \"keys\" is missing")
 	}
 	if err == nil {
 		return keys, nil
 	}
 	stopped := &halt.Error{Reason: halt.Directory, Where: dir, Err: err}
 	if !errors.Is(err, encryption.ErrLocked) {
-		stopped.Hint = "put that file back, or start with an empty directory: the node joins again as a new one"
+		stopped.Hint = "restore that file, or start the node with an empty directory, so that it rejoins as a new member"
 	}
 	return nil, stopped
 }
@@ -123,9 +123,9 @@ func (e *encrypter) logReload(changed bool, err error) {
 	log := e.node.componentLog("encryption")
 	switch {
 	case err != nil:
-		log.Warn("the encryption key stays as it was", "key", e.node.keys.SecretID(), "error", err)
+		log.Warn("failed to reload the encryption key; keeping the current key", "key", e.node.keys.SecretID(), "error", err)
 	case changed:
-		log.Info("the encryption key has changed: the one before is not needed any more", "key", e.node.keys.SecretID())
+		log.Info("the encryption key has changed; the previous key is no longer needed", "key", e.node.keys.SecretID())
 	}
 }
 
@@ -164,12 +164,12 @@ func (e *encrypter) run(ctx context.Context) {
 		var retry <-chan time.Time
 		switch {
 		case err != nil:
-			log.Warn("could not encrypt all files; trying again later", "error", err)
+			log.Warn("failed to encrypt some files; retrying later", "error", err)
 			retry = time.After(encryptRetryInterval)
 		case share.Remaining() > 0:
 			retry = time.After(encryptRetryInterval)
 		case !wasSettled:
-			log.Info("all files are under the newest key", "bytes", share.Newest)
+			log.Info("all files are encrypted with the newest key", "bytes", share.Newest)
 		}
 		select {
 		case <-ctx.Done():

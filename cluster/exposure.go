@@ -26,11 +26,11 @@ func (c Config) warnInsecure(log *slog.Logger) {
 	switch {
 	case !c.Insecure || listener.IsLoopback(c.ClientAddr) && listener.IsLoopback(c.HTTPAddr):
 	case c.TLSCert == "":
-		log.Warn("INSECURE: whoever is in the network can read and change states and tokens, and without access control everybody who reaches this node may do everything",
-			"client_addr", c.ClientAddr, "http_addr", c.HTTPAddr, "instead", "--tls-cert and --tls-key in the place of --insecure")
+		log.Warn("INSECURE: anyone on the network can read and modify states and tokens, and without access control anyone who can reach this node has full access",
+			"client_addr", c.ClientAddr, "http_addr", c.HTTPAddr, "instead", "use --tls-cert and --tls-key instead of --insecure")
 	default:
-		log.Warn("INSECURE: while access control is off, everybody who reaches this node may do everything",
-			"client_addr", c.ClientAddr, "http_addr", c.HTTPAddr, "instead", "hawser access enable, then a start without --insecure")
+		log.Warn("INSECURE: while access control is off, anyone who can reach this node has full access",
+			"client_addr", c.ClientAddr, "http_addr", c.HTTPAddr, "instead", "run hawser access enable, then restart without --insecure")
 	}
 }
 

@@ -30,7 +30,7 @@ func TestConfig_IsExposed(t *testing.T) {
 		{"all interfaces", Config{ClientAddr: "0.0.0.0:7420", HTTPAddr: inside, TLSCert: "c"}, true, true, ""},
 		{"HTTP API", Config{ClientAddr: inside, HTTPAddr: outside, TLSCert: "c"}, true, true, ""},
 		{"probes alone, for want of a certificate", Config{ClientAddr: inside, HTTPAddr: outside}, false, false, ""},
-		{"insecure", Config{ClientAddr: outside, HTTPAddr: outside, Insecure: true}, false, false, "change states and tokens"},
+		{"insecure", Config{ClientAddr: outside, HTTPAddr: outside, Insecure: true}, false, false, "modify states and tokens"},
 		{"insecure with TLS", Config{ClientAddr: outside, HTTPAddr: outside, TLSCert: "c", Insecure: true}, false, false, "while access control is off"},
 	} {
 		var log bytes.Buffer

@@ -136,7 +136,7 @@ func (n *Node) restrictProbe(h probeHandler) http.HandlerFunc {
 	return func(w http.ResponseWriter, r *http.Request) {
 		view := n.probeView(r)
 		if view == probeRefused {
-			http.Error(w, "call by https, with a token that may read the whole cluster, or start the node with --open-probes", http.StatusForbidden)
+			http.Error(w, "use HTTPS with a token that may read the whole cluster, or start the node with --open-probes", http.StatusForbidden)
 			return
 		}
 		h(w, r, view == probeBrief)
@@ -151,7 +151,7 @@ func probe(check func(context.Context) error) probeHandler {
 		if err := check(ctx); err != nil {
 			w.WriteHeader(http.StatusServiceUnavailable)
 			if isBrief {
-				err = errors.New("no; the log of the node says why")
+				err = errors.New("not ready; see the node's log for the reason")
 			}
 			_, _ = fmt.Fprintln(w, err)
 			return

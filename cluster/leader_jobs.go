@@ -56,10 +56,10 @@ func (n *Node) transferWhenSlow(ctx context.Context, t leader.Term) {
 		if to == "" {
 			return
 		}
-		t.Logger.Warn("this node leads badly and hands the leadership on", "to", to, "reason", reason)
+		t.Logger.Warn("this leader is slow; transferring leadership", "to", to, "reason", reason)
 		// Raft's own leadership transfer would wait until the target has this node's whole log.
 		if err := n.requestCampaign(ctx, to, t.Number); err != nil && ctx.Err() == nil {
-			t.Logger.Warn("the leadership could not be handed on", "to", to, "error", err)
+			t.Logger.Warn("failed to transfer leadership", "to", to, "error", err)
 		}
 		since = time.Now()
 	})
@@ -77,7 +77,7 @@ func (n *Node) requestCampaign(ctx context.Context, voter string, term uint64) e
 func (p *peerServer) Stand(ctx context.Context, r *peerpb.StandRequest) (*peerpb.StandResponse, error) {
 	caller := peer.CallerID(ctx)
 	if p.node.replica.Leader() != caller {
-		return nil, &hawser.Error{Code: hawser.CodeRefused, Op: "stand for election", Key: caller, Msg: "only the leader may ask for it"}
+		return nil, &hawser.Error{Code: hawser.CodeRefused, Op: "stand for election", Key: caller, Msg: "only the leader may request an election"}
 	}
 	return &peerpb.StandResponse{}, p.node.replica.campaign(ctx, r.GetTerm())
 }

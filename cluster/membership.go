@@ -97,8 +97,8 @@ func (n *Node) onConfiguration(configuration consensus.Configuration) {
 func (n *Node) haltRemoved() {
 	n.halt(&halt.Error{
 		Reason: halt.Removed, Where: n.id,
-		Err:  errors.New("the members of the cluster no longer list this node"),
-		Hint: "to add it again, start it with an empty data directory and --join",
+		Err:  errors.New("this node is no longer a member of the cluster"),
+		Hint: "to add the node again, start it with an empty data directory and --join",
 	})
 }
 
@@ -122,6 +122,6 @@ func (n *Node) onSuperseded(by peer.Identity) {
 		return
 	}
 	dir := n.dir.Path()
-	err := recovery.Superseded(dir, n.id, fmt.Sprintf("node %s says that its cluster has taken the place of this node's", by))
+	err := recovery.Superseded(dir, n.id, fmt.Sprintf("node %s reports that its cluster has replaced this node's cluster", by))
 	n.halt(errors.Join(err, consensus.Quarantine(n.dir.FS(), dir, err)))
 }

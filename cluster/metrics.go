@@ -50,60 +50,60 @@ type nodeMetric struct {
 
 // gauges lists the node's gauge metrics.
 var gauges = []nodeMetric{
-	{"hawser_ready", "1 while the node knows a leader and has caught up.", func(n *Node) float64 { return boolToFloat(n.isReady.Load()) }},
-	{"hawser_leader", "1 while the node leads and serves.", func(n *Node) float64 { return boolToFloat(n.Leads()) }},
-	{"hawser_term", "Raft term.", func(n *Node) float64 { return float64(n.replica.Term()) }},
-	{"hawser_commit_index", "Newest log index known to be committed.", func(n *Node) float64 { return float64(n.replica.CommitIndex()) }},
-	{"hawser_last_index", "Newest log index on this node.", func(n *Node) float64 { return float64(n.replica.LastIndex()) }},
-	{"hawser_applied_index", "Newest log index that the state machine reflects.", func(n *Node) float64 {
+	{"hawser_ready", "1 if the node knows a leader and has caught up, otherwise 0.", func(n *Node) float64 { return boolToFloat(n.isReady.Load()) }},
+	{"hawser_leader", "1 if the node is the leader and is ready to serve, otherwise 0.", func(n *Node) float64 { return boolToFloat(n.Leads()) }},
+	{"hawser_term", "Current Raft term.", func(n *Node) float64 { return float64(n.replica.Term()) }},
+	{"hawser_commit_index", "Highest log index known to be committed.", func(n *Node) float64 { return float64(n.replica.CommitIndex()) }},
+	{"hawser_last_index", "Highest log index stored on this node.", func(n *Node) float64 { return float64(n.replica.LastIndex()) }},
+	{"hawser_applied_index", "Highest log index applied to the state machine.", func(n *Node) float64 {
 		index, _ := n.machine.Applied()
 		return float64(index)
 	}},
-	{"hawser_log_bytes", "Size of the raft log.", fromStats(func(s consensus.Stats) float64 { return float64(s.LogBytes) })},
+	{"hawser_log_bytes", "Size of the Raft log in bytes.", fromStats(func(s consensus.Stats) float64 { return float64(s.LogBytes) })},
 	{"hawser_revision", "Revision of the state machine.", func(n *Node) float64 { return float64(n.machine.Info().Revision) }},
-	{"hawser_agents", "Agents that have a version.", func(n *Node) float64 { return float64(n.machine.Info().Agents) }},
-	{"hawser_instances_unhealthy", "Instances of agents that the node, as leader, judges to be unhealthy.", instancesOf(hawser.HealthUnhealthy)},
-	{"hawser_instances_degrading", "Those that fail now and then.", instancesOf(hawser.HealthDegrading)},
-	{"hawser_instances_healthy", "Those that do well.", instancesOf(hawser.HealthHealthy)},
-	{"hawser_instances_unknown", "Those of which too little is known.", instancesOf(hawser.HealthUnknown)},
-	{"hawser_machine_time_seconds", "The state machine's clock, unix seconds.", func(n *Node) float64 {
+	{"hawser_agents", "Number of agents with at least one version.", func(n *Node) float64 { return float64(n.machine.Info().Agents) }},
+	{"hawser_instances_unhealthy", "Number of unhealthy agent instances. Reported by the leader.", instancesOf(hawser.HealthUnhealthy)},
+	{"hawser_instances_degrading", "Number of agent instances that fail intermittently. Reported by the leader.", instancesOf(hawser.HealthDegrading)},
+	{"hawser_instances_healthy", "Number of healthy agent instances. Reported by the leader.", instancesOf(hawser.HealthHealthy)},
+	{"hawser_instances_unknown", "Number of agent instances whose health is unknown. Reported by the leader.", instancesOf(hawser.HealthUnknown)},
+	{"hawser_machine_time_seconds", "Time of the state machine's clock, in Unix seconds.", func(n *Node) float64 {
 		return float64(n.machine.Info().Time.UnixNano()) / float64(time.Second)
 	}},
-	{"hawser_store_bytes", "What the state takes on disk.", fromStore(func(m engine.Metrics) uint64 { return m.DiskBytes })},
-	{"hawser_store_garbage_bytes", "Part of it that a compaction would give back, estimated.", fromStore(func(m engine.Metrics) uint64 { return m.GarbageBytes })},
-	{"hawser_verify_pending", "Agents with new versions that wait to be verified.", fromScrub(func(s scrub.Stats) float64 { return float64(s.Pending) })},
-	{"hawser_verify_behind_seconds", "How long the first of them has been due.", fromScrub(func(s scrub.Stats) float64 { return s.Behind.Seconds() })},
-	{"hawser_suspect_versions", "Versions that do not verify here and are not decided on.", fromScrub(func(s scrub.Stats) float64 { return float64(s.Suspects) })},
-	{"hawser_audited_index", "Log index of the last check of replica digests that this node has applied.", func(n *Node) float64 {
+	{"hawser_store_bytes", "Disk space used by the store, in bytes.", fromStore(func(m engine.Metrics) uint64 { return m.DiskBytes })},
+	{"hawser_store_garbage_bytes", "Estimated disk space that a compaction of the store would reclaim, in bytes.", fromStore(func(m engine.Metrics) uint64 { return m.GarbageBytes })},
+	{"hawser_verify_pending", "Number of agents with new versions that are waiting for verification.", fromScrub(func(s scrub.Stats) float64 { return float64(s.Pending) })},
+	{"hawser_verify_behind_seconds", "Time by which the oldest pending verification is overdue, in seconds.", fromScrub(func(s scrub.Stats) float64 { return s.Behind.Seconds() })},
+	{"hawser_suspect_versions", "Number of versions that failed verification on this node and are still being investigated.", fromScrub(func(s scrub.Stats) float64 { return float64(s.Suspects) })},
+	{"hawser_audited_index", "Log index of the last replica digest check that this node applied.", func(n *Node) float64 {
 		marks, err := n.machine.Marks()
 		if err != nil {
 			return 0
 		}
 		return float64(marks.Checked.Index)
 	}},
-	{"hawser_replicas_differ", "1 while replicas differ and this node does not know yet whether a majority has its state; writes are refused.", func(n *Node) float64 {
+	{"hawser_replicas_differ", "1 if replicas have diverged and this node does not know yet whether a majority agrees with its state. Writes are refused meanwhile.", func(n *Node) float64 {
 		return boolToFloat(n.digests.Held() != nil)
 	}},
-	{"hawser_encryption_pending_bytes", "Bytes of the node's files that are not under its newest encryption key yet.", func(n *Node) float64 {
+	{"hawser_encryption_pending_bytes", "Bytes in the node's files that are not yet encrypted with the newest key.", func(n *Node) float64 {
 		rest, _ := n.encryption.pending()
 		return float64(rest)
 	}},
-	{"hawser_backup_timestamp_seconds", "When the newest archive was begun that the node sees, unix seconds; 0 while there is none, or no place for them.", func(n *Node) float64 {
+	{"hawser_backup_timestamp_seconds", "Start time of the newest backup archive that the node sees, in Unix seconds. 0 if there is no archive or no backup location.", func(n *Node) float64 {
 		return max(0, float64(fromBackup(n).Newest.At.Unix()))
 	}},
-	{"hawser_backup_current_timestamp_seconds", "When that archive last held all data of the cluster, unix seconds. It advances while nothing changes.", func(n *Node) float64 {
+	{"hawser_backup_current_timestamp_seconds", "Last time at which the newest backup archive contained all cluster data, in Unix seconds. Advances while the data is unchanged.", func(n *Node) float64 {
 		return max(0, float64(fromBackup(n).Current.Unix()))
 	}},
-	{"hawser_backup_bytes", "Size of that archive.", func(n *Node) float64 { return float64(fromBackup(n).Newest.Size) }},
-	{"hawser_backup_seconds", "How long the last archive took that this node has written since its start.", func(n *Node) float64 {
+	{"hawser_backup_bytes", "Size of the newest backup archive in bytes.", func(n *Node) float64 { return float64(fromBackup(n).Newest.Size) }},
+	{"hawser_backup_seconds", "Duration of the last backup that this node wrote since it started, in seconds.", func(n *Node) float64 {
 		return fromBackup(n).Took.Seconds()
 	}},
-	{"hawser_backup_purged_timestamp_seconds", "No archive that the node sees has an agent that was purged before this time, unix seconds; 0 until the node has looked.", func(n *Node) float64 {
+	{"hawser_backup_purged_timestamp_seconds", "Agents purged before this time, in Unix seconds, are in no archive that the node sees. 0 until the node has checked the archives.", func(n *Node) float64 {
 		return max(0, float64(fromBackup(n).Purged.Unix()))
 	}},
-	{"hawser_client_connections", "Connections of clients.", func(n *Node) float64 { return float64(n.connections.Stats().Open) }},
-	{"hawser_client_connections_most", "How many the node may have.", func(n *Node) float64 { return float64(n.connections.Stats().Max) }},
-	{"hawser_disk_free_bytes", "Free bytes of the data directory's file system.", func(n *Node) float64 {
+	{"hawser_client_connections", "Number of open client connections.", func(n *Node) float64 { return float64(n.connections.Stats().Open) }},
+	{"hawser_client_connections_most", "Maximum number of client connections.", func(n *Node) float64 { return float64(n.connections.Stats().Max) }},
+	{"hawser_disk_free_bytes", "Free space on the data directory's file system, in bytes.", func(n *Node) float64 {
 		s, err := n.space()
 		if err != nil {
 			return 0
@@ -114,38 +114,38 @@ var gauges = []nodeMetric{
 
 // counters lists the node's counter metrics. They start at zero with each process.
 var counters = []nodeMetric{
-	{"hawser_snapshots_taken_total", "Times since the start that the state was made durable so that the log can be cut.", fromStats(func(s consensus.Stats) float64 { return float64(s.Snapshots) })},
-	{"hawser_installs_total", "Always 0: a node fetches checkpoints itself, and hawser_fetches_total counts them.", func(*Node) float64 { return 0 }},
-	{"hawser_fetches_total", "Checkpoints of the state fetched from other members and taken over since the start.", func(n *Node) float64 {
+	{"hawser_snapshots_taken_total", "Total number of snapshots, which make the state durable so that the log can be truncated.", fromStats(func(s consensus.Stats) float64 { return float64(s.Snapshots) })},
+	{"hawser_installs_total", "Always 0. Nodes fetch checkpoints themselves; see hawser_fetches_total.", func(*Node) float64 { return 0 }},
+	{"hawser_fetches_total", "Total number of checkpoints fetched from other members and installed.", func(n *Node) float64 {
 		checkpoints, _ := n.catchUp.Fetched()
 		return float64(checkpoints)
 	}},
-	{"hawser_fetched_bytes_total", "Bytes of such checkpoints that came since the start.", func(n *Node) float64 {
+	{"hawser_fetched_bytes_total", "Total bytes of checkpoints received from other members.", func(n *Node) float64 {
 		_, bytes := n.catchUp.Fetched()
 		return float64(bytes)
 	}},
-	{"hawser_fetch_sent_bytes_total", "Bytes of checkpoints sent to members that fetch, since the start.", func(n *Node) float64 { return float64(n.checkpoints.Source.Sent()) }},
-	{"hawser_raft_restarts_total", "Always 0: only nodes of earlier releases restart raft after a checkpoint from the leader.", func(*Node) float64 { return 0 }},
-	{"hawser_store_compactions_total", "Times since the start that the store was compacted because much had been removed.", fromMember(func(n *Node) float64 {
+	{"hawser_fetch_sent_bytes_total", "Total bytes of checkpoints sent to other members.", func(n *Node) float64 { return float64(n.checkpoints.Source.Sent()) }},
+	{"hawser_raft_restarts_total", "Always 0. Only earlier releases restart Raft after they receive a checkpoint from the leader.", func(*Node) float64 { return 0 }},
+	{"hawser_store_compactions_total", "Total number of store compactions triggered by large deletions.", fromMember(func(n *Node) float64 {
 		return float64(n.compactor.Runs())
 	})},
-	{"hawser_pruned_versions_total", "Versions that this node, as leader, removed by retention since the start.", fromMember(func(n *Node) float64 {
+	{"hawser_pruned_versions_total", "Total number of versions that retention removed while this node was the leader.", fromMember(func(n *Node) float64 {
 		return float64(n.janitor.Stats().Pruned)
 	})},
-	{"hawser_rewritten_segments_total", "Segments that this node, as leader, gave a new keyframe since the start.", fromMember(func(n *Node) float64 {
+	{"hawser_rewritten_segments_total", "Total number of segments rewritten with a new keyframe while this node was the leader.", fromMember(func(n *Node) float64 {
 		return float64(n.janitor.Stats().Rewrites)
 	})},
-	{"hawser_verified_versions_total", "Versions that this node rebuilt and found to be what was saved, since the start.", fromScrub(func(s scrub.Stats) float64 { return float64(s.Verified) })},
-	{"hawser_bad_versions_total", "Versions that this node, as leader, marked bad since the start.", fromScrub(func(s scrub.Stats) float64 { return float64(s.Bad) })},
-	{"hawser_repaired_contents_total", "Stored contents of this node that differed from the other voters' and were replaced, since the start.", fromScrub(func(s scrub.Stats) float64 { return float64(s.Repaired) })},
-	{"hawser_backups_total", "Archives that this node has written since its start.", func(n *Node) float64 { return float64(fromBackup(n).Written) }},
-	{"hawser_backup_failures_total", "Times since the start that this node could not list, write or remove archives.", func(n *Node) float64 {
+	{"hawser_verified_versions_total", "Total number of versions that this node rebuilt and verified successfully.", fromScrub(func(s scrub.Stats) float64 { return float64(s.Verified) })},
+	{"hawser_bad_versions_total", "Total number of versions marked bad while this node was the leader.", fromScrub(func(s scrub.Stats) float64 { return float64(s.Bad) })},
+	{"hawser_repaired_contents_total", "Total number of stored contents that this node replaced because they differed from the other voters' copies.", fromScrub(func(s scrub.Stats) float64 { return float64(s.Repaired) })},
+	{"hawser_backups_total", "Total number of backup archives written by this node.", func(n *Node) float64 { return float64(fromBackup(n).Written) }},
+	{"hawser_backup_failures_total", "Total number of failures to list, write or remove backup archives.", func(n *Node) float64 {
 		return float64(fromBackup(n).Failed)
 	}},
-	{"hawser_client_connections_closed_total", "Idle ones that were closed for new ones since the start, because there were most.", func(n *Node) float64 {
+	{"hawser_client_connections_closed_total", "Total number of idle client connections closed to admit new connections at the connection limit.", func(n *Node) float64 {
 		return float64(n.connections.Stats().Evicted)
 	}},
-	{"hawser_client_calls_refused_total", "Calls that were refused since the start because there were most and none was idle.", func(n *Node) float64 {
+	{"hawser_client_calls_refused_total", "Total number of calls refused because the connection limit was reached and no connection was idle.", func(n *Node) float64 {
 		return float64(n.connections.Stats().Refused)
 	}},
 }
@@ -253,10 +253,10 @@ func (n *Node) metrics() (*callMetrics, gatherers, error) {
 	registry.MustRegister(memberMetrics{n}, alertMetrics{n.machine}, n.hotAgents, n.writes)
 	calls := &callMetrics{
 		total: prometheus.NewCounterVec(prometheus.CounterOpts{
-			Name: "hawser_calls_total", Help: "Calls on the client port by method and outcome.",
+			Name: "hawser_calls_total", Help: "Total number of calls on the client port, by method and outcome.",
 		}, []string{"method", "code"}),
 		seconds: prometheus.NewHistogramVec(prometheus.HistogramOpts{
-			Name: "hawser_call_seconds", Help: "Time that calls on the client port took.",
+			Name: "hawser_call_seconds", Help: "Duration of calls on the client port, in seconds.",
 			Buckets: prometheus.ExponentialBuckets(0.00025, 2, 16),
 		}, []string{"method"}),
 	}

@@ -23,7 +23,7 @@ type memberMetrics struct{ node *Node }
 
 const (
 	silentSeconds = "hawser_member_silent_seconds"
-	silentHelp    = "Time since the member last answered the leader; +Inf if it has not answered this leader."
+	silentHelp    = "Seconds since the member last responded to the leader. +Inf if the member has never responded to this leader."
 )
 
 // memberValues lists the metrics that are exported per member.
@@ -31,10 +31,10 @@ var memberValues = []struct {
 	name, help string
 	read       func(monitor.Member) float64
 }{
-	{"hawser_member_lag_entries", "Log entries by which the member was behind the leader when it last answered.", func(m monitor.Member) float64 { return float64(m.Last.Lag) }},
+	{"hawser_member_lag_entries", "Number of log entries by which the member lagged behind the leader at its last response.", func(m monitor.Member) float64 { return float64(m.Last.Lag) }},
 	{silentSeconds, silentHelp, func(m monitor.Member) float64 { return time.Since(m.Last.Contact).Seconds() }},
-	{"hawser_member_append_seconds", "Time that the log of the member took to write and sync its last entry.", func(m monitor.Member) float64 { return m.Last.Append.Seconds() }},
-	{"hawser_member_clock_ahead_seconds", "How far the clock of the member is ahead of the leader's.", func(m monitor.Member) float64 {
+	{"hawser_member_append_seconds", "Time that the member took to write and sync its last log entry, in seconds.", func(m monitor.Member) float64 { return m.Last.Append.Seconds() }},
+	{"hawser_member_clock_ahead_seconds", "Offset of the member's clock from the leader's clock, in seconds. Positive if the member is ahead.", func(m monitor.Member) float64 {
 		return time.Unix(0, m.Last.Wall).Sub(m.Last.Contact).Seconds()
 	}},
 }
@@ -76,8 +76,8 @@ var alertValues = []struct {
 	kind       prometheus.ValueType
 	read       func(*alert.Counts) []uint64
 }{
-	{"hawser_signals_open", "Signals that wait for a person now.", prometheus.GaugeValue, func(c *alert.Counts) []uint64 { return c.Open[:] }},
-	{"hawser_signals_begun_total", "Signals that have begun in the cluster.", prometheus.CounterValue, func(c *alert.Counts) []uint64 { return c.Begun[:] }},
+	{"hawser_signals_open", "Number of open signals, which need a person's attention.", prometheus.GaugeValue, func(c *alert.Counts) []uint64 { return c.Open[:] }},
+	{"hawser_signals_begun_total", "Total number of signals raised in the cluster.", prometheus.CounterValue, func(c *alert.Counts) []uint64 { return c.Begun[:] }},
 }
 
 func alertDesc(name, help string) *prometheus.Desc {

@@ -44,7 +44,7 @@ func TestHistory_BeforeBootstrap(t *testing.T) {
 		c.StartNode(0)
 		first := c.Node(0).ID()
 		c.Eventually("the first node has tried", func() error {
-			if !strings.Contains(log.String(), "the history of the cluster does not take what happened") {
+			if !strings.Contains(log.String(), "failed to record events in the cluster history") {
 				return errors.New("it has not")
 			}
 			return nil

@@ -177,9 +177,9 @@ func (n *Node) componentLog(name string) *slog.Logger { return n.log.With("compo
 // a member.
 func (n *Node) unavailableReason() string {
 	if err := n.Err(); err != nil {
-		return "this node stops itself: " + err.Error()
+		return "this node is stopping after a fatal error: " + err.Error()
 	}
-	why := "it is starting"
+	why := "the node is starting"
 	if n.bootstrapper != nil && n.bootstrapper.Waiting() != "" {
 		why = n.bootstrapper.Waiting()
 	}
@@ -212,7 +212,7 @@ func (n *Node) checkJoined() error {
 func (n *Node) halt(err error) {
 	n.haltOnce.Do(func() {
 		n.haltErr = err
-		n.log.Error("node stops itself", "error", err)
+		n.log.Error("node is stopping after a fatal error", "error", err)
 		n.service.Stop()
 		// Write the file in the background: the damaged disk may hang, and the process must still
 		// end.

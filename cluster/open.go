@@ -115,7 +115,7 @@ func (n *Node) openDirectory() error {
 	n.id = dir.Node().State().Node
 	n.log = n.log.With("node", n.id)
 	if mode := dir.Shared(); mode != 0 {
-		n.log.Warn("others than its owner can use the data directory; that is well if the platform has chosen its mode, as Kubernetes does for fsGroup",
+		n.log.Warn("the data directory is accessible to users other than its owner; this is expected if the platform sets the mode, as Kubernetes does for fsGroup",
 			"directory", dir.Path(), "mode", mode)
 	}
 	n.board, n.hotAgents, n.writes = condition.NewBoard(n.componentLog("conditions")), monitor.NewHotAgents(), newWriteTimes()

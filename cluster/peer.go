@@ -95,12 +95,12 @@ func (n *Node) authorizePeer(ctx context.Context, method string) error {
 			return err
 		}
 		if caller := peer.CallerID(ctx); !n.discovery.isMember(caller) {
-			return &hawser.Error{Code: hawser.CodeRefused, Op: "suspicion", Key: caller, Msg: "only members may ask"}
+			return &hawser.Error{Code: hawser.CodeRefused, Op: "suspicion", Key: caller, Msg: "only members may call this method"}
 		}
 		return nil
 	}
 	if caller := peer.CallerID(ctx); !n.discovery.isMember(caller) {
-		return &hawser.Error{Code: hawser.CodePermissionDenied, Op: "fetch state", Key: caller, Msg: "is no member of the cluster, as far as this node knows"}
+		return &hawser.Error{Code: hawser.CodePermissionDenied, Op: "fetch state", Key: caller, Msg: "the caller is not a known member of the cluster"}
 	}
 	return nil
 }

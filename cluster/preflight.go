@@ -76,10 +76,10 @@ func (c Config) Check(ctx context.Context) []error {
 func (c Config) checkSpace(existingDir string) error {
 	free, total, err := disk.Space(disk.OS, existingDir)
 	if err != nil {
-		return fmt.Errorf("free space: %w", err)
+		return fmt.Errorf("check free disk space: %w", err)
 	}
 	if minFree := newDiskMonitor(c.MinFreeDisk).minFree(total); free < minFree {
-		return fmt.Errorf("data directory %s: %d MiB are free, and below %d MiB the node counts as full; make room, or lower --min-free-disk", c.DataDir, free>>20, minFree>>20)
+		return fmt.Errorf("data directory %s: %d MiB are free, less than the minimum of %d MiB; free up space, or lower --min-free-disk", c.DataDir, free>>20, minFree>>20)
 	}
 	return nil
 }
@@ -116,9 +116,9 @@ func (c Config) checkCertificate(now time.Time) error {
 	case err != nil:
 		return err
 	case now.After(pair.Leaf.NotAfter):
-		return fmt.Errorf("certificate %s: ended at %s, and clients refuse it; renew it", c.TLSCert, pair.Leaf.NotAfter.Format(time.RFC3339))
+		return fmt.Errorf("certificate %s: expired at %s, so clients reject it; renew the certificate", c.TLSCert, pair.Leaf.NotAfter.Format(time.RFC3339))
 	case now.Before(pair.Leaf.NotBefore):
-		return fmt.Errorf("certificate %s: begins at %s, and clients refuse it until then; look at this machine's clock", c.TLSCert, pair.Leaf.NotBefore.Format(time.RFC3339))
+		return fmt.Errorf("certificate %s: not valid before %s, so clients reject it until then; check this machine's clock", c.TLSCert, pair.Leaf.NotBefore.Format(time.RFC3339))
 	}
 	return nil
 }
@@ -149,7 +149,7 @@ func (c Config) checkPorts(ctx context.Context) (errs []error) {
 	ports = slices.DeleteFunc(ports, func(p port) bool { return checkAddr(p.addr, true) != nil }) // Validate reports these
 	for i, p := range ports {
 		if j := slices.IndexFunc(ports[:i], func(q port) bool { return overlap(p.addr, q.addr) }); j >= 0 {
-			errs = append(errs, fmt.Errorf("%s address %s: its port is that of the %s address; choose another with %s", p.what, p.addr, ports[j].what, p.flag))
+			errs = append(errs, fmt.Errorf("%s address %s: uses the same port as the %s address; choose another with %s", p.what, p.addr, ports[j].what, p.flag))
 			continue
 		}
 		err := listener.TryBind(ctx, p.addr)

@@ -122,13 +122,13 @@ func TestCheck_PortsAndTime(t *testing.T) {
 	other.DataDir, other.MinFreeDisk = filepath.Join(t.TempDir(), "data"), -1
 	told := errors.Join(other.Check(t.Context())...)
 	for _, flag := range []string{"--client-addr", "--peer-addr", "--gossip-addr"} {
-		if told == nil || !strings.Contains(told.Error(), "stop the process that has the port, or choose another with "+flag) {
+		if told == nil || !strings.Contains(told.Error(), "stop the process that uses the port, or choose another port with "+flag) {
 			t.Errorf("%s: %v", flag, told)
 		}
 	}
 	cert, key, _ := selfSigned(t, t.TempDir())
 	secure := cluster.Config{TLSCert: cert, TLSKey: key}
-	for after, want := range map[time.Duration]string{-24 * time.Hour: "begins at", 0: "", 2 * time.Hour: "ended at"} {
+	for after, want := range map[time.Duration]string{-24 * time.Hour: "not valid before", 0: "", 2 * time.Hour: "expired at"} {
 		err := secure.CheckCertificate(time.Now().Add(after))
 		if (err == nil) != (want == "") || err != nil && !strings.Contains(err.Error(), want) {
 			t.Errorf("after %v: %v, want %q", after, err, want)

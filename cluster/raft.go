@@ -40,7 +40,7 @@ var (
 	_ propose.Raft       = (*replica)(nil)
 )
 
-var errQuiesced = &hawser.Error{Code: hawser.CodeUnavailable, Msg: "raft is stopped while this node changes the cluster that it promised to found"}
+var errQuiesced = &hawser.Error{Code: hawser.CodeUnavailable, Msg: "raft is stopped while this node switches to another bootstrap attempt"}
 
 // current returns the Raft instance, or nil while Raft is stopped.
 func (r *replica) current() *consensus.Replica {

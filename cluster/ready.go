@@ -36,7 +36,7 @@ func (n *Node) runSelfChecks(ctx context.Context) {
 		if time.Since(ballast) > ballastCheckInterval || n.lowOnSpace() {
 			ballast = time.Now()
 			if _, err := n.dir.EnsureBallast(); err != nil {
-				n.log.Warn("ballast file", "error", err)
+				n.log.Warn("failed to update the ballast file", "error", err)
 			}
 		}
 		every := selfCheckInterval
@@ -128,7 +128,7 @@ func (n *Node) Ready(ctx context.Context) error {
 		return &hawser.Error{Code: hawser.CodeUnavailable, Msg: "this node is far behind: " + p.String()}
 	}
 	if n.recovering.Load() {
-		return &hawser.Error{Code: hawser.CodeUnavailable, Msg: "a recovered administrator's token is not good yet"}
+		return &hawser.Error{Code: hawser.CodeUnavailable, Msg: "the recovered administrator token is not valid yet"}
 	}
 	if err := n.reads.Wait(ctx); err != nil {
 		return err

@@ -67,7 +67,7 @@ func isPipe(paths ...string) bool {
 // Reload rereads the TLS certificate for clients, the cluster secret and the encryption key, and
 // logs the results.
 func (n *Node) Reload() {
-	n.log.Info("told to reload: the certificate for clients, the cluster secret and the encryption key are read again; other flags need a restart")
+	n.log.Info("reloading the client port's certificate, the cluster secret and the encryption key; other flags need a restart")
 	if n.certificate != nil {
 		n.certificate.logReload(n.certificate.reloadFiles())
 	}
@@ -118,7 +118,7 @@ func (c *certificate) reloadFiles() (changed bool, err error) {
 func (c *certificate) logReload(changed bool, err error) {
 	switch {
 	case err != nil:
-		c.log.Warn("the certificate for clients cannot be read again, and stays as it was",
+		c.log.Warn("failed to reload the client port's certificate; keeping the current certificate",
 			"certificate", c.certFile, "key", c.keyFile, "client_ca", c.caFile, "error", err)
 	case changed:
 		c.log.Info("new clients get the new certificate", "certificate", c.certFile, "ends", c.lifetime().Ends, "client_ca", c.caFile)

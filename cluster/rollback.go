@@ -65,7 +65,7 @@ func (r *discovery) updateProgress(ctx context.Context) {
 	}
 	err := r.progress.Save()
 	if err != nil && !r.saveFailed {
-		n.componentLog("membership").Warn("what other members have acknowledged is not kept", "error", err)
+		n.componentLog("membership").Warn("failed to save the log positions that other members have acknowledged", "error", err)
 	}
 	r.saveFailed = err != nil
 }
@@ -126,7 +126,7 @@ func (r *discovery) compareProgress(member string, raft *consensus.Replica, answ
 	switch {
 	case answer.GetOtherTerm() != 0:
 		index, term := raft.Committed()
-		err = consensus.Contradicted(dir, fmt.Sprintf("entry %d of term %d is committed here, and at %s entry %d of term %d is",
+		err = consensus.Contradicted(dir, fmt.Sprintf("entry %d of term %d is committed on this node, but %s has committed entry %d of term %d",
 			index, term, member, answer.GetOtherIndex(), answer.GetOtherTerm()))
 	case own.Behind(known):
 		err = rolledBackError(dir, member, own, known)
@@ -140,10 +140,10 @@ func (r *discovery) compareProgress(member string, raft *consensus.Replica, answ
 func rolledBackError(dir, member string, own, known datadir.Mark) error {
 	return &halt.Error{
 		Reason: halt.RolledBack, Where: dir,
-		Err: fmt.Errorf("%s knows that this node had log entry %d and was in term %d, and it has entry %d and is in term %d: the directory, or the whole machine, was put back from a copy",
+		Err: fmt.Errorf("%s recorded this node at log entry %d and term %d, but this node is at entry %d and term %d: the directory or the whole machine was restored from an old copy",
 			member, known.Index, known.Term, own.Index, own.Term),
-		Hint: "the node must not vote with it, since it forgot what it had acknowledged: keep the directory, and start with an empty one and --join. " +
-			"If most nodes end so, replace none of them: stop the others too, and name all their directories to \"hawser cluster recover DIR...\"",
+		Hint: "the node has lost acknowledged data, and must not vote with this directory: keep the directory, and start the node with an empty directory and --join. " +
+			"If most nodes stop with this error, do not replace any: stop the remaining nodes, and pass all data directories to \"hawser cluster recover DIR...\"",
 	}
 }
 

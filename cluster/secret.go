@@ -58,11 +58,11 @@ func (n *Node) openSecret() (*secret, error) {
 func (s *secret) warn() {
 	now, log := s.current.Load(), s.node.log
 	if now.Raw != nil {
-		log.Warn("the cluster secret file holds more than the secret, such as a byte order mark, spaces or quotes; earlier builds take it for another secret",
-			"file", s.path, "hint", "when every node runs this build, write the secret alone to the file of each")
+		log.Warn("the cluster secret file contains extra characters, such as a byte order mark, spaces or quotes; earlier releases read it as a different secret",
+			"file", s.path, "hint", "after all nodes run this version, remove the extra characters from the file on each node")
 	}
 	if now.Shared != 0 {
-		log.Warn("the group of the cluster secret file may access it; that is well if the platform gives files to a group, as Kubernetes does for fsGroup",
+		log.Warn("the cluster secret file is accessible to its group; this is expected if the platform assigns files to a group, as Kubernetes does for fsGroup",
 			"file", s.path, "mode", now.Shared)
 	}
 }
@@ -138,9 +138,9 @@ func (s *secret) logReload(changed bool, err error) {
 	log := s.node.log
 	switch {
 	case err != nil:
-		log.Warn("the cluster secret stays as it was", "file", s.path, "error", err)
+		log.Warn("failed to reload the cluster secret; keeping the current secret", "file", s.path, "error", err)
 	case changed && s.current.Load().Next != nil:
-		log.Info("the cluster secret file has a second secret, and this node takes both; once every node does, delete the first one, the old secret, from each file", "file", s.path)
+		log.Info("the cluster secret file has a second secret, and this node takes both; once all nodes do, delete the first (old) secret from each file", "file", s.path)
 	case changed:
 		log.Info("the cluster secret has changed", "file", s.path)
 	}

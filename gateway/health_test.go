@@ -72,8 +72,8 @@ func TestMetrics_AreScored(t *testing.T) {
 			teach(t, agent, 50, 200)
 		}
 		for _, query := range []string{"", "?only_metrics=true", "?agent=crew/b", "?prefix=crew"} {
-			if got := list(query); !strings.HasPrefix(got, "[{crew/b metrics 2 sets of metrics were odd, the last one: latency is 700") ||
-				!strings.Contains(got, "the oddest one: latency is 4000") {
+			if got := list(query); !strings.HasPrefix(got, "[{crew/b metrics 2 sets of metrics were anomalous, most recently: latency is 700") ||
+				!strings.Contains(got, "the most anomalous: latency is 4000") {
 				t.Errorf("%q lists %s", query, got)
 			}
 		}

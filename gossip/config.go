@@ -75,27 +75,27 @@ type Config struct {
 func (c *Config) validate() error {
 	var errs []error
 	if c.ID == "" || len(c.ID) > 64 {
-		errs = append(errs, fmt.Errorf("id must have 1 to 64 bytes, has %d", len(c.ID)))
+		errs = append(errs, fmt.Errorf("id must have 1 to 64 bytes, got %d", len(c.ID)))
 	}
 	if len(c.Key) != keySize {
-		errs = append(errs, fmt.Errorf("key must have %d bytes, has %d", keySize, len(c.Key)))
+		errs = append(errs, fmt.Errorf("key must have %d bytes, got %d", keySize, len(c.Key)))
 	}
 	if c.OtherKey != nil && len(c.OtherKey) != keySize {
-		errs = append(errs, fmt.Errorf("the other key must have %d bytes, has %d", keySize, len(c.OtherKey)))
+		errs = append(errs, fmt.Errorf("the second key must have %d bytes, got %d", keySize, len(c.OtherKey)))
 	}
 	if c.UseOther == nil {
 		c.UseOther = func() bool { return false }
 	}
 	if len(c.ClusterLabel) > memberlist.LabelMaxSize {
-		errs = append(errs, fmt.Errorf("cluster label must have at most %d bytes, has %d", memberlist.LabelMaxSize, len(c.ClusterLabel)))
+		errs = append(errs, fmt.Errorf("cluster label must have at most %d bytes, got %d", memberlist.LabelMaxSize, len(c.ClusterLabel)))
 	}
 	for name, addr := range map[string]string{"PeerAddress": c.Meta.PeerAddress, "ClientAddress": c.Meta.ClientAddress, "HTTPAddress": c.Meta.HTTPAddress} {
 		if len(addr) > MaxAddress {
-			errs = append(errs, fmt.Errorf("metadata: %s must have at most %d bytes, has %d", name, MaxAddress, len(addr)))
+			errs = append(errs, fmt.Errorf("metadata: %s must have at most %d bytes, got %d", name, MaxAddress, len(addr)))
 		}
 	}
 	if c.RejoinEvery < 0 {
-		errs = append(errs, fmt.Errorf("rejoin interval must not be negative, is %v", c.RejoinEvery))
+		errs = append(errs, fmt.Errorf("rejoin interval must not be negative, got %v", c.RejoinEvery))
 	}
 	if c.RejoinEvery == 0 {
 		c.RejoinEvery = DefaultRejoinEvery
@@ -168,7 +168,7 @@ func endpoint(ctx context.Context, what, addr string) (netip.AddrPort, error) {
 		return bad("", err)
 	}
 	if len(ips) == 0 {
-		return bad("has no address", nil)
+		return bad("the host resolves to no address", nil)
 	}
 	best := ips[0].Unmap()
 	for _, ip := range ips {
@@ -186,7 +186,7 @@ func advertised(ctx context.Context, cfg *Config, bound netip.AddrPort) (netip.A
 		if bound.Addr().IsUnspecified() {
 			return netip.AddrPort{}, &hawser.Error{
 				Code: hawser.CodeInvalid, Op: "gossip address", Key: cfg.BindAddr,
-				Msg: "is every address of the machine: name the one that others can reach as advertise address",
+				Msg: "is a wildcard address: set an advertise address that other nodes can reach",
 			}
 		}
 		return bound, nil
@@ -196,7 +196,7 @@ func advertised(ctx context.Context, cfg *Config, bound netip.AddrPort) (netip.A
 		return netip.AddrPort{}, err
 	}
 	if a.Addr().IsUnspecified() {
-		return netip.AddrPort{}, &hawser.Error{Code: hawser.CodeInvalid, Op: "gossip advertise address", Key: cfg.AdvertiseAddr, Msg: "is not an address that others can reach"}
+		return netip.AddrPort{}, &hawser.Error{Code: hawser.CodeInvalid, Op: "gossip advertise address", Key: cfg.AdvertiseAddr, Msg: "other nodes cannot reach this address"}
 	}
 	if a.Port() == 0 {
 		a = netip.AddrPortFrom(a.Addr(), bound.Port())

@@ -90,7 +90,7 @@ func (d *delegate) NotifyPingComplete(n *memberlist.Node, _ time.Duration, _ []b
 // AckPayload implements memberlist.PingDelegate.
 func (*delegate) AckPayload() []byte { return nil }
 
-var errOtherCluster = errors.New("it belongs to another cluster")
+var errOtherCluster = errors.New("the node belongs to another cluster")
 
 // NotifyAlive implements memberlist.AliveDelegate. It rejects nodes of another cluster, but accepts
 // nodes with unreadable metadata.
@@ -122,6 +122,6 @@ func (d *delegate) NotifyConflict(existing, other *memberlist.Node) {
 	if quiet {
 		return
 	}
-	d.log.Warn("two nodes gossip under one id; stop one, a copied data directory must not be started",
+	d.log.Warn("two nodes use the same ID in gossip; stop one of them, and never start a node from a copied data directory",
 		"id", existing.Name, "address", existing.Address(), "other", other.Address())
 }

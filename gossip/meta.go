@@ -110,9 +110,9 @@ func appendText(dst []byte, s string, limit int) []byte {
 }
 
 var (
-	errMetaFormat = errors.New("metadata of another format")
-	errMetaShort  = errors.New("metadata is cut short")
-	errMetaValue  = errors.New("metadata holds an impossible value")
+	errMetaFormat = errors.New("unsupported metadata format")
+	errMetaShort  = errors.New("metadata is truncated")
+	errMetaValue  = errors.New("metadata contains an invalid value")
 )
 
 // decodeMeta decodes the output of appendMeta and does not retain b. It ignores trailing bytes,

@@ -99,7 +99,7 @@ func open(ctx context.Context, cfg *Config) (*Pool, error) {
 // Messages encrypted with any other key are then rejected.
 func (p *Pool) SetKeys(key, other []byte) error {
 	if err := p.keys.set(key, other); err != nil {
-		return fmt.Errorf("keys of gossip: %w", err)
+		return fmt.Errorf("gossip keys: %w", err)
 	}
 	return nil
 }

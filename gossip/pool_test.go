@@ -368,7 +368,7 @@ func TestPool_ReportsConflict(t *testing.T) {
 	second := start(t, "twin", seeded(a.Address()))
 	within(t, 10*time.Second, "conflict is logged", func() bool {
 		s := out.String()
-		return strings.Contains(s, "two nodes gossip under one id") && strings.Contains(s, first.Address()) && strings.Contains(s, second.Address())
+		return strings.Contains(s, "two nodes use the same ID in gossip") && strings.Contains(s, first.Address()) && strings.Contains(s, second.Address())
 	})
 	if m := member(a, "twin"); m.GossipAddress != first.Address() {
 		t.Errorf("a moved twin to %s", m.GossipAddress)
@@ -400,16 +400,16 @@ func TestOpen_Refuses(t *testing.T) {
 	}{
 		"no id":          {func(c *Config) { c.ID = "" }, hawser.ErrInvalid, "id must have"},
 		"long id":        {func(c *Config) { c.ID = strings.Repeat("x", 65) }, hawser.ErrInvalid, "id must have"},
-		"short key":      {func(c *Config) { c.Key = testKey[:16] }, hawser.ErrInvalid, "key must have 32 bytes, has 16"},
+		"short key":      {func(c *Config) { c.Key = testKey[:16] }, hawser.ErrInvalid, "key must have 32 bytes, got 16"},
 		"no key":         {func(c *Config) { c.Key = nil }, hawser.ErrInvalid, "key must have"},
 		"long label":     {func(c *Config) { c.ClusterLabel = strings.Repeat("x", 256) }, hawser.ErrInvalid, "cluster label"},
 		"long address":   {func(c *Config) { c.Meta.HTTPAddress = strings.Repeat("x", 129) }, hawser.ErrInvalid, "HTTPAddress"},
 		"interval":       {func(c *Config) { c.RejoinEvery = -1 }, hawser.ErrInvalid, "rejoin interval"},
 		"no port":        {func(c *Config) { c.BindAddr = "127.0.0.1" }, hawser.ErrInvalid, "must be host:port"},
 		"bad port":       {func(c *Config) { c.BindAddr = "127.0.0.1:99999" }, hawser.ErrInvalid, "port must be"},
-		"no host":        {func(c *Config) { c.BindAddr = ":0" }, hawser.ErrInvalid, "every address of the machine"},
+		"no host":        {func(c *Config) { c.BindAddr = ":0" }, hawser.ErrInvalid, "is a wildcard address"},
 		"everywhere":     {func(c *Config) { c.BindAddr = "0.0.0.0:0" }, hawser.ErrInvalid, "advertise"},
-		"bad advertise":  {func(c *Config) { c.AdvertiseAddr = "0.0.0.0:1" }, hawser.ErrInvalid, "not an address"},
+		"bad advertise":  {func(c *Config) { c.AdvertiseAddr = "0.0.0.0:1" }, hawser.ErrInvalid, "cannot reach this address"},
 		"port taken":     {func(c *Config) { c.BindAddr = taken.Addr().String() }, hawser.ErrUnavailable, taken.Addr().String()},
 		"not ours":       {func(c *Config) { c.BindAddr = "192.0.2.1:0" }, hawser.ErrUnavailable, "192.0.2.1"},
 		"odd advertised": {func(c *Config) { c.AdvertiseAddr = "nowhere" }, hawser.ErrInvalid, "nowhere"},

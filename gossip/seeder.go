@@ -69,7 +69,7 @@ func (s *seeder) join(ctx context.Context) {
 			continue
 		}
 		if _, err := s.list.Join([]string{resolved}); err != nil {
-			s.log.DebugContext(ctx, "gossip seed does not answer", "seed", seed, "error", err)
+			s.log.DebugContext(ctx, "gossip seed does not respond", "seed", seed, "error", err)
 		}
 	}
 }

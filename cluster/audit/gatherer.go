@@ -125,7 +125,7 @@ func (g *Collector) sendFacts(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(ctx, sendTimeout)
 	defer cancel()
 	if err := g.cfg.Send(ctx, &audit.Record{Facts: facts}); err != nil {
-		g.cfg.Logger.DebugContext(ctx, "the history of the cluster does not take what happened; it is tried again", "error", err)
+		g.cfg.Logger.DebugContext(ctx, "failed to record events in the cluster history; retrying", "error", err)
 		g.mu.Lock()
 		defer g.mu.Unlock()
 		g.queueLocked(append(facts, g.facts...))
@@ -151,7 +151,7 @@ func (g *Collector) flush(ctx context.Context) bool {
 	ctx, cancel := context.WithTimeout(ctx, sendTimeout)
 	defer cancel()
 	if err := g.cfg.Send(ctx, r); err != nil {
-		g.cfg.Logger.WarnContext(ctx, "the audit trail does not take what was gathered; it is tried again", "error", err)
+		g.cfg.Logger.WarnContext(ctx, "failed to write entries to the audit log; retrying", "error", err)
 		for _, k := range order {
 			g.add(k, counts[k])
 		}

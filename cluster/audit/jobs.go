@@ -29,7 +29,7 @@ func RecordMembers(members func() []audit.Member, level func() uint32) leader.Jo
 				return
 			}
 			if _, err := t.Submit(ctx, &audit.Record{Members: now}); err != nil {
-				t.Logger.DebugContext(ctx, "the members were not noted; they are in a moment", "error", err)
+				t.Logger.DebugContext(ctx, "failed to record the members in the cluster history; retrying", "error", err)
 				return
 			}
 			recorded = now
@@ -50,7 +50,7 @@ func ExpireEntries(ctx context.Context, t leader.Term) {
 		for more := true; more && ctx.Err() == nil; {
 			res, err := t.Submit(ctx, &audit.Record{})
 			if err != nil {
-				t.Logger.DebugContext(ctx, "old entries of the audit trail were not removed; they are in a minute", "error", err)
+				t.Logger.DebugContext(ctx, "failed to remove old audit log entries; retrying in a minute", "error", err)
 				return
 			}
 			more = res.More

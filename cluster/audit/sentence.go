@@ -35,19 +35,19 @@ func Sentence(m *audit.Moment, members ...string) string {
 	case hawser.MomentNodeRemoved:
 		return node(m.Node) + " was removed from the cluster"
 	case hawser.MomentNodeSilent:
-		return node(m.Node) + " does not answer the leader"
+		return node(m.Node) + " stopped responding to the leader"
 	case hawser.MomentNodeBack:
-		return node(m.Node) + " answers the leader again" + after(m)
+		return node(m.Node) + " responds to the leader again" + after(m)
 	case hawser.MomentConditionBegan:
 		return audit.WithReason(condition(m, node), m.Reason)
 	case hawser.MomentConditionEnded:
 		return condition(m, node) + ": over" + after(m)
 	case hawser.MomentLevelRaised:
-		return fmt.Sprintf("all nodes know the features of level %d", m.Number)
+		return fmt.Sprintf("all nodes support feature level %d", m.Number)
 	case hawser.MomentArchiveRestored:
 		return "an archive was restored"
 	}
-	return fmt.Sprintf("%s, of which this node knows no more", m.Kind)
+	return fmt.Sprintf("%s (this node's version cannot show the details)", m.Kind)
 }
 
 // memberIDs holds the IDs of the current members.
@@ -97,19 +97,19 @@ func describeAgentEvent(m *audit.Moment) string {
 	case hawser.MomentClaimLost:
 		why := m.Reason
 		if why == claim.ReasonExpired {
-			why = "it gave no sign of life"
+			why = "it sent no heartbeat"
 			if m.Since > 0 {
 				why += " for " + formatDuration(m.Time-m.Since)
 			}
 		}
 		text := audit.WithReason(who+" lost "+agent, why)
 		if m.Other != "" {
-			text += "; " + m.Other + " took over at once"
+			text += "; " + m.Other + " took over immediately"
 		}
 		return text
 	case hawser.MomentTakenOver:
 		if m.Other == m.Instance {
-			return fmt.Sprintf("%s owns %s again, which had no owner for %s", who, agent, formatDuration(m.Time-m.Since))
+			return fmt.Sprintf("%s owns %s again, after %s without an owner", who, agent, formatDuration(m.Time-m.Since))
 		}
 		return fmt.Sprintf("%s took over %s from %s, after %s without an owner", who, agent, cmp.Or(m.Other, "somebody"), formatDuration(m.Time-m.Since))
 	case hawser.MomentWriteRefused:
@@ -118,7 +118,7 @@ func describeAgentEvent(m *audit.Moment) string {
 			text += fmt.Sprintf(", %d times in %s", m.Count, formatDuration(m.Until-m.Time))
 		}
 		if m.Other == "" {
-			return text + ": it does not own the agent, and nobody does"
+			return text + ": the agent has no owner"
 		}
 		return text + ": " + m.Other + " owns the agent"
 	case hawser.MomentUnhealthy:

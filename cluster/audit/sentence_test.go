@@ -26,7 +26,7 @@ func TestSentence(t *testing.T) {
 		"n2 became the leader in place of n1: nobody led for 2s": {Kind: hawser.MomentLeaderElected, Node: n2, Other: n1, Reason: "nobody led for 2s"},
 		"n1 became the leader again":                             {Kind: hawser.MomentLeaderElected, Node: n1, Other: n1},
 		"n1-00000001 became the leader in place of n1-00000002":  {Kind: hawser.MomentLeaderElected, Node: "n1-00000001", Other: "n1-00000002"},
-		"n1 does not answer the leader":                          {Kind: hawser.MomentNodeSilent, Node: n1},
+		"n1 stopped responding to the leader":                    {Kind: hawser.MomentNodeSilent, Node: n1},
 		"no voter to spare: 2 of 3 voters answer":                {Kind: hawser.MomentConditionBegan, Name: "no-voter-to-spare", Reason: "2 of 3 voters answer"},
 		"n1: disk slow: over, after 41s":                         {Kind: hawser.MomentConditionEnded, Name: "disk-slow", Node: n1, Since: second},
 		"crew/mad was put in quarantine: it loops":               {Kind: hawser.MomentDecision, Agent: mad, Reason: "quarantine: it loops"},
@@ -55,7 +55,7 @@ func TestSentence_Namesakes(t *testing.T) {
 		{audit.Fact{Kind: hawser.MomentNodeRemoved, Node: old}, []string{n1, fresh}, "the old n3 (n3-00000001) was removed from the cluster"},
 		{audit.Fact{Kind: hawser.MomentLeaderElected, Node: n1, Other: old}, []string{n1, fresh}, "n1 became the leader in place of the old n3 (n3-00000001)"},
 		{audit.Fact{Kind: hawser.MomentConditionBegan, Node: old, Name: "disk-low"}, []string{n1, fresh}, "the old n3 (n3-00000001): disk low"},
-		{audit.Fact{Kind: hawser.MomentNodeSilent, Node: old}, []string{n1, old, fresh}, "n3-00000001 does not answer the leader"},
+		{audit.Fact{Kind: hawser.MomentNodeSilent, Node: old}, []string{n1, old, fresh}, "n3-00000001 stopped responding to the leader"},
 		{audit.Fact{Kind: hawser.MomentNodeRemoved, Node: old}, []string{n1}, "n3 was removed from the cluster"},
 	} {
 		if got := clusteraudit.Sentence(&audit.Moment{Fact: test.fact}, test.members...); got != test.want {

@@ -111,13 +111,13 @@ func (g *Guard) readToken(ctx context.Context, c *caller) {
 	}
 	switch {
 	case len(c.authorization) > 1:
-		c.fault = "the call has several authorization headers; send one"
+		c.fault = "the call has more than one authorization header; send only one"
 	case !isBearer:
-		c.fault = "the authorization header is not \"Bearer TOKEN\""
+		c.fault = "invalid authorization header: expected \"Bearer TOKEN\""
 	case !isToken:
-		c.fault = "this is no token of Hawser, or not all of one; they begin with " + auth.TokenPrefix
+		c.fault = "the token is malformed or incomplete; Hawser tokens begin with " + auth.TokenPrefix
 	case !isKnown || !token.IsLive(g.cfg.Now().UnixNano()):
-		c.fault = "the token is not known here, was revoked, or has expired"
+		c.fault = "the token is unknown, revoked or expired"
 	default:
 		c.hash, c.Identity, c.Proof = hash, token.Identity, auth.Token
 	}

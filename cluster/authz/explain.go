@@ -28,7 +28,7 @@ func (g *Guard) Explain(ctx context.Context, identity, action, namespace, name s
 	row := actions[strings.ToLower(action)]
 	if row == nil {
 		return Explanation{}, &hawser.Error{
-			Code: hawser.CodeInvalid, Op: "explain", Key: action, Msg: "is no call of a node, such as save, restore, rollback-to or export",
+			Code: hawser.CodeInvalid, Op: "explain", Key: action, Msg: "unknown action; expected a call such as save, restore, rollback-to or export",
 		}
 	}
 	if identity == "" {

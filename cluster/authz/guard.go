@@ -102,7 +102,7 @@ func (g *Guard) OnApplied(applied []fsm.Applied) {
 		for _, c := range applied[i].Commands {
 			if fsm.TraitsOf(c).SetsAccess {
 				if err := g.Reload(); err != nil {
-					g.cfg.Logger.Error("the rules of access cannot be read, and stay as they were", "error", err)
+					g.cfg.Logger.Error("failed to reload the access rules; keeping the previous rules", "error", err)
 				}
 				return // one reload covers all applied entries
 			}
@@ -129,8 +129,8 @@ func (g *Guard) CheckOn() error {
 }
 
 var errOff = &hawser.Error{
-	Code: hawser.CodeUnavailable, Op: "call", Msg: "access control is off, and this node needs it, because other machines reach it: " +
-		"give \"hawser access enable\" at a node that only its own machine reaches, or start this one with --insecure until then",
+	Code: hawser.CodeUnavailable, Op: "call", Msg: "access control is off, but this node requires it because other machines can reach the node: " +
+		"run \"hawser access enable\" against a node that listens only on loopback, or start this node with --insecure until access control is on",
 }
 
 // CheckMayDisable returns an error if the node requires access control, so that access control must
@@ -139,8 +139,8 @@ func (g *Guard) CheckMayDisable() error {
 	if !g.required.Load() {
 		return nil
 	}
-	return &hawser.Error{Code: hawser.CodeRefused, Op: "disable access control", Msg: "this node would serve nobody without it, because other machines reach it; " +
-		"first start all nodes with --insecure"}
+	return &hawser.Error{Code: hawser.CodeRefused, Op: "disable access control", Msg: "this node is reachable from other machines, and would reject all clients without access control; " +
+		"restart all nodes with --insecure first"}
 }
 
 // checkOff checks a request while the rules in p are not enforced. If the node requires access
@@ -178,7 +178,7 @@ func (g *Guard) admit(ctx context.Context, c *caller, method string, req any) (*
 		}
 		return p, g.checkOff(p, c, row)
 	case row == nil:
-		return p, &hawser.Error{Code: hawser.CodePermissionDenied, Op: "call", Key: method, Msg: "no rule is about this call"}
+		return p, &hawser.Error{Code: hawser.CodePermissionDenied, Op: "call", Key: method, Msg: "no access rule covers this method"}
 	}
 	err, isNewest := p.decide(c, row, req, g.cfg.Now()), !c.isUnsure
 	if err != nil && c.Proof != auth.Nothing || err == nil && row.Role == auth.Read && g.freshness.isBehind() {
@@ -209,12 +209,12 @@ func (g *Guard) newest(ctx context.Context) (*policy, bool) {
 // For a read or a denial, the error directs the client to another node. For an allowed write it
 // returns nil, because the leader checks the write again.
 func staleRulesError(row *Row, decided error) error {
-	msg := "this node cannot ask the others who may do that now; ask another one"
+	msg := "this node cannot confirm that its access rules are current; try another node"
 	switch {
 	case decided == nil && row.Role != auth.Read:
 		return nil
 	case errors.Is(decided, hawser.ErrUnauthenticated), errors.Is(decided, hawser.ErrPermissionDenied):
-		msg += ". As far as it knows: " + decided.Error()
+		msg += ". According to its local rules: " + decided.Error()
 	case decided != nil:
 		return decided
 	}

@@ -53,10 +53,10 @@ func (p *policy) checkProof(c *caller, now time.Time) error {
 	case c.Proof == auth.Certificate:
 		return nil
 	case c.Proof == auth.Nothing:
-		return unauthenticated("this cluster wants to know who calls: show a token (authorization: Bearer TOKEN) or a client certificate")
+		return unauthenticated("authentication required: send a token (authorization: Bearer TOKEN) or a client certificate")
 	}
 	if t, ok := p.tokens[c.hash]; !ok || t.Identity != c.Identity || !t.IsLive(now.UnixNano()) {
-		return unauthenticated("the token is not known here, was revoked, or has expired")
+		return unauthenticated("the token is unknown, revoked or expired")
 	}
 	return nil
 }
@@ -111,13 +111,13 @@ func (q *permissionCheck) need(role auth.Role, namespace, prefix string) {
 			place = namespace + "/" + prefix
 		}
 		wanted := auth.Rule{Identity: q.identity, Role: role, Namespace: namespace, Prefix: strings.TrimSuffix(prefix, "/")}
-		lacks := fmt.Sprintf("%s lacks the role %s there", q.identity, role)
+		lacks := fmt.Sprintf("%s lacks the role %s", q.identity, role)
 		if parts := q.parts(wanted); len(parts) > 0 {
 			lacks = fmt.Sprintf("%s has the role %s only for %s", q.identity, role, strings.Join(parts, ", "))
 		}
 		next := "an administrator can grant it: " + wanted.Grant()
 		if role >= auth.Admin {
-			lacks, next = q.identity+" is no administrator", "ask one to do it"
+			lacks, next = q.identity+" is not an administrator", "ask an administrator to do this"
 		}
 		q.err = &hawser.Error{Code: hawser.CodePermissionDenied, Op: q.row.Action, Key: place, Msg: lacks + "; " + next}
 	}
@@ -161,7 +161,7 @@ func (q *permissionCheck) agent(role auth.Role, m *hawserv1.Agent) {
 // change the agent, so a denial also suggests the write role.
 func (q *permissionCheck) readBeforeWrite(m *hawserv1.Agent) {
 	if q.agent(auth.Read, m); q.err != nil {
-		q.advise("to change it too, write instead of read")
+		q.advise("to allow changes too, grant write instead of read")
 	}
 }
 

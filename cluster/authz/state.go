@@ -86,7 +86,7 @@ func (g *Guard) checkLease(c *caller, id hawser.LeaseID) error {
 	return g.withView(func(view *fsm.View) error {
 		lease, _, err := view.Claims().Lease(id)
 		if err == nil && !c.isOwn(lease.Owner) {
-			err = &hawser.Error{Code: hawser.CodeLeaseExpired, Op: "lease", Key: id.String(), Msg: "it is not open; open another one"}
+			err = &hawser.Error{Code: hawser.CodeLeaseExpired, Op: "lease", Key: id.String(), Msg: "the lease is not open; open a new lease"}
 		}
 		return err
 	})
@@ -96,7 +96,7 @@ func (g *Guard) checkSession(c *caller, namespace string, id hawser.SessionID) e
 	return g.withView(func(view *fsm.View) error {
 		owner, err := view.Inboxes().OwnerOf(namespace, id)
 		if err == nil && !c.isOwn(owner) {
-			err = &hawser.Error{Code: hawser.CodeRequestExpired, Op: "session", Key: id.String(), Msg: "there is no such session, or not any more"}
+			err = &hawser.Error{Code: hawser.CodeRequestExpired, Op: "session", Key: id.String(), Msg: "the session does not exist or has ended"}
 		}
 		return err
 	})
@@ -137,7 +137,7 @@ func (g *Guard) checkTransaction(p *policy, c *caller, id hawser.TxnID) error {
 	for _, x := range all {
 		if !p.reads(c.Identity, x.Agent.Namespace, x.Agent.Name) {
 			return hawser.Errorf(hawser.CodePermissionDenied, c.row.Action, id.String(),
-				`the transaction has participants for which %s lacks the role %s; "hawser txn show" names them to an administrator`, c.Identity, c.row.Role)
+				`the transaction has participants for which %s lacks the role %s; "hawser txn show" lists them for an administrator`, c.Identity, c.row.Role)
 		}
 		q.need(c.row.Role, x.Agent.Namespace, x.Agent.Name)
 	}
@@ -157,7 +157,7 @@ func (g *Guard) checkCut(p *policy, c *caller, name hawser.AgentID) error {
 		}
 		if q.err != nil && err == nil { // omit the agent's name, which the caller may not see
 			return hawser.Errorf(hawser.CodePermissionDenied, c.row.Action, name.String(),
-				`the cut has agents for which %s lacks the role %s; "hawser cut show" names them to an administrator`, c.Identity, c.row.Role)
+				`the cut has agents for which %s lacks the role %s; "hawser cut show" lists them for an administrator`, c.Identity, c.row.Role)
 		}
 		return q.err
 	})

@@ -91,8 +91,8 @@ func actionOf(method string) string {
 
 const (
 	ofAgent   = "the agent"
-	ofPrefix  = "all agents below the prefix"
-	ofPart    = "some agents below the prefix; shows those that the caller may read"
+	ofPrefix  = "all agents under the prefix"
+	ofPart    = "some agents under the prefix; shows the agents that the caller may read"
 	ofCluster = "the whole cluster"
 	// ofClaim describes a requirement that checkState enforces.
 	ofClaim = "operate to end the claim of another identity (--force)"
@@ -127,13 +127,13 @@ func listRow[R prefixed](method string) Row {
 
 // Table lists every method that a node accepts from clients. Any other method is rejected.
 var Table = []Row{
-	on(hawserv1.State_Save_FullMethodName, auth.Write, "the agent and those that get messages; read for what it is derived from; "+ofClaim, checkSave),
+	on(hawserv1.State_Save_FullMethodName, auth.Write, "the agent and the recipients of its messages; read for the agents that it is derived from; "+ofClaim, checkSave),
 	on(hawserv1.State_SaveParts_FullMethodName, auth.Write, "as for save", func(q *permissionCheck, r *hawserv1.SavePartsRequest) {
 		if r.GetSave() != nil {
 			checkSave(q, r.GetSave())
 		}
 	}),
-	on(hawserv1.State_SaveAll_FullMethodName, auth.Write, "as for save, each agent by itself", func(q *permissionCheck, r *hawserv1.SaveAllRequest) {
+	on(hawserv1.State_SaveAll_FullMethodName, auth.Write, "as for save, checked for each agent", func(q *permissionCheck, r *hawserv1.SaveAllRequest) {
 		for _, save := range r.GetSaves() {
 			checkSave(q, save)
 		}
@@ -163,20 +163,20 @@ var Table = []Row{
 	}),
 	agentRow[*hawserv1.PinRequest](hawserv1.State_Pin_FullMethodName, auth.Write),
 	agentRow[*hawserv1.RemoveVersionsRequest](hawserv1.State_RemoveVersions_FullMethodName, auth.Write),
-	whole(hawserv1.State_Impact_FullMethodName, auth.Read, "the whole cluster: what was computed from a version may be anywhere"),
+	whole(hawserv1.State_Impact_FullMethodName, auth.Read, "the whole cluster, because any agent may be derived from a version"),
 	prefixRow[*hawserv1.VerifyRequest](hawserv1.State_Verify_FullMethodName, auth.Read),
 	prefixRow[*hawserv1.SetRetentionRequest](hawserv1.State_SetRetention_FullMethodName, auth.Operate),
 	prefixRow[*hawserv1.RetentionRequest](hawserv1.State_Retention_FullMethodName, auth.Read),
 
 	on(hawserv1.Coordination_OpenLease_FullMethodName, auth.Write, "any agent", func(q *permissionCheck, _ *hawserv1.OpenLeaseRequest) { q.somewhere(auth.Write, "") }).forSome(ofAll),
-	on(hawserv1.Coordination_EndLease_FullMethodName, auth.Write, "any agent; only whoever opened the lease", func(q *permissionCheck, _ *hawserv1.EndLeaseRequest) {
+	on(hawserv1.Coordination_EndLease_FullMethodName, auth.Write, "any agent; only the identity that opened the lease", func(q *permissionCheck, _ *hawserv1.EndLeaseRequest) {
 		q.somewhere(auth.Write, "")
 	}).forSome(ofAll),
-	on(hawserv1.Coordination_KeepAlive_FullMethodName, auth.Write, "each agent that it reports on; only whoever opened the lease", checkKeepAlive).forSome(ofAll),
-	on(hawserv1.Coordination_Acquire_FullMethodName, auth.Write, "the agent or lock; only whoever opened the lease", func(q *permissionCheck, r *hawserv1.AcquireRequest) {
+	on(hawserv1.Coordination_KeepAlive_FullMethodName, auth.Write, "each agent that the call reports on; only the identity that opened the lease", checkKeepAlive).forSome(ofAll),
+	on(hawserv1.Coordination_Acquire_FullMethodName, auth.Write, "the agent or lock; only the identity that opened the lease", func(q *permissionCheck, r *hawserv1.AcquireRequest) {
 		q.agent(auth.Write, r.GetResource().GetName())
 	}),
-	on(hawserv1.Coordination_Release_FullMethodName, auth.Write, "the agent or lock; only whoever opened the lease", func(q *permissionCheck, r *hawserv1.ReleaseRequest) {
+	on(hawserv1.Coordination_Release_FullMethodName, auth.Write, "the agent or lock; only the identity that opened the lease", func(q *permissionCheck, r *hawserv1.ReleaseRequest) {
 		q.agent(auth.Write, r.GetResource().GetName())
 	}),
 	on(hawserv1.Coordination_Observe_FullMethodName, auth.Read, "the agent or lock", func(q *permissionCheck, r *hawserv1.ObserveRequest) {
@@ -199,19 +199,19 @@ var Table = []Row{
 	agentRow[*hawserv1.AcknowledgeRequest](hawserv1.Transactions_Acknowledge_FullMethodName, auth.Write),
 	agentRow[*hawserv1.ResolveRequest](hawserv1.Transactions_Resolve_FullMethodName, auth.Operate),
 	transactionRow[*hawserv1.ForgetRequest](hawserv1.Transactions_Forget_FullMethodName, auth.Operate, "each participant"),
-	transactionRow[*hawserv1.ShowTransactionRequest](hawserv1.Transactions_ShowTransaction_FullMethodName, auth.Read, "a participant; shows those that the caller may read"),
-	on(hawserv1.Transactions_ListTransactions_FullMethodName, auth.Read, "some agents of the namespace; shows those with a participant that the caller may read", func(q *permissionCheck, r *hawserv1.ListTransactionsRequest) {
+	transactionRow[*hawserv1.ShowTransactionRequest](hawserv1.Transactions_ShowTransaction_FullMethodName, auth.Read, "a participant; shows the participants that the caller may read"),
+	on(hawserv1.Transactions_ListTransactions_FullMethodName, auth.Read, "some agents of the namespace; shows the transactions with a participant that the caller may read", func(q *permissionCheck, r *hawserv1.ListTransactionsRequest) {
 		q.partly(r.GetNamespace(), "")
 	}).forSome(ofNamespace),
 
 	on(hawserv1.Messages_OpenSession_FullMethodName, auth.Write, "any agent of the namespace", func(q *permissionCheck, r *hawserv1.OpenSessionRequest) {
 		q.somewhere(auth.Write, inNamespace(r.GetNamespace()))
 	}).forSome(ofNamespace),
-	on(hawserv1.Messages_CloseSession_FullMethodName, auth.Write, "any agent of the namespace; only whoever opened the session, or an administrator", func(q *permissionCheck, r *hawserv1.CloseSessionRequest) {
+	on(hawserv1.Messages_CloseSession_FullMethodName, auth.Write, "any agent of the namespace; only the identity that opened the session, or an administrator", func(q *permissionCheck, r *hawserv1.CloseSessionRequest) {
 		q.somewhere(auth.Write, inNamespace(r.GetNamespace()))
 	}).forSome(ofNamespace),
 	whole(hawserv1.Messages_EndSessions_FullMethodName, auth.Admin, ofCluster),
-	on(hawserv1.Messages_Send_FullMethodName, auth.Write, "the agent that gets it, and the one that sends it", func(q *permissionCheck, r *hawserv1.SendRequest) {
+	on(hawserv1.Messages_Send_FullMethodName, auth.Write, "the recipient and the sender", func(q *permissionCheck, r *hawserv1.SendRequest) {
 		q.agent(auth.Write, r.GetAgent())
 		if r.GetFrom() != "" {
 			q.agent(auth.Write, &hawserv1.Agent{Namespace: r.GetAgent().GetNamespace(), Name: r.GetFrom()})
@@ -263,7 +263,7 @@ var Table = []Row{
 	whole(hawserv1.Archive_Import_FullMethodName, auth.Admin, ofCluster),
 	whole(hawserv1.Archive_Continue_FullMethodName, auth.Admin, ofCluster),
 
-	open(hawserv1.Cluster_Status_FullMethodName, "open; without an identity it tells only how to reach the leader"),
+	open(hawserv1.Cluster_Status_FullMethodName, "open; an unauthenticated caller sees only how to reach the leader"),
 	on(hawserv1.Cluster_Members_FullMethodName, auth.Read, "any agent", func(q *permissionCheck, _ *hawserv1.MembersRequest) { q.somewhere(auth.Read, "") }).forSome(ofAll),
 	whole(hawserv1.Cluster_Promote_FullMethodName, auth.Admin, ofCluster),
 	whole(hawserv1.Cluster_Remove_FullMethodName, auth.Admin, ofCluster),
@@ -271,7 +271,7 @@ var Table = []Row{
 	whole(hawserv1.Cluster_FinishUpgrade_FullMethodName, auth.Admin, ofCluster),
 	whole(hawserv1.Cluster_Compact_FullMethodName, auth.Operate, ofCluster),
 	whole(hawserv1.Cluster_Audit_FullMethodName, auth.Admin, ofCluster),
-	on(hawserv1.Cluster_History_FullMethodName, auth.Read, "the agent that it names, else any agent; shows the agents that the caller may read", func(q *permissionCheck, r *hawserv1.HistoryRequest) {
+	on(hawserv1.Cluster_History_FullMethodName, auth.Read, "the agent in the request, otherwise any agent; shows the agents that the caller may read", func(q *permissionCheck, r *hawserv1.HistoryRequest) {
 		if r.GetName() != "" {
 			q.partly(r.GetNamespace(), r.GetName())
 			return
@@ -286,13 +286,13 @@ var Table = []Row{
 	whole(hawserv1.Access_CreateToken_FullMethodName, auth.Admin, ofCluster),
 	whole(hawserv1.Access_RevokeTokens_FullMethodName, auth.Admin, ofCluster),
 	whole(hawserv1.Access_SetRule_FullMethodName, auth.Admin, ofCluster),
-	on(hawserv1.Access_ShowAccess_FullMethodName, auth.Admin, "the whole cluster; everybody may see the own identity", func(q *permissionCheck, r *hawserv1.ShowAccessRequest) {
+	on(hawserv1.Access_ShowAccess_FullMethodName, auth.Admin, "the whole cluster; any caller may see its own identity", func(q *permissionCheck, r *hawserv1.ShowAccessRequest) {
 		if r.GetIdentity() != q.identity {
 			q.need(auth.Admin, "", "")
 			q.advise(hawser.Suggest("hawser access list", []string{q.identity}).InText() + " shows your own roles")
 		}
 	}),
-	on(hawserv1.Access_Explain_FullMethodName, auth.Admin, "the whole cluster; everybody may ask about the own identity", func(q *permissionCheck, r *hawserv1.ExplainRequest) {
+	on(hawserv1.Access_Explain_FullMethodName, auth.Admin, "the whole cluster; any caller may ask about its own identity", func(q *permissionCheck, r *hawserv1.ExplainRequest) {
 		if r.GetIdentity() != "" && r.GetIdentity() != q.identity {
 			q.need(auth.Admin, "", "")
 		}
@@ -300,7 +300,7 @@ var Table = []Row{
 	whole(hawserv1.Access_Enforce_FullMethodName, auth.Admin, ofCluster),
 	whole(hawserv1.Access_ListStrangers_FullMethodName, auth.Admin, ofCluster),
 
-	open(hawserv1.Calls_Exchange_FullMethodName, "open; each call in it is judged by itself"),
+	open(hawserv1.Calls_Exchange_FullMethodName, "open; each call on the stream is authorized separately"),
 
 	open(grpc_health_v1.Health_Check_FullMethodName, "open, for probes"),
 	open(grpc_health_v1.Health_List_FullMethodName, "open, for probes"),

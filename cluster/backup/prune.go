@@ -44,7 +44,7 @@ func earlier(cluster time.Time) time.Time {
 func (s *Schedule) warnClockSkew(future []backupstore.File, now time.Time) {
 	hasClockSkew := time.Since(now).Abs() > maxClockSkew
 	if hasClockSkew && !s.hasClockSkew {
-		s.cfg.Logger.Warn("this machine's clock differs from the cluster's; archives get the cluster's time, and go only when both clocks call them old",
+		s.cfg.Logger.Warn("this machine's clock differs from the cluster time; archives are dated by the cluster time, and are removed only when they have expired by both clocks",
 			"clock", time.Now().UTC(), "cluster_clock", now.UTC())
 	}
 	s.hasClockSkew = hasClockSkew
@@ -53,7 +53,7 @@ func (s *Schedule) warnClockSkew(future []backupstore.File, now time.Time) {
 		text = fmt.Sprintf("archives in %s have a date in the future: %d, such as %s", s.cfg.To, len(future), future[0].Name)
 	}
 	if text != "" && text != s.Status().Ahead {
-		s.cfg.Logger.Warn("archives have a date in the future, and do not count as the newest", "to", s.cfg.To.String(), "archives", len(future), "name", future[0].Name)
+		s.cfg.Logger.Warn("ignoring archives dated in the future when choosing the newest archive", "to", s.cfg.To.String(), "archives", len(future), "name", future[0].Name)
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -79,7 +79,7 @@ func (s *Schedule) prune(ctx context.Context, l listing, grace time.Duration) er
 		s.cfg.Logger.Info("old archives removed", "to", s.cfg.To.String(), "archives", removed)
 	}
 	if left > 0 {
-		s.cfg.Logger.Warn("many archives are too old at once, and go only a few at a time; check the clocks", "to", s.cfg.To.String(), "left", left, "cluster_clock", l.now.UTC())
+		s.cfg.Logger.Warn("many archives expired at once, so only a few are removed at a time; check the clocks", "to", s.cfg.To.String(), "left", left, "cluster_clock", l.now.UTC())
 	}
 	return err
 }
@@ -104,7 +104,7 @@ func (s *Schedule) removeAbandoned(ctx context.Context, unfinished []backupstore
 	for _, f := range unfinished {
 		u, known := s.uploads[f.Unfinished]
 		if !known && f.Unmeasured != nil {
-			s.cfg.Logger.Warn("the node cannot see whether an unfinished archive grows", "error", f.Unmeasured)
+			s.cfg.Logger.Warn("cannot determine whether an unfinished archive is still being written", "error", f.Unmeasured)
 		}
 		if !known || f.Size > u.size {
 			u = upload{size: f.Size, since: time.Now(), grew: known}
@@ -121,7 +121,7 @@ func (s *Schedule) removeAbandoned(ctx context.Context, unfinished []backupstore
 				s.cfg.Logger.Info("unfinished archive removed", "to", s.cfg.To.String(), "name", f.Name)
 			} else if !u.warned {
 				u.warned = true
-				s.cfg.Logger.Warn("an unfinished archive cannot be removed", "error", err)
+				s.cfg.Logger.Warn("failed to remove an unfinished archive", "error", err)
 			}
 		}
 		uploads[f.Unfinished] = u

@@ -105,7 +105,7 @@ func (s *Schedule) purgeNextArchive(ctx context.Context, l listing, isCurrent bo
 	default:
 		r.clean[made.Name] = r.count
 		if made.Name != f.Name {
-			s.cfg.Logger.Info("purged agents taken out of an archive", "to", s.cfg.To.String(), "name", f.Name, "now", made.Name)
+			s.cfg.Logger.Info("removed purged agents from an archive", "to", s.cfg.To.String(), "name", f.Name, "now", made.Name)
 		}
 	}
 	r.left = r.left[1:]

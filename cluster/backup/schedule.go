@@ -260,7 +260,7 @@ func (s *Schedule) list(ctx context.Context) (l listing, unfinished []backupstor
 		return l, nil, err
 	}
 	if l.now, err = s.cfg.Now(ctx); err != nil {
-		return l, nil, fmt.Errorf("ask the leader for the cluster's time: %w", err)
+		return l, nil, fmt.Errorf("get the cluster time from the leader: %w", err)
 	}
 	if seen := fmt.Sprint(l.complete); seen != s.seen {
 		s.seen, s.changed = seen, time.Now()
@@ -311,7 +311,7 @@ func (s *Schedule) write(ctx context.Context) error {
 	}
 	i := slices.IndexFunc(l.complete, func(f backupstore.File) bool { return f.Name == name })
 	if i < 0 {
-		return fmt.Errorf("%s: the new archive %s is not there", s.cfg.To, name)
+		return fmt.Errorf("%s: the new archive %s was not found", s.cfg.To, name)
 	}
 	made := l.complete[i]
 	if err := s.check(ctx, made, secrets, false); err != nil {

@@ -42,7 +42,7 @@ func (s *Schedule) isCurrent(ctx context.Context, f backupstore.File) (_ bool, e
 		damage = s.verify(ctx, f, a)
 	}
 	if damage != nil && ctx.Err() == nil {
-		s.cfg.Logger.Warn("the newest archive is not good, so another one is due", "to", s.cfg.To.String(), "name", f.Name, "error", damage)
+		s.cfg.Logger.Warn("the newest archive failed verification; a new backup is due", "to", s.cfg.To.String(), "name", f.Name, "error", damage)
 	}
 	return damage == nil, ctx.Err()
 }
@@ -55,7 +55,7 @@ func (s *Schedule) check(ctx context.Context, f backupstore.File, secrets encryp
 	case err != nil:
 		return err
 	case !a.Header().Whole():
-		err = fmt.Errorf("%s: does not hold all namespaces", f.Name)
+		err = fmt.Errorf("%s: does not contain all namespaces", f.Name)
 	case thorough:
 		err = s.verify(ctx, f, a)
 	}

@@ -66,10 +66,10 @@ const (
 )
 
 var (
-	errNoLeader = errors.New("no leader answers")
+	errNoLeader = errors.New("no leader responds")
 	// errOvertaken means that a whole checkpoint was fetched, but the leader's log has since been
 	// truncated past it.
-	errOvertaken = errors.New("more was written during the fetch than the log keeps; the node fetches what has changed")
+	errOvertaken = errors.New("the leader truncated its log past the checkpoint during the fetch; the node will fetch the changes")
 )
 
 // survey polls all members. It returns errNoLeader if none of them is the leader.
@@ -97,7 +97,7 @@ func (c *CatchUp) ask(ctx context.Context, request LogRequest) survey {
 		return c.cfg.Members.Log(ctx, id, request)
 	}) {
 		if a.Err != nil {
-			c.cfg.Logger.Debug("member does not tell how far its log reaches", "member", a.Node, "error", a.Err)
+			c.cfg.Logger.Debug("failed to get a member's log range", "member", a.Node, "error", a.Err)
 			continue
 		}
 		s.logs[a.Node] = a.Value
@@ -136,7 +136,7 @@ func (c *CatchUp) attempt(ctx context.Context, failures int, needed func(survey)
 		return err
 	}
 	if !s.leader.reaches(m.Meta.Index) {
-		return fmt.Errorf("the log of %s begins at %d by now, after the checkpoint at %d: %w", s.leading, s.leader.First, m.Meta.Index, errOvertaken)
+		return fmt.Errorf("the log of %s now begins at index %d, after the checkpoint at index %d: %w", s.leading, s.leader.First, m.Meta.Index, errOvertaken)
 	}
 	return c.install(ctx, dir, m.Meta)
 }
@@ -149,7 +149,7 @@ func (c *CatchUp) chooseSource(s survey, failures int) (string, error) {
 		case answers:
 			return m.Source, nil
 		case c.fetch.present(m) > 0:
-			return "", fmt.Errorf("%s, which has the checkpoint, does not answer", m.Source)
+			return "", fmt.Errorf("%s has the checkpoint but does not respond", m.Source)
 		}
 	}
 	var nodes []string
@@ -159,7 +159,7 @@ func (c *CatchUp) chooseSource(s survey, failures int) (string, error) {
 		}
 	}
 	if len(nodes) == 0 {
-		return "", errors.New("no member has a state that the leader's log reaches back to")
+		return "", errors.New("no member has a state that is recent enough for the leader's log")
 	}
 	slices.SortFunc(nodes, func(a, b string) int {
 		x, y := s.logs[a], s.logs[b]
@@ -189,7 +189,7 @@ func (c *CatchUp) retainLogs(ctx context.Context) (end func()) {
 			c.ask(ctx, LogRequest{Keep: true, From: p.Index, Progress: p})
 			if time.Since(said) >= logInterval {
 				said = time.Now()
-				c.cfg.Logger.Info("fetching the state of another member goes on", "progress", p.String())
+				c.cfg.Logger.Info("still fetching the state of another member", "progress", p.String())
 			}
 		}
 	})
@@ -204,6 +204,6 @@ func (c *CatchUp) install(ctx context.Context, dir string, meta fsm.Meta) error 
 	c.adopted, c.skips = meta.Index, 0
 	c.mu.Unlock()
 	c.fetched.Add(1)
-	c.cfg.Logger.Info("took over the state of another member", "index", meta.Index, "term", meta.Term)
+	c.cfg.Logger.Info("installed the state of another member", "index", meta.Index, "term", meta.Term)
 	return nil
 }

@@ -210,7 +210,7 @@ func (c *CatchUp) catchUp(ctx context.Context, offered bool) {
 				best, failures, backoff = have, 0, firstBackoff
 			}
 		}
-		c.cfg.Logger.Warn("fetching the state of another member was cut short", "failures", failures, "error", err)
+		c.cfg.Logger.Warn("failed to fetch the state of another member", "failures", failures, "error", err)
 		if failures >= maxAttempts {
 			c.cleanUp() // the leader's next offer starts a new fetch
 			return

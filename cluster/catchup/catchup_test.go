@@ -333,8 +333,8 @@ func TestProgress_String(t *testing.T) {
 	for want, p := range map[string]Progress{
 		"":                        {},
 		"asking n1 for its state": {Source: "n1"},
-		"n1 is preparing its state to be fetched: 50 % of 2.0 MiB": {Source: "n1", Done: 1 << 20, Total: 2 << 20},
-		"fetching the state from n1: 25 % of 4.0 MiB":              {Source: "n1", Index: 7, Done: 1 << 20, Total: 4 << 20},
+		"n1 is preparing a checkpoint of its state: 50 % of 2.0 MiB": {Source: "n1", Done: 1 << 20, Total: 2 << 20},
+		"fetching the state from n1: 25 % of 4.0 MiB":                {Source: "n1", Index: 7, Done: 1 << 20, Total: 4 << 20},
 	} {
 		if got := p.String(); got != want {
 			t.Errorf("%q, not %q", got, want)

@@ -46,7 +46,7 @@ func (p Progress) String() string {
 	}
 	what := "fetching the state from " + p.Source
 	if p.Index == 0 {
-		what = p.Source + " is preparing its state to be fetched"
+		what = p.Source + " is preparing a checkpoint of its state"
 	}
 	return fmt.Sprintf("%s: %d %% of %.1f MiB", what, 100*p.Done/p.Total, float64(p.Total)/(1<<20))
 }
@@ -73,7 +73,7 @@ type fetcher struct {
 	progress atomic.Pointer[Progress]
 }
 
-var errTooMuch = errors.New("the source sends more than it declared")
+var errTooMuch = errors.New("the source sent more data than it declared")
 
 // fetch fetches a checkpoint at minIndex or later from node. On success, the returned directory
 // contains all files, durable and verified. After any error, fetch may be retried with the same
@@ -90,7 +90,7 @@ func (f *fetcher) fetch(ctx context.Context, node string, minIndex uint64) (*Man
 		return nil, "", err
 	}
 	if err := f.begin(have, m); err != nil {
-		return nil, "", fmt.Errorf("begin in %s: %w", f.dir, err)
+		return nil, "", fmt.Errorf("prepare directory %s: %w", f.dir, err)
 	}
 	if err := f.checkSpace(m); err != nil {
 		return nil, "", err
@@ -138,10 +138,10 @@ func (f *fetcher) askManifest(ctx context.Context, node, id string, minIndex uin
 	}
 	m.Source = node
 	if err := m.Check(); err != nil {
-		return nil, fmt.Errorf("%s sent a bad list of files: %w", node, err)
+		return nil, fmt.Errorf("%s sent an invalid file list: %w", node, err)
 	}
 	if m.Meta.Index < minIndex {
-		return nil, fmt.Errorf("checkpoint of %s is at %d, before %d", node, m.Meta.Index, minIndex)
+		return nil, fmt.Errorf("the checkpoint of %s is at index %d, expected at least %d", node, m.Meta.Index, minIndex)
 	}
 	return m, nil
 }
@@ -151,10 +151,10 @@ func (f *fetcher) checkSpace(m *Manifest) error {
 	missing := m.Bytes() - f.present(m)
 	free, err := f.free()
 	if err != nil {
-		return fmt.Errorf("free space for a checkpoint: %w", err)
+		return fmt.Errorf("check free disk space for a checkpoint: %w", err)
 	}
 	if need := uint64(missing) + uint64(missing)/10; free < need {
-		return fmt.Errorf("checkpoint at %d needs %d MiB more on the disk, and %d MiB are free: make room in the data directory's file system", m.Meta.Index, need>>20, free>>20)
+		return fmt.Errorf("the checkpoint at index %d needs another %d MiB of disk space, but only %d MiB are free: free up space on the data directory's file system", m.Meta.Index, need>>20, free>>20)
 	}
 	return nil
 }
@@ -181,22 +181,22 @@ func (f *fetcher) complete(m *Manifest) error {
 		return err
 	}
 	if len(there) != len(m.Files) {
-		return fmt.Errorf("there are %d files, declared were %d", len(there), len(m.Files))
+		return fmt.Errorf("found %d files, expected %d", len(there), len(m.Files))
 	}
 	for i, file := range m.Files {
 		if there[i].Name != file.Name || there[i].Size != file.Size || f.verified[file.Name] != file {
-			return fmt.Errorf("file %s is not the one declared", file.Name)
+			return fmt.Errorf("file %s does not match the manifest", file.Name)
 		}
 	}
 	meta, err := f.readMeta(f.files())
 	if err != nil {
-		return fmt.Errorf("the engine does not take it: %w", err)
+		return fmt.Errorf("the storage engine cannot open the checkpoint: %w", err)
 	}
 	if len(meta.Configuration) == 0 && len(m.Meta.Configuration) == 0 {
 		meta.Configuration = m.Meta.Configuration
 	}
 	if !reflect.DeepEqual(meta, m.Meta) {
-		return fmt.Errorf("the engine is at index %d of term %d, declared was %d of %d", meta.Index, meta.Term, m.Meta.Index, m.Meta.Term)
+		return fmt.Errorf("the storage engine is at index %d of term %d, expected index %d of term %d", meta.Index, meta.Term, m.Meta.Index, m.Meta.Term)
 	}
 	return f.step("complete")
 }
@@ -204,6 +204,6 @@ func (f *fetcher) complete(m *Manifest) error {
 // withStall returns a context that is canceled when the duration d passes without a call to alive.
 func withStall(ctx context.Context, d time.Duration) (_ context.Context, alive func(), cancel func()) {
 	ctx, end := context.WithCancelCause(ctx)
-	timer := time.AfterFunc(d, func() { end(fmt.Errorf("nothing came for %v", d)) })
+	timer := time.AfterFunc(d, func() { end(fmt.Errorf("no data received for %v", d)) })
 	return ctx, func() { timer.Reset(d) }, func() { timer.Stop(); end(nil) }
 }

@@ -129,7 +129,7 @@ func (f *fetcher) fetchFile(ctx context.Context, m *Manifest, file *File, before
 
 var (
 	// errBadPrefix means that a resumed file does not match its checksum.
-	errBadPrefix  = errors.New("what was fetched earlier is damaged")
+	errBadPrefix  = errors.New("the previously fetched data is damaged")
 	errWrongBytes = errors.New("the checksum does not match")
 )
 
@@ -164,13 +164,13 @@ func (f *fetcher) fill(ctx context.Context, m *Manifest, file *File, before int6
 	}
 	switch got := [sha256.Size]byte(sum.Sum(nil)); {
 	case at < file.Size:
-		return fmt.Errorf("%d bytes came of %d: %w", at, file.Size, io.ErrUnexpectedEOF)
+		return fmt.Errorf("received %d of %d bytes: %w", at, file.Size, io.ErrUnexpectedEOF)
 	case got == file.Sum:
 		return dst.Sync()
 	case offset > 0:
 		return errBadPrefix
 	}
-	return fmt.Errorf("%d bytes came, and they are not those of %s: %w", file.Size, file.Name, errWrongBytes)
+	return fmt.Errorf("the %d bytes received do not match %s: %w", file.Size, file.Name, errWrongBytes)
 }
 
 // read reads a file from the source, starting at offset. It fails if the transfer stalls.

@@ -123,13 +123,13 @@ func TestFetch_RefusesWhatIsNotDeclared(t *testing.T) {
 		}, want: errTooMuch.Error()},
 		"fewer bytes": {chunk: func(_, _ string, _ int64, b []byte) ([]byte, error) {
 			return b[:len(b)-1], nil
-		}, want: "came of"},
-		"name":                {manifest: func(m *Manifest) { m.Files[0].Name = "../000001.sst" }, want: "bad list"},
+		}, want: "bytes: unexpected EOF"},
+		"name":                {manifest: func(m *Manifest) { m.Files[0].Name = "../000001.sst" }, want: "invalid file list"},
 		"absurd size":         {manifest: func(m *Manifest) { m.Files[0].Size = math.MaxInt64 / 2 }, want: "needs"},
 		"wrong sum":           {manifest: func(m *Manifest) { m.Files[0].Sum[0] ^= 1 }, want: "checksum does not match"},
-		"wrong index":         {manifest: func(m *Manifest) { m.Meta.Index++ }, want: "the engine is at index 7"},
-		"wrong configuration": {manifest: func(m *Manifest) { m.Meta.Configuration = []byte("others") }, want: "the engine is at"},
-		"too old":             {manifest: func(m *Manifest) { m.Meta.Index = 3 }, want: "before 5"},
+		"wrong index":         {manifest: func(m *Manifest) { m.Meta.Index++ }, want: "the storage engine is at index 7"},
+		"wrong configuration": {manifest: func(m *Manifest) { m.Meta.Configuration = []byte("others") }, want: "the storage engine is at"},
+		"too old":             {manifest: func(m *Manifest) { m.Meta.Index = 3 }, want: "expected at least 5"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			state := tables(7, 2, 1000, 1)
@@ -221,7 +221,7 @@ func TestFetch_FullDisk(t *testing.T) {
 	n := newNet(t, map[string]content{"a": state})
 	f := n.fetcher(filepath.Join(t.TempDir(), "fetch"))
 	f.free = func() (uint64, error) { return 2 * chunkSize, nil }
-	if _, _, err := f.fetch(t.Context(), "a", 1); err == nil || !strings.Contains(err.Error(), "make room") {
+	if _, _, err := f.fetch(t.Context(), "a", 1); err == nil || !strings.Contains(err.Error(), "free up space") {
 		t.Fatal(err)
 	}
 	if f.received.Load() != 0 {
@@ -277,7 +277,7 @@ func TestFetch_GivesUpASilentSource(t *testing.T) {
 				}
 				begin := time.Now()
 				_, _, err := f.fetch(t.Context(), "n1-00000000", 1)
-				if err == nil || !strings.Contains(err.Error(), "nothing came for 30s") || time.Since(begin) != 30*time.Second {
+				if err == nil || !strings.Contains(err.Error(), "no data received for 30s") || time.Since(begin) != 30*time.Second {
 					t.Errorf("after %v: %v", time.Since(begin), err)
 				}
 			})

@@ -58,13 +58,13 @@ func (m *Manifest) Sum() [sha256.Size]byte { return sha256.Sum256(m.body(nil)) }
 func (m *Manifest) Check() error {
 	switch {
 	case m.ID == "" || len(m.ID) > maxID:
-		return fmt.Errorf("checkpoint's id has %d bytes", len(m.ID))
+		return fmt.Errorf("invalid checkpoint ID of %d bytes", len(m.ID))
 	case m.Meta.Index == 0 || m.Meta.Term == 0 || m.Meta.ConfigurationIndex > m.Meta.Index:
-		return fmt.Errorf("checkpoint at index %d of term %d, with a configuration of index %d", m.Meta.Index, m.Meta.Term, m.Meta.ConfigurationIndex)
+		return fmt.Errorf("invalid checkpoint position: index %d, term %d, configuration index %d", m.Meta.Index, m.Meta.Term, m.Meta.ConfigurationIndex)
 	case len(m.Meta.Configuration) > maxConfiguration:
-		return fmt.Errorf("configuration has %d bytes", len(m.Meta.Configuration))
+		return fmt.Errorf("invalid configuration size of %d bytes", len(m.Meta.Configuration))
 	case len(m.Files) == 0 || len(m.Files) > maxFiles:
-		return fmt.Errorf("checkpoint has %d files, not 1 to %d", len(m.Files), maxFiles)
+		return fmt.Errorf("checkpoint has %d files, expected 1 to %d", len(m.Files), maxFiles)
 	}
 	var total int64
 	for i, f := range m.Files {
@@ -72,10 +72,10 @@ func (m *Manifest) Check() error {
 			return err
 		}
 		if i > 0 && m.Files[i-1].Name >= f.Name {
-			return fmt.Errorf("file %q is twice there or out of order", f.Name)
+			return fmt.Errorf("file %q is duplicated or out of order", f.Name)
 		}
 		if f.Size < 0 || f.Size > math.MaxInt64-total {
-			return fmt.Errorf("file %q has an absurd size of %d bytes", f.Name, f.Size)
+			return fmt.Errorf("file %q has an invalid size of %d bytes", f.Name, f.Size)
 		}
 		total += f.Size
 	}

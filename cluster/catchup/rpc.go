@@ -69,7 +69,7 @@ func AskManifest(ctx context.Context, peer peerpb.PeerClient, id string, minInde
 		resp, err := stream.Recv()
 		switch {
 		case errors.Is(err, io.EOF):
-			return nil, fmt.Errorf("the list of files was cut short at %d of %d", len(m.Files), head.GetFiles())
+			return nil, fmt.Errorf("the file list is truncated after %d of %d files", len(m.Files), head.GetFiles())
 		case err != nil:
 			return nil, cause(ctx, err)
 		case head == nil && resp.GetHead() == nil:
@@ -88,7 +88,7 @@ func AskManifest(ctx context.Context, peer peerpb.PeerClient, id string, minInde
 		}
 	}
 	if sum := m.Sum(); string(sum[:]) != string(head.GetSha256()) {
-		return nil, errors.New("the list of files does not have the checksum that came with it")
+		return nil, errors.New("the file list does not match its checksum")
 	}
 	return m, nil
 }

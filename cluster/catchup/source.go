@@ -144,7 +144,7 @@ func (s *Source) Manifest(ctx context.Context, id string, minIndex uint64, onPro
 		select {
 		case <-o.done:
 			if o.err == nil && o.manifest.Meta.Index < minIndex && o.id != id {
-				return nil, hawser.Errorf(hawser.CodeUnavailable, "checkpoint", "", "the state here is at %d, before %d", o.manifest.Meta.Index, minIndex)
+				return nil, hawser.Errorf(hawser.CodeUnavailable, "checkpoint", "", "this node's state is at index %d, but at least %d is required", o.manifest.Meta.Index, minIndex)
 			}
 			return o.manifest, o.err
 		case <-tick.C:

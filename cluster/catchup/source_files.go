@@ -41,10 +41,10 @@ func (s *Source) prepare(ctx context.Context, o *offer) {
 	s.mu.Unlock()
 	close(o.done)
 	if o.err != nil {
-		s.cfg.Logger.Warn("could not make a checkpoint to be fetched", "error", o.err)
+		s.cfg.Logger.Warn("failed to create a checkpoint for another member", "error", o.err)
 		return
 	}
-	s.cfg.Logger.Info("checkpoint can be fetched", "index", o.manifest.Meta.Index, "files", len(o.manifest.Files),
+	s.cfg.Logger.Info("checkpoint is ready to be fetched", "index", o.manifest.Meta.Index, "files", len(o.manifest.Files),
 		"bytes", o.manifest.Bytes(), "took", time.Since(begin))
 }
 
@@ -94,7 +94,7 @@ func listFiles(on disk.FS, keys *encryption.Keys, dir string) (files []File, inf
 			return nil, nil, err
 		}
 		if err := consensus.CheckFileName(e.Name()); err != nil || !info.Mode().IsRegular() {
-			return nil, nil, errors.Join(fmt.Errorf("checkpoint %s holds %q, which cannot be sent", dir, e.Name()), err)
+			return nil, nil, errors.Join(fmt.Errorf("checkpoint %s contains %q, which cannot be sent", dir, e.Name()), err)
 		}
 		size, err := keys.Size(on, filepath.Join(dir, e.Name()))
 		if err != nil {
@@ -165,15 +165,15 @@ func (s *Source) Read(ctx context.Context, id, name string, offset int64, send f
 	o := s.offered[id]
 	s.mu.Unlock()
 	if o == nil || !isClosed(o.done) || o.err != nil {
-		return &hawser.Error{Code: hawser.CodeNotFound, Op: "read checkpoint", Key: id, Msg: "it is not there any more"}
+		return &hawser.Error{Code: hawser.CodeNotFound, Op: "read checkpoint", Key: id, Msg: "the checkpoint no longer exists"}
 	}
 	i, found := findFile(o.manifest.Files, name)
 	if !found {
-		return &hawser.Error{Code: hawser.CodeNotFound, Op: "read checkpoint", Key: name, Msg: "is no file of it"}
+		return &hawser.Error{Code: hawser.CodeNotFound, Op: "read checkpoint", Key: name, Msg: "the checkpoint has no such file"}
 	}
 	f := o.manifest.Files[i]
 	if offset < 0 || offset > f.Size {
-		return hawser.Errorf(hawser.CodeInvalid, "read checkpoint", name, "has %d bytes, asked for from %d", f.Size, offset)
+		return hawser.Errorf(hawser.CodeInvalid, "read checkpoint", name, "the file has %d bytes, so offset %d is out of range", f.Size, offset)
 	}
 	src, err := s.cfg.Keys.Open(s.cfg.FS, filepath.Join(o.dir, f.Name))
 	if err != nil {

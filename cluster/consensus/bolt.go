@@ -36,7 +36,7 @@ func (boltLog) IsMonotonic() bool { return false }
 // openBoltLog opens or creates the log in the file at path, and returns it with its size.
 func openBoltLog(files disk.FS, path, markPath string) (backend, int64, error) {
 	if !files.IsNative() {
-		return nil, 0, &halt.Error{Reason: halt.Directory, Where: path, Err: errors.New("a log in a bbolt file needs the file system of the machine")}
+		return nil, 0, &halt.Error{Reason: halt.Directory, Where: path, Err: errors.New("a bbolt log requires the operating system's file system")}
 	}
 	if !exists(files, markPath) {
 		if err := prepareBoltLog(files, path, markPath); err != nil {

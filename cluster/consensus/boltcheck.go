@@ -43,7 +43,7 @@ func checkBolt(files disk.FS, path string) error {
 		newer, older = older, newer
 	}
 	if newer.txid != older.txid+1 || newer.pageSize != older.pageSize {
-		return damaged(path, "meta pages of transactions %d and %d do not belong together", older.txid, newer.txid)
+		return damaged(path, "the meta pages are from inconsistent transactions %d and %d", older.txid, newer.txid)
 	}
 	if want := int64(newer.pages) * int64(newer.pageSize); info.Size() < want {
 		return damaged(path, "file has %d bytes, want at least %d", info.Size(), want)
@@ -76,7 +76,7 @@ const (
 func readBoltMeta(r io.ReaderAt, offset int64, id uint64) (boltMeta, error) {
 	var b [boltHeaderSize + boltMetaSize]byte
 	if _, err := r.ReadAt(b[:], offset); err != nil {
-		return boltMeta{}, fmt.Errorf("read it: %w", err)
+		return boltMeta{}, fmt.Errorf("read: %w", err)
 	}
 	return decodeBoltMeta(b[:], id)
 }
@@ -84,7 +84,7 @@ func readBoltMeta(r io.ReaderAt, offset int64, id uint64) (boltMeta, error) {
 func decodeBoltMeta(b []byte, id uint64) (boltMeta, error) {
 	order := binary.LittleEndian
 	if len(b) != boltHeaderSize+boltMetaSize {
-		return boltMeta{}, errors.New("cut short")
+		return boltMeta{}, errors.New("truncated")
 	}
 	if order.Uint64(b) != id || order.Uint16(b[8:])&boltMetaFlag == 0 {
 		return boltMeta{}, errors.New("not a meta page")
@@ -102,7 +102,7 @@ func decodeBoltMeta(b []byte, id uint64) (boltMeta, error) {
 		pageSize: order.Uint32(b[8:]), root: order.Uint64(b[16:]), pages: order.Uint64(b[40:]), txid: order.Uint64(b[48:]),
 	}
 	if m.pageSize < 512 || m.pageSize > 1<<16 || m.pages > 1<<40 {
-		return boltMeta{}, fmt.Errorf("page size %d or number of pages %d is impossible", m.pageSize, m.pages)
+		return boltMeta{}, fmt.Errorf("invalid page size %d or page count %d", m.pageSize, m.pages)
 	}
 	return m, nil
 }
@@ -159,7 +159,7 @@ func (t *boltTree) check(id uint64, depth int) error {
 // page reads page id and its overflow pages.
 func (t *boltTree) page(id uint64) ([]byte, error) {
 	if id < 2 || id >= t.meta.pages {
-		return nil, fmt.Errorf("is not one of pages 2 to %d", t.meta.pages-1)
+		return nil, fmt.Errorf("out of range, expected 2 to %d", t.meta.pages-1)
 	}
 	size := int64(t.meta.pageSize)
 	var head [boltHeaderSize]byte
@@ -169,11 +169,11 @@ func (t *boltTree) page(id uint64) ([]byte, error) {
 	order := binary.LittleEndian
 	overflow := uint64(order.Uint32(head[12:]))
 	if order.Uint64(head[:]) != id || overflow >= t.meta.pages-id {
-		return nil, errors.New("its header is not that of a page")
+		return nil, errors.New("invalid page header")
 	}
 	for i := range overflow + 1 {
 		if t.seen[id+i] {
-			return nil, errors.New("is reached twice")
+			return nil, errors.New("referenced twice")
 		}
 		t.seen[id+i] = true
 	}
@@ -185,15 +185,15 @@ func (t *boltTree) page(id uint64) ([]byte, error) {
 // boltChildren returns the IDs of the pages that page b refers to.
 func boltChildren(b []byte) ([]uint64, error) {
 	if len(b) < boltHeaderSize {
-		return nil, errors.New("cut short")
+		return nil, errors.New("truncated")
 	}
 	order := binary.LittleEndian
 	flags, count := order.Uint16(b[8:]), int(order.Uint16(b[10:]))
 	if flags != boltBranchFlag && flags != boltLeafFlag {
-		return nil, fmt.Errorf("has the impossible type %#x", flags)
+		return nil, fmt.Errorf("invalid page type %#x", flags)
 	}
 	if count*boltElementSize > len(b)-boltHeaderSize || flags == boltBranchFlag && count == 0 {
-		return nil, fmt.Errorf("has an impossible number of elements, %d", count)
+		return nil, fmt.Errorf("invalid element count %d", count)
 	}
 	var below []uint64
 	for i := range count {
@@ -224,7 +224,7 @@ func boltChildren(b []byte) ([]uint64, error) {
 // boltBucketRoots returns the pages that a bucket refers to.
 func boltBucketRoots(value []byte) ([]uint64, error) {
 	if len(value) < boltBucketSize {
-		return nil, errors.New("has a bucket that is cut short")
+		return nil, errors.New("truncated bucket")
 	}
 	if root := binary.LittleEndian.Uint64(value); root != 0 {
 		return []uint64{root}, nil
@@ -237,7 +237,7 @@ func boltBucketRoots(value []byte) ([]uint64, error) {
 func boltBytes(b []byte, at int, position, skip, size uint32) ([]byte, error) {
 	from := uint64(at) + uint64(position) + uint64(skip)
 	if from+uint64(size) > uint64(len(b)) {
-		return nil, errors.New("has an element that lies outside")
+		return nil, errors.New("element out of bounds")
 	}
 	return b[from : from+uint64(size)], nil
 }

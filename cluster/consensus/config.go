@@ -179,7 +179,7 @@ func (c Config) validate() error {
 		errs = append(errs, fmt.Errorf("consensus config: LogStore is %q, want %q or %q", c.LogStore, LogWAL, LogBoltDB))
 	}
 	if c.Timeouts.Lease > c.Timeouts.Heartbeat {
-		errs = append(errs, fmt.Errorf("consensus config: Timeouts.Lease %v is over Timeouts.Heartbeat %v", c.Timeouts.Lease, c.Timeouts.Heartbeat))
+		errs = append(errs, fmt.Errorf("consensus config: Timeouts.Lease %v exceeds Timeouts.Heartbeat %v", c.Timeouts.Lease, c.Timeouts.Heartbeat))
 	}
 	return errors.Join(append(errs, c.checkKeys())...)
 }

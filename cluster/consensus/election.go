@@ -73,9 +73,9 @@ func (r *Replica) Campaign(ctx context.Context, term uint64) error {
 	case r.failStop.Err() != nil:
 		return &hawser.Error{Code: hawser.CodeUnavailable, Op: op, Key: r.cfg.ID, Msg: "this node stopped"}
 	case !member || !self.Voter:
-		return r.refuse(op, r.cfg.ID, "it is not a voter")
+		return r.refuse(op, r.cfg.ID, "the node is not a voter")
 	case standing.Term != term || standing.Leads || standing.Candidate:
-		return r.refuse(op, r.cfg.ID, fmt.Sprintf("it does not follow in term %d any more", term))
+		return r.refuse(op, r.cfg.ID, fmt.Sprintf("the node is no longer a follower in term %d", term))
 	}
 	if err := r.sendToSelf(ctx, r.timeoutNow()); err != nil {
 		return &hawser.Error{Code: hawser.CodeUnavailable, Op: op, Key: r.cfg.ID, Err: err}
@@ -115,7 +115,7 @@ func (r *Replica) Successor(ctx context.Context, id string) (string, error) {
 		return "", &hawser.Error{Code: hawser.CodeNotLeader, Op: transferOp, Key: id}
 	}
 	if s, ok := r.member(id); id != "" && (!ok || !s.Voter || id == r.cfg.ID) {
-		return "", r.refuse(transferOp, id, "not another voter")
+		return "", r.refuse(transferOp, id, "the target must be a voter other than the leader")
 	}
 	if len(r.Configuration().Voters()) < 2 {
 		return "", r.refuse(transferOp, id, "there is no other voter")
@@ -125,9 +125,9 @@ func (r *Replica) Successor(ctx context.Context, id string) (string, error) {
 		return to, nil
 	}
 	if id == "" {
-		return "", r.notTransferred(id, "no other voter follows closely")
+		return "", r.notTransferred(id, "no other voter has caught up")
 	}
-	return "", r.notTransferred(id, fmt.Sprintf("it is %d entries behind: transfer when it has caught up", r.lag(id)))
+	return "", r.notTransferred(id, fmt.Sprintf("the target is %d entries behind; retry when it has caught up", r.lag(id)))
 }
 
 // Transfer transfers the leadership to the voter id, or to the most up-to-date voter if id is
@@ -148,7 +148,7 @@ func (r *Replica) Transfer(ctx context.Context, id string) error {
 	term := r.Term()
 	over := func() bool { return !r.isLeading() || r.Term() != term }
 	if !r.poll(ctx, func() bool { return r.lag(to) == 0 || over() }) {
-		return r.notTransferred(to, fmt.Sprintf("it is %d entries behind", r.lag(to)))
+		return r.notTransferred(to, fmt.Sprintf("the target is %d entries behind", r.lag(to)))
 	}
 	if over() {
 		return nil
@@ -171,7 +171,7 @@ func (r *Replica) Transfer(ctx context.Context, id string) error {
 	case refused != nil:
 		return &hawser.Error{Code: hawser.CodeUnavailable, Op: transferOp, Key: to, Err: refused}
 	}
-	return r.notTransferred(to, "it was not elected in time")
+	return r.notTransferred(to, "the target was not elected in time")
 }
 
 func (r *Replica) notTransferred(id, why string) error {

@@ -99,7 +99,7 @@ func (l *failStop) watchForHang(reason halt.Reason, where, what string) (done fu
 		// The file system is hung, so this path must not write to it.
 		_ = l.fail(&halt.Error{
 			Reason: halt.Hung, Where: where, Hint: "check the disk",
-			Err: fmt.Errorf("%s (%v) did not return within %v, and nothing else did", what, reason, l.hangTimeout),
+			Err: fmt.Errorf("%s (%v) did not return within %v, and no other write completed", what, reason, l.hangTimeout),
 		})
 	})
 	return func() {

@@ -80,7 +80,7 @@ func (f *machineFSM) apply(entries []fsm.Entry) (applied []fsm.Applied, err erro
 			f.failStop.logger.Error("the state machine panicked", "panic", fmt.Sprint(p), "stack", string(debug.Stack()))
 			err = &halt.Error{
 				Reason: halt.Engine, Where: "state", Err: fmt.Errorf("the state machine panicked: %v", p),
-				Hint: "a defect of this program, not of the files: report it, and start the node again with a corrected version",
+				Hint: "this is a bug in Hawser, and the data files are not at fault: report it, and restart the node with a fixed version",
 			}
 		}
 	}()

@@ -18,7 +18,7 @@ import (
 
 // ErrNotNeeded is returned by [InstallCheckpoint] if the replica already has the contents of the checkpoint.
 // Nothing was changed.
-var ErrNotNeeded = errors.New("the replica has what the checkpoint holds")
+var ErrNotNeeded = errors.New("the replica already has the checkpoint's entries")
 
 // InstallCheckpoint installs the complete checkpoint in dir as the state machine's state, and
 // resets the log to continue after it. The checkpoint must be verified and on the same file system.
@@ -89,7 +89,7 @@ func (r *Replica) swap(dir string, meta fsm.Meta) error {
 		err = removeIntent(cfg.FS, cfg.Dir)
 	}
 	if err != nil {
-		return r.failStop.fail(halt.Wrap(halt.Log, cfg.Dir, fmt.Errorf("empty the log after a checkpoint: %w", err)))
+		return r.failStop.fail(halt.Wrap(halt.Log, cfg.Dir, fmt.Errorf("clear the log after installing a checkpoint: %w", err)))
 	}
 	return nil
 }
@@ -108,7 +108,7 @@ func (r *Replica) checkAdoptable(meta fsm.Meta) error {
 		return err
 	}
 	if applied := r.appliedIndex(); meta.Index <= applied {
-		return fmt.Errorf("checkpoint at %d, machine at %d: %w", meta.Index, applied, ErrNotNeeded)
+		return fmt.Errorf("checkpoint at index %d, state machine at index %d: %w", meta.Index, applied, ErrNotNeeded)
 	}
 	if _, last := r.logs.bounds(); last <= meta.Index {
 		return nil
@@ -118,7 +118,7 @@ func (r *Replica) checkAdoptable(meta fsm.Meta) error {
 		return fmt.Errorf("entry %d of the log: %w", meta.Index, err)
 	}
 	if l.Term == meta.Term {
-		return fmt.Errorf("the log holds entry %d and what follows: %w", meta.Index, ErrNotNeeded)
+		return fmt.Errorf("the log already contains the entries from %d on: %w", meta.Index, ErrNotNeeded)
 	}
 	return nil
 }
@@ -186,14 +186,14 @@ func readIntent(files disk.FS, dir string) (entryID, error) {
 
 func decodeIntent(b []byte) (entryID, error) {
 	if len(b) < 4 {
-		return entryID{}, errors.New("cut short")
+		return entryID{}, errors.New("truncated")
 	}
 	if err := checkCRC(b); err != nil {
 		return entryID{}, err
 	}
 	var id entryID
 	if n, err := fmt.Sscanf(string(b[:len(b)-4]), "%d %d", &id.index, &id.term); err != nil || n != 2 {
-		return entryID{}, fmt.Errorf("not an entry: %w", err)
+		return entryID{}, fmt.Errorf("invalid entry: %w", err)
 	}
 	return id, nil
 }

@@ -147,7 +147,7 @@ func (s *logStore) read(index uint64, out *raft.Log) error {
 		return damaged(s.path, "entry %d: %w", index, err)
 	}
 	if out.Index != index {
-		return damaged(s.path, "entry %d: found entry %d in its place", index, out.Index)
+		return damaged(s.path, "entry %d: found entry %d instead", index, out.Index)
 	}
 	if err := verifyEntry(out); err != nil {
 		return damaged(s.path, "%w", err)
@@ -171,7 +171,7 @@ func (s *logStore) StoreLogs(logs []*raft.Log) error {
 	if last == 0 && logs[0].Index <= installed {
 		// These entries passed skipCovered before an installed snapshot emptied the log. The leader
 		// will resend the request.
-		return fmt.Errorf("entry %d comes too late: the snapshot at %d has it", logs[0].Index, installed)
+		return fmt.Errorf("entry %d is already covered by the snapshot at index %d", logs[0].Index, installed)
 	}
 	var copies []raft.Log
 	defer s.latency.begin()()
@@ -204,7 +204,7 @@ func (s *logStore) StoreLogs(logs []*raft.Log) error {
 // withChecksums checks that logs may follow index last, and returns copies that carry checksums.
 func (s *logStore) withChecksums(logs []*raft.Log, last uint64) ([]raft.Log, error) {
 	if applied := s.progress.Applied(); last == 0 && logs[0].Index > applied+1 {
-		return nil, fmt.Errorf("entry %d leaves a gap: the machine applied %d and the log is empty", logs[0].Index, applied)
+		return nil, fmt.Errorf("entry %d would leave a gap: the state machine applied index %d and the log is empty", logs[0].Index, applied)
 	}
 	copies := make([]raft.Log, len(logs))
 	extensions := make([]byte, 0, len(logs)*extensionSize)
@@ -216,7 +216,7 @@ func (s *logStore) withChecksums(logs []*raft.Log, last uint64) ([]raft.Log, err
 		copies[i] = *l
 		if len(l.Extensions) != 0 {
 			if err := verifyEntry(l); err != nil {
-				return nil, fmt.Errorf("before it was stored: %w", err)
+				return nil, fmt.Errorf("verify before storing: %w", err)
 			}
 			continue
 		}
@@ -287,7 +287,7 @@ func (s *logStore) IsMonotonic() bool { return s.backend.IsMonotonic() }
 // errClosed is returned by a closed store. It does not count as a failure, because raft may still
 // read the log after shutdown. Raft's metrics goroutine reads the log every ten seconds, and raft's
 // shutdown does not wait for that goroutine.
-var errClosed = errors.New("closed already")
+var errClosed = errors.New("already closed")
 
 // Close closes the files. All writes must have finished. Later reads return an error.
 func (s *logStore) Close() error {
@@ -326,8 +326,8 @@ func (c Config) checkKind() error {
 	}
 	if exists(c.FS, other) {
 		return &halt.Error{
-			Reason: halt.Directory, Where: other, Hint: "start with the log store that the directory was made with",
-			Err: fmt.Errorf("the log store is %q, but the directory holds another kind of log", c.LogStore),
+			Reason: halt.Directory, Where: other, Hint: "start the node with the log store that the directory was created with",
+			Err: fmt.Errorf("the log store is %q, but the directory contains a log of another type", c.LogStore),
 		}
 	}
 	return nil
@@ -412,7 +412,7 @@ func (s *logStore) recover(markPath string, bytes int64) error {
 			return err
 		}
 		if end := endOf([]raft.Log{l}); end != at {
-			return damaged(s.path, "entry %d has checksum %08x, stored was %08x", at.index, end.sum, at.sum)
+			return damaged(s.path, "entry %d has checksum %08x, expected %08x", at.index, end.sum, at.sum)
 		}
 	}
 	if err := s.read(last, &l); err != nil {

@@ -53,7 +53,7 @@ func decodeMark(b []byte) (position, error) {
 		return position{}, fmt.Errorf("size is %d bytes, want %d", len(b), markSize)
 	}
 	if string(b[:8]) != markMagic {
-		return position{}, errors.New("not a mark file")
+		return position{}, errors.New("not an end mark file")
 	}
 	if got, want := crc32.Checksum(b[:20], castagnoli), binary.LittleEndian.Uint32(b[20:]); got != want {
 		return position{}, fmt.Errorf("checksum is %08x, want %08x", got, want)

@@ -81,7 +81,7 @@ func (s *logStore) checkDelete(lo, hi, first, last uint64) error {
 		return err
 	}
 	if lost := min(hi, needed); lost > durable {
-		return fmt.Errorf("refused: the machine is durable only up to %d", durable)
+		return fmt.Errorf("refused: the state machine is durable only up to index %d", durable)
 	}
 	return nil
 }
@@ -90,7 +90,7 @@ func (s *logStore) checkDelete(lo, hi, first, last uint64) error {
 // leader. The leader's entries differ starting at index at, although this replica has committed all
 // entries up to index committed.
 func (s *logStore) contradicted(at, committed uint64) error {
-	err := Contradicted(s.failStop.dir, fmt.Sprintf("entries up to %d are committed here, and the leader has others from %d on", committed, at))
+	err := Contradicted(s.failStop.dir, fmt.Sprintf("entries up to %d are committed on this node, but the leader has conflicting entries from %d on", committed, at))
 	return errors.Join(err, Quarantine(s.failStop.files, s.failStop.dir, err))
 }
 
@@ -99,9 +99,9 @@ func (s *logStore) contradicted(at, committed uint64) error {
 func Contradicted(dir, how string) error {
 	return &halt.Error{
 		Reason: halt.Contradicted, Where: dir,
-		Err: fmt.Errorf("%s: members forgot what they had acknowledged, as an old copy of a data directory makes them do", how),
-		Hint: fmt.Sprintf("keep this directory: %s writes what it holds to an archive, from which "+
-			"\"hawser snapshot restore\" brings agents back; then start the node with an empty one",
+		Err: fmt.Errorf("%s: members have lost acknowledged entries, which happens when a data directory is restored from an old copy", how),
+		Hint: fmt.Sprintf("keep this directory: %s writes its data to an archive, from which "+
+			"\"hawser snapshot restore\" can restore agents; then start the node with an empty directory",
 			hawser.Suggest("hawser recover archive FILE", nil, "--data-dir", dir).InText()),
 	}
 }

@@ -27,13 +27,13 @@ func (r *Replica) Bootstrap(voters []string) error {
 		conf.Servers = append(conf.Servers, raft.Server{Suffrage: raft.Voter, ID: raft.ServerID(id), Address: raft.ServerAddress(id)})
 	}
 	if !slices.Contains(voters, r.cfg.ID) {
-		return r.refuse("bootstrap", r.cfg.ID, "the founding members do not include this node")
+		return r.refuse("bootstrap", r.cfg.ID, "the initial members do not include this node")
 	}
 	ctx, cancel := context.WithTimeout(context.Background(), changeTimeout)
 	defer cancel()
 	err := await(ctx, r.closing, func() raft.Future { return r.raft.Load().BootstrapCluster(conf) })
 	if errors.Is(err, raft.ErrCantBootstrap) {
-		return r.refuse("bootstrap", r.cfg.ID, "this node has state already")
+		return r.refuse("bootstrap", r.cfg.ID, "this node already has raft state")
 	}
 	if err == nil {
 		// No other node can campaign yet, so skip raft's wait for a leader. If this fails, raft
@@ -83,9 +83,9 @@ func (r *Replica) Remove(ctx context.Context, id string, prevIndex uint64) error
 	case !ok:
 		return &hawser.Error{Code: hawser.CodeNotFound, Op: "remove", Key: id, Msg: "not a member"}
 	case id == r.cfg.ID:
-		return r.refuse("remove", id, "it leads: transfer leadership, then remove it through the new leader")
+		return r.refuse("remove", id, "the node is the leader: transfer leadership, then remove the node through the new leader")
 	case s.Voter && len(r.Configuration().Voters()) == 1:
-		return r.refuse("remove", id, "it is the last voter")
+		return r.refuse("remove", id, "the node is the last voter")
 	}
 	return r.change(ctx, "remove", id, func(i *raft.Raft, wait time.Duration) raft.Future {
 		return i.RemoveServer(raft.ServerID(id), prevIndex, wait)
@@ -96,7 +96,7 @@ func (r *Replica) Remove(ctx context.Context, id string, prevIndex uint64) error
 func (r *Replica) Demote(ctx context.Context, id string, prevIndex uint64) error {
 	s, ok := r.member(id)
 	if !ok || !s.Voter || !r.isLeading() || id == r.cfg.ID {
-		return r.refuse("demote", id, "it is no voter that another one leads")
+		return r.refuse("demote", id, "the node must be a voter other than the leader")
 	}
 	return r.change(ctx, "demote", id, func(i *raft.Raft, wait time.Duration) raft.Future {
 		return i.DemoteVoter(raft.ServerID(id), prevIndex, wait)

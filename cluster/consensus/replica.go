@@ -87,7 +87,7 @@ func Open(cfg Config) (*Replica, error) {
 
 // halted is called once, at the replica's first failure.
 func (r *Replica) halted(err error) {
-	r.logger.Error("this replica takes no further part", "err", err)
+	r.logger.Error("replica stopped after a fatal error", "err", err)
 	r.notify()
 	r.cfg.Halt(err)
 }
@@ -219,7 +219,7 @@ func (r *Replica) shutdown(ctx context.Context) error {
 	// Close the connections first, so that raft's outgoing RPCs end immediately.
 	err := r.trans.stop()
 	if werr := await(ctx, nil, func() raft.Future { return future }); werr != nil {
-		return errors.Join(err, fmt.Errorf("raft did not stop, its files stay open: %w", werr))
+		return errors.Join(err, fmt.Errorf("raft did not stop, so its files remain open: %w", werr))
 	}
 	return errors.Join(err, r.snaps.close(), r.closeStores())
 }

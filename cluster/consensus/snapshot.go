@@ -89,7 +89,7 @@ func (s *snapshotStore) Open(string) (*raft.SnapshotMeta, io.ReadCloser, error) 
 	dir := filepath.Join(s.send, strconv.FormatUint(s.opened.Add(1), 10))
 	meta, stream, err := s.openCheckpoint(dir)
 	if err != nil {
-		return nil, nil, errors.Join(fmt.Errorf("checkpoint to send: %w", err), s.files.RemoveAll(dir))
+		return nil, nil, errors.Join(fmt.Errorf("create a checkpoint to send: %w", err), s.files.RemoveAll(dir))
 	}
 	return meta, &checkpointReader{PipeReader: stream, files: s.files, dir: dir}, nil
 }
@@ -122,7 +122,7 @@ func (r *Replica) maintain() {
 			continue
 		}
 		if err := r.Snapshot(); err != nil {
-			r.logger.Warn("could not let the log be truncated; trying again later", "err", err)
+			r.logger.Warn("failed to take a snapshot for log truncation; retrying later", "err", err)
 		}
 	}
 }

@@ -48,7 +48,7 @@ var fileNames = regexp.MustCompile(`^([0-9]{6,20}\.(sst|blob|log)|(MANIFEST|OPTI
 // from another node must not be created under any other name.
 func CheckFileName(name string) error {
 	if len(name) > maxFileName || !fileNames.MatchString(name) {
-		return fmt.Errorf("%q is not a file of a checkpoint", name)
+		return fmt.Errorf("%q is not a checkpoint file", name)
 	}
 	return nil
 }
@@ -79,7 +79,7 @@ func listCheckpoint(files disk.FS, keys *encryption.Keys, dir string) ([]streamF
 			return nil, 0, err
 		}
 		if err := CheckFileName(e.Name()); err != nil || !info.Mode().IsRegular() {
-			return nil, 0, errors.Join(fmt.Errorf("checkpoint %s holds %q, which cannot be sent", dir, e.Name()), err)
+			return nil, 0, errors.Join(fmt.Errorf("checkpoint %s contains %q, which cannot be sent", dir, e.Name()), err)
 		}
 		size, err := keys.Size(files, filepath.Join(dir, e.Name()))
 		if err != nil {

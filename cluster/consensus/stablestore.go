@@ -43,7 +43,7 @@ func (h hardState) encode() []byte {
 
 func decodeHardState(b []byte) (hardState, error) {
 	if len(b) < 21 || b[0] != 1 {
-		return hardState{}, fmt.Errorf("record of %d bytes is not term and vote", len(b))
+		return hardState{}, fmt.Errorf("invalid term and vote record of %d bytes", len(b))
 	}
 	body, tail := b[:len(b)-4], b[len(b)-4:]
 	if got, want := crc32.Checksum(body, castagnoli), binary.LittleEndian.Uint32(tail); got != want {
@@ -182,7 +182,7 @@ func (s *stableStore) writeLocked(next hardState) error {
 	}
 	return s.failStop.do(halt.Stable, s.path, "write term and vote", func() error {
 		if next.term < s.state.term || next.voteTerm < s.state.voteTerm {
-			return fmt.Errorf("refused: %+v would go back behind %+v", next, s.state)
+			return fmt.Errorf("refused: %+v is older than the stored %+v", next, s.state)
 		}
 		if err := s.db.Set(recordKey, next.encode()); err != nil {
 			return err
@@ -204,7 +204,7 @@ func (s *stableStore) undoBootstrap() error {
 	if s.state != (hardState{term: 1}) {
 		return nil
 	}
-	return s.failStop.do(halt.Stable, s.path, "take back half a bootstrap", func() error {
+	return s.failStop.do(halt.Stable, s.path, "undo a partial bootstrap", func() error {
 		if err := s.db.Set(recordKey, hardState{}.encode()); err != nil {
 			return err
 		}

@@ -73,9 +73,9 @@ func (r *Replica) checkLog(meta fsm.Meta) error {
 	case last == 0 && meta.Index != 0:
 		return nil // a checkpoint install has emptied the log
 	case last < meta.Index:
-		return damaged(r.logs.path, "the log ends at entry %d, but the machine applied %d", last, meta.Index)
+		return damaged(r.logs.path, "the log ends at entry %d, but the state machine applied entry %d", last, meta.Index)
 	case first > meta.Index+1:
-		return damaged(r.logs.path, "the log begins at entry %d, but the machine applied only %d", first, meta.Index)
+		return damaged(r.logs.path, "the log begins at entry %d, but the state machine applied only up to entry %d", first, meta.Index)
 	case meta.Index == 0 || first > meta.Index:
 		return nil
 	}
@@ -84,7 +84,7 @@ func (r *Replica) checkLog(meta fsm.Meta) error {
 		return err
 	}
 	if l.Term != meta.Term {
-		return damaged(r.logs.path, "entry %d is of term %d, but the machine applied it in term %d", meta.Index, l.Term, meta.Term)
+		return damaged(r.logs.path, "entry %d has term %d, but the state machine applied it with term %d", meta.Index, l.Term, meta.Term)
 	}
 	return nil
 }
@@ -242,7 +242,7 @@ func machineEntries(logs []*raft.Log) []fsm.Entry {
 const QuarantineFile = "quarantined"
 
 // quarantineHint is the advice that the operator gets for a quarantined directory.
-const quarantineHint = "this node must not vote again with these files: move the data directory away and start empty with --join"
+const quarantineHint = "this node must not vote again with these files: move the data directory away, and start the node with an empty directory and --join"
 
 // Quarantine permanently marks the data directory dir as unusable, so that Open rejects it. Only
 // the first reason is kept. A replica calls Quarantine itself when it detects corruption.

@@ -125,7 +125,7 @@ func (t *transport) AppendEntries(id raft.ServerID, target raft.ServerAddress, a
 	}
 	for _, e := range args.Entries {
 		if _, err := storedChecksum(e); err != nil {
-			return fmt.Errorf("entry %d is not for others: %w", e.Index, err)
+			return fmt.Errorf("cannot send entry %d: %w", e.Index, err)
 		}
 	}
 	err := t.append(id, target, args, resp)
@@ -260,7 +260,7 @@ func (t *transport) local(ctx context.Context, command any) error {
 	select {
 	case t.consumer <- raft.RPC{Command: command, RespChan: answer}:
 	case <-ctx.Done():
-		return fmt.Errorf("raft does not take requests: %w", ctx.Err())
+		return fmt.Errorf("raft is not accepting requests: %w", ctx.Err())
 	case <-t.stopping:
 		return raft.ErrTransportShutdown
 	}
@@ -268,7 +268,7 @@ func (t *transport) local(ctx context.Context, command any) error {
 	case r := <-answer:
 		return r.Error
 	case <-ctx.Done():
-		return fmt.Errorf("raft does not answer: %w", ctx.Err())
+		return fmt.Errorf("raft did not respond: %w", ctx.Err())
 	case <-t.stopping:
 		return raft.ErrTransportShutdown
 	}

@@ -152,7 +152,7 @@ func (t *transport) answerOffer(rpc raft.RPC, req *raft.InstallSnapshotRequest) 
 	case t.receiver.Holds(offered):
 		answer.Success = true
 	case offered.index <= t.receiver.Applied():
-		err = fmt.Errorf("snapshot at %d is behind the machine, which applied %d", offered.index, t.receiver.Applied())
+		err = fmt.Errorf("the snapshot at index %d is behind the state machine at index %d", offered.index, t.receiver.Applied())
 	case t.receiver.Offered() && req.Size == 0: // if data was sent, the leader would record a success as a log match
 		answer.Success = true
 	default:

@@ -422,7 +422,7 @@ func TestTransport_AnswersOffers(t *testing.T) {
 	}{
 		"held by the log":     {term: 3, index: 5, success: true},
 		"held, with data":     {term: 3, index: 5, size: 500_000, success: true},
-		"behind the machine":  {term: 3, index: 7, err: "snapshot at 7 is behind the machine, which applied 8"},
+		"behind the machine":  {term: 3, index: 7, err: "the snapshot at index 7 is behind the state machine at index 8"},
 		"needed":              {term: 3, index: 9, err: fetches},
 		"needed, with data":   {term: 3, index: 9, size: 500_000, err: fetches},
 		"fetched":             {term: 3, index: 9, adopted: true, success: true},

@@ -139,7 +139,7 @@ func (v *trackingVFS) Create(dir, name string, size uint64) (types.WritableFile,
 	if !errors.Is(err, fs.ErrExist) {
 		_ = v.Delete(dir, name)
 	}
-	return nil, fmt.Errorf("make %s with %d bytes: %w", filepath.Join(dir, name), size, err)
+	return nil, fmt.Errorf("create %s with %d bytes: %w", filepath.Join(dir, name), size, err)
 }
 
 // OpenReader implements types.VFS.
@@ -199,7 +199,7 @@ func (l *walLog) StoreLogs(logs []*raft.Log) error {
 		return err
 	}
 	if err := l.next.await(); err != nil {
-		return fmt.Errorf("make the next file of the log: %w", err)
+		return fmt.Errorf("create the next log file: %w", err)
 	}
 	return nil
 }

@@ -204,7 +204,7 @@ func dropEmpty(files disk.FS, filer *segment.Filer, dir string, newest types.Seg
 		return damaged(filepath.Join(dir, markFile), "%w", err)
 	}
 	if at.index >= newest.BaseIndex {
-		return damaged(filepath.Join(dir, segment.FileName(newest)), "entry %d was stored, and none can be read", at.index)
+		return damaged(filepath.Join(dir, segment.FileName(newest)), "entry %d was stored, but no entry can be read", at.index)
 	}
 	return filer.Delete(newest.BaseIndex, newest.ID)
 }

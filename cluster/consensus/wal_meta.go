@@ -49,7 +49,7 @@ func decodeWalMeta(b []byte) (types.PersistentState, error) {
 	var state types.PersistentState
 	body, ok := bytes.CutSuffix(b, []byte("\n"))
 	if !ok || len(body) < 10 || body[8] != ' ' {
-		return state, fmt.Errorf("file of %d bytes is cut short", len(b))
+		return state, fmt.Errorf("file is truncated at %d bytes", len(b))
 	}
 	if want := fmt.Sprintf("%08x", crc32.Checksum(body[9:], castagnoli)); want != string(body[:8]) {
 		return state, fmt.Errorf("checksum is %s, want %q", want, body[:8])
@@ -112,7 +112,7 @@ func prepareWAL(files disk.FS, dir string) error {
 	}
 	for _, name := range names {
 		if filepath.Ext(name.Name()) == ".wal" {
-			return damaged(mk, "the end mark of the log is missing, but the log file %s is there", name.Name())
+			return damaged(mk, "the end mark of the log is missing, but the log file %s exists", name.Name())
 		}
 	}
 	b, err := encodeWalMeta(types.PersistentState{})

@@ -121,7 +121,7 @@ func (c *Checker) checked(said, own fsm.Mark) {
 func (c *Checker) Compare(node string, other fsm.Mark) (digest uint64, known bool) {
 	digest, known, differs := c.compare(other)
 	if differs {
-		c.cfg.Logger.Error("a replica differs", "entry", other.Index, "node", node, "digest", hex(other.Digest), "own", hex(digest))
+		c.cfg.Logger.Error("replica digest mismatch", "entry", other.Index, "node", node, "digest", hex(other.Digest), "own", hex(digest))
 	}
 	if !c.votes() {
 		return 0, false
@@ -195,7 +195,7 @@ func (c *Checker) Doubt() error {
 	if c.suspect == 0 {
 		return nil
 	}
-	return hawser.Errorf(hawser.CodeUnavailable, "give the state", "", "replicas differ since log entry %d or before, and this node's may be wrong", c.suspect)
+	return hawser.Errorf(hawser.CodeUnavailable, "give the state", "", "replicas diverged at or before log entry %d, and this node's state may be wrong", c.suspect)
 }
 
 // hold rejects writes until the mismatch at index is resolved.
@@ -205,7 +205,7 @@ func (c *Checker) hold(index uint64) {
 	if c.suspect != index {
 		return
 	}
-	var err error = hawser.Errorf(hawser.CodeUnavailable, "write", "", "replicas differ since log entry %d or before, and no majority of the voters is known to agree; writes are refused until one is", index)
+	var err error = hawser.Errorf(hawser.CodeUnavailable, "write", "", "replicas diverged at or before log entry %d; writes are refused until a majority of the voters is known to agree", index)
 	c.held.Store(&err)
 }
 
@@ -218,7 +218,7 @@ func (c *Checker) Propose(ctx context.Context, t leader.Term) {
 			return // a machine that failed has stopped the node
 		}
 		if _, err := t.Submit(ctx, &fsm.CheckDigest{Mark: own.Checked}); err != nil && ctx.Err() == nil {
-			t.Logger.Debug("a check was not proposed; the next one covers it", "error", err)
+			t.Logger.Debug("failed to propose a digest check; the next check covers these entries", "error", err)
 		}
 	})
 }
@@ -269,7 +269,7 @@ func (c *Checker) pollVoters(ctx context.Context, try int) (undecidedYet bool) {
 		c.hold(suspect)
 	}
 	if try == 0 && ctx.Err() == nil {
-		c.cfg.Logger.Error("replicas differ and no majority of the voters is known to agree; writes are refused",
+		c.cfg.Logger.Error("replicas have diverged, and no majority of the voters is known to agree; writes are refused",
 			"entry", own.Index, "voters", len(voters), "answers", answers)
 	}
 	return true
@@ -313,8 +313,8 @@ func (c *Checker) diverge(own fsm.Mark) {
 	}
 	c.cfg.Halt(&halt.Error{
 		Reason: halt.Diverged, Where: fmt.Sprintf("state after log entry %d", own.Index),
-		Err:  fmt.Errorf("its digest is %s, and a majority of the voters agrees on another one", hex(own.Digest)),
-		Hint: "move the data directory away, keep it for a report, and start empty with --join",
+		Err:  fmt.Errorf("this node's digest is %s, but a majority of the voters agrees on a different digest", hex(own.Digest)),
+		Hint: "move the data directory away and keep it for a bug report, then start the node with an empty directory and --join",
 	})
 }
 
@@ -366,7 +366,7 @@ func (c *Checker) exchange(ctx context.Context, nodes []string, own fsm.Mark) it
 
 func (c *Checker) logDifference(got async.Answer[reply], own fsm.Mark) {
 	if got.Value.digest != own.Digest {
-		c.cfg.Logger.Error("a replica differs", "entry", own.Index, "node", got.Node, "digest", hex(got.Value.digest), "own", hex(own.Digest))
+		c.cfg.Logger.Error("replica digest mismatch", "entry", own.Index, "node", got.Node, "digest", hex(got.Value.digest), "own", hex(own.Digest))
 	}
 }
 
@@ -393,7 +393,7 @@ func (c *Checker) resend(ctx context.Context, node string, own fsm.Mark) {
 func (c *Checker) VerifyCheckpoint(ctx context.Context, nodes []string, state fsm.Marks) (err error) {
 	for got := range c.exchange(ctx, nodes, state.Checked) {
 		if got.Value.known && got.Value.digest != state.Checked.Digest {
-			err = errors.Join(err, fmt.Errorf("after log entry %d it is not what node %s has", state.Checked.Index, got.Node))
+			err = errors.Join(err, fmt.Errorf("the state after log entry %d differs from the state of node %s", state.Checked.Index, got.Node))
 		}
 	}
 	return err

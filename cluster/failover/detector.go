@@ -252,7 +252,7 @@ func (d *Detector) record(e policy.ElectionInput, election policy.Election) {
 	}
 	if election.Move > d.stage {
 		d.stage = election.Move
-		d.cfg.Logger.Info("no leader, or it is taken for gone", "leader", e.Leader, "term", e.Term, "notes", election.Notes)
+		d.cfg.Logger.Info("the leader is unknown or suspected to have failed", "leader", e.Leader, "term", e.Term, "notes", election.Notes)
 	}
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -264,10 +264,10 @@ func (d *Detector) campaign(ctx context.Context, e policy.ElectionInput) {
 	d.attempted, d.campaignReason = time.Now(), strings.Join(d.notes, "; ")
 	d.mu.Unlock()
 	if err := d.cfg.Campaign(ctx, e.Term); err != nil {
-		d.cfg.Logger.Warn("could not stand for election", "term", e.Term, "error", err)
+		d.cfg.Logger.Warn("failed to start an election", "term", e.Term, "error", err)
 		return
 	}
-	d.cfg.Logger.Info("stands for election", "against", e.Leader, "term", e.Term)
+	d.cfg.Logger.Info("starting an election", "against", e.Leader, "term", e.Term)
 }
 
 func (d *Detector) nextDelay(asked bool, election policy.Election) time.Duration {

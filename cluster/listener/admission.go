@@ -96,7 +96,7 @@ func (a *Admission) longLived(method string) (counter *atomic.Int64, limit int64
 }
 
 var errTooManyCalls error = &hawser.Error{
-	Code: hawser.CodeOverloaded, Op: "call", Msg: "this node works on as many calls as it can; repeat it after a while, or at another node",
+	Code: hawser.CodeOverloaded, Op: "call", Msg: "too many concurrent calls on this node; retry later or use another node",
 }
 
 // slotKey is the context key of a call's slot.
@@ -203,7 +203,7 @@ func (a *Admission) FairShare() grpc.StreamServerInterceptor {
 }
 
 var errTooManyStreams error = &hawser.Error{
-	Code: hawser.CodeOverloaded, Op: "call", Msg: "this node keeps as many of your streams open as it may; end some, or use another node",
+	Code: hawser.CodeOverloaded, Op: "call", Msg: "your identity has too many open streams on this node; close some or use another node",
 }
 
 // Begin implements mux.Admission.

@@ -39,7 +39,7 @@ func TryBind(ctx context.Context, addr string) error {
 			return err
 		}
 	}
-	return &net.DNSError{Err: fmt.Sprintf("this machine has none of its addresses %v", ips), Name: host}
+	return &net.DNSError{Err: fmt.Sprintf("none of the host's addresses %v belongs to this machine", ips), Name: host}
 }
 
 func bind(ip netip.Addr, port int) error {

@@ -58,7 +58,7 @@ func LimitConns(l net.Listener, log *slog.Logger) *ConnLimiter {
 	files := fdlimit.Limit()
 	limit := min(fdlimit.Clients(files)-spareSlots, maxClients)
 	if limit < maxClients {
-		log.Warn("this process may open few files; raise the limit for more clients (LimitNOFILE, ulimit -n)", "files", files, "most_clients", limit)
+		log.Warn("the open file limit is low; raise it to allow more clients (LimitNOFILE, ulimit -n)", "files", files, "most_clients", limit)
 	}
 	return &ConnLimiter{Listener: l, limit: limit, open: map[*clientConn]struct{}{}}
 }

@@ -71,7 +71,7 @@ func BindError(name, flag string, err error) error {
 	if errors.Is(err, syscall.EADDRNOTAVAIL) {
 		return fmt.Errorf("%s address: %w; this machine has no such address, choose another with %s", name, err, flag)
 	}
-	return fmt.Errorf("%s address: %w; stop the process that has the port, or choose another with %s", name, err, flag)
+	return fmt.Errorf("%s address: %w; stop the process that uses the port, or choose another port with %s", name, err, flag)
 }
 
 // listenAt listens on addr. It also returns addr with any host name replaced by the IP address that
@@ -95,7 +95,7 @@ func listenAt(ctx context.Context, ports gossip.Ports, addr string) (net.Listene
 			return l, at, err
 		}
 	}
-	return nil, "", &net.DNSError{Err: fmt.Sprintf("this machine has none of its addresses %v", ips), Name: host}
+	return nil, "", &net.DNSError{Err: fmt.Sprintf("none of the host's addresses %v belongs to this machine", ips), Name: host}
 }
 
 // probeGossip checks that the TCP and UDP gossip ports are free, and returns the resolved address.

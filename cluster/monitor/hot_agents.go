@@ -137,8 +137,8 @@ var hotAgentMetrics = []struct {
 	name, help string
 	of         func(activity) float64
 }{
-	{"hawser_agent_save_rate", "Versions a second of the ten agents that save most often, over the last minute or two; the leader has it.", func(w activity) float64 { return w.saves }},
-	{"hawser_agent_stored_bytes_rate", "Bytes a second that versions add to the store, of the ten agents that add most; the leader has it.", func(w activity) float64 { return w.bytes }},
+	{"hawser_agent_save_rate", "Versions saved per second over the last one to two minutes, for the ten agents that save most often. Reported by the leader.", func(w activity) float64 { return w.saves }},
+	{"hawser_agent_stored_bytes_rate", "Bytes per second added to the store, for the ten agents that add the most. Reported by the leader.", func(w activity) float64 { return w.bytes }},
 }
 
 func hotAgentDesc(name, help string) *prometheus.Desc {

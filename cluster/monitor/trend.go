@@ -56,7 +56,7 @@ func Open(cfg Config) *Recorder {
 		err = proto.Unmarshal(data, &kept)
 	}
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
-		cfg.Logger.Warn("the charts of the last day begin anew, because their file cannot be read", "file", cfg.Path, "error", err)
+		cfg.Logger.Warn("failed to read the data file of the 24-hour charts; starting with empty charts", "file", cfg.Path, "error", err)
 		kept.Reset()
 	}
 	return &Recorder{cfg: cfg, closed: Merge(kept.GetPoints()), stepStart: time.Now(), saves: &histogram.Histogram{}}
@@ -112,7 +112,7 @@ func (r *Recorder) Flush() {
 		err = disk.WriteFile(r.cfg.FS, r.cfg.Path, data)
 	}
 	if err != nil {
-		r.cfg.Logger.Warn("the charts of the last day may not survive a restart, because their file cannot be written", "file", r.cfg.Path, "error", err)
+		r.cfg.Logger.Warn("failed to write the data file of the 24-hour charts; the charts may not survive a restart", "file", r.cfg.Path, "error", err)
 	}
 }
 

@@ -84,7 +84,7 @@ func TestRecorder_BadFile(t *testing.T) {
 		t.Fatal(err)
 	}
 	synctest.Test(t, func(t *testing.T) {
-		for file, want := range map[string]string{path: "cannot be read", filepath.Join(path, "below"): "cannot be written"} {
+		for file, want := range map[string]string{path: "failed to read", filepath.Join(path, "below"): "failed to write"} {
 			var log bytes.Buffer
 			r := open(disk.OS, file, &log)
 			r.Observe(save, hawser.CodeOK, time.Millisecond)

@@ -106,7 +106,7 @@ func (p *Port) admit(ctx context.Context, raw net.Conn) {
 		if err == nil && v != verdictOK {
 			reason := v.reason(ours, remote)
 			if t.acceptor[flagsByte]&succeedsBit != 0 {
-				reason = fmt.Sprintf("node %s comes back, whose place this cluster has taken: start it with an empty data directory", remote)
+				reason = fmt.Sprintf("node %s belongs to a cluster that this cluster has replaced: start that node with an empty data directory", remote)
 			}
 			p.logRejection(ctx, raw.RemoteAddr().String(), reason)
 		}
@@ -143,9 +143,9 @@ func (p *Port) logFailedHandshake(ctx context.Context, remote net.Addr, err erro
 	case errors.Is(err, errSilent), errors.Is(ctx.Err(), context.Canceled):
 		return
 	case ctx.Err() != nil:
-		reason = fmt.Sprintf("took longer than %v", p.timeout)
+		reason = fmt.Sprintf("handshake timed out after %v", p.timeout)
 	case errors.Is(err, net.ErrClosed):
-		reason = "given up as the oldest of too many"
+		reason = "too many concurrent handshakes; dropped the oldest"
 	}
 	p.logRejection(ctx, remote.String(), reason)
 }

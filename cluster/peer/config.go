@@ -77,7 +77,7 @@ func (c *Config) validate() error {
 		errs = append(errs, fmt.Errorf("secret: %w", err))
 	}
 	if c.OtherSecret != nil && checkSecret(c.OtherSecret) != nil {
-		errs = append(errs, errors.New("the other secret is none"))
+		errs = append(errs, errors.New("the second secret is invalid"))
 	}
 	if c.AllowRaft == nil {
 		c.AllowRaft = func(string) bool { return false }

@@ -24,7 +24,7 @@ const resolveInterval = 100 * time.Millisecond
 func (p *Port) dialNode(ctx context.Context, nodeID string, k kind) (*authConn, error) {
 	addr, ok := p.resolve(nodeID)
 	if !ok {
-		return nil, &hawser.Error{Code: hawser.CodeUnavailable, Op: "dial peer", Key: nodeID, Msg: "its peer address is not known"}
+		return nil, &hawser.Error{Code: hawser.CodeUnavailable, Op: "dial peer", Key: nodeID, Msg: "the node's peer address is unknown"}
 	}
 	ours := p.identity()
 	if !ours.HasCluster() {
@@ -47,7 +47,7 @@ func (p *Port) dialNode(ctx context.Context, nodeID string, k kind) (*authConn, 
 	return c, err
 }
 
-var errMoved = errors.New("the node has left this address; the next dial goes where it is")
+var errMoved = errors.New("the node's address has changed; the next dial uses the new address")
 
 // awaitMove waits until Resolve returns an address other than addr. It returns false if ctx is done
 // first.
@@ -94,7 +94,7 @@ func (p *Port) dial(ctx context.Context, d dialParams) (*authConn, error) {
 	defer cancel()
 	e := &entry{nodeID: d.want, kind: d.kind, abort: cancel}
 	if !p.open.add(e, maxConnections) {
-		return nil, dialError(hawser.CodeUnavailable, d.addr, "closing, or too many connections are open", nil)
+		return nil, dialError(hawser.CodeUnavailable, d.addr, "the peer port is closing or has too many open connections", nil)
 	}
 	defer p.open.remove(e)
 	c, err := p.connect(ctx, d)
@@ -116,13 +116,13 @@ func (p *Port) connect(ctx context.Context, d dialParams) (*authConn, error) {
 	if err != nil {
 		_ = raw.Close()
 		if cause := context.Cause(ctx); cause != nil {
-			return nil, dialError(hawser.CodeUnavailable, d.addr, "handshake did not end in time", fmt.Errorf("%w: %w", cause, err))
+			return nil, dialError(hawser.CodeUnavailable, d.addr, "handshake timed out", fmt.Errorf("%w: %w", cause, err))
 		}
 		return nil, err
 	}
 	if !stop() { // ctx ended meanwhile: raw is closed or about to be
 		_ = c.Close()
-		return nil, dialError(hawser.CodeUnavailable, d.addr, "handshake did not end in time", context.Cause(ctx))
+		return nil, dialError(hawser.CodeUnavailable, d.addr, "handshake timed out", context.Cause(ctx))
 	}
 	return c, nil
 }
@@ -146,7 +146,7 @@ func (p *Port) secure(ctx context.Context, raw net.Conn, d dialParams) (*authCon
 	}
 	conn := p.register(below, c, theirs, d.kind, secret)
 	if conn == nil {
-		return nil, dialError(hawser.CodeUnavailable, d.addr, "closing, or too many connections are open", nil)
+		return nil, dialError(hawser.CodeUnavailable, d.addr, "the peer port is closing or has too many open connections", nil)
 	}
 	return conn, nil
 }

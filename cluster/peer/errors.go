@@ -21,8 +21,8 @@ var (
 	// node as a member. Errors that wrap it also match [hawser.ErrPermissionDenied].
 	ErrNotMember = errors.New("not a member")
 
-	errSilent    = errors.New("closed without a word")
-	errNotHawser = errors.New("the other side is not a peer port (or speaks an unknown protocol)")
+	errSilent    = errors.New("connection closed before any data was received")
+	errNotHawser = errors.New("the remote side is not a peer port, or uses an unknown protocol")
 )
 
 // WrongNodeError means that a different node answered at the dialed address, so the address is out
@@ -35,7 +35,7 @@ type WrongNodeError struct {
 
 // Error implements error.
 func (e *WrongNodeError) Error() string {
-	return fmt.Sprintf("dial peer %s: wanted node %q, found node %q there", e.Address, e.Dialed, e.Found)
+	return fmt.Sprintf("dial peer %s: expected node %q, found node %q", e.Address, e.Dialed, e.Found)
 }
 
 // HawserCode returns [hawser.CodeUnavailable].
@@ -70,14 +70,14 @@ func (v verdict) err(addr string, ours, theirs Identity) error {
 		return dialError(hawser.CodePermissionDenied, addr, fmt.Sprintf("node %s refused node %s", theirs, ours), ErrWrongCluster)
 	case verdictNotMember:
 		return dialError(hawser.CodePermissionDenied, addr,
-			fmt.Sprintf("node %q refused a raft stream of node %q, which it does not know", theirs.NodeID, ours.NodeID), ErrNotMember)
+			fmt.Sprintf("node %q refused a raft stream from unknown node %q", theirs.NodeID, ours.NodeID), ErrNotMember)
 	case verdictNoRaftYet:
 		return dialError(hawser.CodePermissionDenied, addr,
-			fmt.Sprintf("node %s refused a raft stream of node %s: both must belong to the cluster", theirs, ours), ErrWrongCluster)
+			fmt.Sprintf("node %s refused a raft stream from node %s: both must belong to the same cluster", theirs, ours), ErrWrongCluster)
 	case verdictBusy:
-		return dialError(hawser.CodeUnavailable, addr, fmt.Sprintf("node %q takes no more connections or is closing", theirs.NodeID), nil)
+		return dialError(hawser.CodeUnavailable, addr, fmt.Sprintf("node %q has too many connections or is closing", theirs.NodeID), nil)
 	}
-	return dialError(hawser.CodeUnavailable, addr, fmt.Sprintf("node %q refused with reason %d, which this binary does not know", theirs.NodeID, v), nil)
+	return dialError(hawser.CodeUnavailable, addr, fmt.Sprintf("node %q refused the connection with unknown reason code %d", theirs.NodeID, v), nil)
 }
 
 // reason describes verdict v for the acceptor's log.
@@ -88,9 +88,9 @@ func (v verdict) reason(ours, remote Identity) string {
 	case verdictWrongCluster:
 		return fmt.Sprintf("node %s dialed node %s", remote, ours)
 	case verdictNotMember:
-		return fmt.Sprintf("raft stream of node %q, which is not a member", remote.NodeID)
+		return fmt.Sprintf("raft stream from node %q, which is not a member", remote.NodeID)
 	case verdictNoRaftYet:
-		return fmt.Sprintf("raft stream of node %s to node %s", remote, ours)
+		return fmt.Sprintf("raft stream from node %s to node %s", remote, ours)
 	case verdictBusy:
 		return fmt.Sprintf("too many connections, or closing: %s", remote.NodeID)
 	}

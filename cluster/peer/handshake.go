@@ -28,7 +28,7 @@ func (p *Port) greet(ctx context.Context, raw net.Conn, d dialParams) (*tls.Conn
 	if v == verdictWrongCluster && t.acceptor[flagsByte]&succeedsBit != 0 {
 		p.succeeded(theirs.identity)
 		return nil, Identity{}, nil, dialError(hawser.CodePermissionDenied, addr,
-			fmt.Sprintf("the cluster of node %s has taken the place of that of node %s", theirs.identity, ours.identity), ErrWrongCluster)
+			fmt.Sprintf("the cluster of node %s has replaced the cluster of node %s", theirs.identity, ours.identity), ErrWrongCluster)
 	}
 	if err := v.err(addr, ours.identity, theirs.identity); err != nil {
 		return nil, Identity{}, nil, err
@@ -90,7 +90,7 @@ func greetError(addr string, err error) error {
 	_, plain := errors.AsType[tls.RecordHeaderError](err)
 	switch {
 	case plain: // for example, the client port
-		return dialError(hawser.CodeUnavailable, addr, "what answers there is not a node's port for other nodes (--peer-addr)", err)
+		return dialError(hawser.CodeUnavailable, addr, "the address is not a node's peer port (--peer-addr)", err)
 	case errors.Is(err, errBadProof), errors.Is(err, errNotHawser):
 		return dialError(hawser.CodeUnauthenticated, addr, "", err)
 	default:
@@ -229,7 +229,7 @@ func decodeHello(b [helloSize]byte) (hello, error) {
 		return hello{}, errNotHawser
 	}
 	if format := binary.BigEndian.Uint16(b[8:10]); format != helloFormat {
-		return hello{}, fmt.Errorf("the other side speaks peer format %d, this binary format %d; run versions that understand each other", format, helloFormat)
+		return hello{}, fmt.Errorf("the remote side uses peer format %d, but this node uses format %d; run compatible versions", format, helloFormat)
 	}
 	h := hello{kind: kind(b[10])}
 	if h.kind != kindRaft && h.kind != kindRPC && h.kind != kindLiveness {

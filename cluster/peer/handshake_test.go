@@ -176,7 +176,7 @@ func TestHandshake_RefusesHellos(t *testing.T) {
 		log   string
 	}{
 		"magic":      {change(0, 'x'), 0, "not a peer port"},
-		"format":     {change(9, 2), helloSize, "speaks peer format 2, this binary format 1"},
+		"format":     {change(9, 2), helloSize, "uses peer format 2, but this node uses format 1"},
 		"kind":       {change(10, 9), helloSize, "unknown stream kind 9"},
 		"no id":      {change(28, 0), helloSize, "padded"},
 		"control id": {change(29, '\n'), helloSize, "printable ASCII"},
@@ -312,7 +312,7 @@ func TestHandshake_DialerRefusesImpostors(t *testing.T) {
 		want   error
 		text   string
 	}{
-		"reflection":   {reflect, func(_ *transcript, p []byte) []byte { return append(bytes.Clone(p), 0) }, hawser.ErrUnauthenticated, "does not know the cluster secret"},
+		"reflection":   {reflect, func(_ *transcript, p []byte) []byte { return append(bytes.Clone(p), 0) }, hawser.ErrUnauthenticated, "does not have the cluster secret"},
 		"wrong role":   {asB, func(x *transcript, _ []byte) []byte { return ok(x.prove(testSecret, roleDialer)) }, hawser.ErrUnauthenticated, "secret"},
 		"wrong secret": {asB, func(x *transcript, _ []byte) []byte { return ok(x.prove([]byte("wrong"), roleAcceptor)) }, hawser.ErrUnauthenticated, "secret"},
 		"other session": {asB, func(x *transcript, _ []byte) []byte {
@@ -328,7 +328,7 @@ func TestHandshake_DialerRefusesImpostors(t *testing.T) {
 		}, nil, hawser.ErrUnavailable, "format 3"},
 		"not hawser":  {func([helloSize]byte) []byte { return bytes.Repeat([]byte("x"), helloSize) }, nil, hawser.ErrUnauthenticated, "not a peer port"},
 		"other kind":  {func([helloSize]byte) []byte { h := goodHello.encode(); return h[:] }, nil, hawser.ErrUnavailable, "asked for a raft stream, got a rpc stream"},
-		"new verdict": {asB, func(x *transcript, _ []byte) []byte { p := x.prove(testSecret, roleAcceptor); return append(p[:], 99) }, hawser.ErrUnavailable, "reason 99"},
+		"new verdict": {asB, func(x *transcript, _ []byte) []byte { p := x.prove(testSecret, roleAcceptor); return append(p[:], 99) }, hawser.ErrUnavailable, "reason code 99"},
 		"none":        {asB, func(x *transcript, _ []byte) []byte { return ok(x.prove(testSecret, roleAcceptor)) }, nil, ""},
 	} {
 		t.Run(name, func(t *testing.T) {

@@ -52,7 +52,7 @@ func checkNodeID(id string) error {
 	}
 	for i := range len(id) {
 		if id[i] <= ' ' || id[i] > '~' {
-			return bad("may hold only printable ASCII without spaces")
+			return bad("must contain only printable ASCII without spaces")
 		}
 	}
 	return nil

@@ -49,7 +49,7 @@ const (
 // refusedSecretError means that a node rejected one secret but may accept the other.
 type refusedSecretError struct{ secret []byte }
 
-func (refusedSecretError) Error() string { return "the other secret is tried" }
+func (refusedSecretError) Error() string { return "retrying with the second secret" }
 
 // choose returns the secret to present to a node, and reports whether a second secret is left to
 // try. theirs is the node's hello. choose prefers the secret that last worked with the node. For an

@@ -129,8 +129,8 @@ func TestParseSecrets_TwoLines(t *testing.T) {
 	for text, want := range map[string]string{
 		first + "\nshort":                    "line 2 is shorter",
 		"short\n" + second:                   "line 1 is shorter",
-		first + "\n" + second[:30]:           "line 2 is damaged or cut off",
-		first + "\n" + first:                 "both are the same",
+		first + "\n" + second[:30]:           "line 2 is damaged or truncated",
+		first + "\n" + first:                 "the same secret on two lines",
 		first + "\n" + second + "\n" + first: "more than one line",
 	} {
 		if got, err := parseSecrets([]byte(text)); err == nil || !strings.Contains(err.Error(), want) || got.Value != nil {

@@ -217,7 +217,7 @@ func TestPort_NoticesAnotherNode(t *testing.T) {
 		t.Fatalf("dial: %v", err)
 	}
 	_, err = a.peer(t, "b").Term(t.Context(), &peerpb.TermRequest{})
-	if status.Code(err) != codes.Unavailable || !strings.Contains(strings.ReplaceAll(err.Error(), `\`, ""), `wanted node "b", found node "c"`) {
+	if status.Code(err) != codes.Unavailable || !strings.Contains(strings.ReplaceAll(err.Error(), `\`, ""), `expected node "b", found node "c"`) {
 		t.Errorf("call: %v", err)
 	}
 	a.knows(b)
@@ -318,7 +318,7 @@ func TestPort_RefusesAnotherSecret(t *testing.T) {
 			t.Errorf("error = %v", err)
 		}
 	}
-	within(t, time.Second, "b logs it", func() bool { return strings.Contains(b.log.String(), "does not know the cluster secret") })
+	within(t, time.Second, "b logs it", func() bool { return strings.Contains(b.log.String(), "does not have the cluster secret") })
 	all := b.log.String() + raftErr.Error() + callErr.Error()
 	if strings.Contains(all, mine) || strings.Contains(all, string(testSecret)) {
 		t.Error("a secret is shown")

@@ -117,7 +117,7 @@ func (l *lastError) get(addr string) error {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if l.err == nil {
-		return dialError(hawser.CodeUnavailable, addr, "the other side does not serve calls", nil)
+		return dialError(hawser.CodeUnavailable, addr, "the remote side does not serve calls", nil)
 	}
 	return l.err
 }

@@ -93,7 +93,7 @@ func readSecret(files disk.FS, path string) ([]byte, fs.FileMode, error) {
 	mode := info.Mode().Perm()
 	if runtime.GOOS != "windows" && mode&0o006 != 0 {
 		return nil, 0, secretError(path, fmt.Errorf(
-			"mode is %04o: everybody may access it; run chmod 600 on it (for a volume of Kubernetes, set defaultMode: 0440 and an fsGroup; for a secret of Docker, mode: 0400 and the uid)", mode))
+			"mode is %04o, so all users can access the file; run chmod 600 on it (for a Kubernetes volume, set defaultMode: 0440 and an fsGroup; for a Docker secret, set mode: 0400 and the uid)", mode))
 	}
 	text, err := io.ReadAll(io.LimitReader(f, maxSecretFile+1))
 	if err != nil {
@@ -145,15 +145,15 @@ func trimSecret(text []byte) []byte {
 func parseLine(text []byte) ([]byte, error) {
 	switch {
 	case len(text) == 0:
-		return nil, errors.New("is empty; make one with: hawser secret generate")
+		return nil, errors.New("is empty; create a secret with: hawser secret generate")
 	case bytes.ContainsAny(text, "\r\n\x00"):
-		return nil, errors.New("holds more than one line of text")
+		return nil, errors.New("contains more than one line of text")
 	}
 	if encoded, ok := bytes.CutPrefix(text, []byte(secretPrefix)); ok {
 		secret := make([]byte, secretEncoding.DecodedLen(len(encoded)))
 		n, err := secretEncoding.Decode(secret, encoded)
 		if err != nil || n != secretSize {
-			return nil, errors.New("is damaged or cut off; copy it whole")
+			return nil, errors.New("is damaged or truncated; copy the whole secret")
 		}
 		return secret, nil
 	}
@@ -167,14 +167,14 @@ func parseLine(text []byte) ([]byte, error) {
 // a long, guessable sentence passes.
 func checkSecret(secret []byte) error {
 	if len(secret) < secretSize {
-		return fmt.Errorf("is shorter than %d bytes; make one with: hawser secret generate", secretSize)
+		return fmt.Errorf("is shorter than %d bytes; create a secret with: hawser secret generate", secretSize)
 	}
 	distinct := map[byte]struct{}{}
 	for _, c := range secret {
 		distinct[c] = struct{}{}
 	}
 	if len(distinct) < 8 {
-		return errors.New("repeats the same few characters; make one with: hawser secret generate")
+		return errors.New("repeats the same few characters; create a secret with: hawser secret generate")
 	}
 	return nil
 }
@@ -205,7 +205,7 @@ func parseSecrets(text []byte) (Secret, error) {
 		return Secret{}, fmt.Errorf("line 2 %w", err)
 	}
 	if bytes.Equal(value, next) {
-		return Secret{}, errors.New("holds more than one line of text, and both are the same secret")
+		return Secret{}, errors.New("contains the same secret on two lines")
 	}
 	return Secret{Value: value, Next: next}, nil
 }

@@ -108,7 +108,7 @@ func (t *transcript) prove(secret []byte, r role) [proofSize]byte {
 	return [proofSize]byte(mac.Sum(nil))
 }
 
-var errBadProof = errors.New("the other side does not know the cluster secret")
+var errBadProof = errors.New("the remote side does not have the cluster secret")
 
 // verify compares a proof of role r in constant time.
 func (t *transcript) verify(secret []byte, r role, proof []byte) error {

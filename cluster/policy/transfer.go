@@ -72,7 +72,7 @@ func TransferTarget(t LeaderStats) (to, reason string) {
 	}
 	why := "the network to the other voters is slow"
 	if t.Append >= slowAppend {
-		why = fmt.Sprintf("its log takes %v for an entry", t.Append.Round(time.Millisecond))
+		why = fmt.Sprintf("the leader takes %v to write a log entry", t.Append.Round(time.Millisecond))
 	}
 	return to, fmt.Sprintf("a command has waited for %v, and %s", t.Waiting.Round(time.Millisecond), why)
 }

@@ -28,7 +28,7 @@ func TestHandOver(t *testing.T) {
 		to, reason string
 	}{
 		{"all is well", LeaderStats{Leading: time.Hour, Voters: 3, Others: []Successor{well("b", 9), well("c", 9)}}, "", ""},
-		{"a slow disk", LeaderStats{Leading: time.Hour, Waiting: slow, Append: slow, Voters: 3, Others: []Successor{well("b", 8), well("c", 9)}}, "c", "2s for an entry"},
+		{"a slow disk", LeaderStats{Leading: time.Hour, Waiting: slow, Append: slow, Voters: 3, Others: []Successor{well("b", 8), well("c", 9)}}, "c", "2s to write a log entry"},
 		{"a slow disk, nothing waits", LeaderStats{Leading: time.Hour, Append: slow, Voters: 3, Others: []Successor{well("b", 8), well("c", 9)}}, "", ""},
 		{"a slow network", LeaderStats{Leading: time.Hour, Waiting: slow, Append: time.Millisecond, Voters: 3, Others: []Successor{well("b", 9), well("c", 8)}}, "b", "network"},
 		{"a disk that stalls for a second", LeaderStats{Leading: time.Hour, Waiting: time.Second, Append: time.Second, Voters: 3, Others: []Successor{well("b", 9), well("c", 9)}}, "", ""},

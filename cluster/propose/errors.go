@@ -12,16 +12,18 @@ import (
 
 const op = "propose"
 
-func notLeader() error { return hawser.Errorf(hawser.CodeNotLeader, op, "", "this node does not lead") }
+func notLeader() error {
+	return hawser.Errorf(hawser.CodeNotLeader, op, "", "this node is not the leader")
+}
 
 func closing() error {
-	return hawser.Errorf(hawser.CodeUnavailable, op, "", "this node is stopping; ask another one")
+	return hawser.Errorf(hawser.CodeUnavailable, op, "", "this node is stopping; try another node")
 }
 
 func unknown(why string) error { return hawser.Errorf(hawser.CodeOutcomeUnknown, op, "", "%s", why) }
 
 func tooLarge(size int) error {
-	return hawser.Errorf(hawser.CodeTooLarge, op, "", "the command takes %d bytes, at most %d fit", size, maxCommandBytes)
+	return hawser.Errorf(hawser.CodeTooLarge, op, "", "the command has %d bytes, at most %d are allowed", size, maxCommandBytes)
 }
 
 // withdrawnError returns the error for a command that was withdrawn before it was proposed.

@@ -113,7 +113,7 @@ func (p *Proposer) startTerm(ctx context.Context) {
 	}
 	next := startTimeout
 	if err := p.cfg.Raft.Propose(p.firstEntry(term, begin.id)); err != nil {
-		p.cfg.Logger.Debug("raft did not take the first entry of a term", "term", term, "error", err)
+		p.cfg.Logger.Debug("raft rejected the first entry of the term", "term", term, "error", err)
 		next = startPause
 	}
 	p.postpone(term, next, begin.samples)
@@ -148,7 +148,7 @@ func (p *Proposer) sampleClocks(ctx context.Context, term uint64, begin termStar
 	}
 	isLast := time.Since(begin.began) >= samplingTime
 	if begin.samples == 0 || isLast {
-		p.cfg.Logger.Warn("the voters do not tell their clocks", "term", term, "attempt", begin.samples+1, "error", err)
+		p.cfg.Logger.Warn("failed to read the voters' clocks", "term", term, "attempt", begin.samples+1, "error", err)
 	}
 	if isLast && unixNano(p.cfg.Machine.Info().Time) > 0 {
 		return true
@@ -175,7 +175,7 @@ func (p *Proposer) startedLocked(a *fsm.Applied) bool {
 		return false
 	}
 	if err := a.Results[0].Err; err != nil {
-		p.cfg.Logger.Error("the state machine refuses this leader", "term", a.Term, "error", err)
+		p.cfg.Logger.Error("the state machine rejected this leader's first entry", "term", a.Term, "error", err)
 		return false
 	}
 	p.cfg.Clock.Raise(p.cfg.Machine.Info().Time)

@@ -190,7 +190,7 @@ func (p *Proposer) expire(now time.Time) {
 	p.mu.Unlock()
 	if len(late) > 0 {
 		p.cfg.Logger.Warn("commands were not applied in time", "commands", len(late), "timeout", applyTimeout)
-		fail(late, unknown("not applied in time; it may be later"))
+		fail(late, unknown("timed out waiting for the command to be applied; it may still be applied later"))
 	}
 }
 

@@ -162,7 +162,7 @@ func (p *Proposer) admit(ctx context.Context, size int, grows bool) error {
 	case size > maxCommandBytes:
 		return tooLarge(size)
 	case grows && p.cfg.StorageFull != nil && p.cfg.StorageFull():
-		return hawser.Errorf(hawser.CodeStorageFull, op, "", "too few nodes have free disk space; delete something or add space")
+		return hawser.Errorf(hawser.CodeStorageFull, op, "", "too few nodes have free disk space; delete data or add disk space")
 	}
 	return nil
 }
@@ -211,7 +211,7 @@ func (p *Proposer) enqueue(c *proposal, bulk bool) error {
 	if bulk {
 		q = &p.mu.bulk
 	} else if q.count >= p.cfg.maxQueue || q.bytes+len(c.encoded) > p.cfg.maxQueueBytes {
-		return hawser.Errorf(hawser.CodeOverloaded, op, "", "too many commands wait on the leader")
+		return hawser.Errorf(hawser.CodeOverloaded, op, "", "too many commands are queued on the leader")
 	}
 	q.push(c)
 	if !bulk {
@@ -231,7 +231,7 @@ func (p *Proposer) refusalLocked() error {
 	case p.ready.Load() == 0:
 		return hawser.Errorf(hawser.CodeUnavailable, op, "", "the new leader is starting")
 	case p.mu.pauses > 0:
-		return hawser.Errorf(hawser.CodeUnavailable, op, "", "leadership is being handed over")
+		return hawser.Errorf(hawser.CodeUnavailable, op, "", "leadership is being transferred")
 	}
 	return nil
 }
@@ -254,7 +254,7 @@ func (p *Proposer) abandon(c *proposal, cause error) error {
 	case <-c.done:
 		return nil
 	default:
-		return &hawser.Error{Code: hawser.CodeOutcomeUnknown, Op: op, Msg: "the caller left while it was under way", Err: cause}
+		return &hawser.Error{Code: hawser.CodeOutcomeUnknown, Op: op, Msg: "the call ended while the command was in flight", Err: cause}
 	}
 }
 

@@ -39,7 +39,7 @@ func Count(ctx context.Context, t leader.Term) {
 			for more := true; more; {
 				res, err := t.Submit(ctx, &quota.Count{Namespace: l.Namespace})
 				if err != nil {
-					t.Logger.DebugContext(ctx, "what is stored was not counted; it is soon", "namespace", l.Namespace, "error", err)
+					t.Logger.DebugContext(ctx, "failed to count storage usage; retrying soon", "namespace", l.Namespace, "error", err)
 					return
 				}
 				more = res.More

@@ -75,7 +75,7 @@ func take(meters []*meter, bytes int) error {
 			for _, r := range taken {
 				r.CancelAt(now)
 			}
-			return refuse(m, "has used its %d %s a second at this node; try again in %s", l.limit, l.what, max(wait.Round(time.Millisecond), time.Millisecond))
+			return refuse(m, "has reached its limit of %d %s per second on this node; try again in %s", l.limit, l.what, max(wait.Round(time.Millisecond), time.Millisecond))
 		}
 	}
 	return nil
@@ -112,7 +112,7 @@ func open(meters []*meter) (closed func(), err error) {
 	for i, m := range meters {
 		if !m.begin() {
 			end(meters[:i])
-			return nil, refuse(m, "has %d streams open at this node, which is its limit; try again after one has ended", m.limits.Streams)
+			return nil, refuse(m, "has reached its limit of %d open streams on this node; try again after a stream has ended", m.limits.Streams)
 		}
 	}
 	return func() { end(meters) }, nil
@@ -188,7 +188,7 @@ func (m *meter) countSaves(req any, n int) error {
 	for _, id := range agents {
 		if wait := m.refilledAt[id].Sub(now.Add(time.Second - cost)); n > 0 && wait > 0 {
 			return hawser.Errorf(hawser.CodeOverloaded, wire.OpLimitSaves, id.String(),
-				"%s limits the saves of each agent to %d a second; try again in %s", m.name, m.limits.Saves, max(wait.Round(time.Millisecond), time.Millisecond))
+				"%s limits the saves of each agent to %d per second; try again in %s", m.name, m.limits.Saves, max(wait.Round(time.Millisecond), time.Millisecond))
 		}
 	}
 	for _, id := range agents {

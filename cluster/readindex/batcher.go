@@ -64,7 +64,7 @@ func (g *batcher) join() (*batch, error) {
 		g.next = &batch{done: make(chan struct{})}
 	}
 	if g.next.callers >= g.maxWaiting {
-		return nil, &hawser.Error{Code: hawser.CodeOverloaded, Op: g.op, Msg: "too many reads wait on this node"}
+		return nil, &hawser.Error{Code: hawser.CodeOverloaded, Op: g.op, Msg: "too many reads are queued on this node"}
 	}
 	g.next.callers++
 	select {
@@ -127,7 +127,7 @@ func (g *batcher) close() {
 }
 
 func closedError(op string) error {
-	return &hawser.Error{Code: hawser.CodeUnavailable, Op: op, Msg: "this node is stopping; ask another one"}
+	return &hawser.Error{Code: hawser.CodeUnavailable, Op: op, Msg: "this node is stopping; try another node"}
 }
 
 // contextError returns the error for a caller whose context is done.

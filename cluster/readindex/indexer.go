@@ -153,7 +153,7 @@ func (x *Indexer) askLeader(ctx context.Context) (uint64, error) {
 	}
 	// This context is internal, so its expiry must not look like a caller's deadline.
 	if ctx.Err() != nil && (errors.Is(err, ctx.Err()) || errors.Is(err, hawser.ErrDeadline) || errors.Is(err, hawser.ErrCanceled)) {
-		return 0, &hawser.Error{Code: hawser.CodeUnavailable, Op: op, Msg: "the leader does not answer"}
+		return 0, &hawser.Error{Code: hawser.CodeUnavailable, Op: op, Msg: "the leader did not respond"}
 	}
 	return 0, fmt.Errorf("%s at the leader: %w", op, err)
 }

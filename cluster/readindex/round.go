@@ -23,12 +23,12 @@ func (x *Indexer) round(ctx context.Context) (uint64, error) {
 func (x *Indexer) confirm(ctx context.Context, hedgeAfter time.Duration) (uint64, error) {
 	ready := x.cfg.ReadyTerm()
 	if ready == 0 || x.cfg.Term() != ready {
-		return 0, notLeader("this node does not lead, or not yet")
+		return 0, notLeader("this node is not the leader, or is not ready to lead yet")
 	}
 	index := x.cfg.CommitIndex()
 	confirmed := func(r reply) (bool, error) {
 		if r.Term > ready {
-			return false, notLeader(fmt.Sprintf("node %s is in term %d, this node leads in term %d", r.voter, r.Term, ready))
+			return false, notLeader(fmt.Sprintf("node %s is in term %d, but this node is the leader of term %d", r.voter, r.Term, ready))
 		}
 		return r.Term == ready, nil
 	}
@@ -36,7 +36,7 @@ func (x *Indexer) confirm(ctx context.Context, hedgeAfter time.Duration) (uint64
 		return 0, err
 	}
 	if x.cfg.Term() != ready {
-		return 0, notLeader("the term moved on while the voters were asked")
+		return 0, notLeader("the term changed while leadership was being confirmed")
 	}
 	return index, nil
 }
@@ -67,13 +67,13 @@ func (x *Indexer) poll(ctx context.Context, term uint64, hedgeAfter time.Duratio
 	defer late.Stop()
 	for open := len(others); missing > 0; {
 		if open < missing {
-			return noMajority("too many voters cannot be reached or are behind")
+			return noMajority("too many voters are unreachable or behind")
 		}
 		select {
 		case <-ctx.Done():
 			return closedError(op)
 		case <-timeout.C:
-			return noMajority(fmt.Sprintf("no majority of the voters answered within %v", roundTimeout))
+			return noMajority(fmt.Sprintf("a quorum of voters did not respond within %v", roundTimeout))
 		case <-late.C:
 			x.poller.askRest(ctx, r)
 		case answer := <-r.replies:

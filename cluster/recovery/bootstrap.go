@@ -38,7 +38,7 @@ func (c *Comparison) Bootstrap(path, name string) (Bootstrapped, error) {
 		return Bootstrapped{}, err
 	}
 	if err := best.fill(dir); err != nil {
-		return Bootstrapped{}, errors.Join(fmt.Errorf("make the data directory %s: %w", path, err), dir.Discard())
+		return Bootstrapped{}, errors.Join(fmt.Errorf("create the data directory %s: %w", path, err), dir.Discard())
 	}
 	if err := chownLike(best.files, dir.Path, best.dir.Path); err != nil {
 		return Bootstrapped{}, errors.Join(err, dir.Discard())
@@ -81,7 +81,7 @@ func (n *Node) fill(dir *datadir.Successor) (err error) {
 func (c *Comparison) supersede(f Bootstrapped) error {
 	var errs []error
 	for _, n := range c.Nodes {
-		why := Superseded(n.dir.Path, n.ID, fmt.Sprintf("cluster %s was recovered as cluster %s, which began with node %s", n.Cluster, f.Cluster, f.Node))
+		why := Superseded(n.dir.Path, n.ID, fmt.Sprintf("cluster %s was recovered as cluster %s, starting with node %s", n.Cluster, f.Cluster, f.Node))
 		if err := consensus.Quarantine(n.files, n.dir.Path, why); err != nil {
 			errs = append(errs, fmt.Errorf("never start a node with %s again: %w", n.dir.Path, err))
 			continue
@@ -95,8 +95,8 @@ func (c *Comparison) supersede(f Bootstrapped) error {
 // data directory, and how describes what happened.
 func Superseded(dir, node, how string) error {
 	return &halt.Error{
-		Reason: halt.Superseded, Where: dir, Err: fmt.Errorf("%s; node %s must not come back with its old data", how, node),
-		Hint: fmt.Sprintf("keep this directory until you miss nothing (%s reads it), and start the node with an empty one",
+		Reason: halt.Superseded, Where: dir, Err: fmt.Errorf("%s; node %s must not rejoin with its old data", how, node),
+		Hint: fmt.Sprintf("keep this directory until you are sure that no data is missing (%s reads it), and start the node with an empty directory",
 			hawser.Suggest("hawser recover archive FILE", nil, "--data-dir", dir).InText()),
 	}
 }

@@ -92,7 +92,7 @@ func Compare(ctx context.Context, files disk.FS, dirs []string, scratch string, 
 	for i, d := range c.Damaged {
 		errs[i] = d.Err
 	}
-	return nil, fmt.Errorf("no directory can be read whole; take the newest backup: %w", errors.Join(errs...))
+	return nil, fmt.Errorf("no directory is fully readable; restore the newest backup: %w", errors.Join(errs...))
 }
 
 func (c *Comparison) add(ctx context.Context, files disk.FS, dir, scratch string, secrets encryption.Secrets, logger *slog.Logger) error {
@@ -114,8 +114,8 @@ func (c *Comparison) add(ctx context.Context, files disk.FS, dir, scratch string
 	c.Nodes = append(c.Nodes, n)
 	if first := c.Nodes[0]; n.Cluster != first.Cluster {
 		return &halt.Error{
-			Reason: halt.Directory, Where: dir, Err: fmt.Errorf("it is of cluster %s, and %s is of cluster %s", n.Cluster, first.Dir, first.Cluster),
-			Hint: "name directories of one cluster",
+			Reason: halt.Directory, Where: dir, Err: fmt.Errorf("the directory belongs to cluster %s, but %s belongs to cluster %s", n.Cluster, first.Dir, first.Cluster),
+			Hint: "specify directories of the same cluster",
 		}
 	}
 	return nil

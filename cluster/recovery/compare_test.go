@@ -199,7 +199,7 @@ func TestCompare_UnusableDirectories(t *testing.T) {
 	wantErr("in use", mine)
 	here.Kill(0)
 	other.Kill(0)
-	wantErr("is of cluster", mine, theirs)
+	wantErr("belongs to cluster", mine, theirs)
 	wantErr("no data directory", mine, t.TempDir())
 
 	lost, empty := compat.Data(t, "4d792ae"), compat.Data(t, "4d792ae")
@@ -212,7 +212,7 @@ func TestCompare_UnusableDirectories(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	wantErr("take the newest backup", lost)
+	wantErr("restore the newest backup", lost)
 	found, err := recovery.Compare(t.Context(), disk.OS, []string{lost, empty}, t.TempDir(), nil, nil)
 	if err != nil {
 		t.Fatal(err)

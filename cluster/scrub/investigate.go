@@ -70,7 +70,7 @@ func (s *Scrubber) investigate(ctx context.Context, version hawser.VersionRef) {
 		s.suspects.settle(version)
 		return
 	case err != nil:
-		s.handleError("look into a version", err)
+		s.handleError("investigate a version", err)
 		return
 	case own.Verified, own.State != hawser.VersionLive:
 		s.suspects.settle(version)
@@ -86,10 +86,10 @@ func (s *Scrubber) investigate(ctx context.Context, version hawser.VersionRef) {
 	case broken:
 		s.cfg.Halt(&halt.Error{
 			Reason: halt.Damaged, Where: "record of " + version.String(),
-			Err: errors.New("it is not what a majority of the voters has"),
+			Err: errors.New("the record differs from the copy on a majority of the voters"),
 		})
 	case undecided:
-		s.cfg.Logger.Warn("a version that does not verify cannot be decided on yet", "version", version, "answers", len(others), "voters", len(voters))
+		s.cfg.Logger.Warn("a version failed verification, and the voters' responses are inconclusive so far", "version", version, "answers", len(others), "voters", len(voters))
 	}
 }
 
@@ -106,7 +106,7 @@ func (s *Scrubber) ask(ctx context.Context, voters []string, version hawser.Vers
 		return s.cfg.Peers.Stored(ctx, voter, version)
 	}) {
 		if a.Err != nil {
-			s.cfg.Logger.Debug("a voter did not say what it has of a version", "node", a.Node, "version", version, "error", a.Err)
+			s.cfg.Logger.Debug("failed to get a voter's copy of a version", "node", a.Node, "version", version, "error", a.Err)
 			continue
 		}
 		others[a.Node] = a.Value
@@ -127,7 +127,7 @@ func (s *Scrubber) markBad(ctx context.Context, version hawser.VersionRef, sha h
 	if !s.cfg.Leads() {
 		if leader := s.cfg.Peers.Leader(); leader != "" && leader != s.cfg.Self {
 			if err := s.cfg.Peers.Suspect(ctx, leader, version); err != nil {
-				s.cfg.Logger.Warn("the leader could not be told of a version that does not verify", "version", version, "error", err)
+				s.cfg.Logger.Warn("failed to report a version that failed verification to the leader", "version", version, "error", err)
 			}
 		}
 		return // resolved once the entry is applied
@@ -137,13 +137,13 @@ func (s *Scrubber) markBad(ctx context.Context, version hawser.VersionRef, sha h
 		err = res.Err
 	}
 	if err != nil {
-		s.cfg.Logger.Warn("a bad version could not be marked", "version", version, "error", err)
+		s.cfg.Logger.Warn("failed to mark a version as bad", "version", version, "error", err)
 		return
 	}
 	s.counts.bad.Add(1)
 	s.suspects.settle(version)
-	s.cfg.Logger.Error("a version is marked bad: its content is not what its hash says, on a majority of the voters", "version", version)
-	s.handleError("look for repetitions of a bad version", s.view(func(v View) error { return s.suspectRepeats(ctx, v, version, sha) }))
+	s.cfg.Logger.Error("marked a version as bad: its content does not match its hash on a majority of the voters", "version", version)
+	s.handleError("scan for duplicates of a bad version", s.view(func(v View) error { return s.suspectRepeats(ctx, v, version, sha) }))
 }
 
 // suspectRepeats queues the versions that share the content of a bad version: its origin, and the
@@ -190,7 +190,7 @@ func (s *Scrubber) repair(ctx context.Context, version hawser.VersionRef, own, r
 		}
 		if err := s.fetch(ctx, node, version, want); err != nil {
 			// Usually the segment has changed or the node is down. Retry later.
-			s.cfg.Logger.Warn("a content could not be repaired yet", "version", version, "node", node, "error", err)
+			s.cfg.Logger.Warn("failed to repair stored content", "version", version, "node", node, "error", err)
 			return
 		}
 		repaired++
@@ -199,18 +199,18 @@ func (s *Scrubber) repair(ctx context.Context, version hawser.VersionRef, own, r
 	again, err := s.Inspect(ctx, version)
 	if err == nil && again.Verified {
 		s.suspects.settle(version)
-		s.cfg.Logger.Error("stored bytes differed from the other voters' and were replaced; look at this node's disk and memory",
+		s.cfg.Logger.Error("replaced stored data that differed from the other voters' copies; check this node's disk and memory",
 			"version", version, "contents", repaired, "node", node)
 		return
 	}
 	if err != nil {
-		s.handleError("look into a repaired version", err)
+		s.handleError("verify a repaired version", err)
 		return
 	}
 	if tries := s.suspects.repaired(version); tries >= maxRepairs {
 		s.cfg.Halt(&halt.Error{
 			Reason: halt.Damaged, Where: version.String(),
-			Err:  fmt.Errorf("it does not verify here after %d repairs, but on node %s", tries, node),
+			Err:  fmt.Errorf("the version fails verification on this node after %d repairs, but passes on node %s", tries, node),
 			Hint: "replace this node",
 		})
 	}

@@ -144,7 +144,7 @@ func versionToProto(v hawser.VersionRef) *peerpb.StoredVersion {
 func versionFromProto(v *peerpb.StoredVersion) (hawser.VersionRef, error) {
 	id, err := hawser.NewAgentID(v.GetNamespace(), v.GetName())
 	if err == nil && v.GetNumber() == 0 {
-		err = &hawser.Error{Code: hawser.CodeInvalid, Op: "stored version", Key: id.String(), Msg: "no number is given"}
+		err = &hawser.Error{Code: hawser.CodeInvalid, Op: "stored version", Key: id.String(), Msg: "the version number is missing"}
 	}
 	return hawser.VersionRef{Agent: id, Number: v.GetNumber()}, err
 }

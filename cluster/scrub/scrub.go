@@ -319,7 +319,7 @@ func (s *Scrubber) found(v history.Verdict) {
 	}
 	version := hawser.VersionRef{Agent: v.Version.Agent, Number: v.Version.Number}
 	if s.suspects.add(version, time.Now()) {
-		s.cfg.Logger.Error("a stored version is not what was saved; asking the other voters", "version", version, "error", v.Err)
+		s.cfg.Logger.Error("a stored version failed verification; comparing it with the other voters' copies", "version", version, "error", v.Err)
 	}
 }
 

@@ -79,7 +79,7 @@ func (s *Scrubber) queueRecent() {
 	})
 	if err != nil {
 		w.end(now)
-		s.handleError("look for new versions", err)
+		s.handleError("scan for new versions", err)
 	}
 }
 

@@ -174,10 +174,10 @@ func (h *Hub) Close() {
 	}
 }
 
-var errClosed error = &hawser.Error{Code: hawser.CodeUnavailable, Op: "watch", Msg: "this node stops; go on at another one"}
+var errClosed error = &hawser.Error{Code: hawser.CodeUnavailable, Op: "watch", Msg: "this node is stopping; resume the watch on another node"}
 
 func tooMany(limit int) error {
-	return hawser.Errorf(hawser.CodeOverloaded, "watch", "", "this node has %d watches open, which is the most; end some, or watch at another node", limit)
+	return hawser.Errorf(hawser.CodeOverloaded, "watch", "", "this node has reached its limit of %d open watches; close some or use another node", limit)
 }
 
 func closeView(v View) { _ = v.Close() }

@@ -132,7 +132,7 @@ func (s *Subscription) poll() ([]hawser.Event, step, error) {
 		return events, step, nil
 	}
 	if behind := h.ring.added - s.seen; s.live && behind > uint64(h.cfg.Behind) {
-		return nil, readLog, hawser.Errorf(hawser.CodeOverloaded, "watch", "", "the watcher is too slow: %d events behind, %d are allowed; go on from the last cursor", behind, h.cfg.Behind)
+		return nil, readLog, hawser.Errorf(hawser.CodeOverloaded, "watch", "", "the watcher is too slow: %d events behind, at most %d are allowed; resume from the last cursor", behind, h.cfg.Behind)
 	}
 	s.live, s.found = false, 0
 	return nil, readLog, nil

@@ -110,7 +110,7 @@ func TestProcesses_Health(t *testing.T) {
 	for _, a := range decode[[]cmdutil.AnomalyView](t, f.want(t, 0, "", "agent", "anomalies", "-o", "json").stdout) {
 		detectors[a.Detector] = a.What
 	}
-	if want := "12 of 100 metric vectors were recently anomalous, most recently: latency"; detectors["metrics"] != want || !strings.Contains(detectors["loop"], "the same 1 states over and over") {
+	if want := "12 of 100 metric vectors were recently anomalous, most recently: latency"; detectors["metrics"] != want || !strings.Contains(detectors["loop"], "repeat the same 1 states") {
 		t.Errorf("anomalies: %q", detectors)
 	}
 	if out := f.want(t, 0, "", "agent", "claims").stdout; !strings.Contains(out, "unhealthy") {

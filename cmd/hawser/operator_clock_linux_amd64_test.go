@@ -55,7 +55,7 @@ func TestOperator_ClockAhead(t *testing.T) {
 			}
 		}
 	}
-	if !strings.Contains(f.Process(0).Tail(1<<20), "this machine's clock differs from the cluster's") {
+	if !strings.Contains(f.Process(0).Tail(1<<20), "this machine's clock differs from the cluster time") {
 		t.Error("the node did not warn")
 	}
 }

@@ -54,7 +54,7 @@ func TestServer_VolumeOfAGroup(t *testing.T) {
 		node := exec.Command(bin, singleNodeArgs(volume, "--cluster-secret-file", secret)...)
 		node.SysProcAttr = &syscall.SysProcAttr{Credential: &syscall.Credential{Uid: user, Gid: user, Groups: []uint32{group}}}
 		said := readUntil(t, node, "node belongs to the cluster")
-		if !strings.Contains(said, "the group of the cluster secret file may access it") {
+		if !strings.Contains(said, "the cluster secret file is accessible to its group") {
 			t.Errorf("no warning about the secret:\n%s", said)
 		}
 		if err := errOr(node.Process.Signal(syscall.SIGTERM), node.Wait()); err != nil {
@@ -114,7 +114,7 @@ for n in one two three; do
 	"$H" server --name $n --data-dir data-$n --cluster-secret-file secret --insecure --client-addr $n:7420 --peer-addr $n:7421 --gossip-addr $n:7422 \
 		--http-addr $n:7480 --bootstrap-expect 3 --join one:7421,two:7421,three:7421 2>log-$n & last=$!; [ $n = one ] && first=$!
 done
-for i in $(seq 600); do grep -q 'until the DNS knows its own name' log-three && break; sleep 0.1; done
+for i in $(seq 600); do grep -q 'host name to resolve in DNS' log-three && break; sleep 0.1; done
 kill -0 $last || { echo "the node that has no address yet has ended"; tail -2 log-three; exit 1; }
 printf '127.0.0.3 three\n127.0.0.1 all\n127.0.0.2 all\n127.0.0.3 all\n' >> hosts
 export HAWSER_ENDPOINTS=all:7420
@@ -219,7 +219,7 @@ node new
 until [ -s data-new/admin-token ]; do kill -0 $pid || fail "the node ended"; done
 kill -9 $pid; wait $pid
 node new
-says 'this file has the token of the first administrator'
+says 'this file contains the initial administrator token'
 save && fail "a stranger saved"
 save --token-file data-new/admin-token || fail "the first administrator cannot save"
 "$H" access disable --token-file data-new/admin-token >out 2>&1 && fail "access control was switched off"
@@ -236,7 +236,7 @@ at=127.0.0.1; node late
 save --endpoints 127.0.0.1:7420 || fail "on loopback"
 stop; at=
 node late
-says 'this node serves nobody'
+says 'this node rejects all clients'
 for limit in 1s 5s 30s; do # it is refused again and again until then, and a busy machine may need more
 	save --timeout $limit && fail "a stranger saved in a cluster that began on loopback"
 	grep -q 'hawser access enable' out && break
@@ -251,7 +251,7 @@ stop
 "$H" cluster recover "$RELEASED" --into data-old --name old --yes >out 2>&1 || fail "recover"
 node old
 save || fail "in a cluster of the released version"
-says 'access control is off: everybody who reaches this node'
+says 'access control is off: anyone who can reach this node'
 answers /metrics 'crew/a'
 stop`
 

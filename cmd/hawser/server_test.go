@@ -191,7 +191,7 @@ func TestServer_EnvironmentAndSignal(t *testing.T) {
 	if err := p.Signal(syscall.SIGHUP); err != nil {
 		t.Fatal(err)
 	}
-	waitLog(t, p, "told to reload")
+	waitLog(t, p, "reloading the client port's certificate")
 	if err := p.Signal(syscall.SIGTERM); err != nil {
 		t.Fatal(err)
 	}

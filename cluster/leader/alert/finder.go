@@ -72,7 +72,7 @@ func (f *Finder) Run(ctx context.Context, t leader.Term) {
 	defer f.trackChanges(nil)
 	async.Every(ctx, time.Second, func() {
 		if err := s.tick(ctx); err != nil {
-			t.Logger.DebugContext(ctx, "signals were not updated; the next sweep finds them", "error", err)
+			t.Logger.DebugContext(ctx, "failed to update signals; the next sweep retries", "error", err)
 			s.sweep.next, s.stalled = time.Time{}, nil
 		}
 	})

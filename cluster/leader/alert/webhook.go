@@ -70,7 +70,7 @@ func (s *Sender) Run(ctx context.Context, t leader.Term) {
 			continue
 		}
 		if err.Error() != s.Failure() {
-			t.Logger.WarnContext(ctx, "the webhook has not taken the signals; the node retries", "error", err)
+			t.Logger.WarnContext(ctx, "failed to post signals to the webhook; retrying", "error", err)
 		}
 		pause = min(2*pause, maxPause)
 		s.failure.Store(err.Error())
@@ -123,18 +123,18 @@ func CheckWebhook(file string) error {
 
 func readURL(file string) (string, error) {
 	if strings.Contains(file, ":/") && strings.HasPrefix(strings.ToLower(file), "http") {
-		return "", errors.New("--webhook-file is a URL; write the URL into a file, and name that file")
+		return "", errors.New("--webhook-file must be a file path, not a URL; write the URL to a file and pass its path")
 	}
 	text, err := disk.ReadFile(disk.OS, file)
 	if cause, ok := errors.AsType[*fs.PathError](err); ok {
 		err = cause.Err // the name may be a mistyped URL
 	}
 	if err != nil {
-		return "", fmt.Errorf("the file of --webhook-file cannot be read: %w", err)
+		return "", fmt.Errorf("cannot read --webhook-file: %w", err)
 	}
 	address := config.Clean(string(text))
 	if u, err := url.Parse(address); err != nil || u.Scheme != "http" && u.Scheme != "https" || u.Hostname() == "" {
-		return "", fmt.Errorf("--webhook-file %s: the file must hold one URL that begins with https:// or http://", file)
+		return "", fmt.Errorf("--webhook-file %s: the file must contain one URL that begins with https:// or http://", file)
 	}
 	return address, nil
 }

@@ -184,10 +184,10 @@ func TestPost_KeepsTheURLSecret(t *testing.T) {
 		fileWith(t, receiver.URL+"/SECRET/gone"):   "answers 404 Not Found",
 		fileWith(t, receiver.URL+"/SECRET/broken"): "the connection broke",
 		fileWith(t, untrusted.URL+"/SECRET"):       "certificate",
-		fileWith(t, receiver.URL+"/SECRET\nmore"):  "must hold one URL",
-		fileWith(t, "SECRET"):                      "must hold one URL",
-		receiver.URL + "/SECRET":                   "write the URL into a file",
-		filepath.Join(t.TempDir(), "SECRET"):       "cannot be read",
+		fileWith(t, receiver.URL+"/SECRET\nmore"):  "must contain one URL",
+		fileWith(t, "SECRET"):                      "must contain one URL",
+		receiver.URL + "/SECRET":                   "write the URL to a file",
+		filepath.Join(t.TempDir(), "SECRET"):       "cannot read --webhook-file",
 	} {
 		got := fmt.Sprint(post(t.Context(), file, message{}))
 		if !strings.Contains(got, want) || strings.Contains(got, "SECRET") || strings.Contains(got, "127.0.0.1") {

@@ -69,7 +69,7 @@ func (c *Compactor) run(ctx context.Context) {
 	async.Every(ctx, compactCheckInterval, func() {
 		c.preload(ctx)
 		if err := c.check(ctx); err != nil && ctx.Err() == nil {
-			c.logger.Warn("compacting the store failed", "error", err)
+			c.logger.Warn("failed to compact the store", "error", err)
 		}
 	})
 }
@@ -79,7 +79,7 @@ func (c *Compactor) preload(ctx context.Context) {
 		began := time.Now()
 		more, err := c.store.Preload()
 		if err != nil && ctx.Err() == nil {
-			c.logger.Warn("reading agents into memory failed", "error", err)
+			c.logger.Warn("failed to load agents into memory", "error", err)
 		}
 		if err == nil && !more && steps > 0 {
 			c.logger.Info("agents were read into memory", "duration", time.Since(start).Round(time.Millisecond))

@@ -52,7 +52,7 @@ func (j *Janitor) erase(ctx context.Context) bool {
 		return err
 	})
 	if err != nil {
-		j.term.Logger.Warn("looking for removed versions to erase failed", "error", err)
+		j.term.Logger.Warn("failed to scan for removed versions to erase", "error", err)
 		scan.after, scan.freed, scan.ended = table.Place{}, false, time.Now()
 		return false
 	}
@@ -67,9 +67,9 @@ func (j *Janitor) erase(ctx context.Context) bool {
 		switch {
 		case errors.Is(err, hawser.ErrTooLarge):
 			scan.markStuck(e)
-			j.term.Logger.Info("removed versions stay stored until those before them are removed", "agent", e.Agent, "before", e.Next, "error", err)
+			j.term.Logger.Info("removed versions cannot be erased until the earlier versions are removed", "agent", e.Agent, "before", e.Next, "error", err)
 		case err != nil: // the scrubber handles versions that cannot be rebuilt
-			j.term.Logger.Warn("a removed version was not erased; trying again", "agent", e.Agent, "before", e.Next, "error", err)
+			j.term.Logger.Warn("failed to erase a removed version; retrying", "agent", e.Agent, "before", e.Next, "error", err)
 		}
 		scan.freed = scan.freed || freed
 	}

@@ -43,7 +43,7 @@ const (
 func (j *Janitor) reclaim(ctx context.Context) bool {
 	agents, err := j.Garbage(reclaimAgents)
 	if err != nil {
-		j.term.Logger.Warn("looking for deleted versions failed", "error", err)
+		j.term.Logger.Warn("failed to scan for deleted versions", "error", err)
 		return false
 	}
 	if len(agents) == 0 {
@@ -70,7 +70,7 @@ func (j *Janitor) trim(ctx context.Context) bool {
 	})
 	switch {
 	case err != nil:
-		j.term.Logger.Warn("looking for old events failed", "error", err)
+		j.term.Logger.Warn("failed to scan for old events", "error", err)
 	case before != 0:
 		return j.submit(ctx, &fsm.TrimEvents{Before: before})
 	default:
@@ -112,7 +112,7 @@ func (j *Janitor) expire(ctx context.Context) bool {
 		return err
 	})
 	if err != nil {
-		j.term.Logger.Warn("looking for what is over failed", "error", err)
+		j.term.Logger.Warn("failed to scan for expired records", "error", err)
 		return false
 	}
 	more := len(uploads) == hawser.MaxPage || len(tombstones) == hawser.MaxPage || len(trashed) == hawser.MaxPage || len(sessions) == hawser.MaxPage
@@ -175,7 +175,7 @@ func (j *Janitor) expireAgents(ctx context.Context) bool {
 		return false
 	}
 	if err != nil {
-		j.term.Logger.Warn("looking for expired agents failed", "error", err)
+		j.term.Logger.Warn("failed to scan for expired agents", "error", err)
 	}
 	if err != nil || !more {
 		if scan.deleted > 0 {

@@ -184,7 +184,7 @@ func (j *Janitor) submitAll(ctx context.Context, commands []fsm.Command) ([]fsm.
 		// deleted.
 		code := hawser.CodeOf(res.Err)
 		if ctx.Err() == nil && code != hawser.CodeRefused && code != hawser.CodeNotFound && code.Retry() == hawser.RetryNever {
-			j.term.Logger.Warn("housekeeping was refused", "error", res.Err)
+			j.term.Logger.Warn("the state machine rejected a cleanup command", "error", res.Err)
 		}
 	}
 	return results, async.Sleep(ctx, j.pace.observe(time.Since(start))) && ok

@@ -112,7 +112,7 @@ func (j *Janitor) scan() bool {
 		return nil
 	})
 	if err != nil && !errors.Is(err, errNothing) {
-		j.term.Logger.Warn("looking for versions to remove failed", "error", err)
+		j.term.Logger.Warn("failed to scan for versions to remove", "error", err)
 	}
 	if err != nil {
 		return false

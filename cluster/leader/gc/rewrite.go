@@ -46,7 +46,7 @@ func (j *Janitor) walk(agents int) bool {
 		return err
 	})
 	if err != nil {
-		j.term.Logger.Warn("walking over the agents failed", "error", err)
+		j.term.Logger.Warn("failed to scan the agents", "error", err)
 		return false
 	}
 	if len(ids) == 0 {
@@ -76,7 +76,7 @@ func (j *Janitor) rewrite(ctx context.Context) bool {
 	for before, more := uint64(0), true; more && ctx.Err() == nil; more = before != 0 {
 		found, next, idle, err := j.rewriteCandidates(id, before)
 		if err != nil {
-			j.term.Logger.Warn("looking for dead weight failed", "agent", id, "error", err)
+			j.term.Logger.Warn("failed to scan for segments to rewrite", "agent", id, "error", err)
 			return true
 		}
 		for _, r := range found {
@@ -112,7 +112,7 @@ func (j *Janitor) replace(ctx context.Context, r history.Rewrite, idle time.Dura
 	content, parts, err := j.keyframe(r)
 	if err != nil {
 		// The scrubber handles versions that cannot be rebuilt.
-		j.term.Logger.Warn("a keyframe could not be built", "agent", r.Agent, "version", r.Number, "error", err)
+		j.term.Logger.Warn("failed to build a keyframe", "agent", r.Agent, "version", r.Number, "error", err)
 		return true
 	}
 	size := int64(len(content.Data))
@@ -131,7 +131,7 @@ func (j *Janitor) replace(ctx context.Context, r history.Rewrite, idle time.Dura
 		return false
 	}
 	if err != nil { // usually the segment has changed; a later check finds it again
-		j.term.Logger.Debug("a segment was not rewritten", "agent", r.Agent, "error", err)
+		j.term.Logger.Debug("failed to rewrite a segment", "agent", r.Agent, "error", err)
 		return hawser.CodeOf(err) == hawser.CodeRefused
 	}
 	j.counts.rewrites.Add(1)
@@ -168,7 +168,7 @@ func (j *Janitor) keyframe(r history.Rewrite) (content record.Content, parts [][
 		err = verifier.Finish(content.CRC32C, version.SHA256)
 	}
 	if err != nil {
-		return record.Content{}, nil, fmt.Errorf("the encoder does not give the state back: %w", errors.Join(err, hawser.ErrInternal))
+		return record.Content{}, nil, fmt.Errorf("the encoded keyframe does not decode to the original state: %w", errors.Join(err, hawser.ErrInternal))
 	}
 	if len(parts) == 1 {
 		content.Data, content.Parts = parts[0], 0

@@ -64,7 +64,7 @@ func (s *sweeper) sweep(ctx context.Context) (more bool) {
 	res, err := s.term.Submit(ctx, &twophase.SweepTxns{IDs: due})
 	if err != nil {
 		if ctx.Err() == nil && hawser.CodeOf(err).Retry() == hawser.RetryNever {
-			s.term.Logger.Warn("transactions past their deadline were not swept", "error", err)
+			s.term.Logger.Warn("failed to sweep transactions that are past their deadline", "error", err)
 		}
 		return false
 	}

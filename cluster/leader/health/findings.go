@@ -93,7 +93,7 @@ func detectSilence(h History) (hawser.Finding, bool) {
 	usual, since := median(pauses), h.Versions[0].CreatedAt
 	if silence := h.Now.Sub(since); silence > max(cadenceFactor*usual, minSilence) {
 		return hawser.Finding{
-			Detector: hawser.DetectorCadence, Since: since, What: fmt.Sprintf("no save for %s; it used to save every %s", formatDuration(silence), formatDuration(usual)),
+			Detector: hawser.DetectorCadence, Since: since, What: fmt.Sprintf("no save for %s; the agent used to save every %s", formatDuration(silence), formatDuration(usual)),
 		}, true
 	}
 	return hawser.Finding{}, false
@@ -111,7 +111,7 @@ func detectRapidSaves(h History) (hawser.Finding, bool) {
 	}
 	return hawser.Finding{
 		Detector: hawser.DetectorCadence, Since: h.Versions[recentSample].CreatedAt,
-		What: fmt.Sprintf("it saves every %s; it used to save every %s", formatDuration(now), formatDuration(before)),
+		What: fmt.Sprintf("the agent saves every %s; it used to save every %s", formatDuration(now), formatDuration(before)),
 	}, true
 }
 
@@ -133,9 +133,9 @@ func detectGrowth(h History) (hawser.Finding, bool) {
 		return hawser.Finding{}, false
 	}
 	first := h.Versions[n-1]
-	what := fmt.Sprintf("its state has grown from %s to %s in %d versions", size(first.Size), size(sizes[0]), n)
+	what := fmt.Sprintf("the state has grown from %s to %s in %d versions", size(first.Size), size(sizes[0]), n)
 	if left := float64(hawser.MaxStateSize-sizes[0]) / (float64(sizes[0]-first.Size) / float64(n-1)); left < 10_000 {
-		what += fmt.Sprintf("; in about %.0f more it is too large to be saved", left)
+		what += fmt.Sprintf("; in about %.0f more versions it will be too large to save", left)
 	}
 	return hawser.Finding{Detector: hawser.DetectorGrowth, Since: first.CreatedAt, What: what}, true
 }
@@ -155,7 +155,7 @@ func detectStateLoop(h History) (hawser.Finding, bool) {
 	}
 	return hawser.Finding{
 		Detector: hawser.DetectorLoop, Since: recent[loopVersions-1].CreatedAt,
-		What: fmt.Sprintf("its last %d versions are the same %d states over and over", loopVersions, len(states)),
+		What: fmt.Sprintf("the last %d versions repeat the same %d states", loopVersions, len(states)),
 	}, true
 }
 
@@ -203,12 +203,12 @@ func detectFailures(h History) (hawser.Finding, bool) {
 	if len(recent) < errorSample || float64(failed) < errorShare*float64(len(recent)) && !isSudden {
 		return hawser.Finding{}, false
 	}
-	what := fmt.Sprintf("%d of its last %d effects have failed", failed, len(recent))
+	what := fmt.Sprintf("%d of the last %d effects have failed", failed, len(recent))
 	if isSudden {
-		what += fmt.Sprintf(" (%d of the %d before)", usual, len(before))
+		what += fmt.Sprintf(" (%d of the previous %d)", usual, len(before))
 	}
 	return hawser.Finding{
-		Detector: hawser.DetectorErrors, Since: recent[len(recent)-1].BegunAt, What: what + ", the last one: " + cmp.Or(last, "no reason given"),
+		Detector: hawser.DetectorErrors, Since: recent[len(recent)-1].BegunAt, What: what + ", most recently: " + cmp.Or(last, "no reason given"),
 	}, true
 }
 
@@ -231,7 +231,7 @@ func detectBadVersions(h History) (hawser.Finding, bool) {
 	}
 	return hawser.Finding{
 		Detector: hawser.DetectorErrors, Since: bad[len(bad)-1].CreatedAt,
-		What: fmt.Sprintf("%d of its last %d versions are damaged, the newest is %d", len(bad), len(h.Versions), bad[0].Number),
+		What: fmt.Sprintf("%d of the last %d versions are damaged, most recently version %d", len(bad), len(h.Versions), bad[0].Number),
 	}, true
 }
 

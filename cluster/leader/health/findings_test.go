@@ -79,25 +79,25 @@ func TestFindings(t *testing.T) {
 	}{
 		"new":                    {newStory(), ""},
 		"regular":                {newStory().saves(100, second, nil, nil), ""},
-		"silent":                 {newStory().saves(50, 10*second, nil, nil).later(2 * time.Minute), "cadence: no save for 2m0s; it used to save every 10s"},
+		"silent":                 {newStory().saves(50, 10*second, nil, nil).later(2 * time.Minute), "cadence: no save for 2m0s; the agent used to save every 10s"},
 		"silent, and nobody's":   {newStory().saves(50, 10*second, nil, nil).later(2 * time.Minute).then(func(h *History) { h.Owned = false }), ""},
 		"silent for a moment":    {newStory().saves(50, second, nil, nil).later(59 * second), ""},
 		"slow by habit":          {newStory().saves(50, time.Hour, nil, nil).later(9 * time.Hour), ""},
 		"too few to know":        {newStory().saves(20, second, nil, nil).later(time.Hour), ""},
-		"hasty":                  {newStory().saves(30, 10*second, nil, nil).saves(11, second/2, nil, nil), "cadence: it saves every 500ms; it used to save every 10s"},
+		"hasty":                  {newStory().saves(30, 10*second, nil, nil).saves(11, second/2, nil, nil), "cadence: the agent saves every 500ms; it used to save every 10s"},
 		"in a hurry for a while": {newStory().saves(30, 10*second, nil, nil).saves(4, second/2, nil, nil), ""},
 		"always in a hurry":      {newStory().saves(30, second/2, nil, nil).saves(11, second/100, nil, nil), ""},
 		"growing": {
-			newStory().saves(50, second, func(i int) int64 { return 10_000 * int64(i+1) }, nil), "growth: its state has grown from 10000 bytes to 488 KiB in 50 versions",
+			newStory().saves(50, second, func(i int) int64 { return 10_000 * int64(i+1) }, nil), "growth: the state has grown from 10000 bytes to 488 KiB in 50 versions",
 		},
 		"growing to the end": {
-			newStory().saves(50, second, func(i int) int64 { return int64(i+1) << 20 }, nil), "growth: its state has grown from 1024 KiB to 50 MiB in 50 versions; in about 206 more it is too large",
+			newStory().saves(50, second, func(i int) int64 { return int64(i+1) << 20 }, nil), "growth: the state has grown from 1024 KiB to 50 MiB in 50 versions; in about 206 more versions it will be too large",
 		},
 		"small, growing":   {newStory().saves(50, second, func(i int) int64 { return 100 * int64(i+1) }, nil), ""},
 		"large, not twice": {newStory().saves(50, second, func(i int) int64 { return 1<<20 + 10_000*int64(i+1) }, nil), ""},
 		"up and down":      {newStory().saves(50, second, func(i int) int64 { return 1 << (14 + i%5) }, nil), ""},
-		"the same state":   {newStory().saves(30, second, nil, func(int) byte { return 1 }), "loop: its last 20 versions are the same 1 states over and over"},
-		"to and fro":       {newStory().saves(30, second, nil, func(i int) byte { return byte(i % 3) }), "loop: its last 20 versions are the same 3 states"},
+		"the same state":   {newStory().saves(30, second, nil, func(int) byte { return 1 }), "loop: the last 20 versions repeat the same 1 states"},
+		"to and fro":       {newStory().saves(30, second, nil, func(i int) byte { return byte(i % 3) }), "loop: the last 20 versions repeat the same 3 states"},
 		"four states":      {newStory().saves(30, second, nil, func(i int) byte { return byte(i % 4) }), ""},
 		"the same call": {
 			newStory().effects(20, done).effects(10, func(int) hawser.Effect { return hawser.Effect{State: hawser.EffectDone, Description: "search"} }),
@@ -116,15 +116,15 @@ func TestFindings(t *testing.T) {
 			e.State += hawser.EffectState(i % 2)
 			e.Reason = "no answer"
 			return e
-		}), "errors: 10 of its last 20 effects have failed, the last one: no answer"},
+		}), "errors: 10 of the last 20 effects have failed, most recently: no answer"},
 		"more than ever have failed": {
-			newStory().effects(60, done).later(time.Hour).effects(20, failedOnce(3)), "errors: 6 of its last 20 effects have failed (0 of the 60 before), the last one: no answer",
+			newStory().effects(60, done).later(time.Hour).effects(20, failedOnce(3)), "errors: 6 of the last 20 effects have failed (0 of the previous 60), most recently: no answer",
 		},
 		"as many as ever have failed": {newStory().effects(60, failedOnce(20)).later(time.Hour).effects(20, failedOnce(4)), ""},
 		"few have failed":             {newStory().effects(20, func(i int) hawser.Effect { e := done(i); e.State += hawser.EffectState(i % 3 / 2); return e }), ""},
 		"too few":                     {newStory().effects(9, func(int) hawser.Effect { return hawser.Effect{State: hawser.EffectFailed} }), ""},
 		"open ones":                   {newStory().effects(30, func(i int) hawser.Effect { e := done(i); e.State = hawser.EffectOpen; return e }), ""},
-		"damaged":                     {newStory().saves(10, second, nil, nil).then(func(h *History) { h.Versions[3].State = hawser.VersionBad }), "errors: 1 of its last 10 versions are damaged, the newest is 7"},
+		"damaged":                     {newStory().saves(10, second, nil, nil).then(func(h *History) { h.Versions[3].State = hawser.VersionBad }), "errors: 1 of the last 10 versions are damaged, most recently version 7"},
 	} {
 		var got []string
 		for _, f := range Findings(c.story.h) {

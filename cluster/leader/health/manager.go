@@ -375,7 +375,7 @@ func (m *Manager) flush(ctx context.Context, term leader.Term) (more bool) {
 	if len(c.Changes) > 0 {
 		if _, err := term.Submit(ctx, c); err != nil { // the next check finds the changes again
 			if ctx.Err() == nil && !errors.Is(err, hawser.ErrNotLeader) && !errors.Is(err, hawser.ErrUnavailable) {
-				term.Logger.WarnContext(ctx, "health: changes were not recorded; they are proposed again", "error", err)
+				term.Logger.WarnContext(ctx, "health: failed to record changes; retrying", "error", err)
 			}
 			return false
 		}
@@ -417,7 +417,7 @@ func (m *Manager) transfer(ctx context.Context, term leader.Term, y claimTransfe
 	if _, err := term.Submit(ctx, c); err == nil {
 		term.Logger.InfoContext(ctx, "health: an agent was handed over", "agent", y.agent.String(), "to", to, "because", y.reason)
 	} else if ctx.Err() == nil {
-		term.Logger.WarnContext(ctx, "health: an agent was not handed over", "agent", y.agent.String(), "to", to, "error", err)
+		term.Logger.WarnContext(ctx, "health: failed to hand over an agent", "agent", y.agent.String(), "to", to, "error", err)
 	}
 }
 

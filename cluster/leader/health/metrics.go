@@ -175,10 +175,10 @@ func detectAnomalousMetrics(h History) (hawser.Finding, bool) {
 	}
 	what := s.Why
 	if s.Odd > 1 {
-		what = fmt.Sprintf("%d sets of metrics were odd, the last one: %s", s.Odd, s.Why)
+		what = fmt.Sprintf("%d sets of metrics were anomalous, most recently: %s", s.Odd, s.Why)
 	}
 	if s.Worst != s.Why {
-		what += "; the oddest one: " + s.Worst
+		what += "; the most anomalous: " + s.Worst
 	}
 	return hawser.Finding{Detector: hawser.DetectorMetrics, Since: time.Unix(0, s.OddSince), What: what}, true
 }

@@ -101,7 +101,7 @@ func (m *Manager) advance(ctx context.Context, term leader.Term, late time.Durat
 	defer m.mu.Unlock()
 	if late > lateTick {
 		m.skew += late
-		term.Logger.Warn("leases: this process did not run for a while", "for", late)
+		term.Logger.Warn("leases: this process was paused", "for", late)
 	}
 	switch t := m.table; {
 	case t == nil:
@@ -160,7 +160,7 @@ func (m *Manager) propose(ctx context.Context, term leader.Term, j job) {
 	}
 	// Cluster-wide rejections, such as while replicas differ, are logged elsewhere.
 	if ctx.Err() == nil && !errors.Is(err, hawser.ErrNotLeader) && !errors.Is(err, hawser.ErrUnavailable) {
-		term.Logger.WarnContext(ctx, "leases: an end was not executed", "err", err)
+		term.Logger.WarnContext(ctx, "leases: failed to end a lease or hold", "err", err)
 	}
 	m.scheduleRetry(j)
 }
@@ -285,7 +285,7 @@ func (m *Manager) load(ctx context.Context, term leader.Term, t *table) {
 		if err == nil {
 			return
 		}
-		term.Logger.DebugContext(ctx, "leases: not loaded", "err", err) // fails while an archive is being restored
+		term.Logger.DebugContext(ctx, "leases: failed to load", "err", err) // fails while an archive is being restored
 		async.Sleep(ctx, retryPause)
 		m.mu.Lock()
 		stale := m.table != t

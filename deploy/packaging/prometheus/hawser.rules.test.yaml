@@ -29,7 +29,7 @@ tests:
         exp_alerts:
           - exp_labels: {severity: "warning", job: "hawser", name: "disk-slow"}
             exp_annotations:
-              summary: 'disk-slow holds of 2 nodes'
+              summary: 'disk-slow affects 2 nodes'
               description: 'Run "hawser doctor".'
               runbook_url: 'https://github.com/hawserdb/hawser/blob/main/docs/alerts.md#disk-slow'
 
@@ -115,7 +115,7 @@ tests:
         exp_alerts:
           - exp_labels: {severity: "warning", job: "hawser"}
             exp_annotations:
-              summary: 'One save in a hundred takes more than 1.946s'
+              summary: 'The 99th percentile of save latency is 1.946s'
               runbook_url: 'https://github.com/hawserdb/hawser/blob/main/docs/alerts.md#hawsersavesslow'
 
   - name: a disk that fills within a day, and one that does not
@@ -134,7 +134,7 @@ tests:
         exp_alerts:
           - exp_labels: {severity: "warning", job: "hawser", instance: "a:7480"}
             exp_annotations:
-              summary: 'The disk of a:7480 is full within a day'
+              summary: 'The disk of a:7480 will be full within a day'
               runbook_url: 'https://github.com/hawserdb/hawser/blob/main/docs/alerts.md#hawserdiskfills'
 
   - name: a leadership that moves to and fro
@@ -153,7 +153,7 @@ tests:
         exp_alerts:
           - exp_labels: {severity: "warning", job: "hawser"}
             exp_annotations:
-              summary: 'The leadership has moved 8 times in a quarter of an hour'
+              summary: 'The leader has changed 8 times in 15 minutes'
               runbook_url: 'https://github.com/hawserdb/hawser/blob/main/docs/alerts.md#hawserleaderchanges'
       - eval_time: 35m
         alertname: HawserLeaderChanges
@@ -175,7 +175,7 @@ tests:
         exp_alerts:
           - exp_labels: {severity: "warning", job: "hawser"}
             exp_annotations:
-              summary: 'Versions do not have the content that their saver said'
+              summary: 'Stored versions do not match their hashes'
               runbook_url: 'https://github.com/hawserdb/hawser/blob/main/docs/alerts.md#hawserversionsbad'
       - eval_time: 15m
         alertname: HawserAgentsUnhealthy
@@ -185,7 +185,7 @@ tests:
         exp_alerts:
           - exp_labels: {severity: "warning", job: "hawser"}
             exp_annotations:
-              summary: '3 processes of agents fail, or make no progress'
+              summary: '3 agent instances are failing or making no progress'
               runbook_url: 'https://github.com/hawserdb/hawser/blob/main/docs/alerts.md#hawseragentsunhealthy'
 
   - name: archives that are missing
@@ -204,7 +204,7 @@ tests:
         exp_alerts:
           - exp_labels: {severity: "warning", job: "hawser", name: "backup-old"}
             exp_annotations:
-              summary: 'backup-old holds of 1 nodes'
+              summary: 'backup-old affects 1 nodes'
               description: 'Run "hawser doctor".'
               runbook_url: 'https://github.com/hawserdb/hawser/blob/main/docs/alerts.md#backup-old'
 
@@ -224,7 +224,7 @@ tests:
         exp_alerts:
           - exp_labels: {severity: "warning", job: "node", instance: "a:9100"}
             exp_annotations:
-              summary: 'No backup was restored in the last drill, or there was none for 8 days'
+              summary: 'The last backup drill failed, or no drill has run for 8 days'
               runbook_url: 'https://github.com/hawserdb/hawser/blob/main/docs/alerts.md#hawserbackupdrill'
       - eval_time: 8d
         alertname: HawserBackupDrill
@@ -234,7 +234,7 @@ tests:
         exp_alerts:
           - exp_labels: {severity: "warning", job: "node", instance: "a:9100"}
             exp_annotations:
-              summary: 'No backup was restored in the last drill, or there was none for 8 days'
+              summary: 'The last backup drill failed, or no drill has run for 8 days'
               runbook_url: 'https://github.com/hawserdb/hawser/blob/main/docs/alerts.md#hawserbackupdrill'
 
   - name: a standstill is told once, although every node counts it
@@ -252,7 +252,7 @@ tests:
         exp_alerts:
           - exp_labels: {severity: "warning", job: "hawser", name: "worker-missing"}
             exp_annotations:
-              summary: 'Runs or agents stand still: worker-missing'
+              summary: 'Runs or agents are stalled: worker-missing'
               description: 'Run "hawser doctor".'
               runbook_url: 'https://github.com/hawserdb/hawser/blob/main/docs/alerts.md#hawserstandstill'
       - eval_time: 3m
@@ -272,7 +272,7 @@ tests:
         exp_alerts:
           - exp_labels: {severity: "warning", job: "hawser", name: "effect-unknown"}
             exp_annotations:
-              summary: 'Runs or agents stand still: effect-unknown'
+              summary: 'Runs or agents are stalled: effect-unknown'
               description: 'Run "hawser doctor".'
               runbook_url: 'https://github.com/hawserdb/hawser/blob/main/docs/alerts.md#hawserstandstill'
       - eval_time: 2m
@@ -280,7 +280,7 @@ tests:
         exp_alerts:
           - exp_labels: {severity: "warning", job: "hawser", name: "service-unavailable"}
             exp_annotations:
-              summary: 'Runs or agents stand still: service-unavailable'
+              summary: 'Runs or agents are stalled: service-unavailable'
               description: 'Run "hawser doctor".'
               runbook_url: 'https://github.com/hawserdb/hawser/blob/main/docs/alerts.md#hawserstandstill'
 
@@ -300,7 +300,7 @@ tests:
         exp_alerts:
           - exp_labels: {severity: "warning", job: "hawser"}
             exp_annotations:
-              summary: 'There is a new question for a person; 2 wait in all'
+              summary: 'A new question needs an answer from a person; 2 open in total'
               runbook_url: 'https://github.com/hawserdb/hawser/blob/main/docs/alerts.md#hawserquestion'
       - eval_time: 15m
         alertname: HawserQuestion

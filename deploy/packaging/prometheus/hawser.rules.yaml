@@ -1,4 +1,4 @@
-# Alerts for Prometheus. docs/alerts.md has a runbook for each, and says how to use them.
+# Alerts for Prometheus. docs/alerts.md has a runbook for each, and explains how to install them.
 groups:
   - name: hawser
     rules:
@@ -15,7 +15,7 @@ groups:
         for: 5m
         labels: {severity: warning}
         annotations:
-          summary: "{{ $labels.name }} holds of {{ $value }} nodes"
+          summary: "{{ $labels.name }} affects {{ $value }} nodes"
           description: 'Run "hawser doctor".'
           runbook_url: "https://github.com/hawserdb/hawser/blob/main/docs/alerts.md#{{ $labels.name }}"
 
@@ -24,7 +24,7 @@ groups:
         for: 1m
         labels: {severity: critical}
         annotations:
-          summary: "The node at {{ $labels.instance }} does not answer"
+          summary: "The node at {{ $labels.instance }} is unreachable"
           runbook_url: "https://github.com/hawserdb/hawser/blob/main/docs/alerts.md#hawserdown"
 
       - alert: HawserNotReady
@@ -50,7 +50,7 @@ groups:
         for: 5m
         labels: {severity: warning}
         annotations:
-          summary: "One save in a hundred takes more than {{ $value | humanizeDuration }}"
+          summary: "The 99th percentile of save latency is {{ $value | humanizeDuration }}"
           runbook_url: "https://github.com/hawserdb/hawser/blob/main/docs/alerts.md#hawsersavesslow"
 
       - alert: HawserDiskFills
@@ -58,21 +58,21 @@ groups:
         for: 30m
         labels: {severity: warning}
         annotations:
-          summary: "The disk of {{ $labels.instance }} is full within a day"
+          summary: "The disk of {{ $labels.instance }} will be full within a day"
           runbook_url: "https://github.com/hawserdb/hawser/blob/main/docs/alerts.md#hawserdiskfills"
 
       - alert: HawserLeaderChanges
         expr: sum by (job, cluster) (changes(hawser_leader[15m])) / 2 > 5
         labels: {severity: warning}
         annotations:
-          summary: "The leadership has moved {{ $value }} times in a quarter of an hour"
+          summary: "The leader has changed {{ $value }} times in 15 minutes"
           runbook_url: "https://github.com/hawserdb/hawser/blob/main/docs/alerts.md#hawserleaderchanges"
 
       - alert: HawserVersionsBad
         expr: sum by (job, cluster) (increase(hawser_bad_versions_total[1h])) > 0
         labels: {severity: warning}
         annotations:
-          summary: "Versions do not have the content that their saver said"
+          summary: "Stored versions do not match their hashes"
           runbook_url: "https://github.com/hawserdb/hawser/blob/main/docs/alerts.md#hawserversionsbad"
 
       - alert: HawserAgentsUnhealthy
@@ -80,14 +80,14 @@ groups:
         for: 15m
         labels: {severity: warning}
         annotations:
-          summary: "{{ $value }} processes of agents fail, or make no progress"
+          summary: "{{ $value }} agent instances are failing or making no progress"
           runbook_url: "https://github.com/hawserdb/hawser/blob/main/docs/alerts.md#hawseragentsunhealthy"
 
       - alert: HawserStandstill
         expr: max by (job, cluster, name) (hawser_signals_open{name=~"run-stalled|worker-missing|agent-quarantined|effect-unknown|service-unavailable"}) > 0
         labels: {severity: warning}
         annotations:
-          summary: "Runs or agents stand still: {{ $labels.name }}"
+          summary: "Runs or agents are stalled: {{ $labels.name }}"
           description: 'Run "hawser doctor".'
           runbook_url: "https://github.com/hawserdb/hawser/blob/main/docs/alerts.md#hawserstandstill"
 
@@ -97,12 +97,12 @@ groups:
             and max by (job, cluster) (increase(hawser_signals_begun_total{name="agent-waits"}[10m])) > 0
         labels: {severity: warning}
         annotations:
-          summary: "There is a new question for a person; {{ $value }} wait in all"
+          summary: "A new question needs an answer from a person; {{ $value }} open in total"
           runbook_url: "https://github.com/hawserdb/hawser/blob/main/docs/alerts.md#hawserquestion"
 
       - alert: HawserBackupDrill
         expr: hawser_backup_drill_success == 0 or time() - hawser_backup_drill_timestamp_seconds > 8 * 24 * 3600
         labels: {severity: warning}
         annotations:
-          summary: "No backup was restored in the last drill, or there was none for 8 days"
+          summary: "The last backup drill failed, or no drill has run for 8 days"
           runbook_url: "https://github.com/hawserdb/hawser/blob/main/docs/alerts.md#hawserbackupdrill"

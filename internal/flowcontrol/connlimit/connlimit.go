@@ -207,11 +207,11 @@ func CallerOf(ctx context.Context) Caller {
 
 var (
 	errNoSlot error = &hawser.Error{
-		Code: hawser.CodeOverloaded, Op: "request", Msg: "this node works on as many of your requests as it may; repeat the request after a moment, or at another node",
+		Code: hawser.CodeOverloaded, Op: "request", Msg: "you have too many concurrent requests on this node; retry shortly or use another node",
 	}
 	errStreams error = &hawser.Error{
 		Code: hawser.CodeOverloaded, Op: "request",
-		Msg: "this node keeps as many of your streams and waiting requests open as it may; end some, or use another node",
+		Msg: "you have too many open streams and waiting requests on this node; close some or use another node",
 	}
 )
 
