@@ -52,9 +52,9 @@ func (m *Manager) Promote(ctx context.Context, node string, expect uint64) error
 	f, responded := m.progress.Follower(server.ID)
 	switch {
 	case !responded || !inContact(m.progress, server.ID):
-		return refused("promote", server.ID, "the leader has no contact with it")
+		return hawser.Errorf(hawser.CodeRefused, "promote", server.ID, "the leader has no contact with it")
 	case f.Lag > m.maxLag:
-		return refused("promote", server.ID, "it is %d entries behind; promote it when it is at most %d behind", f.Lag, m.maxLag)
+		return hawser.Errorf(hawser.CodeRefused, "promote", server.ID, "it is %d entries behind; promote it when it is at most %d behind", f.Lag, m.maxLag)
 	}
 	return m.raft.Promote(ctx, server.ID, conf.Index)
 }
@@ -93,7 +93,7 @@ func (m *Manager) Remove(ctx context.Context, node string, expect uint64, force 
 func (m *Manager) removable(conf Configuration, id string, force bool) error {
 	rest := conf.voters() - 1
 	if rest == 0 {
-		return refused("remove", id, "it is the last voter")
+		return hawser.Errorf(hawser.CodeRefused, "remove", id, "it is the last voter")
 	}
 	live := 0
 	for _, s := range conf.Servers {
@@ -102,7 +102,7 @@ func (m *Manager) removable(conf Configuration, id string, force bool) error {
 		}
 	}
 	if need := rest/2 + 1; live < need && !force {
-		return refused("remove", id, "of the %d other voters only %d live, and %d are needed; add or repair nodes first, or use force", rest, live, need)
+		return hawser.Errorf(hawser.CodeRefused, "remove", id, "of the %d other voters only %d live, and %d are needed; add or repair nodes first, or use force", rest, live, need)
 	}
 	return nil
 }
@@ -115,7 +115,7 @@ func (m *Manager) Transfer(ctx context.Context, node string) error {
 	}
 	if node == "" {
 		if conf.voters() < 2 {
-			return refused("transfer", m.self, "it is the only voter")
+			return hawser.Errorf(hawser.CodeRefused, "transfer", m.self, "it is the only voter")
 		}
 		return m.raft.Transfer(ctx, "")
 	}
@@ -125,9 +125,9 @@ func (m *Manager) Transfer(ctx context.Context, node string) error {
 	case err != nil || server.ID == m.self:
 		return err
 	case !server.Voter:
-		return refused("transfer", server.ID, "it is a standby; promote it first")
+		return hawser.Errorf(hawser.CodeRefused, "transfer", server.ID, "it is a standby; promote it first")
 	case !m.live(server.ID):
-		return refused("transfer", server.ID, "the leader has no contact with it")
+		return hawser.Errorf(hawser.CodeRefused, "transfer", server.ID, "the leader has no contact with it")
 	}
 	return m.raft.Transfer(ctx, server.ID)
 }
@@ -164,7 +164,7 @@ func (m *Manager) configuration(op, node string, expect uint64) (Configuration, 
 	}
 	conf := m.raft.Configuration()
 	if expect != 0 && expect != conf.Index {
-		return conf, refused(op, node, "the configuration changed: it has index %d, not %d; look at the members again", conf.Index, expect)
+		return conf, hawser.Errorf(hawser.CodeRefused, op, node, "the configuration changed: it has index %d, not %d; look at the members again", conf.Index, expect)
 	}
 	return conf, nil
 }
@@ -187,8 +187,4 @@ func find(op string, conf Configuration, node string) (Server, error) {
 		return s, nil
 	}
 	return Server{}, &hawser.Error{Code: hawser.CodeInvalid, Op: op, Key: node, Msg: "is the name of several members: use one of " + strings.Join(same, ", ")}
-}
-
-func refused(op, node, format string, args ...any) error {
-	return &hawser.Error{Code: hawser.CodeRefused, Op: op, Key: node, Msg: fmt.Sprintf(format, args...)}
 }

@@ -88,7 +88,7 @@ func NewBootstrapper(cfg BootstrapConfig) (*Bootstrapper, error) {
 		return nil, err
 	}
 	if len(cfg.InitialPeers) > 0 && !slices.Contains(cfg.InitialPeers, cfg.Self.Peer) {
-		return nil, invalidStart("the start line %s does not hold this node's own address %s", cfg.InitialPeers, cfg.Self.Peer)
+		return nil, hawser.Errorf(hawser.CodeInvalid, "bootstrap-expect", "", "the start line %s does not hold this node's own address %s", cfg.InitialPeers, cfg.Self.Peer)
 	}
 	if node := cfg.Store.State().Node; node != cfg.Self.ID {
 		return nil, fmt.Errorf("membership: the store is of node %s, not %s", node, cfg.Self.ID)
@@ -351,7 +351,7 @@ type InitialPeers []string
 // advertised peer address, which peers may or may not include. Errors match hawser.ErrInvalid.
 func NewInitialPeers(expect int, self string, peers []string) (InitialPeers, error) {
 	if expect < 1 || expect > datadir.MaxInitialPeers {
-		return nil, invalidStart("must be from 1 to %d, is %d", datadir.MaxInitialPeers, expect)
+		return nil, hawser.Errorf(hawser.CodeInvalid, "bootstrap-expect", "", "must be from 1 to %d, is %d", datadir.MaxInitialPeers, expect)
 	}
 	var line InitialPeers
 	for _, addr := range append([]string{self}, peers...) {
@@ -364,13 +364,9 @@ func NewInitialPeers(expect int, self string, peers []string) (InitialPeers, err
 	slices.Sort(line)
 	line = slices.Compact(line)
 	if len(line) != expect {
-		return nil, invalidStart("is %d, but %d different peer addresses are given, this node's own included: %s", expect, len(line), line)
+		return nil, hawser.Errorf(hawser.CodeInvalid, "bootstrap-expect", "", "is %d, but %d different peer addresses are given, this node's own included: %s", expect, len(line), line)
 	}
 	return line, nil
-}
-
-func invalidStart(format string, args ...any) error {
-	return &hawser.Error{Code: hawser.CodeInvalid, Op: "bootstrap-expect", Msg: fmt.Sprintf(format, args...)}
 }
 
 // String returns the addresses, separated by commas.
@@ -378,7 +374,3 @@ func (l InitialPeers) String() string { return strings.Join(l, ",") }
 
 // coordinator returns the address of the node that coordinates the bootstrap.
 func (l InitialPeers) coordinator() string { return l[0] }
-
-func invalidJoin(msg string) error {
-	return &hawser.Error{Code: hawser.CodeInvalid, Op: "join", Msg: msg}
-}

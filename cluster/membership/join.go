@@ -13,6 +13,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/hawserdb/hawser"
 	"github.com/hawserdb/hawser/cluster/datadir"
 	"github.com/hawserdb/hawser/cluster/peer/peerpb"
 	"github.com/hawserdb/hawser/internal/async"
@@ -67,7 +68,7 @@ func NewJoiner(cfg JoinConfig) (*Joiner, error) {
 		}
 	}
 	if len(addrs) == 0 || len(addrs) > datadir.MaxMembers {
-		return nil, invalidJoin(fmt.Sprintf("needs 1 to %d peer addresses of other nodes, got %d", datadir.MaxMembers, len(addrs)))
+		return nil, hawser.Errorf(hawser.CodeInvalid, "join", "", "needs 1 to %d peer addresses of other nodes, got %d", datadir.MaxMembers, len(addrs))
 	}
 	cfg.Addresses = addrs
 	return newJoiner(cfg), nil

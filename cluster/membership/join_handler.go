@@ -5,7 +5,6 @@ package membership
 
 import (
 	"context"
-	"fmt"
 	"log/slog"
 	"slices"
 	"time"
@@ -57,10 +56,10 @@ func NewJoinHandler(cfg JoinHandlerConfig) *JoinHandler {
 func (t *JoinHandler) Handle(ctx context.Context, req *peerpb.JoinRequest, caller string) (*peerpb.JoinResponse, error) {
 	node := datadir.Address{ID: req.GetNode().GetId(), Peer: req.GetNode().GetPeerAddress()}
 	if err := datadir.CheckAddress(node); err != nil {
-		return nil, joinError(hawser.CodeInvalid, caller, "%v", err)
+		return nil, hawser.Errorf(hawser.CodeInvalid, "join", caller, "%v", err)
 	}
 	if node.ID != caller {
-		return nil, joinError(hawser.CodeInvalid, caller, "asks in the name of %s", node.ID)
+		return nil, hawser.Errorf(hawser.CodeInvalid, "join", caller, "asks in the name of %s", node.ID)
 	}
 	if !t.cfg.Raft.IsLeader() {
 		return t.redirect(caller)
@@ -69,7 +68,7 @@ func (t *JoinHandler) Handle(ctx context.Context, req *peerpb.JoinRequest, calle
 	case t.joinLock <- struct{}{}:
 		defer func() { <-t.joinLock }()
 	case <-ctx.Done():
-		return nil, joinError(hawser.CodeUnavailable, caller, "another node is being taken in")
+		return nil, hawser.Errorf(hawser.CodeUnavailable, "join", caller, "another node is being taken in")
 	}
 	if err := t.addStandby(ctx, node, req.GetFeatureLevel()); err != nil {
 		return nil, err
@@ -77,15 +76,11 @@ func (t *JoinHandler) Handle(ctx context.Context, req *peerpb.JoinRequest, calle
 	return t.answer()
 }
 
-func joinError(code hawser.Code, node, format string, args ...any) error {
-	return &hawser.Error{Code: code, Op: "join", Key: node, Msg: fmt.Sprintf(format, args...)}
-}
-
 func (t *JoinHandler) redirect(caller string) (*peerpb.JoinResponse, error) {
 	leader := t.cfg.Raft.Leader()
 	addr, known := t.cfg.Book.Resolve(leader)
 	if leader == "" || leader == t.cfg.Self || !known {
-		return nil, joinError(hawser.CodeUnavailable, caller, "no leader is known here")
+		return nil, hawser.Errorf(hawser.CodeUnavailable, "join", caller, "no leader is known here")
 	}
 	return &peerpb.JoinResponse{LeaderAddress: addr}, nil
 }
@@ -112,20 +107,20 @@ func (t *JoinHandler) addStandby(ctx context.Context, node datadir.Address, leve
 
 func (t *JoinHandler) checkJoin(conf Configuration, node datadir.Address, level uint32, member bool) error {
 	if need := t.cfg.Level(); level < need {
-		return joinError(hawser.CodeRefused, node.ID, "its feature level %d is below the cluster's %d: start it with a newer hawser", level, need)
+		return hawser.Errorf(hawser.CodeRefused, "join", node.ID, "its feature level %d is below the cluster's %d: start it with a newer hawser", level, need)
 	}
 	if !member && len(conf.Servers) >= datadir.MaxMembers {
-		return joinError(hawser.CodeRefused, node.ID, "the cluster has %d members already", len(conf.Servers))
+		return hawser.Errorf(hawser.CodeRefused, "join", node.ID, "the cluster has %d members already", len(conf.Servers))
 	}
 	for _, s := range conf.Servers {
 		if s.ID == node.ID || !t.live(s.ID) {
 			continue
 		}
 		if datadir.NodeName(s.ID) == datadir.NodeName(node.ID) {
-			return joinError(hawser.CodeRefused, node.ID, "another node with the name %q lives (%s): choose another --name, or stop that one", datadir.NodeName(s.ID), s.ID)
+			return hawser.Errorf(hawser.CodeRefused, "join", node.ID, "another node with the name %q lives (%s): choose another --name, or stop that one", datadir.NodeName(s.ID), s.ID)
 		}
 		if addr, known := t.cfg.Book.Resolve(s.ID); known && addr == node.Peer {
-			return joinError(hawser.CodeRefused, node.ID, "its peer address %s is that of %s, which lives", addr, s.ID)
+			return hawser.Errorf(hawser.CodeRefused, "join", node.ID, "its peer address %s is that of %s, which lives", addr, s.ID)
 		}
 	}
 	return nil
@@ -161,7 +156,7 @@ func (t *JoinHandler) answer() (*peerpb.JoinResponse, error) {
 		resp.Members = append(resp.Members, &peerpb.Node{Id: server.ID, PeerAddress: s.Book[at].Peer, Voter: server.Voter})
 	}
 	if id.IsZero() {
-		return nil, joinError(hawser.CodeInternal, "", "the leader's directory names no cluster")
+		return nil, hawser.Errorf(hawser.CodeInternal, "join", "", "the leader's directory names no cluster")
 	}
 	return resp, nil
 }

@@ -237,11 +237,9 @@ func checkEmpty(ctx context.Context, conn exporter, stall time.Duration) error {
 	if found.Revision == 0 {
 		return nil
 	}
-	return &hawser.Error{
-		Code: hawser.CodeRefused, Op: "restore",
-		Msg: fmt.Sprintf("the cluster is in use, with %s, at revision %d; a full restore needs a new cluster that no client has used",
-			cmdutil.Plural(found.Agents, "agent"), found.Revision),
-	}
+	return hawser.Errorf(hawser.CodeRefused, "restore", "",
+		"the cluster is in use, with %s, at revision %d; a full restore needs a new cluster that no client has used",
+		cmdutil.Plural(found.Agents, "agent"), found.Revision)
 }
 
 // importArchive sends the tokens and rules in access, followed by all items of the archive.

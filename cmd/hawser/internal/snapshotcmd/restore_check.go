@@ -6,7 +6,6 @@ package snapshotcmd
 import (
 	"context"
 	"errors"
-	"fmt"
 
 	"github.com/urfave/cli/v2"
 
@@ -78,10 +77,7 @@ func checkPermissions(c *cli.Context, conn *client.Client, targets []target) err
 			break
 		}
 		if !x.Allowed {
-			return &hawser.Error{
-				Code: hawser.CodePermissionDenied, Op: "restore", Key: to.id.String(),
-				Msg: fmt.Sprintf("%s needs the role %s for this agent", x.Identity, x.Needed),
-			}
+			return hawser.Errorf(hawser.CodePermissionDenied, "restore", to.id.String(), "%s needs the role %s for this agent", x.Identity, x.Needed)
 		}
 	}
 	return nil
@@ -105,9 +101,9 @@ func checkQuota(l client.Limited, targets []target) error {
 		{"bytes", l.Used.Bytes, 1, l.Limits.Bytes},
 	} {
 		if limit.most != 0 && limit.adds != 0 && limit.has+limit.adds > limit.most {
-			return &hawser.Error{Code: hawser.CodeStorageFull, Op: "restore", Msg: fmt.Sprintf(
+			return hawser.Errorf(hawser.CodeStorageFull, "restore", "",
 				"namespace %q has %d %s of the %d that it may have, and the restore needs more; remove some, or raise the limit (hawser limits set)",
-				l.Namespace, limit.has, limit.what, limit.most)}
+				l.Namespace, limit.has, limit.what, limit.most)
 		}
 	}
 	return nil
