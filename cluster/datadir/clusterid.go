@@ -38,7 +38,7 @@ func NewClusterID(now time.Time, floor ClusterID, isSafe bool) (ClusterID, error
 	}
 	if f := floor.order(); f >= order {
 		if f == math.MaxUint64 {
-			return ClusterID{}, errors.New("no cluster id is left above " + floor.String())
+			return ClusterID{}, errors.New("cannot create a cluster ID greater than " + floor.String())
 		}
 		order = f + 1
 	}
@@ -83,10 +83,10 @@ func (c ClusterID) MarshalText() ([]byte, error) { return []byte(c.String()), ni
 func (c *ClusterID) UnmarshalText(text []byte) error {
 	var id ClusterID
 	if len(text) != 2*len(id) {
-		return fmt.Errorf("cluster id has %d characters, not %d", len(text), 2*len(id))
+		return fmt.Errorf("invalid cluster ID: got %d characters, expected %d", len(text), 2*len(id))
 	}
 	if _, err := hex.Decode(id[:], text); err != nil {
-		return fmt.Errorf("cluster id: %w", err)
+		return fmt.Errorf("invalid cluster ID: %w", err)
 	}
 	*c = id
 	return nil

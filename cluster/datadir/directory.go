@@ -109,7 +109,7 @@ func (d *Directory) Require(names ...string) error {
 		if err != nil {
 			return &halt.Error{
 				Reason: halt.Damaged, Where: filepath.Join(d.path, name), Err: err,
-				Hint: fmt.Sprintf("node %s had it; move the directory away and start with an empty one: the node joins again as a new one", d.node.State().Node),
+				Hint: fmt.Sprintf("node %s has lost this file; move the data directory aside and start with an empty one, so that the node rejoins as a new member", d.node.State().Node),
 			}
 		}
 	}
@@ -126,7 +126,7 @@ func makePrivate(files disk.FS, path string) (shared fs.FileMode, err error) {
 		return 0, &halt.Error{Reason: halt.Directory, Where: path, Err: err, Hint: hint}
 	}
 	if err := files.MkdirAll(path, 0o700); err != nil {
-		return refuse(err, "name another with --data-dir")
+		return refuse(err, "choose another directory with --data-dir")
 	}
 	info, err := files.Stat(path)
 	if err != nil {
@@ -151,8 +151,8 @@ func makePrivate(files disk.FS, path string) (shared fs.FileMode, err error) {
 
 func openToAll(path string, mode fs.FileMode) error {
 	return &halt.Error{
-		Reason: halt.Directory, Where: path, Err: fmt.Errorf("everybody can write to it (mode %04o)", mode),
-		Hint: "chmod 0700 it, or name a new directory inside it with --data-dir",
+		Reason: halt.Directory, Where: path, Err: fmt.Errorf("is world-writable (mode %04o)", mode),
+		Hint: "run chmod 0700 on the directory, or set --data-dir to a new subdirectory",
 	}
 }
 
@@ -186,8 +186,8 @@ func readNodeFile(files disk.FS, dir, name string, onHalt halt.Func) (*NodeFile,
 		return nil, &halt.Error{Reason: halt.Directory, Where: f.path, Err: fmt.Errorf("is not a regular file (%s)", info.Mode())}
 	case runtime.GOOS != "windows" && info.Mode().Perm()&0o002 != 0:
 		return nil, &halt.Error{
-			Reason: halt.Directory, Where: f.path, Hint: "chmod 0600 it",
-			Err: fmt.Errorf("everybody can write to it (mode %04o)", info.Mode().Perm()),
+			Reason: halt.Directory, Where: f.path, Hint: "run chmod 0600 on the file",
+			Err: fmt.Errorf("is world-writable (mode %04o)", info.Mode().Perm()),
 		}
 	}
 	if f.state, err = readState(files, f.path); err != nil {
@@ -196,8 +196,8 @@ func readNodeFile(files disk.FS, dir, name string, onHalt halt.Func) (*NodeFile,
 	if there := NodeName(f.state.Node); there != name {
 		return nil, &halt.Error{
 			Reason: halt.Directory, Where: dir,
-			Err:  fmt.Errorf("belongs to node %q (%s), and this node is %q", there, f.state.Node, name),
-			Hint: fmt.Sprintf("start with --name %s, or name another --data-dir", there),
+			Err:  fmt.Errorf("belongs to node %q (%s), but this node is %q", there, f.state.Node, name),
+			Hint: fmt.Sprintf("start with --name %s, or choose another --data-dir", there),
 		}
 	}
 	return f, nil
@@ -213,8 +213,8 @@ func (f *NodeFile) checkNoData(dir string) error {
 	if len(found) > 0 {
 		return &halt.Error{
 			Reason: halt.Directory, Where: f.path,
-			Err:  fmt.Errorf("is missing, but the directory holds %s: whose data that is cannot be told", strings.Join(found, ", ")),
-			Hint: "put node.json back, or start with an empty directory",
+			Err:  fmt.Errorf("is missing, but the directory contains data of an unknown node: %s", strings.Join(found, ", ")),
+			Hint: "restore node.json, or start with an empty directory",
 		}
 	}
 	return nil
@@ -272,7 +272,7 @@ func lockDirectory(files disk.FS, dir string) (disk.File, error) {
 		}
 		_ = f.Close()
 		return nil, refuse(fmt.Errorf("the data directory is in use by %s", holder),
-			fmt.Sprintf("stop %s, or name another --data-dir", holder))
+			fmt.Sprintf("stop %s, or choose another --data-dir", holder))
 	} else if err != nil {
 		_ = f.Close()
 		return nil, refuse(err, "")

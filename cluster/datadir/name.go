@@ -41,15 +41,15 @@ func CheckNodeName(name string) error {
 	why := ""
 	switch {
 	case name == "":
-		why = "is empty; choose one with --name"
+		why = "is empty; set it with --name"
 	case len(name) > MaxNodeName:
 		name, why = name[:MaxNodeName]+"...", "is longer than 48 bytes"
 	case name[0] == '-' || name[len(name)-1] == '-':
-		why = "may not begin or end with '-'"
+		why = "must not begin or end with '-'"
 	default:
 		for i := range len(name) {
 			if !isNameByte(name[i]) {
-				why = "may hold only a-z, 0-9 and '-'"
+				why = "must contain only a-z, 0-9 and '-'"
 			}
 		}
 	}
@@ -71,7 +71,7 @@ func CheckNodeID(id string) error {
 		if len(id) > MaxNodeName+idSuffix {
 			id = id[:MaxNodeName+idSuffix] + "..."
 		}
-		return &hawser.Error{Code: hawser.CodeInvalid, Op: "node id", Key: id, Msg: "is not a name, '-' and 8 hex digits"}
+		return &hawser.Error{Code: hawser.CodeInvalid, Op: "node id", Key: id, Msg: "must be a node name followed by '-' and 8 hex digits"}
 	}
 	return nil
 }
@@ -121,7 +121,7 @@ func CanonicalAddress(addr string) (string, error) {
 	if ip, err := netip.ParseAddr(host); err == nil {
 		ip = ip.Unmap()
 		if ip.IsUnspecified() {
-			return bad("stands for every address of a host; name the one that other nodes can dial")
+			return bad("is a wildcard address; use an address that other nodes can reach")
 		}
 		host = ip.String()
 	} else if host = strings.ToLower(host); !isHostName(host) {

@@ -38,7 +38,7 @@ func MarkStarted(store Store) error {
 		if id.IsZero() {
 			return &halt.Error{
 				Reason: halt.Directory, Where: nodeFileName,
-				Err: fmt.Errorf("node %s has raft state but never promised or joined a cluster", s.Node), Hint: "its files do not belong together",
+				Err: fmt.Errorf("node %s has Raft state, but has never bootstrapped or joined a cluster", s.Node), Hint: "the data directory contains files from different nodes",
 			}
 		}
 		s.ClusterID, s.Generation, s.Started = id, generation, true
@@ -143,7 +143,7 @@ var (
 func decodeState(data []byte) (State, error) {
 	body, ok := bytes.CutPrefix(data, []byte(checksumPrefix))
 	if !ok || len(body) < checksumHexSize {
-		return State{}, fmt.Errorf("%w: %d bytes that do not begin as they should", errDamaged, len(data))
+		return State{}, fmt.Errorf("%w: invalid header (file size %d bytes)", errDamaged, len(data))
 	}
 	sum := string(body[:checksumHexSize])
 	body, ok = bytes.CutPrefix(body[checksumHexSize:], []byte(checksumSuffix))
@@ -161,7 +161,7 @@ func decodeState(data []byte) (State, error) {
 		return State{}, err
 	}
 	if head.Format > encryptedFormat {
-		return State{}, fmt.Errorf("%w: format %d, this binary knows up to %d", errNewer, head.Format, encryptedFormat)
+		return State{}, fmt.Errorf("%w: the format is %d, but this binary supports at most %d", errNewer, head.Format, encryptedFormat)
 	}
 	var s State
 	d := json.NewDecoder(bytes.NewReader(body))
@@ -185,11 +185,11 @@ func readState(files disk.FS, path string) (State, error) {
 	s, err := decodeState(data)
 	switch {
 	case errors.Is(err, errNewer):
-		return State{}, &halt.Error{Reason: halt.Directory, Where: path, Err: err, Hint: "start it with the newer hawser"}
+		return State{}, &halt.Error{Reason: halt.Directory, Where: path, Err: err, Hint: "start the node with a newer version of hawser"}
 	case err != nil:
 		return State{}, &halt.Error{
 			Reason: halt.Damaged, Where: path, Err: err,
-			Hint: "move the directory away and start with an empty one: the node joins again as a new one",
+			Hint: "move the data directory aside and start with an empty one, so that the node rejoins as a new member",
 		}
 	}
 	return s, nil

@@ -31,7 +31,7 @@ func Inspect(path, name string, files ...string) (state State, there string, err
 		err = checkAccess(there, true)
 	}
 	if err != nil {
-		return State{}, there, &halt.Error{Reason: halt.Directory, Where: path, Err: err, Hint: "name another with --data-dir, or give this user the right to read and write there"}
+		return State{}, there, &halt.Error{Reason: halt.Directory, Where: path, Err: err, Hint: "choose another directory with --data-dir, or give this user read and write permission"}
 	}
 	if there != path {
 		return State{}, there, nil
@@ -97,7 +97,7 @@ func checkFiles(dir string) error {
 		return err
 	})
 	if err != nil {
-		return &halt.Error{Reason: halt.Directory, Where: dir, Err: err, Hint: "run this as the user of the node, and give that user all files there (chown -R)"}
+		return &halt.Error{Reason: halt.Directory, Where: dir, Err: err, Hint: "run this command as the node's user, and make that user the owner of all files in the directory (chown -R)"}
 	}
 	return nil
 }
@@ -120,8 +120,8 @@ func OpenStopped(files disk.FS, path string) (*Stopped, error) {
 	state, err := readState(files, filepath.Join(path, nodeFileName))
 	if errors.Is(err, fs.ErrNotExist) || errors.Is(err, syscall.ENOTDIR) {
 		return nil, &halt.Error{
-			Reason: halt.Directory, Where: path, Err: fmt.Errorf("it is no data directory of a node: there is no %s", nodeFileName),
-			Hint: "name the directory that the node was started with",
+			Reason: halt.Directory, Where: path, Err: fmt.Errorf("is not a node's data directory: %s not found", nodeFileName),
+			Hint: "specify the directory that the node was started with",
 		}
 	}
 	if err != nil {
@@ -184,7 +184,7 @@ func CreateSuccessor(files disk.FS, path, name string, before State, generation 
 		return refuse(err, "")
 	}
 	if !isNew(entries) {
-		return refuse(errors.New("it is not empty"), "name a new directory")
+		return refuse(errors.New("is not empty"), "specify a new directory")
 	}
 	lock, err := lockDirectory(files, path)
 	if err != nil {

@@ -108,7 +108,7 @@ func (m *PeerProgress) Save() error {
 		_, err = m.file.WriteAt(text, 0)
 	}
 	if err != nil {
-		return fmt.Errorf("write what is known of the other members: %w", err)
+		return fmt.Errorf("save the progress of the other members: %w", err)
 	}
 	m.saved = known
 	return nil

@@ -156,13 +156,13 @@ func (s State) equalExceptBook(other State) bool {
 // Validate checks the invariants of the state.
 func (s State) Validate() error {
 	if s.Format != format && s.Format != encryptedFormat {
-		return fmt.Errorf("format is %d, neither %d nor %d", s.Format, format, encryptedFormat)
+		return fmt.Errorf("invalid format %d, expected %d or %d", s.Format, format, encryptedFormat)
 	}
 	if err := CheckNodeID(s.Node); err != nil {
 		return err
 	}
 	if s.ClusterID.IsZero() != (s.Generation == 0) || s.Started && s.ClusterID.IsZero() {
-		return errors.New("cluster id, generation and started do not fit together")
+		return errors.New("the fields cluster_id, generation and started are inconsistent")
 	}
 	if s.Promise != nil {
 		if err := s.Promise.Validate(); err != nil {
@@ -170,17 +170,17 @@ func (s State) Validate() error {
 		}
 	}
 	if len(s.Refused) > maxRefused || !slices.IsSortedFunc(s.Refused, ClusterID.Compare) {
-		return errors.New("refused clusters are too many or not in order")
+		return errors.New("the list of refused clusters is too long or not sorted")
 	}
 	if len(s.Book) > maxBook {
-		return fmt.Errorf("book has %d entries, more than %d", len(s.Book), maxBook)
+		return fmt.Errorf("the address book has %d entries, at most %d are allowed", len(s.Book), maxBook)
 	}
 	for i, a := range s.Book {
 		if err := CheckAddress(a); err != nil {
-			return fmt.Errorf("book: %w", err)
+			return fmt.Errorf("address book: %w", err)
 		}
 		if i > 0 && s.Book[i-1].ID >= a.ID {
-			return errors.New("book is not in order")
+			return errors.New("the address book is not sorted")
 		}
 	}
 	return nil
@@ -189,7 +189,7 @@ func (s State) Validate() error {
 // Validate checks the invariants of the promise.
 func (p *Promise) Validate() error {
 	if p.ClusterID.IsZero() || p.Generation == 0 {
-		return errors.New("has no cluster id or generation")
+		return errors.New("the cluster ID or the generation is missing")
 	}
 	if len(p.Members) == 0 || len(p.Members) > MaxInitialPeers || len(p.Members) != len(p.StartLine) {
 		return fmt.Errorf("has %d members and %d addresses", len(p.Members), len(p.StartLine))
@@ -200,10 +200,10 @@ func (p *Promise) Validate() error {
 			return err
 		}
 		if m.Peer != p.StartLine[i] || i > 0 && p.StartLine[i-1] >= m.Peer {
-			return errors.New("members and start line differ or are not in order")
+			return errors.New("the members do not match the initial peers, or are not sorted")
 		}
 		if seen[m.ID] {
-			return fmt.Errorf("names %s twice", m.ID)
+			return fmt.Errorf("duplicate member %s", m.ID)
 		}
 		seen[m.ID] = true
 	}

@@ -52,9 +52,9 @@ func (m *Manager) Promote(ctx context.Context, node string, expect uint64) error
 	f, responded := m.progress.Follower(server.ID)
 	switch {
 	case !responded || !inContact(m.progress, server.ID):
-		return hawser.Errorf(hawser.CodeRefused, "promote", server.ID, "the leader has no contact with it")
+		return hawser.Errorf(hawser.CodeRefused, "promote", server.ID, "the leader has no contact with this node")
 	case f.Lag > m.maxLag:
-		return hawser.Errorf(hawser.CodeRefused, "promote", server.ID, "it is %d entries behind; promote it when it is at most %d behind", f.Lag, m.maxLag)
+		return hawser.Errorf(hawser.CodeRefused, "promote", server.ID, "the node is %d entries behind; retry when it is at most %d entries behind", f.Lag, m.maxLag)
 	}
 	return m.raft.Promote(ctx, server.ID, conf.Index)
 }
@@ -85,15 +85,15 @@ func (m *Manager) Remove(ctx context.Context, node string, expect uint64, force 
 		return m.raft.Remove(ctx, server.ID, conf.Index)
 	}
 	if err := m.raft.Transfer(ctx, ""); err != nil {
-		return fmt.Errorf("remove %s: hand the leadership over first: %w", server.ID, err)
+		return fmt.Errorf("remove %s: transfer leadership: %w", server.ID, err)
 	}
-	return &hawser.Error{Code: hawser.CodeNotLeader, Op: "remove", Key: server.ID, Msg: "it was the leader and has handed the leadership over; repeat the call at the new one"}
+	return &hawser.Error{Code: hawser.CodeNotLeader, Op: "remove", Key: server.ID, Msg: "the node was the leader and has transferred leadership; retry at the new leader"}
 }
 
 func (m *Manager) removable(conf Configuration, id string, force bool) error {
 	rest := conf.voters() - 1
 	if rest == 0 {
-		return hawser.Errorf(hawser.CodeRefused, "remove", id, "it is the last voter")
+		return hawser.Errorf(hawser.CodeRefused, "remove", id, "cannot remove the last voter")
 	}
 	live := 0
 	for _, s := range conf.Servers {
@@ -102,7 +102,7 @@ func (m *Manager) removable(conf Configuration, id string, force bool) error {
 		}
 	}
 	if need := rest/2 + 1; live < need && !force {
-		return hawser.Errorf(hawser.CodeRefused, "remove", id, "of the %d other voters only %d live, and %d are needed; add or repair nodes first, or use force", rest, live, need)
+		return hawser.Errorf(hawser.CodeRefused, "remove", id, "the cluster would lose quorum (%d other voters, %d alive, %d required); add or repair nodes first, or force the removal", rest, live, need)
 	}
 	return nil
 }
@@ -115,7 +115,7 @@ func (m *Manager) Transfer(ctx context.Context, node string) error {
 	}
 	if node == "" {
 		if conf.voters() < 2 {
-			return hawser.Errorf(hawser.CodeRefused, "transfer", m.self, "it is the only voter")
+			return hawser.Errorf(hawser.CodeRefused, "transfer", m.self, "the leader is the only voter")
 		}
 		return m.raft.Transfer(ctx, "")
 	}
@@ -125,9 +125,9 @@ func (m *Manager) Transfer(ctx context.Context, node string) error {
 	case err != nil || server.ID == m.self:
 		return err
 	case !server.Voter:
-		return hawser.Errorf(hawser.CodeRefused, "transfer", server.ID, "it is a standby; promote it first")
+		return hawser.Errorf(hawser.CodeRefused, "transfer", server.ID, "the node is a standby; promote it first")
 	case !m.live(server.ID):
-		return hawser.Errorf(hawser.CodeRefused, "transfer", server.ID, "the leader has no contact with it")
+		return hawser.Errorf(hawser.CodeRefused, "transfer", server.ID, "the leader has no contact with this node")
 	}
 	return m.raft.Transfer(ctx, server.ID)
 }
@@ -164,7 +164,7 @@ func (m *Manager) configuration(op, node string, expect uint64) (Configuration, 
 	}
 	conf := m.raft.Configuration()
 	if expect != 0 && expect != conf.Index {
-		return conf, hawser.Errorf(hawser.CodeRefused, op, node, "the configuration changed: it has index %d, not %d; look at the members again", conf.Index, expect)
+		return conf, hawser.Errorf(hawser.CodeRefused, op, node, "the configuration has changed (index %d, expected %d); check the members and retry", conf.Index, expect)
 	}
 	return conf, nil
 }
@@ -181,10 +181,10 @@ func find(op string, conf Configuration, node string) (Server, error) {
 	}
 	switch len(same) {
 	case 0:
-		return Server{}, &hawser.Error{Code: hawser.CodeNotFound, Op: op, Key: node, Msg: "is no member of the cluster"}
+		return Server{}, &hawser.Error{Code: hawser.CodeNotFound, Op: op, Key: node, Msg: "is not a member of the cluster"}
 	case 1:
 		s, _ := conf.Find(same[0])
 		return s, nil
 	}
-	return Server{}, &hawser.Error{Code: hawser.CodeInvalid, Op: op, Key: node, Msg: "is the name of several members: use one of " + strings.Join(same, ", ")}
+	return Server{}, &hawser.Error{Code: hawser.CodeInvalid, Op: op, Key: node, Msg: "matches several members; use one of these IDs: " + strings.Join(same, ", ")}
 }

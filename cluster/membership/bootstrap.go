@@ -88,10 +88,10 @@ func NewBootstrapper(cfg BootstrapConfig) (*Bootstrapper, error) {
 		return nil, err
 	}
 	if len(cfg.InitialPeers) > 0 && !slices.Contains(cfg.InitialPeers, cfg.Self.Peer) {
-		return nil, hawser.Errorf(hawser.CodeInvalid, "bootstrap-expect", "", "the start line %s does not hold this node's own address %s", cfg.InitialPeers, cfg.Self.Peer)
+		return nil, hawser.Errorf(hawser.CodeInvalid, "bootstrap-expect", "", "the initial peers %s do not include this node's address %s", cfg.InitialPeers, cfg.Self.Peer)
 	}
 	if node := cfg.Store.State().Node; node != cfg.Self.ID {
-		return nil, fmt.Errorf("membership: the store is of node %s, not %s", node, cfg.Self.ID)
+		return nil, fmt.Errorf("membership: the store belongs to node %s, not %s", node, cfg.Self.ID)
 	}
 	f := &Bootstrapper{cfg: cfg, promising: make(chan struct{}, 1)}
 	f.joiner = newJoiner(JoinConfig{
@@ -106,7 +106,7 @@ func NewBootstrapper(cfg BootstrapConfig) (*Bootstrapper, error) {
 // ctx is done, and a *halt.Error if the directory must not be used. Call it once, and only if
 // initial peers are configured.
 func (f *Bootstrapper) Run(ctx context.Context) error {
-	report := newReporter(f.cfg.Logger, reportInterval, "founding the cluster waits")
+	report := newReporter(f.cfg.Logger, reportInterval, "bootstrapping the cluster")
 	for {
 		done, err := f.step(ctx)
 		if ctx.Err() != nil {
@@ -142,7 +142,7 @@ func (f *Bootstrapper) step(ctx context.Context) (bool, error) {
 		return done, err
 	}
 	if len(f.cfg.InitialPeers) == 0 {
-		return false, errors.New("membership: there is no start line to found a cluster from")
+		return false, errors.New("membership: cannot bootstrap a cluster without initial peers")
 	}
 	answers := f.ask(ctx, &peerpb.PromiseRequest{StartLine: f.cfg.InitialPeers, Coordinator: f.selfNode()})
 	problems := f.problems(answers)
@@ -159,9 +159,9 @@ func (f *Bootstrapper) step(ctx context.Context) (bool, error) {
 func (f *Bootstrapper) followerWaitReason() string {
 	at := f.cfg.InitialPeers.coordinator()
 	if p := f.cfg.Store.State().Promise; p != nil {
-		return fmt.Sprintf("promised to found cluster %s with %s at %s, which has not founded it yet", p.ClusterID.Short(), p.Coordinator.ID, at)
+		return fmt.Sprintf("waiting for the bootstrap of cluster %s by coordinator %s at %s", p.ClusterID.Short(), p.Coordinator.ID, at)
 	}
-	return fmt.Sprintf("the node at %s, the lowest address, has not asked for a promise yet", at)
+	return fmt.Sprintf("waiting for the coordinator at %s (the lowest address) to start the bootstrap", at)
 }
 
 // checkStarted reports whether the node already belongs to a cluster. If the node has Raft state,
@@ -202,7 +202,7 @@ func (f *Bootstrapper) ask(ctx context.Context, req *peerpb.PromiseRequest) []an
 			return f.cfg.Dialer.Promise(ctx, addr, req)
 		}) {
 			if a.Err == nil && datadir.CheckNodeID(a.Value.GetNode()) != nil {
-				a.Err = errors.New("the answer names no node")
+				a.Err = errors.New("the response has no valid node ID")
 			}
 			answers[slices.Index(addrs, a.Node)] = answer{a.Node, a.Value, a.Err}
 		}
@@ -227,14 +227,14 @@ func (f *Bootstrapper) problems(answers []answer) []string {
 		case twice:
 			problems = append(problems, fmt.Sprintf("%s and %s are the same node %s", twin, a.addr, node))
 		case shared:
-			problems = append(problems, fmt.Sprintf("two nodes have the name %q, at %s and %s: give one of them another --name", datadir.NodeName(node), sameName, a.addr))
+			problems = append(problems, fmt.Sprintf("two nodes have the name %q, at %s and %s; change the --name of one node", datadir.NodeName(node), sameName, a.addr))
 		case len(a.resp.GetStartLine()) == 0:
 			problems = append(problems, fmt.Sprintf("%s (%s) was started without --bootstrap-expect", a.addr, node))
 		case !slices.Equal(a.resp.GetStartLine(), f.cfg.InitialPeers):
-			problems = append(problems, fmt.Sprintf("%s (%s) was started with other addresses: %s instead of %s",
+			problems = append(problems, fmt.Sprintf("%s (%s) was started with different peer addresses: %s instead of %s",
 				a.addr, node, InitialPeers(a.resp.GetStartLine()), f.cfg.InitialPeers))
 		case a.resp.GetHasState():
-			problems = append(problems, fmt.Sprintf("%s (%s) belongs to cluster %s already", a.addr, node, a.clusterID().Short()))
+			problems = append(problems, fmt.Sprintf("%s (%s) already belongs to cluster %s", a.addr, node, a.clusterID().Short()))
 		}
 		at[node], named[datadir.NodeName(node)] = a.addr, a.addr
 	}
@@ -260,7 +260,7 @@ func (f *Bootstrapper) handleRunningCluster(ctx context.Context, running []answe
 	id, addrs := running[0].clusterID(), []string{}
 	for _, a := range running {
 		if a.clusterID() != id {
-			f.wait(fmt.Sprintf("%s belongs to cluster %s and %s to cluster %s: they cannot both be right", running[0].addr, id, a.addr, a.clusterID()))
+			f.wait(fmt.Sprintf("the peers are in different clusters: %s belongs to cluster %s, and %s to cluster %s", running[0].addr, id, a.addr, a.clusterID()))
 			return false, nil
 		}
 		addrs = append(addrs, a.addr)
@@ -272,17 +272,17 @@ func (f *Bootstrapper) handleRunningCluster(ctx context.Context, running []answe
 	}
 	switch {
 	case s.Refuses(id) || p != nil && p.ClusterID != id:
-		f.wait(fmt.Sprintf("%s belongs to cluster %s, but node %s promised itself to another one since; to join that cluster, start it with an empty data directory",
+		f.wait(fmt.Sprintf("%s belongs to cluster %s, but node %s has since agreed to bootstrap another cluster; to join the running cluster, start this node with an empty data directory",
 			running[0].addr, id.Short(), f.cfg.Self.ID))
 		return false, nil
 	case p != nil && p.Coordinator.ID == f.cfg.Self.ID:
 		return false, &halt.Error{
 			Reason: halt.Damaged, Where: "raft state",
-			Err:  fmt.Errorf("%s has state of cluster %s, which only this node (%s) can have founded, and this node has none", running[0].addr, id.Short(), f.cfg.Self.ID),
-			Hint: "move the data directory away and start with an empty one: the node joins again as a new one",
+			Err:  fmt.Errorf("%s belongs to cluster %s, which this node (%s) bootstrapped, but this node has no Raft state", running[0].addr, id.Short(), f.cfg.Self.ID),
+			Hint: "move the data directory aside and start with an empty one, so that the node rejoins as a new member",
 		}
 	case p != nil && !f.joinDelayElapsed():
-		f.wait(fmt.Sprintf("cluster %s runs at %s; its leader has not called yet", id.Short(), strings.Join(addrs, ", ")))
+		f.wait(fmt.Sprintf("cluster %s is running at %s; waiting for its leader to contact this node", id.Short(), strings.Join(addrs, ", ")))
 		return false, nil
 	}
 	return f.joinRunning(ctx, id, addrs)
@@ -300,7 +300,7 @@ func (f *Bootstrapper) joinDelayElapsed() bool {
 func (f *Bootstrapper) joinRunning(ctx context.Context, id datadir.ClusterID, addrs []string) (bool, error) {
 	problems, err := f.joiner.round(ctx, addrs, func(joined datadir.ClusterID, accept func() error) error {
 		if joined != id {
-			return fmt.Errorf("was taken into cluster %s instead of %s", joined.Short(), id.Short())
+			return fmt.Errorf("was added to cluster %s, expected cluster %s", joined.Short(), id.Short())
 		}
 		if !f.lockPromise(ctx) {
 			return ctx.Err()
@@ -308,7 +308,7 @@ func (f *Bootstrapper) joinRunning(ctx context.Context, id datadir.ClusterID, ad
 		defer f.unlockPromise()
 		return f.switchCluster(ctx, joined, accept)
 	})
-	f.wait(append([]string{fmt.Sprintf("cluster %s runs at these addresses, and this node asks to be taken in", id.Short())}, problems...)...)
+	f.wait(append([]string{fmt.Sprintf("cluster %s is already running at the peer addresses; this node is trying to join it", id.Short())}, problems...)...)
 	return err == nil && problems == nil, err
 }
 
@@ -341,7 +341,7 @@ func (f *Bootstrapper) lockPromise(ctx context.Context) bool {
 
 func (f *Bootstrapper) unlockPromise() { <-f.promising }
 
-var errHasState = errors.New("has raft state under its promise")
+var errHasState = errors.New("already has Raft state from an earlier bootstrap")
 
 // InitialPeers is the sorted list of canonical peer addresses of the nodes that bootstrap a cluster.
 // All of those nodes must be started with the same list. An empty list disables bootstrap.
@@ -351,7 +351,7 @@ type InitialPeers []string
 // advertised peer address, which peers may or may not include. Errors match hawser.ErrInvalid.
 func NewInitialPeers(expect int, self string, peers []string) (InitialPeers, error) {
 	if expect < 1 || expect > datadir.MaxInitialPeers {
-		return nil, hawser.Errorf(hawser.CodeInvalid, "bootstrap-expect", "", "must be from 1 to %d, is %d", datadir.MaxInitialPeers, expect)
+		return nil, hawser.Errorf(hawser.CodeInvalid, "bootstrap-expect", "", "must be between 1 and %d, got %d", datadir.MaxInitialPeers, expect)
 	}
 	var line InitialPeers
 	for _, addr := range append([]string{self}, peers...) {
@@ -364,7 +364,7 @@ func NewInitialPeers(expect int, self string, peers []string) (InitialPeers, err
 	slices.Sort(line)
 	line = slices.Compact(line)
 	if len(line) != expect {
-		return nil, hawser.Errorf(hawser.CodeInvalid, "bootstrap-expect", "", "is %d, but %d different peer addresses are given, this node's own included: %s", expect, len(line), line)
+		return nil, hawser.Errorf(hawser.CodeInvalid, "bootstrap-expect", "", "is %d, but there are %d distinct peer addresses, including this node's: %s", expect, len(line), line)
 	}
 	return line, nil
 }

@@ -27,7 +27,7 @@ func (f *Bootstrapper) coordinate(ctx context.Context, answers []answer, problem
 		return false, err
 	}
 	if err != nil {
-		f.wait("this node cannot promise itself: " + err.Error())
+		f.wait("this node cannot start the bootstrap: " + err.Error())
 		return false, nil //nolint:nilerr // the next round retries
 	}
 	members := make([]*peerpb.Node, len(promise.Members))
@@ -41,7 +41,7 @@ func (f *Bootstrapper) coordinate(ctx context.Context, answers []answer, problem
 		case a.err != nil:
 			problems = append(problems, fmt.Sprintf("%s does not answer: %v", a.addr, a.err))
 		case !a.resp.GetGranted():
-			problems = append(problems, fmt.Sprintf("%s (%s) does not promise: %s", a.addr, a.resp.GetNode(), a.resp.GetReason()))
+			problems = append(problems, fmt.Sprintf("%s (%s) rejected the bootstrap request: %s", a.addr, a.resp.GetNode(), a.resp.GetReason()))
 		}
 	}
 	if len(problems) > 0 {
@@ -51,7 +51,7 @@ func (f *Bootstrapper) coordinate(ctx context.Context, answers []answer, problem
 	if err := f.cfg.Replica.Bootstrap(promise.Voters()); err != nil {
 		return false, halt.Wrap(halt.Log, "first configuration", err)
 	}
-	f.cfg.Logger.Info("cluster founded", "cluster", promise.ClusterID.String(), "voters", promise.Voters())
+	f.cfg.Logger.Info("cluster bootstrapped", "cluster", promise.ClusterID.String(), "voters", promise.Voters())
 	return true, datadir.MarkStarted(f.cfg.Store)
 }
 
@@ -99,7 +99,7 @@ func (f *Bootstrapper) promise(ctx context.Context, next *datadir.Promise) error
 				return fmt.Errorf("belongs to cluster %s", s.ClusterID.Short())
 			case s.Promise != nil && s.Promise.ClusterID == next.ClusterID:
 			case next.ClusterID.Compare(s.MaxPromised()) <= 0:
-				return fmt.Errorf("cluster %s is older than %s, which it promised itself to", next.ClusterID.Short(), s.MaxPromised().Short())
+				return fmt.Errorf("cluster %s is older than cluster %s, which the node has agreed to bootstrap", next.ClusterID.Short(), s.MaxPromised().Short())
 			case s.Promise != nil:
 				s.Refuse(s.Promise.ClusterID)
 			}
@@ -148,17 +148,17 @@ func (f *Bootstrapper) tryPromise(ctx context.Context, req *peerpb.PromiseReques
 		return err
 	}
 	if !f.lockPromise(ctx) {
-		return errors.New("busy with another promise")
+		return errors.New("another bootstrap request is in progress")
 	}
 	defer f.unlockPromise()
 	s := f.cfg.Store.State()
 	switch {
 	case f.belongs(s):
-		return errors.New("has raft state of a cluster")
+		return errors.New("already belongs to a cluster")
 	case s.Promise != nil && s.Promise.Equal(next):
 		return nil
 	case s.Refuses(next.ClusterID), next.ClusterID.Compare(s.MaxPromised()) < 0:
-		return fmt.Errorf("promised itself to the newer cluster %s and refuses %s since", s.MaxPromised().Short(), next.ClusterID.Short())
+		return fmt.Errorf("has agreed to bootstrap the newer cluster %s, and rejects cluster %s", s.MaxPromised().Short(), next.ClusterID.Short())
 	}
 	if err := f.dialBack(ctx, next); err != nil {
 		return err
@@ -166,7 +166,7 @@ func (f *Bootstrapper) tryPromise(ctx context.Context, req *peerpb.PromiseReques
 	if err := f.promise(ctx, next); err != nil {
 		return err
 	}
-	f.cfg.Logger.Info("promised to found a cluster", "cluster", next.ClusterID.String(), "coordinator", next.Coordinator.ID)
+	f.cfg.Logger.Info("agreed to bootstrap a cluster", "cluster", next.ClusterID.String(), "coordinator", next.Coordinator.ID)
 	return nil
 }
 
@@ -181,20 +181,20 @@ func (f *Bootstrapper) validateRequest(req *peerpb.PromiseRequest, caller string
 	case len(f.cfg.InitialPeers) == 0:
 		return nil, errors.New("was started without --bootstrap-expect")
 	case !slices.Equal(next.StartLine, f.cfg.InitialPeers):
-		return nil, fmt.Errorf("was started with other addresses: %s", f.cfg.InitialPeers)
+		return nil, fmt.Errorf("was started with different peer addresses: %s", f.cfg.InitialPeers)
 	case next.Coordinator.ID != caller:
-		return nil, fmt.Errorf("asked by %s in the name of coordinator %s", caller, next.Coordinator.ID)
+		return nil, fmt.Errorf("the request came from %s, not from the coordinator %s", caller, next.Coordinator.ID)
 	case next.Coordinator.Peer == self.Peer:
-		return nil, errors.New("coordinates itself")
+		return nil, errors.New("is itself the coordinator")
 	case !slices.Contains(next.Members, self):
-		return nil, fmt.Errorf("is not among the members as %s at %s", self.ID, self.Peer)
+		return nil, fmt.Errorf("the initial members do not include %s at %s", self.ID, self.Peer)
 	}
 	return next, nil
 }
 
 func promiseFrom(req *peerpb.PromiseRequest) (*datadir.Promise, error) {
 	if len(req.GetMembers()) > datadir.MaxInitialPeers || len(req.GetStartLine()) > datadir.MaxInitialPeers {
-		return nil, fmt.Errorf("more than %d founders", datadir.MaxInitialPeers)
+		return nil, fmt.Errorf("more than %d initial members", datadir.MaxInitialPeers)
 	}
 	p := &datadir.Promise{Generation: req.GetGeneration(), StartLine: req.GetStartLine()}
 	p.ClusterID, _ = datadir.ClusterIDFromBytes(req.GetClusterId())
@@ -222,11 +222,11 @@ func (f *Bootstrapper) dialBack(ctx context.Context, next *datadir.Promise) erro
 	id, _ := datadir.ClusterIDFromBytes(resp.GetClusterId())
 	switch {
 	case resp.GetNode() != next.Coordinator.ID:
-		return fmt.Errorf("at %s answers %s, not the coordinator %s", at, resp.GetNode(), next.Coordinator.ID)
+		return fmt.Errorf("the node at %s is %s, not the coordinator %s", at, resp.GetNode(), next.Coordinator.ID)
 	case id != next.ClusterID:
-		return fmt.Errorf("coordinator %s itself has not promised cluster %s", resp.GetNode(), next.ClusterID.Short())
+		return fmt.Errorf("coordinator %s is not bootstrapping cluster %s", resp.GetNode(), next.ClusterID.Short())
 	case resp.GetHasState():
-		return fmt.Errorf("coordinator %s founded the cluster without this promise", resp.GetNode())
+		return fmt.Errorf("coordinator %s has already bootstrapped the cluster without this node", resp.GetNode())
 	}
 	return nil
 }

@@ -157,8 +157,8 @@ func (c *Controller) apply(ctx context.Context, action policy.Action, prevIndex 
 		err = c.cfg.Raft.Demote(ctx, action.Node, prevIndex)
 	}
 	if err != nil {
-		c.cfg.Logger.Warn("change of members not done", "action", action.Kind.String(), "member", action.Node, "reason", action.Reason, "error", err)
+		c.cfg.Logger.Warn("membership change failed", "action", action.Kind.String(), "member", action.Node, "reason", action.Reason, "error", err)
 		return
 	}
-	c.cfg.Logger.Info("members changed", "action", action.Kind.String(), "member", action.Node, "reason", action.Reason)
+	c.cfg.Logger.Info("membership changed", "action", action.Kind.String(), "member", action.Node, "reason", action.Reason)
 }

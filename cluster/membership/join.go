@@ -68,7 +68,7 @@ func NewJoiner(cfg JoinConfig) (*Joiner, error) {
 		}
 	}
 	if len(addrs) == 0 || len(addrs) > datadir.MaxMembers {
-		return nil, hawser.Errorf(hawser.CodeInvalid, "join", "", "needs 1 to %d peer addresses of other nodes, got %d", datadir.MaxMembers, len(addrs))
+		return nil, hawser.Errorf(hawser.CodeInvalid, "join", "", "requires 1 to %d peer addresses of other nodes, got %d", datadir.MaxMembers, len(addrs))
 	}
 	cfg.Addresses = addrs
 	return newJoiner(cfg), nil
@@ -84,7 +84,7 @@ func newJoiner(cfg JoinConfig) *Joiner {
 // immediately if the node already belongs to a cluster. Raft must not run during the call. Run
 // returns ctx's error when ctx is done, and a *halt.Error if the response cannot be stored.
 func (j *Joiner) Run(ctx context.Context) error {
-	report := newReporter(j.cfg.Logger, reportInterval, "joining the cluster waits")
+	report := newReporter(j.cfg.Logger, reportInterval, "joining the cluster")
 	for backoff := firstBackoff; ; backoff = min(2*backoff, maxBackoff) {
 		if !j.cfg.Store.State().ClusterID.IsZero() {
 			return nil
@@ -136,7 +136,7 @@ func (j *Joiner) round(ctx context.Context, addrs []string, wrap func(datadir.Cl
 			if hops++; badAddr == nil && hops <= maxHops {
 				queue = append([]string{leader}, queue...) // ask the leader next
 			}
-			problems = append(problems, fmt.Sprintf("%s names %s as the leader", addr, resp.GetLeaderAddress()))
+			problems = append(problems, fmt.Sprintf("%s redirects to the leader at %s", addr, resp.GetLeaderAddress()))
 			continue
 		}
 		if err == nil {
@@ -165,7 +165,7 @@ func (j *Joiner) ask(ctx context.Context, addr string) (*peerpb.JoinResponse, er
 func (j *Joiner) accept(resp *peerpb.JoinResponse, wrap func(datadir.ClusterID, func() error) error) error {
 	id, ok := datadir.ClusterIDFromBytes(resp.GetClusterId())
 	if !ok || resp.GetGeneration() == 0 || len(resp.GetMembers()) > datadir.MaxMembers {
-		return errors.New("malformed answer")
+		return errors.New("malformed response")
 	}
 	members := addressesOf(resp.GetMembers())
 	return wrap(id, func() error {
@@ -174,7 +174,7 @@ func (j *Joiner) accept(resp *peerpb.JoinResponse, wrap func(datadir.ClusterID, 
 			case !s.ClusterID.IsZero() && s.ClusterID != id:
 				return fmt.Errorf("node %s belongs to cluster %s, not %s", s.Node, s.ClusterID.Short(), id.Short())
 			case s.Refuses(id):
-				return fmt.Errorf("node %s promised itself to another cluster since it knew %s; start it with an empty data directory", s.Node, id.Short())
+				return fmt.Errorf("node %s has abandoned cluster %s to bootstrap another cluster; start the node with an empty data directory", s.Node, id.Short())
 			case s.Promise != nil && s.Promise.ClusterID != id:
 				s.Refuse(s.Promise.ClusterID)
 				s.Promise = nil
@@ -184,7 +184,7 @@ func (j *Joiner) accept(resp *peerpb.JoinResponse, wrap func(datadir.ClusterID, 
 			return nil
 		})
 		if err == nil {
-			j.cfg.Logger.Info("taken in by the cluster", "cluster", id.String(), "members", len(members))
+			j.cfg.Logger.Info("joined the cluster", "cluster", id.String(), "members", len(members))
 		}
 		return err
 	})
@@ -238,5 +238,5 @@ func (r *reporter) log(waiting string) {
 		return
 	}
 	r.last, r.at = waiting, time.Now()
-	r.logger.Info("membership waits", "what", r.what, "for", waiting)
+	r.logger.Info("waiting for cluster membership", "what", r.what, "for", waiting)
 }

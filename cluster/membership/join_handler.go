@@ -59,7 +59,7 @@ func (t *JoinHandler) Handle(ctx context.Context, req *peerpb.JoinRequest, calle
 		return nil, hawser.Errorf(hawser.CodeInvalid, "join", caller, "%v", err)
 	}
 	if node.ID != caller {
-		return nil, hawser.Errorf(hawser.CodeInvalid, "join", caller, "asks in the name of %s", node.ID)
+		return nil, hawser.Errorf(hawser.CodeInvalid, "join", caller, "cannot join on behalf of %s", node.ID)
 	}
 	if !t.cfg.Raft.IsLeader() {
 		return t.redirect(caller)
@@ -68,7 +68,7 @@ func (t *JoinHandler) Handle(ctx context.Context, req *peerpb.JoinRequest, calle
 	case t.joinLock <- struct{}{}:
 		defer func() { <-t.joinLock }()
 	case <-ctx.Done():
-		return nil, hawser.Errorf(hawser.CodeUnavailable, "join", caller, "another node is being taken in")
+		return nil, hawser.Errorf(hawser.CodeUnavailable, "join", caller, "another node is joining")
 	}
 	if err := t.addStandby(ctx, node, req.GetFeatureLevel()); err != nil {
 		return nil, err
@@ -80,7 +80,7 @@ func (t *JoinHandler) redirect(caller string) (*peerpb.JoinResponse, error) {
 	leader := t.cfg.Raft.Leader()
 	addr, known := t.cfg.Book.Resolve(leader)
 	if leader == "" || leader == t.cfg.Self || !known {
-		return nil, hawser.Errorf(hawser.CodeUnavailable, "join", caller, "no leader is known here")
+		return nil, hawser.Errorf(hawser.CodeUnavailable, "join", caller, "this node knows of no leader")
 	}
 	return &peerpb.JoinResponse{LeaderAddress: addr}, nil
 }
@@ -101,26 +101,26 @@ func (t *JoinHandler) addStandby(ctx context.Context, node datadir.Address, leve
 		return err
 	}
 	t.joinedAt[node.ID] = time.Now()
-	t.cfg.Logger.Info("node taken in as a standby", "member", node.ID, "address", node.Peer)
+	t.cfg.Logger.Info("added node as a standby", "member", node.ID, "address", node.Peer)
 	return nil
 }
 
 func (t *JoinHandler) checkJoin(conf Configuration, node datadir.Address, level uint32, member bool) error {
 	if need := t.cfg.Level(); level < need {
-		return hawser.Errorf(hawser.CodeRefused, "join", node.ID, "its feature level %d is below the cluster's %d: start it with a newer hawser", level, need)
+		return hawser.Errorf(hawser.CodeRefused, "join", node.ID, "the node's feature level %d is below the cluster's level %d; start the node with a newer version of hawser", level, need)
 	}
 	if !member && len(conf.Servers) >= datadir.MaxMembers {
-		return hawser.Errorf(hawser.CodeRefused, "join", node.ID, "the cluster has %d members already", len(conf.Servers))
+		return hawser.Errorf(hawser.CodeRefused, "join", node.ID, "the cluster already has the maximum of %d members", len(conf.Servers))
 	}
 	for _, s := range conf.Servers {
 		if s.ID == node.ID || !t.live(s.ID) {
 			continue
 		}
 		if datadir.NodeName(s.ID) == datadir.NodeName(node.ID) {
-			return hawser.Errorf(hawser.CodeRefused, "join", node.ID, "another node with the name %q lives (%s): choose another --name, or stop that one", datadir.NodeName(s.ID), s.ID)
+			return hawser.Errorf(hawser.CodeRefused, "join", node.ID, "a running node already has the name %q (%s); choose another --name, or stop that node", datadir.NodeName(s.ID), s.ID)
 		}
 		if addr, known := t.cfg.Book.Resolve(s.ID); known && addr == node.Peer {
-			return hawser.Errorf(hawser.CodeRefused, "join", node.ID, "its peer address %s is that of %s, which lives", addr, s.ID)
+			return hawser.Errorf(hawser.CodeRefused, "join", node.ID, "the peer address %s is in use by the running node %s", addr, s.ID)
 		}
 	}
 	return nil
@@ -156,7 +156,7 @@ func (t *JoinHandler) answer() (*peerpb.JoinResponse, error) {
 		resp.Members = append(resp.Members, &peerpb.Node{Id: server.ID, PeerAddress: s.Book[at].Peer, Voter: server.Voter})
 	}
 	if id.IsZero() {
-		return nil, hawser.Errorf(hawser.CodeInternal, "join", "", "the leader's directory names no cluster")
+		return nil, hawser.Errorf(hawser.CodeInternal, "join", "", "the leader's data directory has no cluster ID")
 	}
 	return resp, nil
 }

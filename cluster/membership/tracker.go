@@ -103,7 +103,7 @@ func (t *Tracker) poll(ctx context.Context, id string) {
 	delete(t.inFlight, id)
 	switch {
 	case err != nil:
-		t.cfg.Logger.Debug("member does not tell its term", "member", id, "error", err)
+		t.cfg.Logger.Debug("failed to poll member", "member", id, "error", err)
 		return
 	case resp.GetNode() != id || resp.GetTerm() != term || term != t.term:
 		return

@@ -26,7 +26,7 @@ import (
 const flagEverywhere = "everywhere"
 
 func everywhereFlag() cli.Flag {
-	return &cli.BoolFlag{Name: flagEverywhere, Usage: "for all agents of all namespaces; the role admin always covers them"}
+	return &cli.BoolFlag{Name: flagEverywhere, Usage: "apply to all agents in all namespaces; implied by the admin role"}
 }
 
 // ruleFromArgs returns the access rule that the command line describes.
@@ -34,7 +34,7 @@ func ruleFromArgs(c *cli.Context, role, prefix string) (client.AccessRule, error
 	rule := client.AccessRule{Identity: c.Args().First(), Role: role, Namespace: c.String(cmdutil.FlagNamespace), Prefix: prefix}
 	if c.Bool(flagEverywhere) || role == "admin" {
 		if prefix != "" {
-			return rule, cmdutil.UsageErrorf("%q is a prefix, but this role applies to the whole cluster: leave out the prefix, or choose a role for one namespace", prefix)
+			return rule, cmdutil.UsageErrorf("prefix %q is not allowed, because this role applies to the whole cluster; omit the prefix, or choose a role for one namespace", prefix)
 		}
 		rule.Namespace = ""
 	}
@@ -44,15 +44,15 @@ func ruleFromArgs(c *cli.Context, role, prefix string) (client.AccessRule, error
 // AccessGrantCommand returns the "hawser access grant" command.
 func AccessGrantCommand() *cli.Command {
 	return &cli.Command{
-		Name: "grant", Usage: "give an identity a role for some agents", ArgsUsage: "IDENTITY ROLE [PREFIX]",
+		Name: "grant", Usage: "grant a role to an identity", ArgsUsage: "IDENTITY ROLE [PREFIX]",
 		Description: `PREFIX matches whole segments of agent names: crew matches crew and crew/a, but
 not crew2. Without PREFIX the role applies to all agents of the namespace. Each role
 includes the roles above it:
 
-   read     states, histories, messages, events
-   write    what agents do: save, claim, effects, messages, votes
-   operate  look after agents of others: retention, rollback to cuts, archives
-   admin    nodes, tokens and roles; for the whole cluster
+   read     read states, histories, messages and events
+   write    act as an agent: save, claim, run effects, send messages, vote
+   operate  manage other users' agents: retention, rollback to cuts, archives
+   admin    manage nodes, tokens and roles; applies to the whole cluster
 
 Examples:
    hawser access grant ci-runner write crew
@@ -72,9 +72,9 @@ Examples:
 // AccessRevokeCommand returns the "hawser access revoke" command.
 func AccessRevokeCommand() *cli.Command {
 	return &cli.Command{
-		Name: "revoke", Usage: "take away the role that an identity has for some agents", ArgsUsage: "IDENTITY [PREFIX]",
-		Description: `Name the same agents as in "hawser access grant". The identity keeps its roles
-for other prefixes.
+		Name: "revoke", Usage: "revoke a role from an identity", ArgsUsage: "IDENTITY [PREFIX]",
+		Description: `Specify the same agents as in "hawser access grant". The identity keeps its
+roles for other prefixes.
 
 Examples:
    hawser access revoke ci-runner crew
@@ -111,9 +111,9 @@ func formatScope(r client.AccessRule) string {
 // AccessListCommand returns the "hawser access list" command.
 func AccessListCommand(env *cmdutil.Env) *cli.Command {
 	return &cli.Command{
-		Name: "list", Usage: "list who may do what", ArgsUsage: "[IDENTITY]",
-		Description: `With --agent the command lists who may read or change that agent. Every listed
-identity may read the agent, and its role says what else it may do.
+		Name: "list", Usage: "list identities and their roles", ArgsUsage: "[IDENTITY]",
+		Description: `With --agent, lists the identities that have access to that agent. Every listed
+identity can read the agent. Its role determines what else it can do.
 
 Examples:
    hawser access list
@@ -144,7 +144,7 @@ Examples:
 				return err
 			}
 			if !state.Enforced {
-				cmdutil.Notef(env.Stderr, "access control is off: everybody may do everything; \"hawser access enable\" switches it on\n")
+				cmdutil.Notef(env.Stderr, "access control is disabled, so all calls are allowed; run \"hawser access enable\" to enable it\n")
 			}
 			return nil
 		}),
@@ -154,7 +154,7 @@ Examples:
 // AccessExplainCommand returns the "hawser access explain" command.
 func AccessExplainCommand(env *cmdutil.Env) *cli.Command {
 	return &cli.Command{
-		Name: "explain", Usage: "say whether somebody may do something, and by which rule", ArgsUsage: "ACTION [AGENT]",
+		Name: "explain", Usage: "check whether an action is allowed, and by which rule", ArgsUsage: "ACTION [AGENT]",
 		Description: `ACTION is a call to a node, such as save, restore, rollback-to or export.
 docs/access.md lists all calls with the role that each needs. The exit code is 1 if the
 call is not allowed.
@@ -162,7 +162,7 @@ call is not allowed.
 Examples:
    hawser access explain --as ci-runner save crew/a
    hawser access explain restore crew/a`,
-		Flags: []cli.Flag{&cli.StringFlag{Name: "as", Usage: "ask about this `IDENTITY`; the default is the caller"}},
+		Flags: []cli.Flag{&cli.StringFlag{Name: "as", Usage: "check for this `IDENTITY`; the default is the caller"}},
 		Action: cmdutil.Online(func(ctx context.Context, c *cli.Context, conn *client.Client) error {
 			action, agent := c.Args().First(), c.Args().Get(1)
 			x, err := conn.Access().Explain(ctx, c.String("as"), action, agent)
@@ -198,17 +198,17 @@ func printExplanation(env *cmdutil.Env, c *cli.Context, x client.AccessExplanati
 	if cmdutil.WantsJSON(c) {
 		return env.WriteJSON(cmdutil.NewExplanationView(x))
 	}
-	who := cmp.Or(x.Identity, "somebody without an identity")
+	who := cmp.Or(x.Identity, "an anonymous caller")
 	var answer string
 	switch {
 	case x.Rule != nil:
 		answer = fmt.Sprintf("yes: %s has the role %s for %s", who, x.Rule.Role, formatScope(*x.Rule))
 	case x.Allowed:
-		answer = "yes: everybody may"
+		answer = "yes: no role is required"
 	case x.WholeCluster:
 		answer = fmt.Sprintf("no: %s lacks the role %s for the whole cluster", who, x.Needed)
 	default:
-		answer = fmt.Sprintf("no: %s lacks the role %s there", who, x.Needed)
+		answer = fmt.Sprintf("no: %s lacks the role %s for this target", who, x.Needed)
 	}
 	if !x.Allowed {
 		answer += grantAdvice(x, c.String(cmdutil.FlagNamespace), c.Args().Get(1))
@@ -217,7 +217,7 @@ func printExplanation(env *cmdutil.Env, c *cli.Context, x client.AccessExplanati
 		return err
 	}
 	if !x.Enforced {
-		cmdutil.Notef(env.Stderr, "access control is off: until it is on, everybody may do everything\n")
+		cmdutil.Notef(env.Stderr, "access control is disabled, so all calls are currently allowed\n")
 	}
 	return nil
 }
@@ -225,8 +225,8 @@ func printExplanation(env *cmdutil.Env, c *cli.Context, x client.AccessExplanati
 // AccessDisableCommand returns the "hawser access disable" command.
 func AccessDisableCommand() *cli.Command {
 	return &cli.Command{
-		Name: "disable", Usage: "let everybody do everything again",
-		Description: `Tokens and roles stay as they are, for the next "hawser access enable".
+		Name: "disable", Usage: "disable access control, and allow all calls",
+		Description: `Tokens and roles are kept, and apply again after "hawser access enable".
 
 Example:
    hawser access disable`,
@@ -239,20 +239,20 @@ Example:
 // AccessEnableCommand returns the "hawser access enable" command.
 func AccessEnableCommand(env *cmdutil.Env) *cli.Command {
 	return &cli.Command{
-		Name: "enable", Usage: "switch access control on: every caller then needs a role",
-		Description: `Creates the first administrator's token and asks you to enter it. Access control
-starts only after that token has been used, so you cannot lock yourself out. If you
-already call with an administrator's token, the command does not ask.
+		Name: "enable", Usage: "enable access control, so that every caller needs a role",
+		Description: `Creates a token for the first administrator and asks you to enter it. Access
+control starts only after that token has been used, so you cannot lock yourself out. If
+you run the command with an administrator's token, it does not ask.
 
---dry-run changes nothing, and names the clients of the last hour that would be locked
-out. Give these clients tokens ("hawser token create") and roles first.
+--dry-run changes nothing, and lists the clients seen in the last hour that would be
+locked out. Give these clients tokens ("hawser token create") and roles first.
 
 Examples:
    hawser access enable --dry-run
    hawser access enable
    hawser access enable --save-token admin-token`,
 		Flags: []cli.Flag{
-			&cli.BoolFlag{Name: "dry-run", Usage: "change nothing, name the clients that would be locked out"},
+			&cli.BoolFlag{Name: "dry-run", Usage: "only list the clients that would be locked out"},
 			&cli.StringFlag{Name: cmdutil.FlagAdminName, Value: "admin", Usage: "`IDENTITY` of the first administrator"},
 			cmdutil.SaveTokenFlag(),
 		},
@@ -288,7 +288,7 @@ func enable(env *cmdutil.Env, c *cli.Context, conn *client.Client, call cmdutil.
 	}
 	if err != nil {
 		undo := call(func(ctx context.Context) error { return conn.Access().RevokeToken(ctx, token.ID) })
-		return errors.Join(fmt.Errorf("access control stays off, and the token is revoked: %w", err), undo)
+		return errors.Join(fmt.Errorf("access control was not enabled, and the new token was revoked: %w", err), undo)
 	}
 	return enabled(env, nil)
 }
@@ -320,14 +320,13 @@ func deliverToken(env *cmdutil.Env, c *cli.Context, secret string) (used string,
 	if _, err := fmt.Fprintln(env.Stdout, secret); err != nil {
 		return "", fmt.Errorf("write the token: %w", err)
 	}
-	cmdutil.Notef(env.Stderr, "This is the token of the administrator %s. Nobody can show it again: keep it in a safe place.\n"+
-		"Paste the token from that place to switch access control on: ", cmdutil.Escape(c.String(cmdutil.FlagAdminName)))
+	cmdutil.Notef(env.Stderr, "This is the token of the administrator %s. It cannot be shown again, so store it safely.\nPaste your stored copy to enable access control: ", cmdutil.Escape(c.String(cmdutil.FlagAdminName)))
 	line, err := bufio.NewReader(io.LimitReader(env.Stdin, 1<<10)).ReadString('\n')
 	if errors.Is(err, io.EOF) {
 		err = nil
 	}
 	if line = strings.TrimSpace(line); line == "" {
-		return "", errors.Join(errors.New("no token came"), err)
+		return "", errors.Join(errors.New("no token was entered"), err)
 	}
 	return line, nil
 }
@@ -354,13 +353,13 @@ func printLockedOut(env *cmdutil.Env, c *cli.Context, conn *client.Client, call 
 		return err
 	}
 	if len(silent) > 0 {
-		cmdutil.Notef(env.Stderr, "these nodes did not answer, and clients that called only them are missing here: %s\n", cmdutil.Escape(strings.Join(silent, ", ")))
+		cmdutil.Notef(env.Stderr, "the list omits clients that called only these nodes, which did not respond: %s\n", cmdutil.Escape(strings.Join(silent, ", ")))
 	}
 	if cmdutil.WantsJSON(c) {
 		return env.WriteJSON(jsonview.All(found, jsonview.OfStranger))
 	}
 	if len(found) == 0 {
-		cmdutil.Notef(env.Stderr, "nobody who called in the last hour would be locked out\n")
+		cmdutil.Notef(env.Stderr, "no client seen in the last hour would be locked out\n")
 		return nil
 	}
 	t := cmdutil.NewTable("ADDRESS", "INSTANCE", "IDENTITY", "LACKS", "FOR", "LAST SEEN")

@@ -22,14 +22,14 @@ import (
 // AuditCommand returns the "hawser audit" command.
 func AuditCommand(env *cmdutil.Env) *cli.Command {
 	return &cli.Command{
-		Name: "audit", Usage: "list who did what",
-		Description: `Lists changes to nodes, to access, and to the histories and claims of agents,
-oldest first. The list covers calls to all nodes. A save appears only if it ended a claim
-(--force). "hawser state versions" lists all saves.
+		Name: "audit", Usage: "list the entries of the audit log",
+		Description: `Lists changes to nodes, to access control, and to the histories and claims of
+agents, oldest first. The log covers calls to all nodes. A save appears only if it ended
+a claim (--force). "hawser state versions" lists all saves.
 
 IDENTITY is the authenticated name of the caller, and is empty while access control is
-off. INSTANCE is the name that the caller gave itself. The cluster's own actions, such as
-retention, have no address. With --output json every line is an object.
+disabled. INSTANCE is the name that the caller reported. The cluster's own actions, such
+as retention, have no address. With --output json, each line is a JSON object.
 
 Examples:
    hawser audit --since 1h
@@ -37,12 +37,12 @@ Examples:
    hawser audit --identity ci-runner --refused
    hawser audit --follow -o json`,
 		Flags: []cli.Flag{
-			&cli.StringFlag{Name: cmdutil.FlagSince, Usage: "begin this `TIME` ago, such as 1h or 7d, or at a time such as 2026-01-31T08:00:00Z"},
-			&cli.StringFlag{Name: "identity", Usage: "only what `NAME` did"},
-			&cli.StringFlag{Name: "agent", Usage: "only what concerns `AGENT`, or the agents below it if the name ends with a slash"},
-			&cli.Uint64Flag{Name: "version", Usage: "only what concerns version `N` of the agent"},
-			&cli.BoolFlag{Name: "refused", Usage: "only calls that were refused"},
-			&cli.BoolFlag{Name: "follow", Usage: "wait for more until interrupted"},
+			&cli.StringFlag{Name: cmdutil.FlagSince, Usage: "start at `TIME`: an age such as 1h or 7d, or a time such as 2026-01-31T08:00:00Z"},
+			&cli.StringFlag{Name: "identity", Usage: "show only calls by the identity `NAME`"},
+			&cli.StringFlag{Name: "agent", Usage: "show only entries for `AGENT`; a name that ends with a slash is a prefix"},
+			&cli.Uint64Flag{Name: "version", Usage: "show only entries for version `N` of the agent"},
+			&cli.BoolFlag{Name: "refused", Usage: "show only refused calls"},
+			&cli.BoolFlag{Name: "follow", Usage: "wait for new entries until interrupted"},
 		},
 		Action: func(c *cli.Context) error { return runAudit(env, c) },
 	}
@@ -53,7 +53,7 @@ func runAudit(env *cmdutil.Env, c *cli.Context) error {
 		Identity: c.String("identity"), Agent: c.String("agent"), Version: c.Uint64("version"), Refused: c.Bool("refused"), Follow: c.Bool("follow"),
 	}
 	if q.Version != 0 && q.Agent == "" {
-		return cmdutil.UsageErrorf("--version needs --agent")
+		return cmdutil.UsageErrorf("--version requires --agent")
 	}
 	if c.IsSet(cmdutil.FlagNamespace) {
 		q.Namespace = c.String(cmdutil.FlagNamespace)
@@ -128,9 +128,10 @@ func auditSubject(e client.AuditEntry) string {
 // ClusterAuditCommand returns the "hawser cluster audit" command.
 func ClusterAuditCommand(env *cmdutil.Env) *cli.Command {
 	return &cli.Command{
-		Name: "audit", Usage: "show and change what the audit trail keeps",
-		Description: `Without flags the command shows what the trail keeps. The cluster removes the
-oldest entries when they exceed the age or size limit. "hawser audit" lists them.
+		Name: "audit", Usage: "show or change the settings of the audit log",
+		Description: `Without flags, shows the current settings. The cluster removes the oldest
+entries when the audit log exceeds its age or size limit. "hawser audit" lists the
+entries.
 
 Examples:
    hawser cluster audit
@@ -138,8 +139,8 @@ Examples:
    hawser cluster audit --reads`,
 		Flags: []cli.Flag{
 			&cli.StringFlag{Name: "keep", Usage: "keep entries for this `DURATION`, such as 90d"},
-			&cli.Uint64Flag{Name: "max-mib", Usage: "limit the entries to `N` MiB"},
-			&cli.BoolFlag{Name: "reads", Usage: "record who restores states; --reads=false turns that off"},
+			&cli.Uint64Flag{Name: "max-mib", Usage: "limit the audit log to `N` MiB"},
+			&cli.BoolFlag{Name: "reads", Usage: "also record reads of states; --reads=false disables this"},
 		},
 		Action: cmdutil.Online(func(ctx context.Context, c *cli.Context, conn *client.Client) error {
 			s, err := conn.Cluster().AuditSettings(ctx)

@@ -38,7 +38,7 @@ const (
 
 // CertCommand returns the "hawser cert" command.
 func CertCommand(env *cmdutil.Env) *cli.Command {
-	return cmdutil.Group("cert", "make certificates for nodes and clients, and show them",
+	return cmdutil.Group("cert", "create and show certificates for nodes and clients",
 		cmdutil.Offline(certCreateCACommand(env)), cmdutil.Offline(certCreateNodeCommand(env)), cmdutil.Offline(certCreateClientCommand(env)), cmdutil.Offline(certShowCommand(env)))
 }
 
@@ -53,17 +53,17 @@ func validFlag(value string) cli.Flag {
 // authorityFlags returns the flags that select the certificate authority.
 func authorityFlags() []cli.Flag {
 	return []cli.Flag{
-		&cli.StringFlag{Name: flagCA, Value: caFile, Usage: "`FILE` with the certificate of the authority that signs"},
-		&cli.StringFlag{Name: flagCAKey, Value: caKeyFile, Usage: "`FILE` with its key"},
+		&cli.StringFlag{Name: flagCA, Value: caFile, Usage: "`FILE` with the certificate of the signing CA"},
+		&cli.StringFlag{Name: flagCAKey, Value: caKeyFile, Usage: "`FILE` with the private key of the signing CA"},
 	}
 }
 
 func certCreateCACommand(env *cmdutil.Env) *cli.Command {
 	return &cli.Command{
-		Name: "create-ca", Usage: "make a certificate authority, which signs the certificates of a cluster",
+		Name: "create-ca", Usage: "create a certificate authority (CA) for a cluster",
 		Description: `Writes ca.pem and ca-key.pem. Give ca.pem to every node and client. ca-key.pem
-signs certificates: keep it off the machines of nodes and clients. Files that exist are
-never overwritten.
+signs certificates, so do not store it on nodes or clients. Existing files are never
+overwritten.
 
 Example:
    hawser cert create-ca --dir certs`,
@@ -84,9 +84,9 @@ Example:
 
 func certCreateNodeCommand(env *cmdutil.Env) *cli.Command {
 	return &cli.Command{
-		Name: "create-node", Usage: "make the certificate of a node", ArgsUsage: "NAME",
-		Description: `NAME is the node's --name. The certificate is valid for the hosts that you name
-and for localhost. Writes NAME.pem and NAME-key.pem.
+		Name: "create-node", Usage: "create a node certificate", ArgsUsage: "NAME",
+		Description: `NAME is the node's --name. The certificate is valid for the hosts in --host and
+for localhost. Writes NAME.pem and NAME-key.pem.
 
 Example:
    hawser cert create-node n1 --host n1.example.com,10.0.0.1`,
@@ -112,14 +112,14 @@ Example:
 			}
 			certFile, keyFile := certificateFiles(name)
 			return writeCertificate(env, c, name, made, fmt.Sprintf(
-				"next: copy both and %s to the node, and start it with %s", filepath.Base(c.String(flagCA)),
+				"next: copy both files and %s to the node, and start the node with %s", filepath.Base(c.String(flagCA)),
 				cmdutil.ShellQuote([]string{"--tls-cert", certFile, "--tls-key", keyFile, "--tls-client-ca", filepath.Base(c.String(flagCA))})))
 		},
 	}
 }
 
 func hostFlag(of string) cli.Flag {
-	return &cli.StringSliceFlag{Name: flagHost, Usage: "host names and IP `ADDRESSES` by which clients reach " + of + ", separated by commas or given repeatedly"}
+	return &cli.StringSliceFlag{Name: flagHost, Usage: "host names and IP `ADDRESSES` by which clients reach " + of + "; comma-separated or repeated"}
 }
 
 func certifiedHosts(c *cli.Context) ([]string, error) {
@@ -138,14 +138,15 @@ func certifiedHosts(c *cli.Context) ([]string, error) {
 
 func certCreateClientCommand(env *cmdutil.Env) *cli.Command {
 	return &cli.Command{
-		Name: "create-client", Usage: "make the certificate by which a client proves who it is", ArgsUsage: "NAME",
-		Description: `NAME is the identity that nodes with --tls-client-ca read from the certificate.
-Writes NAME.pem and NAME-key.pem, and ca.pem if DIR has none.
+		Name: "create-client", Usage: "create a client certificate", ArgsUsage: "NAME",
+		Description: `NAME is the client's identity. Nodes with --tls-client-ca read it from the
+certificate. Writes NAME.pem and NAME-key.pem, and also ca.pem if DIR does not contain
+it.
 
 Example:
    hawser cert create-client ci-runner --valid-for 30d`,
 		Flags: append([]cli.Flag{
-			dirFlag(), validFlag("90d"), &cli.BoolFlag{Name: flagIfMissing, Usage: "keep an existing certificate, and succeed"},
+			dirFlag(), validFlag("90d"), &cli.BoolFlag{Name: flagIfMissing, Usage: "succeed without changes if the certificate exists"},
 		}, authorityFlags()...),
 		Action: func(c *cli.Context) error {
 			dir := config.ExpandHome(c.String(cmdutil.FlagDir))
@@ -171,7 +172,7 @@ Example:
 			}
 			certFile, keyFile := certificateFiles(c.Args().First())
 			return writeCertificate(env, c, c.Args().First(), made, fmt.Sprintf(
-				"next: give both and %s to the client, for %s", filepath.Base(c.String(flagCA)),
+				"next: copy both files and %s to the client, and connect with %s", filepath.Base(c.String(flagCA)),
 				cmdutil.ShellQuote([]string{"--tls-client-cert", certFile, "--tls-client-key", keyFile, "--tls-ca", filepath.Base(c.String(flagCA))})))
 		},
 	}
@@ -199,7 +200,7 @@ func openAuthority(c *cli.Context) (*tlsutil.Authority, time.Duration, error) {
 	}
 	signer, err := tlsutil.OpenAuthority(config.ExpandHome(c.String(flagCA)), config.ExpandHome(c.String(flagCAKey)))
 	if errors.Is(err, fs.ErrNotExist) {
-		return nil, 0, cmdutil.WithHint(err, "make an authority with \"hawser cert create-ca\", or name its files with --%s and --%s", flagCA, flagCAKey)
+		return nil, 0, cmdutil.WithHint(err, "create a CA with \"hawser cert create-ca\", or specify its files with --%s and --%s", flagCA, flagCAKey)
 	}
 	return signer, valid, err
 }
@@ -246,7 +247,7 @@ func writeCertificate(env *cmdutil.Env, c *cli.Context, name string, made tlsuti
 
 // writeNew writes a certificate or a key to a new file.
 func writeNew(path string, data []byte) error {
-	return cmdutil.CreateFile(path, data, "use it, move it away, or name another folder with --"+cmdutil.FlagDir)
+	return cmdutil.CreateFile(path, data, "use the existing file, move it, or choose another directory with --"+cmdutil.FlagDir)
 }
 
 // CertificateView is the JSON form of a certificate. Keys are stable: add, never rename.
@@ -265,7 +266,7 @@ type CertificateView struct {
 func certShowCommand(env *cmdutil.Env) *cli.Command {
 	return &cli.Command{
 		Name: "show", Usage: "show the owner and expiry of each certificate in a file", ArgsUsage: "FILE",
-		Description: `For a client's certificate it shows the identity that a node takes from it.
+		Description: `For a client certificate, shows the identity that nodes read from it.
 
 Example:
    hawser cert show ci-runner.pem`,

@@ -27,21 +27,21 @@ func contextKey(flag string) string { return strings.ReplaceAll(flag, "-", "_") 
 
 // ContextCommand returns the "hawser context" command.
 func ContextCommand(env *cmdutil.Env) *cli.Command {
-	return cmdutil.Group("context", "store the addresses and credentials of clusters under names",
+	return cmdutil.Group("context", "manage named sets of cluster addresses and credentials",
 		cmdutil.Offline(contextAddCommand(env), contextFlags...), cmdutil.Offline(contextUseCommand(env)), cmdutil.Offline(contextListCommand(env)), cmdutil.Offline(contextRemoveCommand(env)))
 }
 
 func contextAddCommand(env *cmdutil.Env) *cli.Command {
 	return &cli.Command{
-		Name: "add", Usage: "give a name to a cluster", ArgsUsage: "NAME",
-		Description: `Stores the values of the other flags under NAME, for "hawser --context NAME",
-HAWSER_CONTEXT and "hawser context use". The Go client and the packages for Python and
-TypeScript read the same file, contexts.json in the folder hawser of your configuration. A
+		Name: "add", Usage: "add a context for a cluster", ArgsUsage: "NAME",
+		Description: `Stores the values of the given flags under NAME. Select the context with "hawser
+--context NAME", HAWSER_CONTEXT or "hawser context use". The Go, Python and TypeScript
+clients read the same file, hawser/contexts.json in your configuration directory. A
 context stores the path of a token file, never the token.
 
 Example:
    hawser context add prod --endpoints n1:7420,n2:7420 --url https://n1:7480`,
-		Flags: []cli.Flag{&cli.StringFlag{Name: flagURL, Usage: "`ADDRESSES` of nodes for HTTP, separated by commas, for Python and TypeScript"}},
+		Flags: []cli.Flag{&cli.StringFlag{Name: flagURL, Usage: "comma-separated HTTP `ADDRESSES` of the nodes, for Python and TypeScript"}},
 		Action: func(c *cli.Context) error {
 			name := c.Args().First()
 			if err := contexts.CheckName(name); err != nil {
@@ -53,10 +53,10 @@ Example:
 			}
 			return changeContexts(env, func(f *contexts.File) error {
 				if f.Contexts[name] != nil {
-					return cmdutil.UsageErrorf("there is a context %s already; remove it first: %s", name, hawser.Suggest("hawser context remove", []string{name}))
+					return cmdutil.UsageErrorf("context %s already exists; remove it first: %s", name, hawser.Suggest("hawser context remove", []string{name}))
 				}
 				f.Contexts[name] = settings
-				cmdutil.Notef(env.Stderr, "to have commands use it from now on: %s\n", hawser.Suggest("hawser context use", []string{name}))
+				cmdutil.Notef(env.Stderr, "to make this context the default: %s\n", hawser.Suggest("hawser context use", []string{name}))
 				return nil
 			})
 		},
@@ -81,7 +81,7 @@ func contextFromFlags(c *cli.Context) (map[string]string, error) {
 		settings[contextKey(flag)] = value
 	}
 	if settings[contextKey(cmdutil.FlagEndpoints)] == "" && settings[flagURL] == "" {
-		return nil, cmdutil.UsageErrorf("--%s is missing: where is the cluster?", cmdutil.FlagEndpoints)
+		return nil, cmdutil.UsageErrorf("--%s is required: specify the addresses of the cluster", cmdutil.FlagEndpoints)
 	}
 	conn, err := client.Dial(client.Config{ // validates the settings without connecting
 		Endpoints: config.Addresses(settings[contextKey(cmdutil.FlagEndpoints)]), Cluster: settings[cmdutil.FlagCluster], Namespace: settings[cmdutil.FlagNamespace],
@@ -96,8 +96,8 @@ func contextFromFlags(c *cli.Context) (map[string]string, error) {
 func contextUseCommand(env *cmdutil.Env) *cli.Command {
 	return &cli.Command{
 		Name: "use", Usage: "set the default context for commands and programs", ArgsUsage: "[NAME]",
-		Description: `Without NAME, no context is the default. --context and HAWSER_CONTEXT override
-the default. --endpoints, HAWSER_ENDPOINTS and HAWSER_URL name a cluster without a
+		Description: `Without NAME, clears the default. --context and HAWSER_CONTEXT override the
+default. --endpoints, HAWSER_ENDPOINTS and HAWSER_URL select a cluster without a
 context.
 
 Example:
@@ -117,7 +117,7 @@ Example:
 
 func contextRemoveCommand(env *cmdutil.Env) *cli.Command {
 	return &cli.Command{
-		Name: "remove", Usage: "forget a context; the files that it names stay", ArgsUsage: "NAME",
+		Name: "remove", Usage: "remove a context, but not the files that it refers to", ArgsUsage: "NAME",
 		Description: `Example:
    hawser context remove prod`,
 		Action: func(c *cli.Context) error {
@@ -137,7 +137,7 @@ func contextRemoveCommand(env *cmdutil.Env) *cli.Command {
 }
 
 func unknownContext(f contexts.File, name string) error {
-	return cmdutil.UsageErrorf("there is no context %q; there are: %s", name, strings.Join(f.Names(), ", "))
+	return cmdutil.UsageErrorf("context %q not found; available contexts: %s", name, strings.Join(f.Names(), ", "))
 }
 
 // ContextView is the JSON form of a context. Keys are stable: add, never rename.

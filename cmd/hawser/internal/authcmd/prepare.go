@@ -28,16 +28,17 @@ const (
 // ClusterPrepareCommand returns the "hawser cluster prepare" command.
 func ClusterPrepareCommand(env *cmdutil.Env) *cli.Command {
 	return &cli.Command{
-		Name: "prepare", Usage: "make the secrets and certificates that a new cluster needs", ArgsUsage: "DIR",
+		Name: "prepare", Usage: "create the secrets and certificates for a new cluster", ArgsUsage: "DIR",
 		Description: `Creates DIR and writes each of these files, unless the file already exists:
 
-   secret         the cluster secret: --cluster-secret-file of each node
-   node.pem       a certificate that all nodes share: --tls-cert
-   node-key.pem   its key: --tls-key
-   ca.pem         trusts it: --tls-ca of clients, --tls-client-ca of nodes
-   admin-token    the first administrator: --admin-token-file of each node,
-                  --token-file of your own commands
-   ca-key.pem     makes further certificates: keep it where no node is
+   secret         the cluster secret, for --cluster-secret-file of each node
+   node.pem       a certificate that all nodes share, for --tls-cert
+   node-key.pem   the key of node.pem, for --tls-key
+   ca.pem         the CA certificate, for --tls-ca of clients and
+                  --tls-client-ca of nodes
+   admin-token    the first administrator's token, for --admin-token-file of
+                  each node and --token-file of your own commands
+   ca-key.pem     the CA key, which signs certificates; do not copy it to nodes
 
 Example:
    hawser cluster prepare keys --host n1.example.com,n2.example.com`,
@@ -84,8 +85,7 @@ func runPrepare(env *cmdutil.Env, c *cli.Context) error {
 	if cmdutil.WantsJSON(c) {
 		return env.WriteJSON(map[string]string{"directory": dir})
 	}
-	cmdutil.Notef(env.Stdout, "%s has what a new cluster needs. Copy all but %s to each node, and start it with\n"+
-		"  --%s %s --%s %s --%s %s --%s %s\n", cmdutil.Escape(dir), caKeyFile,
+	cmdutil.Notef(env.Stdout, "%s contains the files for a new cluster. Copy every file except %s to each node, and start the node with\n"+"  --%s %s --%s %s --%s %s --%s %s\n", cmdutil.Escape(dir), caKeyFile,
 		cmdutil.FlagSecretFile, secretFile, cmdutil.FlagTLSCert, certFile, cmdutil.FlagTLSKey, keyFile, cmdutil.FlagAdminTokenFile, adminTokenFile)
 	return nil
 }

@@ -19,28 +19,30 @@ const flagIfMissing = "if-missing"
 // SecretGenerateCommand returns the "hawser secret generate" command.
 func SecretGenerateCommand(env *cmdutil.Env) *cli.Command {
 	return &cli.Command{
-		Name: "generate", Usage: "make a cluster secret, which every node of a cluster shares, or a key for encryption",
-		Description: `Keep the secret out of logs and shell histories. Write it to a file that only
-its owner can read, and copy that file to every node. This command also makes keys for
---encryption-key-file. Generate a separate key for that, and keep a copy outside the
-nodes.
+		Name: "generate", Usage: "generate a cluster secret or an encryption key",
+		Description: `All nodes of a cluster share one secret. Keep it out of logs and shell
+histories. Write it to a file that only its owner can read, and copy that file to every
+node.
+
+The command also generates keys for --encryption-key-file. Use a separate key for
+encryption, and keep a copy outside the nodes.
 
 Examples:
    hawser secret generate -f secret
    hawser secret generate -f encryption.key`,
 		Flags: []cli.Flag{
 			&cli.StringFlag{Name: cmdutil.FlagFile, Aliases: []string{"f"}, Usage: "write to a new `FILE` with mode 0600; - is stdout"},
-			&cli.BoolFlag{Name: flagIfMissing, Usage: "with --file: keep an existing file, and succeed"},
+			&cli.BoolFlag{Name: flagIfMissing, Usage: "with --file: succeed without changes if the file exists"},
 		},
 		Action: func(c *cli.Context) error {
 			path := c.String(cmdutil.FlagFile)
 			if path == "" && c.IsSet(cmdutil.FlagFile) { // an unset shell variable must not send the secret to a log
-				return cmdutil.UsageErrorf("--%s is empty: name a file, or - for stdout", cmdutil.FlagFile)
+				return cmdutil.UsageErrorf("--%s is empty; specify a file, or - for stdout", cmdutil.FlagFile)
 			}
 			secret := peer.NewSecret() + "\n"
 			toFile := path != "" && path != "-"
 			if c.Bool(flagIfMissing) && !toFile {
-				return cmdutil.UsageErrorf("--%s needs --%s", flagIfMissing, cmdutil.FlagFile)
+				return cmdutil.UsageErrorf("--%s requires --%s", flagIfMissing, cmdutil.FlagFile)
 			}
 			if toFile {
 				err := cmdutil.WriteSecret(path, secret)

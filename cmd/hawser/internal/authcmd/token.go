@@ -23,7 +23,7 @@ const flagExpires = "expires"
 // TokenCreateCommand returns the "hawser token create" command.
 func TokenCreateCommand(env *cmdutil.Env) *cli.Command {
 	return &cli.Command{
-		Name: "create", Usage: "create a token, by which a program proves who it is", ArgsUsage: "IDENTITY",
+		Name: "create", Usage: "create an authentication token for an identity", ArgsUsage: "IDENTITY",
 		Description: `Prints the token only once, because the cluster keeps only its hash. Give the
 identity a role with "hawser access grant". To replace a token, create a new token, give
 it to the program, and revoke the old token.
@@ -46,7 +46,7 @@ Examples:
 			}
 			if path := c.String(cmdutil.FlagSaveToken); path != "" {
 				if err := cmdutil.WriteSecret(path, secret+"\n"); err != nil {
-					return errors.Join(fmt.Errorf("the new token is revoked: %w", err), conn.Access().RevokeToken(ctx, token.ID))
+					return errors.Join(fmt.Errorf("the new token was revoked: %w", err), conn.Access().RevokeToken(ctx, token.ID))
 				}
 				secret = "" // do not print a token that was saved
 			}
@@ -60,7 +60,7 @@ Examples:
 					return fmt.Errorf("write the token: %w", err)
 				}
 			}
-			cmdutil.Notef(env.Stderr, "token %s of %s, expires: %s\n", token.ID, cmdutil.Escape(token.Identity), expiryText(token))
+			cmdutil.Notef(env.Stderr, "token %s for %s, expires: %s\n", token.ID, cmdutil.Escape(token.Identity), expiryText(token))
 			return nil
 		}),
 	}
@@ -98,7 +98,7 @@ func printTokens(env *cmdutil.Env, c *cli.Context, tokens []client.AccessToken) 
 // TokenShowCommand returns the "hawser token show" command.
 func TokenShowCommand(env *cmdutil.Env) *cli.Command {
 	return &cli.Command{
-		Name: "show", Usage: "describe a token, without its secret", ArgsUsage: "ID",
+		Name: "show", Usage: "show a token, without its secret", ArgsUsage: "ID",
 		Description: `Example:
    hawser token show 1f2e3d4c5b6a7980`,
 		Action: cmdutil.Online(func(ctx context.Context, c *cli.Context, conn *client.Client) error {
@@ -116,7 +116,7 @@ func TokenShowCommand(env *cmdutil.Env) *cli.Command {
 				}
 				return cmdutil.WriteFields(env.Stdout, "id", token.ID, "identity", token.Identity, "created", cmdutil.FormatTime(token.CreatedAt), "expires", expiryText(token))
 			}
-			return &hawser.Error{Code: hawser.CodeNotFound, Op: "token", Key: id, Msg: "there is no such token, or not any more"}
+			return &hawser.Error{Code: hawser.CodeNotFound, Op: "token", Key: id, Msg: "does not exist, or has been removed"}
 		}),
 	}
 }
@@ -125,7 +125,7 @@ func TokenShowCommand(env *cmdutil.Env) *cli.Command {
 func TokenRevokeCommand() *cli.Command {
 	return &cli.Command{
 		Name: "revoke", Usage: "revoke a token, or all tokens of an identity", ArgsUsage: "ID|IDENTITY",
-		Description: `Within two seconds, every node that reaches the leader refuses the token.
+		Description: `Every node that can reach the leader rejects the token within two seconds.
 
 Examples:
    hawser token revoke 1f2e3d4c5b6a7980

@@ -26,24 +26,25 @@ const (
 // HistoryCommand returns the "hawser cluster history" command.
 func HistoryCommand(env *cmdutil.Env) *cli.Command {
 	return &cli.Command{
-		Name: "history", Usage: "tell what happened: elections, lost nodes, agents that changed owners",
-		Description: `Lists events that nobody requested, oldest first: elections with their reasons,
-nodes that joined, fell silent or left, agents that lost their owners, writes that were
-refused, quarantines, and conditions such as a slow disk. "hawser audit" lists what people
-and programs asked for.
+		Name: "history", Usage: "list cluster events, such as elections, node failures and owner changes",
+		Description: `Lists events that no client requested, oldest first: elections and their
+reasons, nodes that joined, stopped responding or left, agents that lost their owners,
+refused writes, quarantines, and conditions such as a slow disk. "hawser audit" lists
+the requests of users and programs.
 
-TIME is an age such as 2h or 3d, a time such as 2026-01-31T03:00:00Z, or a local time such
-as 03:00, which means the most recent 03:00. With --output json every line is an object.
+TIME is an age such as 2h or 3d, a time such as 2026-01-31T03:00:00Z, or a local time
+such as 03:00, which means the most recent 03:00. With --output json, each line is a
+JSON object.
 
 Examples:
    hawser cluster history --since 03:00 --until 03:30
    hawser cluster history --since 7d --agent crew/a
    hawser cluster history --since 03:00 --markdown >post-mortem.md`,
 		Flags: []cli.Flag{
-			&cli.StringFlag{Name: cmdutil.FlagSince, Usage: "begin at this `TIME`", Value: "1d"},
+			&cli.StringFlag{Name: cmdutil.FlagSince, Usage: "start at this `TIME`", Value: "1d"},
 			&cli.StringFlag{Name: flagUntil, Usage: "end before this `TIME`", DefaultText: "now"},
-			&cli.StringFlag{Name: cmdutil.FlagAgent, Usage: "only what concerns `AGENT`, or the agents below it if the name ends with a slash"},
-			&cli.BoolFlag{Name: flagMarkdown, Usage: "write a table in Markdown, for a post-mortem"},
+			&cli.StringFlag{Name: cmdutil.FlagAgent, Usage: "show only events for `AGENT`; a name that ends with a slash is a prefix"},
+			&cli.BoolFlag{Name: flagMarkdown, Usage: "print a Markdown table, for a post-mortem"},
 		},
 		Action: func(c *cli.Context) error { return runHistory(env, c) },
 	}
@@ -51,7 +52,7 @@ Examples:
 
 func runHistory(env *cmdutil.Env, c *cli.Context) error {
 	if c.Bool(flagMarkdown) && cmdutil.WantsJSON(c) {
-		return cmdutil.UsageErrorf("--%s and --%s json exclude each other", flagMarkdown, cmdutil.FlagOutput)
+		return cmdutil.UsageErrorf("--%s and --%s json are mutually exclusive", flagMarkdown, cmdutil.FlagOutput)
 	}
 	now, q := time.Now(), client.HistoryQuery{Agent: c.String(cmdutil.FlagAgent)}
 	if c.IsSet(cmdutil.FlagNamespace) {
@@ -72,7 +73,7 @@ func runHistory(env *cmdutil.Env, c *cli.Context) error {
 			return err
 		}
 		if advice := cmdutil.ClusterReadAdvice(ctx, conn); advice != "" {
-			cmdutil.Notef(env.Stderr, "without the conditions of nodes, and agents that you may not read: %s\n", cmdutil.Escape(advice))
+			cmdutil.Notef(env.Stderr, "the list omits node conditions, and agents that you may not read: %s\n", cmdutil.Escape(advice))
 		}
 		return nil
 	})

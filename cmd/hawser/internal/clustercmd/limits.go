@@ -21,14 +21,14 @@ import (
 const flagIdentity = "identity"
 
 func identityFlag() cli.Flag {
-	return &cli.StringFlag{Name: flagIdentity, Usage: "the limits of identity `NAME`, not of the namespace"}
+	return &cli.StringFlag{Name: flagIdentity, Usage: "apply to the identity `NAME` instead of the namespace"}
 }
 
 // LimitsShowCommand returns the "hawser limits show" command.
 func LimitsShowCommand(env *cmdutil.Env) *cli.Command {
 	return &cli.Command{
 		Name: "show", Usage: "list the limits of namespaces and identities",
-		Description: "For a namespace with a storage limit, it also shows the usage.\n\nExample:\n   hawser limits show",
+		Description: "Also shows the usage of each namespace that has a storage limit.\n\nExample:\n   hawser limits show",
 		Action: cmdutil.Online(func(ctx context.Context, c *cli.Context, conn *client.Client) error {
 			limited, err := conn.Cluster().Limits(ctx)
 			if err != nil {
@@ -42,11 +42,12 @@ func LimitsShowCommand(env *cmdutil.Env) *cli.Command {
 // LimitsSetCommand returns the "hawser limits set" command.
 func LimitsSetCommand() *cli.Command {
 	return &cli.Command{
-		Name: "set", Usage: "limit what a namespace or an identity may use",
-		Description: `Changes only the limits that you name. The value 0 removes a limit. Data above a
-new limit stays, but the cluster refuses more. Each node counts requests, traffic and
-streams separately. --saves holds for each agent in the whole cluster: clients retry a
-refused save, so an agent in a loop slows down, and other agents do not.
+		Name: "set", Usage: "set limits for a namespace or an identity",
+		Description: `Changes only the limits that you specify. The value 0 removes a limit. Existing
+data above a new limit is kept, but the cluster refuses more. Each node counts requests,
+traffic and streams separately. --saves applies to each agent across the whole cluster.
+Clients retry a refused save, so an agent in a loop slows down without affecting other
+agents.
 
 Examples:
    hawser limits set --namespace research --versions 100000 --bytes 10GiB
@@ -58,10 +59,10 @@ Examples:
 			&cli.StringFlag{Name: "bytes", Usage: "limit stored versions to `SIZE`, such as 10GiB"},
 			&cli.Uint64Flag{Name: "agents", Usage: "allow `N` agents"},
 			&cli.Uint64Flag{Name: "versions", Usage: "allow `N` versions in total"},
-			&cli.Uint64Flag{Name: "requests", Usage: "allow `N` calls a second"},
-			&cli.StringFlag{Name: "traffic", Usage: "allow traffic of `SIZE` a second, such as 5MiB"},
+			&cli.Uint64Flag{Name: "requests", Usage: "allow `N` calls per second"},
+			&cli.StringFlag{Name: "traffic", Usage: "allow `SIZE` of traffic per second, such as 5MiB"},
 			&cli.Uint64Flag{Name: "streams", Usage: "allow `N` open streams, such as watches"},
-			&cli.Uint64Flag{Name: "saves", Usage: "allow each agent `N` saves a second"},
+			&cli.Uint64Flag{Name: "saves", Usage: "allow each agent `N` saves per second"},
 		},
 		Action: cmdutil.Online(func(ctx context.Context, c *cli.Context, conn *client.Client) error {
 			if err := checkIdentity(c); err != nil {
@@ -106,7 +107,7 @@ func LimitsRemoveCommand() *cli.Command {
 // the command would change the limits of the namespace instead of those of an identity.
 func checkIdentity(c *cli.Context) error {
 	if c.IsSet(flagIdentity) && c.String(flagIdentity) == "" {
-		return cmdutil.UsageErrorf("--%s is empty: name one, or leave the flag out for the limits of a namespace", flagIdentity)
+		return cmdutil.UsageErrorf("--%s is empty; specify an identity, or omit the flag to change the namespace's limits", flagIdentity)
 	}
 	return nil
 }
@@ -140,7 +141,7 @@ func limitChange(c *cli.Context) (func(*hawser.Limits), error) {
 		changes = append(changes, func(l *hawser.Limits) { *field(l) = n })
 	}
 	if len(changes) == 0 {
-		return nil, cmdutil.UsageErrorf("name a limit, such as --versions 1000; \"hawser limits remove\" removes all")
+		return nil, cmdutil.UsageErrorf("specify at least one limit, such as --versions 1000; \"hawser limits remove\" removes all limits")
 	}
 	return func(l *hawser.Limits) {
 		for _, change := range changes {
@@ -159,7 +160,7 @@ func parseSize(flag, text string) (uint64, error) {
 	}
 	n, err := strconv.ParseUint(digits, 10, 64)
 	if err != nil || bits.Len64(n)+shift > 63 {
-		return 0, cmdutil.UsageErrorf("--%s %q: is not a size such as 500MiB or 10GiB", flag, text)
+		return 0, cmdutil.UsageErrorf("--%s %q: invalid size; expected a value such as 500MiB or 10GiB", flag, text)
 	}
 	return n << shift, nil
 }

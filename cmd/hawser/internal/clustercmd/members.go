@@ -57,8 +57,8 @@ func printMembers(env *cmdutil.Env, members []client.Member, furthest uint64) er
 // TransferCommand returns the "hawser cluster transfer" command.
 func TransferCommand(env *cmdutil.Env) *cli.Command {
 	return &cli.Command{
-		Name: "transfer", Usage: "hand the leadership to another voter", ArgsUsage: "[NODE]",
-		Description: `NODE is the id or the name of a voter. Without NODE the leader chooses the most
+		Name: "transfer", Usage: "transfer leadership to another voter", ArgsUsage: "[NODE]",
+		Description: `NODE is the ID or the name of a voter. Without NODE, the leader chooses the most
 up-to-date voter.
 
 Examples:
@@ -70,7 +70,7 @@ Examples:
 				return err
 			}
 			if node == "" {
-				return printChange(env, c, "transfer", "the leadership is handed to the voter that follows best; \"hawser cluster members\" shows it")
+				return printChange(env, c, "transfer", "transferred leadership to the most up-to-date voter; \"hawser cluster members\" shows the new leader")
 			}
 			return printChange(env, c, "transfer", cmdutil.Escape(node)+" leads")
 		}),
@@ -80,10 +80,8 @@ Examples:
 // PromoteCommand returns the "hawser cluster promote" command.
 func PromoteCommand(env *cmdutil.Env) *cli.Command {
 	return &cli.Command{
-		Name: "promote", Usage: "make a standby a voter", ArgsUsage: "NODE",
-		Description: "NODE is the id or the name of a standby. Promoting a voter changes nothing.\n\n" +
-			"The cluster keeps as many voters as it has and replaces those that die. If the number is even, it keeps one voter fewer.\n\n" +
-			"Example:\n   hawser cluster promote n3",
+		Name: "promote", Usage: "promote a standby to a voter", ArgsUsage: "NODE",
+		Description: "NODE is the ID or the name of a standby. Promoting a voter changes nothing.\n\n" + "The cluster maintains its current number of voters, and replaces voters that fail.\nIf that number is even, the cluster maintains one voter fewer.\n\n" + "Example:\n   hawser cluster promote n3",
 		Action: cmdutil.Online(func(ctx context.Context, c *cli.Context, conn *client.Client) error {
 			node := c.Args().First()
 			if err := conn.Cluster().Promote(ctx, node); err != nil {
@@ -97,19 +95,19 @@ func PromoteCommand(env *cmdutil.Env) *cli.Command {
 // RemoveCommand returns the "hawser cluster remove" command.
 func RemoveCommand(env *cmdutil.Env) *cli.Command {
 	return &cli.Command{
-		Name: "remove", Usage: "take a node out of the cluster", ArgsUsage: "NODE",
-		Description: `NODE is a node's id, or its name if the name is unique. Without --force the
-cluster refuses a removal that would leave no live majority.
+		Name: "remove", Usage: "remove a node from the cluster", ArgsUsage: "NODE",
+		Description: `NODE is a node's ID, or its name if the name is unique. Without --force, the
+cluster refuses a removal that would leave it without a quorum of live voters.
 
 Example:
    hawser cluster remove n3`,
-		Flags: []cli.Flag{&cli.BoolFlag{Name: "force", Usage: "remove it even if too few live voters are left"}},
+		Flags: []cli.Flag{&cli.BoolFlag{Name: "force", Usage: "remove the node even if the cluster would lose quorum"}},
 		Action: cmdutil.Online(func(ctx context.Context, c *cli.Context, conn *client.Client) error {
 			node := c.Args().First()
 			if err := conn.Cluster().Remove(ctx, node, c.Bool("force")); err != nil {
 				return err
 			}
-			return printChange(env, c, "remove", cmdutil.Escape(node)+" is removed; its process stops by itself")
+			return printChange(env, c, "remove", cmdutil.Escape(node)+" is removed; its process exits automatically")
 		}),
 	}
 }

@@ -29,31 +29,31 @@ const (
 // RecoverCommand returns the "hawser cluster recover" command.
 func RecoverCommand(env *cmdutil.Env) *cli.Command {
 	return &cli.Command{
-		Name: "recover", Usage: "rebuild a cluster from its remaining data directories after it lost its majority", ArgsUsage: "DIR [DIR...]",
-		Description: `Stop the remaining nodes first. Then name all remaining data directories of the
-cluster, including copies from other machines. The command contacts no node.
+		Name: "recover", Usage: "rebuild a cluster that has lost quorum from its remaining data directories", ArgsUsage: "DIR [DIR...]",
+		Description: `Stop the remaining nodes first. Then specify all remaining data directories of
+the cluster, including copies from other machines. The command contacts no node.
 
-Without --into the command changes nothing. It shows what each directory holds, which
-directory it would use, and what may be lost.
+Without --into, the command changes nothing. It shows what each directory contains,
+which directory it would use, and what may be lost.
 
-With --into the command asks for confirmation (--yes skips that) and builds a new data
-directory from the best directory. The result is the first node of a new cluster, with all
-versions, messages, effects, cuts and transactions. Clients of the old cluster switch to
-the new cluster. The new cluster refuses the old nodes: start them with empty data
-directories.
+With --into, the command asks for confirmation (unless --yes is set) and builds a new
+data directory from the most up-to-date directory. The result is the first node of a new
+cluster, with all versions, messages, effects, cuts and transactions. Clients of the old
+cluster switch to the new cluster. The new cluster rejects the old nodes, so start them
+with empty data directories.
 
-The command needs temporary space next to each directory for a copy of its log. On a file
-system without hard links it also copies the state. --scratch names another place for the
-copies.
+The command needs temporary space next to each directory for a copy of its log. On a
+file system without hard links, it also copies the state. --scratch selects another
+location for the copies.
 
 Examples:
    hawser cluster recover data/n1 data/n2
    hawser cluster recover data/n1 data/n2 --into data/new`,
 		Flags: append([]cli.Flag{
-			&cli.StringFlag{Name: flagInto, Usage: "make the new data directory `DIR`"},
-			&cli.StringFlag{Name: cmdutil.FlagName, Usage: "`NAME` of the new node", DefaultText: "that of the node whose directory is taken"},
-			&cli.StringFlag{Name: flagScratch, Usage: "keep temporary copies in `DIR`", DefaultText: "beside each directory"},
-			&cli.BoolFlag{Name: cmdutil.FlagYes, Usage: "do not ask"},
+			&cli.StringFlag{Name: flagInto, Usage: "create the new data directory `DIR`"},
+			&cli.StringFlag{Name: cmdutil.FlagName, Usage: "`NAME` of the new node", DefaultText: "the name of the recovered node"},
+			&cli.StringFlag{Name: flagScratch, Usage: "keep temporary copies in `DIR`", DefaultText: "next to each directory"},
+			&cli.BoolFlag{Name: cmdutil.FlagYes, Usage: "do not ask for confirmation"},
 		}, cmdutil.EncryptionFlags("opens encrypted directories")...),
 		Action: func(c *cli.Context) error { return runRecover(env, c) },
 	}
@@ -104,7 +104,7 @@ type newNodeView struct {
 func runRecover(env *cmdutil.Env, c *cli.Context) (err error) {
 	into := c.String(flagInto)
 	if into == "" && (c.IsSet(flagInto) || c.Bool(cmdutil.FlagYes) || c.IsSet(cmdutil.FlagName)) {
-		return cmdutil.UsageErrorf("--%s is missing: it names the data directory to make", flagInto)
+		return cmdutil.UsageErrorf("--%s is required: specify the data directory to create", flagInto)
 	}
 	secrets, err := cmdutil.ReadKeys(c)
 	if err != nil {
@@ -130,7 +130,7 @@ func runRecover(env *cmdutil.Env, c *cli.Context) (err error) {
 	}
 	if into != "" {
 		if !c.Bool(cmdutil.FlagYes) {
-			if err := env.Confirm("A new cluster begins in " + cmdutil.Escape(into) + ", and no node can start with the old directories again."); err != nil {
+			if err := env.Confirm("This creates a new cluster in " + cmdutil.Escape(into) + ". No node can start from the old directories afterwards."); err != nil {
 				return err
 			}
 		}
@@ -157,7 +157,7 @@ func checkNamedOnce(dirs []string) error {
 			continue // opening the directory reports the error
 		}
 		if slices.ContainsFunc(seen, func(other os.FileInfo) bool { return os.SameFile(info, other) }) {
-			return cmdutil.UsageErrorf("%s is named twice", dir)
+			return cmdutil.UsageErrorf("%s is specified twice", dir)
 		}
 		seen = append(seen, info)
 	}
@@ -199,7 +199,7 @@ func printRecovery(env *cmdutil.Env, view recoverView, loss recovery.Loss) error
 		note := ""
 		switch {
 		case d.Directory == view.Best:
-			note = "the best"
+			note = "selected"
 		case d.Node == "":
 			note = "cannot be read"
 		}
@@ -219,23 +219,23 @@ func printRecovery(env *cmdutil.Env, view recoverView, loss recovery.Loss) error
 
 // lossText describes which data may be lost.
 func lossText(view recoverView, loss recovery.Loss) string {
-	lines := []string{"kept: everything that " + view.Best + " has"}
+	lines := []string{"kept: all data in " + view.Best}
 	if view.MissingEntries > 0 {
 		lines = append(lines, fmt.Sprintf("lost: at least %d log entries that node %s had acknowledged", view.MissingEntries, loss.Witness))
 	}
 	for _, dir := range view.Apart {
-		lines = append(lines, fmt.Sprintf("lost: acknowledged writes that only %s has; %s brings them into an archive",
+		lines = append(lines, fmt.Sprintf("lost: acknowledged writes that exist only in %s; run %s to save them to an archive",
 			dir, hawser.Suggest("hawser recover archive FILE", nil, "--data-dir", dir).InText()))
 	}
 	switch {
 	case loss.Nothing:
-		lines = append(lines, "lost: nothing that was acknowledged, if no directory is an older copy")
+		lines = append(lines, "lost: no acknowledged writes, unless a directory is an outdated copy")
 	case view.MissingEntries == 0 && len(view.Apart) == 0:
-		lines = append(lines, "lost: perhaps the newest writes, if only these nodes had them: "+strings.Join(view.Absent, ", "))
+		lines = append(lines, "lost: possibly the newest writes, if only these nodes had them: "+strings.Join(view.Absent, ", "))
 	}
-	lines = append(lines, "ends: claims, locks and open watches; programs take them again by themselves")
+	lines = append(lines, "ends: claims, locks and open watches; clients reestablish them automatically")
 	if loss.Majority {
-		lines = append(lines, fmt.Sprintf("You may need no recovery: %d of %d voters are here. Start their nodes with these directories, unless they are copies",
+		lines = append(lines, fmt.Sprintf("Recovery may be unnecessary: the directories of %d of %d voters are present. Start their nodes with these directories, unless the directories are copies",
 			len(loss.Voters)-len(loss.Absent), len(loss.Voters)))
 	}
 	return strings.Join(lines, "\n") + "\n"
@@ -244,11 +244,10 @@ func lossText(view recoverView, loss recovery.Loss) string {
 // printNext prints the next steps.
 func printNext(env *cmdutil.Env, c *cli.Context, view recoverView) error {
 	if view.New == nil {
-		return env.Printf("\nNothing was changed. To go on from %s, add --%s and a new directory:\n  %s\n",
+		return env.Printf("\nNothing was changed. To recover from %s, add --%s with a new directory:\n  %s\n",
 			cmdutil.Escape(view.Best), flagInto, hawser.Suggest("hawser cluster recover", c.Args().Slice(), append(cmdutil.KeyArguments(c), "--"+flagInto, "NEW-DIR")...))
 	}
-	return env.Printf("\nmade %s, node %s of the new cluster %s\nStart it with the old node's settings (or --bootstrap-expect 1) and %s,\n"+
-		"then the other nodes with empty data directories and its peer address in --join.\n",
+	return env.Printf("\ncreated %s for node %s of the new cluster %s\nStart this node with the old node's settings (or --bootstrap-expect 1) and %s.\n"+"Then start the other nodes with empty data directories, and with this node's peer address in --join.\n",
 		cmdutil.Escape(view.New.Directory), view.New.Node, view.New.Cluster,
 		cmdutil.ShellQuote(append([]string{"--name", datadir.NodeName(view.New.Node), "--data-dir", view.New.Directory}, cmdutil.KeyArguments(c)...)))
 }
@@ -256,21 +255,21 @@ func printNext(env *cmdutil.Env, c *cli.Context, view recoverView) error {
 // RecoverTokenCommand returns the "hawser recover token" command.
 func RecoverTokenCommand(env *cmdutil.Env) *cli.Command {
 	return &cli.Command{
-		Name: "token", Usage: "make a new administrator's token if the last one is lost",
+		Name: "token", Usage: "create an administrator token after the last one was lost",
 		Description: `Run this command on a node's machine, as the node's user, and restart the node.
-The token works once the node is ready again, which its log reports. The token expires
-after a day, so use it to create another token.
+The token becomes valid when the node logs that it is ready. It expires after one day,
+so use it to create another token.
 
 Example:
    hawser recover token --data-dir /var/lib/hawser/n1 --save-token token`,
 		Flags: []cli.Flag{
-			&cli.StringFlag{Name: cmdutil.FlagDataDir, Usage: "`DIR`, the data directory of the node"},
+			&cli.StringFlag{Name: cmdutil.FlagDataDir, Usage: "the node's data directory `DIR`"},
 			&cli.StringFlag{Name: cmdutil.FlagAdminName, Value: "recovered", Usage: "`IDENTITY` that becomes an administrator"},
 			cmdutil.SaveTokenFlag(),
 		},
 		Action: func(c *cli.Context) error {
 			if c.String(cmdutil.FlagDataDir) == "" {
-				return cmdutil.UsageErrorf("--%s is missing: it names the data directory of the node", cmdutil.FlagDataDir)
+				return cmdutil.UsageErrorf("--%s is required: specify the node's data directory", cmdutil.FlagDataDir)
 			}
 			token, err := cluster.RecoverToken(c.String(cmdutil.FlagDataDir), c.String(cmdutil.FlagAdminName))
 			if err != nil {
@@ -286,9 +285,9 @@ Example:
 				_, err = fmt.Fprintln(env.Stdout, token)
 			}
 			if err != nil {
-				return fmt.Errorf("the token is lost, make another one: %w", err)
+				return fmt.Errorf("cannot write the token; run the command again: %w", err)
 			}
-			cmdutil.Notef(env.Stderr, "restart the node to make the token good for a day\n")
+			cmdutil.Notef(env.Stderr, "restart the node to activate the token, which is valid for one day\n")
 			return nil
 		},
 	}

@@ -20,16 +20,16 @@ import (
 // StatusCommand returns the "hawser cluster status" command.
 func StatusCommand(env *cmdutil.Env) *cli.Command {
 	return &cli.Command{
-		Name: "status", Usage: "show what one of the nodes knows of the cluster",
-		Description: `A node answers without a leader too, so this works when nothing else does. Give
-one address with --endpoints to ask that node. The notes on planned or blocked changes of
-members come from the leader.
+		Name: "status", Usage: "show the cluster's status, as seen by one node",
+		Description: `This command works even if the cluster has no leader. To query a specific node,
+give only its address in --endpoints. Notes about planned or blocked membership changes
+come from the leader.
 
 Examples:
    hawser cluster status
    hawser cluster status -o json
    hawser cluster status --endpoints 127.0.0.1:7420 --wait 1m`,
-		Flags: []cli.Flag{&cli.DurationFlag{Name: cmdutil.FlagWait, Usage: "first wait until a node is ready, for up to this `DURATION`", DefaultText: "it is not waited for"}},
+		Flags: []cli.Flag{&cli.DurationFlag{Name: cmdutil.FlagWait, Usage: "wait up to `DURATION` for a node to become ready", DefaultText: "do not wait"}},
 		Action: func(c *cli.Context) error {
 			if c.Duration(cmdutil.FlagWait) > 0 {
 				s, err := waitReady(c)
@@ -53,10 +53,10 @@ func showStatus(ctx context.Context, env *cmdutil.Env, c *cli.Context, s client.
 	s.Notes = append(s.Notes, leaderNotes(ctx, c, s)...)
 	advice, err := hiddenStatusAdvice(ctx, c, s)
 	if err != nil {
-		s.Notes = append(s.Notes, "the number of agents and the conditions of nodes may be hidden; the check of this identity's rights failed: "+err.Error())
+		s.Notes = append(s.Notes, "the agent count and node conditions may be hidden; cannot check this identity's permissions: "+err.Error())
 	}
 	if advice != "" {
-		s.Notes = append(s.Notes, "without the number of agents and the conditions of nodes: "+advice)
+		s.Notes = append(s.Notes, "the agent count and node conditions are hidden: "+advice)
 	}
 	slices.SortFunc(s.Members, func(a, b client.Member) int { return strings.Compare(a.ID, b.ID) })
 	if cmdutil.WantsJSON(c) {
@@ -110,14 +110,14 @@ func leaderNotes(ctx context.Context, c *cli.Context, s client.Status) []string 
 	}
 	conn, err := cmdutil.Dial(c, []string{s.LeaderAddress})
 	if err != nil {
-		return []string{"the leader's own notes are missing: " + err.Error()}
+		return []string{"cannot fetch the leader's notes: " + err.Error()}
 	}
 	defer func() { _ = conn.Close() }()
 	ctx, cancel := context.WithTimeout(ctx, cmdutil.LeaderTimeout)
 	defer cancel()
 	leader, err := conn.Cluster().Status(ctx)
 	if err != nil {
-		return []string{"the leader's own notes are missing: " + err.Error()}
+		return []string{"cannot fetch the leader's notes: " + err.Error()}
 	}
 	return slices.DeleteFunc(leader.Notes, func(n string) bool {
 		return slices.ContainsFunc(s.Notes, func(known string) bool { return withoutNumbers(known) == withoutNumbers(n) })

@@ -17,10 +17,10 @@ import (
 // FinishUpgradeCommand returns the "hawser cluster finish-upgrade" command.
 func FinishUpgradeCommand(env *cmdutil.Env) *cli.Command {
 	return &cli.Command{
-		Name: "finish-upgrade", Usage: "finish an upgrade that --hold-upgrade has held back",
-		Description: `New features work from then on, and no node can go back to the earlier version.
-Every node must run the new version and answer the leader. If the upgrade is final
-already, the command changes nothing.
+		Name: "finish-upgrade", Usage: "finish an upgrade that --hold-upgrade has delayed",
+		Description: `Enables the new features. Afterwards, no node can be downgraded. Every node must
+run the new version and be in contact with the leader. If the upgrade is already final,
+the command changes nothing.
 
 Example:
    hawser cluster finish-upgrade`,
@@ -28,7 +28,7 @@ Example:
 			level, err := conn.Cluster().FinishUpgrade(ctx)
 			switch {
 			case errors.Is(err, hawser.ErrUnimplemented):
-				return cmdutil.WithHint(err, "a node still runs an earlier version; \"hawser cluster members\" shows which")
+				return cmdutil.WithHint(err, "a node still runs an earlier version; \"hawser cluster members\" shows each node's version")
 			case err != nil:
 				return err
 			}

@@ -61,7 +61,7 @@ func Read(path string) ([]Setting, []error) {
 		return nil, []error{err}
 	}
 	if len(text) > maxBytes {
-		return nil, []error{LineError{Text: fmt.Sprintf("is larger than %d bytes: not a configuration file", maxBytes)}}
+		return nil, []error{LineError{Text: fmt.Sprintf("is too large for a configuration file (more than %d bytes)", maxBytes)}}
 	}
 	return parse(text)
 }
@@ -104,18 +104,18 @@ func decode(text []byte) ([]*yaml.Node, error) {
 	}
 	if err == nil {
 		if err = decoder.Decode(new(yaml.Node)); err == nil {
-			return nil, errors.New("a second document begins with ---; a file has one")
+			return nil, errors.New("found a second YAML document (---); the file must contain only one")
 		}
 	}
 	if !errors.Is(err, io.EOF) {
-		return nil, fmt.Errorf("%s; a value with special characters stands in single quotes", yamlPrefix.ReplaceAllString(err.Error(), ""))
+		return nil, fmt.Errorf("%s; put a value with special characters in single quotes", yamlPrefix.ReplaceAllString(err.Error(), ""))
 	}
 	root := document.Content[0]
 	switch {
 	case isEmpty(root):
 		return nil, nil
 	case root.Kind != yaml.MappingNode:
-		return nil, errors.New("is not NAME: VALUE, with a space after the colon")
+		return nil, errors.New("expected NAME: VALUE, with a space after the colon")
 	}
 	return root.Content, nil
 }
@@ -153,17 +153,17 @@ func settings(nodes []*yaml.Node) (all []Setting, errs []error) {
 		key, value := nodes[i], nodes[i+1]
 		name := strings.TrimSpace(key.Value)
 		if name == "" {
-			errs = append(errs, LineError{key.Line, "has no name before the colon"})
+			errs = append(errs, LineError{key.Line, "missing name before the colon"})
 			continue
 		}
 		if first := lines[name]; first != 0 {
-			errs = append(errs, LineError{key.Line, fmt.Sprintf("%s stands in line %d already; write several values as a list: [A, B]", name, first)})
+			errs = append(errs, LineError{key.Line, fmt.Sprintf("%s is already set on line %d; write several values as a list: [A, B]", name, first)})
 			continue
 		}
 		lines[name] = key.Line
 		values, ok := valuesOf(value)
 		if !ok {
-			errs = append(errs, LineError{key.Line, fmt.Sprintf("%s must have one plain value, or a list of them", name)})
+			errs = append(errs, LineError{key.Line, fmt.Sprintf("%s must be a plain value or a list of plain values", name)})
 			continue
 		}
 		all = append(all, Setting{Name: name, Values: values, IsList: value.Kind == yaml.SequenceNode, Line: key.Line})

@@ -54,14 +54,14 @@ var agentChecks = []struct {
 	concurrency int
 	run         func(*agentScan, context.Context, *client.Client) error
 }{
-	{"agents in quarantine", severityWarning, 1, (*agentScan).checkQuarantines},
-	{"the health of agents", severityWarning, 1, (*agentScan).checkHealth},
-	{"runs that hang", severityWarning, 1, (*agentScan).checkWorkers},
-	{"agents that hang", severityWarning, 1, (*agentScan).checkOwners},
+	{"quarantined agents", severityWarning, 1, (*agentScan).checkQuarantines},
+	{"agent health", severityWarning, 1, (*agentScan).checkHealth},
+	{"stalled runs", severityWarning, 1, (*agentScan).checkWorkers},
+	{"stalled agents", severityWarning, 1, (*agentScan).checkOwners},
 	{"runs without a worker", severityWarning, 1, (*agentScan).checkRuns},
-	{"what waits for a person", severityWarning, 1, (*agentScan).checkWaiting},
-	{"odd agents", severityHint, 1, (*agentScan).checkAnomalies},
-	{"how often agents save", severityHint, 2 * queryConcurrency, (*agentScan).checkSaveRates},
+	{"work that waits for a person", severityWarning, 1, (*agentScan).checkWaiting},
+	{"agent anomalies", severityHint, 1, (*agentScan).checkAnomalies},
+	{"save rates", severityHint, 2 * queryConcurrency, (*agentScan).checkSaveRates},
 }
 
 // checkAgents runs all checks in all namespaces, until the timeout expires.
@@ -78,7 +78,7 @@ func (s *agentScan) checkAgents(ctx context.Context, namespaces []string) {
 			}
 			switch err := group.Wait(); {
 			case errors.Is(err, context.DeadlineExceeded), errors.Is(err, hawser.ErrDeadline), err != nil && ctx.Err() != nil:
-				s.skip(check.worst, check.what, errors.New("there was no time for all of them; --"+flagPatience+" gives more"))
+				s.skip(check.worst, check.what, errors.New("timed out; increase --"+flagPatience+" to allow more time"))
 			case err != nil:
 				s.skip(check.worst, check.what, err)
 			}
@@ -125,7 +125,7 @@ func (s *agentScan) checkQuarantines(ctx context.Context, conn *client.Client) e
 			continue
 		}
 		id := hawser.AgentID{Namespace: a.ID.Namespace, Name: name}
-		s.addWithDetail(s.agentFinding("agent-quarantined", id, "it is in quarantine"), func() string {
+		s.addWithDetail(s.agentFinding("agent-quarantined", id, "the agent is in quarantine"), func() string {
 			r, err := agent.ReadRecord(ctx, conn, name)
 			if err != nil {
 				return "" // the first suggested command shows the reason
@@ -146,16 +146,16 @@ func (s *agentScan) checkHealth(ctx context.Context, conn *client.Client) error 
 		case h.State == hawser.HealthUnhealthy:
 			s.add(s.agentFinding("agent-unhealthy", h.Agent, cmdutil.HealthReasons(h)))
 		case slices.ContainsFunc(h.Reasons, func(r string) bool { return strings.HasPrefix(r, alert.ServiceWait.String()) }):
-			s.add(s.agentFinding(alert.ServiceWait.String(), h.Agent, fmt.Sprintf("its owner %s cannot finish a step, and waits for: %s", h.Instance, waits)))
+			s.add(s.agentFinding(alert.ServiceWait.String(), h.Agent, fmt.Sprintf("the owner %s cannot finish a step, and is waiting for: %s", h.Instance, waits)))
 		case health.IsServiceWait(waits):
-			s.add(s.agentFinding("agent-stalled", h.Agent, fmt.Sprintf("its owner %s waits: %s", h.Instance, waits)))
+			s.add(s.agentFinding("agent-stalled", h.Agent, fmt.Sprintf("the owner %s is waiting: %s", h.Instance, waits)))
 		case !h.Report.Waiting && h.Idle > agentSilence:
 			v, err := conn.Agent(h.Agent.Name).ShowVersion(ctx, 0)
 			if err != nil && !errors.Is(err, hawser.ErrNotFound) {
 				return err
 			}
 			if silence := min(h.Idle, s.now.Sub(v.CreatedAt)); silence > agentSilence {
-				s.add(s.agentFinding("agent-stalled", h.Agent, fmt.Sprintf("its owner %s has not ended a step or saved for %s", h.Instance, cmdutil.FormatDuration(silence))))
+				s.add(s.agentFinding("agent-stalled", h.Agent, fmt.Sprintf("the owner %s has not finished a step or saved for %s", h.Instance, cmdutil.FormatDuration(silence))))
 			}
 		}
 	}
@@ -199,7 +199,7 @@ func (s *agentScan) checkClaims(ctx context.Context, conn *client.Client, ofRuns
 			}
 			if samples--; !hasReport && samples >= 0 {
 				samples = 0
-				s.skip(severityWarning, "the health of "+h.Resource.Name.String()+" and maybe others", errors.New("the leader has no report yet, as after an election"))
+				s.skip(severityWarning, "the health of "+h.Resource.Name.String()+" and possibly other agents", errors.New("the leader has no health report yet, which is normal after an election"))
 			}
 		}
 		if h.Holders[0].Health != hawser.HealthUnknown || s.now.Sub(h.Holders[0].Since) < runSilence {
@@ -230,7 +230,7 @@ func (s *agentScan) checkRecordedHealth(ctx context.Context, conn *client.Client
 	}
 	at := slices.IndexFunc(instances, func(h hawser.InstanceHealth) bool { return h.Token != 0 })
 	if owner.Health == hawser.HealthUnhealthy && (at < 0 || instances[at].State == hawser.HealthUnknown) {
-		s.add(s.agentFinding("agent-unhealthy", id, fmt.Sprintf("its owner %s was last recorded as unhealthy, and the leader has no newer result", owner.Instance)))
+		s.add(s.agentFinding("agent-unhealthy", id, fmt.Sprintf("the owner %s was last recorded as unhealthy, and the leader has no newer result", owner.Instance)))
 	}
 	return at >= 0, nil
 }
@@ -240,7 +240,7 @@ func (s *agentScan) checkOwner(ctx context.Context, conn *client.Client, owner h
 	last, first := newest[0], newest[len(newest)-1]
 	silence := min(s.now.Sub(last.CreatedAt), s.now.Sub(owner.Since))
 	if isOpenRun(&last) && silence >= runSilence {
-		d := s.agentFinding("run-stalled", last.Agent, fmt.Sprintf("its worker %s has recorded nothing for %s", owner.Instance, cmdutil.FormatDuration(silence)))
+		d := s.agentFinding("run-stalled", last.Agent, fmt.Sprintf("the worker %s has recorded nothing for %s", owner.Instance, cmdutil.FormatDuration(silence)))
 		if silence >= alert.HangAfter && alert.Labels(last.Labels).MayHang() {
 			d.Severity = severityWarning
 		}
@@ -250,7 +250,7 @@ func (s *agentScan) checkOwner(ctx context.Context, conn *client.Client, owner h
 	usual := last.CreatedAt.Sub(first.CreatedAt) / (recentSaves - 1)
 	if len(newest) == recentSaves && !first.CreatedAt.Before(owner.Since) && silence > max(agentSilence, silenceFactor*usual) {
 		s.add(s.agentFinding("agent-stalled", last.Agent,
-			fmt.Sprintf("its owner %s has not saved for %s, and before that every %v", owner.Instance, cmdutil.FormatDuration(silence), usual.Round(time.Millisecond))))
+			fmt.Sprintf("the owner %s has not saved for %s, but previously saved every %v", owner.Instance, cmdutil.FormatDuration(silence), usual.Round(time.Millisecond))))
 	}
 }
 
@@ -276,9 +276,9 @@ func openSteps(ctx context.Context, conn *client.Client, v hawser.Version) (text
 		switch step := run.Steps[key]; {
 		case len(text) > hawser.MaxProblem:
 		case step.Began != nil:
-			text += fmt.Sprintf("; step %q has not ended", key)
+			text += fmt.Sprintf("; step %q has not finished", key)
 		case step.Last != nil:
-			text += fmt.Sprintf("; step %q waits for its next attempt after: %.200v", key, step.Last)
+			text += fmt.Sprintf("; step %q is waiting for a retry after: %.200v", key, step.Last)
 		}
 	}
 	return text
@@ -311,11 +311,11 @@ func (s *agentScan) checkRuns(ctx context.Context, conn *client.Client) error {
 		case !isDue || waited < runSilence || named[lock]:
 		case lock != "" && !known[lock]:
 			named[lock] = true
-			s.add(s.agentFinding("worker-missing", a.ID, fmt.Sprintf("no worker knows the workflow %q, and this run has waited for %s", labels.Workflow(), cmdutil.FormatDuration(waited))))
+			s.add(s.agentFinding("worker-missing", a.ID, fmt.Sprintf("no worker has registered the workflow %q, and this run has waited for %s", labels.Workflow(), cmdutil.FormatDuration(waited))))
 		default:
-			d := s.agentFinding("run-stalled", a.ID, fmt.Sprintf("no worker has it, and nothing was recorded for %s: the workers of the workflow %q are busy or missing",
+			d := s.agentFinding("run-stalled", a.ID, fmt.Sprintf("the run has no worker, and has recorded nothing for %s: the workers of the workflow %q are busy or not running",
 				cmdutil.FormatDuration(waited), labels.Workflow()))
-			d.Do = []string{"python -m hawserdb.durable work MODULE   # the module of the workflow"}
+			d.Do = []string{"python -m hawserdb.durable work MODULE   # MODULE defines the workflow"}
 			s.add(d)
 		}
 	}
@@ -333,7 +333,7 @@ func (s *agentScan) checkWaiting(ctx context.Context, conn *client.Client) error
 			problem := fmt.Sprintf("effect %q began %s ago, and its outcome is unknown: %s", w.ID, cmdutil.FormatDuration(max(s.now.Sub(w.Since), 0)), w.Text)
 			s.add(s.agentFinding(alert.UnknownEffect.String(), w.Agent, strings.TrimSuffix(problem, ": ")))
 		default:
-			problem := fmt.Sprintf("its %s has waited for a person for %s: %s", w.Kind, cmdutil.FormatDuration(max(s.now.Sub(w.Since), 0)), cmp.Or(w.Text, w.ID))
+			problem := fmt.Sprintf("a %s has waited for a person for %s: %s", w.Kind, cmdutil.FormatDuration(max(s.now.Sub(w.Since), 0)), cmp.Or(w.Text, w.ID))
 			s.add(s.agentFinding("agent-waits", w.Agent, strings.TrimSuffix(problem, ": ")))
 		}
 	}
@@ -375,7 +375,7 @@ func (s *agentScan) checkSaveRates(ctx context.Context, conn *client.Client) err
 	}
 	for _, id := range slices.SortedFunc(maps.Keys(saves), func(a, b hawser.AgentID) int { return saves[b] - saves[a] }) {
 		if rate := float64(saves[id]) / window.Seconds(); rate >= maxSaveRate && saves[id] >= maxSaveRate/2 {
-			s.add(s.agentFinding("agent-saves-often", id, fmt.Sprintf("it saves %.0f times a second", rate)))
+			s.add(s.agentFinding("agent-saves-often", id, fmt.Sprintf("the agent saves %.0f times per second", rate)))
 		}
 	}
 	return nil

@@ -35,7 +35,7 @@ func (e *report) schedule() (every time.Duration) {
 func (e *report) checkBackups(ctx context.Context, dir string, secrets encryption.Secrets, now time.Time) {
 	if dir == "" {
 		if e.schedule() == 0 { // with a schedule, the nodes raise the condition backup-old themselves
-			e.NotExamined = append(e.NotExamined, "archives: no node tells of a schedule (--backup-to); --"+flagBackups+" DIR names those that you make yourself")
+			e.NotExamined = append(e.NotExamined, "archives: no node reports a backup schedule (--backup-to); use --"+flagBackups+" DIR to check your own archives")
 		}
 		return
 	}
@@ -97,11 +97,11 @@ func isInFuture(made, now time.Time) bool { return made.Sub(now) > time.Hour }
 func (e *report) checkBackupAge(dir string, newest, now time.Time) {
 	switch age := now.Sub(newest); {
 	case newest.IsZero():
-		e.add("backup-old", "", dir+" has no archive of all that this cluster has")
+		e.add("backup-old", "", dir+" contains no full archive of this cluster")
 	case age > e.maxBackupAge:
-		d := newFinding("backup-old", "", fmt.Sprintf("the newest archive in %s was made %s ago", dir, cmdutil.FormatDuration(age)))
+		d := newFinding("backup-old", "", fmt.Sprintf("the newest archive in %s was created %s ago", dir, cmdutil.FormatDuration(age)))
 		if e.trustsSchedule {
-			d.Severity, d.Problem = severityHint, d.Problem+". That is right if nothing has changed since: the nodes warn by themselves when an archive is overdue"
+			d.Severity, d.Problem = severityHint, d.Problem+". This is expected if no data has changed since then. The nodes raise a warning when an archive is overdue"
 		}
 		e.Findings = append(e.Findings, d)
 	}

@@ -21,26 +21,27 @@ const (
 // Command returns the "hawser doctor" command.
 func Command(env *cmdutil.Env) *cli.Command {
 	return &cli.Command{
-		Name: "doctor", Usage: "examine a cluster: what is wrong, what follows, and what to type",
-		Description: `Asks every node that the endpoints know, and compares what they say. Then it
-looks at tokens, agents and runs. The doctor answers within seconds, even if nodes are
-dead or hang, and lists what it had no time or permission to examine. It changes nothing.
-In the commands that it suggests, replace the words in capitals.
+		Name: "doctor", Usage: "diagnose problems in a cluster, and suggest commands to fix them",
+		Description: `Queries every node that the endpoints know of, and compares the responses. Then
+checks tokens, agents and runs. The command finishes within seconds, even if nodes are
+down or unresponsive, and lists the checks that it skipped for lack of time or
+permission. It changes nothing. In the suggested commands, replace the uppercase
+placeholders.
 
-The exit code is 0 if nothing is wrong (there may be hints), 1 if the doctor found a
-problem or could not finish a check for one, and 5 if no node answers.
+The exit code is 0 if there are no problems (there may be hints), 1 if a problem was
+found or a check for problems did not finish, and 5 if no node responds.
 
 Examples:
    hawser doctor
    hawser doctor --backups /var/backups/hawser
    hawser doctor -o json`,
 		Flags: append([]cli.Flag{
-			&cli.StringFlag{Name: flagBackups, Usage: "look for archives of this cluster in `DIR`, too, or in s3://BUCKET/PREFIX"},
+			&cli.StringFlag{Name: flagBackups, Usage: "also check this cluster's archives in `DIR` or s3://BUCKET/PREFIX"},
 			&cli.StringFlag{
 				Name: cmdutil.FlagBackupEvery, Value: "1d",
-				Usage: "with --backups: `TIME` between archives, such as 6h; an archive may be two hours late; the nodes' schedule replaces the default",
+				Usage: "with --backups: expected `TIME` between archives, such as 6h, with two hours of tolerance; the nodes' schedule overrides the default",
 			},
-			&cli.DurationFlag{Name: flagPatience, Value: defaultTimeout, Usage: "wait `TIME` for a node, and spend as long on examining agents"},
+			&cli.DurationFlag{Name: flagPatience, Value: defaultTimeout, Usage: "wait up to `TIME` for each node, and for the checks of agents"},
 		}, cmdutil.ArchiveKeyFlags()...),
 		Action: func(c *cli.Context) error {
 			if err := checkClient(c); err != nil {

@@ -65,7 +65,7 @@ func (e *report) reportIncomplete() {
 	if e.incomplete == "" || e.exitCode() != cmdutil.ExitOK {
 		return
 	}
-	d := newFinding("checks-incomplete", "", "some checks did not finish; the lines with \"not examined\" name them")
+	d := newFinding("checks-incomplete", "", "some checks did not finish; see the \"not examined\" lines")
 	d.Severity = e.incomplete
 	e.Findings = append(e.Findings, d)
 }

@@ -17,62 +17,61 @@ import (
 // action. The nodes report all other problems as conditions.
 var ProblemKinds = []condition.Kind{
 	{
-		Name: "no-answer", Help: "A node does not answer clients.",
-		Follows: "Clients use the other nodes, if any of them serves.",
+		Name: "no-answer", Help: "A node does not respond to clients.",
+		Follows: "Clients use the other nodes, if any are ready.",
 		Do:      "systemctl status hawser   # on its machine\njournalctl -u hawser -e", More: "troubleshooting.md#a-node-has-stopped",
 	},
 	{
-		Name: "majority-lost", Critical: true, Help: "No node serves, and too few voters answer to elect a leader.",
-		Follows: "Agents cannot save until a majority of the voters runs again.",
-		Do: "systemctl restart hawser   # on each machine whose node does not answer\n" +
-			"hawser cluster recover DIR   # only if their disks are lost: stop a node that is left, and name its data directory",
-		More: "troubleshooting.md#losing-a-majority",
+		Name: "majority-lost", Critical: true, Help: "No node is ready, and too few voters respond to elect a leader.",
+		Follows: "Agents cannot save until a majority of the voters is running again.",
+		Do:      "systemctl restart hawser   # on each machine whose node does not respond\n" + "hawser cluster recover DIR   # only if their disks are lost: stop a remaining node, and specify its data directory",
+		More:    "troubleshooting.md#losing-a-majority",
 	},
 	{
-		Name: "member-cut-off", Help: "A member runs, but has no contact with the leader that the other nodes follow.",
-		Follows: "The cluster survives one failure less. A restart does not mend a network or a wrong secret.",
-		Do:      "journalctl -u hawser | grep -e 'peer connection refused' -e secret   # on its machine; without a line, look at the network to its peer port",
+		Name: "member-cut-off", Help: "A member is running, but has no contact with the leader that the other nodes follow.",
+		Follows: "The cluster tolerates one fewer failure. A restart does not fix a network fault or a wrong secret.",
+		Do:      "journalctl -u hawser | grep -e 'peer connection refused' -e secret   # on its machine; if nothing matches, check the network path to its peer port",
 		More:    "operations.md#three-nodes-by-hand",
 	},
 	{
-		Name: "tls-refused", Help: "A node and the doctor do not agree on TLS.",
-		Follows: "Clients with the same settings cannot use this node. The node itself may be well.",
+		Name: "tls-refused", Help: "The TLS settings of a node and the doctor do not match.",
+		Follows: "Clients with the same settings cannot use this node. The node itself may be healthy.",
 		Do:      "openssl s_client -brief -connect ADDRESS", More: "access.md#2-tls",
 	},
 	{
-		Name: "archive-awaited", Critical: true, Help: "A new cluster waits for its archive.",
-		Follows: "It serves no client until then.",
-		Do:      "hawser snapshot restore FILE   # add --continues archive if it takes the place of the old cluster", More: "backup.md#restore-everything",
+		Name: "archive-awaited", Critical: true, Help: "A new cluster is waiting for an archive to be restored.",
+		Follows: "The cluster serves no clients until the restore is complete.",
+		Do:      "hawser snapshot restore FILE   # add --continues archive if this cluster replaces the old one", More: "backup.md#restore-everything",
 	},
 	{
-		Name: "rights-missing", Help: "The doctor may not see what the nodes notice about themselves.",
-		Follows: "Full disks, lost nodes and missing backups stay hidden from it.",
+		Name: "rights-missing", Help: "The doctor lacks permission to read the conditions of the nodes.",
+		Follows: "The doctor cannot detect full disks, lost nodes or missing backups.",
 		Do:      "hawser access grant NAME read --everywhere   # as an administrator\nhawser doctor --token-file FILE", More: "access.md#4-tokens-and-roles-for-the-others",
 	},
 	{
-		Name: "checks-incomplete", Help: "The doctor found no problem, but a check failed or ran out of time. This is a hint if the unfinished checks find only hints.",
+		Name: "checks-incomplete", Help: "The doctor found no problem, but a check failed or timed out. This is only a hint if the unfinished checks can report only hints.",
 		Follows: "The cluster or its agents may have problems that the doctor did not see.",
 		Do:      "hawser doctor --patience 30s", More: "operations.md#watch-it",
 	},
 	{
-		Name: "not-ready", Help: "A node answers, but cannot serve yet, or no longer.",
+		Name: "not-ready", Help: "A node responds, but is not ready to serve clients.",
 		Follows: "Clients use the other nodes.",
 		Do:      "hawser cluster status --endpoints ADDRESS", More: "operations.md#watch-it",
 	},
 	{
 		Name: "clusters-differ", Critical: true, Help: "The endpoints belong to different clusters.",
-		Follows: "Programs that start now may use either, and miss what is in the other one.",
+		Follows: "Newly started programs may connect to either cluster, and do not see the data in the other.",
 		Do:      "hawser cluster status --endpoints ADDRESS", More: "backup.md#restore-everything",
 	},
 	{
-		Name: "agent-unhealthy", Help: "The process that owns an agent fails, or makes no progress.",
-		Follows: "The agent stands still until it recovers or another process takes over.",
+		Name: "agent-unhealthy", Help: "The process that owns an agent is failing or makes no progress.",
+		Follows: "The agent is stalled until the process recovers or another process takes over.",
 		Do:      "hawser agent health AGENT\nhawser agent handover AGENT INSTANCE", More: "resilience.md#what-the-cluster-knows",
 	},
 	{
 		Name: "agent-quarantined", Help: "An agent is in quarantine.",
 		Follows: "No process starts the agent until a person ends the quarantine.",
-		Do:      "hawser agent decisions AGENT\nhawser agent unquarantine AGENT --reason TEXT   # when the cause is gone", More: "troubleshooting.md#agents-stand-still",
+		Do:      "hawser agent decisions AGENT\nhawser agent unquarantine AGENT --reason TEXT   # after you have fixed the cause", More: "troubleshooting.md#agents-stand-still",
 	},
 	{
 		Name: "effect-unknown", Help: "A process stopped during an effect that must not run twice, so the outcome of the effect is unknown.",
@@ -87,9 +86,9 @@ var ProblemKinds = []condition.Kind{
 		Do:      "hawser agent health AGENT   # shows the latest error", More: "troubleshooting.md#agents-stand-still",
 	},
 	{
-		Name: "worker-missing", Help: "A durable run has been due for 30 s, and no worker knows its workflow.",
-		Follows: "All runs of the workflow wait. Its workers have ended, or the workflow has another name in them.",
-		Do:      "python -m hawserdb.durable work MODULE   # the module of the workflow\nhawser lock list   # workers hold runs/workflows/NAME for each workflow that they know",
+		Name: "worker-missing", Help: "A durable run has been due for 30 s, and no worker has registered its workflow.",
+		Follows: "All runs of the workflow are blocked. Its workers have stopped, or register the workflow under another name.",
+		Do:      "python -m hawserdb.durable work MODULE   # MODULE defines the workflow\nhawser lock list   # workers hold runs/workflows/NAME for each registered workflow",
 		More:    "durable.md#names-of-workflows",
 	},
 }
@@ -98,38 +97,38 @@ var ProblemKinds = []condition.Kind{
 var HintKinds = []condition.Kind{
 	{
 		Name: "run-stalled", Help: "A durable run has recorded nothing for 30 s. If a process owns the run, this is a warning after ten minutes, unless all running steps have a timeout.",
-		Follows: "The run does not go on until its step ends, or a worker takes it.",
-		Do:      "hawser state restore AGENT   # its steps; give a step that hangs a timeout", More: "durable.md#retries-and-timeouts",
+		Follows: "The run does not continue until its step finishes or a worker claims the run.",
+		Do:      "hawser state restore AGENT   # shows the steps; set a timeout on a step that hangs", More: "durable.md#retries-and-timeouts",
 	},
 	{
-		Name: "agent-stalled", Help: "The process that owns an agent waits for a service, or has made no progress for a minute.",
-		Follows: "The agent stands still, unless the process does long work or has nothing to do.",
-		Do:      "hawser agent claims AGENT   # names the process: look at its log", More: "troubleshooting.md#agents-stand-still",
+		Name: "agent-stalled", Help: "The process that owns an agent is waiting for a service, or has made no progress for a minute.",
+		Follows: "The agent is stalled, unless the process is idle or busy with a long task.",
+		Do:      "hawser agent claims AGENT   # shows the owning process; check its log", More: "troubleshooting.md#agents-stand-still",
 	},
 	{
-		Name: "agent-waits", Help: "A question or a transaction waits for a person.",
-		Follows: "The work goes on only when a person has settled it.",
+		Name: "agent-waits", Help: "A question or a transaction is waiting for a person.",
+		Follows: "The work is blocked until a person resolves it.",
 		Do:      "hawser agent waiting AGENT", More: "troubleshooting.md#what-waits-for-a-person",
 	},
 	{
-		Name: "agent-saves-often", Help: "An agent saves 20 times a second or more.",
-		Follows: "If its program is in a loop, it fills the disks and slows the other agents.",
-		Do:      "hawser state versions AGENT --limit 5   # names who saves", More: "operations.md#disk-space",
+		Name: "agent-saves-often", Help: "An agent saves 20 or more times per second.",
+		Follows: "A program that is stuck in a loop fills the disks and slows down other agents.",
+		Do:      "hawser state versions AGENT --limit 5   # shows the writer", More: "operations.md#disk-space",
 	},
 	{
-		Name: "agent-odd", Help: "An agent grows, repeats itself, fails often, or has changed its pace.",
-		Follows: "It may need a person, or fill the disks.",
+		Name: "agent-odd", Help: "An agent's state keeps growing or repeating, or the agent fails often or has changed its save rate.",
+		Follows: "The agent may need attention, or may fill the disks.",
 		Do:      "hawser agent anomalies AGENT\nhawser state diff AGENT FROM TO", More: "resilience.md#health",
 	},
 	{
 		Name: "voters-even", Help: "The number of voters is even.",
-		Follows: "The cluster survives no more failures than with one voter less.",
+		Follows: "The cluster tolerates no more failures than it would with one voter fewer.",
 		Do:      "hawser cluster promote NODE   # a standby\nhawser cluster remove NODE", More: "operations.md#add-a-node",
 	},
 	{
 		Name: "voters-together", Help: "A majority of the voters is on one machine.",
 		Follows: "If that machine fails, agents cannot save.",
-		Do:      "hawser cluster members   # the column PEERS", More: "operations.md#add-a-node",
+		Do:      "hawser cluster members   # see the PEERS column", More: "operations.md#add-a-node",
 	},
 }
 

@@ -57,7 +57,7 @@ func (e *report) checkNodes() {
 		e.addConditions(r.status.Conditions)
 	}
 	if len(clusters) > 1 {
-		e.add("clusters-differ", "", "the nodes belong to the clusters "+strings.Join(slices.Sorted(maps.Keys(clusters)), ", "))
+		e.add("clusters-differ", "", "the nodes belong to different clusters: "+strings.Join(slices.Sorted(maps.Keys(clusters)), ", "))
 	}
 	newest := newestStatus(e.replies)
 	e.ClusterID, e.Leader = newest.ClusterID, newest.Leader
@@ -123,13 +123,13 @@ func (e *report) checkSilentNode(r reply, members []client.Member) {
 	case errors.As(r.err, new(unreachedError)):
 		problem = r.err.Error()
 	case m.ID == "" && slices.ContainsFunc(members, func(m client.Member) bool { return m.ClientAddress == "" }):
-		problem += ". It may belong to a member whose client address is unknown"
+		problem += ". The address may belong to a member whose client address is unknown"
 	case m.ID == "" && len(members) > 0:
-		problem += ". No member of the cluster names this address: if its node was removed, take it out of --endpoints (HAWSER_ENDPOINTS)"
+		problem += ". No cluster member has this address. If the node was removed, remove the address from --endpoints (HAWSER_ENDPOINTS)"
 	case m.FreeBytes > 0 && m.FreeBytes < lowDiskSpace:
-		problem += fmt.Sprintf(". Its disk had only %d MiB free", m.FreeBytes>>20)
+		problem += fmt.Sprintf(". The node's disk had only %d MiB free", m.FreeBytes>>20)
 	case m.Liveness == client.LivenessAlive && !isRefused:
-		problem += ". The other nodes have not missed it yet: if that lasts, look at the network from here to it, or give --" + flagPatience + " more time"
+		problem += ". The other nodes still consider the node alive. If this persists, check the network path to the node, or give --" + flagPatience + " a higher value"
 	}
 	e.add("no-answer", m.ID, problem)
 }
@@ -139,11 +139,11 @@ func (e *report) checkSilentNode(r reply, members []client.Member) {
 func (e *report) describeFailure(r reply) (problem string, isRefused bool) {
 	switch text := r.err.Error(); {
 	case strings.Contains(text, "connection refused"):
-		return "nothing listens at " + r.address + ": the node's process has ended, or has another address", true
+		return "nothing is listening at " + r.address + ": the node has stopped, or uses another address", true
 	case strings.HasSuffix(text, context.DeadlineExceeded.Error()):
-		return fmt.Sprintf("%s does not answer within %v: the node's process or machine hangs, or the network loses the packets", r.address, e.timeout), false
+		return fmt.Sprintf("%s did not respond within %v: the node's process or machine is hung, or the network drops packets", r.address, e.timeout), false
 	}
-	return fmt.Sprintf("%s does not answer within %v: %v", r.address, e.timeout, r.err), false
+	return fmt.Sprintf("%s did not respond within %v: %v", r.address, e.timeout, r.err), false
 }
 
 // checkNode evaluates a node that responded. If it finds the cause of other findings, it replaces
@@ -157,7 +157,7 @@ func (e *report) checkNode(r reply) {
 	case id != "" && len(e.serving()) > 0 && s.ClusterID == e.ClusterID && (isLost || e.has("member-silent", id)):
 		e.drop(id, "leader-missing", "member-silent")
 		if !e.has("secrets-differ", id) {
-			e.add("member-cut-off", id, fmt.Sprintf("%s answers, but has no contact with the leader %s: the network between them fails or is slow, or their cluster secrets differ", r.address, e.Leader))
+			e.add("member-cut-off", id, fmt.Sprintf("%s responds, but has no contact with the leader %s: the network between them is down or slow, or their cluster secrets differ", r.address, e.Leader))
 		}
 	case !s.Ready && !isLost && !e.has("secrets-differ", id):
 		e.Findings = append(e.Findings, newFinding("not-ready", id, r.address+" is not ready: "+s.Reason).fill("ADDRESS", r.address))
@@ -168,7 +168,7 @@ func (e *report) checkNode(r reply) {
 func (e *report) checkOutage(members []client.Member) {
 	follows := "No node serves clients."
 	if e.exitCode() == cmdutil.ExitUnavailable {
-		follows = "No node answers. Agents cannot save, unless the fault is at this machine or in --endpoints."
+		follows = "No node responds. Agents cannot save, unless the fault is on this machine or in --endpoints."
 	}
 	for i := range e.Findings {
 		switch d := &e.Findings[i]; {
@@ -188,7 +188,7 @@ func (e *report) checkOutage(members []client.Member) {
 		}
 	}
 	if len(silent) > 0 && voters-len(silent) <= voters/2 {
-		problem := fmt.Sprintf("a leader needs %d of the %d voters, and these do not answer: %s", voters/2+1, voters, strings.Join(silent, ", "))
+		problem := fmt.Sprintf("a quorum requires %d of the %d voters, but these do not respond: %s", voters/2+1, voters, strings.Join(silent, ", "))
 		e.Findings = slices.Insert(e.Findings, 0, newFinding("majority-lost", "", problem))
 	}
 }
@@ -237,11 +237,11 @@ func (e *report) checkVoters(members []client.Member) {
 		}
 	}
 	if voters > 0 && voters%2 == 0 {
-		e.add("voters-even", "", fmt.Sprintf("there are %d voters", voters))
+		e.add("voters-even", "", fmt.Sprintf("the cluster has %d voters", voters))
 	}
 	for _, host := range slices.Sorted(maps.Keys(machines)) {
 		if n := machines[host]; n > 1 && n > voters/2 {
-			e.add("voters-together", "", fmt.Sprintf("%d of %d voters are at %s", n, voters, host))
+			e.add("voters-together", "", fmt.Sprintf("%d of %d voters run on %s", n, voters, host))
 		}
 	}
 }
@@ -284,11 +284,11 @@ func (e *report) addUnreached(members []client.Member) {
 		return
 	}
 	for _, m := range unreached {
-		why := fmt.Sprintf("it does not answer at its client address %s, which may belong to another node", m.ClientAddress)
+		why := fmt.Sprintf("does not respond at its client address %s, which may belong to another node", m.ClientAddress)
 		if m.ClientAddress == "" {
-			why = "no node that answers knows its client address, so it is probably down. Its last peer address is " + m.PeerAddress
+			why = "is probably down: no responding node knows its client address. Its last peer address is " + m.PeerAddress
 		}
-		err := unreachedError(fmt.Sprintf("it is a %s of the cluster, but %s", m.Role, why))
+		err := unreachedError(fmt.Sprintf("the node is a %s of the cluster, but %s", m.Role, why))
 		e.replies = append(e.replies, reply{address: m.ClientAddress, member: m.ID, err: err})
 	}
 }
@@ -312,11 +312,11 @@ func (e *report) countNodes() (answered, total int) {
 // members, or because an old node reports no conditions.
 func (e *report) noteHiddenStatus() {
 	if e.ClusterID != "" && len(membersOf(e.replies)) == 0 {
-		e.skip(severityWarning, "the members of the cluster: no node lists them to this identity")
+		e.skip(severityWarning, "cluster members: no node lists them for this identity")
 	}
 	for _, r := range e.replies {
 		if r.status.Self.FeatureLevel == fsmtable.Level1 {
-			e.skip(severityWarning, "the conditions of "+r.status.Self.ID+": it runs 0.0.1, which reports none")
+			e.skip(severityWarning, "the conditions of "+r.status.Self.ID+": the node runs 0.0.1, which does not report conditions")
 		}
 	}
 }

@@ -69,9 +69,9 @@ func (e *report) scanAgents(c *cli.Context) {
 	case err == nil:
 		s.checkAgents(c.Context, namespaces)
 	case strings.Contains(err.Error(), cmdutil.MsgAwaitsArchive):
-		e.add("archive-awaited", "", "its nodes were started with --await-archive, and nothing has been restored yet")
+		e.add("archive-awaited", "", "the nodes were started with --await-archive, and no archive has been restored yet")
 	case len(e.serving()) == 0:
-		s.skip(severityWarning, "tokens and agents", errors.New("no node serves"))
+		s.skip(severityWarning, "tokens and agents", errors.New("no node is ready"))
 	default:
 		s.skip(severityWarning, "agents", err)
 	}
@@ -97,13 +97,13 @@ func (s *agentScan) begin(ctx context.Context) (namespaces []string, err error) 
 	defer func() { _ = conn.Close() }()
 	advice, err := cmdutil.CheckClusterRead(ctx, conn)
 	if err != nil {
-		s.skip(severityWarning, "whether this identity may see everything", err)
+		s.skip(severityWarning, "the permissions of this identity", err)
 	}
 	if advice != "" {
-		d := newFinding("rights-missing", "", "what the nodes notice about themselves is hidden: "+advice)
+		d := newFinding("rights-missing", "", "node conditions are hidden: "+advice)
 		defer func() {
 			if errors.Is(err, hawser.ErrUnauthenticated) && (s.cfg.Token != "" || s.cfg.Files.Token != "") { // the token is invalid, so granting a role would not help
-				d.Problem, d.Do = "the nodes refuse the doctor's token: "+err.Error(), []string{"hawser token create NAME --save-token FILE   # as an administrator"}
+				d.Problem, d.Do = "the nodes reject the doctor's token: "+err.Error(), []string{"hawser token create NAME --save-token FILE   # as an administrator"}
 			}
 			s.add(d)
 		}()
@@ -118,7 +118,7 @@ func (s *agentScan) begin(ctx context.Context) (namespaces []string, err error) 
 			return nil, err
 		}
 		if len(namespaces) == maxNamespaces {
-			s.skip(severityWarning, "namespaces from "+namespace+" on", nil)
+			s.skip(severityWarning, "namespace "+namespace+" and all later namespaces", nil)
 			break
 		}
 		namespaces = append(namespaces, namespace)
@@ -135,7 +135,7 @@ func (s *agentScan) checkTokens(ctx context.Context, conn *client.Client) error 
 	state, err := conn.Access().Show(ctx, "")
 	s.hasAllTokens = err == nil
 	if errors.Is(err, hawser.ErrPermissionDenied) {
-		s.skip("", "tokens of other identities", errors.New("it takes the role admin to name them")) // the leader's condition token-ends covers them
+		s.skip("", "tokens of other identities", errors.New("listing them requires the admin role")) // the leader's condition token-ends covers them
 		var own client.AccessExplanation
 		if own, err = conn.Access().Explain(ctx, "", "impact", ""); err == nil {
 			state, err = conn.Access().Show(ctx, own.Identity)
@@ -148,11 +148,11 @@ func (s *agentScan) checkTokens(ctx context.Context, conn *client.Client) error 
 		if !t.IsNear(s.now) {
 			continue
 		}
-		when := "ends in " + cmdutil.FormatDuration(t.Ends.Sub(s.now))
+		when := "expires in " + cmdutil.FormatDuration(t.Ends.Sub(s.now))
 		if t.Ends.Before(s.now) {
-			when = "ended " + cmdutil.FormatDuration(s.now.Sub(t.Ends)) + " ago"
+			when = "expired " + cmdutil.FormatDuration(s.now.Sub(t.Ends)) + " ago"
 		}
-		d := newFinding("token-ends", t.Identity, fmt.Sprintf("its token %s %s, at %s", t.ID, when, t.Ends.UTC().Format(time.RFC3339)))
+		d := newFinding("token-ends", t.Identity, fmt.Sprintf("token %s %s, at %s", t.ID, when, t.Ends.UTC().Format(time.RFC3339)))
 		if d.Do = d.Do[1:]; !t.IsDue(s.now) { // the first command lists the tokens
 			d.Severity = severityHint
 		}

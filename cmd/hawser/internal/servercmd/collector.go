@@ -130,7 +130,7 @@ func (v *otelVariables) number(name string, low, high, fallback int) int {
 	}
 	n, err := strconv.Atoi(text)
 	if err != nil || n < low || n > high {
-		v.errs = append(v.errs, fmt.Errorf("%s must be a whole number from %d to %d", name, low, high))
+		v.errs = append(v.errs, fmt.Errorf("%s must be an integer between %d and %d", name, low, high))
 		return fallback
 	}
 	return n
@@ -146,7 +146,7 @@ func (v *otelVariables) headers() map[string]string {
 		value, err := url.PathUnescape(encoded)
 		name, value = strings.TrimSpace(name), strings.TrimSpace(value)
 		if err != nil || !isPair || !headerName.MatchString(name) || strings.ContainsFunc(value, unicode.IsControl) {
-			v.errs = append(v.errs, fmt.Errorf("entry %d of %s is not name=value with a percent-encoded value", i+1, variable))
+			v.errs = append(v.errs, fmt.Errorf("entry %d of %s is invalid: expected name=value with a percent-encoded value", i+1, variable))
 			continue
 		}
 		headers[http.CanonicalHeaderKey(name)] = value
@@ -159,12 +159,12 @@ func (v *otelVariables) tls() *tls.Config {
 	if name := v.exporter("CERTIFICATE"); v.get(name) != "" {
 		var err error
 		if config.RootCAs, err = tlsutil.Pool(v.get(name)); err != nil {
-			v.errs = append(v.errs, fmt.Errorf("%s must name a readable file of certificates in PEM format", name))
+			v.errs = append(v.errs, fmt.Errorf("%s must be the path of a readable PEM file with certificates", name))
 		}
 	}
 	if cert, key := v.exporter("CLIENT_CERTIFICATE"), v.exporter("CLIENT_KEY"); v.get(cert) != "" && v.get(key) != "" {
 		if pair, err := tlsutil.KeyPair(v.get(cert), v.get(key)); err != nil {
-			v.errs = append(v.errs, fmt.Errorf("%s and %s must name readable files with a certificate and its key in PEM format", cert, key))
+			v.errs = append(v.errs, fmt.Errorf("%s and %s must be the paths of readable PEM files with a certificate and its key", cert, key))
 		} else {
 			config.Certificates = []tls.Certificate{*pair}
 		}

@@ -28,8 +28,7 @@ const apiDrainTimeout = 3 * time.Second
 func serveAPI(node *cluster.Node, cfg cluster.Config, hosts, origins []string) (end func(context.Context) error, err error) {
 	isOpen := cfg.Insecure || isLoopback(cfg.HTTPAddr)
 	if !isOpen && cfg.TLSCert == "" {
-		const why = "the HTTP API is off, because --http-addr is not loopback and the node has no certificate; " +
-			"--tls-cert and --tls-key turn it on for https, --insecure for plain HTTP"
+		const why = "the HTTP API is disabled, because --http-addr is not a loopback address and the node has no certificate; " + "set --tls-cert and --tls-key for HTTPS, or --insecure for plain HTTP"
 		cfg.Logger.Warn(why, "http_addr", cfg.HTTPAddr)
 		node.HandleHTTP(gateway.Off(why))
 		return func(context.Context) error { return nil }, nil
@@ -61,7 +60,7 @@ func serveAPI(node *cluster.Node, cfg cluster.Config, hosts, origins []string) (
 
 // OriginFlag returns the --http-origin flag.
 func OriginFlag() cli.Flag {
-	return &cli.StringSliceFlag{Name: cmdutil.FlagHTTPOrigin, Usage: "`ORIGINS` of web pages that may call the HTTP API, such as https://app.example.com, separated by commas or given repeatedly"}
+	return &cli.StringSliceFlag{Name: cmdutil.FlagHTTPOrigin, Usage: "`ORIGINS` of web pages that may call the HTTP API, such as https://app.example.com; comma-separated or repeated"}
 }
 
 // OriginsFromFlag parses --http-origin.

@@ -30,10 +30,10 @@ func (l *logLevel) read() error {
 	}
 	text, err := readLevel(l.value)
 	if err != nil {
-		return fmt.Errorf("--%s %q: debug, info, warn or error, or a file that holds one of them (%w)", flagLogLevel, l.value, err)
+		return fmt.Errorf("--%s %q: expected debug, info, warn or error, or a file that contains one of them (%w)", flagLogLevel, l.value, err)
 	}
 	if level, err = parseLevel(string(config.PlainText(text))); err != nil {
-		return fmt.Errorf("--%s: the file %s must hold debug, info, warn or error", flagLogLevel, l.value)
+		return fmt.Errorf("--%s: the file %s must contain debug, info, warn or error", flagLogLevel, l.value)
 	}
 	l.Set(level)
 	return nil
@@ -60,9 +60,9 @@ func readLevel(file string) ([]byte, error) {
 func (l *logLevel) reload(ctx context.Context, log *slog.Logger) {
 	before := l.Level()
 	if err := l.read(); err != nil {
-		log.Warn("the level of the log stays as it was", "level", before, "error", err)
+		log.Warn("failed to reload the log level", "level", before, "error", err)
 	} else if l.Level() != before {
-		log.Log(ctx, max(slog.LevelInfo, l.Level()), "the level of the log has changed", "from", before, "to", l.Level())
+		log.Log(ctx, max(slog.LevelInfo, l.Level()), "log level changed", "from", before, "to", l.Level())
 	}
 }
 
@@ -75,5 +75,5 @@ func newLogger(w io.Writer, level slog.Leveler, format string) (*slog.Logger, er
 	case "json":
 		return slog.New(slog.NewJSONHandler(w, options)), nil
 	}
-	return nil, cmdutil.UsageErrorf("--%s %q: text or json", flagLogFormat, format)
+	return nil, cmdutil.UsageErrorf("--%s %q: expected text or json", flagLogFormat, format)
 }

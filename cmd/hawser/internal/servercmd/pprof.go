@@ -19,7 +19,7 @@ import (
 // checkProfilerPort returns an error if port is out of range. 0 disables the profiler.
 func checkProfilerPort(port int) error {
 	if port < 0 || port > 65535 {
-		return cmdutil.UsageErrorf("--%s %d: is not a port from 1 to 65535", flagPprof, port)
+		return cmdutil.UsageErrorf("--%s %d: expected a port from 1 to 65535", flagPprof, port)
 	}
 	return nil
 }
@@ -30,7 +30,7 @@ func openProfiler(ctx context.Context, port int, log *slog.Logger) (end func()) 
 	var listen net.ListenConfig
 	l, err := listen.Listen(ctx, "tcp", net.JoinHostPort("127.0.0.1", strconv.Itoa(port)))
 	if err != nil {
-		log.WarnContext(ctx, "the profiler is off", "error", err)
+		log.WarnContext(ctx, "failed to start the profiler", "error", err)
 		return func() {}
 	}
 	server := &http.Server{Handler: profiler(), ReadHeaderTimeout: 5 * time.Second}
@@ -39,7 +39,7 @@ func openProfiler(ctx context.Context, port int, log *slog.Logger) (end func()) 
 		defer close(done)
 		_ = server.Serve(l) // returns when the server is closed
 	}()
-	log.InfoContext(ctx, "the profiler is open", "url", fmt.Sprintf("http://%s/debug/pprof/", l.Addr()))
+	log.InfoContext(ctx, "profiler started", "url", fmt.Sprintf("http://%s/debug/pprof/", l.Addr()))
 	return func() {
 		_ = server.Close()
 		<-done
@@ -57,7 +57,7 @@ func profiler() http.Handler {
 	mux.HandleFunc("/debug/pprof/trace", pprof.Trace)
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if !isLoopback(r.Host) {
-			http.Error(w, "the profiler is for this machine alone: use http://127.0.0.1:PORT", http.StatusForbidden)
+			http.Error(w, "the profiler accepts only local requests; use http://127.0.0.1:PORT", http.StatusForbidden)
 			return
 		}
 		mux.ServeHTTP(w, r)

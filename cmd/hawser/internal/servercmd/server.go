@@ -34,11 +34,11 @@ const haltTimeout = 2 * time.Second
 // Command returns the "hawser server" command.
 func Command(env *cmdutil.Env) *cli.Command {
 	return &cli.Command{
-		Name: "server", Usage: "run one node until it is told to stop",
-		Description: `SIGINT or SIGTERM stops the node gracefully: it hands over the leadership and
-answers what is in flight. A second signal ends it at once. On SIGHUP the node reloads the
-files of --cluster-secret-file, --encryption-key-file, --tls-cert, --tls-key,
---tls-client-ca and --log-level, and runs --encryption-key-command again.
+		Name: "server", Usage: "run a node",
+		Description: `SIGINT or SIGTERM stops the node gracefully: it transfers leadership and
+finishes the calls in flight. A second signal stops the node immediately. On SIGHUP, the
+node reloads the files of --cluster-secret-file, --encryption-key-file, --tls-cert,
+--tls-key, --tls-client-ca and --log-level, and runs --encryption-key-command again.
 
 Examples:
    hawser server --data-dir hawser-data --name n1 --bootstrap-expect 1
@@ -169,7 +169,7 @@ func closeWithin(ctx context.Context, end func(context.Context) error) error {
 	case err := <-done:
 		return err
 	case <-time.After(time.Second):
-		return fmt.Errorf("it did not end in time, a disk may hang: %w", ctx.Err())
+		return fmt.Errorf("timed out, possibly because a disk is hung: %w", ctx.Err())
 	}
 }
 
@@ -184,10 +184,10 @@ func checkServer(env *cmdutil.Env, c *cli.Context, cfg cluster.Config, errs []er
 	defer cancel()
 	errs = append(errs, cfg.Check(ctx)...)
 	if cfg.Backup.To == nil && (c.IsSet(cmdutil.FlagBackupEvery) || c.IsSet(flagBackupKeep)) {
-		cmdutil.Notef(env.Stderr, "hawser: no archives will be made: --%s is missing\n", cmdutil.FlagBackupTo)
+		cmdutil.Notef(env.Stderr, "hawser: scheduled backups are disabled, because --%s is not set\n", cmdutil.FlagBackupTo)
 	}
 	if len(errs) == 0 {
-		cmdutil.Notef(env.Stdout, "no mistakes found: node %s can start with this configuration\n", cfg.Name)
+		cmdutil.Notef(env.Stdout, "no errors found: node %s can start with this configuration\n", cfg.Name)
 		return nil
 	}
 	return configError(errs)
@@ -201,7 +201,7 @@ func isUnreadableFile(err error) bool {
 
 func configError(errs []error) error {
 	var text strings.Builder
-	fmt.Fprintf(&text, "mistakes in the configuration: %d", len(errs))
+	fmt.Fprintf(&text, "errors in the configuration: %d", len(errs))
 	for _, err := range errs {
 		fmt.Fprintf(&text, "\n- %v", err)
 	}

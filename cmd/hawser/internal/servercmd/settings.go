@@ -107,7 +107,7 @@ func expectedValue(f cli.Flag) string {
 	if cmdutil.IsBoolFlag(f) {
 		return "true or false"
 	}
-	return "a whole number"
+	return "an integer"
 }
 
 // Settings is the set of flags that [ReadSettings] reads from the environment.

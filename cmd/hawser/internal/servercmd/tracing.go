@@ -38,7 +38,7 @@ const (
 func checkTraceTo(address string) error {
 	u, err := url.Parse(address)
 	if address != "" && (err != nil || u.Scheme != "http" && u.Scheme != "https" || u.Host == "") {
-		return cmdutil.UsageErrorf("--%s is not the address of a collector, such as http://127.0.0.1:4318", flagTraceTo) // the value may contain a key
+		return cmdutil.UsageErrorf("--%s must be the URL of a collector, such as http://127.0.0.1:4318", flagTraceTo) // the value may contain a key
 	}
 	return nil
 }
@@ -56,9 +56,9 @@ func collectorURLs(traceTo string, getenv func(string) string) ([]string, error)
 		case base == "" || strings.EqualFold(otelVar("SDK_DISABLED"), "true") || !strings.Contains(exporters, "otlp"):
 			return nil, nil
 		case strings.EqualFold(cmp.Or(otelVar("EXPORTER_OTLP_TRACES_PROTOCOL"), otelVar("EXPORTER_OTLP_PROTOCOL")), "grpc"):
-			return nil, errors.New("OTEL_EXPORTER_OTLP_PROTOCOL asks for grpc, and a node sends http/protobuf; name the collector's HTTP port with --" + flagTraceTo)
+			return nil, errors.New("OTEL_EXPORTER_OTLP_PROTOCOL is grpc, but nodes support only http/protobuf; specify the collector's HTTP URL with --" + flagTraceTo)
 		case checkTraceTo(base) != nil:
-			return nil, errors.New("OTEL_EXPORTER_OTLP_ENDPOINT or OTEL_EXPORTER_OTLP_TRACES_ENDPOINT is not the address of a collector, such as http://127.0.0.1:4318")
+			return nil, errors.New("OTEL_EXPORTER_OTLP_ENDPOINT or OTEL_EXPORTER_OTLP_TRACES_ENDPOINT must be the URL of a collector, such as http://127.0.0.1:4318")
 		case exact != "":
 			return []string{exact}, nil
 		}
@@ -116,7 +116,7 @@ func openTraces(ctx context.Context, traceTo string, getenv func(string) string,
 		end, err = exportTraces(ctx, urls, traceTo != "", getenv, cfg)
 	}
 	if err != nil && traceTo == "" { // the variables may be meant for other programs
-		cfg.Logger.Warn("the node sends no traces", "error", err)
+		cfg.Logger.Warn("tracing is disabled", "error", err)
 		return func() {}, nil
 	}
 	return end, err
@@ -135,7 +135,7 @@ func exportTraces(ctx context.Context, urls []string, isRequired bool, getenv fu
 		if !isRequired {
 			return nil, err
 		}
-		cfg.Logger.Warn("the node ignores invalid settings for traces", "error", err)
+		cfg.Logger.Warn("ignoring invalid trace settings", "error", err)
 	}
 	otel.SetLogger(logr.Discard()) // OpenTelemetry's logger would print invalid values
 	otel.SetErrorHandler(&traceErrorLogger{log: cfg.Logger.With("component", "traces"), redact: config.redact})
@@ -179,6 +179,6 @@ func (c *traceErrorLogger) Handle(err error) {
 	defer c.mu.Unlock()
 	if time.Since(c.last) >= errorLogInterval {
 		c.last = time.Now()
-		c.log.Warn("traces are lost", "error", c.redact(err.Error()))
+		c.log.Warn("failed to export traces", "error", c.redact(err.Error()))
 	}
 }

@@ -19,14 +19,14 @@ import (
 
 // BackupCommand returns the "hawser backup" command.
 func BackupCommand(env *cmdutil.Env) *cli.Command {
-	return cmdutil.Group("backup", "list, make and test the backups of a cluster",
+	return cmdutil.Group("backup", "list, create and test the backups of a cluster",
 		cmdutil.Offline(backupListCommand(env)), backupNowCommand(env), cmdutil.Offline(backupDrillCommand(env), cmdutil.FlagCluster))
 }
 
 func backupListCommand(env *cmdutil.Env) *cli.Command {
 	return &cli.Command{
-		Name: "list", Usage: "list the archives, the newest first",
-		Description: `Reads names only, so it needs no key and no cluster.
+		Name: "list", Usage: "list the archives, newest first",
+		Description: `Reads only the names of the archives, so it needs no key and no cluster.
 
 Examples:
    hawser backup list --backup-to /var/backups/hawser
@@ -87,8 +87,8 @@ func backupNowCommand(env *cmdutil.Env) *cli.Command {
 	return &cli.Command{
 		Name: "now", Usage: "write an archive now, in addition to the scheduled archives",
 		Description: `The archive is treated like a scheduled archive: it is named in the same way,
-counts as the newest, and is removed when it is old. --timeout limits how long the cluster
-may send nothing (default here: 1m).
+counts as the newest, and is removed when it expires. --timeout limits the time without
+data from the cluster (default for this command: 1m).
 
 Examples:
    hawser backup now --backup-to /var/backups/hawser
@@ -122,7 +122,7 @@ func (j saveJob) runTo(ctx context.Context, from *client.Client, store backupsto
 	}
 	id, err := hex.DecodeString(status.ClusterID)
 	if err != nil || len(id) != 16 {
-		return SavedView{}, fmt.Errorf("the node belongs to no cluster yet, its id is %q", status.ClusterID)
+		return SavedView{}, fmt.Errorf("the node does not belong to a cluster yet (cluster ID %q)", status.ClusterID)
 	}
 	at := status.MachineTime
 	if status.FeatureLevel < ClockLevel { // older followers report the time of the last log entry
@@ -150,7 +150,7 @@ func storeFlag() cli.Flag {
 func storeFromFlag(c *cli.Context) (backupstore.Place, error) {
 	store, err := cmdutil.OpenBackupStore(c.String(cmdutil.FlagBackupTo))
 	if err == nil && store == nil {
-		err = cmdutil.UsageErrorf("--%s is missing: name the directory or bucket of the archives", cmdutil.FlagBackupTo)
+		err = cmdutil.UsageErrorf("--%s is required: specify the directory or bucket of the archives", cmdutil.FlagBackupTo)
 	}
 	return store, err
 }

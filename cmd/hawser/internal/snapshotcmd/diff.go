@@ -14,10 +14,10 @@ import (
 
 func diffCommand(env *cmdutil.Env) *cli.Command {
 	return &cli.Command{
-		Name: "diff", Usage: "compare two archives: agents added, removed, changed", ArgsUsage: "FILE1 FILE2",
-		Description: `Reads only the tables of contents. An agent has changed when its newest version
-has another number or other bytes. With --exit-code the exit code is 1 if the archives
-differ.
+		Name: "diff", Usage: "list the agents that differ between two archives", ArgsUsage: "FILE1 FILE2",
+		Description: `Reads only the tables of contents. An agent counts as changed if its newest
+version has a different number or content. With --exit-code, the exit code is 1 if the
+archives differ.
 
 Examples:
    hawser snapshot diff monday.hawser tuesday.hawser

@@ -31,21 +31,21 @@ const flagTextfile = "textfile"
 func backupDrillCommand(env *cmdutil.Env) *cli.Command {
 	return &cli.Command{
 		Name: "drill", Usage: "restore the newest archive into a temporary cluster, and check it",
-		Description: `Starts a node on loopback, restores the archive into it, saves a new archive
-from it, and compares the two archives. The node keeps its files in $TMPDIR, and the drill
-removes the node and the files at the end. Exit code 1 if the archive cannot be restored
-whole.
+		Description: `Starts a node on loopback, restores the archive into the node, saves a new
+archive, and compares the two archives. The node stores its files in $TMPDIR. The drill
+removes the node and its files at the end. The exit code is 1 if the archive cannot be
+restored completely.
 
-After a recovery the backup location has archives of the old cluster and of the new one.
-The drill uses an archive of the new cluster. If the clusters are unrelated, choose one
-with --cluster.
+After a recovery, the backup location contains archives of both the old and the new
+cluster. The drill uses an archive of the new cluster. If the clusters are unrelated,
+choose one with --cluster.
 
 Examples:
    hawser backup drill --backup-to /var/backups/hawser
    hawser backup drill --textfile /var/lib/prometheus/node-exporter/hawser.prom`,
 		Flags: append([]cli.Flag{
 			storeFlag(),
-			&cli.StringFlag{Name: flagTextfile, Usage: "write the result to `FILE`, too, as metrics for Prometheus' node exporter"},
+			&cli.StringFlag{Name: flagTextfile, Usage: "also write the result to `FILE`, as metrics for the Prometheus node exporter"},
 		}, cmdutil.ArchiveKeyFlags()...),
 		Action: func(c *cli.Context) error {
 			store, err := storeFromFlag(c)
@@ -71,7 +71,7 @@ Examples:
 			if err != nil {
 				return err
 			}
-			return env.Printf("restored %s with %s from %s in %.1f s: it is all there\n",
+			return env.Printf("restored %s with %s from %s in %.1f s: the restore is complete\n",
 				agentCount(view.Agents, view.Deleted), contentText(view.summary), view.Archive, view.Seconds)
 		},
 	}
@@ -104,10 +104,10 @@ func (v DrillView) metrics(at time.Time) string {
 	if v.OK {
 		ok = 1
 	}
-	gauge("success", "1 if the last drill has restored the newest archive.", ok)
-	gauge("seconds", "How long that drill took.", v.Seconds)
-	gauge("timestamp_seconds", "When it began, unix seconds.", float64(at.Unix()))
-	gauge("archive_timestamp_seconds", "When its archive was begun, unix seconds; 0 for none.", max(0, float64(v.Begun.Unix())))
+	gauge("success", "1 if the last drill restored the newest archive, 0 otherwise.", ok)
+	gauge("seconds", "Duration of the last drill in seconds.", v.Seconds)
+	gauge("timestamp_seconds", "Start time of the last drill in Unix seconds.", float64(at.Unix()))
+	gauge("archive_timestamp_seconds", "Start time of the tested backup in Unix seconds, or 0 if there was no archive.", max(0, float64(v.Begun.Unix())))
 	return text.String()
 }
 
@@ -199,7 +199,7 @@ func compareCopy(ctx context.Context, a *snapshot.Archive, conn *client.Client, 
 		}
 	}
 	if differ > 0 {
-		return fmt.Errorf("what was restored differs from the archive in %s; %s", cmdutil.Plural(uint64(differ), "agent"), first)
+		return fmt.Errorf("the restored data differs from the archive for %s; %s", cmdutil.Plural(uint64(differ), "agent"), first)
 	}
 	was, wasErr := a.Access()
 	is, isErr := restored.Access()
@@ -226,7 +226,7 @@ func compareAccess(was, is snapshot.Access, now time.Time) error {
 func compareWork(was, is snapshot.Summary) error {
 	was.Transactions, is.Transactions = 0, 0
 	if was.Messages != is.Messages || was.Effects != is.Effects || was.Cuts != is.Cuts {
-		return fmt.Errorf("the archive has %s, restored were %s", contentText(was), contentText(is))
+		return fmt.Errorf("the archive contains %s, but the restored cluster contains %s", contentText(was), contentText(is))
 	}
 	return nil
 }
@@ -260,20 +260,20 @@ func chooseArchive(ctx context.Context, env *cmdutil.Env, store backupstore.Plac
 	if id != "" {
 		i := slices.IndexFunc(clusters, func(cluster string) bool { return strings.HasPrefix(id, cluster) })
 		if i < 0 {
-			return backupstore.File{}, fmt.Errorf("%s has no archive of the cluster", store)
+			return backupstore.File{}, fmt.Errorf("%s contains no archive of the cluster", store)
 		}
 		if next := successor[clusters[i]]; next != "" {
-			cmdutil.Notef(env.Stderr, "hawser: cluster %s has taken the place of %s, whose archive this is; change --%s to drill the new one\n", next, clusters[i], cmdutil.FlagCluster)
+			cmdutil.Notef(env.Stderr, "hawser: cluster %s has replaced cluster %s, which wrote this archive; change --%s to test the new cluster\n", next, clusters[i], cmdutil.FlagCluster)
 		}
 		return newest[clusters[i]], nil
 	}
 	switch clusters = slices.DeleteFunc(clusters, func(cluster string) bool { return successor[cluster] != "" }); len(clusters) {
 	case 0:
-		return backupstore.File{}, fmt.Errorf("%s has no archive of the cluster", store)
+		return backupstore.File{}, fmt.Errorf("%s contains no archive of the cluster", store)
 	case 1:
 		return newest[clusters[0]], nil
 	}
-	return backupstore.File{}, cmdutil.UsageErrorf("%s has archives of several clusters, such as %s and %s: choose one with --%s ID", store, clusters[0], clusters[1], cmdutil.FlagCluster)
+	return backupstore.File{}, cmdutil.UsageErrorf("%s contains archives of several clusters, such as %s and %s; choose one with --%s ID", store, clusters[0], clusters[1], cmdutil.FlagCluster)
 }
 
 // candidateOf returns the newest of one cluster's archives. If some archives are dated in the

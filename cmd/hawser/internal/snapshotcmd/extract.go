@@ -25,29 +25,29 @@ import (
 func extractCommand(env *cmdutil.Env) *cli.Command {
 	return &cli.Command{
 		Name: "extract", Usage: "write versions of an agent to files, without a server", ArgsUsage: "FILE AGENT",
-		Description: `Writes the newest version, a version that you name, or all versions. Each
-version is checked against its SHA-256 first. In a folder, the files are named
-AGENT@NUMBER. In the agent's name, everything except letters, digits, - and _ is written
-as % and two hex digits. Existing files are replaced only with --force. From a damaged
-archive the command writes the versions that it can rebuild.
+		Description: `Writes the newest version, a specific version, or all versions. Each version is
+checked against its SHA-256 first. With --dir, the files are named AGENT@NUMBER, and all
+characters of AGENT except letters, digits, - and _ are percent-encoded. Existing files
+are replaced only with --force. If the archive is damaged, the command writes the
+versions that it can rebuild.
 
 Examples:
    hawser snapshot extract backup.hawser researcher-7 -f state.json
    hawser snapshot extract backup.hawser researcher-7 --version 12 -f -
    hawser snapshot extract backup.hawser crew/planner --all -d states`,
 		Flags: append([]cli.Flag{
-			&cli.Uint64Flag{Name: cmdutil.FlagVersion, Usage: "the version with number `N`", DefaultText: "the newest"},
-			&cli.BoolFlag{Name: flagAll, Usage: "all versions"},
-			&cli.StringFlag{Name: cmdutil.FlagDir, Aliases: []string{"d"}, Usage: "write files into the folder `DIR`, which is made if it is missing"},
+			&cli.Uint64Flag{Name: cmdutil.FlagVersion, Usage: "extract version `N`", DefaultText: "the newest"},
+			&cli.BoolFlag{Name: flagAll, Usage: "extract all versions"},
+			&cli.StringFlag{Name: cmdutil.FlagDir, Aliases: []string{"d"}, Usage: "write the files to `DIR`, which is created if missing"},
 			&cli.StringFlag{Name: cmdutil.FlagFile, Aliases: []string{"f"}, Usage: "write one version to `FILE`; - is stdout"},
 			&cli.BoolFlag{Name: cmdutil.FlagForce, Usage: "replace existing files"},
 		}, cmdutil.ArchiveKeyFlags()...),
 		Action: func(c *cli.Context) error {
 			if (c.String(cmdutil.FlagDir) == "") == (c.String(cmdutil.FlagFile) == "") {
-				return cmdutil.UsageErrorf("where to? Give either --%s or --%s", cmdutil.FlagDir, cmdutil.FlagFile)
+				return cmdutil.UsageErrorf("specify exactly one of --%s and --%s", cmdutil.FlagDir, cmdutil.FlagFile)
 			}
 			if c.Bool(flagAll) && (c.IsSet(cmdutil.FlagVersion) || c.String(cmdutil.FlagFile) != "") {
-				return cmdutil.UsageErrorf("--%s needs --%s, and no --%s", flagAll, cmdutil.FlagDir, cmdutil.FlagVersion)
+				return cmdutil.UsageErrorf("--%s requires --%s, and cannot be used with --%s", flagAll, cmdutil.FlagDir, cmdutil.FlagVersion)
 			}
 			id, err := hawser.NewAgentID(c.String(cmdutil.FlagNamespace), c.Args().Get(1))
 			if err != nil {
@@ -97,11 +97,11 @@ func openHistory(env *cmdutil.Env, a *snapshot.Archive, id hawser.AgentID) (*sna
 		return nil, err
 	}
 	if e.Live == 0 {
-		return nil, &hawser.Error{Code: hawser.CodeNotFound, Op: "agent", Key: id.String(), Msg: "it was deleted before the archive was made"}
+		return nil, &hawser.Error{Code: hawser.CodeNotFound, Op: "agent", Key: id.String(), Msg: "was deleted before the archive was created"}
 	}
 	h, err := a.History(e)
 	if h != nil && err != nil {
-		cmdutil.Notef(env.Stderr, "hawser: going on with what is left: %s\n", cmdutil.EscapeLines(err.Error()))
+		cmdutil.Notef(env.Stderr, "hawser: continuing with the readable versions: %s\n", cmdutil.EscapeLines(err.Error()))
 		err = nil
 	}
 	return h, err
@@ -164,7 +164,7 @@ func extractDir(c *cli.Context, id hawser.AgentID, h *snapshot.History, wanted f
 		files = append(files, extractedView{filepath.Join(dir, name), v.Number, v.Size, v.SHA256.String()})
 	}
 	if bad > 0 {
-		return files, fmt.Errorf("%s cannot be rebuilt, such as the last: %w", cmdutil.Plural(uint64(bad), "version"), failed)
+		return files, fmt.Errorf("%s cannot be rebuilt; last error: %w", cmdutil.Plural(uint64(bad), "version"), failed)
 	}
 	return files, atomicfile.SyncDir(dir)
 }
@@ -172,7 +172,7 @@ func extractDir(c *cli.Context, id hawser.AgentID, h *snapshot.History, wanted f
 // writeInto atomically writes a file in root.
 func writeInto(root *os.Root, name string, data []byte, replace bool) (err error) {
 	if _, err := root.Lstat(name); err == nil && !replace {
-		return cmdutil.WithHint(os.ErrExist, "--%s replaces it", cmdutil.FlagForce)
+		return cmdutil.WithHint(os.ErrExist, "use --%s to replace the file", cmdutil.FlagForce)
 	}
 	tmp := name + ".partial"
 	if err := root.Remove(tmp); err != nil && !errors.Is(err, os.ErrNotExist) {
@@ -226,9 +226,9 @@ func pickVersion(ctx context.Context, h *snapshot.History, number uint64, flags 
 	case goodErr != nil:
 		return nil, nil, errors.Join(err, goodErr)
 	case good == 0:
-		return nil, nil, cmdutil.WithHint(err, "no version of it in the archive is good")
+		return nil, nil, cmdutil.WithHint(err, "the archive contains no intact version of this agent")
 	}
-	return nil, nil, cmdutil.WithHint(err, "its newest good version in the archive is %d: %s--%s %d", good, flags, cmdutil.FlagVersion, good)
+	return nil, nil, cmdutil.WithHint(err, "the newest intact version in the archive is %d; use %s--%s %d", good, flags, cmdutil.FlagVersion, good)
 }
 
 // newestGood returns the number of the newest version that can be rebuilt, or 0 if there is none.

@@ -17,12 +17,12 @@ import (
 
 func inspectCommand(env *cmdutil.Env) *cli.Command {
 	return &cli.Command{
-		Name: "inspect", Usage: "show what an archive holds, without a server", ArgsUsage: "FILE [PREFIX]",
+		Name: "inspect", Usage: "show the contents of an archive, without a server", ArgsUsage: "FILE [PREFIX]",
 		Description: `Reads the header, the totals and the table of contents, but no states. With
-PREFIX it reads only the matching part of the table. Without PREFIX it lists the agents of
-all namespaces, or of --namespace if you give that flag. If the archive has no such agent,
-the exit code is 3. The ratio is the size of the contents divided by the size of the file.
-The command trusts the archive's own figures; "hawser snapshot verify" checks them.
+PREFIX, reads only the matching part of the table. Without PREFIX, lists the agents of
+all namespaces, or of --namespace if that flag is set. The exit code is 3 if no agent
+matches. The ratio is the size of the contents divided by the size of the file. The
+figures come from the archive and are not checked; "hawser snapshot verify" checks them.
 
 Examples:
    hawser snapshot inspect backup.hawser

@@ -23,10 +23,10 @@ import (
 
 func purgeCommand(env *cmdutil.Env) *cli.Command {
 	return &cli.Command{
-		Name: "purge", Usage: "take agents out of an archive for good", ArgsUsage: "FILE AGENT [AGENT...]",
-		Description: `Rewrites the archive without these agents, their messages and their effects,
-verifies it, and replaces FILE. Content that they share with forks stays with the forks.
-If you give a key, the new archive is encrypted with it.
+		Name: "purge", Usage: "permanently remove agents from an archive", ArgsUsage: "FILE AGENT [AGENT...]",
+		Description: `Rewrites the archive without the given agents, their messages and their effects,
+verifies the result, and replaces FILE. Forks keep any content that they share with
+those agents. If you specify a key, the new archive is encrypted with it.
 
 Use this command for your own copies. The cluster purges its own archives automatically
 after "hawser agent delete --purge".
@@ -65,7 +65,7 @@ Examples:
 				File   string `json:"file"`
 				Purged int    `json:"purged"`
 				Agents uint64 `json:"agents"`
-			}{file, len(ids), left.Agents}, "purged %s; %s has %s\n", cmdutil.Plural(len(ids), "agent"), cmdutil.Escape(file), agentCount(left.Agents, left.Deleted))
+			}{file, len(ids), left.Agents}, "purged %s; %s now contains %s\n", cmdutil.Plural(len(ids), "agent"), cmdutil.Escape(file), agentCount(left.Agents, left.Deleted))
 		},
 	}
 }
@@ -109,7 +109,7 @@ func purgeInBucket(ctx context.Context, address string, purge backupstore.Purge)
 	}
 	f, ok := backupstore.NewFile(name, 0)
 	if !ok {
-		return "", cmdutil.UsageErrorf("%s does not have a name as \"hawser backup list\" shows them: copy it, purge the copy, and replace it", name)
+		return "", cmdutil.UsageErrorf("%s is not an archive name as listed by \"hawser backup list\"; download the archive, purge the copy, and upload it again", name)
 	}
 	made, err := purge.In(ctx, bucket, f)
 	return strings.Replace(address, f.Name, made.Name, 1), err

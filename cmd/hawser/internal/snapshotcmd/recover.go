@@ -23,15 +23,16 @@ import (
 func RecoverArchiveCommand(env *cmdutil.Env) *cli.Command {
 	return &cli.Command{
 		Name: "archive", Usage: "write an archive of a stopped node's data, without the cluster", ArgsUsage: "FILE",
-		Description: `Use this command if a node's data directory holds data that the cluster has
-lost, or is all that is left of the cluster. The directory is not changed. The archive
-holds everything up to the last entry of the node's log, including entries that the node
-did not know to be committed. If the log is damaged, the archive holds the entries before
-the damage, and the exit code is 15. The command needs temporary space next to FILE for a
-copy of the directory.
+		Description: `Use this command if a node's data directory contains data that the cluster has
+lost, or is all that remains of the cluster. The directory is not changed. The archive
+contains everything up to the last entry of the node's log, including entries that the
+node did not know to be committed. If the log is damaged, the archive contains the
+entries before the damage, and the exit code is 15. The command needs temporary space
+next to FILE for a copy of the directory.
 
-"hawser snapshot diff" shows what an archive of the cluster lacks, and "hawser snapshot
-restore" brings agents back from FILE, or all of it into a new cluster.
+"hawser snapshot diff" shows what is missing from an archive of the cluster. "hawser
+snapshot restore" restores individual agents from FILE, or the whole archive into a new
+cluster.
 
 Examples:
    hawser recover archive n1.hawser --data-dir /var/lib/hawser/n1
@@ -39,12 +40,12 @@ Examples:
    hawser snapshot diff now.hawser n1.hawser
    hawser snapshot restore n1.hawser --agent researcher-7`,
 		Flags: append([]cli.Flag{
-			&cli.StringFlag{Name: cmdutil.FlagDataDir, Usage: "`DIR`, the data directory of the stopped node"},
+			&cli.StringFlag{Name: cmdutil.FlagDataDir, Usage: "the stopped node's data directory `DIR`"},
 			&cli.BoolFlag{Name: cmdutil.FlagForce, Usage: "replace FILE if it exists"},
 		}, cmdutil.EncryptionFlags("opens the directory, and encrypts the archive")...),
 		Action: func(c *cli.Context) (err error) {
 			if c.String(cmdutil.FlagDataDir) == "" {
-				return cmdutil.UsageErrorf("--%s is missing: it names the data directory to read", cmdutil.FlagDataDir)
+				return cmdutil.UsageErrorf("--%s is required: specify the data directory to read", cmdutil.FlagDataDir)
 			}
 			file := c.Args().First()
 			if err := cmdutil.CheckOutputPath(file, c.Bool(cmdutil.FlagForce)); err != nil {
@@ -67,7 +68,7 @@ Examples:
 			if err := printSaved(env, c, saved); err != nil || node.Damage == nil {
 				return err
 			}
-			return fmt.Errorf("the archive lacks what followed entry %d of the log of node %s: %w", node.Last, node.ID, node.Damage)
+			return fmt.Errorf("the archive is missing the log entries after entry %d of node %s: %w", node.Last, node.ID, node.Damage)
 		},
 	}
 }

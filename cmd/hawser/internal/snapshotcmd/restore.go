@@ -22,19 +22,19 @@ import (
 
 func restoreCommand(env *cmdutil.Env) *cli.Command {
 	return &cli.Command{
-		Name: "restore", Usage: "fill a new cluster from an archive, or bring back some agents", ArgsUsage: "FILE",
+		Name: "restore", Usage: "restore a whole archive into a new cluster, or restore selected agents", ArgsUsage: "FILE",
 		Description: `Without --agent and --prefix, the command restores everything into a new, empty
 cluster. It verifies the whole archive first, and the cluster begins a new generation. To
 resume an interrupted restore, repeat the command.
 
-The archive's tokens and rules of access are added to those of the cluster. If the old
-cluster enforced its rules, the new one does too, and you need a token from then on.
+The archive's tokens and access rules are added to the cluster. If the old cluster had
+access control enabled, the restore enables it too, and you then need a token.
 
-The new cluster has its own id, so running clients of the old cluster do not use it. If
-the new cluster replaces the old cluster, add "--continues archive", and those clients
-switch over. --continues also takes the id that "hawser cluster status" shows. You can add
-the flag later, by repeating the command with the same archive. For a test copy, omit the
-flag.
+The new cluster has its own ID, so running clients of the old cluster do not use it. If
+the new cluster replaces the old cluster, add "--continues archive" to make those
+clients switch over. --continues also accepts the ID that "hawser cluster status" shows.
+You can add the flag later, by repeating the command with the same archive. For a test
+copy, omit the flag.
 
 With --agent or --prefix, the command restores agents into a running cluster. The
 archive's newest version (or --version N) becomes each agent's new head, with the label
@@ -43,8 +43,9 @@ cuts do not change. An agent whose head already has the same bytes is skipped. A
 concurrent save causes a conflict (exit code 4). If a process owns one of the agents,
 nothing is restored: stop the process, or add --force.
 
-With --prefix, --as replaces the prefix in each name. If that would change agents that
-exist, the command names them and asks. To resume after an interruption, repeat the command.
+With --prefix, --as replaces the prefix in each name. If that would change existing
+agents, the command lists them and asks for confirmation. To resume after an
+interruption, repeat the command.
 
 With --at, each agent gets the version that it had at that time. Choose the agents with
 --agent or --prefix; the default is all agents of --namespace. Agents that had no version
@@ -59,16 +60,16 @@ Examples:
    hawser snapshot restore backup.hawser --prefix crew --as crew-old
    hawser snapshot restore backup.hawser --prefix crew --at 14:05`,
 		Flags: append([]cli.Flag{
-			&cli.StringFlag{Name: cmdutil.FlagAgent, Usage: "only this `AGENT` of --namespace"},
-			&cli.Uint64Flag{Name: cmdutil.FlagVersion, Usage: "with --agent: the version with number `N`", DefaultText: "the newest"},
-			cmdutil.AtFlag("restore what agents had at this"),
+			&cli.StringFlag{Name: cmdutil.FlagAgent, Usage: "restore only this `AGENT` of --namespace"},
+			&cli.Uint64Flag{Name: cmdutil.FlagVersion, Usage: "with --agent: restore version `N`", DefaultText: "the newest"},
+			cmdutil.AtFlag("restore the agents' versions as of this"),
 			&cli.StringFlag{Name: flagAs, Usage: "restore the agent, or the prefix, under another `NAME`"},
-			&cli.BoolFlag{Name: cmdutil.FlagYes, Usage: "with --prefix and --as: do not ask"},
-			&cli.StringFlag{Name: cmdutil.FlagPrefix, Usage: "only agents of --namespace whose names start with the segments of `PREFIX`"},
-			&cli.StringFlag{Name: flagContinues, Usage: "let the clients of `CLUSTER` switch to this cluster: its id, or \"archive\" for the cluster that the archive was made of"},
-			&cli.BoolFlag{Name: flagWithoutAccess, Usage: "restore everything except tokens and rules of access"},
+			&cli.BoolFlag{Name: cmdutil.FlagYes, Usage: "with --prefix and --as: do not ask for confirmation"},
+			&cli.StringFlag{Name: cmdutil.FlagPrefix, Usage: "restore only agents of --namespace whose names start with the segments of `PREFIX`"},
+			&cli.StringFlag{Name: flagContinues, Usage: "make the clients of `CLUSTER` switch to this cluster: a cluster ID, or \"archive\" for the archive's source cluster"},
+			&cli.BoolFlag{Name: flagWithoutAccess, Usage: "restore everything except tokens and access rules"},
 			&cli.BoolFlag{Name: cmdutil.FlagForce, Usage: "also restore owned agents: the claim ends, and the next owner resumes from the restored version"},
-			&cli.BoolFlag{Name: cmdutil.FlagDryRun, Usage: "change nothing, print what would happen"},
+			&cli.BoolFlag{Name: cmdutil.FlagDryRun, Usage: "print what would happen, without changing anything"},
 		}, cmdutil.ArchiveKeyFlags()...),
 		Action: func(c *cli.Context) error { return runRestore(env, c) },
 	}
@@ -78,19 +79,19 @@ func runRestore(env *cmdutil.Env, c *cli.Context) error {
 	some := c.String(cmdutil.FlagAgent) != "" || c.String(cmdutil.FlagPrefix) != "" || c.IsSet(cmdutil.FlagAt)
 	switch {
 	case c.IsSet(cmdutil.FlagAt) && c.IsSet(cmdutil.FlagVersion):
-		return cmdutil.UsageErrorf("--%s and --%s exclude each other", cmdutil.FlagAt, cmdutil.FlagVersion)
+		return cmdutil.UsageErrorf("--%s and --%s are mutually exclusive", cmdutil.FlagAt, cmdutil.FlagVersion)
 	case c.String(cmdutil.FlagAgent) != "" && c.String(cmdutil.FlagPrefix) != "":
-		return cmdutil.UsageErrorf("--%s and --%s exclude each other", cmdutil.FlagAgent, cmdutil.FlagPrefix)
+		return cmdutil.UsageErrorf("--%s and --%s are mutually exclusive", cmdutil.FlagAgent, cmdutil.FlagPrefix)
 	case c.String(cmdutil.FlagAgent) == "" && c.IsSet(cmdutil.FlagVersion):
-		return cmdutil.UsageErrorf("--%s needs --%s", cmdutil.FlagVersion, cmdutil.FlagAgent)
+		return cmdutil.UsageErrorf("--%s requires --%s", cmdutil.FlagVersion, cmdutil.FlagAgent)
 	case c.String(cmdutil.FlagAgent) == "" && c.String(cmdutil.FlagPrefix) == "" && c.IsSet(flagAs):
-		return cmdutil.UsageErrorf("--%s needs --%s or --%s", flagAs, cmdutil.FlagAgent, cmdutil.FlagPrefix)
+		return cmdutil.UsageErrorf("--%s requires --%s or --%s", flagAs, cmdutil.FlagAgent, cmdutil.FlagPrefix)
 	case c.String(cmdutil.FlagPrefix) != "" && c.IsSet(flagAs) && c.String(flagAs) == "":
 		return cmdutil.UsageErrorf("--%s is empty, which would restore the agents under their own names", flagAs)
 	case !some && c.Bool(cmdutil.FlagForce):
-		return cmdutil.UsageErrorf("--%s needs --%s, --%s or --%s", cmdutil.FlagForce, cmdutil.FlagAgent, cmdutil.FlagPrefix, cmdutil.FlagAt)
+		return cmdutil.UsageErrorf("--%s requires --%s, --%s or --%s", cmdutil.FlagForce, cmdutil.FlagAgent, cmdutil.FlagPrefix, cmdutil.FlagAt)
 	case some && c.IsSet(flagContinues):
-		return cmdutil.UsageErrorf("--%s is for a restore of everything", flagContinues)
+		return cmdutil.UsageErrorf("--%s applies only to a full restore", flagContinues)
 	case c.String(cmdutil.FlagAgent) == "" && c.String(cmdutil.FlagPrefix) == "" && (c.IsSet(cmdutil.FlagAgent) || c.IsSet(cmdutil.FlagPrefix)):
 		return cmdutil.UsageErrorf("--%s and --%s must not be empty", cmdutil.FlagAgent, cmdutil.FlagPrefix)
 	}
@@ -125,7 +126,7 @@ func continuedCluster(c *cli.Context, h snapshot.Header) (string, error) {
 		id = hex.EncodeToString(h.ClusterID[:])
 	}
 	if b, err := hex.DecodeString(id); err != nil || c.IsSet(flagContinues) && len(b) != len(h.ClusterID) {
-		return "", cmdutil.UsageErrorf("--%s %q: is neither the id of a cluster, 32 hex digits, nor %q", flagContinues, id, continuesArchive)
+		return "", cmdutil.UsageErrorf("--%s %q: expected a cluster ID (32 hex digits) or %q", flagContinues, id, continuesArchive)
 	}
 	return id, nil
 }
@@ -155,7 +156,7 @@ func restoreAll(env *cmdutil.Env, c *cli.Context, a *snapshot.Archive, conn *cli
 		return err
 	}
 	if err := report.Err(); err != nil {
-		return cmdutil.WithHint(err, "nothing was restored; \"hawser snapshot verify\" lists what is bad\n%s", damagedArchiveAdvice)
+		return cmdutil.WithHint(err, "nothing was restored; \"hawser snapshot verify\" lists the damage\n%s", damagedArchiveAdvice)
 	}
 	view := importedView{Agents: a.Summary().Agents, Deleted: a.Summary().Deleted, Versions: a.Summary().Versions, Continues: before, DryRun: c.Bool(cmdutil.FlagDryRun)}
 	var access snapshot.Access
@@ -172,15 +173,15 @@ func restoreAll(env *cmdutil.Env, c *cli.Context, a *snapshot.Archive, conn *cli
 	}
 	if errors.Is(err, hawser.ErrRefused) {
 		if view.DryRun {
-			cmdutil.Notef(env.Stderr, "hawser: if this same archive has filled the cluster, the real run succeeds; a dry run cannot tell that\n")
+			cmdutil.Notef(env.Stderr, "hawser: a dry run cannot detect whether the cluster was restored from this same archive; if it was, the real restore succeeds\n")
 		}
-		return cmdutil.WithHint(err, "--%s, --%s and --%s restore agents into a cluster that is in use", cmdutil.FlagAgent, cmdutil.FlagPrefix, cmdutil.FlagAt)
+		return cmdutil.WithHint(err, "use --%s, --%s or --%s to restore agents into a cluster that is in use", cmdutil.FlagAgent, cmdutil.FlagPrefix, cmdutil.FlagAt)
 	}
 	if errors.Is(err, hawser.ErrUnauthenticated) && access.Enforced {
-		return fmt.Errorf("%w; if an earlier run has switched access control on, the restore is complete, and a repeat needs an administrator's token", err)
+		return fmt.Errorf("%w; if an earlier run enabled access control, the restore is complete, and repeating it requires an administrator's token", err)
 	}
 	if errors.Is(err, hawser.ErrInvalid) && !access.IsZero() && strings.Contains(err.Error(), "a newer Hawser") {
-		return cmdutil.WithHint(err, "nodes of older versions cannot restore tokens and rules: upgrade them, or add --%s", flagWithoutAccess)
+		return cmdutil.WithHint(err, "nodes with older versions cannot restore tokens and rules; upgrade the nodes, or add --%s", flagWithoutAccess)
 	}
 	if err != nil {
 		return err
@@ -191,14 +192,13 @@ func restoreAll(env *cmdutil.Env, c *cli.Context, a *snapshot.Archive, conn *cli
 		}
 	}
 	if access.Enforced && view.DryRun {
-		cmdutil.Notef(env.Stderr, "the restore would switch access control on, so that you need a token afterwards; --%s leaves it as it is\n", flagWithoutAccess)
+		cmdutil.Notef(env.Stderr, "the restore would enable access control, and you would then need a token; use --%s to prevent this\n", flagWithoutAccess)
 	}
 	if access.Enforced && !view.DryRun { // enable access control last, because it may lock this client out
 		if err := conn.Access().EnforceRestored(c.Context); err != nil {
-			return cmdutil.WithHint(err, "everything was restored, but access control is not on yet; repeat the same command")
+			return cmdutil.WithHint(err, "everything was restored, but access control is not enabled yet; repeat the same command")
 		}
-		cmdutil.Notef(env.Stderr, "access control is on, as in the archive's cluster: further commands need a token.\n"+
-			"Tokens that were revoked after the archive was made are valid again: check \"hawser token list\"\n")
+		cmdutil.Notef(env.Stderr, "access control is on, as it was in the archive's cluster; further commands need a token.\n"+"Tokens that were revoked after the archive was created are valid again; check \"hawser token list\"\n")
 	}
 	return printImported(env, c, view, a.Summary())
 }

@@ -62,9 +62,9 @@ func restoreAgents(env *cmdutil.Env, c *cli.Context, a *snapshot.Archive, conn *
 		return err
 	}
 	if !at.IsZero() {
-		cmdutil.Notef(env.Stderr, "hawser: restoring what there was at %s\n", cmdutil.FormatTime(at))
+		cmdutil.Notef(env.Stderr, "hawser: restoring the versions as of %s\n", cmdutil.FormatTime(at))
 		if made := a.Header().CreatedAt; made.Before(at) {
-			cmdutil.Notef(env.Stderr, "hawser: the archive was made before that, at %s: what was saved in between is not in it\n", cmdutil.FormatTime(made))
+			cmdutil.Notef(env.Stderr, "hawser: the archive was created earlier, at %s, and does not contain later saves\n", cmdutil.FormatTime(made))
 		}
 	}
 	targets, unknown := findTargets(c, entries, conn)
@@ -87,7 +87,7 @@ func restoreAgents(env *cmdutil.Env, c *cli.Context, a *snapshot.Archive, conn *
 		}
 	}
 	if tooNew > 0 {
-		cmdutil.Notef(env.Stderr, "hawser: %s of the archive had no version then, or none that was kept, and stay as they are\n", cmdutil.Plural(uint64(tooNew), "agent"))
+		cmdutil.Notef(env.Stderr, "hawser: skipped %s with no archived version from that time\n", cmdutil.Plural(uint64(tooNew), "agent"))
 	}
 	if unknown != nil { // errors in the archive are reported first, because a working cluster would not fix them
 		return unknown
@@ -128,7 +128,7 @@ func selectEntries(env *cmdutil.Env, c *cli.Context, a *snapshot.Archive) ([]sna
 		}
 		e, err := a.Agent(id)
 		if err == nil && e.Live == 0 {
-			err = &hawser.Error{Code: hawser.CodeNotFound, Op: "agent", Key: id.String(), Msg: "it was deleted before the archive was made"}
+			err = &hawser.Error{Code: hawser.CodeNotFound, Op: "agent", Key: id.String(), Msg: "was deleted before the archive was created"}
 		}
 		return []snapshot.Entry{e}, err
 	}
@@ -153,7 +153,7 @@ func selectEntries(env *cmdutil.Env, c *cli.Context, a *snapshot.Archive) ([]sna
 		if n > maxDeletedShown {
 			names += fmt.Sprintf(" and %d more", n-maxDeletedShown)
 		}
-		cmdutil.Notef(env.Stderr, "hawser: deleted before the archive was made, and not restored: %s; try \"hawser agent undelete\", or an older archive\n", names)
+		cmdutil.Notef(env.Stderr, "hawser: skipped agents that were deleted before the archive was created: %s; try \"hawser agent undelete\", or an older archive\n", names)
 	}
 	if len(entries) == 0 {
 		return nil, noAgentsError(c.String(cmdutil.FlagNamespace), prefix)
@@ -196,7 +196,7 @@ func (w versionSelector) numberIn(h *snapshot.History) (uint64, error) {
 // cluster would not accept.
 func rebuild(ctx context.Context, env *cmdutil.Env, a *snapshot.Archive, e snapshot.Entry, which versionSelector) (*snapshot.Version, []byte, error) {
 	if id, err := hawser.NewAgentID(e.ID.Namespace, e.ID.Name); err != nil || id != e.ID {
-		return nil, nil, errors.Join(fmt.Errorf("agent %q has a name that no cluster takes", e.ID.String()), err)
+		return nil, nil, errors.Join(fmt.Errorf("invalid agent name %q in the archive", e.ID.String()), err)
 	}
 	h, err := openHistory(env, a, e.ID)
 	if err != nil {
@@ -277,7 +277,7 @@ func confirmRenamed(env *cmdutil.Env, c *cli.Context, changed []target) error {
 	for _, t := range existing[:min(len(existing), cmdutil.MaxNamesShown)] {
 		cmdutil.Notef(env.Stderr, "   %s\n", cmdutil.Escape(t.id.Name))
 	}
-	return env.Confirm(fmt.Sprintf("This will give a new head to %s that the cluster has already (--%s lists all).", cmdutil.Plural(len(existing), "agent"), cmdutil.FlagDryRun))
+	return env.Confirm(fmt.Sprintf("This saves a new version of %s that the cluster already has (--%s lists them all).", cmdutil.Plural(len(existing), "agent"), cmdutil.FlagDryRun))
 }
 
 // restoreOne saves one version to the target agent. The save expects the head that findTargets
@@ -323,7 +323,7 @@ func restoreLabels(env *cmdutil.Env, a *snapshot.Archive, from hawser.VersionRef
 		switch {
 		case key == labelArchive: // from an earlier restore
 		case len(options) == hawser.MaxLabels-1:
-			cmdutil.Notef(env.Stderr, "hawser: %s: the label %q makes room for %s\n", cmdutil.Escape(from.String()), cmdutil.Escape(key), labelArchive)
+			cmdutil.Notef(env.Stderr, "hawser: %s: too many labels; dropped %q to add %s\n", cmdutil.Escape(from.String()), cmdutil.Escape(key), labelArchive)
 		default:
 			options = append(options, client.Label(key, v.Labels[key]))
 		}
@@ -354,7 +354,7 @@ func printRestored(env *cmdutil.Env, c *cli.Context, done []RestoredView) error 
 		t.Add(r.Namespace+"/"+r.Agent, r.Action, fmt.Sprintf("%s@%d", r.FromAgent, r.FromVersion), cmdutil.FormatNonZero(r.Version), strconv.FormatInt(r.Size, 10))
 	}
 	if c.Bool(cmdutil.FlagDryRun) {
-		cmdutil.Notef(env.Stderr, "hawser: a dry run: nothing was changed\n")
+		cmdutil.Notef(env.Stderr, "hawser: dry run: nothing was changed\n")
 	}
 	return t.Write(env.Stdout)
 }

@@ -64,7 +64,7 @@ func checkOwner(c *cli.Context, conn *client.Client, to target) error {
 		return nil
 	}
 	return cmdutil.WithHint(&hawser.FencedError{Agent: to.id, Epoch: info.Epoch, Owner: info.Owner},
-		"stop the owner, or add --%s: its claim ends, and the next owner resumes from the restored version", cmdutil.FlagForce)
+		"stop the owner, or add --%s to end its claim; the next owner resumes from the restored version", cmdutil.FlagForce)
 }
 
 // checkPermissions rejects targets that the caller may not save to.
@@ -102,7 +102,7 @@ func checkQuota(l client.Limited, targets []target) error {
 	} {
 		if limit.most != 0 && limit.adds != 0 && limit.has+limit.adds > limit.most {
 			return hawser.Errorf(hawser.CodeStorageFull, "restore", "",
-				"namespace %q has %d %s of the %d that it may have, and the restore needs more; remove some, or raise the limit (hawser limits set)",
+				"namespace %q uses %d %s of its limit of %d, and the restore needs more; remove data, or raise the limit with \"hawser limits set\"",
 				l.Namespace, limit.has, limit.what, limit.most)
 		}
 	}

@@ -26,19 +26,19 @@ type exporter interface {
 
 func saveCommand(env *cmdutil.Env) *cli.Command {
 	return &cli.Command{
-		Name: "save", Usage: "write an archive of a namespace, while the cluster works", ArgsUsage: "FILE",
-		Description: `Any node can write the archive. The archive holds every version of every agent
-as of one revision, with waiting messages, effects, cuts and transactions. With --prefix
-it has no cuts and transactions. With --all-namespaces it also has the rules of access and
-the hashes of tokens, if an administrator saves it.
+		Name: "save", Usage: "write an archive of a namespace while the cluster is running", ArgsUsage: "FILE",
+		Description: `Any node can write the archive. The archive contains every version of every
+agent as of one revision, with pending messages, effects, cuts and transactions. With
+--prefix, it contains no cuts or transactions. With --all-namespaces, it also contains
+the access rules and token hashes, if an administrator saves it.
 
-If the cluster has lost its majority, --stale saves the data of the most up-to-date
-remaining node. "snapshot restore --continues archive" then makes a new cluster from that
+If the cluster has lost quorum, --stale saves the data of the most up-to-date remaining
+node. "snapshot restore --continues archive" then creates a new cluster from that
 archive.
 
-The archive is named FILE.partial- plus some digits until it is complete and on disk, so
-FILE is never incomplete. --timeout limits how long the cluster may send nothing (default
-here: 1m).
+The archive is written to FILE.partial- followed by digits, and renamed once it is
+complete and on disk, so FILE is never incomplete. --timeout limits the time without
+data from the cluster (default for this command: 1m).
 
 Examples:
    hawser snapshot save backup.hawser --all-namespaces
@@ -47,8 +47,8 @@ Examples:
    hawser snapshot save research.hawser --namespace research --force
    hawser snapshot save safe.hawser --encryption-key-file backup.key`,
 		Flags: append([]cli.Flag{
-			&cli.StringFlag{Name: cmdutil.FlagPrefix, Usage: "only agents whose names start with the segments of `PREFIX`"},
-			&cli.BoolFlag{Name: cmdutil.FlagAllNamespaces, Usage: "all namespaces, not only --namespace"},
+			&cli.StringFlag{Name: cmdutil.FlagPrefix, Usage: "save only agents whose names start with the segments of `PREFIX`"},
+			&cli.BoolFlag{Name: cmdutil.FlagAllNamespaces, Usage: "save all namespaces instead of --namespace"},
 			&cli.BoolFlag{Name: cmdutil.FlagForce, Usage: "replace FILE if it exists"},
 		}, cmdutil.EncryptionFlags("encrypts the archive")...),
 		Action: func(c *cli.Context) error {
@@ -65,7 +65,7 @@ Examples:
 			}
 			if c.Bool(cmdutil.FlagAllNamespaces) {
 				if c.IsSet(cmdutil.FlagPrefix) || c.IsSet(cmdutil.FlagNamespace) {
-					return cmdutil.UsageErrorf("--%s excludes --%s and --%s", cmdutil.FlagAllNamespaces, cmdutil.FlagPrefix, cmdutil.FlagNamespace)
+					return cmdutil.UsageErrorf("--%s cannot be used with --%s or --%s", cmdutil.FlagAllNamespaces, cmdutil.FlagPrefix, cmdutil.FlagNamespace)
 				}
 			} else {
 				if job.prefix, err = hawser.NewPrefix(c.String(cmdutil.FlagPrefix)); err != nil {
@@ -86,14 +86,14 @@ Examples:
 
 func printSaved(env *cmdutil.Env, c *cli.Context, saved SavedView) error {
 	if saved.committed < saved.last {
-		cmdutil.Notef(env.Stderr, "hawser: entries %d to %d of the node's log are in the archive too; it has not heard whether they were acknowledged\n",
+		cmdutil.Notef(env.Stderr, "hawser: the archive includes entries %d to %d of the node's log, which may not have been committed\n",
 			saved.committed+1, saved.last)
 	}
 	if saved.accessWithheld {
-		cmdutil.Notef(env.Stderr, "hawser: the archive lacks tokens and rules of access: only an administrator may save them\n")
+		cmdutil.Notef(env.Stderr, "hawser: the archive omits tokens and access rules, because only an administrator may save them\n")
 	}
 	if saved.Agents+saved.Deleted == 0 {
-		cmdutil.Notef(env.Stderr, "hawser: the archive has no agent: is the namespace right, and the --%s, if you gave one? \"hawser agent list\" shows the names\n", cmdutil.FlagPrefix)
+		cmdutil.Notef(env.Stderr, "hawser: the archive contains no agents; check --namespace and --%s, or run \"hawser agent list\" to see the names\n", cmdutil.FlagPrefix)
 	}
 	if cmdutil.WantsJSON(c) {
 		return env.WriteJSON(saved)
@@ -186,7 +186,7 @@ func (j saveJob) write(ctx context.Context, from exporter, f io.Writer) (SavedVi
 		return nil
 	}, append([]client.ReadOption{client.WithAccess()}, j.reads...)...)
 	if err == nil && w == nil {
-		err = &hawser.Error{Code: hawser.CodeInternal, Op: "export", Msg: "the node sent nothing"}
+		err = &hawser.Error{Code: hawser.CodeInternal, Op: "export", Msg: "the node sent no data"}
 	}
 	if err != nil {
 		return SavedView{}, cmdutil.WrapStalled(ctx, err)

@@ -31,7 +31,7 @@ const DefaultStallTimeout = time.Minute
 
 // Command returns the "hawser snapshot" command.
 func Command(env *cmdutil.Env) *cli.Command {
-	return cmdutil.Group("snapshot", "write histories to an archive file, look into it, restore from it",
+	return cmdutil.Group("snapshot", "save, inspect and restore archives of agent histories",
 		saveCommand(env), cmdutil.Offline(inspectCommand(env), cmdutil.FlagNamespace), cmdutil.Offline(verifyCommand(env)), cmdutil.Offline(extractCommand(env), cmdutil.FlagNamespace), cmdutil.Offline(diffCommand(env)),
 		restoreCommand(env), cmdutil.Offline(purgeCommand(env), cmdutil.FlagNamespace))
 }
@@ -70,7 +70,7 @@ func parseBucketAddress(address string) (*s3.Bucket, string, error) {
 	path, query, _ := strings.Cut(address, "?")
 	slash := strings.LastIndex(path, "/")
 	if slash < len(s3.Scheme) {
-		return nil, "", cmdutil.UsageErrorf("an archive in a bucket is s3://BUCKET/PREFIX/NAME; \"hawser backup list\" shows names")
+		return nil, "", cmdutil.UsageErrorf("invalid archive address: expected s3://BUCKET/PREFIX/NAME; \"hawser backup list\" shows the names")
 	}
 	bucket, err := s3.New(path[:slash]+"?"+query, os.Getenv)
 	return bucket, path[slash+1:], err
@@ -122,8 +122,8 @@ func selection(c *cli.Context, prefix string) (string, string, error) {
 
 // noAgentsError returns the error for a selection that matches no agent in the archive.
 func noAgentsError(namespace, prefix string) error {
-	return cmdutil.WithHint(&hawser.Error{Code: hawser.CodeNotFound, Op: "agents below", Key: namespace + "/" + prefix, Msg: "the archive has none"},
-		"\"hawser snapshot inspect FILE\" lists all that it has")
+	return cmdutil.WithHint(&hawser.Error{Code: hawser.CodeNotFound, Op: "agents below", Key: namespace + "/" + prefix, Msg: "none found in the archive"},
+		"\"hawser snapshot inspect FILE\" lists all agents in the archive")
 }
 
 // stallTimeout returns how long a stream may stall.

@@ -23,11 +23,11 @@ import (
 func verifyCommand(env *cmdutil.Env) *cli.Command {
 	return &cli.Command{
 		Name: "verify", Usage: "rebuild every version in an archive and compare its SHA-256", ArgsUsage: "FILE",
-		Description: `Needs no server. Checks the hash over the whole file, the checksum of each
-frame, the table against the contents, every version of every agent, and that a cluster
-would accept the whole archive. Names the first damaged frame by its offset and agent, and
-every version that cannot be restored. All other versions can be restored (see "hawser
-snapshot extract"). Exit code 1 when anything is wrong.
+		Description: `Needs no server. Verifies the hash of the whole file, the checksum of each
+frame, the table of contents, and every version of every agent. Also checks that a
+cluster would accept the whole archive. Reports the offset and agent of the first
+damaged frame, and every version that cannot be restored. All other versions can be
+restored (see "hawser snapshot extract"). The exit code is 1 if any check fails.
 
 Examples:
    hawser snapshot verify backup.hawser
@@ -58,9 +58,7 @@ Examples:
 
 // damagedArchiveAdvice explains how to use a partly damaged archive.
 const damagedArchiveAdvice = "a full restore refuses this archive, but you can restore the unlisted versions agent by agent:\n" +
-	"\"hawser snapshot restore FILE --" + cmdutil.FlagAgent + " NAME\" (--" + cmdutil.FlagVersion + " N for an older version), or --" + cmdutil.FlagPrefix + "; " +
-	"while the cluster is there, save again:\n" +
-	"it marks versions that were saved wrong as bad within minutes, and an archive made after that is restored whole"
+	"\"hawser snapshot restore FILE --" + cmdutil.FlagAgent + " NAME\" (--" + cmdutil.FlagVersion + " N for an older version), or --" + cmdutil.FlagPrefix + ".\n" + "If the cluster is still running, save a new archive: the cluster marks corrupt versions as bad\n" + "within minutes, and an archive saved after that can be restored completely"
 
 // verifyArchive verifies an archive with a progress bar. It also checks, concurrently, that a
 // cluster would accept the archive.
@@ -122,7 +120,7 @@ func printReport(env *cmdutil.Env, a *snapshot.Archive, r *snapshot.Report) erro
 			return err
 		}
 		if len(r.Bad) == snapshot.MaxBad {
-			cmdutil.Notef(env.Stderr, "hawser: these are the first %d\n", snapshot.MaxBad)
+			cmdutil.Notef(env.Stderr, "hawser: only the first %d bad versions are shown\n", snapshot.MaxBad)
 		}
 	}
 	if !r.OK() {
@@ -130,7 +128,7 @@ func printReport(env *cmdutil.Env, a *snapshot.Archive, r *snapshot.Report) erro
 	}
 	known := ""
 	if r.KnownBad > 0 {
-		known = fmt.Sprintf(" (%s had been marked as bad in the cluster before)", cmdutil.Plural(r.KnownBad, "version"))
+		known = fmt.Sprintf(" (%s already marked as bad in the cluster)", cmdutil.Plural(r.KnownBad, "version"))
 	}
 	return env.Printf("verified %s with %s, %d bytes of content: all good%s, sha256 %s\n",
 		agentCount(r.Agents, r.Deleted), contentText(a.Summary()), r.Bytes, known, a.SHA256())
