@@ -92,7 +92,7 @@ func TestCheck_FindsEachMistake(t *testing.T) {
 		{"node name", func(c *cluster.Config) { c.Name = "N 1" }},
 		{"file is not a directory", func(c *cluster.Config) { c.DataDir = write("file", "", 0o600) }},
 		{"not a directory;", func(c *cluster.Config) { c.DataDir = filepath.Join(write("file", "", 0o600), "data") }},
-		{"is missing, but the directory holds wal", func(c *cluster.Config) { c.DataDir = filepath.Dir(write("lost/wal", "", 0o600)) }},
+		{"is missing, but the directory contains data of an unknown node: wal", func(c *cluster.Config) { c.DataDir = filepath.Dir(write("lost/wal", "", 0o600)) }},
 		{"checksum", func(c *cluster.Config) { c.DataDir = filepath.Dir(write("damaged/node.json", "{}", 0o600)) }},
 		{"lower --min-free-disk", func(c *cluster.Config) { c.MinFreeDisk = 1 << 62 }},
 		{"no-secret", func(c *cluster.Config) { c.SecretFile = filepath.Join(dir, "no-secret") }},

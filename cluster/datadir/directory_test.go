@@ -73,14 +73,14 @@ func TestDirectory_Refused(t *testing.T) {
 		says   string
 	}{
 		{"of another node", nil, "n2", halt.Directory, `belongs to node "n1" (n1-`},
-		{"bad name", nil, "N1", halt.Directory, "may hold only a-z"},
+		{"bad name", nil, "N1", halt.Directory, "must contain only a-z"},
 		{"others can write to it", func(dir string) { chmod(t, dir, 0o777) }, "", halt.Directory, "mode 0777"},
 		{"others can write to node.json", func(dir string) { chmod(t, filepath.Join(dir, nodeFileName), 0o666) }, "", halt.Directory, "mode 0666"},
 		{"node.json lost", func(dir string) {
 			must(t, os.Remove(filepath.Join(dir, nodeFileName)))
 			must(t, os.Mkdir(filepath.Join(dir, "wal"), 0o700))
 			must(t, os.Mkdir(filepath.Join(dir, "state"), 0o700))
-		}, "", halt.Directory, "is missing, but the directory holds wal, state"},
+		}, "", halt.Directory, "is missing, but the directory contains data of an unknown node: wal, state"},
 		{"node.json empty", func(dir string) { write(t, dir, nil) }, "", halt.Damaged, "does not match its checksum"},
 		{"node.json cut", func(dir string) { write(t, dir, read(t, dir)[:100]) }, "", halt.Damaged, "does not match its checksum"},
 		{"node.json with a flipped bit", func(dir string) {
@@ -97,7 +97,7 @@ func TestDirectory_Refused(t *testing.T) {
 		{"newer format", func(dir string) {
 			body := []byte(`{"format": 7, "something": "new"}`)
 			write(t, dir, []byte(checksumPrefix+checksum(body)+checksumSuffix+string(body)+"}\n"))
-		}, "", halt.Directory, "format 7, this binary knows up to 2"},
+		}, "", halt.Directory, "the format is 7, but this binary supports at most 2"},
 		{"node.json is a directory", func(dir string) {
 			must(t, os.Remove(filepath.Join(dir, nodeFileName)))
 			must(t, os.Mkdir(filepath.Join(dir, nodeFileName), 0o700))

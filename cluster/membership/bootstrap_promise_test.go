@@ -77,21 +77,21 @@ func TestGrant(t *testing.T) {
 		{name: "again", before: testRequest(testID(5), n1), set: func(e *grantEnv, _ *peerpb.PromiseRequest) { e.back = nil }},
 		{name: "newer from a coordinator with another id", before: testRequest(testID(4), other)},
 		{name: "newer from the same coordinator", before: testRequest(testID(4), n1)},
-		{name: "older", before: testRequest(testID(6), other), says: "promised itself to the newer cluster"},
-		{name: "refused before", set: func(e *grantEnv, _ *peerpb.PromiseRequest) { e.store.state.Refused = []datadir.ClusterID{testID(5)} }, says: "refuses 05000000 since"},
+		{name: "older", before: testRequest(testID(6), other), says: "has agreed to bootstrap the newer cluster"},
+		{name: "refused before", set: func(e *grantEnv, _ *peerpb.PromiseRequest) { e.store.state.Refused = []datadir.ClusterID{testID(5)} }, says: "rejects cluster 05000000"},
 		{name: "the old coordinator still answers", before: testRequest(testID(4), other), set: func(e *grantEnv, _ *peerpb.PromiseRequest) { e.back.Node = other }, says: "at a:1 answers n1-0000000f"},
 		{name: "nobody answers", set: func(e *grantEnv, _ *peerpb.PromiseRequest) { e.back = nil }, says: "cannot reach the coordinator at a:1: connection refused"},
-		{name: "delayed request", set: func(e *grantEnv, _ *peerpb.PromiseRequest) { id := testID(9); e.back.ClusterId = id[:] }, says: "itself has not promised"},
-		{name: "founded without us", set: func(e *grantEnv, _ *peerpb.PromiseRequest) { e.back.HasState = true }, says: "without this promise"},
+		{name: "delayed request", set: func(e *grantEnv, _ *peerpb.PromiseRequest) { id := testID(9); e.back.ClusterId = id[:] }, says: "is not bootstrapping cluster"},
+		{name: "founded without us", set: func(e *grantEnv, _ *peerpb.PromiseRequest) { e.back.HasState = true }, says: "bootstrapped the cluster without this node"},
 		{name: "raft state", set: func(e *grantEnv, _ *peerpb.PromiseRequest) { e.raft = true }, says: "has raft state"},
-		{name: "raft state at the last moment", before: testRequest(testID(4), other), set: func(e *grantEnv, _ *peerpb.PromiseRequest) { e.late = true }, says: "has raft state under its promise"},
+		{name: "raft state at the last moment", before: testRequest(testID(4), other), set: func(e *grantEnv, _ *peerpb.PromiseRequest) { e.late = true }, says: "already has Raft state from its promise"},
 		{name: "taken in", set: func(e *grantEnv, _ *peerpb.PromiseRequest) {
 			e.store.state.ClusterID, e.store.state.Generation = testID(1), 1
-		}, says: "has raft state of a cluster"},
-		{name: "in another's name", caller: other, says: "asked by n1-0000000f in the name of"},
-		{name: "other start line", set: func(e *grantEnv, r *peerpb.PromiseRequest) { e.f.cfg.InitialPeers = InitialPeers{"b:1", "c:1"} }, says: "was started with other addresses: b:1,c:1"},
+		}, says: "already belongs to a cluster"},
+		{name: "in another's name", caller: other, says: "came from n1-0000000f, not from the coordinator"},
+		{name: "other start line", set: func(e *grantEnv, r *peerpb.PromiseRequest) { e.f.cfg.InitialPeers = InitialPeers{"b:1", "c:1"} }, says: "was started with different peer addresses: b:1,c:1"},
 		{name: "no start line", set: func(e *grantEnv, r *peerpb.PromiseRequest) { e.f.cfg.InitialPeers = nil }, says: "without --bootstrap-expect"},
-		{name: "not a member", set: func(e *grantEnv, r *peerpb.PromiseRequest) { r.Members[1].Id = n3 }, says: "is not among the members as n2-00000002 at b:1"},
+		{name: "not a member", set: func(e *grantEnv, r *peerpb.PromiseRequest) { r.Members[1].Id = n3 }, says: "the initial members do not include n2-00000002 at b:1"},
 		{name: "coordinator at another address", set: func(e *grantEnv, r *peerpb.PromiseRequest) { r.Coordinator = r.Members[1] }, says: "malformed"},
 		{name: "short cluster id", set: func(e *grantEnv, r *peerpb.PromiseRequest) { r.ClusterId = r.ClusterId[:8] }, says: "malformed"},
 		{name: "no generation", set: func(e *grantEnv, r *peerpb.PromiseRequest) { r.Generation = 0 }, says: "malformed"},
@@ -253,7 +253,7 @@ func TestFounder_Run(t *testing.T) {
 		if w := net.at("a:1").Waiting(); w != "c:1 does not answer: connection refused" {
 			t.Errorf("the coordinator waits for %q", w)
 		}
-		if w := net.at("b:1").Waiting(); !strings.Contains(w, "the lowest address, has not asked") || len(done) > 0 {
+		if w := net.at("b:1").Waiting(); !strings.Contains(w, "(the lowest address) to start the bootstrap") || len(done) > 0 {
 			t.Errorf("b waits for %q", w)
 		}
 		start("c:1")

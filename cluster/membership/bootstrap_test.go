@@ -226,7 +226,7 @@ func TestBootstrap_DifferentInitialPeers(t *testing.T) {
 	if s.settle() || len(s.confs) > 0 {
 		t.Fatal("founded", s.log)
 	}
-	if w := s.at[s.addrs[0]].f.Waiting(); !strings.Contains(w, "was started with other addresses: hostc:7421,hostx:1,hosty:1 instead of") {
+	if w := s.at[s.addrs[0]].f.Waiting(); !strings.Contains(w, "was started with different peer addresses: hostc:7421,hostx:1,hosty:1 instead of") {
 		t.Errorf("the coordinator waits for %q", w)
 	}
 	s.at[s.addrs[2]].f.cfg.InitialPeers = nil
@@ -443,11 +443,11 @@ func TestNewInitialPeers(t *testing.T) {
 		{1, "a:1", nil, "a:1"},
 		{3, "b:1", []string{"c:1", "a:1"}, "a:1,b:1,c:1"},
 		{3, "b:1", []string{"c:1", "B:01", "a:1", "a:1"}, "a:1,b:1,c:1"},
-		{3, "b:1", []string{"c:1"}, "is 3, but 2 different peer addresses are given, this node's own included: b:1,c:1"},
-		{2, "b:1", []string{"c:1", "a:1"}, "is 2, but 3"},
-		{0, "b:1", nil, "from 1 to 15"},
-		{16, "b:1", nil, "from 1 to 15"},
-		{2, "0.0.0.0:1", []string{"a:1"}, "stands for every address"},
+		{3, "b:1", []string{"c:1"}, "is 3, but there are 2 distinct peer addresses, including this node's: b:1,c:1"},
+		{2, "b:1", []string{"c:1", "a:1"}, "is 2, but there are 3"},
+		{0, "b:1", nil, "between 1 and 15"},
+		{16, "b:1", nil, "between 1 and 15"},
+		{2, "0.0.0.0:1", []string{"a:1"}, "is a wildcard address"},
 		{2, "a:1", []string{"b"}, "is not host:port"},
 	} {
 		line, err := NewInitialPeers(tc.expect, tc.self, tc.peers)

@@ -124,7 +124,7 @@ func TestJoiner_Ends(t *testing.T) {
 		store *memStore
 		says  string
 	}{
-		"refusing": {refusing, "start it with an empty data directory"},
+		"refusing": {refusing, "start the node with an empty data directory"},
 		"promised": {promised, ""},
 	} {
 		j := newTestJoiner(t, tc.store, joinDialer{"a:1": takes(id)}, "a:1")
@@ -181,22 +181,22 @@ func TestTaker(t *testing.T) {
 	}{
 		{name: "new node", id: n4, addr: "d:1", calls: "add " + n4},
 		{name: "member again", id: n3, addr: "c:2"},
-		{name: "two nodes with one name", id: "n3-0000000f", addr: "d:1", code: hawser.CodeRefused, says: `another node with the name "n3" lives`},
-		{name: "one name, dead by raft only", set: func(e *takerEnv) { e.members.stop(n3, policy.Alive); e.members.last[n3] = time.Time{} }, id: "n3-0000000f", addr: "c:1", code: hawser.CodeRefused, says: "lives"},
+		{name: "two nodes with one name", id: "n3-0000000f", addr: "d:1", code: hawser.CodeRefused, says: `a running node already has the name "n3"`},
+		{name: "one name, dead by raft only", set: func(e *takerEnv) { e.members.stop(n3, policy.Alive); e.members.last[n3] = time.Time{} }, id: "n3-0000000f", addr: "c:1", code: hawser.CodeRefused, says: "a running node already has the name"},
 		{name: "wiped node", set: func(e *takerEnv) { e.members.stop(n3, policy.Dead); e.members.last[n3] = time.Time{} }, id: "n3-0000000f", addr: "c:1", calls: "add n3-0000000f"},
-		{name: "address of a live member", id: n4, addr: "c:1", code: hawser.CodeRefused, says: "is that of n3-00000003, which lives"},
-		{name: "the leader's own name", id: "n1-0000000f", addr: "d:1", code: hawser.CodeRefused, says: "lives"},
+		{name: "address of a live member", id: n4, addr: "c:1", code: hawser.CodeRefused, says: "is in use by the running node n3-00000003"},
+		{name: "the leader's own name", id: "n1-0000000f", addr: "d:1", code: hawser.CodeRefused, says: "a running node already has the name"},
 		{name: "binary too old", id: n4, addr: "d:1", level: 1, code: hawser.CodeRefused, says: "feature level 1 is below the cluster's 2"},
-		{name: "in another's name", id: n4, addr: "d:1", caller: n2, code: hawser.CodeInvalid, says: "in the name of"},
+		{name: "in another's name", id: n4, addr: "d:1", caller: n2, code: hawser.CodeInvalid, says: "on behalf of"},
 		{name: "bad id", id: "n4", addr: "d:1", code: hawser.CodeInvalid, says: "8 hex digits"},
-		{name: "bad address", id: n4, addr: "0.0.0.0:1", code: hawser.CodeInvalid, says: "stands for every address"},
+		{name: "bad address", id: n4, addr: "0.0.0.0:1", code: hawser.CodeInvalid, says: "is a wildcard address"},
 		{name: "not the leader", set: func(e *takerEnv) { e.raft.leader = n2 }, id: n4, addr: "d:1", leader: "b:1"},
 		{name: "no leader", set: func(e *takerEnv) { e.raft.leader = "" }, id: n4, addr: "d:1", code: hawser.CodeUnavailable, says: "no leader"},
 		{name: "full", set: func(e *takerEnv) {
 			for i := range datadir.MaxMembers {
 				e.raft.conf.Servers = append(e.raft.conf.Servers, Server{ID: fmt.Sprintf("x-%08x", i)})
 			}
-		}, id: n4, addr: "d:1", code: hawser.CodeRefused, says: "members already"},
+		}, id: n4, addr: "d:1", code: hawser.CodeRefused, says: "the maximum of 64 members"},
 		{name: "change fails", set: func(e *takerEnv) { e.raft.fail = hawser.ErrUnavailable }, id: n4, addr: "d:1", code: hawser.CodeUnavailable, calls: "add " + n4},
 	} {
 		t.Run(tc.name, func(t *testing.T) {

@@ -200,7 +200,7 @@ func TestCompare_UnusableDirectories(t *testing.T) {
 	here.Kill(0)
 	other.Kill(0)
 	wantErr("belongs to cluster", mine, theirs)
-	wantErr("no data directory", mine, t.TempDir())
+	wantErr("not a node's data directory", mine, t.TempDir())
 
 	lost, empty := compat.Data(t, "4d792ae"), compat.Data(t, "4d792ae")
 	tables, err := filepath.Glob(filepath.Join(lost, "state", "*", "MANIFEST-*"))

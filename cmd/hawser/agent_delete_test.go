@@ -153,7 +153,7 @@ func TestRestore_PrefixUnderAnotherName(t *testing.T) {
 	o.types(cmdutil.ExitOK, "", restore+" old", "unchanged")
 	o.wantAgents("crew crew/a crewman old old/a")
 	o.types(cmdutil.ExitOK, "newer", "state save old/a")
-	o.types(cmdutil.ExitFailure, "", restore+" old", "a new head to 1 agent")
+	o.types(cmdutil.ExitFailure, "", restore+" old", "a new version of 1 agent")
 	o.types(cmdutil.ExitOK, "", "state restore old/a", "newer")
 	o.types(cmdutil.ExitOK, "", restore+" old --yes", "append")
 	o.types(cmdutil.ExitOK, "", "state restore old/a", "of crew/a")

@@ -143,7 +143,7 @@ func TestBackup_Drill(t *testing.T) {
 			t.Errorf("%v: the metrics lack %s:\n%s", err, line, text)
 		}
 	}
-	if got := drill(); got.code != cmdutil.ExitFailure || !strings.Contains(got.stderr, "has no archive") {
+	if got := drill(); got.code != cmdutil.ExitFailure || !strings.Contains(got.stderr, "contains no archive") {
 		t.Errorf("without an archive: %+v", got)
 	}
 	told("hawser_backup_drill_success 0")

@@ -29,8 +29,8 @@ func TestFileNames_Invalid(t *testing.T) {
 		{[]string{"recover", "archive", "", "--data-dir", "."}, cmdutil.ExitUsage, "output file name is empty"},
 		{[]string{"recover", "archive", "-", "--data-dir", "."}, cmdutil.ExitUsage, "cannot write an archive to stdout"},
 		{[]string{"recover", "archive", "none/x", "--data-dir", "."}, cmdutil.ExitFailure, "write none/x: stat none"},
-		{[]string{"recover", "archive", "x", "--data-dir", "."}, halt.Directory.ExitCode(), "no data directory of a node: there is no node.json"},
-		{[]string{"recover", "archive", "x", "--data-dir", "none"}, halt.Directory.ExitCode(), "no data directory of a node: there is no node.json"},
+		{[]string{"recover", "archive", "x", "--data-dir", "."}, halt.Directory.ExitCode(), "not a node's data directory: node.json not found"},
+		{[]string{"recover", "archive", "x", "--data-dir", "none"}, halt.Directory.ExitCode(), "not a node's data directory: node.json not found"},
 	} {
 		got := command(t, nil, c.words...)
 		if got.code != c.code || !strings.Contains(got.stderr, c.want) || got.stdout != "" {

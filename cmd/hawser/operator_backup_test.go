@@ -172,7 +172,7 @@ func TestOperator_AccessInArchives(t *testing.T) {
 	}
 	as(old, "alice", cmdutil.ExitOK, "access", "enable")
 	as(old, "ci", cmdutil.ExitOK, "state", "save", "crew/a")
-	if got := as(old, "bob", cmdutil.ExitOK, "snapshot", "save", file("bob.hawser"), "--all-namespaces"); strings.Contains(got.stdout, "3 tokens") || !strings.Contains(got.stderr, "lacks tokens") {
+	if got := as(old, "bob", cmdutil.ExitOK, "snapshot", "save", file("bob.hawser"), "--all-namespaces"); strings.Contains(got.stdout, "3 tokens") || !strings.Contains(got.stderr, "omits tokens") {
 		t.Errorf("by the role operate: %+v", got)
 	}
 	if got := as(old, "alice", cmdutil.ExitOK, "snapshot", "save", file("part.hawser")); strings.Contains(got.stdout, "3 tokens") {
@@ -195,11 +195,11 @@ func TestOperator_AccessInArchives(t *testing.T) {
 	next.awaitLevel(t)
 	next.want(t, cmdutil.ExitOK, "", "token", "create", "admin", "--save-token", file("admin"))
 	next.want(t, cmdutil.ExitOK, "", "access", "grant", "admin", "admin")
-	if got := next.want(t, cmdutil.ExitOK, "", "snapshot", "restore", saved.File, "--dry-run"); !strings.Contains(got.stderr, "would switch access control on") {
+	if got := next.want(t, cmdutil.ExitOK, "", "snapshot", "restore", saved.File, "--dry-run"); !strings.Contains(got.stderr, "would enable access control") {
 		t.Errorf("a dry run: %+v", got)
 	}
 	next.want(t, cmdutil.ExitOK, "", "snapshot", "restore", saved.File, "--continues", "archive")
-	if got := next.hawser(t, "", "snapshot", "restore", saved.File); !strings.Contains(got.stderr, "a repeat needs an administrator's token") {
+	if got := next.hawser(t, "", "snapshot", "restore", saved.File); !strings.Contains(got.stderr, "repeating it requires an administrator's token") {
 		t.Errorf("a repeat without a token: %+v", got)
 	}
 	refused := func(what string, got result) {

@@ -133,7 +133,7 @@ func TestRecoverArchive_Refuses(t *testing.T) {
 func TestClusterRecover_NamedTwice(t *testing.T) {
 	dir := t.TempDir()
 	got := command(t, nil, "cluster", "recover", dir, dir+string(filepath.Separator)+".")
-	if got.code != cmdutil.ExitUsage || !strings.Contains(got.stderr, "is named twice") {
+	if got.code != cmdutil.ExitUsage || !strings.Contains(got.stderr, "is specified twice") {
 		t.Errorf("%+v", got)
 	}
 }

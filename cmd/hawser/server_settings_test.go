@@ -35,9 +35,9 @@ func TestSettings_MistakesComeTogether(t *testing.T) {
 	for _, more := range [][]string{nil, {"--check"}} {
 		got := command(t, map[string]string{"HAWSER_INSECURE": "hunter2", "HAWSER_MIN_FREE_DISK": "hunter2"}, append([]string{"server", "--config", file}, more...)...)
 		for _, want := range []string{
-			"HAWSER_INSECURE must be true or false", "HAWSER_MIN_FREE_DISK must be a whole number",
+			"HAWSER_INSECURE must be true or false", "HAWSER_MIN_FREE_DISK must be an integer",
 			"line 1: data_dir is not a setting; did you mean data-dir?", "line 2: cluster-secret is not a setting; did you mean cluster-secret-file?",
-			"line 3: voters must be a whole number", "line 4: name takes one value", "line 5: endpoints is not a setting", "line 6: stop-with-stdin is not a setting",
+			"line 3: voters must be an integer", "line 4: name takes one value", "line 5: endpoints is not a setting", "line 6: stop-with-stdin is not a setting",
 		} {
 			if !strings.Contains(got.stderr, want) {
 				t.Errorf("%v: no %q in %s", more, want, got.stderr)
@@ -68,7 +68,7 @@ func TestSettings_MalformedOrigin(t *testing.T) {
 func TestSettings_UnreadableFile(t *testing.T) {
 	for _, path := range []string{t.TempDir(), filepath.Join(t.TempDir(), "none")} {
 		got := command(t, nil, "server", "--check", "--config", path)
-		if got.code != cmdutil.ExitUsage || !strings.Contains(got.stderr, "mistakes in the configuration: 1\n- --config "+path) {
+		if got.code != cmdutil.ExitUsage || !strings.Contains(got.stderr, "errors in the configuration: 1\n- --config "+path) {
 			t.Errorf("%+v", got)
 		}
 	}
@@ -105,7 +105,7 @@ func TestSettings_CheckOfAGoodFile(t *testing.T) {
 // Claim: HAWSER_CHECK works like --check, and the configuration file rejects the setting.
 func TestSettings_CheckFromEnvironment(t *testing.T) {
 	got := command(t, map[string]string{"HAWSER_CHECK": "1"}, "server")
-	if got.code != cmdutil.ExitUsage || !strings.Contains(got.stderr, "mistakes in the configuration") {
+	if got.code != cmdutil.ExitUsage || !strings.Contains(got.stderr, "errors in the configuration") {
 		t.Errorf("%+v", got)
 	}
 	if got := command(t, nil, "server", "--config", configFile(t, "check: true\n")); !strings.Contains(got.stderr, "check is not a setting") {

@@ -210,7 +210,7 @@ func TestServer_EnvironmentAndSignal(t *testing.T) {
 func TestProfiler_PortIsChecked(t *testing.T) {
 	for _, check := range [][]string{nil, {"--check"}} {
 		got := command(t, nil, append([]string{"server", "--data-dir", t.TempDir(), "--name", "n1", "--bootstrap-expect", "1", "--pprof", "70000"}, check...)...)
-		if got.code != cmdutil.ExitUsage || !strings.Contains(got.stderr, "--pprof 70000: is not a port") {
+		if got.code != cmdutil.ExitUsage || !strings.Contains(got.stderr, "--pprof 70000: expected a port") {
 			t.Errorf("%v: code %d, %s", check, got.code, got.stderr)
 		}
 	}

@@ -170,7 +170,7 @@ func TestServer_ReloadsAndOutlivesItsReader(t *testing.T) {
 	wait("from=INFO to=DEBUG")
 	set("loud")
 	hangUp()
-	wait("the level of the log stays as it was")
+	wait("failed to reload the log level")
 	write(secret, first+"\n"+next)
 	hangUp()
 	wait("this node takes both")

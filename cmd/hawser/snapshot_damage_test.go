@@ -52,7 +52,7 @@ func TestSnapshot_BadHead(t *testing.T) {
 	out := filepath.Join(t.TempDir(), "out")
 	path := cmdtest.ArchiveOf(t, corruptedItems(t, hawser.VersionBad, 3))
 	restore := []string{"snapshot", "restore", path, "--endpoints", nobody}
-	const good = "its newest good version in the archive is 2: "
+	const good = "the newest intact version in the archive is 2; use "
 	for _, args := range [][]string{
 		append(slices.Clone(restore), "--agent", "researcher-7"),
 		append(slices.Clone(restore), "--agent", "researcher-7", "--version", "3"),
@@ -73,7 +73,7 @@ func TestSnapshot_BadHead(t *testing.T) {
 	want(t, cmdutil.ExitOK, "more notes", "snapshot", "extract", path, "researcher-7", "--version", "2", "-f", "-")
 
 	path = cmdtest.ArchiveOf(t, corruptedItems(t, hawser.VersionBad, 1, 2, 3))
-	want(t, cmdutil.ExitFailure, "no version of it in the archive is good", "snapshot", "restore", path, "--agent", "researcher-7", "--endpoints", nobody)
+	want(t, cmdutil.ExitFailure, "the archive contains no intact version of this agent", "snapshot", "restore", path, "--agent", "researcher-7", "--endpoints", nobody)
 }
 
 // Claim: if a version does not match its hash and is not marked as bad, verify and a full restore
@@ -85,7 +85,7 @@ func TestSnapshot_BadUnmarked(t *testing.T) {
 	path := cmdtest.ArchiveOf(t, corruptedItems(t, hawser.VersionLive, 2))
 	for _, verb := range []string{"verify", "restore"} {
 		got := want(t, cmdutil.ExitFailure, "version 2 has SHA-256", "snapshot", verb, path)
-		for _, words := range []string{"default/researcher-7", "--agent NAME", "--version N", "--prefix", "save again"} {
+		for _, words := range []string{"default/researcher-7", "--agent NAME", "--version N", "--prefix", "save a new archive"} {
 			if !strings.Contains(got.stderr, words) {
 				t.Errorf("%s: %q is missing in %s", verb, words, got.stderr)
 			}
@@ -98,7 +98,7 @@ func TestSnapshot_BadUnmarked(t *testing.T) {
 		args = append([]string{"snapshot", "restore", path, "--dry-run", "--endpoints", "127.0.0.1:1", "--timeout", "50ms"}, args...)
 		want(t, cmdutil.ExitUnavailable, "", args...) // everything was rebuilt, and only the cluster is missing
 	}
-	want(t, cmdutil.ExitOK, "1 version had been marked as bad", "snapshot", "verify", cmdtest.ArchiveOf(t, corruptedItems(t, hawser.VersionBad, 2)))
+	want(t, cmdutil.ExitOK, "1 version already marked as bad", "snapshot", "verify", cmdtest.ArchiveOf(t, corruptedItems(t, hawser.VersionBad, 2)))
 }
 
 // hostileAgents has names that no cluster accepts.

@@ -181,7 +181,7 @@ func TestSnapshotExtract(t *testing.T) {
 	}
 	want(t, cmdutil.ExitNotFound, "not in this archive", "snapshot", "extract", path, "nobody", "-f", "-")
 	want(t, cmdutil.ExitNotFound, "not in this archive", "snapshot", "extract", path, "researcher-7", "--version", "9", "-f", "-")
-	want(t, cmdutil.ExitUsage, "where to", "snapshot", "extract", path, "researcher-7")
+	want(t, cmdutil.ExitUsage, "specify exactly one of", "snapshot", "extract", path, "researcher-7")
 	want(t, cmdutil.ExitUsage, "--all needs", "snapshot", "extract", path, "researcher-7", "--all", "-f", "-")
 }
 
@@ -213,7 +213,7 @@ func TestSnapshotSave_WarnsOfEmptyArchive(t *testing.T) {
 	_, err := c.Client().Agent("a").Save(t.Context(), []byte("x"), client.Overwrite())
 	cmdtest.NoError(t, err)
 	typo := command(t, nil, "snapshot", "save", filepath.Join(t.TempDir(), "typo"), "--prefix", "b", "--endpoints", c.Endpoint(0))
-	if typo.code != cmdutil.ExitOK || !strings.Contains(typo.stderr, "the archive has no agent") {
+	if typo.code != cmdutil.ExitOK || !strings.Contains(typo.stderr, "the archive contains no agents") {
 		t.Errorf("an archive of nothing: %+v", typo)
 	}
 }
@@ -239,7 +239,7 @@ func TestSnapshot_Usage(t *testing.T) {
 	if _, err := os.Lstat("-"); !errors.Is(err, os.ErrNotExist) {
 		t.Errorf("a file called -: %v", err)
 	}
-	want(t, cmdutil.ExitNotFound, "has none", "snapshot", "restore", path, "--prefix", "none")
+	want(t, cmdutil.ExitNotFound, "none found in the archive", "snapshot", "restore", path, "--prefix", "none")
 	want(t, cmdutil.ExitNotFound, "not in this archive", "snapshot", "restore", path, "--agent", "none")
 	want(t, cmdutil.ExitNotFound, "not in this archive", "snapshot", "restore", path, "--agent", "crew/writer", "--version", "4")
 }

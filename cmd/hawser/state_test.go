@@ -327,7 +327,7 @@ func TestAt_RestoresPointInTime(t *testing.T) {
 	at := func(d time.Duration) string { return cmdutil.FormatTime(first.Add(d)) }
 	run(cmdutil.ExitNotFound, "snapshot", "restore", file, "--agent", "crew/planner", "--at", at(-time.Second))
 	run(cmdutil.ExitUsage, "snapshot", "restore", file, "--agent", "crew/planner", "--at", at(0), "--version", "1")
-	if got := run(cmdutil.ExitOK, "snapshot", "restore", file, "--prefix", "crew", "--at", at(-time.Second)); !strings.Contains(got.stderr, "2 agents of the archive had no version then") {
+	if got := run(cmdutil.ExitOK, "snapshot", "restore", file, "--prefix", "crew", "--at", at(-time.Second)); !strings.Contains(got.stderr, "skipped 2 agents with no archived version then") {
 		t.Error(got.stderr)
 	}
 	holds("crew/planner", "")

@@ -320,7 +320,8 @@ func deliverToken(env *cmdutil.Env, c *cli.Context, secret string) (used string,
 	if _, err := fmt.Fprintln(env.Stdout, secret); err != nil {
 		return "", fmt.Errorf("write the token: %w", err)
 	}
-	cmdutil.Notef(env.Stderr, "This is the token of the administrator %s. It cannot be shown again, so store it safely.\nPaste your stored copy to enable access control: ", cmdutil.Escape(c.String(cmdutil.FlagAdminName)))
+	cmdutil.Notef(env.Stderr, "This is the token of the administrator %s. It cannot be shown again, so store it safely.\n"+
+		"Paste your stored copy to enable access control: ", cmdutil.Escape(c.String(cmdutil.FlagAdminName)))
 	line, err := bufio.NewReader(io.LimitReader(env.Stdin, 1<<10)).ReadString('\n')
 	if errors.Is(err, io.EOF) {
 		err = nil

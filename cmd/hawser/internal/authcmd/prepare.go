@@ -85,7 +85,8 @@ func runPrepare(env *cmdutil.Env, c *cli.Context) error {
 	if cmdutil.WantsJSON(c) {
 		return env.WriteJSON(map[string]string{"directory": dir})
 	}
-	cmdutil.Notef(env.Stdout, "%s contains the files for a new cluster. Copy every file except %s to each node, and start the node with\n"+"  --%s %s --%s %s --%s %s --%s %s\n", cmdutil.Escape(dir), caKeyFile,
+	cmdutil.Notef(env.Stdout, "%s contains the files for a new cluster. Copy every file except %s to each node, and start the node with\n"+
+		"  --%s %s --%s %s --%s %s --%s %s\n", cmdutil.Escape(dir), caKeyFile,
 		cmdutil.FlagSecretFile, secretFile, cmdutil.FlagTLSCert, certFile, cmdutil.FlagTLSKey, keyFile, cmdutil.FlagAdminTokenFile, adminTokenFile)
 	return nil
 }

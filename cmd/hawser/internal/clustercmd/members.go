@@ -81,7 +81,9 @@ Examples:
 func PromoteCommand(env *cmdutil.Env) *cli.Command {
 	return &cli.Command{
 		Name: "promote", Usage: "promote a standby to a voter", ArgsUsage: "NODE",
-		Description: "NODE is the ID or the name of a standby. Promoting a voter changes nothing.\n\n" + "The cluster maintains its current number of voters, and replaces voters that fail.\nIf that number is even, the cluster maintains one voter fewer.\n\n" + "Example:\n   hawser cluster promote n3",
+		Description: "NODE is the ID or the name of a standby. Promoting a voter changes nothing.\n\n" +
+			"The cluster maintains its current number of voters, and replaces voters that fail.\nIf that number is even, the cluster maintains one voter fewer.\n\n" +
+			"Example:\n   hawser cluster promote n3",
 		Action: cmdutil.Online(func(ctx context.Context, c *cli.Context, conn *client.Client) error {
 			node := c.Args().First()
 			if err := conn.Cluster().Promote(ctx, node); err != nil {

@@ -67,13 +67,13 @@ func TestParse_Values(t *testing.T) {
 // shown.
 func TestParse_Faults(t *testing.T) {
 	for text, want := range map[string]string{
-		"a: b\nc:hunter2\ne=hunter2\nf: g": "line 2: is not NAME: VALUE|line 3: is not NAME: VALUE",
+		"a: b\nc:hunter2\ne=hunter2\nf: g": "line 2: expected NAME: VALUE|line 3: expected NAME: VALUE",
 		"a: b\nc: [::1]:7420\nf: g":        "line 2: did not find expected node content; a value with special characters",
 		"a: b\nc: \"C:\\hunter2\"\nf: g":   "line 2: found unknown escape character",
-		"a: b\nc:\n  d: hunter2\nf: g":     "line 2: c must have one plain value",
-		"a: b\na: hunter2\nf: g":           "line 2: a stands in line 1 already",
+		"a: b\nc:\n  d: hunter2\nf: g":     "line 2: c must be a plain value",
+		"a: b\na: hunter2\nf: g":           "line 2: a is already set on line 1",
 		"a: b\nc: *hunter\nf: g":           "line 2: unknown anchor",
-		"a: b\n\"\": hunter2\nf: g":        "line 2: has no name",
+		"a: b\n\"\": hunter2\nf: g":        "line 2: missing name",
 	} {
 		all, errs := parse([]byte(text))
 		told := errors.Join(errs...)
@@ -92,7 +92,7 @@ func TestParse_Faults(t *testing.T) {
 	if err := os.WriteFile(large, make([]byte, maxBytes+1), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	if _, errs := Read(large); len(errs) != 1 || !strings.Contains(errs[0].Error(), "not a configuration file") {
+	if _, errs := Read(large); len(errs) != 1 || !strings.Contains(errs[0].Error(), "too large for a configuration file") {
 		t.Errorf("a large file: %v", errs)
 	}
 }

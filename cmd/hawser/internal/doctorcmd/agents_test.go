@@ -111,7 +111,7 @@ func TestAgentScan_ReportsTimeouts(t *testing.T) {
 	defer c.Mend()
 	s := &agentScan{cfg: client.Config{Endpoints: []string{c.Endpoint(0)}}, timeout: 10 * time.Millisecond}
 	s.checkAgents(t.Context(), []string{"a", "b"})
-	if n := strings.Count(strings.Join(s.skipped, "\n"), "no time for all"); n != len(agentChecks) || s.incomplete != severityWarning {
+	if n := strings.Count(strings.Join(s.skipped, "\n"), "timed out; increase"); n != len(agentChecks) || s.incomplete != severityWarning {
 		t.Errorf("not examined: %q", s.skipped)
 	}
 }

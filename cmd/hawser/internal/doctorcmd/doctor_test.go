@@ -71,8 +71,8 @@ func TestReport_IncompleteChecks(t *testing.T) {
 	}{
 		"no schedule":        {func(e *report) { e.checkBackups(t.Context(), "", nil, time.Now()) }, []string{}, cmdutil.ExitOK},
 		"unreadable backups": {func(e *report) { e.checkBackups(t.Context(), filepath.Join(t.TempDir(), "x"), nil, time.Now()) }, []string{"checks-incomplete"}, cmdutil.ExitFailure},
-		"a check for hints":  {func(e *report) { e.skip(severityHint, "odd agents") }, []string{"checks-incomplete"}, cmdutil.ExitOK},
-		"both kinds":         {func(e *report) { e.skip(severityWarning, "tokens"); e.skip(severityHint, "odd agents") }, []string{"checks-incomplete"}, cmdutil.ExitFailure},
+		"a check for hints":  {func(e *report) { e.skip(severityHint, "agent anomalies") }, []string{"checks-incomplete"}, cmdutil.ExitOK},
+		"both kinds":         {func(e *report) { e.skip(severityWarning, "tokens"); e.skip(severityHint, "agent anomalies") }, []string{"checks-incomplete"}, cmdutil.ExitFailure},
 		"a node of 0.0.1":    {func(e *report) { e.replies[1].status.Self.FeatureLevel = 1; e.checkNodes() }, []string{"checks-incomplete"}, cmdutil.ExitFailure},
 		"hidden members":     {func(e *report) { e.replies[0].status.Members = nil; e.checkNodes() }, []string{"checks-incomplete"}, cmdutil.ExitFailure},
 	} {
@@ -218,10 +218,10 @@ func TestReport_ExplainsSilentNodes(t *testing.T) {
 	}{
 		{"n3:7420", noTLS, "set --tls-ca"},
 		{"n3:7420", errors.New(`connection error: desc = "error reading server preface: remote error: tls: expired certificate"`), "rejected the client certificate"},
-		{"n3:7420", errors.New("context deadline exceeded; last attempt: connect: connection refused"), "process has ended"},
+		{"n3:7420", errors.New("context deadline exceeded; last attempt: connect: connection refused"), "the node has stopped"},
 		{"n3:7420", errors.New("not executed in 1 attempts: context deadline exceeded"), "hangs"},
-		{"n4:7420", errors.New("refused"), "if its node was removed"},
-		{"n3:7420", errors.New("refused"), "does not answer within 2s: refused"},
+		{"n4:7420", errors.New("refused"), "If the node was removed"},
+		{"n3:7420", errors.New("refused"), "did not respond within 2s: refused"},
 	} {
 		e := &report{timeout: defaultTimeout, replies: []reply{healthyReply("n1"), healthyReply("n2"), {address: test.address, err: test.err}}}
 		if test.address != "n3:7420" {

@@ -24,8 +24,9 @@ var ProblemKinds = []condition.Kind{
 	{
 		Name: "majority-lost", Critical: true, Help: "No node is ready, and too few voters respond to elect a leader.",
 		Follows: "Agents cannot save until a majority of the voters is running again.",
-		Do:      "systemctl restart hawser   # on each machine whose node does not respond\n" + "hawser cluster recover DIR   # only if their disks are lost: stop a remaining node, and specify its data directory",
-		More:    "troubleshooting.md#losing-a-majority",
+		Do: "systemctl restart hawser   # on each machine whose node does not respond\n" +
+			"hawser cluster recover DIR   # only if their disks are lost: stop a remaining node, and specify its data directory",
+		More: "troubleshooting.md#losing-a-majority",
 	},
 	{
 		Name: "member-cut-off", Help: "A member is running, but has no contact with the leader that the other nodes follow.",

@@ -28,7 +28,8 @@ const apiDrainTimeout = 3 * time.Second
 func serveAPI(node *cluster.Node, cfg cluster.Config, hosts, origins []string) (end func(context.Context) error, err error) {
 	isOpen := cfg.Insecure || isLoopback(cfg.HTTPAddr)
 	if !isOpen && cfg.TLSCert == "" {
-		const why = "the HTTP API is disabled, because --http-addr is not a loopback address and the node has no certificate; " + "set --tls-cert and --tls-key for HTTPS, or --insecure for plain HTTP"
+		const why = "the HTTP API is disabled, because --http-addr is not a loopback address and the node has no certificate; " +
+			"set --tls-cert and --tls-key for HTTPS, or --insecure for plain HTTP"
 		cfg.Logger.Warn(why, "http_addr", cfg.HTTPAddr)
 		node.HandleHTTP(gateway.Off(why))
 		return func(context.Context) error { return nil }, nil

@@ -101,7 +101,7 @@ func TestOpenTraces_StartsDespiteOddVariables(t *testing.T) {
 				t.Fatal(err)
 			}
 			end()
-			if cfg.Traces != nil || !strings.Contains(log.String(), "sends no traces") || strings.Contains(log.String(), "secret") {
+			if cfg.Traces != nil || !strings.Contains(log.String(), "tracing is disabled") || strings.Contains(log.String(), "secret") {
 				t.Errorf("the node has traces, does not warn, or tells a secret: %s", &log)
 			}
 		})

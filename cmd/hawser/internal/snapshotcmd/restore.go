@@ -198,7 +198,8 @@ func restoreAll(env *cmdutil.Env, c *cli.Context, a *snapshot.Archive, conn *cli
 		if err := conn.Access().EnforceRestored(c.Context); err != nil {
 			return cmdutil.WithHint(err, "everything was restored, but access control is not enabled yet; repeat the same command")
 		}
-		cmdutil.Notef(env.Stderr, "access control is on, as it was in the archive's cluster; further commands need a token.\n"+"Tokens that were revoked after the archive was created are valid again; check \"hawser token list\"\n")
+		cmdutil.Notef(env.Stderr, "access control is on, as it was in the archive's cluster; further commands need a token.\n"+
+			"Tokens that were revoked after the archive was created are valid again; check \"hawser token list\"\n")
 	}
 	return printImported(env, c, view, a.Summary())
 }

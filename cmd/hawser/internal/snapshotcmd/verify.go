@@ -58,7 +58,9 @@ Examples:
 
 // damagedArchiveAdvice explains how to use a partly damaged archive.
 const damagedArchiveAdvice = "a full restore refuses this archive, but you can restore the unlisted versions agent by agent:\n" +
-	"\"hawser snapshot restore FILE --" + cmdutil.FlagAgent + " NAME\" (--" + cmdutil.FlagVersion + " N for an older version), or --" + cmdutil.FlagPrefix + ".\n" + "If the cluster is still running, save a new archive: the cluster marks corrupt versions as bad\n" + "within minutes, and an archive saved after that can be restored completely"
+	"\"hawser snapshot restore FILE --" + cmdutil.FlagAgent + " NAME\" (--" + cmdutil.FlagVersion + " N for an older version), or --" + cmdutil.FlagPrefix + ".\n" +
+	"If the cluster is still running, save a new archive: the cluster marks corrupt versions as bad\n" +
+	"within minutes, and an archive saved after that can be restored completely"
 
 // verifyArchive verifies an archive with a progress bar. It also checks, concurrently, that a
 // cluster would accept the archive.
