@@ -144,12 +144,12 @@ func makePrivate(files disk.FS, path string) (shared fs.FileMode, err error) {
 		return 0, nil
 	}
 	if mode&0o002 != 0 {
-		return 0, openToAll(path, mode)
+		return 0, worldWritableError(path, mode)
 	}
 	return mode, nil
 }
 
-func openToAll(path string, mode fs.FileMode) error {
+func worldWritableError(path string, mode fs.FileMode) error {
 	return &halt.Error{
 		Reason: halt.Directory, Where: path, Err: fmt.Errorf("is world-writable (mode %04o)", mode),
 		Hint: "run chmod 0700 on the directory, or set --data-dir to a new subdirectory",
@@ -193,11 +193,11 @@ func readNodeFile(files disk.FS, dir, name string, onHalt halt.Func) (*NodeFile,
 	if f.state, err = readState(files, f.path); err != nil {
 		return nil, err
 	}
-	if there := NodeName(f.state.Node); there != name {
+	if owner := NodeName(f.state.Node); owner != name {
 		return nil, &halt.Error{
 			Reason: halt.Directory, Where: dir,
-			Err:  fmt.Errorf("belongs to node %q (%s), but this node is %q", there, f.state.Node, name),
-			Hint: fmt.Sprintf("start with --name %s, or choose another --data-dir", there),
+			Err:  fmt.Errorf("belongs to node %q (%s), but this node is %q", owner, f.state.Node, name),
+			Hint: fmt.Sprintf("start with --name %s, or choose another --data-dir", owner),
 		}
 	}
 	return f, nil

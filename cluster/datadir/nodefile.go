@@ -62,7 +62,7 @@ type NodeFile struct {
 
 	mu     sync.Mutex // held during writes, which are rare and must stay in order
 	state  State
-	late   bool  // the disk was full, so the file lacks some addresses of state
+	dirty  bool  // the disk was full, so the file lacks some addresses of state
 	broken error // a write failed: disk and memory may differ
 }
 
@@ -93,12 +93,12 @@ func (f *NodeFile) Update(change func(*State) error) error {
 	if err != nil {
 		return fmt.Errorf("node state: %w", err)
 	}
-	if bytes.Equal(before, after) && !f.late {
+	if bytes.Equal(before, after) && !f.dirty {
 		return nil
 	}
 	err = disk.WriteFile(f.files, f.path, after)
-	f.late = halt.Full(err) && errors.Is(err, atomicfile.ErrKept) && f.state.equalExceptBook(next)
-	if err != nil && !f.late {
+	f.dirty = halt.Full(err) && errors.Is(err, atomicfile.ErrKept) && f.state.equalExceptBook(next)
+	if err != nil && !f.dirty {
 		f.broken = &halt.Error{Reason: halt.Directory, Where: f.path, Err: err}
 		if f.halt != nil {
 			f.halt(f.broken)

@@ -21,40 +21,40 @@ import (
 // while a node runs in the directory. The state is empty if the directory is new. The second result
 // is the directory's path if the directory exists, and otherwise the path of its nearest existing
 // ancestor. That result is "" if it cannot be determined.
-func Inspect(path, name string, files ...string) (state State, there string, err error) {
+func Inspect(path, name string, files ...string) (state State, existing string, err error) {
 	path, err = filepath.Abs(path)
 	if err != nil {
 		return State{}, "", &halt.Error{Reason: halt.Directory, Where: path, Err: err}
 	}
-	there, info, err := nearest(path)
+	existing, info, err := nearest(path)
 	if err == nil {
-		err = checkAccess(there, true)
+		err = checkAccess(existing, true)
 	}
 	if err != nil {
-		return State{}, there, &halt.Error{Reason: halt.Directory, Where: path, Err: err, Hint: "choose another directory with --data-dir, or give this user read and write permission"}
+		return State{}, existing, &halt.Error{Reason: halt.Directory, Where: path, Err: err, Hint: "choose another directory with --data-dir, or give this user read and write permission"}
 	}
-	if there != path {
-		return State{}, there, nil
+	if existing != path {
+		return State{}, existing, nil
 	}
 	if err := inspectMode(path, info); err != nil {
-		return State{}, there, err
+		return State{}, existing, err
 	}
 	node, err := readNodeFile(disk.OS, path, name, nil)
 	if err != nil {
-		return State{}, there, err
+		return State{}, existing, err
 	}
 	d := &Directory{files: disk.OS, path: path, node: node}
-	return node.state, there, errors.Join(d.Require(files...), checkFiles(path))
+	return node.state, existing, errors.Join(d.Require(files...), checkFiles(path))
 }
 
 // nearest returns path if it exists, and otherwise its nearest existing ancestor.
 func nearest(path string) (string, fs.FileInfo, error) {
 	for {
 		info, err := disk.OS.Stat(path)
-		above := filepath.Dir(path)
+		parent := filepath.Dir(path)
 		switch {
-		case errors.Is(err, fs.ErrNotExist) && above != path:
-			path = above
+		case errors.Is(err, fs.ErrNotExist) && parent != path:
+			path = parent
 		case err != nil:
 			return "", nil, err
 		case !info.IsDir():
@@ -78,7 +78,7 @@ func inspectMode(path string, info fs.FileInfo) error {
 	if isNew(entries) && mayChangeMode(info) {
 		return nil
 	}
-	return openToAll(path, mode)
+	return worldWritableError(path, mode)
 }
 
 // checkFiles returns an error for the first file in a data directory that the current user cannot

@@ -80,8 +80,8 @@ func (m *PeerProgress) Of(id string) Mark {
 func (m *PeerProgress) Learn(id string, mark Mark) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	old, there := m.known[id]
-	if there || len(m.known) < maxBook {
+	old, exists := m.known[id]
+	if exists || len(m.known) < maxBook {
 		m.known[id] = Mark{Index: max(old.Index, mark.Index), Term: max(old.Term, mark.Term)}
 	}
 }

@@ -13,7 +13,7 @@ import (
 
 // Recorded progress never decreases, and survives a restart even if the file's content became
 // shorter.
-func TestMarks_Persist(t *testing.T) {
+func TestPeerProgress_Persists(t *testing.T) {
 	dir := t.TempDir()
 	m, err := OpenPeerProgress(disk.OS, dir)
 	if err != nil {
@@ -42,7 +42,7 @@ func TestMarks_Persist(t *testing.T) {
 }
 
 // A file that a crash truncated or corrupted counts as empty.
-func TestMarks_DamagedFileIsIgnored(t *testing.T) {
+func TestPeerProgress_DamagedFileIsIgnored(t *testing.T) {
 	dir := t.TempDir()
 	m, err := OpenPeerProgress(disk.OS, dir)
 	if err != nil {

@@ -154,8 +154,8 @@ func (m *Manager) live(id string) bool {
 	if id == m.self {
 		return true
 	}
-	said := m.gossip(id)
-	return inContact(m.progress, id) && said != policy.Dead && said != policy.Left
+	liveness := m.gossip(id)
+	return inContact(m.progress, id) && liveness != policy.Dead && liveness != policy.Left
 }
 
 func (m *Manager) configuration(op, node string, expect uint64) (Configuration, error) {

@@ -75,9 +75,9 @@ type Bootstrapper struct {
 	promising chan struct{}
 	// serial makes the calls to other nodes sequential, for tests.
 	serial bool
-	// runsSince is when this node first saw that the cluster it promised to join is running but has
+	// runningSince is when this node first saw that the cluster it promised to join is running but has
 	// not contacted it. Only Run uses this field.
-	runsSince time.Time
+	runningSince time.Time
 }
 
 // NewBootstrapper returns a [Bootstrapper]. It does nothing until Run is called.
@@ -192,13 +192,13 @@ func (a answer) clusterID() datadir.ClusterID {
 // ask sends req to every other address, and returns the answers in order.
 func (f *Bootstrapper) ask(ctx context.Context, req *peerpb.PromiseRequest) []answer {
 	addrs := async.Except(f.cfg.InitialPeers, f.cfg.Self.Peer)
-	together := max(len(addrs), 1)
+	concurrency := max(len(addrs), 1)
 	if f.serial {
-		together = 1
+		concurrency = 1
 	}
 	answers := make([]answer, len(addrs))
-	for some := range slices.Chunk(addrs, together) {
-		for a := range async.PollEach(ctx, promiseTimeout, some, func(ctx context.Context, addr string) (*peerpb.PromiseResponse, error) {
+	for batch := range slices.Chunk(addrs, concurrency) {
+		for a := range async.PollEach(ctx, promiseTimeout, batch, func(ctx context.Context, addr string) (*peerpb.PromiseResponse, error) {
 			return f.cfg.Dialer.Promise(ctx, addr, req)
 		}) {
 			if a.Err == nil && datadir.CheckNodeID(a.Value.GetNode()) != nil {
@@ -291,10 +291,10 @@ func (f *Bootstrapper) handleRunningCluster(ctx context.Context, running []answe
 // joinDelayElapsed reports whether the cluster that this node promised to join has run for JoinAfter
 // without contacting it. The cluster may then have continued without this node.
 func (f *Bootstrapper) joinDelayElapsed() bool {
-	if f.runsSince.IsZero() {
-		f.runsSince = time.Now()
+	if f.runningSince.IsZero() {
+		f.runningSince = time.Now()
 	}
-	return time.Since(f.runsSince) >= f.cfg.JoinAfter
+	return time.Since(f.runningSince) >= f.cfg.JoinAfter
 }
 
 func (f *Bootstrapper) joinRunning(ctx context.Context, id datadir.ClusterID, addrs []string) (bool, error) {

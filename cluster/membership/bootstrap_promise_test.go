@@ -194,10 +194,10 @@ func FuzzPromiseFrom(f *testing.F) {
 }
 
 // runNet connects nodes that bootstrap concurrently, on real data directories.
-type runNet struct{ founders sync.Map } // nodes by address
+type runNet struct{ nodes sync.Map } // nodes by address
 
 func (n *runNet) at(addr string) *Bootstrapper {
-	f, _ := n.founders.Load(addr)
+	f, _ := n.nodes.Load(addr)
 	founder, _ := f.(*Bootstrapper)
 	return founder
 }
@@ -226,10 +226,10 @@ func (n runNode) Bootstrap(voters []string) error         { n.raft.Store(true); 
 
 // Concurrent nodes on real directories bootstrap one cluster, but only after the last node has
 // started. Run returns when its context is done.
-func TestFounder_Run(t *testing.T) {
+func TestBootstrapper_Run(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		net, done := &runNet{}, make(chan error, 3)
-		line, err := NewInitialPeers(3, "a:1", []string{"b:1", "c:1"})
+		peers, err := NewInitialPeers(3, "a:1", []string{"b:1", "c:1"})
 		must(t, err)
 		ctx, cancel := context.WithCancel(t.Context())
 		defer cancel()
@@ -242,9 +242,9 @@ func TestFounder_Run(t *testing.T) {
 			id := d.Node().State().Node
 			states[addr], dirs[addr] = new(atomic.Bool), d
 			n := runNode{net, id, states[addr]}
-			f, err := NewBootstrapper(BootstrapConfig{Self: datadir.Address{ID: id, Peer: addr}, InitialPeers: line, Store: d.Node(), Dialer: n, Replica: n})
+			f, err := NewBootstrapper(BootstrapConfig{Self: datadir.Address{ID: id, Peer: addr}, InitialPeers: peers, Store: d.Node(), Dialer: n, Replica: n})
 			must(t, err)
-			net.founders.Store(addr, f)
+			net.nodes.Store(addr, f)
 			go func() { done <- f.Run(ctx) }()
 		}
 		start("a:1")

@@ -336,13 +336,13 @@ func randomBootstrap(t *testing.T, seed uint64) bool {
 		addr := s.addrs[rng.IntN(n)]
 		d := s.at[addr].d
 		s.crash(s.at[addr])
-		line := []string{addr}
+		peers := []string{addr}
 		for _, other := range s.addrs {
 			if other != addr && rng.IntN(2) == 0 {
-				line = append(line, other)
+				peers = append(peers, other)
 			}
 		}
-		start, err := NewInitialPeers(len(line), addr, line)
+		start, err := NewInitialPeers(len(peers), addr, peers)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -450,8 +450,8 @@ func TestNewInitialPeers(t *testing.T) {
 		{2, "0.0.0.0:1", []string{"a:1"}, "is a wildcard address"},
 		{2, "a:1", []string{"b"}, "is not host:port"},
 	} {
-		line, err := NewInitialPeers(tc.expect, tc.self, tc.peers)
-		got := line.String()
+		peers, err := NewInitialPeers(tc.expect, tc.self, tc.peers)
+		got := peers.String()
 		if err != nil {
 			got = err.Error()
 		}

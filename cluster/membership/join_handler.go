@@ -132,13 +132,13 @@ func (t *JoinHandler) live(id string) bool {
 	if id == t.cfg.Self || inContact(t.cfg.Progress, id) {
 		return true
 	}
-	for taken, at := range t.joinedAt {
+	for joined, at := range t.joinedAt {
 		if time.Since(at) > joinGracePeriod {
-			delete(t.joinedAt, taken)
+			delete(t.joinedAt, joined)
 		}
 	}
-	_, taken := t.joinedAt[id]
-	return taken || t.cfg.Gossip(id) == policy.Alive
+	_, joined := t.joinedAt[id]
+	return joined || t.cfg.Gossip(id) == policy.Alive
 }
 
 func (t *JoinHandler) answer() (*peerpb.JoinResponse, error) {

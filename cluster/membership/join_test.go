@@ -41,7 +41,7 @@ func (d joinDialer) Promise(context.Context, string, *peerpb.PromiseRequest) (*p
 	return nil, errors.New("not here")
 }
 
-func takes(id datadir.ClusterID) func(*peerpb.JoinRequest) (*peerpb.JoinResponse, error) {
+func acceptsJoin(id datadir.ClusterID) func(*peerpb.JoinRequest) (*peerpb.JoinResponse, error) {
 	return func(req *peerpb.JoinRequest) (*peerpb.JoinResponse, error) {
 		return &peerpb.JoinResponse{ClusterId: id[:], Generation: 7, Members: []*peerpb.Node{
 			{Id: n1, PeerAddress: "a:1", Voter: true}, req.GetNode(), {Id: "nonsense", PeerAddress: "c:1"}, {Id: n3, PeerAddress: "0.0.0.0:1"},
@@ -49,7 +49,7 @@ func takes(id datadir.ClusterID) func(*peerpb.JoinRequest) (*peerpb.JoinResponse
 	}
 }
 
-func pointsTo(addr string) func(*peerpb.JoinRequest) (*peerpb.JoinResponse, error) {
+func redirectsTo(addr string) func(*peerpb.JoinRequest) (*peerpb.JoinResponse, error) {
 	return func(*peerpb.JoinRequest) (*peerpb.JoinResponse, error) {
 		return &peerpb.JoinResponse{LeaderAddress: addr}, nil
 	}
@@ -69,12 +69,12 @@ func newTestJoiner(t *testing.T, store datadir.Store, d Dialer, addrs ...string)
 func TestJoiner_FollowsHintsAndRetries(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		store, id, start := newMemStore(n4), datadir.ClusterID{1}, time.Now()
-		d := joinDialer{"b:1": pointsTo("c:1"), "c:1": pointsTo("b:1")} // no leader; they redirect to each other
+		d := joinDialer{"b:1": redirectsTo("c:1"), "c:1": redirectsTo("b:1")} // no leader; they redirect to each other
 		d["a:1"] = func(req *peerpb.JoinRequest) (*peerpb.JoinResponse, error) {
 			if time.Since(start) < 20*time.Second {
 				return nil, errors.New("no leader is known here")
 			}
-			return takes(id)(req)
+			return acceptsJoin(id)(req)
 		}
 		d["e:1"] = func(*peerpb.JoinRequest) (*peerpb.JoinResponse, error) {
 			return &peerpb.JoinResponse{ClusterId: []byte("short")}, nil
@@ -112,7 +112,7 @@ func TestJoiner_Ends(t *testing.T) {
 	}
 	broken := newMemStore(n4)
 	broken.fail = &halt.Error{Reason: halt.Directory, Err: errors.New("disk")}
-	if err := newTestJoiner(t, broken, joinDialer{"a:1": takes(id)}, "a:1").Run(t.Context()); !errors.Is(err, broken.fail) {
+	if err := newTestJoiner(t, broken, joinDialer{"a:1": acceptsJoin(id)}, "a:1").Run(t.Context()); !errors.Is(err, broken.fail) {
 		t.Errorf("a store that fails: %v", err)
 	}
 	refusing := newMemStore(n4)
@@ -127,7 +127,7 @@ func TestJoiner_Ends(t *testing.T) {
 		"refusing": {refusing, "start the node with an empty data directory"},
 		"promised": {promised, ""},
 	} {
-		j := newTestJoiner(t, tc.store, joinDialer{"a:1": takes(id)}, "a:1")
+		j := newTestJoiner(t, tc.store, joinDialer{"a:1": acceptsJoin(id)}, "a:1")
 		ctx, cancel := context.WithTimeout(t.Context(), 50*time.Millisecond)
 		err := j.Run(ctx)
 		cancel()
@@ -148,15 +148,15 @@ func TestNewJoiner_Invalid(t *testing.T) {
 	}
 }
 
-type takerEnv struct {
+type joinHandlerEnv struct {
 	raft    *fakeRaft
 	members *fakeMembers
 	store   *memStore
 	taker   *JoinHandler
 }
 
-func newTakerEnv() *takerEnv {
-	e := &takerEnv{raft: newFakeRaft(n1, n2, n3), members: newFakeMembers(n2, n3), store: newMemStore(n1)}
+func newJoinHandlerEnv() *joinHandlerEnv {
+	e := &joinHandlerEnv{raft: newFakeRaft(n1, n2, n3), members: newFakeMembers(n2, n3), store: newMemStore(n1)}
 	e.store.state.ClusterID, e.store.state.Generation = datadir.ClusterID{5}, 6
 	e.store.state.Learn(datadir.Address{ID: n1, Peer: "a:1"}, datadir.Address{ID: n2, Peer: "b:1"}, datadir.Address{ID: n3, Peer: "c:1"})
 	e.taker = NewJoinHandler(JoinHandlerConfig{
@@ -167,10 +167,10 @@ func newTakerEnv() *takerEnv {
 }
 
 // Covers which nodes are added, and the codes and messages of rejections.
-func TestTaker(t *testing.T) {
+func TestJoinHandler(t *testing.T) {
 	for _, tc := range []struct {
 		name     string
-		set      func(*takerEnv)
+		set      func(*joinHandlerEnv)
 		id, addr string
 		caller   string // "" means the same as id
 		level    uint32 // 0 means level 2
@@ -182,25 +182,25 @@ func TestTaker(t *testing.T) {
 		{name: "new node", id: n4, addr: "d:1", calls: "add " + n4},
 		{name: "member again", id: n3, addr: "c:2"},
 		{name: "two nodes with one name", id: "n3-0000000f", addr: "d:1", code: hawser.CodeRefused, says: `a running node already has the name "n3"`},
-		{name: "one name, dead by raft only", set: func(e *takerEnv) { e.members.stop(n3, policy.Alive); e.members.last[n3] = time.Time{} }, id: "n3-0000000f", addr: "c:1", code: hawser.CodeRefused, says: "a running node already has the name"},
-		{name: "wiped node", set: func(e *takerEnv) { e.members.stop(n3, policy.Dead); e.members.last[n3] = time.Time{} }, id: "n3-0000000f", addr: "c:1", calls: "add n3-0000000f"},
+		{name: "one name, dead by raft only", set: func(e *joinHandlerEnv) { e.members.stop(n3, policy.Alive); e.members.last[n3] = time.Time{} }, id: "n3-0000000f", addr: "c:1", code: hawser.CodeRefused, says: "a running node already has the name"},
+		{name: "wiped node", set: func(e *joinHandlerEnv) { e.members.stop(n3, policy.Dead); e.members.last[n3] = time.Time{} }, id: "n3-0000000f", addr: "c:1", calls: "add n3-0000000f"},
 		{name: "address of a live member", id: n4, addr: "c:1", code: hawser.CodeRefused, says: "is in use by the running node n3-00000003"},
 		{name: "the leader's own name", id: "n1-0000000f", addr: "d:1", code: hawser.CodeRefused, says: "a running node already has the name"},
 		{name: "binary too old", id: n4, addr: "d:1", level: 1, code: hawser.CodeRefused, says: "feature level 1 is below the cluster's 2"},
 		{name: "in another's name", id: n4, addr: "d:1", caller: n2, code: hawser.CodeInvalid, says: "on behalf of"},
 		{name: "bad id", id: "n4", addr: "d:1", code: hawser.CodeInvalid, says: "8 hex digits"},
 		{name: "bad address", id: n4, addr: "0.0.0.0:1", code: hawser.CodeInvalid, says: "is a wildcard address"},
-		{name: "not the leader", set: func(e *takerEnv) { e.raft.leader = n2 }, id: n4, addr: "d:1", leader: "b:1"},
-		{name: "no leader", set: func(e *takerEnv) { e.raft.leader = "" }, id: n4, addr: "d:1", code: hawser.CodeUnavailable, says: "no leader"},
-		{name: "full", set: func(e *takerEnv) {
+		{name: "not the leader", set: func(e *joinHandlerEnv) { e.raft.leader = n2 }, id: n4, addr: "d:1", leader: "b:1"},
+		{name: "no leader", set: func(e *joinHandlerEnv) { e.raft.leader = "" }, id: n4, addr: "d:1", code: hawser.CodeUnavailable, says: "no leader"},
+		{name: "full", set: func(e *joinHandlerEnv) {
 			for i := range datadir.MaxMembers {
 				e.raft.conf.Servers = append(e.raft.conf.Servers, Server{ID: fmt.Sprintf("x-%08x", i)})
 			}
 		}, id: n4, addr: "d:1", code: hawser.CodeRefused, says: "the maximum of 64 members"},
-		{name: "change fails", set: func(e *takerEnv) { e.raft.fail = hawser.ErrUnavailable }, id: n4, addr: "d:1", code: hawser.CodeUnavailable, calls: "add " + n4},
+		{name: "change fails", set: func(e *joinHandlerEnv) { e.raft.fail = hawser.ErrUnavailable }, id: n4, addr: "d:1", code: hawser.CodeUnavailable, calls: "add " + n4},
 	} {
 		t.Run(tc.name, func(t *testing.T) {
-			e := newTakerEnv()
+			e := newJoinHandlerEnv()
 			if tc.set != nil {
 				tc.set(e)
 			}
@@ -232,8 +232,8 @@ func TestTaker(t *testing.T) {
 }
 
 // If two new nodes with the same name join at once, only one is added.
-func TestTaker_TwoNewNodesWithOneName(t *testing.T) {
-	e := newTakerEnv()
+func TestJoinHandler_TwoNewNodesWithOneName(t *testing.T) {
+	e := newJoinHandlerEnv()
 	e.taker.cfg.Gossip = func(string) policy.Liveness { return policy.Unknown }
 	refused := 0
 	for i, id := range []string{"n4-0000000a", "n4-0000000b"} {

@@ -118,15 +118,15 @@ func (s *sim) newDisk(addr string) *simDisk {
 }
 
 // start runs a process on d at addr, with the full list of initial peers.
-func (s *sim) start(addr string, d *simDisk, line ...string) *proc {
+func (s *sim) start(addr string, d *simDisk, peers ...string) *proc {
 	s.note("start %s", d.id)
-	if len(line) == 0 {
-		line = s.addrs
+	if len(peers) == 0 {
+		peers = s.addrs
 	}
 	p := &proc{s: s, d: d}
 	d.held++
 	f, err := NewBootstrapper(BootstrapConfig{
-		Self: datadir.Address{ID: d.id, Peer: addr}, InitialPeers: line, Store: p, Dialer: p, Replica: p, JoinAfter: 1, FeatureLevel: 1,
+		Self: datadir.Address{ID: d.id, Peer: addr}, InitialPeers: peers, Store: p, Dialer: p, Replica: p, JoinAfter: 1, FeatureLevel: 1,
 	})
 	if err != nil {
 		s.t.Fatal(err)
@@ -316,9 +316,9 @@ func (s *sim) check() {
 			ruling[s.lines[x]]++
 		}
 	}
-	for line, n := range able {
-		if n > 1 || ruling[line] > 1 {
-			s.fail("from %s: %d clusters have a majority of founders that can vote, %d one that did", line, n, ruling[line])
+	for peers, n := range able {
+		if n > 1 || ruling[peers] > 1 {
+			s.fail("from %s: %d clusters have a majority of founders that can vote, %d one that did", peers, n, ruling[peers])
 		}
 	}
 }

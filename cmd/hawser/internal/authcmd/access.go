@@ -295,8 +295,8 @@ func enable(env *cmdutil.Env, c *cli.Context, conn *client.Client, call cmdutil.
 
 // hasCredentials reports whether the command has a token or a client certificate.
 func hasCredentials(c *cli.Context) bool {
-	shown, err := cmdutil.ReadCredentials(c)
-	return err == nil && shown != (cmdutil.Credentials{}) || c.String(cmdutil.FlagClientCert) != ""
+	credentials, err := cmdutil.ReadCredentials(c)
+	return err == nil && credentials != (cmdutil.Credentials{}) || c.String(cmdutil.FlagClientCert) != ""
 }
 
 func enabled(env *cmdutil.Env, err error) error {

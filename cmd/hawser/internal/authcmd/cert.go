@@ -73,11 +73,11 @@ Example:
 			if err != nil {
 				return err
 			}
-			made, err := tlsutil.NewAuthority("Hawser", valid)
+			issued, err := tlsutil.NewAuthority("Hawser", valid)
 			if err != nil {
 				return err
 			}
-			return writeCertificate(env, c, "ca", made, "next, for each node: hawser cert create-node NAME --host HOST")
+			return writeCertificate(env, c, "ca", issued, "next, for each node: hawser cert create-node NAME --host HOST")
 		},
 	}
 }
@@ -106,12 +106,12 @@ Example:
 			if err != nil {
 				return err
 			}
-			made, err := signer.Node(name, hosts, valid)
+			issued, err := signer.Node(name, hosts, valid)
 			if err != nil {
 				return err
 			}
 			certFile, keyFile := certificateFiles(name)
-			return writeCertificate(env, c, name, made, fmt.Sprintf(
+			return writeCertificate(env, c, name, issued, fmt.Sprintf(
 				"next: copy both files and %s to the node, and start the node with %s", filepath.Base(c.String(flagCA)),
 				cmdutil.ShellQuote([]string{"--tls-cert", certFile, "--tls-key", keyFile, "--tls-client-ca", filepath.Base(c.String(flagCA))})))
 		},
@@ -157,7 +157,7 @@ Example:
 			if err != nil {
 				return err
 			}
-			made, err := signer.Client(c.Args().First(), valid)
+			issued, err := signer.Client(c.Args().First(), valid)
 			if err != nil {
 				return err
 			}
@@ -171,7 +171,7 @@ Example:
 				}
 			}
 			certFile, keyFile := certificateFiles(c.Args().First())
-			return writeCertificate(env, c, c.Args().First(), made, fmt.Sprintf(
+			return writeCertificate(env, c, c.Args().First(), issued, fmt.Sprintf(
 				"next: copy both files and %s to the client, and connect with %s", filepath.Base(c.String(flagCA)),
 				cmdutil.ShellQuote([]string{"--tls-client-cert", certFile, "--tls-client-key", keyFile, "--tls-ca", filepath.Base(c.String(flagCA))})))
 		},
@@ -228,20 +228,20 @@ type newCertificateView struct {
 
 // writeCertificate writes the certificate and its key to new files. It then prints the text in
 // next, which describes the user's next step. It leaves no file behind if it fails.
-func writeCertificate(env *cmdutil.Env, c *cli.Context, name string, made tlsutil.Issued, next string) error {
+func writeCertificate(env *cmdutil.Env, c *cli.Context, name string, issued tlsutil.Issued, next string) error {
 	certFile, keyFile := certificateFiles(name)
 	dir := config.ExpandHome(c.String(cmdutil.FlagDir))
 	certFile, keyFile = filepath.Join(dir, certFile), filepath.Join(dir, keyFile)
-	if err := writeNew(keyFile, made.Key); err != nil {
+	if err := writeNew(keyFile, issued.Key); err != nil {
 		return fmt.Errorf("write the key: %w", err)
 	}
-	if err := writeNew(certFile, made.Certificate); err != nil {
+	if err := writeNew(certFile, issued.Certificate); err != nil {
 		return errors.Join(fmt.Errorf("write the certificate: %w", err), os.Remove(keyFile))
 	}
 	if cmdutil.WantsJSON(c) {
-		return env.WriteJSON(newCertificateView{certFile, keyFile, cmdutil.FormatTimestamp(made.Ends)})
+		return env.WriteJSON(newCertificateView{certFile, keyFile, cmdutil.FormatTimestamp(issued.Ends)})
 	}
-	cmdutil.Notef(env.Stdout, "wrote %s and %s, valid until %s\n%s\n", cmdutil.Escape(certFile), cmdutil.Escape(keyFile), made.Ends.Format(time.DateOnly), cmdutil.Escape(next))
+	cmdutil.Notef(env.Stdout, "wrote %s and %s, valid until %s\n%s\n", cmdutil.Escape(certFile), cmdutil.Escape(keyFile), issued.Ends.Format(time.DateOnly), cmdutil.Escape(next))
 	return nil
 }
 

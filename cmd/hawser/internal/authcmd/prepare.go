@@ -65,8 +65,8 @@ func runPrepare(env *cmdutil.Env, c *cli.Context) error {
 		writeIfMissing(in(secretFile), func() error { return cmdutil.WriteFile(in(secretFile), []byte(peer.NewSecret()+"\n")) }),
 		writeIfMissing(in(adminTokenFile), func() error { return cmdutil.WriteFile(in(adminTokenFile), []byte(auth.NewToken()+"\n")) }),
 		writeIfMissing(in(caFile), func() error {
-			made, err := tlsutil.NewAuthority("Hawser", 10*365*cmdutil.Day)
-			return writePair(in(caFile), in(caKeyFile), made, err)
+			issued, err := tlsutil.NewAuthority("Hawser", 10*365*cmdutil.Day)
+			return writePair(in(caFile), in(caKeyFile), issued, err)
 		}),
 	); err != nil {
 		return err
@@ -77,8 +77,8 @@ func runPrepare(env *cmdutil.Env, c *cli.Context) error {
 		if err != nil {
 			return err
 		}
-		made, err := signer.Node(nodesName, hosts, valid)
-		return writePair(in(certFile), in(keyFile), made, err)
+		issued, err := signer.Node(nodesName, hosts, valid)
+		return writePair(in(certFile), in(keyFile), issued, err)
 	}); err != nil {
 		return err
 	}
@@ -106,12 +106,12 @@ func writeIfMissing(path string, write func() error) error {
 
 // writePair writes the key before the certificate, so that an existing certificate always has a
 // key.
-func writePair(certFile, keyFile string, made tlsutil.Issued, err error) error {
+func writePair(certFile, keyFile string, issued tlsutil.Issued, err error) error {
 	if err != nil {
 		return err
 	}
-	if err := cmdutil.WriteFile(keyFile, made.Key); err != nil {
+	if err := cmdutil.WriteFile(keyFile, issued.Key); err != nil {
 		return err
 	}
-	return cmdutil.WriteFile(certFile, made.Certificate)
+	return cmdutil.WriteFile(certFile, issued.Certificate)
 }

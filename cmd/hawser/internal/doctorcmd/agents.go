@@ -247,10 +247,10 @@ func (s *agentScan) checkOwner(ctx context.Context, conn *client.Client, owner h
 		s.addWithDetail(d, func() string { return openSteps(ctx, conn, last) })
 		return
 	}
-	usual := last.CreatedAt.Sub(first.CreatedAt) / (recentSaves - 1)
-	if len(newest) == recentSaves && !first.CreatedAt.Before(owner.Since) && silence > max(agentSilence, silenceFactor*usual) {
+	interval := last.CreatedAt.Sub(first.CreatedAt) / (recentSaves - 1)
+	if len(newest) == recentSaves && !first.CreatedAt.Before(owner.Since) && silence > max(agentSilence, silenceFactor*interval) {
 		s.add(s.agentFinding("agent-stalled", last.Agent,
-			fmt.Sprintf("the owner %s has not saved for %s, but previously saved every %v", owner.Instance, cmdutil.FormatDuration(silence), usual.Round(time.Millisecond))))
+			fmt.Sprintf("the owner %s has not saved for %s, but previously saved every %v", owner.Instance, cmdutil.FormatDuration(silence), interval.Round(time.Millisecond))))
 	}
 }
 
@@ -287,7 +287,7 @@ func openSteps(ctx context.Context, conn *client.Client, v hawser.Version) (text
 // checkRuns finds durable runs that are due and have no owner. If no worker has registered a
 // workflow, checkRuns reports only one run of that workflow.
 func (s *agentScan) checkRuns(ctx context.Context, conn *client.Client) error {
-	known, named := map[string]bool{}, map[string]bool{} // keyed by the lock name of the workflow
+	known, reported := map[string]bool{}, map[string]bool{} // keyed by the lock name of the workflow
 	for h, err := range conn.Holdings(ctx, hawser.ResourceLock, alert.Workers) {
 		if err != nil && !errors.Is(err, hawser.ErrPermissionDenied) {
 			return err
@@ -308,9 +308,9 @@ func (s *agentScan) checkRuns(ctx context.Context, conn *client.Client) error {
 		due, isDue := labels.Due()
 		waited := min(s.now.Sub(a.Version.CreatedAt), s.now.Sub(due))
 		switch lock := labels.WorkersLock(); {
-		case !isDue || waited < runSilence || named[lock]:
+		case !isDue || waited < runSilence || reported[lock]:
 		case lock != "" && !known[lock]:
-			named[lock] = true
+			reported[lock] = true
 			s.add(s.agentFinding("worker-missing", a.ID, fmt.Sprintf("no worker has registered the workflow %q, and this run has waited for %s", labels.Workflow(), cmdutil.FormatDuration(waited))))
 		default:
 			d := s.agentFinding("run-stalled", a.ID, fmt.Sprintf("the run has no worker, and has recorded nothing for %s: the workers of the workflow %q are busy or not running",

@@ -137,8 +137,8 @@ var HintKinds = []condition.Kind{
 // report new conditions.
 func newFinding(name, about, problem string) Finding {
 	d := Finding{Name: name, Severity: severityWarning, About: about, Problem: problem, Do: []string{}}
-	isWanted := name == "upgrade-held"
-	if isWanted || slices.ContainsFunc(HintKinds, func(k condition.Kind) bool { return k.Name == name }) {
+	isIntended := name == "upgrade-held"
+	if isIntended || slices.ContainsFunc(HintKinds, func(k condition.Kind) bool { return k.Name == name }) {
 		d.Severity = severityHint
 	}
 	for _, k := range slices.Concat(cluster.Conditions(), ProblemKinds, HintKinds) {

@@ -67,8 +67,8 @@ func readConfigFile(env *cmdutil.Env, c *cli.Context) []error {
 }
 
 func errorLine(err error) int {
-	fault, _ := errors.AsType[configfile.LineError](err)
-	return fault.Line
+	lineErr, _ := errors.AsType[configfile.LineError](err)
+	return lineErr.Line
 }
 
 // applySetting sets the flag for s unless it is already set, and returns an error message or "".
@@ -77,8 +77,8 @@ func applySetting(c *cli.Context, s configfile.Setting) string {
 	known := slices.DeleteFunc(slices.Clone(c.Command.Flags), func(f cli.Flag) bool { return !inConfigFile(f.Names()[0]) })
 	i := slices.IndexFunc(known, func(f cli.Flag) bool { return f.Names()[0] == s.Name })
 	if i < 0 {
-		meant := strings.ToLower(strings.ReplaceAll(s.Name, "_", "-"))
-		return fmt.Sprintf("%s is not a setting; did you mean %s?", s.Name, strings.TrimLeft(cli.SuggestFlag(known, meant, true), "-"))
+		normalized := strings.ToLower(strings.ReplaceAll(s.Name, "_", "-"))
+		return fmt.Sprintf("%s is not a setting; did you mean %s?", s.Name, strings.TrimLeft(cli.SuggestFlag(known, normalized, true), "-"))
 	}
 	_, takesList := known[i].(*cli.StringSliceFlag)
 	if s.IsList && !takesList {

@@ -80,7 +80,7 @@ func TestTraceTo_WithAPath(t *testing.T) {
 }
 
 // Claim: unusable OpenTelemetry variables disable tracing, but do not prevent the start.
-func TestOpenTraces_StartsDespiteOddVariables(t *testing.T) {
+func TestOpenTraces_StartsDespiteInvalidVariables(t *testing.T) {
 	server := httptest.NewTLSServer(http.NotFoundHandler())
 	defer server.Close()
 	authority := filepath.Join(t.TempDir(), "ca.pem")

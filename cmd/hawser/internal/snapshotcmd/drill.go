@@ -56,14 +56,14 @@ Examples:
 			if err != nil {
 				return err
 			}
-			begun := time.Now()
+			start := time.Now()
 			view, err := drillNewest(env, c, store, secrets)
-			view.OK, view.Seconds = err == nil, time.Since(begun).Seconds()
+			view.OK, view.Seconds = err == nil, time.Since(start).Seconds()
 			if err != nil {
 				view.Error = err.Error()
 			}
 			if path := config.ExpandHome(c.String(flagTextfile)); path != "" && c.Err() == nil {
-				err = errors.Join(err, writeTextfile(path, view.metrics(begun)))
+				err = errors.Join(err, writeTextfile(path, view.metrics(start)))
 			}
 			if cmdutil.WantsJSON(c) {
 				return errors.Join(env.WriteJSON(view), err)
@@ -201,32 +201,32 @@ func compareCopy(ctx context.Context, a *snapshot.Archive, conn *client.Client, 
 	if differ > 0 {
 		return fmt.Errorf("the restored data differs from the archive for %s; %s", cmdutil.Plural(uint64(differ), "agent"), first)
 	}
-	was, wasErr := a.Access()
-	is, isErr := restored.Access()
-	if err := errors.Join(wasErr, isErr); err != nil {
+	want, wantErr := a.Access()
+	got, gotErr := restored.Access()
+	if err := errors.Join(wantErr, gotErr); err != nil {
 		return err
 	}
-	return errors.Join(compareWork(a.Summary(), restored.Summary()), compareAccess(was, is, time.Now()))
+	return errors.Join(compareWork(a.Summary(), restored.Summary()), compareAccess(want, got, time.Now()))
 }
 
 // compareAccess compares rules and unexpired tokens. It ignores Enforced, because the drill's node
 // never enables access control.
-func compareAccess(was, is snapshot.Access, now time.Time) error {
+func compareAccess(want, got snapshot.Access, now time.Time) error {
 	expired := func(t snapshot.Token) bool { return t.Expires != 0 && t.Expires <= now.Add(time.Minute).UnixNano() }
-	was.Tokens, is.Tokens = slices.DeleteFunc(was.Tokens, expired), slices.DeleteFunc(is.Tokens, expired)
-	if was.Enforced = is.Enforced; !was.Equal(is) {
+	want.Tokens, got.Tokens = slices.DeleteFunc(want.Tokens, expired), slices.DeleteFunc(got.Tokens, expired)
+	if want.Enforced = got.Enforced; !want.Equal(got) {
 		return fmt.Errorf("the restored tokens and rules (%d and %d) differ from those of the archive (%d and %d)",
-			len(is.Tokens), len(is.Rules), len(was.Tokens), len(was.Rules))
+			len(got.Tokens), len(got.Rules), len(want.Tokens), len(want.Rules))
 	}
 	return nil
 }
 
 // compareWork compares the numbers of messages, effects and cuts. It ignores transactions, because
 // the restored cluster removes finished transactions as soon as it starts.
-func compareWork(was, is snapshot.Summary) error {
-	was.Transactions, is.Transactions = 0, 0
-	if was.Messages != is.Messages || was.Effects != is.Effects || was.Cuts != is.Cuts {
-		return fmt.Errorf("the archive contains %s, but the restored cluster contains %s", contentText(was), contentText(is))
+func compareWork(want, got snapshot.Summary) error {
+	want.Transactions, got.Transactions = 0, 0
+	if want.Messages != got.Messages || want.Effects != got.Effects || want.Cuts != got.Cuts {
+		return fmt.Errorf("the archive contains %s, but the restored cluster contains %s", contentText(want), contentText(got))
 	}
 	return nil
 }

@@ -13,7 +13,7 @@ import (
 // finished when the archive was written, because the restored cluster removes them.
 func TestCompareWork(t *testing.T) {
 	t.Parallel()
-	was := snapshot.Summary{Versions: 4, Messages: 3, Effects: 2, Cuts: 1, Transactions: 5}
+	want := snapshot.Summary{Versions: 4, Messages: 3, Effects: 2, Cuts: 1, Transactions: 5}
 	for name, tt := range map[string]struct {
 		change func(*snapshot.Summary)
 		fails  bool
@@ -24,9 +24,9 @@ func TestCompareWork(t *testing.T) {
 		"less effects":      {func(s *snapshot.Summary) { s.Effects-- }, true},
 		"another cut":       {func(s *snapshot.Summary) { s.Cuts++ }, true},
 	} {
-		is := was
-		if tt.change(&is); (compareWork(was, is) != nil) != tt.fails {
-			t.Errorf("%s: %v", name, compareWork(was, is))
+		got := want
+		if tt.change(&got); (compareWork(want, got) != nil) != tt.fails {
+			t.Errorf("%s: %v", name, compareWork(want, got))
 		}
 	}
 }

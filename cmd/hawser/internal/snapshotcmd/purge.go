@@ -82,9 +82,9 @@ func purgeArchive(ctx context.Context, env *cmdutil.Env, path string, secrets en
 			return "", inFile(path, err)
 		}
 	}
-	gone := func(id hawser.AgentID) bool { return slices.Contains(ids, id) }
+	isPurged := func(id hawser.AgentID) bool { return slices.Contains(ids, id) }
 	if strings.HasPrefix(path, s3.Scheme) {
-		return purgeInBucket(ctx, path, backupstore.Purge{Secrets: secrets, Gone: func(_ snapshot.Header, id hawser.AgentID) (bool, error) { return gone(id), nil }})
+		return purgeInBucket(ctx, path, backupstore.Purge{Secrets: secrets, Gone: func(_ snapshot.Header, id hawser.AgentID) (bool, error) { return isPurged(id), nil }})
 	}
 	f, err := cmdutil.CreatePartialFile(path, true)
 	if err != nil {
@@ -92,7 +92,7 @@ func purgeArchive(ctx context.Context, env *cmdutil.Env, path string, secrets en
 	}
 	err = f.KeepOwner() // the nodes may need to read the file
 	if err == nil {
-		err = inFile(path, writeWithout(ctx, env, a, f.File, secrets, gone))
+		err = inFile(path, writeWithout(ctx, env, a, f.File, secrets, isPurged))
 	}
 	if err != nil {
 		return "", errors.Join(err, f.Discard())
@@ -117,9 +117,9 @@ func purgeInBucket(ctx context.Context, address string, purge backupstore.Purge)
 
 // writeWithout writes a copy of the archive that omits every agent for which gone returns true. It
 // then verifies the copy.
-func writeWithout(ctx context.Context, env *cmdutil.Env, a *snapshot.Archive, to *os.File, secrets encryption.Secrets, gone func(hawser.AgentID) bool) error {
+func writeWithout(ctx context.Context, env *cmdutil.Env, a *snapshot.Archive, to *os.File, secrets encryption.Secrets, isPurged func(hawser.AgentID) bool) error {
 	if err := backupstore.Encrypt(to, secrets, func(out io.Writer) error {
-		_, err := a.Without(ctx, out, gone)
+		_, err := a.Without(ctx, out, isPurged)
 		return err
 	}); err != nil {
 		return err

@@ -76,7 +76,7 @@ Examples:
 }
 
 func runRestore(env *cmdutil.Env, c *cli.Context) error {
-	some := c.String(cmdutil.FlagAgent) != "" || c.String(cmdutil.FlagPrefix) != "" || c.IsSet(cmdutil.FlagAt)
+	isPartial := c.String(cmdutil.FlagAgent) != "" || c.String(cmdutil.FlagPrefix) != "" || c.IsSet(cmdutil.FlagAt)
 	switch {
 	case c.IsSet(cmdutil.FlagAt) && c.IsSet(cmdutil.FlagVersion):
 		return cmdutil.UsageErrorf("--%s and --%s are mutually exclusive", cmdutil.FlagAt, cmdutil.FlagVersion)
@@ -88,16 +88,16 @@ func runRestore(env *cmdutil.Env, c *cli.Context) error {
 		return cmdutil.UsageErrorf("--%s requires --%s or --%s", flagAs, cmdutil.FlagAgent, cmdutil.FlagPrefix)
 	case c.String(cmdutil.FlagPrefix) != "" && c.IsSet(flagAs) && c.String(flagAs) == "":
 		return cmdutil.UsageErrorf("--%s is empty, which would restore the agents under their own names", flagAs)
-	case !some && c.Bool(cmdutil.FlagForce):
+	case !isPartial && c.Bool(cmdutil.FlagForce):
 		return cmdutil.UsageErrorf("--%s requires --%s, --%s or --%s", cmdutil.FlagForce, cmdutil.FlagAgent, cmdutil.FlagPrefix, cmdutil.FlagAt)
-	case some && c.IsSet(flagContinues):
+	case isPartial && c.IsSet(flagContinues):
 		return cmdutil.UsageErrorf("--%s applies only to a full restore", flagContinues)
 	case c.String(cmdutil.FlagAgent) == "" && c.String(cmdutil.FlagPrefix) == "" && (c.IsSet(cmdutil.FlagAgent) || c.IsSet(cmdutil.FlagPrefix)):
 		return cmdutil.UsageErrorf("--%s and --%s must not be empty", cmdutil.FlagAgent, cmdutil.FlagPrefix)
 	}
 	return withArchive(c, func(a *snapshot.Archive) error {
 		return cmdutil.WithoutTimeout(c, func(conn *client.Client) error {
-			if some {
+			if isPartial {
 				return restoreAgents(env, c, a, conn)
 			}
 			return restoreAll(env, c, a, conn)

@@ -93,17 +93,17 @@ func checkQuota(l client.Limited, targets []target) error {
 		}
 	}
 	for _, limit := range []struct {
-		what            string
-		has, adds, most uint64
+		what              string
+		used, adds, quota uint64
 	}{
 		{"agents", l.Used.Agents, created, l.Limits.Agents},
 		{"versions", l.Used.Versions, uint64(len(targets)), l.Limits.Versions},
 		{"bytes", l.Used.Bytes, 1, l.Limits.Bytes},
 	} {
-		if limit.most != 0 && limit.adds != 0 && limit.has+limit.adds > limit.most {
+		if limit.quota != 0 && limit.adds != 0 && limit.used+limit.adds > limit.quota {
 			return hawser.Errorf(hawser.CodeStorageFull, "restore", "",
 				"namespace %q uses %d %s of its limit of %d, and the restore needs more; remove data, or raise the limit with \"hawser limits set\"",
-				l.Namespace, limit.has, limit.what, limit.most)
+				l.Namespace, limit.used, limit.what, limit.quota)
 		}
 	}
 	return nil
