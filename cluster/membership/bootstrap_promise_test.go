@@ -79,12 +79,12 @@ func TestGrant(t *testing.T) {
 		{name: "newer from the same coordinator", before: testRequest(testID(4), n1)},
 		{name: "older", before: testRequest(testID(6), other), says: "has agreed to bootstrap the newer cluster"},
 		{name: "refused before", set: func(e *grantEnv, _ *peerpb.PromiseRequest) { e.store.state.Refused = []datadir.ClusterID{testID(5)} }, says: "rejects cluster 05000000"},
-		{name: "the old coordinator still answers", before: testRequest(testID(4), other), set: func(e *grantEnv, _ *peerpb.PromiseRequest) { e.back.Node = other }, says: "at a:1 answers n1-0000000f"},
+		{name: "the old coordinator still answers", before: testRequest(testID(4), other), set: func(e *grantEnv, _ *peerpb.PromiseRequest) { e.back.Node = other }, says: "the node at a:1 is n1-0000000f"},
 		{name: "nobody answers", set: func(e *grantEnv, _ *peerpb.PromiseRequest) { e.back = nil }, says: "cannot reach the coordinator at a:1: connection refused"},
 		{name: "delayed request", set: func(e *grantEnv, _ *peerpb.PromiseRequest) { id := testID(9); e.back.ClusterId = id[:] }, says: "is not bootstrapping cluster"},
 		{name: "founded without us", set: func(e *grantEnv, _ *peerpb.PromiseRequest) { e.back.HasState = true }, says: "bootstrapped the cluster without this node"},
-		{name: "raft state", set: func(e *grantEnv, _ *peerpb.PromiseRequest) { e.raft = true }, says: "has raft state"},
-		{name: "raft state at the last moment", before: testRequest(testID(4), other), set: func(e *grantEnv, _ *peerpb.PromiseRequest) { e.late = true }, says: "already has Raft state from its promise"},
+		{name: "raft state", set: func(e *grantEnv, _ *peerpb.PromiseRequest) { e.raft = true }, says: "already belongs to a cluster"},
+		{name: "raft state at the last moment", before: testRequest(testID(4), other), set: func(e *grantEnv, _ *peerpb.PromiseRequest) { e.late = true }, says: "already has Raft state from an earlier bootstrap"},
 		{name: "taken in", set: func(e *grantEnv, _ *peerpb.PromiseRequest) {
 			e.store.state.ClusterID, e.store.state.Generation = testID(1), 1
 		}, says: "already belongs to a cluster"},

@@ -110,7 +110,7 @@ func (t *JoinHandler) checkJoin(conf Configuration, node datadir.Address, level 
 		return hawser.Errorf(hawser.CodeRefused, "join", node.ID, "the node's feature level %d is below the cluster's level %d; start the node with a newer version of hawser", level, need)
 	}
 	if !member && len(conf.Servers) >= datadir.MaxMembers {
-		return hawser.Errorf(hawser.CodeRefused, "join", node.ID, "the cluster already has the maximum of %d members", len(conf.Servers))
+		return hawser.Errorf(hawser.CodeRefused, "join", node.ID, "the cluster is full: it already has %d members", len(conf.Servers))
 	}
 	for _, s := range conf.Servers {
 		if s.ID == node.ID || !t.live(s.ID) {

@@ -86,7 +86,7 @@ func TestJoiner_FollowsHintsAndRetries(t *testing.T) {
 		if took := time.Since(start); took < 20*time.Second || took > 30*time.Second {
 			t.Errorf("took %v", took)
 		}
-		for _, want := range []string{"e:1: malformed answer", "f:1: connection refused", "b:1 names c:1", "a:1: no leader"} {
+		for _, want := range []string{"e:1: malformed response", "f:1: connection refused", "b:1 redirects to the leader at c:1", "a:1: no leader"} {
 			if !strings.Contains(j.Waiting(), want) {
 				t.Errorf("waited for %q, without %q", j.Waiting(), want)
 			}
@@ -186,7 +186,7 @@ func TestJoinHandler(t *testing.T) {
 		{name: "wiped node", set: func(e *joinHandlerEnv) { e.members.stop(n3, policy.Dead); e.members.last[n3] = time.Time{} }, id: "n3-0000000f", addr: "c:1", calls: "add n3-0000000f"},
 		{name: "address of a live member", id: n4, addr: "c:1", code: hawser.CodeRefused, says: "is in use by the running node n3-00000003"},
 		{name: "the leader's own name", id: "n1-0000000f", addr: "d:1", code: hawser.CodeRefused, says: "a running node already has the name"},
-		{name: "binary too old", id: n4, addr: "d:1", level: 1, code: hawser.CodeRefused, says: "feature level 1 is below the cluster's 2"},
+		{name: "binary too old", id: n4, addr: "d:1", level: 1, code: hawser.CodeRefused, says: "feature level 1 is below the cluster's level 2"},
 		{name: "in another's name", id: n4, addr: "d:1", caller: n2, code: hawser.CodeInvalid, says: "on behalf of"},
 		{name: "bad id", id: "n4", addr: "d:1", code: hawser.CodeInvalid, says: "8 hex digits"},
 		{name: "bad address", id: n4, addr: "0.0.0.0:1", code: hawser.CodeInvalid, says: "is a wildcard address"},
@@ -196,7 +196,7 @@ func TestJoinHandler(t *testing.T) {
 			for i := range datadir.MaxMembers {
 				e.raft.conf.Servers = append(e.raft.conf.Servers, Server{ID: fmt.Sprintf("x-%08x", i)})
 			}
-		}, id: n4, addr: "d:1", code: hawser.CodeRefused, says: "the maximum of 64 members"},
+		}, id: n4, addr: "d:1", code: hawser.CodeRefused, says: "the cluster is full"},
 		{name: "change fails", set: func(e *joinHandlerEnv) { e.raft.fail = hawser.ErrUnavailable }, id: n4, addr: "d:1", code: hawser.CodeUnavailable, calls: "add " + n4},
 	} {
 		t.Run(tc.name, func(t *testing.T) {

@@ -68,7 +68,7 @@ func TestParse_Values(t *testing.T) {
 func TestParse_Faults(t *testing.T) {
 	for text, want := range map[string]string{
 		"a: b\nc:hunter2\ne=hunter2\nf: g": "line 2: expected NAME: VALUE|line 3: expected NAME: VALUE",
-		"a: b\nc: [::1]:7420\nf: g":        "line 2: did not find expected node content; a value with special characters",
+		"a: b\nc: [::1]:7420\nf: g":        "line 2: did not find expected node content; put a value with special characters",
 		"a: b\nc: \"C:\\hunter2\"\nf: g":   "line 2: found unknown escape character",
 		"a: b\nc:\n  d: hunter2\nf: g":     "line 2: c must be a plain value",
 		"a: b\na: hunter2\nf: g":           "line 2: a is already set on line 1",

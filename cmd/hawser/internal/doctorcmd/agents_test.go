@@ -81,7 +81,7 @@ func TestAgentScan_Stalls(t *testing.T) {
 		t.Errorf("before any time has passed: %q", found)
 	}
 	want := []string{
-		"hint agent-stalled default/silent", `warning run-stalled default/runs/hangs step "ask" has not ended`,
+		"hint agent-stalled default/silent", `warning run-stalled default/runs/hangs step "ask" has not finished`,
 		"hint run-stalled default/runs/left", "hint run-stalled default/runs/queued", "warning worker-missing default/runs/new-1",
 	}
 	if found := check(first.CreatedAt.Add(time.Hour)); !slices.Equal(found, want) {
