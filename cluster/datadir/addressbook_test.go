@@ -59,7 +59,7 @@ func TestAddressBook(t *testing.T) {
 	if n := len(b.Addresses()); n != maxBook {
 		t.Fatalf("%d entries", n)
 	}
-	must(t, b.Learn(Address{n2, "b:3"})) // an id that is known is kept up to date
+	must(t, b.Learn(Address{n2, "b:3"})) // a full book still updates a known ID
 	must(t, b.Retain([]string{n2, n3}))
 	if addr, _ := b.Resolve(n2); addr != "b:3" || len(b.Addresses()) != 1 {
 		t.Fatal(b.Addresses())

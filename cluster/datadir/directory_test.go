@@ -35,7 +35,8 @@ func openDirectory(t *testing.T, path, name string) *Directory {
 	return d
 }
 
-// A new directory is private and gets its own ID, which it keeps.
+// A new directory is accessible only to its owner. It gets a new node ID, which stays the same when
+// it is reopened.
 func TestDirectory_NewAndReopened(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "a", "data")
 	d := openDirectory(t, path, "n1")
@@ -53,7 +54,7 @@ func TestDirectory_NewAndReopened(t *testing.T) {
 	if err := d.Close(); err != nil {
 		t.Fatal(err)
 	}
-	// A crash in the middle of writing a new node.json leaves this behind.
+	// Simulate the temporary file that a crash during a write of node.json leaves behind.
 	must(t, os.WriteFile(filepath.Join(path, nodeFileName+".tmp"), []byte(checksumPrefix), 0o600))
 	if again := openDirectory(t, path, "n1"); again.Node().State().Node != id {
 		t.Errorf("id changed from %s to %s", id, again.Node().State().Node)
@@ -63,12 +64,13 @@ func TestDirectory_NewAndReopened(t *testing.T) {
 	}
 }
 
-// An unusable directory is left unchanged, and the error names the actual and the requested values.
+// Open rejects an unusable directory without changing it. The error includes the actual and the
+// expected values.
 func TestDirectory_Refused(t *testing.T) {
 	for _, tc := range []struct {
 		name   string
 		spoil  func(dir string)
-		as     string // node name; "" is n1
+		as     string // node name to open with; "" means n1
 		reason halt.Reason
 		says   string
 	}{
@@ -133,8 +135,8 @@ func TestDirectory_Refused(t *testing.T) {
 	}
 }
 
-// A directory opens with the modes that platforms set, and reports that other users have access. A
-// new volume is made private if possible.
+// Open accepts the permissions that platforms such as Kubernetes set, and reports that other users
+// have access. It restricts a new volume to its owner if possible.
 func TestDirectory_PlatformModes(t *testing.T) {
 	if runtime.GOOS == "windows" {
 		t.Skip("windows has no such modes")
@@ -178,7 +180,7 @@ func write(t *testing.T, dir string, data []byte) {
 	must(t, os.WriteFile(filepath.Join(dir, nodeFileName), data, 0o600))
 }
 
-// TestMain lets the test binary be the other process that holds a directory.
+// TestMain also lets the test binary run as a child process that locks a data directory.
 func TestMain(m *testing.M) {
 	if dir := os.Getenv("HAWSER_TEST_HOLD"); dir != "" {
 		if _, err := Open(dir, "n1", Options{}); err != nil {
@@ -186,7 +188,7 @@ func TestMain(m *testing.M) {
 			os.Exit(1)
 		}
 		fmt.Println("held")
-		_, _ = os.Stdin.Read(make([]byte, 1)) // until the test closes it
+		_, _ = os.Stdin.Read(make([]byte, 1)) // hold the lock until the test closes stdin
 		os.Exit(0)
 	}
 	os.Exit(m.Run())
@@ -272,7 +274,7 @@ func TestDirectory_Ballast(t *testing.T) {
 		if err != nil || got != step.want || (exists() == 1<<20) != step.want || !step.want && exists() != 0 {
 			t.Fatalf("%d free: ballast %v (%d bytes), %v; want %v", free, got, exists(), err, step.want)
 		}
-		left := free // the reserved space is never free, whether or not the file exists
+		left := free // Space never counts the ballast as free, even if the file is deleted
 		if !step.want {
 			left -= min(left, 1<<20)
 		}
@@ -327,8 +329,8 @@ func (w withFree) GetDiskUsage(string) (vfs.DiskUsage, error) {
 	return vfs.DiskUsage{AvailBytes: *w.free, TotalBytes: 1 << 40}, nil
 }
 
-// Claim: the node.json that a node finds or creates at startup survives a power failure. This holds
-// even if the directory's parents are new, and wherever the previous process was killed.
+// Claim: once Open returns, node.json survives a power failure. This holds even if the parent
+// directories are new, and at whichever point the previous process was killed.
 func TestDirectory_StartCountsWhatIsDurable(t *testing.T) {
 	start := func(d *simdisk.Disk) *NodeFile {
 		dir, err := Open("/var/lib/hawser", "n1", Options{FS: d.FS()})

@@ -27,7 +27,8 @@ func exampleState() State {
 	}
 }
 
-// A state survives a round trip, and every flipped bit, truncation and appended byte is detected.
+// Decoding an encoded state returns the original. Decoding fails after any flipped bit, truncation
+// or appended byte.
 func TestNodeFile_FindsEveryChangedBit(t *testing.T) {
 	s := exampleState()
 	data, err := encodeState(s)
@@ -124,8 +125,8 @@ func mustEncode(t *testing.T, s State) []byte {
 	return data
 }
 
-// The list of refused cluster IDs is bounded. The lowest IDs are dropped first, and they remain
-// lower than the highest ID that the node has promised.
+// State.Refused is bounded. Refuse drops the lowest cluster IDs first, and MaxPromised stays above
+// all dropped IDs.
 func TestState_RefusedIsBounded(t *testing.T) {
 	s := State{Format: format, Node: "n1-00000001"}
 	for i := range 3 * maxRefused {
@@ -222,11 +223,11 @@ func TestNodeFile_Update(t *testing.T) {
 	if err := d.Node().Update(func(s *State) error { s.Learn(Address{ID: "n2-00000002", Peer: "b:1"}); return nil }); err != nil {
 		t.Fatal(err)
 	}
-	got.Book = append(got.Book, Address{ID: "n9-00000009", Peer: "x:1"}) // callers get their own copy
+	got.Book = append(got.Book, Address{ID: "n9-00000009", Peer: "x:1"}) // must not change the store, because State returns a copy
 	if s, err := readState(disk.OS, path); err != nil || !reflect.DeepEqual(s, d.Node().State()) || len(s.Book) != 1 {
 		t.Fatalf("the file holds %+v, %v", s, err)
 	}
-	// A directory cannot be replaced by a file.
+	// Make the next write fail by putting a directory at the temporary file's path.
 	if err := os.Mkdir(path+".tmp", 0o700); err != nil {
 		t.Fatal(err)
 	}
@@ -235,7 +236,7 @@ func TestNodeFile_Update(t *testing.T) {
 		if he, ok := errors.AsType[*halt.Error](err); !ok || he.Reason != halt.Directory || !strings.Contains(err.Error(), path) {
 			t.Fatalf("a write that fails gives %v", err)
 		}
-		_ = os.Remove(path + ".tmp") // too late
+		_ = os.Remove(path + ".tmp") // removing the cause must not make updates work again
 	}
 	if len(halted) != 1 || len(d.Node().State().Book) != 1 {
 		t.Fatalf("halted %v, state %+v", halted, d.Node().State())

@@ -19,14 +19,14 @@ import (
 	"github.com/hawserdb/hawser/internal/halt"
 )
 
-// grantEnv is a bootstrapping node at b:1 with the initial peers a:1 and b:1, and a fake node at
-// a:1.
+// grantEnv is the fixture for tests of Grant. It has a bootstrapping node at b:1, and fakes that
+// node's Raft replica and its coordinator at a:1.
 type grantEnv struct {
 	store  *memStore
 	f      *Bootstrapper
 	raft   bool // the node has Raft state
 	quiets int
-	late   bool // raft state appears while raft is being stopped
+	late   bool // if true, Raft state appears during Quiesce
 	back   *peerpb.PromiseResponse
 }
 
@@ -61,17 +61,18 @@ func testRequest(id datadir.ClusterID, coordinator string) *peerpb.PromiseReques
 	}
 }
 
-// Covers which requests for a promise a node grants, and the reasons that it gives when it refuses.
+// Grant accepts a valid bootstrap request, and rejects each kind of invalid request with a specific
+// reason.
 func TestGrant(t *testing.T) {
 	const other = "n1-0000000f"
 	for _, tc := range []struct {
 		name   string
-		before *peerpb.PromiseRequest // an earlier promise
+		before *peerpb.PromiseRequest // a request that the node has already granted
 		set    func(*grantEnv, *peerpb.PromiseRequest)
-		order  byte // of the requested cluster ID; 0 means 5
+		order  byte // sort order of the requested cluster ID; 0 means 5
 		from   string
 		caller string
-		says   string // "" means granted
+		says   string // expected reason for the rejection, or "" if the request is granted
 	}{
 		{name: "first promise"},
 		{name: "again", before: testRequest(testID(5), n1), set: func(e *grantEnv, _ *peerpb.PromiseRequest) { e.back = nil }},
@@ -194,7 +195,7 @@ func FuzzPromiseFrom(f *testing.F) {
 }
 
 // runNet connects nodes that bootstrap concurrently, on real data directories.
-type runNet struct{ nodes sync.Map } // nodes by address
+type runNet struct{ nodes sync.Map } // maps addresses to bootstrappers
 
 func (n *runNet) at(addr string) *Bootstrapper {
 	f, _ := n.nodes.Load(addr)
@@ -257,12 +258,12 @@ func TestBootstrapper_Run(t *testing.T) {
 			t.Errorf("b waits for %q", w)
 		}
 		start("c:1")
-		must(t, <-done) // the coordinator
+		must(t, <-done) // the coordinator finishes first
 		if !states["a:1"].Load() {
 			t.Fatal("somebody else came first")
 		}
 		time.Sleep(time.Second)
-		states["b:1"].Store(true) // the leader called
+		states["b:1"].Store(true) // simulate replication from the leader
 		must(t, <-done)
 		id, _ := dirs["a:1"].Node().State().Identity()
 		for addr, d := range dirs {

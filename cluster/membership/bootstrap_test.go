@@ -24,15 +24,15 @@ var (
 	simFull = flag.Bool("sim.full", false, "try every pair of points with every pair of faults (half a minute), not every fourth point")
 )
 
-// event is a fault at a point of a simulation.
+// event is a fault that a simulation can inject.
 type event struct {
 	name string
 	do   func(*sim)
 }
 
-// faults returns the possible faults of the nodes at addrs. Only the nodes in returning may get
-// their old disk back after it was replaced. If a majority of the old disks came back, two clusters
-// with disjoint members would both be intact.
+// faults returns the faults that can be injected into the nodes at addrs. Only the nodes in
+// returning may get a replaced disk back. They must be a minority, because a majority of old disks
+// would revive the old cluster next to the new one.
 func faults(addrs, returning []string) []event {
 	var all []event
 	for _, addr := range addrs {
@@ -156,15 +156,15 @@ func TestBootstrap_CoordinatorLosesItsDisk(t *testing.T) {
 	}
 }
 
-// The first leader received votes, replicated nothing, and lost its disk. The nodes that voted
-// cannot bootstrap another cluster, and every node reports why it waits.
+// If the first leader receives votes and then loses its disk before it replicates anything, the
+// voters do not bootstrap another cluster. Every node reports why it is waiting.
 func TestBootstrap_VotedAndNothingReplicated(t *testing.T) {
 	s := newSim(t, 3)
 	for len(s.confs) == 0 {
 		s.step(s.at[s.addrs[0]])
 	}
 	b := s.at[s.addrs[1]].d
-	b.raft = b.state.Promise.ClusterID // the vote
+	b.raft = b.state.Promise.ClusterID // simulate that b has voted
 	s.wipe(s.addrs[0])
 	if s.settle() {
 		t.Fatal("a cluster was formed", s.log)
@@ -258,9 +258,9 @@ func TestBootstrap_TwoNodesWithOneName(t *testing.T) {
 	}
 }
 
-// Injects two faults into a bootstrap of two or three nodes, at the coordinator and one other node.
-// With -sim.full it tries all pairs of fault points. The nodes never form two clusters, and every
-// waiting node reports a reason.
+// After two faults during a bootstrap, the nodes never form two clusters, and every waiting node
+// reports a reason. The faults hit the coordinator and one other node, in clusters of two or three
+// nodes. With -sim.full, the test tries all pairs of fault points.
 func TestBootstrap_TwoFaultsAnywhere(t *testing.T) {
 	testutil.Medium(t)
 	for _, n := range []int{2, 3} {
@@ -323,7 +323,7 @@ func randomBootstrap(t *testing.T, seed uint64) bool {
 	n := 2 + rng.IntN(3)
 	s := newSim(t, n)
 	s.note("seed %d", seed)
-	returning := rng.Perm(n)[:n/2] // one less than a majority
+	returning := rng.Perm(n)[:n/2] // only a minority of the disks may return
 	if rng.IntN(2) == 0 {
 		returning[0] = 0 // usually the coordinator's disk returns
 	}
@@ -438,7 +438,7 @@ func TestNewInitialPeers(t *testing.T) {
 		expect int
 		self   string
 		peers  []string
-		want   string // or the error
+		want   string // the list of peers, or a substring of the error
 	}{
 		{1, "a:1", nil, "a:1"},
 		{3, "b:1", []string{"c:1", "a:1"}, "a:1,b:1,c:1"},

@@ -24,7 +24,7 @@ func startController(raft *fakeRaft, members *fakeMembers) *Controller {
 	return NewController(ControllerConfig{Self: n1, Raft: raft, Progress: members, Gossip: members.liveness})
 }
 
-// A standby replaces a dead voter after the stabilisation time and not earlier. The controller
+// The controller replaces a dead voter with a standby, but only after the stabilisation time. It
 // makes one change per second, and removes the dead node after an hour.
 func TestController_ReplacesDeadVoter(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
@@ -52,8 +52,8 @@ func TestController_ReplacesDeadVoter(t *testing.T) {
 	})
 }
 
-// A node that rejoins with an empty disk does not count as dead before its first answer. It is
-// therefore not removed in favour of the old voter with the same name.
+// A node that rejoins with an empty disk does not count as dead before its first response. The
+// controller therefore does not remove the new node and keep the old voter of the same name.
 func TestController_WaitsForANewMember(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		raft, members := newFakeRaft(n1, n2, n3), newFakeMembers(n2, n3)
@@ -148,7 +148,7 @@ func TestController_LeavesAlone(t *testing.T) {
 	}
 }
 
-// A change that fails is tried again in the next round, with a fresh index.
+// The controller retries a failed change in the next round, with the current configuration index.
 func TestController_RetriesAndCloses(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		raft, members := newFakeRaft(n1, n2, n3), newFakeMembers(n2, n3, n4)
@@ -225,7 +225,8 @@ func TestTracker(t *testing.T) {
 	})
 }
 
-// Covers each manual operation, by name and by ID.
+// The manager promotes nodes, removes nodes and transfers leadership, by node name or ID. It
+// rejects unsafe changes with a specific error.
 func TestManager(t *testing.T) {
 	testutil.Medium(t)
 	const old = "n3-0000000f"

@@ -26,9 +26,9 @@ type fakeRaft struct {
 	last     uint64
 	conf     Configuration
 	fail     error
-	pending  bool // changes are appended but not committed
+	pending  bool // if true, changes are appended but not committed
 	calls    []string
-	transfer string // the leader after a transfer to ""
+	transfer string // the node that becomes leader if Transfer gets no target
 }
 
 func newFakeRaft(voters ...string) *fakeRaft {
@@ -128,7 +128,7 @@ func (m *fakeMembers) alive(id string, lag uint64) {
 	m.lag[id], m.gossip[id] = lag, policy.Alive
 }
 
-// stop ends contact with id, and sets its state in gossip.
+// stop makes the member id stop responding, and sets its gossip state to says.
 func (m *fakeMembers) stop(id string, says policy.Liveness) {
 	m.mu.Lock()
 	defer m.mu.Unlock()

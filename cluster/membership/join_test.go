@@ -27,7 +27,7 @@ const (
 	n4 = "n4-00000004"
 )
 
-// joinDialer answers Join by address.
+// joinDialer is a fake Dialer that maps each address to a handler for Join calls.
 type joinDialer map[string]func(*peerpb.JoinRequest) (*peerpb.JoinResponse, error)
 
 func (d joinDialer) Join(_ context.Context, addr string, req *peerpb.JoinRequest) (*peerpb.JoinResponse, error) {
@@ -64,12 +64,12 @@ func newTestJoiner(t *testing.T, store datadir.Store, d Dialer, addrs ...string)
 	return j
 }
 
-// A node tries the addresses in order, follows redirects to the leader, and retries until it is
-// added. It has stored its cluster when Run returns.
+// A joining node tries the addresses in order, follows redirects to the leader, and retries until
+// it is added. The cluster ID is stored before Run returns.
 func TestJoiner_FollowsHintsAndRetries(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		store, id, start := newMemStore(n4), datadir.ClusterID{1}, time.Now()
-		d := joinDialer{"b:1": redirectsTo("c:1"), "c:1": redirectsTo("b:1")} // no leader; they redirect to each other
+		d := joinDialer{"b:1": redirectsTo("c:1"), "c:1": redirectsTo("b:1")} // there is no leader, so the nodes redirect to each other
 		d["a:1"] = func(req *peerpb.JoinRequest) (*peerpb.JoinResponse, error) {
 			if time.Since(start) < 20*time.Second {
 				return nil, errors.New("no leader is known here")
@@ -166,14 +166,15 @@ func newJoinHandlerEnv() *joinHandlerEnv {
 	return e
 }
 
-// Covers which nodes are added, and the codes and messages of rejections.
+// The join handler adds valid nodes as standbys, and rejects the others with a specific code and
+// message.
 func TestJoinHandler(t *testing.T) {
 	for _, tc := range []struct {
 		name     string
 		set      func(*joinHandlerEnv)
 		id, addr string
-		caller   string // "" means the same as id
-		level    uint32 // 0 means level 2
+		caller   string // the authenticated node ID; "" means id
+		level    uint32 // the node's feature level; 0 means 2
 		code     hawser.Code
 		says     string
 		calls    string

@@ -25,7 +25,7 @@ type sim struct {
 	t     *testing.T
 	addrs []string
 	at    map[string]*proc // the process that answers at each address
-	procs []*proc          // every process that was not crashed, zombies too
+	procs []*proc          // all running processes, including zombies that receive no calls
 	shelf map[string][]*simDisk
 	cut   map[string]bool // addresses that are isolated
 	disks int
@@ -42,14 +42,14 @@ type sim struct {
 	failed string
 }
 
-// task is one step of a process. It pauses at every point until it is resumed, so that the steps of
-// several processes can interleave in any order.
+// task is one bootstrap round of a process. It pauses at every fault point until it is resumed, so
+// that the rounds of several processes can interleave in any order.
 type task struct {
 	resume, stopped chan struct{}
 	done            bool
 }
 
-// spawn begins a step of p and runs it to its first point.
+// spawn starts a bootstrap round of p, and runs it to its first fault point.
 func (s *sim) spawn(p *proc) *task {
 	t := &task{resume: make(chan struct{}), stopped: make(chan struct{})}
 	go func() {
@@ -62,7 +62,7 @@ func (s *sim) spawn(p *proc) *task {
 	return t
 }
 
-// proceed runs t to its next point or its end.
+// proceed runs t until its next fault point, or until it finishes.
 func (s *sim) proceed(t *task) {
 	s.task = t
 	t.resume <- struct{}{}
@@ -78,8 +78,8 @@ type simDisk struct {
 	addr  string
 	state datadir.State
 	raft  datadir.ClusterID // cluster of the Raft state, or zero if there is none
-	conf  []string          // the configuration, if it has one
-	held  int               // processes that run on it
+	conf  []string          // the voters in the Raft configuration, if there is one
+	held  int               // number of processes that use this disk
 }
 
 type proc struct {
@@ -203,7 +203,7 @@ func (s *sim) zombie(addr string, rounds int, shelved, back bool) {
 	}
 }
 
-// here marks a fault point.
+// here marks a fault point, at which the simulation may pause p or inject a fault.
 func (s *sim) here(p *proc) {
 	s.point++
 	if t := s.task; t != nil {
@@ -247,7 +247,7 @@ func (s *sim) step(p *proc) {
 	p.belonging, p.err = done, err
 }
 
-// campaign lets p ask for votes if it has a configuration that names it.
+// campaign simulates an election with p as the candidate, if p's configuration includes p.
 func (s *sim) campaign(p *proc) {
 	x := p.d.raft
 	if p.crashed || p.quiesced > 0 || p.d.conf == nil || p.identity() != x || !slices.Contains(p.d.conf, p.d.id) {
@@ -265,7 +265,7 @@ func (s *sim) campaign(p *proc) {
 		if !v.d.raft.IsZero() && v.d.raft != x {
 			s.fail("%s has raft state under %s and identity %s", v.d.id, v.d.raft.Short(), x.Short())
 		}
-		v.d.raft = x // a vote is durable
+		v.d.raft = x // voting gives the voter durable Raft state
 		voters = append(voters, v)
 	}
 	if len(voters)+1 <= len(p.d.conf)/2 {
@@ -293,16 +293,16 @@ func (s *sim) fail(format string, args ...any) {
 	s.t.Helper()
 	message := fmt.Sprintf("%s\nhistory: %v", fmt.Sprintf(format, args...), s.log)
 	if s.task != nil {
-		s.failed = message // the goroutine is not the test's
+		s.failed = message // only the test's own goroutine may call Fatal
 		return
 	}
 	s.t.Fatal(message)
 }
 
-// check verifies the invariant for the clusters that were bootstrapped from one list of initial
-// peers. At most one of these clusters has a majority of initial members that can vote with disks
-// in service. At most one has a majority that has voted. A list of one node is exempt, because two
-// processes that are each configured to run alone are two clusters.
+// check verifies that one list of initial peers never yields two working clusters. Among the
+// clusters bootstrapped from one list, at most one may have a majority of initial members that can
+// still vote, and at most one a majority that has voted. Lists of one node are exempt, because each
+// such process forms its own cluster.
 func (s *sim) check() {
 	able, ruling := map[string]int{}, map[string]int{}
 	for x, conf := range s.confs {

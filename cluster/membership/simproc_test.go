@@ -12,7 +12,7 @@ import (
 	"github.com/hawserdb/hawser/cluster/peer/peerpb"
 )
 
-// State and the next method implement Store.
+// State and Update implement datadir.Store.
 
 func (p *proc) State() datadir.State { return p.d.state.Clone() }
 
@@ -43,7 +43,7 @@ func (p *proc) Update(change func(*datadir.State) error) error {
 	return nil
 }
 
-// HasState and the next methods implement Replica.
+// HasState, Quiesce and Bootstrap implement Replica.
 
 func (p *proc) HasState() bool { return !p.d.raft.IsZero() }
 
@@ -71,7 +71,7 @@ func (p *proc) Bootstrap(voters []string) error {
 	return nil
 }
 
-// call and the next methods implement Dialer.
+// call returns the process that answers at addr. Promise and Join use it to implement Dialer.
 
 func (p *proc) call(addr string) (*proc, error) {
 	if p.s.here(p); p.crashed {

@@ -180,8 +180,8 @@ Examples:
 	}
 }
 
-// grantAdvice returns a suggested command with which an administrator can grant the role that x
-// reports as missing, or "" if there is no such command.
+// grantAdvice returns a hint with the command that grants the missing role in x. It returns "" if
+// the caller has no identity, or if the missing role is admin or unknown.
 func grantAdvice(x client.AccessExplanation, namespace, agent string) string {
 	role, err := auth.ParseRole(x.Needed)
 	if err != nil || role == auth.Admin || x.Identity == "" {

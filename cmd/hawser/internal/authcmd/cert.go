@@ -226,8 +226,8 @@ type newCertificateView struct {
 	Ends        string `json:"ends"`
 }
 
-// writeCertificate writes the certificate and its key to new files. It then prints the text in
-// next, which describes the user's next step. It leaves no file behind if it fails.
+// writeCertificate writes the certificate and its key to new files, and leaves no file behind if it
+// fails. On success it prints next, a hint about the user's next step.
 func writeCertificate(env *cmdutil.Env, c *cli.Context, name string, issued tlsutil.Issued, next string) error {
 	certFile, keyFile := certificateFiles(name)
 	dir := config.ExpandHome(c.String(cmdutil.FlagDir))

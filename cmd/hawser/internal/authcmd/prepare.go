@@ -104,8 +104,8 @@ func writeIfMissing(path string, write func() error) error {
 	return write()
 }
 
-// writePair writes the key before the certificate, so that an existing certificate always has a
-// key.
+// writePair writes a certificate and its key, unless err is set. It writes the key first, so that a
+// certificate file never exists without its key.
 func writePair(certFile, keyFile string, issued tlsutil.Issued, err error) error {
 	if err != nil {
 		return err

@@ -36,7 +36,7 @@ Examples:
 		},
 		Action: func(c *cli.Context) error {
 			path := c.String(cmdutil.FlagFile)
-			if path == "" && c.IsSet(cmdutil.FlagFile) { // an unset shell variable must not send the secret to a log
+			if path == "" && c.IsSet(cmdutil.FlagFile) { // an unset shell variable must not cause the secret to be printed
 				return cmdutil.UsageErrorf("--%s is empty; specify a file, or - for stdout", cmdutil.FlagFile)
 			}
 			secret := peer.NewSecret() + "\n"

@@ -114,7 +114,8 @@ Example:
 	}
 }
 
-// printChange confirms a membership change: it prints action as JSON, or text otherwise.
+// printChange prints the confirmation of a membership change. JSON output contains action, and
+// plain output contains text.
 func printChange(env *cmdutil.Env, c *cli.Context, action, text string) error {
 	return env.Result(c, struct {
 		Action string `json:"action"`

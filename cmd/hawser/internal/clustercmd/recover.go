@@ -68,16 +68,16 @@ type recoverView struct {
 	// NothingLost is true if Best contains every acknowledged write, provided that no directory is
 	// an old copy.
 	NothingLost bool `json:"nothing_lost"`
-	// Majority is true if the directories form a majority, so that the nodes can restart without a
-	// recovery.
+	// Majority is true if the directories belong to a majority of the voters. Those nodes can then
+	// restart without a recovery.
 	Majority bool     `json:"majority"`
 	Voters   []string `json:"voters"`
 	Absent   []string `json:"absent"`
 	// MissingEntries is a lower bound on the number of missing log entries.
 	MissingEntries uint64 `json:"missing_entries"`
-	// Apart lists the directories with acknowledged writes that Best lacks.
+	// Apart lists the directories that contain acknowledged writes which are missing from Best.
 	Apart []string `json:"apart"`
-	// New is the new node, or null if none was created.
+	// New describes the node that the recovery created. It is nil without --into.
 	New *newNodeView `json:"new"`
 }
 
@@ -154,7 +154,7 @@ func checkNamedOnce(dirs []string) error {
 	for _, dir := range dirs {
 		info, err := os.Stat(dir)
 		if err != nil {
-			continue // opening the directory reports the error
+			continue // recovery.Compare reports this error later
 		}
 		if slices.ContainsFunc(seen, func(other os.FileInfo) bool { return os.SameFile(info, other) }) {
 			return cmdutil.UsageErrorf("%s is specified twice", dir)
@@ -241,7 +241,7 @@ func lossText(view recoverView, loss recovery.Loss) string {
 	return strings.Join(lines, "\n") + "\n"
 }
 
-// printNext prints the next steps.
+// printNext prints the commands that the operator should run after "cluster recover".
 func printNext(env *cmdutil.Env, c *cli.Context, view recoverView) error {
 	if view.New == nil {
 		return env.Printf("\nNothing was changed. To recover from %s, add --%s with a new directory:\n  %s\n",

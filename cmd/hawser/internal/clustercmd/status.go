@@ -66,7 +66,8 @@ func showStatus(ctx context.Context, env *cmdutil.Env, c *cli.Context, s client.
 }
 
 // hiddenStatusAdvice returns advice on the role that the caller needs to see the complete status,
-// or "" if nothing is hidden. A status that reports any agents is always complete.
+// or "" if nothing is hidden. A node hides the agent count from callers without that role, so a
+// non-zero count shows that s is complete.
 func hiddenStatusAdvice(ctx context.Context, c *cli.Context, s client.Status) (string, error) {
 	if s.Agents > 0 || s.Leader == "" {
 		return "", nil
@@ -95,7 +96,7 @@ func waitReady(c *cli.Context) (client.Status, error) {
 		if err := conn.Ready(ctx); err != nil {
 			return client.Status{}, err
 		}
-		if s, err := conn.Cluster().Status(ctx); err != nil || s.Ready { // another node may have answered
+		if s, err := conn.Cluster().Status(ctx); err != nil || s.Ready { // Status may reach a different node than Ready did
 			return s, err
 		}
 		time.Sleep(50 * time.Millisecond)
@@ -124,8 +125,8 @@ func leaderNotes(ctx context.Context, c *cli.Context, s client.Status) []string 
 	})
 }
 
-// withoutNumbers removes the numbers from a note, because they change between two calls. Digits inside a
-// node ID are kept.
+// withoutNumbers removes the numbers from a status note, so that notes from two calls can be
+// compared. Digits inside a node ID are kept.
 func withoutNumbers(note string) string {
 	return strings.Join(slices.DeleteFunc(strings.Fields(note), func(word string) bool {
 		return word[0] >= '0' && word[0] <= '9'

@@ -20,8 +20,8 @@ import (
 	"github.com/hawserdb/hawser/internal/config"
 )
 
-// maxBytes limits the file size. It is far larger than a file with every setting and a comment on
-// each.
+// maxBytes is the max size of a configuration file. A file with every setting and its comments is
+// far smaller.
 const maxBytes = 64 << 10
 
 // Setting is one entry of a file.
@@ -31,12 +31,12 @@ type Setting struct {
 	// the literal text, without quotes.
 	Values []string
 	IsList bool
-	Line   int // 1-based
+	Line   int // line number, starting at 1
 }
 
 // LineError is an error in one line of a file. Its text never contains the value of a setting.
 type LineError struct {
-	Line int // 1-based, or 0 if unknown
+	Line int // line number, starting at 1, or 0 if unknown
 	Text string
 }
 
@@ -100,7 +100,7 @@ func decode(text []byte) ([]*yaml.Node, error) {
 	decoder := yaml.NewDecoder(bytes.NewReader(text))
 	err := decoder.Decode(&document)
 	if errors.Is(err, io.EOF) {
-		return nil, nil // nothing but comments
+		return nil, nil // the document is empty or has only comments
 	}
 	if err == nil {
 		if err = decoder.Decode(new(yaml.Node)); err == nil {

@@ -26,7 +26,8 @@ func shown(all []Setting) string {
 	return strings.Join(texts, " ")
 }
 
-// Claim: a file parses the same in every form in which an editor saves it.
+// Claim: a file yields the same settings regardless of the encoding and whitespace that an editor
+// uses.
 func TestRead_AsPeopleSaveFiles(t *testing.T) {
 	const plain = "# node\nname: n1\n\njoin:\n  - a:1\n  - b:2 # second\nempty:\n"
 	const want = "2:name=n1 4:join=[a:1|b:2] 7:empty="
@@ -63,8 +64,8 @@ func TestParse_Values(t *testing.T) {
 	}
 }
 
-// Claim: every error is reported with its line, the rest of the file is parsed, and no value is
-// shown.
+// Claim: parse reports every error with its line number, and still returns the valid settings. No
+// error contains a setting's value.
 func TestParse_Faults(t *testing.T) {
 	for text, want := range map[string]string{
 		"a: b\nc:hunter2\ne=hunter2\nf: g": "line 2: expected NAME: VALUE|line 3: expected NAME: VALUE",

@@ -28,9 +28,9 @@ import (
 const (
 	// A run is stalled if it has recorded nothing for runSilence.
 	runSilence = 30 * time.Second
-	// An agent is stalled if it has made no progress for agentSilence. An agent that sends no
-	// health reports must meet a second condition: its time without progress must exceed
-	// silenceFactor times the average interval between its last recentSaves saves.
+	// An agent is stalled if it has made no progress for agentSilence. If the agent sends no health
+	// reports, that time must also exceed silenceFactor times its usual interval between saves. The
+	// usual interval is the average over the last recentSaves saves.
 	agentSilence               = time.Minute
 	recentSaves, silenceFactor = 3, 10
 	// The doctor reports an agent that makes maxSaveRate or more saves per second. It counts saves
@@ -38,15 +38,17 @@ const (
 	maxSaveRate      = 20
 	savesWindow      = time.Second
 	maxCountedAgents = 100_000
-	// healthSamples is the number of healthy owners in a namespace for which the leader must have a report.
+	// healthSamples is the number of healthy owners per namespace that the doctor samples to verify
+	// that the leader has their health reports.
 	healthSamples = 3
-	// maxRunSize is the size of the largest run whose steps are read.
+	// maxRunSize is the size in bytes of the largest run state that the doctor reads to list its
+	// steps.
 	maxRunSize = 1 << 20
 )
 
-// agentChecks lists the checks of agents. Each check runs once per namespace, with the given
-// concurrency. The checks that do not need to read all agents finish in time regardless of the
-// cluster's size.
+// agentChecks lists the checks of agents. Each check runs once per namespace, in up to concurrency
+// namespaces at a time. Only the checks that read all agents can time out because the cluster is
+// large.
 var agentChecks = []struct {
 	what string
 	// worst is the highest severity that the check can find.
@@ -115,7 +117,7 @@ func (s *agentScan) agentFinding(name string, id hawser.AgentID, problem string)
 func (s *agentScan) checkQuarantines(ctx context.Context, conn *client.Client) error {
 	for a, err := range conn.Agents(ctx, agent.RecordPrefix) {
 		if errors.Is(err, hawser.ErrPermissionDenied) {
-			return nil // reported as rights-missing
+			return nil // the rights-missing finding covers this error
 		}
 		if err != nil {
 			return err
@@ -128,7 +130,7 @@ func (s *agentScan) checkQuarantines(ctx context.Context, conn *client.Client) e
 		s.addWithDetail(s.agentFinding("agent-quarantined", id, "the agent is in quarantine"), func() string {
 			r, err := agent.ReadRecord(ctx, conn, name)
 			if err != nil {
-				return "" // the first suggested command shows the reason
+				return "" // the suggested "agent decisions" command shows the reason instead
 			}
 			return ": " + r.Reason
 		})
@@ -164,19 +166,20 @@ func (s *agentScan) checkHealth(ctx context.Context, conn *client.Client) error 
 
 // checkWorkers checks the owners of durable runs.
 func (s *agentScan) checkWorkers(ctx context.Context, conn *client.Client) error {
-	if err := s.checkClaims(ctx, conn, true); !errors.Is(err, hawser.ErrPermissionDenied) { // a denial is reported as rights-missing
+	if err := s.checkClaims(ctx, conn, true); !errors.Is(err, hawser.ErrPermissionDenied) { // the rights-missing finding covers a denied call
 		return err
 	}
 	return nil
 }
 
-// checkOwners checks the owners of all other agents, such as commands under "agent run".
+// checkOwners checks the owners of agents that are not durable runs, such as commands started by
+// "agent run".
 func (s *agentScan) checkOwners(ctx context.Context, conn *client.Client) error {
 	return s.checkClaims(ctx, conn, false)
 }
 
-// checkClaims checks owners that send no health reports by the times of their saves. It covers
-// durable runs if ofRuns is true, and all other agents otherwise.
+// checkClaims uses the times of recent saves to find stalled owners that send no health reports. It
+// checks durable runs if ofRuns is true, and all other agents otherwise.
 func (s *agentScan) checkClaims(ctx context.Context, conn *client.Client, ofRuns bool) error {
 	prefix, samples := "", healthSamples
 	if ofRuns {
@@ -220,9 +223,9 @@ func (s *agentScan) checkClaims(ctx context.Context, conn *client.Client, ofRuns
 	return nil
 }
 
-// checkRecordedHealth checks an owner's health as recorded in the log. This covers the time after
-// an election, when the new leader has no report yet and checkHealth therefore misses the owner.
-// checkRecordedHealth reports whether the leader has a report from the owner.
+// checkRecordedHealth adds a finding if the Raft log records the owner as unhealthy and the leader
+// has no newer result. checkHealth misses such an owner right after an election, because the new
+// leader has no health reports yet. The result is true if the leader has a report from the owner.
 func (s *agentScan) checkRecordedHealth(ctx context.Context, conn *client.Client, id hawser.AgentID, owner hawser.Holder) (bool, error) {
 	instances, err := conn.Agent(id.Name).Health(ctx)
 	if err != nil {
@@ -287,7 +290,7 @@ func openSteps(ctx context.Context, conn *client.Client, v hawser.Version) (text
 // checkRuns finds durable runs that are due and have no owner. If no worker has registered a
 // workflow, checkRuns reports only one run of that workflow.
 func (s *agentScan) checkRuns(ctx context.Context, conn *client.Client) error {
-	known, reported := map[string]bool{}, map[string]bool{} // keyed by the lock name of the workflow
+	known, reported := map[string]bool{}, map[string]bool{} // both maps are keyed by the workflow's lock name
 	for h, err := range conn.Holdings(ctx, hawser.ResourceLock, alert.Workers) {
 		if err != nil && !errors.Is(err, hawser.ErrPermissionDenied) {
 			return err
@@ -296,7 +299,7 @@ func (s *agentScan) checkRuns(ctx context.Context, conn *client.Client) error {
 	}
 	for a, err := range conn.Agents(ctx, alert.Runs) {
 		if errors.Is(err, hawser.ErrPermissionDenied) {
-			return nil // reported as rights-missing
+			return nil // the rights-missing finding covers this error
 		}
 		if err != nil {
 			return err
@@ -327,8 +330,8 @@ func (s *agentScan) checkWaiting(ctx context.Context, conn *client.Client) error
 		if err != nil {
 			return err
 		}
-		switch w.Kind { //nolint:exhaustive // the other kinds share a finding
-		case hawser.WaitingQuarantine: // checkQuarantines reports it
+		switch w.Kind { //nolint:exhaustive // all other kinds become an agent-waits finding
+		case hawser.WaitingQuarantine: // checkQuarantines reports quarantines
 		case hawser.WaitingEffect:
 			problem := fmt.Sprintf("effect %q began %s ago, and its outcome is unknown: %s", w.ID, cmdutil.FormatDuration(max(s.now.Sub(w.Since), 0)), w.Text)
 			s.add(s.agentFinding(alert.UnknownEffect.String(), w.Agent, strings.TrimSuffix(problem, ": ")))
@@ -364,7 +367,7 @@ func (s *agentScan) checkSaveRates(ctx context.Context, conn *client.Client) err
 		if err != nil && (watch.Err() == nil || ctx.Err() != nil) {
 			return err
 		}
-		if timer == nil { // the watch has begun
+		if timer == nil { // the window starts with the first batch
 			timer = time.AfterFunc(window, stop)
 		}
 		for _, event := range batch.Events {

@@ -33,8 +33,8 @@ func TestAgentScan_RecordedHealth(t *testing.T) {
 	}
 }
 
-// Claim: stalled runs and agents are reported after enough time, and finished ones are not. Method:
-// give the checks a later time.
+// Claim: the doctor reports runs and agents that have stalled for long enough, and ignores finished
+// ones. Method: run the checks with a time in the future.
 func TestAgentScan_Stalls(t *testing.T) {
 	t.Parallel()
 	c := hawsertest.StartCluster(t, 1)
@@ -89,8 +89,8 @@ func TestAgentScan_Stalls(t *testing.T) {
 	}
 }
 
-// Claim: the doctor names a few agents of each kind, in commands for their namespace, and counts
-// the rest.
+// Claim: the doctor lists only a few agents for each kind of finding, and counts the rest. The
+// suggested commands include the agent's namespace.
 func TestAgentScan_IsBounded(t *testing.T) {
 	s := &agentScan{counts: map[[2]string]int{}}
 	for i := range 1000 {

@@ -30,8 +30,8 @@ func (e *report) schedule() (every time.Duration) {
 	return every
 }
 
-// checkBackups checks the age of the newest archive of the whole cluster in dir, which is a
-// directory or a bucket.
+// checkBackups checks the age of the newest full archive in dir. The argument dir is a directory or
+// a bucket address.
 func (e *report) checkBackups(ctx context.Context, dir string, secrets encryption.Secrets, now time.Time) {
 	if dir == "" {
 		if e.schedule() == 0 { // with a schedule, the nodes raise the condition backup-old themselves
@@ -49,7 +49,7 @@ func (e *report) checkBackups(ctx context.Context, dir string, secrets encryptio
 		return
 	}
 	var newest time.Time
-	var locked error // from the last file by name, which is usually the newest
+	var locked error // the last decryption error; the last file by name is usually the newest
 	for _, f := range files {
 		made, err := e.archiveTime(ctx, filepath.Join(dir, f.Name()), secrets)
 		if errors.Is(err, encryption.ErrLocked) {
@@ -89,8 +89,8 @@ func (e *report) checkBucket(ctx context.Context, address string, now time.Time)
 	e.checkBackupAge(place.String(), newest, now)
 }
 
-// isInFuture reports whether an archive was dated by a wrong clock. Such an archive must not hide that
-// backups have stopped.
+// isInFuture reports whether an archive's date is more than an hour ahead of now, which indicates a
+// wrong clock. Such an archive must not hide that backups have stopped.
 func isInFuture(made, now time.Time) bool { return made.Sub(now) > time.Hour }
 
 // checkBackupAge adds a finding if the newest archive in dir is missing or too old.
@@ -119,7 +119,7 @@ func (e *report) archiveTime(ctx context.Context, path string, secrets encryptio
 		return time.Time{}, nil
 	}
 	if s := newestStatus(e.replies); e.schedule() > 0 && a.Header().Generation == s.Generation && a.Header().Revision == s.Revision {
-		return e.now(), nil // scheduled backups skip unchanged data
+		return e.now(), nil // the archive is current, because no data has changed since it was written
 	}
 	return a.Header().CreatedAt, nil
 }

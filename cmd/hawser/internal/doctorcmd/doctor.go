@@ -96,7 +96,7 @@ type ReportView struct {
 	NotExamined []string `json:"not_examined"`
 }
 
-// nodeView is a member of the cluster, or an endpoint.
+// nodeView is the JSON form of a cluster member, or of an endpoint that matches no member.
 type nodeView struct {
 	// ID is empty if the node at the address is unknown.
 	ID string `json:"id"`
@@ -112,7 +112,8 @@ type Finding struct {
 	Name string `json:"name"`
 	// Severity is critical, warning or hint.
 	Severity string `json:"severity"`
-	// About is a node ID, an agent name or an identity. It is empty for the whole cluster.
+	// About is the subject of the finding: a node ID, an agent name or an identity. It is empty if
+	// the finding concerns the whole cluster.
 	About   string   `json:"about"`
 	Problem string   `json:"problem"`
 	Follows string   `json:"follows"`

@@ -130,7 +130,8 @@ func TestDoctor_Backups(t *testing.T) {
 	}
 }
 
-// healthyReply returns the reply of one of three nodes, with n1 as the leader.
+// healthyReply returns the status reply of node id in a healthy three-node cluster whose leader is
+// n1.
 func healthyReply(id string) reply {
 	s := client.Status{ClusterID: "c1", Leader: "n1", Ready: true, Self: client.Member{ID: id}}
 	for _, n := range []string{"n1", "n2", "n3"} {
@@ -139,7 +140,7 @@ func healthyReply(id string) reply {
 	return reply{address: id + ":7420", status: s}
 }
 
-// Claim: each problem is reported once if it is present, with its severity.
+// Claim: the doctor reports each problem exactly once, and with the correct severity.
 func TestReport_Findings(t *testing.T) {
 	slow := client.Condition{Name: "disk-slow", Node: "n2", Text: "its disk is slow"}
 	silent := func(id string) reply { return reply{address: id + ":7420", err: errors.New("refused")} }
@@ -234,7 +235,7 @@ func TestReport_ExplainsSilentNodes(t *testing.T) {
 	}
 }
 
-// Claim: a node that is not ready is critical if no other node is ready.
+// Claim: the not-ready finding is critical if no node of the cluster is ready.
 func TestReport_NoNodeIsReady(t *testing.T) {
 	e := &report{replies: []reply{healthyReply("n1"), healthyReply("n2"), healthyReply("n3")}}
 	for i := range e.replies {

@@ -32,7 +32,8 @@ type reply struct {
 	address string
 	status  client.Status
 	err     error
-	// member is the ID of the member that failed to reply, if the address does not identify it.
+	// member is the ID of the member that a failed call is attributed to. It is set only if the
+	// address does not identify the member.
 	member string
 }
 
@@ -70,9 +71,9 @@ func (e *report) reportIncomplete() {
 	e.Findings = append(e.Findings, d)
 }
 
-// examine queries all nodes, and then checks tokens and agents through the nodes that are ready.
-// The argument every is the backup interval. If --backup-every is not set, the nodes' backup
-// schedule overrides that interval.
+// examine runs all checks and returns the report. It queries all nodes, and then checks tokens,
+// agents and backups. The argument every is the expected backup interval. The nodes' own schedule
+// overrides that interval unless --backup-every is set.
 func examine(c *cli.Context, secrets encryption.Secrets, every time.Duration) *report {
 	e := &report{replies: queryNodes(c), maxBackupAge: every + maxBackupDuration, timeout: c.Duration(flagPatience)}
 	e.NotExamined = []string{}
@@ -89,7 +90,7 @@ func examine(c *cli.Context, secrets encryption.Secrets, every time.Duration) *r
 	e.checkBackups(c.Context, c.String(flagBackups), secrets, e.now())
 	e.reportIncomplete()
 	slices.SortStableFunc(e.Findings, func(a, b Finding) int {
-		const consequence = "no-voter-to-spare" // sorted after its cause
+		const consequence = "no-voter-to-spare" // this finding follows from others, so it sorts last
 		return cmp.Or(slices.Index(severities, a.Severity)-slices.Index(severities, b.Severity), cmp.Compare(oneIf(a.Name == consequence), oneIf(b.Name == consequence)))
 	})
 	return e
@@ -120,8 +121,8 @@ func queryNodes(c *cli.Context) (replies []reply) {
 	return slices.DeleteFunc(replies, repeated(map[string]bool{}))
 }
 
-// repeated returns a predicate that matches further replies from a node already seen. A node may
-// have two addresses.
+// repeated returns a predicate that reports whether an earlier reply came from the same node. A
+// node replies twice if it is reachable at two addresses.
 func repeated(seen map[string]bool) func(reply) bool {
 	return func(r reply) bool {
 		id := r.status.Self.ID

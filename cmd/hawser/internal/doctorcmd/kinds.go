@@ -13,8 +13,8 @@ import (
 	"github.com/hawserdb/hawser/cmd/hawser/internal/cmdutil"
 )
 
-// ProblemKinds lists the problems that only an outside observer can detect, or that need no immediate
-// action. The nodes report all other problems as conditions.
+// ProblemKinds lists the kinds of problems that the doctor detects itself. The nodes report all
+// other problems as conditions.
 var ProblemKinds = []condition.Kind{
 	{
 		Name: "no-answer", Help: "A node does not respond to clients.",
@@ -152,8 +152,8 @@ func newFinding(name, about, problem string) Finding {
 	return d
 }
 
-// fill replaces the placeholder word with name in the suggested commands. It also adds flags to
-// each command that contains the placeholder.
+// fill replaces the placeholder word, such as AGENT, with name in the finding's suggested commands.
+// It also appends flags to each command that contains the placeholder.
 func (d Finding) fill(word, name string, flags ...string) Finding {
 	for i, line := range d.Do {
 		line, remark, hasRemark := strings.Cut(line, "   # ")
@@ -163,7 +163,7 @@ func (d Finding) fill(word, name string, flags ...string) Finding {
 			continue
 		}
 		words[at] = name
-		end := len(words) // end of the arguments
+		end := len(words) // index of the first flag, where the positional arguments end
 		if n := slices.IndexFunc(words[at+1:], func(w string) bool { return strings.HasPrefix(w, "--") }); n >= 0 {
 			end = at + 1 + n
 		}

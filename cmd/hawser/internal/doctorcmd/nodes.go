@@ -100,8 +100,8 @@ func (e *report) serving() (addresses []string) {
 	return addresses
 }
 
-// checkSilentNode reports why a node does not respond, unless the leader has already reported it as
-// silent.
+// checkSilentNode adds a finding that explains why a node does not respond. Except for TLS errors,
+// it adds nothing if the leader has already reported the node as silent.
 func (e *report) checkSilentNode(r reply, members []client.Member) {
 	m := r.memberIn(members)
 	if cause := cmdutil.FindTLSCause(r.err); cause != nil {
@@ -146,8 +146,9 @@ func (e *report) describeFailure(r reply) (problem string, isRefused bool) {
 	return fmt.Sprintf("%s did not respond within %v: %v", r.address, e.timeout, r.err), false
 }
 
-// checkNode evaluates a node that responded. If it finds the cause of other findings, it replaces
-// those findings with the cause. Their advice would be to restart nodes that are running.
+// checkNode evaluates a node that responded. If the node is running but cut off from the leader,
+// checkNode replaces its leader-missing and member-silent findings with member-cut-off. The
+// replaced findings would wrongly advise a restart.
 func (e *report) checkNode(r reply) {
 	s, id := r.status, r.status.Self.ID
 	isLost := e.has("leader-missing", id)
@@ -174,7 +175,7 @@ func (e *report) checkOutage(members []client.Member) {
 		switch d := &e.Findings[i]; {
 		case d.Name == "not-ready", d.Name == "no-answer":
 			d.Severity, d.Follows = severityCritical, follows
-		case e.exitCode() == cmdutil.ExitUnavailable: // TLS errors
+		case e.exitCode() == cmdutil.ExitUnavailable: // every call failed, so the other findings are TLS errors
 			d.Severity = severityCritical
 		}
 	}
@@ -246,8 +247,8 @@ func (e *report) checkVoters(members []client.Member) {
 	}
 }
 
-// unreachedError is the error for a member that has not replied and that cannot be matched to any
-// failed call.
+// unreachedError explains why there is no reply from a member. It is used if none of the failed
+// calls can be attributed to that member.
 type unreachedError string
 
 func (e unreachedError) Error() string { return string(e) }
@@ -266,7 +267,7 @@ func (r *reply) memberIn(members []client.Member) client.Member {
 func (e *report) addUnreached(members []client.Member) {
 	var unreached []client.Member
 	for _, m := range members {
-		// A node that is starting replies without an id.
+		// A node that is still starting replies without an ID, so match it by address.
 		if !slices.ContainsFunc(e.replies, func(r reply) bool {
 			return r.status.Self.ID == m.ID || r.status.Self.ID == "" && r.memberIn(members).ID == m.ID
 		}) {
@@ -279,7 +280,7 @@ func (e *report) addUnreached(members []client.Member) {
 			unidentified = append(unidentified, r)
 		}
 	}
-	if len(unreached) == 1 && unreached[0].ClientAddress == "" && len(unidentified) == 1 { // one endpoint is silent, and one member is missing
+	if len(unreached) == 1 && unreached[0].ClientAddress == "" && len(unidentified) == 1 { // the only unknown endpoint must be the only missing member
 		unidentified[0].member = unreached[0].ID
 		return
 	}

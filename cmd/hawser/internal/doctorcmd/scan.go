@@ -23,14 +23,15 @@ import (
 )
 
 const (
-	// maxFindingsPerKind limits the agents or tokens that the doctor names for each kind and severity.
+	// maxFindingsPerKind is the max number of findings about agents or tokens that the doctor
+	// prints for each kind and severity.
 	maxFindingsPerKind = 5
 	// maxNamespaces limits the namespaces that the doctor checks.
 	maxNamespaces = 1000
 )
 
 // agentScan collects findings about tokens and agents. Its checks run concurrently, so that a slow
-// check takes no time from the others. It is safe for concurrent use.
+// check does not delay the others. It is safe for concurrent use.
 type agentScan struct {
 	cfg client.Config
 	// now is the cluster time.
@@ -42,7 +43,7 @@ type agentScan struct {
 
 	mu      sync.Mutex
 	found   []Finding
-	counts  map[[2]string]int // by name and severity
+	counts  map[[2]string]int // number of findings, by name and severity
 	skipped []string
 	// incomplete is the highest severity that an unfinished check could have found.
 	incomplete string
@@ -76,7 +77,7 @@ func (e *report) scanAgents(c *cli.Context) {
 		s.skip(severityWarning, "agents", err)
 	}
 	if s.hasAllTokens {
-		e.drop("", "token-ends") // the leader's condition does not name the tokens
+		e.drop("", "token-ends") // the scan's findings are more specific than the leader's condition
 	}
 	slices.Sort(s.skipped)
 	e.Findings = append(e.Findings, s.findings()...)
@@ -135,7 +136,7 @@ func (s *agentScan) checkTokens(ctx context.Context, conn *client.Client) error 
 	state, err := conn.Access().Show(ctx, "")
 	s.hasAllTokens = err == nil
 	if errors.Is(err, hawser.ErrPermissionDenied) {
-		s.skip("", "tokens of other identities", errors.New("listing them requires the admin role")) // the leader's condition token-ends covers them
+		s.skip("", "tokens of other identities", errors.New("listing them requires the admin role")) // the leader's token-ends condition covers these tokens
 		var own client.AccessExplanation
 		if own, err = conn.Access().Explain(ctx, "", "impact", ""); err == nil {
 			state, err = conn.Access().Show(ctx, own.Identity)
@@ -153,19 +154,19 @@ func (s *agentScan) checkTokens(ctx context.Context, conn *client.Client) error 
 			when = "expired " + cmdutil.FormatDuration(s.now.Sub(t.Ends)) + " ago"
 		}
 		d := newFinding("token-ends", t.Identity, fmt.Sprintf("token %s %s, at %s", t.ID, when, t.Ends.UTC().Format(time.RFC3339)))
-		if d.Do = d.Do[1:]; !t.IsDue(s.now) { // the first command lists the tokens
+		if d.Do = d.Do[1:]; !t.IsDue(s.now) { // drop the first suggested command, which only lists tokens
 			d.Severity = severityHint
 		}
-		s.add(d.fill("ID", t.ID).fill("IDENTITY", t.Identity)) // in this order, because an identity may be named ID
+		s.add(d.fill("ID", t.ID).fill("IDENTITY", t.Identity)) // fill ID first, because an identity may be named "ID"
 	}
 	return err
 }
 
-// add adds a finding. Beyond maxFindingsPerKind it only counts the finding.
+// add records a finding. Once a kind has maxFindingsPerKind findings, add only counts further ones.
 func (s *agentScan) add(d Finding) { s.addWithDetail(d, func() string { return "" }) }
 
-// addWithDetail is like add, but appends the text that the function more returns to the finding's
-// problem. It calls that function only if the finding is shown.
+// addWithDetail is like add, but appends the result of more to the finding's Problem. It calls more
+// only if the finding will be printed.
 func (s *agentScan) addWithDetail(d Finding, more func() string) {
 	s.mu.Lock()
 	kind := [2]string{d.Name, d.Severity}

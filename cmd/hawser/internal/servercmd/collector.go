@@ -25,9 +25,10 @@ import (
 )
 
 const (
-	// maxSpans bounds the spans that may wait for the collector. Their queue is allocated at the start.
+	// maxSpans is the max size of the queue of spans to export. The limit matters because the whole
+	// queue is allocated at startup.
 	maxSpans = 1 << 24
-	// maxTraceMillis bounds the delays and timeouts of the OTEL_ variables.
+	// maxTraceMillis is the max delay or timeout, in milliseconds, that an OTEL_ variable may set.
 	maxTraceMillis = 1<<31 - 1
 	// collectorTimeoutMillis is the default timeout of one request to the collector.
 	collectorTimeoutMillis = 10_000
@@ -41,7 +42,8 @@ type collectorConfig struct {
 	headers map[string]string
 	client  *http.Client
 	batch   []sdktrace.BatchSpanProcessorOption
-	// secrets are removed from logged errors, because a collector may repeat them in a response.
+	// secrets lists the credentials to redact from logged errors. A collector may repeat them in
+	// its response.
 	secrets []string
 }
 
@@ -80,9 +82,9 @@ func newCollectorConfig(address *url.URL, getenv func(string) string) (collector
 	return c, errors.Join(v.errs...)
 }
 
-// redact returns text without the secrets of c.
+// redact returns text with the collector's credentials hidden.
 func (c collectorConfig) redact(text string) string {
-	const minSecret = 4 // shorter values, such as the number of a tenant, would also match status codes
+	const minSecret = 4 // redacting shorter values, such as a tenant number, would also hide status codes
 	for _, secret := range c.secrets {
 		if len(secret) >= minSecret {
 			text = strings.ReplaceAll(text, secret, config.Hidden)
@@ -91,7 +93,8 @@ func (c collectorConfig) redact(text string) string {
 	return text
 }
 
-// queryTransport adds the query of the collector's URL, which OpenTelemetry's exporter drops.
+// queryTransport restores the query string of the collector's URL on each request, because
+// OpenTelemetry's exporter drops it.
 type queryTransport struct {
 	next        http.RoundTripper
 	host, query string
@@ -99,7 +102,7 @@ type queryTransport struct {
 
 // RoundTrip implements http.RoundTripper.
 func (t queryTransport) RoundTrip(r *http.Request) (*http.Response, error) {
-	if r.URL.Host == t.host && r.URL.RawQuery == "" { // a redirect may lead to another host
+	if r.URL.Host == t.host && r.URL.RawQuery == "" { // do not send the query to another host after a redirect
 		r = r.Clone(r.Context())
 		r.URL.RawQuery = t.query
 	}

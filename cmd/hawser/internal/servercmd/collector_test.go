@@ -34,14 +34,15 @@ func exportSpan(t *testing.T, traceTo string) string {
 	_, span := cfg.Traces.Tracer("node").Start(caller, "save")
 	span.End()
 	if err := cfg.Traces.(*sdktrace.TracerProvider).ForceFlush(t.Context()); err != nil {
-		otel.Handle(err) // as the batcher does
+		otel.Handle(err) // OpenTelemetry's batcher reports errors this way
 	}
 	end()
 	return log.String()
 }
 
-// Claim: the user, password, query and headers reach a collector over TLS, and stay out of the log
-// even if the collector repeats them in an error.
+// Claim: the node sends the URL's user, password and query, and the configured headers, to a
+// collector over TLS. These credentials never appear in the log, even if the collector repeats them
+// in an error.
 func TestCollector_Credentials(t *testing.T) {
 	seen := make(chan string, 1)
 	server := httptest.NewTLSServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
@@ -70,7 +71,8 @@ func TestCollector_Credentials(t *testing.T) {
 	}
 }
 
-// Claim: with --trace-to, the node names an invalid variable without its value, and sends traces.
+// Claim: if --trace-to is set and an OTEL_ variable is invalid, the node logs the variable's name
+// but not its value, and still sends traces.
 func TestCollector_InvalidVariables(t *testing.T) {
 	for _, variable := range []string{
 		"OTEL_EXPORTER_OTLP_HEADERS=Authorization: Basic SECRET==", "OTEL_EXPORTER_OTLP_HEADERS=Authorization: Bearer SECRET",

@@ -15,11 +15,10 @@ import (
 	"github.com/hawserdb/hawser/internal/config"
 )
 
-// Names of the server's flags. Names that other commands share are in package cmdutil.
+// Names of the server's flags. Flags that other commands also use are declared in package cmdutil.
 //
-// serverConfig copies each to the field of cluster.Config with a
-// similar name. Every flag is also an environment variable and a key in the --config file, so
-// docs/hawser.yaml must describe it.
+// serverConfig copies the flags to a cluster.Config. Every flag is also an environment variable and
+// a key in the --config file, so docs/hawser.yaml must describe every flag.
 const (
 	flagClientAddr      = "client-addr"
 	flagPeerAddr        = "peer-addr"
@@ -146,7 +145,8 @@ func logConfig(logger *slog.Logger, cfg cluster.Config) {
 		"encryption_key_file", loggedPath(cfg.EncryptionKeyFile), "has_encryption_key_command", cfg.EncryptionKeyCommand != "", "version", cfg.Version)
 }
 
-// loggedPath returns path, unless it is a secret that was given in place of a file name.
+// loggedPath returns path for use in the log. It returns a placeholder if path looks like a secret
+// that the user passed instead of a file name.
 func loggedPath(path string) string {
 	if config.CheckPath(path) != nil {
 		return config.Hidden

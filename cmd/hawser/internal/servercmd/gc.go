@@ -14,7 +14,8 @@ import (
 )
 
 const (
-	// targetGarbage is the garbage that a medium-sized heap may accumulate between collections.
+	// targetGarbage is the number of bytes by which a medium-sized heap may grow between two
+	// garbage collections.
 	targetGarbage = 128 << 20
 	// minMemoryLimit is the lower bound of the soft memory limit.
 	minMemoryLimit = 1280 << 20
@@ -26,8 +27,9 @@ type gcSettings struct {
 	limit   int64
 }
 
-// gcSettingsFor returns the settings for a process whose live heap and stacks take used bytes. The
-// limit is always above used, because the collector runs continuously at its limit.
+// gcSettingsFor returns the garbage collector settings for a process with used bytes of live heap
+// and stacks. The memory limit always exceeds used, because the collector would otherwise run
+// continuously.
 func gcSettingsFor(used uint64) gcSettings {
 	percent := min(100, max(25, 100*targetGarbage/max(used, 1)))
 	return gcSettings{int(percent), int64(max(minMemoryLimit, used+used/4))}

@@ -5,8 +5,8 @@ package servercmd
 
 import "testing"
 
-// Claim: garbage may double a small heap, add 128 MiB to a medium heap, and add a quarter to a
-// large heap. The limit always exceeds the live size.
+// Claim: between collections, a small heap may double, a medium heap may grow by 128 MiB, and a
+// large heap may grow by a quarter. The memory limit always exceeds the live heap.
 func TestGCSettingsFor(t *testing.T) {
 	for used, want := range map[uint64]gcSettings{
 		0: {100, minMemoryLimit}, 100 << 20: {100, minMemoryLimit}, 256 << 20: {50, minMemoryLimit},

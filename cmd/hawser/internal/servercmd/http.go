@@ -19,8 +19,8 @@ import (
 	"github.com/hawserdb/hawser/internal/config"
 )
 
-// apiDrainTimeout limits the time that HTTP requests may continue while the node stops. After that they
-// fail with an error that states whether they were executed.
+// apiDrainTimeout is the time that in-flight HTTP requests may take to finish when the node stops.
+// Requests that take longer fail with an error that states whether they were executed.
 const apiDrainTimeout = 3 * time.Second
 
 // serveAPI enables the node's HTTP API, and returns a function that shuts it down. Plain HTTP is
@@ -89,7 +89,8 @@ func httpHostsFromFlag(c *cli.Context) ([]string, error) {
 	return hosts, nil
 }
 
-// conditionAdvice returns the console's advice for each condition, which is the same as the doctor's.
+// conditionAdvice returns the advice that the web console shows for each condition. The doctor
+// prints the same advice.
 func conditionAdvice() map[string]gateway.Advice {
 	all := map[string]gateway.Advice{}
 	for _, k := range cluster.Conditions() {

@@ -17,7 +17,7 @@ import (
 
 // logLevel is a node's log level. It can change at run time if --log-level names a file.
 type logLevel struct {
-	value string // the value of the flag
+	value string // the value of --log-level: a level or a file name
 	slog.LevelVar
 }
 
@@ -53,7 +53,7 @@ func readLevel(file string) ([]byte, error) {
 		return nil, err
 	}
 	defer func() { _ = f.Close() }()
-	return io.ReadAll(io.LimitReader(f, 100)) // far more than the longest word
+	return io.ReadAll(io.LimitReader(f, 100)) // 100 bytes are enough for any level name
 }
 
 // reload reads the level again and logs any change. On an error it keeps the current level.

@@ -10,7 +10,8 @@ import (
 	"testing"
 )
 
-// Claim: the level is read from a file in any encoding that an editor or a Windows shell writes.
+// Claim: the node reads its log level from a file in any encoding that an editor or a Windows shell
+// writes.
 func TestLogLevel_OfAFile(t *testing.T) {
 	for _, text := range []string{"debug", "DEBUG\r\n", "\ufeffdebug\r\n", "\xff\xfed\x00e\x00b\x00u\x00g\x00\r\x00\n\x00"} {
 		file := filepath.Join(t.TempDir(), "level")

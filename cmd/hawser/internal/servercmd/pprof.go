@@ -46,8 +46,8 @@ func openProfiler(ctx context.Context, port int, log *slog.Logger) (end func()) 
 	}
 }
 
-// profiler returns the pprof handler. It accepts only a loopback Host header, because a web page
-// can make a local browser send requests under other names.
+// profiler returns the pprof handler. To prevent DNS rebinding attacks from web pages, the handler
+// accepts only requests with a loopback Host header.
 func profiler() http.Handler {
 	mux := http.NewServeMux()
 	mux.HandleFunc("/debug/pprof/", pprof.Index)

@@ -26,9 +26,9 @@ import (
 // closing the stores.
 const StopTimeout = 30 * time.Second
 
-// haltTimeout limits the shutdown of a node that has halted itself. The node's goroutines may wait
-// for the store indefinitely. If the node is the leader, no other node can lead until its process
-// exits.
+// haltTimeout is the shutdown timeout of a node that has halted after a fatal error. A timeout is
+// needed because the node's goroutines may block on the store indefinitely. It is short because a
+// halted leader blocks a new election until its process exits.
 const haltTimeout = 2 * time.Second
 
 // Command returns the "hawser server" command.
@@ -54,7 +54,7 @@ Examples:
 func runServer(env *cmdutil.Env, c *cli.Context) error {
 	errs := ReadSettings(env, c)
 	if c.Bool(flagCheck) && slices.ContainsFunc(errs, isUnreadableFile) {
-		return configError(errs) // all other errors would only follow from the missing file
+		return configError(errs) // further errors would only be caused by the unreadable file
 	}
 	level := &logLevel{value: c.String(flagLogLevel)}
 	cfg, origins, flagErrs := readServerFlags(env, c, level)
@@ -82,7 +82,7 @@ func runServer(env *cmdutil.Env, c *cli.Context) error {
 	}
 	defer endTraces()
 	if c.Bool(cmdutil.FlagStopWithStdin) {
-		go func() { // exits with the process, because a read of stdin cannot be canceled
+		go func() { // runs until the process exits, because a read from stdin cannot be canceled
 			_, _ = io.Copy(io.Discard, env.Stdin)
 			cancel()
 		}()
@@ -110,7 +110,7 @@ func serve(ctx context.Context, cfg cluster.Config, origins []string, level *log
 	hangups := make(chan os.Signal, 1) // from here on, SIGHUP does not kill the process
 	signal.Notify(hangups, syscall.SIGHUP)
 	defer signal.Stop(hangups)
-	sigpipe := make(chan os.Signal, 1) // the node outlives the reader of its log
+	sigpipe := make(chan os.Signal, 1) // keep running if the process that reads the log exits
 	signal.Notify(sigpipe, syscall.SIGPIPE)
 	defer signal.Stop(sigpipe)
 	node, err := cluster.Open(ctx, cfg)
@@ -176,10 +176,11 @@ func closeWithin(ctx context.Context, end func(context.Context) error) error {
 // checkTimeout limits the DNS lookups of --check.
 const checkTimeout = 10 * time.Second
 
-// checkServer prints whether a node can start. The error lists all problems, beginning with errs,
-// which come from the environment and the configuration file.
+// checkServer implements --check. It prints a confirmation if the node can start, and otherwise
+// returns an error that lists all problems. The argument errs holds the problems already found in
+// the flags, the environment and the configuration file.
 func checkServer(env *cmdutil.Env, c *cli.Context, cfg cluster.Config, errs []error) error {
-	cfg.Logger = nil // a check logs nothing
+	cfg.Logger = nil // --check does not log
 	ctx, cancel := context.WithTimeout(c.Context, checkTimeout)
 	defer cancel()
 	errs = append(errs, cfg.Check(ctx)...)

@@ -16,8 +16,8 @@ import (
 	"github.com/hawserdb/hawser/internal/config"
 )
 
-// serverSettings returns the server's flags that environment variables can set: all except the
-// hidden flag with which "hawser dev" controls its nodes.
+// serverSettings returns the names of the server flags that environment variables can set. It
+// excludes only the hidden flag that "hawser dev" uses to stop its nodes.
 func serverSettings() map[string]bool {
 	settings := map[string]bool{}
 	for _, f := range serverFlags() {
@@ -71,8 +71,9 @@ func errorLine(err error) int {
 	return lineErr.Line
 }
 
-// applySetting sets the flag for s unless it is already set, and returns an error message or "".
-// The message never includes a value, because the file may contain secrets.
+// applySetting applies a setting from the configuration file, unless its flag is already set. It
+// returns an error message, or "" on success. The message never includes a value, because the file
+// may contain secrets.
 func applySetting(c *cli.Context, s configfile.Setting) string {
 	known := slices.DeleteFunc(slices.Clone(c.Command.Flags), func(f cli.Flag) bool { return !inConfigFile(f.Names()[0]) })
 	i := slices.IndexFunc(known, func(f cli.Flag) bool { return f.Names()[0] == s.Name })

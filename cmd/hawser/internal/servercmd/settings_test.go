@@ -55,15 +55,15 @@ func TestSettings_Precedence(t *testing.T) {
 	}
 }
 
-// Claim: the example in the manual lists every setting, and is valid both as it is and with every
-// line uncommented.
+// Claim: the manual's example configuration file lists every setting. The file is valid both
+// unchanged and with every setting uncommented.
 func TestSettings_Example(t *testing.T) {
 	text, err := os.ReadFile("../../../../docs/hawser.yaml")
 	if err != nil {
 		t.Fatal(err)
 	}
 	all := regexp.MustCompile(`(?m)^#([a-z])`).ReplaceAllString(string(text), "$1")
-	oneKey := regexp.MustCompile(`(?m)^encryption-key-command:.*$`).ReplaceAllString(all, "") // conflicts with the key file
+	oneKey := regexp.MustCompile(`(?m)^encryption-key-command:.*$`).ReplaceAllString(all, "") // this setting cannot be combined with encryption-key-file
 	oneKey = strings.Replace(oneKey, "/etc/hawser/webhook", "'"+configFile(t, "https://chat.example/hook\n")+"'", 1)
 	for _, text := range []string{string(text), oneKey} {
 		cfg, errs := settingsOf(t, nil, "--config", configFile(t, text))
@@ -78,7 +78,8 @@ func TestSettings_Example(t *testing.T) {
 	}
 }
 
-// Claim: a list of hosts is split at commas, wherever it is set.
+// Claim: a list of hosts is split at commas, whether it comes from a flag, the environment or the
+// configuration file.
 func TestSettings_HostsSplitAtCommas(t *testing.T) {
 	const list = "a.test,b.test:7480, https://bücher.test/"
 	for _, tc := range []struct {

@@ -38,7 +38,7 @@ const (
 func checkTraceTo(address string) error {
 	u, err := url.Parse(address)
 	if address != "" && (err != nil || u.Scheme != "http" && u.Scheme != "https" || u.Host == "") {
-		return cmdutil.UsageErrorf("--%s must be the URL of a collector, such as http://127.0.0.1:4318", flagTraceTo) // the value may contain a key
+		return cmdutil.UsageErrorf("--%s must be the URL of a collector, such as http://127.0.0.1:4318", flagTraceTo) // omit the value, which may contain an API key
 	}
 	return nil
 }
@@ -72,14 +72,14 @@ func collectorURLs(traceTo string, getenv func(string) string) ([]string, error)
 		return []string{traceTo}, nil
 	}
 	u.Path = path + tracesPath
-	if traceTo != "" && path != "" { // the flag may also be the complete URL
+	if traceTo != "" && path != "" { // --trace-to may be a base URL or a complete URL, so try both
 		return []string{u.String(), traceTo}, nil
 	}
 	return []string{u.String()}, nil
 }
 
-// exporters sends spans through the first exporter whose URL the collector accepts. The batcher
-// makes one call at a time.
+// exporters is a SpanExporter that tries each of its exporters until the collector accepts one. It
+// needs no lock, because OpenTelemetry's batcher makes one call at a time.
 type exporters []sdktrace.SpanExporter
 
 // ExportSpans implements sdktrace.SpanExporter.
@@ -91,7 +91,7 @@ func (e exporters) ExportSpans(ctx context.Context, spans []sdktrace.ReadOnlySpa
 			e[0], e[i] = e[i], e[0]
 			return nil
 		}
-		if errs = append(errs, err); !strings.Contains(err.Error(), ": 40") { // the error has the status only as text
+		if errs = append(errs, err); !strings.Contains(err.Error(), ": 40") { // try the next URL only after a 40x status, which the error carries only as text
 			break
 		}
 	}
@@ -115,7 +115,7 @@ func openTraces(ctx context.Context, traceTo string, getenv func(string) string,
 	if len(urls) > 0 {
 		end, err = exportTraces(ctx, urls, traceTo != "", getenv, cfg)
 	}
-	if err != nil && traceTo == "" { // the variables may be meant for other programs
+	if err != nil && traceTo == "" { // only warn, because the OTEL_ variables may be meant for other programs
 		cfg.Logger.Warn("tracing is disabled", "error", err)
 		return func() {}, nil
 	}

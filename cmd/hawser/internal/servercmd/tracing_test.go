@@ -54,8 +54,8 @@ func TestCollectorURLs(t *testing.T) {
 	}
 }
 
-// Claim: traces reach a collector below the path of --trace-to, and also a collector at exactly
-// that path.
+// Claim: if --trace-to has a path, traces reach a collector that listens at PATH/v1/traces, and
+// also one that listens at PATH itself.
 func TestTraceTo_WithAPath(t *testing.T) {
 	t.Parallel()
 	for _, path := range []string{"/otlp" + tracesPath, "/otlp"} {
@@ -79,7 +79,7 @@ func TestTraceTo_WithAPath(t *testing.T) {
 	}
 }
 
-// Claim: unusable OpenTelemetry variables disable tracing, but do not prevent the start.
+// Claim: invalid OpenTelemetry variables disable tracing, but the node still starts.
 func TestOpenTraces_StartsDespiteInvalidVariables(t *testing.T) {
 	server := httptest.NewTLSServer(http.NotFoundHandler())
 	defer server.Close()

@@ -209,8 +209,8 @@ func compareCopy(ctx context.Context, a *snapshot.Archive, conn *client.Client, 
 	return errors.Join(compareWork(a.Summary(), restored.Summary()), compareAccess(want, got, time.Now()))
 }
 
-// compareAccess compares rules and unexpired tokens. It ignores Enforced, because the drill's node
-// never enables access control.
+// compareAccess returns an error if the rules or the unexpired tokens differ. It ignores the
+// Enforced field, because the drill's node never enables access control.
 func compareAccess(want, got snapshot.Access, now time.Time) error {
 	expired := func(t snapshot.Token) bool { return t.Expires != 0 && t.Expires <= now.Add(time.Minute).UnixNano() }
 	want.Tokens, got.Tokens = slices.DeleteFunc(want.Tokens, expired), slices.DeleteFunc(got.Tokens, expired)
@@ -221,8 +221,8 @@ func compareAccess(want, got snapshot.Access, now time.Time) error {
 	return nil
 }
 
-// compareWork compares the numbers of messages, effects and cuts. It ignores transactions, because
-// the restored cluster removes finished transactions as soon as it starts.
+// compareWork returns an error if the numbers of messages, effects or cuts differ. It ignores
+// transactions, because the restored cluster removes finished transactions as soon as it starts.
 func compareWork(want, got snapshot.Summary) error {
 	want.Transactions, got.Transactions = 0, 0
 	if want.Messages != got.Messages || want.Effects != got.Effects || want.Cuts != got.Cuts {
@@ -238,7 +238,8 @@ type candidate struct {
 }
 
 // chooseArchive returns the newest archive of the cluster with the given ID. If id is "", the store
-// must contain exactly one cluster, not counting clusters that have a successor.
+// must contain archives of exactly one cluster, not counting clusters that another cluster has
+// replaced.
 func chooseArchive(ctx context.Context, env *cmdutil.Env, store backupstore.Place, id string, secrets encryption.Secrets) (backupstore.File, error) {
 	files, _, err := backupstore.List(ctx, store, "")
 	if err != nil {
@@ -285,7 +286,7 @@ func candidateOf(ctx context.Context, store backupstore.Place, files []backupsto
 		if err != nil {
 			return candidate{File: f} // the drill reports the error later
 		}
-		defer func() { _ = done() }() // read-only
+		defer func() { _ = done() }() // the archive was only read, so a close error is harmless
 		return candidate{f, a.Header()}
 	}
 	first := open(files[0])

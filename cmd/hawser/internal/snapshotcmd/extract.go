@@ -203,10 +203,9 @@ func printExtracted(env *cmdutil.Env, c *cli.Context, files []extractedView) err
 	return env.ResultTable(c, append([]extractedView{}, files...), t)
 }
 
-// pickVersion returns a version of h and its verified content. A number of 0 selects the newest
-// version. If the version cannot be rebuilt, the error suggests the flags that select the newest
-// good version. The argument flags holds the flags that select the agent, which the suggestion
-// repeats.
+// pickVersion returns the version of h with the given number, and its verified content. The number
+// 0 selects the newest version. If the version cannot be rebuilt, the error suggests flags for the
+// newest intact version. That suggestion begins with flags, which selects the agent.
 func pickVersion(ctx context.Context, h *snapshot.History, number uint64, flags string) (*snapshot.Version, []byte, error) {
 	v, err := h.Version(number)
 	if err == nil {
@@ -249,7 +248,8 @@ func newestGood(ctx context.Context, h *snapshot.History) (uint64, error) {
 	return good, nil
 }
 
-// maxStem keeps file names below the length limit of file systems.
+// maxStem is the max length of the encoded agent name in a file name. It keeps file names within
+// the limits of file systems.
 const maxStem = 160
 
 // fileName returns the file name for a version: the encoded agent name, "@" and the number.

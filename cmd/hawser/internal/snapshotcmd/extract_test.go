@@ -11,8 +11,8 @@ import (
 	"github.com/hawserdb/hawser"
 )
 
-// Claim: no agent name produces a file name that escapes the directory, is hidden, is a device, or
-// collides with another agent's.
+// Claim: for every agent name, fileName returns a unique name that stays inside the directory, and
+// is neither a hidden file nor a device.
 func TestFileName(t *testing.T) {
 	seen := map[string]string{}
 	for _, name := range []string{

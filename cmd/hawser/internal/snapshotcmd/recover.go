@@ -91,7 +91,7 @@ func (s stoppedNode) ExportAll(
 	if err != nil {
 		return err
 	}
-	access, err := view.ExportAccess() // the command saves all namespaces
+	access, err := view.ExportAccess() // "recover archive" always exports all namespaces, so it includes access data
 	if err != nil {
 		return err
 	}

@@ -119,7 +119,8 @@ const (
 	continuesArchive = "archive"
 )
 
-// continuedCluster returns the ID of the cluster that this one replaces, or "" without --continues.
+// continuedCluster returns the ID of the replaced cluster that --continues selects, or "" if the
+// flag is not set.
 func continuedCluster(c *cli.Context, h snapshot.Header) (string, error) {
 	id := c.String(flagContinues)
 	if id == continuesArchive {
@@ -136,7 +137,7 @@ type importedView struct {
 	Agents   uint64 `json:"agents"`
 	Deleted  uint64 `json:"deleted"`
 	Versions uint64 `json:"versions"`
-	// Continues is the ID of the cluster whose clients switch to this one.
+	// Continues is the ID of the replaced cluster, whose clients switch to the restored cluster.
 	Continues string `json:"continues,omitempty"`
 	DryRun    bool   `json:"dry_run"`
 	// Tokens and Rules are the counts in the archive. Enforced is true if the restore enables
@@ -223,7 +224,8 @@ func printImported(env *cmdutil.Env, c *cli.Context, view importedView, s snapsh
 
 var errStop = errors.New("seen")
 
-// checkEmpty returns an error if the cluster is in use, as an import would.
+// checkEmpty returns an error if the cluster is in use. A dry run calls it to predict whether the
+// cluster would refuse the import.
 func checkEmpty(ctx context.Context, conn exporter, stall time.Duration) error {
 	ctx, timer := cmdutil.WithStallTimeout(ctx, stall)
 	defer timer.Stop()

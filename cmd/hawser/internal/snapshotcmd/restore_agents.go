@@ -89,7 +89,7 @@ func restoreAgents(env *cmdutil.Env, c *cli.Context, a *snapshot.Archive, conn *
 	if tooNew > 0 {
 		cmdutil.Notef(env.Stderr, "hawser: skipped %s with no archived version from that time\n", cmdutil.Plural(uint64(tooNew), "agent"))
 	}
-	if unknown != nil { // errors in the archive are reported first, because a working cluster would not fix them
+	if unknown != nil { // report cluster errors only now, so that archive errors take precedence
 		return unknown
 	}
 	if err := checkRestorable(c, conn, changed); err != nil {
@@ -216,7 +216,7 @@ func rebuild(ctx context.Context, env *cmdutil.Env, a *snapshot.Archive, e snaps
 // target is an agent in the cluster that receives a version from the archive.
 type target struct {
 	id     hawser.AgentID
-	head   uint64 // 0 for none
+	head   uint64 // number of the newest version, or 0 if the agent has none
 	sha256 hawser.Hash
 	// wasOwned is true if the agent accepts saves only from its owner, or with force.
 	wasOwned bool
@@ -225,9 +225,9 @@ type target struct {
 // has reports whether the target's head has the same content as v.
 func (t target) has(v *snapshot.Version) bool { return t.head != 0 && t.sha256 == v.SHA256 }
 
-// findTargets returns the target agent of each entry, with the agent's current head. It runs before
-// the versions are rebuilt, which can take minutes. If another client saves during that time, the
-// restore then gets a conflict and does not overwrite that save.
+// findTargets returns the target agent of each entry, with the agent's current head. Call it before
+// rebuilding the versions, which can take minutes. If another client saves in the meantime, the
+// restore fails with a conflict instead of overwriting that save.
 func findTargets(c *cli.Context, entries []snapshot.Entry, conn *client.Client) ([]target, error) {
 	targets := make([]target, len(entries))
 	for i, e := range entries {
@@ -280,8 +280,8 @@ func confirmRenamed(env *cmdutil.Env, c *cli.Context, changed []target) error {
 	return env.Confirm(fmt.Sprintf("This saves a new version of %s that the cluster already has (--%s lists them all).", cmdutil.Plural(len(existing), "agent"), cmdutil.FlagDryRun))
 }
 
-// restoreOne saves one version to the target agent. The save expects the head that findTargets
-// recorded.
+// restoreOne saves one version to the target agent. The save fails if the agent's head has changed
+// since findTargets read it.
 func restoreOne(
 	env *cmdutil.Env, c *cli.Context, a *snapshot.Archive, conn *client.Client, from hawser.VersionRef, to target, v *snapshot.Version, state []byte,
 ) (RestoredView, error) {
@@ -321,7 +321,7 @@ func restoreLabels(env *cmdutil.Env, a *snapshot.Archive, from hawser.VersionRef
 	var options []client.SaveOption
 	for _, key := range slices.Sorted(maps.Keys(v.Labels)) {
 		switch {
-		case key == labelArchive: // from an earlier restore
+		case key == labelArchive: // drop the label that an earlier restore added
 		case len(options) == hawser.MaxLabels-1:
 			cmdutil.Notef(env.Stderr, "hawser: %s: too many labels; dropped %q to add %s\n", cmdutil.Escape(from.String()), cmdutil.Escape(key), labelArchive)
 		default:

@@ -14,10 +14,10 @@ import (
 	"github.com/hawserdb/hawser/cmd/hawser/internal/cmdutil"
 )
 
-// checkRestorable returns the error that a save to one of the targets would get. A restore calls it
-// before the first save, so that a dry run fails in the same way as the real run, and so that a
-// group of agents is not restored partially. If the caller may not read a condition,
-// checkRestorable skips it, and the save detects it later.
+// checkRestorable predicts whether a save to any of the targets would fail, and returns that error.
+// A restore calls it before the first save. A dry run therefore fails like the real run, and a
+// group of agents is not restored partially. Checks that the caller lacks permission for are
+// skipped.
 func checkRestorable(c *cli.Context, conn *client.Client, targets []target) error {
 	if len(targets) == 0 {
 		return nil
@@ -83,8 +83,9 @@ func checkPermissions(c *cli.Context, conn *client.Client, targets []target) err
 	return nil
 }
 
-// checkQuota rejects targets that would exceed a limit of their namespace. The stored size of a
-// version is unknown until it is saved.
+// checkQuota returns an error if restoring the targets would exceed a limit of their namespace. It
+// only checks that the byte limit is not yet reached, because the stored size of a version is
+// unknown until it is saved.
 func checkQuota(l client.Limited, targets []target) error {
 	created := uint64(0)
 	for _, to := range targets {

@@ -24,8 +24,8 @@ import (
 type fakeCluster struct {
 	items    [][]byte
 	revision hawser.Revision
-	fail     func(sent int) error // nil never fails; may block until ctx is done
-	stall    bool                 // send nothing more after the first item
+	fail     func(sent int) error // injects an error after sent items; may be nil, and may block until ctx is done
+	stall    bool                 // if true, the export hangs after the first item
 
 	taken [][]byte
 	start client.ImportStart

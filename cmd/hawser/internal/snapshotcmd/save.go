@@ -123,10 +123,11 @@ type SavedView struct {
 	Cuts         uint64 `json:"cuts"`
 	Tokens       uint64 `json:"tokens"`
 	Rules        uint64 `json:"rules"`
-	// EncryptionKey is the ID of the key.
+	// EncryptionKey is the ID of the key that encrypts the archive. It is empty for a plain
+	// archive.
 	EncryptionKey string `json:"encryption_key,omitempty"`
 
-	// Log indexes of the node. See client.ExportStart.
+	// committed and last are the exporting node's commit index and last log index.
 	committed, last uint64
 	summary         snapshot.Summary
 	accessWithheld  bool
@@ -153,7 +154,7 @@ func (j saveJob) run(ctx context.Context, from exporter) (saved SavedView, err e
 		return err
 	})
 	if err != nil {
-		_ = f.Discard() // the error of the save is more useful
+		_ = f.Discard() // report the save's error, not the cleanup's
 		return SavedView{}, fmt.Errorf("save an archive: %w", err)
 	}
 	return saved, f.Commit()

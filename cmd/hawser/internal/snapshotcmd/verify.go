@@ -87,7 +87,8 @@ func verifyArchive(ctx context.Context, env *cmdutil.Env, a *snapshot.Archive) (
 	return report, failure
 }
 
-// maxVerifiers limits the memory use of a verification on a machine with many cores.
+// maxVerifiers is the max number of goroutines that verify an archive. It limits memory use on
+// machines with many cores.
 const maxVerifiers = 8
 
 // dryRunImport checks whether a cluster of this version would accept the archive. The result
