@@ -220,7 +220,7 @@ func TestReport_ExplainsSilentNodes(t *testing.T) {
 		{"n3:7420", noTLS, "set --tls-ca"},
 		{"n3:7420", errors.New(`connection error: desc = "error reading server preface: remote error: tls: expired certificate"`), "rejected the client certificate"},
 		{"n3:7420", errors.New("context deadline exceeded; last attempt: connect: connection refused"), "the node has stopped"},
-		{"n3:7420", errors.New("not executed in 1 attempts: context deadline exceeded"), "hangs"},
+		{"n3:7420", errors.New("not executed in 1 attempts: context deadline exceeded"), "is hung"},
 		{"n4:7420", errors.New("refused"), "If the node was removed"},
 		{"n3:7420", errors.New("refused"), "did not respond within 2s: refused"},
 	} {
