@@ -71,7 +71,7 @@ func TestAccess_EnableAsksForTheToken(t *testing.T) {
 	}{
 		{cmdutil.ExitOK, "", []string{"access", "grant", "ci", "write", "crew"}},
 		{cmdutil.ExitOK, "yes: ci has the role write for default/crew", []string{"access", "explain", "--as", "ci", "save", "crew/a"}},
-		{cmdutil.ExitFailure, "no: ci lacks the role write; an administrator can grant it: hawser access grant ci write crew2", []string{"access", "explain", "--as", "ci", "save", "crew2"}},
+		{cmdutil.ExitFailure, "no: ci lacks the role write for this target; an administrator can grant it: hawser access grant ci write crew2", []string{"access", "explain", "--as", "ci", "save", "crew2"}},
 		{cmdutil.ExitOK, "default/crew", []string{"access", "list"}},
 		{cmdutil.ExitOK, "ci", []string{"token", "list"}},
 		{cmdutil.ExitFailure, "hwt_", []string{"access", "enable"}}, // no token is typed back

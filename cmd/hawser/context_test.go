@@ -58,7 +58,7 @@ func TestContext_Commands(t *testing.T) {
 	asks(askedOne, "--context", "prod")
 	want(cmdutil.ExitUsage, "none of that name", "state", "versions", "a", "--context", "no")
 	want(cmdutil.ExitOK, "", "context", "use", "prod")
-	want(cmdutil.ExitUsage, "there are: lab, prod", "context", "use", "no")
+	want(cmdutil.ExitUsage, "available contexts: lab, prod", "context", "use", "no")
 	asks(askedOne)
 	asks(askedOther, "--endpoints", other)
 	env["HAWSER_CONTEXT"] = "lab"

@@ -97,7 +97,7 @@ func TestSettings_CheckOfAGoodFile(t *testing.T) {
 		t.Errorf("the data directory: %v", err)
 	}
 	got = command(t, nil, "server", "--check", "--config", file, "--backup-every", "1h")
-	if got.code != cmdutil.ExitOK || !strings.Contains(got.stderr, "--backup-to is missing") {
+	if got.code != cmdutil.ExitOK || !strings.Contains(got.stderr, "--backup-to is not set") {
 		t.Errorf("archives without a place: %+v", got)
 	}
 }

@@ -182,7 +182,7 @@ func TestSnapshotExtract(t *testing.T) {
 	want(t, cmdutil.ExitNotFound, "not in this archive", "snapshot", "extract", path, "nobody", "-f", "-")
 	want(t, cmdutil.ExitNotFound, "not in this archive", "snapshot", "extract", path, "researcher-7", "--version", "9", "-f", "-")
 	want(t, cmdutil.ExitUsage, "specify exactly one of", "snapshot", "extract", path, "researcher-7")
-	want(t, cmdutil.ExitUsage, "--all needs", "snapshot", "extract", path, "researcher-7", "--all", "-f", "-")
+	want(t, cmdutil.ExitUsage, "--all requires", "snapshot", "extract", path, "researcher-7", "--all", "-f", "-")
 }
 
 // Claim: diff reports added, removed and changed agents.
@@ -270,7 +270,7 @@ func TestSnapshotPurge(t *testing.T) {
 	if err := os.Chmod(file, 0o640); err != nil {
 		t.Fatal(err)
 	}
-	want(t, cmdutil.ExitOK, "purged 2 agents; "+file+" has 1 agent", "snapshot", "purge", file, "researcher-7", "crew/planner", "researcher-7")
+	want(t, cmdutil.ExitOK, "purged 2 agents; "+file+" now contains 1 agent", "snapshot", "purge", file, "researcher-7", "crew/planner", "researcher-7")
 	if info, err := os.Stat(file); err != nil || runtime.GOOS != "windows" && info.Mode().Perm() != 0o640 {
 		t.Errorf("the mode is %v, %v", info.Mode(), err)
 	}

@@ -327,7 +327,7 @@ func TestAt_RestoresPointInTime(t *testing.T) {
 	at := func(d time.Duration) string { return cmdutil.FormatTime(first.Add(d)) }
 	run(cmdutil.ExitNotFound, "snapshot", "restore", file, "--agent", "crew/planner", "--at", at(-time.Second))
 	run(cmdutil.ExitUsage, "snapshot", "restore", file, "--agent", "crew/planner", "--at", at(0), "--version", "1")
-	if got := run(cmdutil.ExitOK, "snapshot", "restore", file, "--prefix", "crew", "--at", at(-time.Second)); !strings.Contains(got.stderr, "skipped 2 agents with no archived version then") {
+	if got := run(cmdutil.ExitOK, "snapshot", "restore", file, "--prefix", "crew", "--at", at(-time.Second)); !strings.Contains(got.stderr, "skipped 2 agents with no archived version from that time") {
 		t.Error(got.stderr)
 	}
 	holds("crew/planner", "")
@@ -341,7 +341,7 @@ func TestAt_RestoresPointInTime(t *testing.T) {
 
 	gone := &snapshot.Agent{ID: hawser.AgentID{Namespace: "default", Name: "crew/gone"}, Head: 3, Created: 1}
 	later := cmdtest.ArchiveOf(t, append([][]byte{snapshot.AppendItem(nil, gone)}, cmdtest.Items(cmdtest.Crew[1])...))
-	if got := run(cmdutil.ExitOK, "snapshot", "restore", later, "--prefix", "crew", "--at", at(0)); !strings.Contains(got.stderr, "not restored: default/crew/gone; try") {
+	if got := run(cmdutil.ExitOK, "snapshot", "restore", later, "--prefix", "crew", "--at", at(0)); !strings.Contains(got.stderr, "before the archive was created: default/crew/gone; try") {
 		t.Error(got.stderr)
 	}
 	if got := run(cmdutil.ExitFailure, "snapshot", "restore", file); !strings.Contains(got.stderr, "--prefix") {
