@@ -74,7 +74,7 @@ func TestAccess_EnableAsksForTheToken(t *testing.T) {
 		{cmdutil.ExitFailure, "no: ci lacks the role write for this target; an administrator can grant it: hawser access grant ci write crew2", []string{"access", "explain", "--as", "ci", "save", "crew2"}},
 		{cmdutil.ExitOK, "default/crew", []string{"access", "list"}},
 		{cmdutil.ExitOK, "ci", []string{"token", "list"}},
-		{cmdutil.ExitFailure, "hwt_", []string{"access", "enable"}}, // no token is typed back
+		{cmdutil.ExitFailure, "hwt_", []string{"access", "enable"}}, // the user does not paste the new token at the prompt
 		{cmdutil.ExitOK, "", []string{"state", "versions", "none", "--timeout", "5s"}},
 	} {
 		if r := with(nothing, step.args...); r.code != step.code && step.args[0] != "state" || !strings.Contains(r.stdout, step.want) {

@@ -64,8 +64,8 @@ func (o operator) wantAgents(names string) {
 	}
 }
 
-// slowYes is a reader that answers a confirmation prompt with yes. It first calls the underlying
-// function, so that a test can change something during the prompt.
+// slowYes is a reader that answers a confirmation prompt with yes. It is a function that Read calls
+// first, so that a test can change the cluster while the prompt is open.
 type slowYes func()
 
 func (meanwhile slowYes) Read(b []byte) (int, error) {
@@ -73,9 +73,9 @@ func (meanwhile slowYes) Read(b []byte) (int, error) {
 	return copy(b, "yes\n"), io.EOF
 }
 
-// Claim: delete and undelete with --prefix change nothing without confirmation, change only the
-// agents that they showed, report skipped agents, and can be repeated. The namespace list reflects
-// the stored bytes.
+// Claim: delete and undelete with --prefix require confirmation, and change only the agents that
+// they listed. They report skipped agents and can be repeated. The sizes in "namespace list"
+// reflect the changes.
 func TestAgents_DeleteAndUndeleteByPrefix(t *testing.T) {
 	testutil.Medium(t)
 	t.Parallel()
@@ -221,7 +221,7 @@ func TestMessage_DropSuggestsTheSameLabels(t *testing.T) {
 	}
 }
 
-// Claim: undelete names the last eight deletes, however many the history has.
+// Claim: undelete prints at most the last eight deletes of an agent.
 func TestUndelete_NamesTheLastDeletes(t *testing.T) {
 	testutil.Medium(t)
 	t.Parallel()

@@ -42,8 +42,8 @@ func TestRestart_ClassifiesFailures(t *testing.T) {
 	}
 }
 
-// Claim: "agent run" warns about a state that an older library saved under the value of
-// HAWSER_AGENT, still runs the command, and suggests commands that work.
+// Claim: "agent run" warns if an older library has saved a state under the legacy name
+// "NAMESPACE/AGENT". The command still runs, and the suggested migration commands work.
 func TestRun_WarnsOfLegacyAgentName(t *testing.T) {
 	t.Parallel()
 	f := startCluster(t, 1)

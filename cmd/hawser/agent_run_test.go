@@ -53,7 +53,7 @@ func (f *testCluster) instanceWithTTL(t *testing.T, name, agent, ttl, script str
 	}
 	go func() {
 		defer close(i.done)
-		_ = i.cmd.Wait() // usually killed
+		_ = i.cmd.Wait() // Wait usually returns an error, because the process was killed
 	}()
 	t.Cleanup(func() { i.signal(syscall.SIGKILL); <-i.done })
 	return i
@@ -78,8 +78,8 @@ func (f *testCluster) dial(t *testing.T, instance string) *client.Client {
 	return c
 }
 
-// owner waits until an agent has an owner whose name differs from the argument not, and returns
-// that owner.
+// owner waits until an agent is owned by an instance other than the excluded one, and returns the
+// name of that owner.
 func owner(t *testing.T, c *client.Client, agent, not string) string {
 	t.Helper()
 	ctx, cancel := context.WithTimeout(t.Context(), 30*time.Second)
@@ -140,7 +140,7 @@ func TestHolding_PausedOwner(t *testing.T) {
 	i := f.instance(t, "paused", "a", `echo $$ > `+file+`; exec sleep 600`)
 	var command int
 	waitForFile(t, file, func(text string) bool {
-		command, _ = strconv.Atoi(strings.TrimSpace(text)) // 0 until it is written
+		command, _ = strconv.Atoi(strings.TrimSpace(text)) // the PID is 0 until the command has written the file
 		return command != 0
 	})
 	if err := i.cmd.Process.Signal(syscall.SIGSTOP); err != nil {
@@ -179,7 +179,7 @@ func TestHolding_TerminatedWhenLost(t *testing.T) {
 // file.
 func TestHolding_LeavesNothingBehind(t *testing.T) {
 	t.Parallel()
-	heard := make(chan os.Signal, 1) // so that commands receive SIGHUP even if the test runs under nohup
+	heard := make(chan os.Signal, 1) // handle SIGHUP, so that commands do not inherit an ignored SIGHUP under nohup
 	signal.Notify(heard, syscall.SIGHUP)
 	defer signal.Stop(heard)
 	f := startCluster(t, 1)
@@ -216,8 +216,8 @@ func TestHolding_LeavesNothingBehind(t *testing.T) {
 	}
 }
 
-// Claim: a command restarts according to --restart, under the same claim, or under a new one if the
-// claim was lost. A successful command restarts only with "always".
+// Claim: a command is restarted according to --restart. It keeps its claim, or gets a new claim if
+// the old claim was lost. A successful command is restarted only with "always".
 func TestHolding_Restarts(t *testing.T) {
 	t.Parallel()
 	f := startCluster(t, 1)
@@ -262,7 +262,7 @@ func (f *testCluster) keep(t *testing.T, agent, file string, flags ...string) (s
 	return out.Name()
 }
 
-// fencesOf waits until a file has n fences.
+// fencesOf waits until the file contains n fences, and returns them.
 func fencesOf(t *testing.T, file string, n int) (fences []string) {
 	t.Helper()
 	waitForFile(t, file, func(text string) bool { fences = strings.Fields(text); return len(fences) == n })
@@ -282,9 +282,9 @@ func waitForFile(t *testing.T, file string, is func(text string) bool) {
 	}
 }
 
-// Claim: a command with --restart always runs again after an outage that is longer than its TTL,
-// whether or not calls time out during the outage. A command that starts during an outage waits for
-// the cluster.
+// Claim: with "--restart always", a command runs again after a cluster outage that outlasts its
+// TTL, whether or not calls time out. A command that is started during an outage waits for the
+// cluster.
 func TestHolding_Outage(t *testing.T) {
 	testutil.Long(t)
 	t.Parallel()
@@ -391,7 +391,7 @@ func TestHolding_Commands(t *testing.T) {
 	begin := time.Now()
 	f.want(t, 0, "", "agent", "unclaim", "b")
 	<-i.done
-	if code := i.cmd.ProcessState.ExitCode(); code != cmdutil.ExitConflict || time.Since(begin) > cmdtest.CommandTimeout { // the command would sleep for longer
+	if code := i.cmd.ProcessState.ExitCode(); code != cmdutil.ExitConflict || time.Since(begin) > cmdtest.CommandTimeout { // without the lost claim, the command would sleep past this timeout
 		t.Errorf("the command under a claim that was taken away ended with code %d after %v", code, time.Since(begin))
 	}
 	f.want(t, 5, "", "lock", "l", "--", "sh", "-c", "exit 5")

@@ -59,8 +59,9 @@ func normalizeArgs(app *cli.App, args []string, getenv func(string) string) ([]s
 	return slices.Concat(args[:1], a.path, flags, []string{"--"}, a.arguments), nil
 }
 
-// trimOwnNamespace removes the namespace from word if word is the value of $HAWSER_AGENT that "hawser agent
-// run" has set. It returns any other word unchanged.
+// trimOwnNamespace lets a command under "hawser agent run" pass $HAWSER_AGENT, which includes the
+// namespace, as an agent name. If word equals that variable, trimOwnNamespace returns it without
+// the namespace. It returns any other word unchanged.
 func trimOwnNamespace(word string, getenv func(string) string) string {
 	agent, version, found := strings.Cut(word, "@")
 	name, isOwn := strings.CutPrefix(agent, cmp.Or(getenv("HAWSER_NAMESPACE"), hawser.DefaultNamespace)+"/")
@@ -100,7 +101,7 @@ func (a *argParser) parse(line []string) error {
 			a.arguments = append(a.arguments, words...)
 			return nil
 		case a.commandAt > 0 && (word == "-h" || word == "--help"):
-			a.arguments = append(a.arguments, word) // asks for the help of the child command
+			a.arguments = append(a.arguments, word) // the help flag belongs to the child command, not to hawser
 		case len(word) > 1 && word[0] == '-':
 			rest, err := a.parseFlag(word, words)
 			if err != nil && a.commandAt > 0 {

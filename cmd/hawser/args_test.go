@@ -21,8 +21,8 @@ import (
 	"github.com/hawserdb/hawser/internal/testutil"
 )
 
-// spy returns the app with each leaf's action replaced by one that records the leaf, its arguments
-// and the flags that were set.
+// spy returns an app whose commands do not run. Instead, each writes its name, its arguments and
+// the flags that were set to seen.
 func spy(seen *string) *cli.App {
 	app := newApp(&cmdutil.Env{Getenv: cmdtest.NoEnv})
 	for _, leaf := range leaves(app.Commands) {
@@ -82,9 +82,9 @@ func value(f cli.Flag) string {
 	return "text"
 }
 
-// Claim: every flag of every leaf has the same effect before, after and between the arguments, with
-// = or as two words, and under each of its names. Global flags also work before the command.
-// Method: compare the leaf's records.
+// Claim: a flag has the same effect before, after and between the arguments, in the forms --a=b and
+// --a b, and under each alias. Global flags also work before the command. Method: compare the
+// parsed results for every flag of every command.
 func TestNormalizeArgs_FlagsInAnyPosition(t *testing.T) {
 	testutil.Long(t)
 	t.Parallel()
@@ -113,7 +113,8 @@ func TestNormalizeArgs_FlagsInAnyPosition(t *testing.T) {
 	}
 }
 
-// placements returns command lines that must be equivalent.
+// placements returns equivalent command lines that differ in the position and spelling of the flag
+// f.
 func placements(path, arguments []string, f cli.Flag) [][]string {
 	var lines [][]string
 	add := func(parts ...[]string) { lines = append(lines, slices.Concat(parts...)) }
@@ -144,8 +145,8 @@ func isGlobal(f cli.Flag) bool {
 	return slices.ContainsFunc(cmdutil.GlobalFlags(), func(g cli.Flag) bool { return g.Names()[0] == f.Names()[0] })
 }
 
-// Claim: for every leaf, an unknown flag, an extra argument, a missing argument and a flag without
-// its value are usage errors that name the word.
+// Claim: every command reports an unknown flag, an extra argument, a missing argument and a missing
+// flag value as a usage error that names the mistake.
 func TestNormalizeArgs_UsageErrors(t *testing.T) {
 	t.Parallel()
 	for _, leaf := range leaves(newApp(&cmdutil.Env{}).Commands) {
@@ -181,7 +182,7 @@ func TestNormalizeArgs_Table(t *testing.T) {
 	}
 	for _, test := range []struct {
 		line string
-		want string // the leaf's record, or the text of the error
+		want string // the text that spy records, or the text of the error
 	}{
 		{"state show help", "hawser state show [\"help\"] namespace=crew timeout=5s"},
 		{"state show h", "hawser state show [\"h\"] namespace=crew timeout=5s"},
@@ -255,8 +256,8 @@ func TestNormalizeArgs_FlagsAfterChildCommand(t *testing.T) {
 	}
 }
 
-// Claim: no input makes the parser panic. If it accepts a line, cli selects the same leaf from the
-// result: path first, then flags, then "--".
+// Claim: no input makes the parser panic. An accepted line is normalized to the command path, the
+// flags and "--", and cli selects the same command from it.
 func FuzzArrange(f *testing.F) {
 	for _, seed := range []string{
 		"state save a --label k=v -f x", "help state save", "-o json version", "state -- save", "cluster remove --force n1", "--=", "- -", "-- --", "state save -f",

@@ -22,7 +22,7 @@ func TestProcesses_Audit(t *testing.T) {
 	for range 4 {
 		f.want(t, 0, "a state that is nobody's business", "state", "save", "crew/a")
 	}
-	f.want(t, 0, "", "state", "remove", "crew/a", "2", "1") // waits until all nodes have applied it
+	f.want(t, 0, "", "state", "remove", "crew/a", "2", "1") // this call returns only after all nodes have applied the removal
 	f.want(t, 0, "", "state", "pin", "crew/a", "3")
 	killed := f.leader(t)
 	if err := errors.Join(f.Process(killed).Kill(), f.Start(killed)); err != nil {
@@ -43,8 +43,8 @@ func TestProcesses_Audit(t *testing.T) {
 		}
 		found = append(found, e)
 	}
-	// The removal appears twice if its response was lost. The cluster deduplicates a retried
-	// delete.
+	// The audit log lists a version removal twice if the client retried it after a lost response. A
+	// retried agent delete is listed only once.
 	last := len(found) - 1
 	if last < 1 || found[0].Action != "remove versions" || found[0].Address != "127.0.0.1" || found[0].Instance == "" ||
 		found[last].Action != "delete agent" || found[last].Address != "127.0.0.1" || found[last].Instance != "cleaner\u202e" || found[last-1].Action == "delete agent" {

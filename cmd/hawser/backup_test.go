@@ -122,8 +122,9 @@ func TestBackup_Refused(t *testing.T) {
 	}
 }
 
-// Claim: a drill restores the newest encrypted archive into a temporary cluster, leaves no files
-// behind, and reports the outcome by exit code and metrics. The alert rules use these metrics.
+// Claim: a backup drill restores the newest encrypted archive into a temporary cluster, and leaves
+// no files behind. It reports the outcome through its exit code and through the metrics that the
+// alert rules use.
 func TestBackup_Drill(t *testing.T) {
 	t.Parallel()
 	f := startCluster(t, 1)

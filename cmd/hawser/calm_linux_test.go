@@ -119,8 +119,8 @@ func startHogs(t *testing.T, n int) (stop func()) {
 	var hogs []*exec.Cmd
 	stop = func() {
 		for _, hog := range hogs {
-			_ = hog.Process.Kill() // it may have exited already
-			_ = hog.Wait()         // killed
+			_ = hog.Process.Kill() // the process may have exited already
+			_ = hog.Wait()         // Wait returns an error, because the process was killed
 		}
 		hogs = nil
 	}
@@ -159,7 +159,7 @@ func (f *testCluster) stall(t *testing.T, disks []string, node int) (fair bool) 
 		t.Skip("SKIPPED: freezing a file system needs root, loop devices, mkfs.ext4 and fsfreeze")
 	}
 	done := make(chan error, 1)
-	var frozen time.Duration // upper bound
+	var frozen time.Duration // upper bound on how long the file system was frozen
 	go func() {
 		time.Sleep(time.Second)
 		began := time.Now()

@@ -16,9 +16,9 @@ import (
 	"github.com/hawserdb/hawser/internal/config/tlsutil"
 )
 
-// Claim: three commands create certificates for mutual TLS. The node's certificate is valid for its
-// hosts, and the client's for no host. Keys are readable only by their owner, and no file is
-// overwritten.
+// Claim: the three "cert create" commands produce certificates that work for mutual TLS. The node's
+// certificate is valid for its hosts, and the client's certificate is not valid for any host. Keys
+// are readable only by their owner, and no file is overwritten.
 func TestCert_MakesACluster(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()

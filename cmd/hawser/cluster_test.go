@@ -38,7 +38,7 @@ func decode[T any](t *testing.T, text string) T {
 func randomState(seed uint64, size int) string {
 	source := rand.NewChaCha8([32]byte{byte(seed)})
 	b := make([]byte, size)
-	_, _ = source.Read(b) // documented never to fail
+	_, _ = source.Read(b) // Read never fails
 	return string(b)
 }
 
@@ -177,11 +177,13 @@ func TestProcesses_RequestIDRepeats(t *testing.T) {
 // recoverArchive is the command that reads the directory of a stopped node. It has its own test.
 const recoverArchive = "hawser recover archive"
 
-// Claim: every help example of the commands that need a cluster works as printed. Method: run them
-// in the order of the help, in one directory, against three nodes. Other tests cover server, dev,
-// demo, drill, watch, questions, waiting, the outcomes of effects, consumed messages, access
-// control, certificates, contexts, backups, recoveries and the doctor. Resolving and forgetting a
-// transaction needs a participant that is gone, which fsm/testdata/scripts/txns_owners covers.
+// Claim: the help examples of commands that need a cluster work as printed. Method: run the
+// examples in the order of the help, in one directory, against three nodes.
+//
+// Other tests cover the examples that need special setup: server, dev, demo, drill, watch,
+// questions, waiting, effect outcomes, consumed messages, access control, certificates, contexts,
+// backups, recovery and doctor. The script fsm/testdata/scripts/txns_owners covers "txn resolve"
+// and "txn forget".
 func TestProcesses_EveryExampleRuns(t *testing.T) {
 	testutil.Long(t)
 	t.Parallel()
@@ -326,14 +328,14 @@ func (f *testCluster) runExample(t *testing.T, dir, example string) {
 	}
 }
 
-// Claim: the status from any node includes each of the leader's notes about members once, and lists
-// the members in the same order.
+// Claim: "cluster status" shows the leader's notes about members exactly once, whichever node is
+// asked. All nodes list the members in the same order.
 func TestProcesses_StatusIncludesLeaderNotes(t *testing.T) {
 	t.Parallel()
 	f := startCluster(t, 2)
 	f.leader(t)
-	// With two voters in a cluster that wants three, the leader first notes that it is new, and
-	// then that a voter is missing.
+	// The cluster has two voters but wants three. The leader's note first says that the leader is
+	// new, and later that no standby is ready.
 	judged := func(note string) bool {
 		return strings.Contains(note, "the leader is new") || strings.Contains(note, "no standby is ready")
 	}

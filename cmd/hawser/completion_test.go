@@ -14,13 +14,13 @@ import (
 func TestComplete_Table(t *testing.T) {
 	for _, test := range []struct {
 		words []string
-		want  string // separated by spaces
+		want  string // the expected completions, separated by spaces
 	}{
 		{[]string{"st"}, "state"},
 		{[]string{"state", ""}, "save restore versions show diff rollback pin remove verify impact"},
 		{[]string{"state", "save", "--ex"}, "--expect-version"},
 		{[]string{"-o", "json", "cluster", "t"}, "transfer"},
-		{[]string{"server", "--stop"}, ""}, // hidden
+		{[]string{"server", "--stop"}, ""}, // hidden flags are not completed
 		{[]string{"state", "save", "agent", ""}, ""},
 		{[]string{"state", "save", "$(reboot)", "--over"}, "--overwrite"},
 	} {

@@ -26,8 +26,8 @@ import (
 	"github.com/hawserdb/hawser/internal/testutil"
 )
 
-// Claim: an invalid port and a file that is not a certificate list are rejected at once. The file
-// is read only up to the size limit of such a list.
+// Claim: an invalid port and an invalid --tls-ca file are rejected immediately. An oversized file
+// is not read to its end.
 func TestClientConfig_RefusesAtOnce(t *testing.T) {
 	large := filepath.Join(t.TempDir(), "large")
 	if err := os.WriteFile(large, nil, 0o600); err != nil {
@@ -51,8 +51,8 @@ func TestClientConfig_RefusesAtOnce(t *testing.T) {
 	}
 }
 
-// Claim: a list of addresses parses the same if it was read from a file that adds extra characters
-// around it.
+// Claim: an address list is parsed correctly even if it has surrounding characters, as when it was
+// read from a file.
 func TestSplitAddresses(t *testing.T) {
 	want := []string{"a:1", "b:2"}
 	for _, list := range []string{"a:1,b:2", " a:1 , b:2,", "\ufeffa:1,b:2\r\n", "a:1,b:2,a:1"} {
@@ -73,9 +73,9 @@ func TestReason_ProxyIsNamed(t *testing.T) {
 	}
 }
 
-// Claim: an error begins with its TLS cause, and keeps its exit code. A permanent TLS error is
-// returned without waiting for the timeout. Method: servers that only perform the handshake, which
-// is as far as these calls get.
+// Claim: the error of a failed TLS connection begins with the cause, and keeps its exit code. A
+// permanent TLS error is returned without waiting for the timeout. Method: fake servers that
+// perform only the TLS handshake.
 func TestTLSCause_IsNamedFirst(t *testing.T) {
 	t.Parallel()
 	secure, plain := httptest.NewUnstartedServer(nil), httptest.NewServer(nil)
@@ -102,11 +102,12 @@ func TestTLSCause_IsNamedFirst(t *testing.T) {
 	}
 }
 
-// Claim: a node accepts a certificate and key that a Windows editor saved in one file. A command
-// accepts a certificate on a single line. A node explains why an invalid file is rejected.
+// Claim: a node accepts a certificate and key that a Windows editor saved in one file. A client
+// accepts a certificate without line breaks. A node's error explains why an invalid file is
+// rejected.
 func TestServer_CertificateAsSaved(t *testing.T) {
 	t.Parallel()
-	source := httptest.NewTLSServer(nil) // for its certificate, which is valid for 127.0.0.1
+	source := httptest.NewTLSServer(nil) // only the server's certificate is needed, which is valid for 127.0.0.1
 	t.Cleanup(source.Close)
 	der, err := x509.MarshalPKCS8PrivateKey(source.TLS.Certificates[0].PrivateKey)
 	if err != nil {
@@ -158,7 +159,7 @@ func TestStreaming_TimeoutPerMessage(t *testing.T) {
 	testutil.Medium(t)
 	t.Parallel()
 	cluster := hawsertest.StartCluster(t, 1)
-	for i := range 250 { // three pages
+	for i := range 250 { // enough agents for three pages of results
 		if _, err := cluster.Client().Agent(fmt.Sprintf("a%d", i)).Save(t.Context(), nil); err != nil {
 			t.Fatal(err)
 		}
@@ -173,7 +174,7 @@ func TestStreaming_TimeoutPerMessage(t *testing.T) {
 	pieces := 0
 	got := list("3s", func() {
 		if pieces++; pieces <= 4 {
-			time.Sleep(time.Second) // longer than --timeout in total
+			time.Sleep(time.Second) // together, these pauses exceed --timeout
 		}
 	})
 	if all := decode[[]cmdutil.AgentView](t, got.stdout); got.code != cmdutil.ExitOK || len(all) != 250 || pieces < 4 {

@@ -16,9 +16,9 @@ import (
 	"github.com/hawserdb/hawser/internal/config/contexts"
 )
 
-// Claim: a context stores the paths of its files but never a token. It applies when it is named or
-// is the default, and the command line overrides it. Method: listeners that count connections and
-// close them.
+// Claim: a context stores file paths, but never a token. A context applies if it is selected by
+// name or is the default, and flags override its settings. Method: fake listeners count the
+// connections to each address.
 func TestContext_Commands(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()

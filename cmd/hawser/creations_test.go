@@ -122,8 +122,8 @@ func (c *creations) note(op string, err error) {
 	c.errors[op+": "+hawser.CodeOf(err).String()]++
 }
 
-// create creates one agent, or several together, and retries until the outcome is known. Every
-// second client has a short timeout, so its first outcome is often unknown.
+// create creates one agent or a group of agents, and retries until the outcome is known. Half of
+// the clients use a short timeout, so that their first attempt often has an unknown outcome.
 func (c *creations) create(ctx context.Context, i int) {
 	first, count := c.made.Add(1), 1
 	if first%16 == 0 {
@@ -131,7 +131,7 @@ func (c *creations) create(ctx context.Context, i int) {
 		first = c.made.Add(int64(count)) - int64(count) + 1
 	}
 	names := make([]string, count)
-	for k := range names { // scattered over the whole list
+	for k := range names { // spread the new names over the whole sort order
 		names[k] = fmt.Sprintf("%s/%08x", creationsFolder, uint32(first+int64(k))*2654435761)
 	}
 	limit := client.DefaultRequestTimeout

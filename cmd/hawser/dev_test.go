@@ -76,8 +76,7 @@ func TestDev_OtherNumberOfNodes(t *testing.T) {
 	}
 }
 
-// bases counts the calls of freeBase. Each test process starts its search for free ports at a
-// different offset.
+// bases counts the calls of freeBase, so that each call tries different ports.
 var bases atomic.Int64
 
 // freeBase returns a base port for which all ports of a plan are free. Each test gets a different

@@ -28,9 +28,9 @@ import (
 	"github.com/hawserdb/hawser/internal/testutil"
 )
 
-// Claim: the doctor reports a dead node and a hung node through an endpoint that knows them.
-// Neither node delays the report about the third node. If no node responds, the doctor exits with a
-// different code.
+// Claim: given only a healthy node's address, the doctor reports a dead node and a hung node. Those
+// two nodes do not delay the report about the healthy node. If no node responds, the doctor exits
+// with a different code.
 func TestDoctor_DeadAndHungNodes(t *testing.T) {
 	testutil.Long(t)
 	t.Parallel()
@@ -73,8 +73,8 @@ func TestDoctor_DeadAndHungNodes(t *testing.T) {
 	}
 }
 
-// Claim: after all nodes were killed and two have restarted, the doctor names the third voter, although no
-// node knows its client address. The status of a node names it too.
+// Claim: if all three nodes are killed and only two restart, the doctor and "cluster status" name
+// the missing voter, although no node knows its client address.
 func TestDoctor_VoterDownAfterRestart(t *testing.T) {
 	testutil.Long(t)
 	t.Parallel()
@@ -101,8 +101,8 @@ func TestDoctor_InvalidBackupInterval(t *testing.T) {
 	want(t, cmdutil.ExitUsage, "must be a duration", "doctor", "--"+cmdutil.FlagBackupEvery, "often")
 }
 
-// Claim: encrypted archives are found with their key. Without the key, the doctor names the key
-// that it needs, and reports no old backup.
+// Claim: the doctor finds encrypted archives if it has their key. Without the key, the doctor
+// reports that the key is missing, instead of reporting that the backup is too old.
 func TestDoctor_EncryptedBackups(t *testing.T) {
 	t.Parallel()
 	c := hawsertest.StartCluster(t, 1)
@@ -129,7 +129,8 @@ func TestDoctor_EncryptedBackups(t *testing.T) {
 	}
 }
 
-// Claim: a missing local file is not blamed on the nodes.
+// Claim: if a local file is missing, the doctor reports that error instead of a problem with the
+// nodes.
 func TestDoctor_OwnFaults(t *testing.T) {
 	got := command(t, nil, "doctor", "--endpoints", "127.0.0.1:1", "--token-file", filepath.Join(t.TempDir(), "none"))
 	if got.code == cmdutil.ExitOK || got.code == cmdutil.ExitUnavailable || got.stdout != "" || !strings.Contains(got.stderr, "none: no such file") {
@@ -174,7 +175,7 @@ func TestDoctor_QuarantineAndTokens(t *testing.T) {
 	for _, name := range []string{"crew/it's", "other"} {
 		cmdtest.NoError(t, agent.Quarantine(ctx, conn, name, "me", "spends too much"))
 	}
-	_, err := agent.WriteRecord(ctx, conn, "other", agent.Record{Last: agent.Decision{Action: "restart"}}) // the quarantine continues
+	_, err := agent.WriteRecord(ctx, conn, "other", agent.Record{Last: agent.Decision{Action: "restart"}}) // a later decision about the agent does not end its quarantine
 	cmdtest.NoError(t, err)
 	secret, _, err := conn.Access().CreateToken(ctx, "worker", time.Hour)
 	cmdtest.NoError(t, err)
@@ -217,7 +218,7 @@ func TestDoctor_UnknownEffectWithoutVersion(t *testing.T) {
 	claim, err := c.Client().Agent("buyer").Claim(t.Context(), client.TTL(time.Minute))
 	cmdtest.NoError(t, err)
 	_, err = claim.Effect(t.Context(), "pay", hawser.OnUnknownAsk, func(context.Context, string) ([]byte, error) {
-		awaitDoctor(t, c, nil) //nolint:contextcheck // runs while the effect is in flight, with the test's context
+		awaitDoctor(t, c, nil) //nolint:contextcheck // awaitDoctor deliberately uses the test's context, not the effect's
 		return nil, errors.New("connection lost")
 	})
 	if err == nil {

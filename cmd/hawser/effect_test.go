@@ -77,16 +77,16 @@ func TestProcesses_Effects(t *testing.T) {
 	}
 }
 
-// Claim: "effect run" does not run a successful command again, and prints the recorded output
-// instead. After any other exit, the command runs again only if the policy allows it, and then with
-// the same idempotency key. A command that reports that nothing happened never runs again.
+// Claim: "effect run" never repeats a successful command, and prints the recorded output instead.
+// After a failure, the command runs again only if --on-unknown allows it, and then with the same
+// idempotency key. A command that exits with a --failed-code never runs again.
 func TestProcesses_EffectRun(t *testing.T) {
 	t.Parallel()
 	f := startCluster(t, 1)
 	f.want(t, 0, "state", "state", "save", "buyer")
 	calls := filepath.Join(t.TempDir(), "calls")
-	// run calls a service that responds with a text and an exit code, and returns the number of
-	// calls.
+	// run runs an effect whose command prints the given answer and exits with the given code. It
+	// returns the result and how often the command has run.
 	run := func(code int, id, answer, exit string, flags ...string) (got result, times int) {
 		t.Helper()
 		script := `echo "$HAWSER_EFFECT_KEY" >> "$0.$1"; printf %s "$2"; exit "$3"`
@@ -132,7 +132,7 @@ func TestProcesses_EffectRun(t *testing.T) {
 		t.Errorf("after it was resolved it was called %d times, want 2", times)
 	}
 
-	// An output that is too long is passed on, and the command does not run again.
+	// Output that is too long to record is still printed, and the command does not run again.
 	flood := []string{"effect", "run", "buyer", "flood", "--on-unknown", "retry", "--", "head", "-c", "1000001", "/dev/zero"}
 	if got := f.want(t, 0, "", flood...); len(got.stdout) != hawser.MaxLongEffectResult+1 || !strings.Contains(got.stderr, "is not stored") {
 		t.Errorf("%d bytes, and %q", len(got.stdout), got.stderr)
@@ -180,7 +180,7 @@ func TestProcesses_EffectRunSaysRunning(t *testing.T) {
 	start := func(id string, args ...string) (cmd *exec.Cmd, stdout, stderr *bufio.Reader) {
 		cmd = exec.CommandContext(t.Context(), f.bin, append([]string{"effect", "run", "buyer", id}, args...)...)
 		cmd.Env = append(cmd.Environ(), "HAWSER_ENDPOINTS="+strings.Join(f.Endpoints(), ","))
-		_, inErr := cmd.StdinPipe() // open until Wait
+		_, inErr := cmd.StdinPipe() // stdin stays open until Wait is called
 		out, outErr := cmd.StdoutPipe()
 		said, saidErr := cmd.StderrPipe()
 		cmdtest.NoError(t, errors.Join(inErr, outErr, saidErr, cmd.Start()))

@@ -18,8 +18,9 @@ import (
 // envPrefix is the prefix of all of Hawser's environment variables.
 const envPrefix = "HAWSER_"
 
-// envWarnings returns a warning for each variable that is similar to one of Hawser's variables, but
-// unknown. These are not errors, because platforms set variables such as HAWSER_PORT automatically.
+// envWarnings returns a warning for each unknown environment variable that looks like a misspelling
+// of one of Hawser's variables. Unknown variables are not errors, because platforms set variables
+// such as HAWSER_PORT automatically.
 func envWarnings(environment []string) (lines []string) {
 	known := []string{cmdutil.EnvFence, cmdutil.EnvAgent, cmdutil.EnvLock, cmdutil.EnvInstance, cmdutil.EnvEffectKey, recovery.EnvBuild, recovery.EnvShed, "HAWSER_TOKEN", "HAWSER_URL"}
 	server := &cli.Command{Name: "server"} // the server has the global flags and its own

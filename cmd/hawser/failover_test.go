@@ -28,10 +28,10 @@ import (
 
 var failoverTrials = flag.Int("failover.trials", 1, "kills of the leader in TestFailover_Trials, and as many freezes")
 
-// Claim: writes resume soon after the leader is killed or frozen. Method: run "bench failover"
-// during the fault, with a client that knows all nodes, and then bring the node back. One trial of
-// each fault shows that failure detection works, because Raft's own timeout exceeds the limit.
-// `make failover` prints and checks the distribution of many trials.
+// Claim: writes resume soon after the leader is killed or frozen. The time limit is shorter than
+// Raft's own election timeout, so a single trial proves that failure detection works. Method: run
+// "bench failover" against all nodes during the fault, and then bring the node back. `make
+// failover` runs many trials, and prints and checks their distribution.
 func TestFailover_Trials(t *testing.T) {
 	testutil.Long(t)
 	if runtime.GOOS == "windows" {
@@ -41,7 +41,7 @@ func TestFailover_Trials(t *testing.T) {
 	for _, fault := range []struct {
 		name             string
 		once             time.Duration // limit for a single trial on a busy machine
-		middle, longest  time.Duration // limits for many trials on an idle machine
+		middle, longest  time.Duration // limits for the median and the maximum of many trials on an idle machine
 		strike, recovery func(leader int) error
 	}{
 		{
@@ -104,9 +104,9 @@ func TestFailover_Cut(t *testing.T) {
 	f.checkFailover(t, 4500*time.Millisecond, 1300*time.Millisecond, 2500*time.Millisecond, cut, func(int) error { mend(); return nil })
 }
 
-// checkFailover runs the trials of one fault, and compares the periods without an acknowledged
-// write with the limits. The limit once applies to a single trial on a busy machine. The limits
-// middle and longest apply to many trials on an idle machine.
+// checkFailover injects one kind of fault repeatedly, and checks how long writes were unavailable.
+// A single trial must stay within the first limit, which allows for a busy machine. With many
+// trials, the other two limits apply to the median and the maximum.
 func (f *testCluster) checkFailover(t *testing.T, once, middle, longest time.Duration, inject, recovery func(int) error) {
 	t.Helper()
 	var gaps []time.Duration
@@ -147,9 +147,9 @@ func (f *testCluster) failover(t *testing.T, inject, recovery func(int) error) t
 	return time.Duration(r.LongestGap * float64(time.Millisecond))
 }
 
-// Claim: a node keeps running after it was suspended for longer than the disk timeout, as on a
-// paused or migrated machine, because its disk did not hang. Method: suspend the nodes under write
-// load, when some of them are waiting for their disk.
+// Claim: a node does not mistake a suspended machine for a hung disk, even if the pause exceeds the
+// disk timeout. Method: suspend the node processes under write load, so that some are in the middle
+// of a disk write.
 func TestServer_MachineSuspended(t *testing.T) {
 	testutil.Long(t)
 	t.Parallel()

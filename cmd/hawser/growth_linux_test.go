@@ -56,7 +56,7 @@ type growing struct {
 	stored atomic.Int64
 }
 
-// stepper is an agent whose state is cached by its client.
+// stepper is an agent that saves deltas, because its client caches the agent's previous state.
 type stepper struct {
 	n     int
 	agent *client.Agent
@@ -77,7 +77,7 @@ func TestGrowth(t *testing.T) {
 			g := startGrowing(t, agents)
 			g.measureSaves(t)
 			memory, disk := g.size(t)
-			g.measure(t, *growthTime/3, g.restore) // concurrently with the compactions that were deferred during the saves
+			g.measure(t, *growthTime/3, g.restore) // this overlaps with the compactions that were deferred during the saves
 			restores := g.measure(t, *growthTime/10, g.restore)
 			t.Logf("%.0f restores/s, p99 %v; %d MiB of memory, %d MiB on disk",
 				float64(restores.Count())/(*growthTime/10).Seconds(), restores.Quantile(0.99), memory, disk)
@@ -96,7 +96,7 @@ func TestGrowth(t *testing.T) {
 func startGrowing(t *testing.T, agents int) *growing {
 	t.Helper()
 	store := grownStore(t, agents)
-	g := &growing{testCluster: startCluster(t, 3), heads: slices.Repeat([]uint64{uint64(*growthVersions)}, agents)} //nolint:gosec // a count
+	g := &growing{testCluster: startCluster(t, 3), heads: slices.Repeat([]uint64{uint64(*growthVersions)}, agents)} //nolint:gosec // a small, non-negative count
 	cmdtest.NoError(t, g.StopAll(t.Context()))
 	g.adopt(t, store)
 	begin := time.Now()
@@ -112,7 +112,7 @@ func startGrowing(t *testing.T, agents int) *growing {
 		t.Cleanup(func() { _ = c.Close() })
 		g.conns = append(g.conns, c)
 	}
-	if agents < 10_000 || *growthLevel < 3 { // such nodes preload nothing
+	if agents < 10_000 || *growthLevel < 3 { // nodes preload agents only in large stores, and only from feature level 3
 		return g
 	}
 	for i := range g.Nodes() {
@@ -131,12 +131,12 @@ func growthName(agent int) string { return fmt.Sprintf("growth/%d", agent) }
 
 func (g *growing) agent(n int) *client.Agent { return g.conns[n%len(g.conns)].Agent(growthName(n)) }
 
-// save saves one of a client's agents through a new handle. The handle has seen no version, so the
-// node searches all versions for an earlier attempt. For the few agents with more than 64 versions,
-// that search would take two more calls. For those agents, save passes the head version.
+// save saves one of a client's agents through a new handle. A new handle knows no version, so the
+// node must search the agent's versions for an earlier attempt of the request. With more than 64
+// versions that search takes two extra calls, so for such agents save specifies the head version.
 func (g *growing) save(ctx context.Context, caller int, state []byte) error {
 	n := mathrand.IntN(len(g.heads) / *growthClients)**growthClients + caller
-	_, _ = rand.Read(state) // documented never to fail
+	_, _ = rand.Read(state) // Read never fails
 	var condition client.SaveOption = client.Overwrite()
 	if g.heads[n] >= 64 {
 		condition = client.ExpectVersion(g.heads[n])
@@ -149,7 +149,8 @@ func (g *growing) save(ctx context.Context, caller int, state []byte) error {
 }
 
 // prepareSteps restores all agents, so that their next saves are deltas, and then saves each agent
-// once. A node reads more for that first save than for later ones, so its rate is printed too.
+// once. It prints the rate of these first saves separately, because they need more disk reads than
+// later saves.
 func (g *growing) prepareSteps(t *testing.T) {
 	t.Helper()
 	each := len(g.heads) / *growthClients
@@ -174,7 +175,7 @@ func (g *growing) prepareSteps(t *testing.T) {
 	if mean := g.stored.Load() / int64(each**growthClients); mean > int64(*growthSize/2) {
 		t.Fatalf("a save has stored %d bytes: these were no differences", mean)
 	}
-	runtime.GC() // collects a million handles before the measurement
+	runtime.GC() // free the discarded handles now, so that GC does not disturb the measurement
 }
 
 // next returns the client's next agent in round-robin order.
@@ -186,7 +187,7 @@ func (g *growing) next(caller int) *stepper {
 // step changes a tenth of the state of a client's next agent, and saves it.
 func (g *growing) step(ctx context.Context, caller int, _ []byte) error {
 	s := g.next(caller)
-	_, _ = rand.Read(s.state[:len(s.state)/10]) // documented never to fail
+	_, _ = rand.Read(s.state[:len(s.state)/10]) // Read never fails
 	v, err := s.agent.Save(ctx, s.state)
 	if err == nil {
 		g.heads[s.n] = v.Number
@@ -218,7 +219,7 @@ func (g *growing) measureSaves(t *testing.T) {
 	before := []nodeCost{g.cost(t, nodes[0]), g.cost(t, nodes[1])}
 	saves := g.measure(t, *growthTime, save)
 	t.Logf("%.0f saves/s, p50 %v, p99 %v", float64(saves.Count())/growthTime.Seconds(), saves.Quantile(0.5), saves.Quantile(0.99))
-	count := int64(saves.Count()) //nolint:gosec // a count
+	count := int64(saves.Count()) //nolint:gosec // a non-negative count
 	for i, role := range []string{"leader", "follower"} {
 		now := g.cost(t, nodes[i])
 		t.Logf("a save costs the %s %v; it reads %d bytes from disk and writes %d", role,
@@ -237,8 +238,8 @@ func (g *growing) measure(t *testing.T, duration time.Duration, call growthCall)
 	return g.run(t, func(done int) bool { return done == 0 || time.Now().Before(end) }, call)
 }
 
-// run makes each client repeat a call while more returns true. done counts the client's calls so
-// far.
+// run makes each client repeat a call for as long as the predicate returns true. The predicate
+// receives the number of calls that the client has made.
 func (g *growing) run(t *testing.T, more func(done int) bool, call growthCall) *histogram.Histogram {
 	t.Helper()
 	latencies := &histogram.Histogram{}
@@ -278,10 +279,10 @@ func (g *growing) cost(t *testing.T, node int) nodeCost {
 func (g *growing) size(t *testing.T) (memory, disk int64) {
 	t.Helper()
 	for i, node := range g.Nodes() {
-		memory = max(memory, procNumber(t, g.Process(i).PID(), "status", "RssAnon")<<10) // without mapped files
+		memory = max(memory, procNumber(t, g.Process(i).PID(), "status", "RssAnon")<<10) // RssAnon excludes memory-mapped files
 		err := filepath.WalkDir(node.Dir, func(_ string, entry fs.DirEntry, err error) error {
 			if errors.Is(err, fs.ErrNotExist) {
-				return nil // removed in the meantime
+				return nil // the file was removed during the walk
 			}
 			if err != nil || entry.IsDir() {
 				return err

@@ -60,11 +60,11 @@ type filler struct {
 
 func newFiller(t *testing.T, m *fsm.Machine) *filler {
 	t.Helper()
-	f := &filler{t: t, m: m, random: rand.NewChaCha8([32]byte{1}), index: 1000} // beyond the log of a new cluster
+	f := &filler{t: t, m: m, random: rand.NewChaCha8([32]byte{1}), index: 1000} // start at an index that is higher than any log index of a new cluster
 	f.now = time.Now().Add(-24 * time.Hour)
 	for i := range f.states {
 		state := make([]byte, *growthSize)
-		_, _ = f.random.Read(state) // documented never to fail
+		_, _ = f.random.Read(state) // Read never fails
 		f.states[i] = history.Save{Instance: "growth", SHA256: sha256.Sum256(state), Content: record.EncodeKeyframe(state)}
 	}
 	return f
@@ -88,7 +88,7 @@ func (f *filler) fill(agents int) {
 	for _, i := range rand.New(f.random).Perm(agents) {
 		f.save(names[i], *growthVersions-1)
 	}
-	f.now = f.now.Add(time.Hour) // otherwise the nodes would verify all heads as new versions
+	f.now = f.now.Add(time.Hour) // advance the time, or the nodes would treat all heads as new and verify them
 	f.apply(&fsm.TrimEvents{Before: f.m.Info().Revision + 1})
 	cmdtest.NoError(f.t, f.m.Flush())
 	for merges := int64(-1); ; time.Sleep(time.Duration(f.saves) * time.Microsecond) {
@@ -103,7 +103,7 @@ func (f *filler) fill(agents int) {
 
 func (f *filler) save(name string, seen int) {
 	s := &f.states[f.saves%len(f.states)]
-	s.Agent, s.Request.Seen = hawser.AgentID{Namespace: hawser.DefaultNamespace, Name: name}, uint64(seen) //nolint:gosec // a count
+	s.Agent, s.Request.Seen = hawser.AgentID{Namespace: hawser.DefaultNamespace, Name: name}, uint64(seen) //nolint:gosec // a small, non-negative count
 	_, _ = f.random.Read(s.Request.Nonce[:])
 	f.waiting = append(f.waiting, fsm.AppendCommand(make([]byte, 0, *growthSize+600), s))
 	if f.saves++; f.saves%4000 == 0 {
@@ -113,7 +113,7 @@ func (f *filler) save(name string, seen int) {
 	}
 }
 
-// apply applies the pending saves, followed by last unless it is nil.
+// apply applies the pending saves, and then the given command if it is not nil.
 func (f *filler) apply(last fsm.Command) {
 	if last != nil {
 		f.waiting = append(f.waiting, fsm.AppendCommand(nil, last))
@@ -157,6 +157,6 @@ func (g *growing) adopt(t *testing.T, store string) {
 	for _, name := range tables {
 		f, err := os.Open(name)
 		cmdtest.NoError(t, err)
-		cmdtest.NoError(t, errors.Join(unix.Fadvise(int(f.Fd()), 0, 0, unix.FADV_DONTNEED), f.Close())) //nolint:gosec // a descriptor
+		cmdtest.NoError(t, errors.Join(unix.Fadvise(int(f.Fd()), 0, 0, unix.FADV_DONTNEED), f.Close())) //nolint:gosec // a file descriptor fits in an int
 	}
 }

@@ -21,11 +21,11 @@ import (
 	"github.com/hawserdb/hawser/internal/proc/freeport"
 )
 
-// Claim: docs/access.md takes a cluster of three nodes from open access to least privilege, and
-// shows who may read an agent and who deleted a version. A node then loads a certificate that is
-// renewed as in docs/operations.md. Method: bash runs the commands of "Three nodes by hand" in
-// docs/operations.md and then every command of the guide, on other ports. A line that ends with "#
-// refused" must fail.
+// Claim: the commands in docs/access.md work. They take three nodes from open access to least
+// privilege, and show who may read an agent and who deleted a version. Certificate renewal as in
+// docs/operations.md works too. Method: bash runs the section "Three nodes by hand" of
+// docs/operations.md and then the guide, on free ports. A line that ends with "# refused" must
+// fail.
 func TestGuide_FromOpenToLeastRights(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
@@ -41,7 +41,7 @@ func TestGuide_FromOpenToLeastRights(t *testing.T) {
 	}
 	output := strings.Join(strings.Fields(runBash(t, dir, onFreePorts(t, script))), " ")
 	for _, want := range []string{
-		"bob operate default/ ci-runner write default/crew dashboard read (the whole cluster) yes:", // may read crew/a
+		"bob operate default/ ci-runner write default/crew dashboard read (the whole cluster) yes:", // the identities that may read crew/a
 		"yes: ci-runner has the role write for default/crew",
 		"remove versions crew/a@7 done",
 		"recovered admin (the whole cluster)",

@@ -20,9 +20,9 @@ import (
 	"github.com/hawserdb/hawser/internal/testutil"
 )
 
-// Claim: a client whose endpoints include another cluster stays with its own cluster during an
-// outage. The client switches to the other cluster if an archive of its own cluster is restored
-// there with --continues, but not after a plain restore.
+// Claim: if a client's endpoints include a node of another cluster, the client does not use that
+// cluster during an outage of its own. It switches only after an archive of its own cluster is
+// restored into the other cluster with --continues.
 func TestIdentity_TwoClustersInOneList(t *testing.T) {
 	testutil.Long(t)
 	t.Parallel()
@@ -45,7 +45,7 @@ func TestIdentity_TwoClustersInOneList(t *testing.T) {
 	}
 	awaitRefusal := func() {
 		t.Helper()
-		for limit := 3 * time.Second; ; limit *= 3 { // the client tries all endpoints in the meantime
+		for limit := 3 * time.Second; ; limit *= 3 { // the timeout must be long enough for the client to try all endpoints
 			ctx, cancel := context.WithTimeout(t.Context(), limit)
 			_, err := c.Agent("planner").Restore(ctx)
 			cancel()

@@ -23,7 +23,7 @@ func TestProcesses_Limits(t *testing.T) {
 		t.Helper()
 		return f.want(t, code, "state", append([]string{"state", "save", "a"}, namespace...)...).stderr
 	}
-	save(cmdutil.ExitOK, research...) // before anything was counted
+	save(cmdutil.ExitOK, research...) // this version predates the limit, but counts toward it
 	f.want(t, cmdutil.ExitOK, "", append([]string{"limits", "set", "--versions", "2", "--requests", "1000000"}, research...)...)
 	save(cmdutil.ExitOK, research...)
 	if text := save(cmdutil.ExitUnavailable, research...); !strings.Contains(text, `"research" has 2 versions of the 2`) {

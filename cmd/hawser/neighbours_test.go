@@ -134,15 +134,15 @@ func startNeighbourhood(t *testing.T) *neighbourhood {
 	}
 	n.large = filepath.Join(n.dir, "large")
 	state := make([]byte, *neighboursLarge)
-	_, _ = rand.Read(state) // documented never to fail
+	_, _ = rand.Read(state) // Read never fails
 	if err := os.WriteFile(n.large, state, 0o600); err != nil {
 		t.Fatal(err)
 	}
 	return n
 }
 
-// hawser runs a command in a separate process, so that it shares only the nodes with the small
-// saves.
+// hawser runs a command in a separate process, so that the command does not slow the test process
+// that measures the small saves.
 func (n *neighbourhood) hawser(t *testing.T, args ...string) {
 	t.Helper()
 	cmd := exec.CommandContext(t.Context(), n.bin, args...)
@@ -178,7 +178,7 @@ func (n *neighbourhood) measure(t *testing.T, w work, latencies *loadgen.Tally) 
 // oldVersions is the number of versions per agent before retention removes all but one.
 const oldVersions = 200
 
-// makeOld makes versions for removeOld.
+// makeOld saves the versions that removeOld later removes.
 func makeOld(ctx context.Context, t *testing.T, n *neighbourhood) {
 	t.Helper()
 	n.old++

@@ -106,9 +106,9 @@ func TestOperator_Unchanged(t *testing.T) {
 	f.archiveChanges(t, place, 1)
 }
 
-// Claim: after a recovery, the backup store contains archives of the old and the new cluster, and a
-// drill picks the new cluster's archive. An archive dated in the future does not count as the
-// newest. An unrelated cluster does not count as the old cluster's successor.
+// Claim: after a cluster recovery, the backup store contains archives of the old and the new
+// cluster, and a backup drill picks the new cluster's archive. The drill is not misled by an
+// archive dated in the future, or by an archive of an unrelated cluster.
 func TestOperator_DrillAfterRecovery(t *testing.T) {
 	testutil.Long(t)
 	place := t.TempDir()

@@ -101,7 +101,7 @@ func TestOperator_OwnMarksOfDisks(t *testing.T) {
 				}
 				return []string{"env", "HAWSER_MIN_FREE_DISK=1"}
 			})
-			leader := plan[2*(strict-1)].Name // the leader's threshold is in the minority
+			leader := plan[2*(strict-1)].Name // choose a leader whose --min-free-disk differs from that of the other two nodes
 			eventually(t, func() bool { return f.hawser(t, "", "cluster", "transfer", leader).code == cmdutil.ExitOK })
 			if strict == 2 {
 				eventually(t, func() bool { return strings.Contains(f.hawser(t, "x", "state", "save", "a").stderr, "full") })
@@ -142,8 +142,8 @@ func TestOperator_MissedRotation(t *testing.T) {
 	f.want(t, cmdutil.ExitOK, "x", "state", "save", "a", "--timeout", "2m")
 }
 
-// Claim: agents that were owned can be restored. If a restore is rejected, its dry run is rejected
-// in the same way, and no agent changes.
+// Claim: agents that have had an owner can be restored from an archive. If the cluster rejects a
+// restore, the dry run reports the same error, and no agent changes.
 func TestOperator_RestoreOwnedAgents(t *testing.T) {
 	testutil.Long(t)
 	f := startCluster(t, 1)
@@ -220,7 +220,7 @@ func TestOperator_HeldUpgrade(t *testing.T) {
 	key := filepath.Join(dir, "key")
 	want(t, cmdutil.ExitOK, "", "secret", "generate", "-f", key)
 	s := &operatorRun{testCluster: startClusterWith(t, dir, plan, func(i int) []string {
-		if i == nodes-1 { // one node is enough
+		if i == nodes-1 { // checking one node is enough
 			return []string{"env", "HAWSER_HOLD_UPGRADE=manual"}
 		}
 		if i == 0 {
@@ -284,7 +284,7 @@ func (s *operatorRun) upgradeAndGoBack(t *testing.T, previous string) {
 	eventually(t, func() bool { return s.statusContains(t, "upgrade-held") })
 	s.work(t, "new")
 	old := decode[cmdutil.StatusView](t, s.want(t, cmdutil.ExitOK, "", "cluster", "status", "-o", "json", "--endpoints", s.Nodes()[0].Client).stdout).Node
-	if err := errors.Join(s.Process(0).Kill(), os.RemoveAll(s.Nodes()[0].Dir), s.Start(0)); err != nil { // the new version creates all files of n1
+	if err := errors.Join(s.Process(0).Kill(), os.RemoveAll(s.Nodes()[0].Dir), s.Start(0)); err != nil { // wipe n1, so that the new version creates all of its files
 		t.Fatal(err)
 	}
 	eventually(t, func() bool {
@@ -322,7 +322,8 @@ func (s *operatorRun) upgradeAndGoBack(t *testing.T, previous string) {
 	s.restartAll(t)
 }
 
-// work writes data of many kinds below the prefix name, and an archive with that name.
+// work writes many kinds of data below the given prefix, and saves an archive that is named after
+// the prefix.
 func (f *testCluster) work(t *testing.T, name string) {
 	t.Helper()
 	a := name + "/a"

@@ -51,10 +51,10 @@ var operatorTasks = []struct {
 	{"recover from one directory of three", (*operatorRun).recover},
 }
 
-// Claim: a cluster keeps serving during operator tasks and loses no data. The exception is a
-// recovery from one of three directories, which may lose only the data that it warns about. Method:
-// agents save continuously, and their client retries for a minute. `make operator` starts with
-// nodes of the released version and runs for an hour.
+// Claim: a cluster keeps serving during operator tasks and loses no data. Only a recovery from one
+// of the three data directories may lose data, and then it must warn about the loss. Method: agents
+// save continuously, and their client retries for a minute. `make operator` starts with nodes of
+// the released version and runs for an hour.
 func TestOperator(t *testing.T) {
 	testutil.Trial(t)
 	dir := t.TempDir()
@@ -137,8 +137,8 @@ func (s *operatorRun) status(t *testing.T) cmdutil.StatusView {
 	return decode[cmdutil.StatusView](t, s.want(t, cmdutil.ExitOK, "", "cluster", "status", "-o", "json", "--timeout", "30s").stdout)
 }
 
-// awaitVoters waits until the cluster consists of exactly three voters, and no longer includes the
-// member whose ID is in gone.
+// awaitVoters waits until the cluster consists of exactly three voters, and the member with the
+// given ID has been removed.
 func (s *operatorRun) awaitVoters(t *testing.T, gone string) {
 	t.Helper()
 	voters := func() (voters []string) {

@@ -51,8 +51,8 @@ func startSavers(t *testing.T, conn *client.Client) *savers {
 	return s
 }
 
-// through calls do, and waits until every agent has been saved afterwards. It returns the number of
-// failed calls and of lost acknowledged saves.
+// through runs the given task, and then waits until every agent has saved again. It returns the
+// number of failed calls, and the number of acknowledged saves that were lost.
 func (s *savers) through(t *testing.T, name string, do func()) (failed int64, lost int) {
 	t.Helper()
 	begin, calls, failedBefore, lostBefore := time.Now(), s.calls.Load(), s.failed.Load(), s.lost()
@@ -111,7 +111,7 @@ func (w *counter) resume(ctx context.Context) int {
 	if err != nil && !errors.Is(err, hawser.ErrNotFound) {
 		return 0
 	}
-	number, _ := strconv.Atoi(string(checkpoint.State)) // 0 without a state
+	number, _ := strconv.Atoi(string(checkpoint.State)) // the number is 0 if the agent has no state
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	if number < w.acknowledged {

@@ -35,8 +35,8 @@ type badWeek struct {
 	bin, dir string
 	// cluster is the cluster's ID. A second test cluster writes archives to the same directory.
 	cluster string
-	// archives matches the cluster's files in the backup directory, and known lists the files seen
-	// so far.
+	// archives is a pattern that matches the cluster's files in the backup directory. known lists
+	// the files seen so far.
 	archives string
 	known    []string
 }
@@ -61,8 +61,8 @@ var weekFaults = []struct {
 	{"the certificates end", true, endCertificates},
 }
 
-// Claim: no fault in weekFaults causes the loss of an acknowledged save, an archive, a version that
-// retention keeps, an agent that can be undeleted, or a token. Calls fail only during the faults
+// Claim: no fault in weekFaults loses data: acknowledged saves, archives, retained versions,
+// deleted agents that can be undeleted, and tokens all survive. Calls fail only during the faults
 // for which the manual predicts failures.
 func TestOperator_BadWeek(t *testing.T) {
 	testutil.Trial(t)
@@ -269,8 +269,8 @@ func fillAllDisks(t *testing.T, w *badWeek) {
 	w.fillDisks(t, 0, 1, 2)
 }
 
-// fillDisks makes the disks of the given nodes reject writes, until each has rejected one. A
-// majority with free space keeps serving.
+// fillDisks simulates full disks on the given nodes, until a write has failed on each of them. If a
+// majority still has free space, the cluster keeps serving.
 func (w *badWeek) fillDisks(t *testing.T, nodes ...int) {
 	t.Helper()
 	refused := func() (sum uint64) {

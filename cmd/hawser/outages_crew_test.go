@@ -26,9 +26,10 @@ import (
 	"github.com/hawserdb/hawser/internal/async"
 )
 
-// Environment variables of a crew process. Lists are separated by commas.
+// Environment variables that configure the agent processes of TestOutages. Lists are separated by
+// commas.
 const (
-	envCrew   = "CREW_AGENTS" // the agents to run, each as "AGENT SHOP SCRIBE", or as "AGENT" for a scribe
+	envCrew   = "CREW_AGENTS" // the agents to run: "AGENT SHOP SCRIBE" for an ordering agent, or "AGENT" for a recording agent
 	envStores = "CREW_ENDPOINTS"
 )
 
@@ -42,7 +43,8 @@ type crewState struct {
 	// order.
 	Ordered int
 	Waits   bool
-	// Noted is the newest order that a scribe has received from each agent.
+	// Noted maps each ordering agent to the newest order that this recording agent has received
+	// from it.
 	Noted map[string]int
 	// Odd lists the violations that the agent has detected. It must stay empty.
 	Odd []string
@@ -84,7 +86,8 @@ func runCrew() error {
 	return errors.Join(ends...)
 }
 
-// orderFrom returns the step of an agent that orders from a shop, and sends each order to a scribe.
+// orderFrom returns the step function of an ordering agent. Each step sends an order to the shop
+// service, and reports the order to the recording agent named scribe.
 func orderFrom(c *http.Client, shop, name, scribe string) agent.Step[crewState] {
 	return func(ctx context.Context, t *agent.Turn[crewState]) error {
 		s := t.State
@@ -113,7 +116,7 @@ func orderFrom(c *http.Client, shop, name, scribe string) agent.Step[crewState] 
 	}
 }
 
-// note is the step of a scribe: it records an order and confirms it.
+// note is the step function of a recording agent. It records a reported order and confirms it.
 func note(ctx context.Context, t *agent.Turn[crewState]) error {
 	m, err := t.Message(ctx)
 	if err != nil {

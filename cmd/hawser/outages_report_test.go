@@ -55,7 +55,8 @@ func (o *outageRun) waits(began, ended time.Time) waits {
 	return w
 }
 
-// add evaluates one agent from its responses and its faults, both in chronological order.
+// add records the waiting times of one agent. Both answers and troubles must be in chronological
+// order.
 func (w *waits) add(name string, answers []time.Time, troubles []trouble, began time.Time) {
 	for i := 1; i < len(answers); i++ {
 		last, next := answers[i-1], answers[i]

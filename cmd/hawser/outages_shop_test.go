@@ -26,7 +26,7 @@ type shop struct {
 
 	mu      sync.Mutex // guards all below
 	server  *http.Server
-	deaf    bool                      // responses are dropped
+	deaf    bool                      // if true, the service executes calls but drops the responses
 	orders  map[string]map[int]string // idempotency keys, by agent and order number
 	keys    map[string]bool
 	answers map[string][]time.Time // response times, by agent
@@ -37,7 +37,7 @@ type shop struct {
 // openShop opens a service on loopback. It closes with the test.
 func openShop(t *testing.T) *shop {
 	t.Helper()
-	port, err := freeport.Take(1) // reserved while the service is down
+	port, err := freeport.Take(1) // the port stays reserved while the service is down
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -59,7 +59,7 @@ func (s *shop) open() {
 	defer s.mu.Unlock()
 	server := &http.Server{Handler: s.flaky.Handler(http.HandlerFunc(s.sell)), ReadHeaderTimeout: 10 * time.Second}
 	s.server = server
-	go func() { _ = server.Serve(listener) }() // ends with close
+	go func() { _ = server.Serve(listener) }() // Serve returns when s.close is called
 }
 
 func (s *shop) close() {

@@ -54,9 +54,9 @@ type outageRun struct {
 	conn  *client.Client
 	shops []*shop
 	lots  *rand.Rand
-	// callers and scribes are the names of the agents. Caller i uses shop i%3 and one scribe. alone
-	// is the number of callers, from the start of the list, that run in dedicated, supervised
-	// processes. Every shared process runs the other callers.
+	// callers are the names of the ordering agents, and scribes the names of the recording agents.
+	// Caller i uses shop i%3. The field alone is the number of callers, from the start of the list,
+	// that have their own supervised process. The remaining callers run in the shared processes.
 	callers, scribes []string
 	alone            int
 	env              []string
@@ -69,7 +69,7 @@ type outageRun struct {
 	loads    []float64 // periodic samples of the machine's load
 }
 
-// crewProcess is a process that runs agents, and its successors after restarts.
+// crewProcess controls a process that runs agents. After a restart, it refers to the new process.
 type crewProcess struct {
 	name string
 	// agent is the only agent of a supervised process, or "" for a shared process.
@@ -165,7 +165,7 @@ func (o *outageRun) startAlone(ctx context.Context, caller int, running *sync.Wa
 		if ctx.Err() == nil || err != nil {
 			o.failf("the supervisor of %s has ended: %v", name, err)
 		}
-		if err := child.Close(); err != nil { //nolint:contextcheck // it outlives ctx
+		if err := child.Close(); err != nil { //nolint:contextcheck // the child must be closed even after ctx is canceled
 			o.failf("%s: %v", name, err)
 		}
 	})
@@ -173,7 +173,8 @@ func (o *outageRun) startAlone(ctx context.Context, caller int, running *sync.Wa
 	return nil
 }
 
-// held returns the agents that a process owns, and the agents whose scribe it owns.
+// held returns the agents that are affected if p fails: the agents that p owns, and the agents that
+// report to a recording agent that p owns.
 func (o *outageRun) held(ctx context.Context, p *crewProcess) []string {
 	if p.agent != "" {
 		return []string{p.agent}
@@ -236,7 +237,7 @@ func (o *outageRun) troubleCrew(ctx context.Context, rng *rand.Rand, longest tim
 		if next() == 0 {
 			o.during("process killed", agents, true, func() { o.must(p.signal(syscall.SIGKILL)) })
 			if !isAlone {
-				_ = p.await() // it was killed
+				_ = p.await() // the error is expected, because the process was killed
 				async.Sleep(ctx, time.Second)
 				o.must(p.start())
 			}
@@ -320,10 +321,10 @@ func (o *outageRun) awaitAll(ctx context.Context, what string, then time.Time) {
 	}
 }
 
-// Claim: agents survive faults of the services that they call, of their processes and of the nodes.
-// No agent ends or is quarantined, no call is executed twice, no message is lost or duplicated, and
-// each agent resumes soon after its service does. Method: agents as in the manual with default
-// settings, and services that deduplicate calls by key.
+// Claim: agents survive failures of external services, of their own processes and of nodes. No
+// agent exits or is quarantined, no call is executed twice, and no message is lost or duplicated.
+// Each agent resumes soon after its service does. Method: run agents with default settings against
+// fake services that deduplicate calls by key.
 func TestOutages(t *testing.T) {
 	testutil.Long(t)
 	seed := *outagesSeed
@@ -368,13 +369,13 @@ func TestOutages(t *testing.T) {
 	for _, odd := range o.odd {
 		t.Error(odd)
 	}
-	if *outagesReport != "" && !t.Failed() { // the page also lists the late agents
+	if *outagesReport != "" && !t.Failed() { // the report also lists the agents that resumed late
 		if err := os.WriteFile(*outagesReport, []byte(o.page(waits, ended.Sub(began))), 0o600); err != nil {
 			t.Error(err)
 		}
 	}
 	for _, late := range waits.late {
-		if t.Log(late); *outagesReport != "" { // otherwise other tests may be loading the machine
+		if t.Log(late); *outagesReport != "" { // lateness is a failure only in a dedicated run, because other tests may load the machine
 			t.Fail()
 		}
 	}
@@ -435,7 +436,7 @@ func (o *outageRun) check(ctx context.Context) {
 			if got := o.shopOf(i).ordered(name); got != s.Ordered && got != s.Ordered+1 {
 				o.failf("%s has ordered %d times, and its service has got %d", name, s.Ordered, got)
 			}
-			// The scribe may not have read the last order.
+			// The recording agent may not have read the last order yet.
 			if got := noted[o.scribeOf(i)][name]; got != s.Ordered && got != s.Ordered-1 {
 				o.failf("%s has ordered %d times, and its scribe has noted %d", name, s.Ordered, got)
 			}

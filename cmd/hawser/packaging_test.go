@@ -50,7 +50,8 @@ func TestPackages_HaveAlerts(t *testing.T) {
 	}
 }
 
-// Claim: the unit's command line is valid, and the package installs the file that it names.
+// Claim: the command line in the systemd unit is valid, and the package installs the file that the
+// command line names.
 func TestPackages_UnitFitsTheServer(t *testing.T) {
 	start := regexp.MustCompile(`(?m)^ExecStart=/usr/bin/(hawser .*--config (\S+).*)$`).FindStringSubmatch(packaged(t, "hawser.service"))
 	if start == nil {

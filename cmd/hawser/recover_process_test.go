@@ -17,9 +17,9 @@ import (
 	"github.com/hawserdb/hawser/internal/testutil"
 )
 
-// Claim: if a cluster loses data because a node starts from an old copy of its data directory, the
-// node that still has the data suggests steps that recover it. Method: n2 starts from a copy
-// without the last saves. n3 missed those saves. n1 has the saves, but is dead.
+// Claim: if a cluster loses saves because a node starts from an old copy of its data directory, the
+// node that still has the saves suggests working recovery steps. Method: only n1 and n2 receive the
+// last saves. Then n1 is killed, and n2 restarts from an old copy.
 func TestRecover_WhatAnOldCopyLost(t *testing.T) {
 	testutil.Long(t)
 	t.Parallel()
@@ -129,7 +129,8 @@ func TestRecoverArchive_Refuses(t *testing.T) {
 	f.want(t, cmdutil.ExitUsage, "", "recover", "archive", file)
 }
 
-// Claim: a directory that is listed twice is reported as such, not as locked by this process.
+// Claim: if a directory is named twice, the error says so, instead of reporting that the directory
+// is locked.
 func TestClusterRecover_NamedTwice(t *testing.T) {
 	dir := t.TempDir()
 	got := command(t, nil, "cluster", "recover", dir, dir+string(filepath.Separator)+".")

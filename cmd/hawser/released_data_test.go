@@ -60,9 +60,9 @@ func TestReleased_Data(t *testing.T) {
 	}
 }
 
-// holds reports whether the JSON value now contains everything in the released value was. The
-// current value may have more keys. If isRestored is true, it may also lack the flag that archives
-// do not keep. See docs/backup.md.
+// holds reports whether the current JSON value contains everything in the JSON value that a release
+// printed. The current value may have more keys. If isRestored is true, the current value may lack
+// the one flag that archives do not preserve (see docs/backup.md).
 func holds(now, was any, isRestored bool) bool {
 	switch was := was.(type) {
 	case map[string]any:
@@ -113,8 +113,9 @@ func startAtMaxLevel(t *testing.T) *hawsertest.Cluster {
 	return c
 }
 
-// recordData fills a node, and records its archive, its answers and its data directory. The
-// node is restarted halfway and killed at the end, so that both engine and log hold data.
+// recordData fills a node with data, and records its archive, its command outputs and its data
+// directory. The node is restarted halfway and killed at the end, so that both the storage engine
+// and the log contain data.
 func recordData(t *testing.T) {
 	t.Helper()
 	c, file := startAtMaxLevel(t), filepath.Join(t.TempDir(), "file")

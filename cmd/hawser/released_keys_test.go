@@ -16,8 +16,8 @@ import (
 	"github.com/hawserdb/hawser/internal/testutil/compat"
 )
 
-// listKeys returns the keys of all JSON that the commands write, each with the label of the
-// function that writes it. It inspects the argument types of the calls that write JSON.
+// listKeys returns every JSON key that the commands write, prefixed with a label for the function
+// that writes it. It finds the keys by inspecting the argument types of the calls that write JSON.
 func listKeys(t *testing.T) []string {
 	t.Helper()
 	dirs, err := filepath.Glob("internal/*")
@@ -101,7 +101,8 @@ func keys(t types.Type, path string, visit func(string)) {
 	}
 }
 
-// jsonFields returns the type of each key of a struct. A field hides the key of an embedded struct.
+// jsonFields returns the type of each JSON key of a struct. As in encoding/json, an outer field
+// hides an embedded field that has the same key.
 func jsonFields(t *types.Struct) map[string]types.Type {
 	all, own := map[string]types.Type{}, map[string]types.Type{}
 	for i := range t.NumFields() {

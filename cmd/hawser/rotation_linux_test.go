@@ -22,9 +22,9 @@ import (
 	"github.com/hawserdb/hawser/internal/proc/localcluster"
 )
 
-// Claim: an operator can rotate the node and client certificates, their authority, and the cluster
-// secret with its gossip key on three running nodes. No save fails at any node, including followers
-// that forward saves. Each rotation uses a file that contains both the old and the new value.
+// Claim: an operator can rotate the certificates, their CA and the cluster secret on three running
+// nodes without a failed save, even at followers. The gossip key changes with the secret. Each
+// rotation uses a file that contains both the old and the new value.
 func TestRotation_LosesNoCall(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
@@ -35,7 +35,7 @@ func TestRotation_LosesNoCall(t *testing.T) {
 			t.Fatalf("%q: %s", args, got.stderr)
 		}
 	}
-	for _, sub := range []string{"old", "new"} { // an authority with a node's and a client's certificate
+	for _, sub := range []string{"old", "new"} { // each directory gets a CA, a node certificate and a client certificate
 		if err := os.Mkdir(in(sub), 0o700); err != nil {
 			t.Fatal(err)
 		}

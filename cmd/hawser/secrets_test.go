@@ -10,7 +10,8 @@ import (
 	"github.com/hawserdb/hawser/internal/config/settingtest"
 )
 
-// Claim: a misplaced secret appears in no error and no list of contexts.
+// Claim: a secret that a user passes in the wrong place is never printed, either in an error or in
+// "context list".
 func TestSecrets_AreNotPrinted(t *testing.T) {
 	t.Parallel()
 	token := settingtest.Load(t).Tokens[0].Want

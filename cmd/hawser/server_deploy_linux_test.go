@@ -16,9 +16,9 @@ import (
 	"github.com/hawserdb/hawser/internal/testutil/compat"
 )
 
-// Claim: a non-root node starts and restarts on a volume that it accesses through a group, with
-// lost+found in it, and with a secret that root owns. Method: between the starts, the test emulates
-// the kubelet's handling of fsGroup.
+// Claim: a non-root node starts and restarts on a typical Kubernetes volume. The volume is
+// accessible only through a group and contains lost+found, and root owns the secret. Method:
+// between the starts, the test emulates the kubelet's handling of fsGroup.
 func TestServer_VolumeOfAGroup(t *testing.T) {
 	t.Parallel()
 	if os.Getuid() != 0 {
@@ -123,10 +123,10 @@ kill -STOP $first
 for i in 1 2 3; do echo $i | "$H" state save s --overwrite --timeout 60s >out 2>&1 || { cat out; exit 3; }; done
 kill -CONT $first`
 
-// manyNames is like namedNodes, but its nodes have only IPv6. --join refers to each node
-// differently from how the node refers to itself: by name, by another name with a trailing dot, or
-// by address. One name also has an unused IPv4 address. Finally 127.0.0.1 is removed, and a node
-// listens on localhost.
+// manyNames is a script like namedNodes, but its nodes have only IPv6. Each --join address is
+// spelled differently from the node's own address: as a name, as another name with a trailing dot,
+// or as an IP address. One name also resolves to an unused IPv4 address. Finally the script removes
+// 127.0.0.1, and starts a node on localhost.
 const manyNames = `cd "$1"; H=$2; ip link set lo up; echo 'hosts: files' > nss; : > resolv
 for i in 1 2 3; do ip -6 addr add fd00::$i/128 dev lo nodad || exit 9; done
 printf '127.0.0.1 localhost\n::1 localhost\nfd00::1 one\nfd00::2 two two.x\nfd00::3 three half\n10.9.9.1 half\n' > hosts
@@ -190,9 +190,11 @@ func TestAgentList_AsRetentionTakesIt(t *testing.T) {
 	f.want(t, cmdutil.ExitUsage, "", "agent", "list", "/")
 }
 
-// reachedNode is like namedNodes, with nodes on a non-loopback address. It covers a new cluster
-// whose leader is killed while it creates the first administrator, a cluster that began on
-// loopback, and a cluster of the released version.
+// reachedNode is a script like namedNodes, but its nodes listen on a non-loopback address. It runs
+// three scenarios:
+//   - a new cluster whose leader is killed while it creates the first administrator
+//   - a cluster that was bootstrapped on loopback
+//   - a cluster of the released version
 const reachedNode = `cd "$1"; H=$2; ip link set lo up; ip addr add 10.9.0.1/32 dev lo || exit 9
 fail() { echo "$1"; cat out; exit 1; }
 node() { # NAME FLAGS...
@@ -256,9 +258,9 @@ answers /metrics 'crew/a'
 stop`
 
 // Claim: a new cluster that other machines can reach creates an administrator, logs the path of the
-// token file, and rejects all other callers. A flag opens probes and metrics. A cluster that began
-// on loopback rejects remote callers until access control is enabled. A cluster of the released
-// version keeps serving, and warns.
+// token file, and rejects all other callers. A flag allows unauthenticated probes and metrics. A
+// cluster that was bootstrapped on loopback rejects remote callers until access control is enabled.
+// A cluster of the released version keeps serving, and logs a warning.
 func TestServer_ReachedByOthers(t *testing.T) {
 	t.Setenv("RELEASED", compat.Data(t, "4d792ae"))
 	inNetwork(t, reachedNode)

@@ -28,8 +28,9 @@ func configFile(t *testing.T, text string) string {
 	return path
 }
 
-// Claim: all errors are reported together, each with its location and the intended name, and none
-// shows a value. A start reports the same errors as --check.
+// Claim: all configuration errors are reported together. Each error has its location and a
+// suggested name, but never the setting's value. Starting the server reports the same errors as
+// --check.
 func TestSettings_MistakesComeTogether(t *testing.T) {
 	file := configFile(t, "data_dir: hunter2\ncluster-secret: hunter2\nvoters: hunter2\nname: [hunter2]\nendpoints: hunter2\nstop-with-stdin: true\n")
 	for _, more := range [][]string{nil, {"--check"}} {
@@ -49,7 +50,8 @@ func TestSettings_MistakesComeTogether(t *testing.T) {
 	}
 }
 
-// Claim: a malformed origin stops a start and fails a check, wherever it is set.
+// Claim: a malformed HTTP origin makes both the server's start and --check fail, whichever way the
+// origin is configured.
 func TestSettings_MalformedOrigin(t *testing.T) {
 	file := configFile(t, "http-origin: [https://app.example, app.example]\n")
 	for _, got := range []result{
@@ -63,8 +65,8 @@ func TestSettings_MalformedOrigin(t *testing.T) {
 	}
 }
 
-// Claim: an unreadable file is reported as the only error, without the settings that are missing as
-// a result.
+// Claim: if the configuration file is unreadable, that is the only error. The resulting missing
+// settings are not reported.
 func TestSettings_UnreadableFile(t *testing.T) {
 	for _, path := range []string{t.TempDir(), filepath.Join(t.TempDir(), "none")} {
 		got := command(t, nil, "server", "--check", "--config", path)

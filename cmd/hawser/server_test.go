@@ -216,8 +216,8 @@ func TestProfiler_PortIsChecked(t *testing.T) {
 	}
 }
 
-// Claim: one trace leads from the client through the called node and the leader to the engine, also
-// for multiplexed calls and for HTTP. Untraced calls send no spans.
+// Claim: a single trace covers the client, the called node, the leader and the storage engine. This
+// also holds for multiplexed calls and for HTTP. Untraced calls send no spans.
 func TestTraces_LeadToTheEngine(t *testing.T) {
 	t.Parallel()
 	seen := &cmdtest.Collector{All: map[string]cmdtest.Span{}}
@@ -238,7 +238,7 @@ func TestTraces_LeadToTheEngine(t *testing.T) {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { _ = c.Close() })
-	if _, err := c.Agent("quiet").Save(t.Context(), []byte("0")); err != nil { // opens the stream
+	if _, err := c.Agent("quiet").Save(t.Context(), []byte("0")); err != nil { // this first save opens the multiplexed stream
 		t.Fatal(err)
 	}
 	const save = "hawser.v1.State/Save"
@@ -269,8 +269,8 @@ func TestTraces_LeadToTheEngine(t *testing.T) {
 	_ = resp.Body.Close()
 	for _, trace := range traces {
 		for _, stage := range []string{"queue", "log and commit", "apply"} {
-			// The spans of the node, its call to the leader, and the leader. The client's span is
-			// not exported.
+			// Expect spans for the called node, its forwarded call and the leader. The client's
+			// span is not exported.
 			seen.Await(t, trace, stage, save, save, save, stage)
 		}
 	}

@@ -19,8 +19,8 @@ import (
 	"github.com/hawserdb/hawser/snapshot"
 )
 
-// corruptedItems returns the items of the test crew, with a wrong SHA-256 and the given state in the given
-// versions of researcher-7.
+// corruptedItems returns the archive items of cmdtest.Crew. The given versions of researcher-7 have
+// a wrong SHA-256, and are marked with the given version state.
 func corruptedItems(t *testing.T, state hawser.VersionState, numbers ...uint64) [][]byte {
 	t.Helper()
 	items, agent := cmdtest.Items(cmdtest.Crew...), ""
@@ -96,7 +96,7 @@ func TestSnapshot_BadUnmarked(t *testing.T) {
 	}
 	for _, args := range [][]string{{"--prefix", "crew"}, {"--agent", "researcher-7"}, {"--agent", "researcher-7", "--version", "1"}} {
 		args = append([]string{"snapshot", "restore", path, "--dry-run", "--endpoints", "127.0.0.1:1", "--timeout", "50ms"}, args...)
-		want(t, cmdutil.ExitUnavailable, "", args...) // everything was rebuilt, and only the cluster is missing
+		want(t, cmdutil.ExitUnavailable, "", args...) // the archive passes its checks, and the command fails only because no cluster is running
 	}
 	want(t, cmdutil.ExitOK, "1 version already marked as bad", "snapshot", "verify", cmdtest.ArchiveOf(t, corruptedItems(t, hawser.VersionBad, 2)))
 }
@@ -111,8 +111,9 @@ var hostileAgents = []cmdtest.Agent{
 	{Name: "x\xff\x7f", States: []string{"five"}},
 }
 
-// Claim: no agent name in an archive makes extract write outside the directory, makes restore save
-// under an invalid name, or sends control sequences to the terminal.
+// Claim: malicious agent names in an archive are harmless. Extract writes nothing outside its
+// directory, restore saves nothing under an invalid name, and no control sequence reaches the
+// terminal.
 func TestSnapshot_HostileNames(t *testing.T) {
 	t.Parallel()
 	path := cmdtest.ArchiveFile(t, hostileAgents...)
@@ -137,8 +138,8 @@ func TestSnapshot_HostileNames(t *testing.T) {
 	want(t, cmdutil.ExitFailure, "no cluster takes it", "snapshot", "verify", path)
 }
 
-// Claim: an intact archive that a cluster would reject fails verification, and a restore rejects it
-// before changing anything, so the cluster stays usable.
+// Claim: if an archive is undamaged but violates the cluster's rules, verify fails. A restore
+// rejects the archive before changing anything, so the cluster stays usable.
 func TestSnapshotVerify_ByTheRulesOfTheRestore(t *testing.T) {
 	t.Parallel()
 	cluster := hawsertest.StartCluster(t, 1)

@@ -96,9 +96,9 @@ func TestSnapshot_BetweenClusters(t *testing.T) {
 	}
 }
 
-// Claim: a save that is killed, interrupted or loses its node never leaves an incomplete file under
-// the final name. An interrupted save leaves no file at all. Method: stop the save once some data
-// is written.
+// Claim: "snapshot save" never leaves an incomplete file under the final name, even if it is
+// killed, is interrupted or loses its node. After an interrupt it leaves no file at all. Method:
+// stop the command once it has written some data.
 func TestSnapshotSave_EndedInBetween(t *testing.T) {
 	testutil.Long(t)
 	t.Parallel()
@@ -110,7 +110,7 @@ func TestSnapshotSave_EndedInBetween(t *testing.T) {
 	for _, end := range []struct {
 		name    string
 		stop    func(save *os.Process) error
-		partial bool // a partial file may stay
+		partial bool // whether a partial file may remain
 	}{
 		{"kill -9", func(p *os.Process) error { return p.Kill() }, true},
 		{"Ctrl-C", func(p *os.Process) error { return p.Signal(os.Interrupt) }, false},

@@ -289,13 +289,13 @@ func TestSnapshotPurge(t *testing.T) {
 	if before, err = os.ReadFile(file); err != nil {
 		t.Fatal(err)
 	}
-	before[300] ^= 1 // in the section of the first agent
+	before[300] ^= 1 // corrupt a byte in the section of the first agent
 	if err := os.WriteFile(file, before, 0o600); err != nil {
 		t.Fatal(err)
 	}
 	want(t, cmdutil.ExitFailure, "checksum", "snapshot", "purge", file, "researcher-7")
 	unchanged()
-	if err := os.WriteFile(file, before[:300], 0o600); err != nil { // like a file that is still being written
+	if err := os.WriteFile(file, before[:300], 0o600); err != nil { // a truncated file looks like an archive that is still being written
 		t.Fatal(err)
 	}
 	want(t, cmdutil.ExitFailure, "hawser: "+file+": archive: corrupt", "snapshot", "purge", file, "researcher-7")

@@ -18,11 +18,14 @@ import (
 	"github.com/hawserdb/hawser/snapshot"
 )
 
-// Claim: agents resume on a restored cluster. Waiting messages keep their order, and a message
-// resent with its ID is not duplicated. A done effect does not run again, an unknown effect stays
-// unknown, and a fork inherits both. A cut can be rolled back to. A committed transaction stays
-// committed, and an undecided one is aborted with a reason. Method: real commands. The restore is
-// interrupted among the messages, and repeated.
+// Claim: agents can resume their work on a cluster that was restored from an archive:
+//   - Pending messages keep their order, and a message resent with its ID is not duplicated.
+//   - A done effect does not run again, an unknown effect stays unknown, and a fork inherits both.
+//   - Cuts can still be rolled back.
+//   - A committed transaction stays committed, and an undecided one is aborted with a reason.
+//
+// Method: run real commands. The restore is interrupted while it imports messages, and then
+// repeated.
 func TestSnapshot_Work(t *testing.T) {
 	t.Parallel()
 	f := startCluster(t, 1)

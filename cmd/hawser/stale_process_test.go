@@ -69,9 +69,9 @@ func (j *journal) stop() {
 }
 
 // Claim: after two of three nodes are lost, the commands of "Losing a majority" in
-// docs/troubleshooting.md recover all acknowledged writes, and running programs switch to the new
-// cluster. Method: lose one node, and then the leader during saves, so that the third node has the
-// last saves only in its log.
+// docs/troubleshooting.md recover all acknowledged writes. Running programs then switch to the new
+// cluster. Method: lose one node, and then lose the leader during saves. The surviving node then
+// has the last saves only in its log.
 func TestStale_TwoOfThreeNodesAreLost(t *testing.T) {
 	testutil.Long(t)
 	t.Parallel()
@@ -100,7 +100,7 @@ func TestStale_TwoOfThreeNodesAreLost(t *testing.T) {
 	if err := f.Process((leader + 1) % 3).Kill(); err != nil {
 		t.Fatal(err)
 	}
-	j.more(t, 20) // the last node has acknowledged them
+	j.more(t, 20) // these saves need the acknowledgement of the node that will survive
 	if err := f.Process(leader).Kill(); err != nil {
 		t.Fatal(err)
 	}
@@ -200,8 +200,8 @@ func (f *testCluster) awaitMarks(t *testing.T, i int) {
 	}
 }
 
-// followManual runs the commands of "Losing a majority" in docs/troubleshooting.md for node i, the
-// last one left, and follows the instructions below them.
+// followManual follows the section "Losing a majority" in docs/troubleshooting.md, with node i as
+// the only survivor.
 func (f *testCluster) followManual(t *testing.T, i int) {
 	t.Helper()
 	manual, err := os.ReadFile("../../docs/troubleshooting.md")
@@ -246,7 +246,7 @@ func (f *testCluster) followManual(t *testing.T, i int) {
 	if err := f.Ready(ctx, i); err != nil {
 		t.Fatal(err)
 	}
-	f.want(t, cmdutil.ExitOK, "begins now", "state", "save", "newcomer", "--cluster", cluster) // before the others are back
+	f.want(t, cmdutil.ExitOK, "begins now", "state", "save", "newcomer", "--cluster", cluster) // the new cluster accepts writes before the other nodes rejoin
 	for j, n := range f.Nodes() {
 		if j == i {
 			continue

@@ -142,8 +142,9 @@ func TestProcesses_History(t *testing.T) {
 	f.want(t, 2, "", "state", "remove", "planner", "one")
 }
 
-// Claim: a dry run reports what retention would remove, the policy removes it, a pinned version
-// stays, and a removed version is reported as gone instead of unknown.
+// Claim: a dry run reports which versions a retention policy would remove, and the policy then
+// removes them. A pinned version is kept. Reading a removed version reports that it was removed,
+// not that it never existed.
 func TestProcesses_Retention(t *testing.T) {
 	t.Parallel()
 	f := startCluster(t, 1)
@@ -222,8 +223,8 @@ func piped(t *testing.T, cluster *hawsertest.Cluster, stdin io.Reader, args ...s
 	return result{code, stdout.String(), stderr.String()}
 }
 
-// Claim: a save from a pipe is conditional on the head from before the input began, whether or not
-// the agent had a head.
+// Claim: a save from a pipe fails with a conflict if another writer saves while the input is being
+// read. This also holds for an agent that had no version before.
 func TestStateSave_NoticesWhoSavedWhileItRead(t *testing.T) {
 	t.Parallel()
 	cluster := hawsertest.StartCluster(t, 1)
@@ -246,7 +247,8 @@ func TestStateSave_NoticesWhoSavedWhileItRead(t *testing.T) {
 	}
 }
 
-// Claim: separate commands that save a growing state store only the new data.
+// Claim: if separate "state save" commands save a growing state, the cluster stores only the added
+// data.
 func TestStateSave_StoresWhatIsNew(t *testing.T) {
 	testutil.Medium(t)
 	t.Parallel()

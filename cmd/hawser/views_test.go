@@ -18,9 +18,9 @@ import (
 	"github.com/hawserdb/hawser/internal/rpc/jsonview"
 )
 
-// Claim: JSON results keep the keys and forms in testdata, on which scripts depend: snake_case
-// keys, RFC 3339 times, hex hashes, and no null lists or maps. The file also has the corresponding
-// tables.
+// Claim: JSON results match the golden file, because scripts depend on their form: snake_case keys,
+// RFC 3339 times, hex hashes, and no null lists or maps. The golden file also covers the
+// corresponding tables.
 func TestViews_Golden(t *testing.T) {
 	at := time.Date(2026, 11, 23, 16, 40, 1, 500_000_000, time.UTC)
 	v := hawser.Version{

@@ -6,7 +6,7 @@
 // leave enough free.
 package fdlimit
 
-// Each component gets 1/share of the limit, up to its maximum.
+// Each component may use the open file limit divided by its share, but no more than its maximum.
 const (
 	maxTables, tableShare = 1000, 4
 	maxHTTP, httpShare    = 2048, 16

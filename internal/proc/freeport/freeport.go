@@ -27,8 +27,9 @@ const (
 // process is this process's block, which it holds until it exits.
 var process block
 
-// Take returns n distinct ports on 127.0.0.1 that are free for TCP and UDP, and that Take gives to
-// no other process. A port is reused after several hundred others. It is safe for concurrent use.
+// Take returns n distinct ports on 127.0.0.1 that are free for TCP and UDP. Take never returns
+// these ports in another process, and returns a port again only after several hundred others. It is
+// safe for concurrent use.
 func Take(n int) ([]int, error) { return process.take(n) }
 
 type block struct {

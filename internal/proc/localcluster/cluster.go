@@ -30,7 +30,8 @@ type Config struct {
 	SecretFile string
 	// Args are added to every node's arguments.
 	Args []string
-	// Env is the environment of the nodes; nil inherits.
+	// Env is the environment of the nodes. If it is nil, the nodes inherit the environment of this
+	// process.
 	Env []string
 	// Wrapper returns a wrapper command for node i, such as nsenter, to which the node's command
 	// line is appended. The wrapper must exec the node, so that signals reach it. Nil runs nodes

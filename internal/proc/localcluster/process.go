@@ -21,11 +21,12 @@ import (
 type Command struct {
 	// Path is the executable.
 	Path string
-	// Args are its arguments, without the program's name.
+	// Args are the child's arguments, without the program name.
 	Args []string
-	// Env is its environment; nil inherits the parent's.
+	// Env is the child's environment. If it is nil, the child inherits the environment of this
+	// process.
 	Env []string
-	// Log is the file to which its output is appended.
+	// Log is the file to which the child's output is appended.
 	Log string
 	// Output, if not nil, receives the child's standard output instead of Log. All output has been
 	// written to it by the time Done is closed.
@@ -37,7 +38,7 @@ type Process struct {
 	cmd  *exec.Cmd
 	log  string
 	done chan struct{} // closed after the child was reaped
-	err  error         // how it ended; written before done is closed
+	err  error         // the result of Wait, set before done is closed
 
 	closeStdin func() error
 	// stopped and killed record calls of Stop and Kill.
@@ -92,8 +93,8 @@ func (p *Process) Running() bool {
 	}
 }
 
-// Err returns how the child ended: nil while it runs and after exit code 0,
-// else an *exec.ExitError.
+// Err returns an *exec.ExitError if the child has failed. It returns nil if the child is running or
+// has exited with code 0.
 func (p *Process) Err() error {
 	if p.Running() {
 		return nil
@@ -101,8 +102,8 @@ func (p *Process) Err() error {
 	return p.err
 }
 
-// ExitCode returns the child's exit code, -1 while it runs or when a signal
-// ended it.
+// ExitCode returns the child's exit code. It returns -1 if the child is running or was killed by a
+// signal.
 func (p *Process) ExitCode() int {
 	if p.Running() {
 		return -1

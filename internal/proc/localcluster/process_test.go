@@ -27,7 +27,7 @@ func TestMain(m *testing.M) {
 	switch os.Getenv(childMode) {
 	case "":
 		os.Exit(m.Run())
-	case "graceful": // a node that ends with its stdin and answers /readyz
+	case "graceful": // simulate a node that serves /readyz and exits when stdin closes
 		fmt.Println("child starts", os.Args[1:])
 		go serveReady()
 		_, _ = io.Copy(io.Discard, os.Stdin)
@@ -133,7 +133,7 @@ func TestProcess_StopKillsAfterTheDeadline(t *testing.T) {
 	}
 }
 
-// Claim: Tail starts at a line.
+// Claim: the text that Tail returns starts at a line boundary.
 func TestProcess_TailCutsAtALine(t *testing.T) {
 	p := child(t, "broken")
 	<-p.Done()

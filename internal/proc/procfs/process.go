@@ -33,7 +33,7 @@ func (p Process) Runs() bool { return p.State != "" && p.State != "Z" && p.State
 // Processes lists all processes.
 func Processes() iter.Seq[Process] {
 	return func(yield func(Process) bool) {
-		dirs, _ := filepath.Glob("/proc/[0-9]*") // fails for a bad pattern only
+		dirs, _ := filepath.Glob("/proc/[0-9]*") // Glob fails only for an invalid pattern
 		for _, dir := range dirs {
 			id, err := strconv.Atoi(filepath.Base(dir))
 			if err != nil {
@@ -67,7 +67,7 @@ func Listens(id int) bool {
 		}
 	}
 	for _, p := range Family(id) {
-		links, _ := filepath.Glob(file(p.ID, "fd/*")) // fails for a bad pattern only
+		links, _ := filepath.Glob(file(p.ID, "fd/*")) // Glob fails only for an invalid pattern
 		for _, link := range links {
 			if target, err := os.Readlink(link); err == nil && listening[target] {
 				return true
@@ -119,7 +119,7 @@ func parse(id int, stat string) (p Process, ok bool) {
 	return p, err1 == nil && err2 == nil
 }
 
-// Arguments returns the command line of a process, nil for one that has ended.
+// Arguments returns the command line of a process, or nil if the process has exited.
 func Arguments(id int) []string { return words(id, "cmdline") }
 
 // Environ returns the initial environment of a process. It is empty for another user's process.

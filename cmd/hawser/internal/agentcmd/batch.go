@@ -30,8 +30,8 @@ func prefixFlags(force string) []cli.Flag {
 	}
 }
 
-// checkPrefixFlags validates the flags of prefixFlags. The flags in forOne are valid only with a
-// single agent.
+// checkPrefixFlags validates the flags from prefixFlags. The argument forOne names the flags that
+// cannot be combined with --prefix.
 func checkPrefixFlags(c *cli.Context, forOne ...string) error {
 	other, needs := []string{cmdutil.FlagDryRun, cmdutil.FlagYes, cmdutil.FlagForce}, "--"+cmdutil.FlagPrefix
 	switch {
@@ -55,8 +55,8 @@ func checkPrefixFlags(c *cli.Context, forOne ...string) error {
 
 // batch is a change to all agents below a prefix.
 type batch struct {
-	// verb and done are the present and past forms of the change's name, such as "delete" and
-	// "deleted". warning is the text at the end of the confirmation prompt.
+	// verb is the name of the change, such as "delete", and done is its past tense. The
+	// confirmation prompt ends with the text in warning.
 	verb, done, warning string
 	items               []batchItem
 	change              func(context.Context, batchItem) error

@@ -132,11 +132,11 @@ func deleteBatch(env *cmdutil.Env, c *cli.Context, conn *client.Client, call cmd
 	return err
 }
 
-// deleteItem deletes an agent if the agent still has no owner and its newest version is still head,
-// the version that was shown to the user (0 for none). If force is true, deleteItem skips both
-// checks.
+// deleteItem deletes an agent, unless the agent has an owner or was saved after it was listed. The
+// argument head is the version that was listed, or 0 for none. If force is true, deleteItem skips
+// both checks.
 func deleteItem(ctx context.Context, agent *client.Agent, head uint64, force bool, options []client.DeleteOption) error {
-	if !force { // the confirmation prompt may have been open for minutes
+	if !force { // check again, because the confirmation prompt may have been open for minutes
 		now, err := agent.Show(ctx)
 		switch {
 		case errors.Is(err, hawser.ErrNotFound):
@@ -169,7 +169,7 @@ func ownedBy(owner string) error {
 // printArchiveNotice prints how a purge affects existing archives.
 func printArchiveNotice(ctx context.Context, env *cmdutil.Env, conn *client.Client) {
 	status, err := conn.Cluster().Status(ctx)
-	if err != nil { // the deletion has succeeded regardless
+	if err != nil { // the notice is optional, and the delete has already succeeded
 		status = client.Status{}
 	}
 	cmdutil.Notef(env.Stderr, "hawser: %s\n", archiveNotice(status))
@@ -240,7 +240,7 @@ Examples:
 					return err
 				}
 				before, err := lastBeforeDeletes(ctx, agent)
-				if err != nil { // the undelete has succeeded, and listing a long history may always time out
+				if err != nil { // only warn: the undelete has succeeded, and listing a long history can time out
 					cmdutil.Notef(env.Stderr, "hawser: not all versions were searched for earlier deletes: %s\n", cmdutil.Escape(err.Error()))
 				}
 				lines := []string{fmt.Sprintf("%s exists; its newest version is %d\n", cmdutil.Escape(v.Agent.String()), v.Number)}
@@ -280,9 +280,9 @@ func undeleteBatch(env *cmdutil.Env, c *cli.Context, conn *client.Client, call c
 // MaxDeletesShown is the maximum number of deletes that one undelete can undo.
 const MaxDeletesShown = 8
 
-// lastBeforeDeletes returns the numbers of the versions after which the agent was deleted and
-// recreated, newest first. If it fails, it returns the numbers found so far together with the
-// error. It recognizes a recreated agent by a version that has no parent.
+// lastBeforeDeletes returns, for each time that the agent was deleted and recreated, the last
+// version number before the delete, newest first. It recognizes a recreation by a version that has
+// no parent. On error, it also returns the numbers found so far.
 func lastBeforeDeletes(ctx context.Context, agent *client.Agent) ([]uint64, error) {
 	numbers, wasFirst := []uint64{}, false
 	for v, err := range agent.Versions(ctx, client.Limit(0)) {

@@ -68,8 +68,8 @@ func findAgents(ctx context.Context, c *cli.Context, conn *client.Client, limit 
 
 const flagSort = "sort"
 
-// agentOrders maps the values of --sort to comparisons, which sort in descending order. It has no
-// entry for "name", the order in which agents arrive.
+// agentOrders maps each value of --sort to a comparison function for descending order. There is no
+// entry for "name", because the cluster already returns agents sorted by name.
 var agentOrders = map[string]func(a, b hawser.Agent) int{
 	"size":     func(a, b hawser.Agent) int { return cmp.Compare(b.StoredSize, a.StoredSize) },
 	"versions": func(a, b hawser.Agent) int { return cmp.Compare(b.Versions, a.Versions) },
@@ -152,7 +152,8 @@ func PrintAgent(env *cmdutil.Env, a hawser.Agent) error {
 }
 
 // scalarFields returns the JSON keys and values of a struct, as pairs for [cmdutil.WriteFields]. It
-// omits the keys in except. Objects, lists and false get an empty value, so they are not printed.
+// omits the keys in except. For objects, lists and false it returns an empty value, which
+// WriteFields does not print.
 func scalarFields(of any, except ...string) (pairs []string) {
 	for field, value := range reflect.ValueOf(of).Fields() {
 		key, _, _ := strings.Cut(field.Tag.Get("json"), ",")

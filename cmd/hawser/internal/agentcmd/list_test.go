@@ -16,8 +16,8 @@ import (
 	"github.com/hawserdb/hawser/cmd/hawser/internal/cmdutil"
 )
 
-// Claim: a long table is written while it is read, with each agent once and aligned columns. A
-// short table that fails writes nothing, and an empty table has its header.
+// Claim: StreamTable writes a long table incrementally, with aligned columns and one row per agent.
+// If a short list ends with an error, nothing is written. An empty list prints only the header.
 func TestStreamTable(t *testing.T) {
 	var out bytes.Buffer
 	env, most := &cmdutil.Env{Stdout: &out}, 0

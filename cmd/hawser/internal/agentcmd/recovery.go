@@ -97,8 +97,8 @@ func ReleaseCommand(env *cmdutil.Env) *cli.Command {
 	}
 }
 
-// manualDecision returns a command action that calls do with the named agent and the value of
-// --reason, and then prints the text done.
+// manualDecision returns the action of the quarantine and release commands. The action calls the
+// function do with the agent's name and --reason, and then prints the confirmation in done.
 func manualDecision(env *cmdutil.Env, do func(ctx context.Context, c *client.Client, name, by, reason string) error, done string) cli.ActionFunc {
 	return func(c *cli.Context) error {
 		if c.String(cmdutil.FlagReason) == "" {

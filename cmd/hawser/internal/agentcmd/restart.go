@@ -29,8 +29,8 @@ const (
 )
 
 const (
-	// restartPause is the delay before a successful command runs again, and between two attempts to
-	// claim an agent.
+	// restartPause is the delay before a successful command is restarted. It is also the delay
+	// between two attempts to claim an agent.
 	restartPause = time.Second
 	// readyAfter is the run time after which a command's start counts as successful.
 	readyAfter = 5 * time.Second
@@ -62,7 +62,7 @@ func runWithRestarts(env *cmdutil.Env, c *cli.Context, conn *client.Client, clai
 			return err
 		}
 		if ctx.Err() != nil || restartPolicy(c) == restartOnFailure {
-			<-s.ended // returns soon: the command stops when the claim or the context ends
+			<-s.ended // this returns soon, because the command is stopped when the claim or the context ends
 			if s.err == nil && c.Err() == nil && restartPolicy(c) == restartOnFailure {
 				if err := (&completion{conn: conn, name: c.Args().First()}).record(c.Context); err != nil {
 					cmdutil.Notef(env.Stderr, "hawser: failed to record that the command finished, so other processes may run it again: %s\n", cmdutil.EscapeLines(err.Error()))
@@ -85,7 +85,8 @@ func printDecision(env *cmdutil.Env, d agent.Decision) {
 	cmdutil.Notef(env.Stderr, "hawser: %s: %s; %s, attempt %d\n", d.Failure, cmdutil.Escape(strings.Join(d.Evidence, "; ")), d.Action, d.Attempt)
 }
 
-// chooseAction is recovery.For, adapted to a command that has no alternative build and keeps its claim.
+// chooseAction returns the recovery action for a failure. It differs from recovery.For because a
+// command has no alternative build, and keeps its claim across restarts.
 func chooseAction(f recovery.Failure) recovery.Action {
 	if f == recovery.FailedDeployment || f == recovery.Stuck {
 		return recovery.Restart
@@ -98,8 +99,7 @@ func chooseAction(f recovery.Failure) recovery.Action {
 type restartable struct {
 	client *client.Client
 	claim  *client.Claim
-	// run runs the command until the command exits or the context passed to run is canceled. That
-	// context is derived from the field running.
+	// run starts the command, and blocks until the command exits or ctx is canceled.
 	run     func(ctx context.Context, w *recovery.Witness, shed int) error
 	running context.Context //nolint:containedctx // the command outlives the call that starts it
 
@@ -142,12 +142,12 @@ func (r *restartable) Observe(ctx context.Context) (recovery.Evidence, error) {
 	default:
 		e := r.witness.Running(ctx)
 		e.Ready = e.Ready || time.Since(r.began) >= readyAfter
-		e.Well = e.Ready // there is no other evidence of the command's health
+		e.Well = e.Ready // a command has no health check, so it counts as healthy once it is ready
 		return e, nil
 	}
 	select {
 	case <-r.claim.Done(): // the command was stopped because the claim was lost, which is not a failure
-		<-ctx.Done() // ctx is canceled right after the claim ends
+		<-ctx.Done() // this does not block for long, because ctx is canceled when the claim ends
 		return recovery.Evidence{}, nil
 	case <-ctx.Done():
 		return recovery.Evidence{}, nil
@@ -195,7 +195,7 @@ func (r *restartable) Act(ctx context.Context, action recovery.Action, _ agent.D
 
 const flagOnce = "once"
 
-// actionFinished is the value of Decision.Action which records that an agent's command succeeded.
+// actionFinished is the Decision.Action that marks an agent's command as completed successfully.
 const actionFinished = "finished"
 
 // completion tracks whether an agent's work is complete, across all processes that run the agent
@@ -248,8 +248,8 @@ func (f *completion) isDone(ctx context.Context) (bool, error) {
 // recordTimeout limits how long record retries while the cluster is unavailable.
 const recordTimeout = 5 * time.Minute
 
-// record stores that the command succeeded. It does so even if the claim was lost in the meantime:
-// the sooner the success is known, the fewer processes run the command again.
+// record stores in the cluster that the command succeeded. It does so even if the claim has been
+// lost, because the record stops other processes from running the command again.
 func (f *completion) record(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, recordTimeout)
 	defer cancel()

@@ -187,9 +187,9 @@ Examples:
 	}
 }
 
-// warnIfNested warns if this process requests the same lock or claim under which it was started.
-// Such a request is not an error, because a lock may allow several holders, and the outer command
-// may exit without waiting for this process.
+// warnIfNested warns if this process requests the lock or claim that its parent hawser command
+// holds, which can deadlock. It is only a warning, because a lock may allow several holders, and
+// the parent may exit without waiting for this process.
 func warnIfNested(env *cmdutil.Env, variable, name string) {
 	if env.Getenv(variable) == name {
 		cmdutil.Notef(env.Stderr, "hawser: the parent command holds %q ($%s); if the parent waits for this command, the two can deadlock\n", name, variable)
@@ -256,8 +256,8 @@ func isRetryable(err error) bool {
 // restartPolicy returns the value of --restart.
 func restartPolicy(c *cli.Context) string { return cmp.Or(c.String(flagRestart), restartNever) }
 
-// runHoldingOnce runs the command until it is done or h is lost, and then releases h. name is the
-// environment entry that identifies the claim or lock.
+// runHoldingOnce runs the command until it exits or the claim or lock h is lost, and then releases
+// h. The argument name is the environment entry that identifies h, such as HAWSER_AGENT=default/a.
 func runHoldingOnce(env *cmdutil.Env, c *cli.Context, conn *client.Client, program string, h cmdutil.Hold, name string) (lost bool, err error) {
 	proof, err := cmdutil.ReadCredentials(c)
 	if err != nil {
@@ -302,17 +302,17 @@ const releaseTimeout = 2 * time.Second
 // legacyNameTimeout limits the lookup in warnLegacyAgentName, which delays the start of the command.
 const legacyNameTimeout = 5 * time.Second
 
-// warnLegacyAgentName warns if an agent exists whose name is the whole value of HAWSER_AGENT,
-// including the namespace. The libraries of release 0.1.0 save to an agent with that name, while
-// later libraries save to the claimed agent. The function does not move the state, because it does
-// not know which library version the command uses.
+// warnLegacyAgentName warns if a state is stored under a legacy agent name. The libraries of
+// release 0.1.0 use the whole value of HAWSER_AGENT, including the namespace, as the agent's name.
+// Later libraries use the claimed agent. The function does not move the state, because it cannot
+// know which library version the command uses.
 func warnLegacyAgentName(ctx context.Context, env *cmdutil.Env, c *cli.Context, conn *client.Client, claim *client.Claim) {
 	own := claim.Agent().ID()
 	ctx, cancel := context.WithTimeout(ctx, legacyNameTimeout)
 	defer cancel()
 	v, err := conn.Agent(own.String()).ShowVersion(ctx, 0)
 	if err != nil || v.Number == 0 || v.Agent == own {
-		return // the agent does not exist, is deleted, or is unreadable for the command too
+		return // there is no legacy agent, or the command could not read it either
 	}
 	flags := []string{"--overwrite", "--force"}
 	if v.ContentType != "" {

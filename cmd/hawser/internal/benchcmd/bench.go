@@ -115,8 +115,8 @@ func (plan Plan) measure(ctx context.Context, call loadgen.Call) Result {
 	return plan.measureDuring(ctx, call, func() { async.Sleep(ctx, plan.duration) })
 }
 
-// measureDuring runs call in a loop on each client. After the warm-up it calls the function during,
-// and measures until that function returns.
+// measureDuring runs call in a loop on each client. After the warm-up, it measures the calls for as
+// long as the callback takes to return.
 func (plan Plan) measureDuring(ctx context.Context, call loadgen.Call, during func()) Result {
 	var calls loadgen.Tally
 	return summarise(plan, &calls, calls.Run(ctx, plan.Clients, call, WarmUp, during))

@@ -11,8 +11,8 @@ import (
 	"github.com/hawserdb/hawser/internal/loadgen"
 )
 
-// Claim: the keys of the result have their documented meaning: operations per second of measured
-// time, and the total of errors.
+// Claim: the summary reports the operations per second of measured time, and the total number of
+// errors.
 func TestSummarise(t *testing.T) {
 	var calls loadgen.Tally
 	for range 10 {

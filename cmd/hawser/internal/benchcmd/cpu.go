@@ -21,7 +21,7 @@ import (
 // NodeCores is the CPU usage of a node's process during a measurement.
 type NodeCores struct {
 	Node   string `json:"node"`
-	Leader bool   `json:"leader"` // at the end of the measurement
+	Leader bool   `json:"leader"` // whether the node was the leader at the end of the measurement
 	// Cores is the average number of busy cores, or nil if the node's metrics are unreachable.
 	Cores *float64 `json:"cores"`
 }
@@ -29,8 +29,8 @@ type NodeCores struct {
 // metricsTimeout limits a request for the metrics of one node.
 const metricsTimeout = 2 * time.Second
 
-// coresDuring calls the function during, and returns the CPU usage of each node over that call. If
-// ctx is canceled, the function should return early, and the result is still valid.
+// coresDuring returns the CPU usage of each node while the callback runs. If ctx is canceled, the
+// callback should return early, and the result is still valid.
 func coresDuring(ctx context.Context, conn *client.Client, during func()) ([]NodeCores, error) {
 	s, err := conn.Cluster().Status(ctx)
 	if err != nil {
@@ -68,7 +68,7 @@ func cpuSeconds(ctx context.Context, members []client.Member) map[string]float64
 	return used
 }
 
-// coresText formats nodes like "n1 (leader) 0.14, n2 0.05, n3 not known".
+// coresText formats nodes like "n1 (leader) 0.14, n2 0.05, n3 unknown".
 func coresText(nodes []NodeCores) string {
 	texts := make([]string, len(nodes))
 	for i, n := range nodes {

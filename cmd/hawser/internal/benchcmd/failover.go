@@ -75,7 +75,7 @@ type gapTracker struct {
 	mu   sync.Mutex
 	last time.Time // newest acknowledgement, or the start time
 	gap  time.Duration
-	from time.Time // when gap began
+	from time.Time // start of the longest gap so far
 }
 
 // restart clears the tracker and measures from begin, which may be in the future.

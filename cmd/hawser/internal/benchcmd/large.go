@@ -68,7 +68,7 @@ func runBenchLarge(env *cmdutil.Env, c *cli.Context) error {
 // measureLarge measures small saves alone, and then concurrently with saves of large states.
 func measureLarge(ctx context.Context, plan Plan, conns []*client.Client, size int) (r LargeResult, err error) {
 	conn, state := conns[0], make([]byte, size)
-	_, _ = rand.Read(state) // documented never to fail
+	_, _ = rand.Read(state) // rand.Read never fails
 	before, err := conn.Cluster().Status(ctx)
 	if err != nil {
 		return r, err

@@ -22,8 +22,7 @@ import (
 )
 
 const (
-	// maxTraceAgents limits the agents of one run, and maxTraceHistories limits the synthetic
-	// histories that they share.
+	// maxTraceAgents is the maximum number of agents in one run.
 	maxTraceAgents    = 1024
 	maxTraceHistories = 16
 	traceSteps        = 60
@@ -209,8 +208,8 @@ func (t *traceBench) agent(ctx context.Context, a *client.Agent, history [][]byt
 // compactTimeout limits the compaction of one node.
 const compactTimeout = 5 * time.Minute
 
-// disks compacts the store of each node in turn, and returns the maximum of each figure. It does
-// not sum them, because every node stores all data.
+// disks compacts the store of each node in turn, and returns the largest disk usage of any node.
+// Every node stores all data, so a sum would count the data several times.
 func (t *traceBench) disks(c *cli.Context) (client.Disk, error) {
 	status, err := t.conn.Cluster().Status(c.Context)
 	if err != nil {

@@ -38,7 +38,7 @@ func runBenchTxn(env *cmdutil.Env, c *cli.Context) error {
 		plan.Agents = max(plan.Clients, participants)
 	}
 	check := plan
-	check.Agents = max(plan.Agents, plan.Clients) // clients may outnumber agents
+	check.Agents = max(plan.Agents, plan.Clients) // unlike the other benchmarks, this one allows more clients than agents
 	if err := check.check(); err != nil {
 		return err
 	}
@@ -73,7 +73,7 @@ func runBenchTxn(env *cmdutil.Env, c *cli.Context) error {
 func voteYes(ctx context.Context, claim *client.Claim, seed, size int) error {
 	state, rng := make([]byte, size), rand.NewChaCha8([32]byte{byte(seed), byte(seed >> 8)})
 	err := claim.Participate(ctx, client.Participant{Prepare: func(context.Context, client.TxnRequest) ([]byte, error) {
-		_, _ = rng.Read(state) // documented never to fail
+		_, _ = rng.Read(state) // ChaCha8.Read never fails
 		return state, nil
 	}})
 	if ctx.Err() != nil {

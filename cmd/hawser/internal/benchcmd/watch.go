@@ -54,7 +54,7 @@ const watchersPerConn = 500
 // watchBench holds the state that savers and watchers share.
 type watchBench struct {
 	agents []*client.Agent
-	sent   []atomic.Int64 // per agent: when its newest save was sent, or 0 once the event has arrived
+	sent   []atomic.Int64 // for each agent, the time its newest save was sent, or 0 once the event has arrived
 	saving []sync.Mutex
 	// events records the latency from each save to its event, and the failures of saves and
 	// watches.
@@ -154,7 +154,7 @@ func (b *watchBench) saveAll(ctx context.Context, rate int, until time.Time) {
 		time.Sleep(time.Until(at))
 		saving.Go(func() error { b.save(ctx, rand.IntN(len(b.agents))); return nil })
 	}
-	_ = saving.Wait() // save counts its errors
+	_ = saving.Wait() // the errors are already counted in b.events
 }
 
 func (b *watchBench) save(ctx context.Context, i int) {

@@ -35,7 +35,7 @@ func WantFile(t *testing.T, path, content string, mode os.FileMode) {
 // NoEnv is a getenv function for an empty environment.
 func NoEnv(string) string { return "" }
 
-// Seq yields items, followed by the error last unless it is nil.
+// Seq yields the items, and then yields the final error if that is not nil.
 func Seq[T any](last error, items ...T) iter.Seq2[T, error] {
 	return func(yield func(T, error) bool) {
 		for _, item := range items {

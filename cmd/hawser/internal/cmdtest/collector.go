@@ -16,7 +16,7 @@ import (
 	"google.golang.org/protobuf/proto"
 )
 
-// Collector is a fake collector. It records the ID, parent and name of each span.
+// Collector is a fake OpenTelemetry collector. It records the ID, parent and name of each span.
 type Collector struct {
 	Mu  sync.Mutex
 	All map[string]Span
@@ -25,7 +25,7 @@ type Collector struct {
 // Span holds the trace ID, the parent ID and the name of a span.
 type Span struct{ Trace, Parent, Name string }
 
-// ServeHTTP implements http.Handler, as a collector does.
+// ServeHTTP implements http.Handler. It records the spans in an export request.
 func (s *Collector) ServeHTTP(_ http.ResponseWriter, r *http.Request) {
 	body, err := io.ReadAll(r.Body)
 	var sent collector.ExportTraceServiceRequest

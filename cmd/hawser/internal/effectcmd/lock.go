@@ -96,7 +96,7 @@ func runningError(ctx context.Context, conn *client.Client, lock string, e hawse
 // keepLock holds a lock until unlock is called. It reacquires the lock after an outage, while the
 // command keeps running.
 func keepLock(c *cli.Context, conn *client.Client, name string, lock *client.Lock) (unlock func()) {
-	base := context.WithoutCancel(c.Context) // after a signal, the command may run for --grace
+	base := context.WithoutCancel(c.Context) // keep the lock after a signal, because the command may still run for --grace
 	ctx, stop := context.WithCancel(base)
 	ended := make(chan struct{})
 	go func() {

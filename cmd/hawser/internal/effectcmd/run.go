@@ -115,9 +115,9 @@ func runEffect(env *cmdutil.Env, c *cli.Context) error {
 	})
 }
 
-// commandError returns the error to report for a failed command. end is the command's own error.
-// err is the error of [client.Agent.Effect], which joins end with any error from recording the
-// outcome. commandError returns end unless the outcome could not be recorded.
+// commandError returns the error to report for a failed command. That is normally the command's own
+// error, which is the argument end. If err, the result of [client.Agent.Effect], shows that
+// recording the outcome failed, commandError reports that failure instead.
 func commandError(id string, end, err error) error {
 	if joined, ok := err.(interface{ Unwrap() []error }); ok && len(joined.Unwrap()) == 2 {
 		return fmt.Errorf("effect %q did not happen, but recording that outcome failed: %w", id, joined.Unwrap()[1])
@@ -163,9 +163,9 @@ func replayOutcome(env *cmdutil.Env, output []byte, err error) error {
 	return err
 }
 
-// outputRecorder collects a command's output, up to one byte more than an effect can record. It
-// also copies the output to the writer in the field also. Errors from that writer do not affect the
-// command.
+// outputRecorder collects a command's output, and also copies it to another writer, whose errors do
+// not affect the command. It keeps one byte more than an effect can record, so that overflow can be
+// detected.
 type outputRecorder struct {
 	text []byte
 	also io.Writer
@@ -182,7 +182,8 @@ func (r *outputRecorder) Write(b []byte) (int, error) {
 	return len(b), nil
 }
 
-// noHold is the hold for a command that runs without a claim of this process. It is never lost.
+// noHold is a [cmdutil.Hold] that is never lost. It is used for a command that needs no claim or
+// lock.
 type noHold struct{}
 
 func (noHold) Fence() hawser.Fence           { return hawser.Fence{} }

@@ -96,7 +96,7 @@ func saveMessage(path string, m hawser.Message) error {
 	if info, err := os.Stat(path); err == nil && info.Mode().IsRegular() && info.Size() > 0 {
 		var kept []byte
 		if info.Size() == int64(len(m.Payload)) {
-			kept, _ = os.ReadFile(path) // a file that cannot be read is not overwritten either
+			kept, _ = os.ReadFile(path) // an unreadable file counts as different, so it is not overwritten
 		}
 		if len(kept) == 0 || !bytes.Equal(kept, m.Payload) {
 			return fmt.Errorf("%s exists with different content; choose another file with --%s", path, cmdutil.FlagFile)

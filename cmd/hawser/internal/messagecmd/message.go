@@ -62,7 +62,7 @@ func readMessage(env *cmdutil.Env, c *cli.Context) (payload []byte, options []cl
 	if err != nil {
 		return nil, nil, err
 	}
-	in.AllowEmpty = len(c.StringSlice(cmdutil.FlagLabel)) > 0 // labels may be the whole message
+	in.AllowEmpty = len(c.StringSlice(cmdutil.FlagLabel)) > 0 // a message with labels may have an empty payload
 	payload, err = in.Read()
 	return payload, options, err
 }
@@ -121,7 +121,7 @@ func runMessageSend(env *cmdutil.Env, c *cli.Context) error {
 		sender := conn.Sender()
 		m, err := sender.Send(ctx, c.Args().First(), payload, options...)
 		if !errors.Is(err, hawser.ErrOutcomeUnknown) {
-			_ = sender.Close(ctx) // on failure, the session expires
+			_ = sender.Close(ctx) // if Close fails, the session expires by itself
 		}
 		if err != nil {
 			return err
@@ -239,7 +239,7 @@ func preview(payload []byte) string {
 	if !utf8.Valid(payload) {
 		return ""
 	}
-	runes := []rune(strings.ToValidUTF8(line, "")) // the slice may have split a character
+	runes := []rune(strings.ToValidUTF8(line, "")) // truncation may have split a UTF-8 character
 	if len(runes) > maxPreview {
 		return string(runes[:maxPreview]) + "..."
 	}

@@ -34,7 +34,7 @@ Examples:
 		Action: func(c *cli.Context) error {
 			path := c.String(cmdutil.FlagFile)
 			toFile := path != "" && path != "-"
-			if cmdutil.WantsJSON(c) && !toFile && env.Getenv(cmdutil.EnvVarName(c.Command, cmdutil.FlagOutput)) == "" { // HAWSER_OUTPUT applies to all commands, so it is not an error here
+			if cmdutil.WantsJSON(c) && !toFile && env.Getenv(cmdutil.EnvVarName(c.Command, cmdutil.FlagOutput)) == "" { // only an explicit -o json is an error, because HAWSER_OUTPUT is meant for all commands
 				return cmdutil.UsageError("-o json writes the metadata to stdout, so the state needs a file: add -f FILE")
 			}
 			return cmdutil.WithTransfer(c, func(ctx context.Context, conn *client.Client) error {

@@ -25,8 +25,8 @@ Examples:
    hawser state verify crew/`,
 		Action: func(c *cli.Context) error {
 			return cmdutil.WithStreamingClient(c, func(_ context.Context, conn *client.Client) error {
-				// verify has no timeout, because nodes of earlier releases send nothing until they
-				// finish an agent.
+				// Verification has no timeout, because nodes of earlier releases send no progress
+				// messages while they verify an agent.
 				return verify(env, c, conn, c.Args().First())
 			})
 		},

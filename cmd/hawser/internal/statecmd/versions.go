@@ -69,8 +69,8 @@ func ShowCommand(env *cmdutil.Env) *cli.Command {
 	}
 }
 
-// atVersion calls f with the agent and version from AGENT[@VERSION] and --version. An agent's name
-// may itself end in @ and a number, and such an agent takes precedence.
+// atVersion calls f with the agent and version from AGENT[@VERSION] and --version. An argument such
+// as "a@2" is ambiguous: if an agent has exactly that name, atVersion uses that agent.
 func atVersion[T any](c *cli.Context, f func(name string, version uint64) (T, error)) (T, error) {
 	name := c.Args().First()
 	found, err := f(name, c.Uint64(cmdutil.FlagVersion))

@@ -35,7 +35,7 @@ func start(child *exec.Cmd) (<-chan error, error) {
 			stop = reapOrphans(child.Process.Pid)
 		}
 		err = child.Wait()
-		stop() // before the next command starts, which must not be reaped as an orphan
+		stop() // stop reaping now, so that the next command is not mistaken for an orphan
 		ended <- err
 	}()
 	return ended, <-started
@@ -54,7 +54,7 @@ func reapOrphans(command int) (stop func()) {
 	running.Go(func() {
 		for {
 			for p := range procfs.Processes() {
-				if p.Parent == os.Getpid() && !p.Runs() && p.ID != command { // start waits for the command itself
+				if p.Parent == os.Getpid() && !p.Runs() && p.ID != command { // the command itself is reaped by child.Wait in start
 					_, _ = syscall.Wait4(p.ID, nil, syscall.WNOHANG, nil)
 				}
 			}

@@ -15,9 +15,9 @@ import (
 	"github.com/hawserdb/hawser/cmd/hawser/internal/cmdutil"
 )
 
-// stderrDrainTimeout limits how long stderr is read after the command exits, because a process that
-// left the command's group may keep the pipe open indefinitely. handOffTimeout is the additional
-// time that handOffPipe may take.
+// stderrDrainTimeout limits how long stderr is read after the command exits. Without a limit, a
+// daemon that the command started could keep the pipe open indefinitely. handOffTimeout is the
+// additional time that handOffPipe may take.
 const stderrDrainTimeout, handOffTimeout = time.Second, 3 * time.Second
 
 // handOffPipe passes a pipe to a reader that outlives this process and exits when the last writer closes
@@ -48,7 +48,7 @@ func RunWithWitness(ctx context.Context, env *cmdutil.Env, child *exec.Cmd, h cm
 	}()
 	defer func() {
 		_ = to.Close()
-		_ = from.SetReadDeadline(time.Now().Add(stderrDrainTimeout)) // on failure, the copy continues
+		_ = from.SetReadDeadline(time.Now().Add(stderrDrainTimeout)) // if this fails, the copy simply has no deadline
 		select {
 		case <-copied:
 		case <-time.After(stderrDrainTimeout + handOffTimeout):

@@ -34,7 +34,7 @@ func Run(ctx context.Context, env *cmdutil.Env, child *exec.Cmd, h cmdutil.Hold,
 func wait(ctx context.Context, env *cmdutil.Env, child *exec.Cmd, ended <-chan error, h cmdutil.Hold, limit Timeouts) error {
 	select {
 	case err := <-ended:
-		_ = stop(child, nil, limit, h.Done()) // the command's own exit status is the result
+		_ = stop(child, nil, limit, h.Done()) // the command has exited, so only its leftover processes are stopped
 		return toExitError(err)
 	case <-ctx.Done():
 		if err := toExitError(stop(child, ended, limit, h.Done())); err != nil {
@@ -43,7 +43,7 @@ func wait(ctx context.Context, env *cmdutil.Env, child *exec.Cmd, ended <-chan e
 		return &cmdutil.ExitError{Code: cmdutil.ExitInterrupted}
 	case <-h.Done():
 		cmdutil.Notef(env.Stderr, "hawser: %s; stopping the command\n", cmdutil.EscapeLines(h.Err().Error()))
-		_ = stop(child, ended, Timeouts{Grace: limit.Lost}, nil) // Run returns the loss of the claim or lock instead
+		_ = stop(child, ended, Timeouts{Grace: limit.Lost}, nil) // the exit status is irrelevant, because the lost claim or lock is reported instead
 		return &cmdutil.ExitError{Code: cmdutil.ExitConflict}
 	}
 }
