@@ -202,7 +202,7 @@ func TestAgents_DeleteByPrefixWithoutTheRole(t *testing.T) {
 	o.types(cmdutil.ExitOK, "", "token create reader --expires 1d --save-token "+reader)
 	o.types(cmdutil.ExitOK, "", "access grant reader read crew")
 	o.types(cmdutil.ExitOK, "", "access enable --save-token "+filepath.Join(t.TempDir(), "admin"))
-	o.types(cmdutil.ExitFailure, "", "agent delete --prefix crew --yes --token-file "+reader, "permission denied: left out 1 agent")
+	o.types(cmdutil.ExitFailure, "", "agent delete --prefix crew --yes --token-file "+reader, "permission denied: skipped 1 agent")
 }
 
 // Claim: after a message is dropped, the suggested command preserves the message's labels when a
@@ -265,7 +265,7 @@ func TestUndelete_SucceedsWithoutTheList(t *testing.T) {
 	go func() { _ = server.Serve(listener) }()
 	defer server.Stop()
 	got := want(t, cmdutil.ExitOK, "", "agent", "undelete", "a", "--timeout", "2m", "--endpoints", listener.Addr().String())
-	if !strings.Contains(got.stdout, "the newest version is 7") || !strings.Contains(got.stderr, "not all versions") {
+	if !strings.Contains(got.stdout, "its newest version is 7") || !strings.Contains(got.stderr, "not all versions") {
 		t.Errorf("%+v", got)
 	}
 }

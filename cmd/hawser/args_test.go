@@ -220,7 +220,7 @@ func TestNormalizeArgs_Table(t *testing.T) {
 // A warning on stderr suggests a command line that passes the flag to the child. A -h after the
 // child command goes to the child.
 func TestNormalizeArgs_FlagsAfterChildCommand(t *testing.T) {
-	const shown = "write: hawser "
+	const shown = "use: hawser "
 	for _, test := range []struct{ line, says, arguments string }{
 		{"lock job backup --timeout 5s -v=1", "unknown flag -v=1", ""},
 		{"lock --ttl 9s job backup all --timeout 5s -o json", "--timeout 5s -o json: interpreted as flags of hawser, not of backup", "job backup all"},

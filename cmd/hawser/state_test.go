@@ -373,7 +373,7 @@ func TestAt_RestoresPointInTime(t *testing.T) {
 func TestRetention_BadAge(t *testing.T) {
 	const form = "must be a duration of at most 292 years, such as 2w, 30d, 1d12h or 90m\n"
 	for text, want := range map[string]string{
-		"-1d": "--keep-within -1d: is negative\n", "-720h": "--keep-within -720h: is negative\n",
+		"-1d": "--keep-within -1d: must not be negative\n", "-720h": "--keep-within -720h: must not be negative\n",
 		"1x": form, "30": form, "d": form, "w": form, "": form, " 1d": form, "1d ": form, "1d2w": form, "1h1d": form, "1.5d": form,
 		"+1d": form, "1d-1h": form, "1d+1h": form, "1d30": form, "1dd": form, "1_0d": form, "0x1d": form, "١d": form,
 		"106752d": form, "15251w": form, "9223372036854775807d": form, "99999999999999999999999w": form,

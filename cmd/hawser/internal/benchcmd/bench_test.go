@@ -30,7 +30,7 @@ func TestSummarise(t *testing.T) {
 
 func TestCoresText(t *testing.T) {
 	one := 0.137
-	if text := coresText([]NodeCores{{Node: "n1", Leader: true, Cores: &one}, {Node: "n2"}}); text != "n1 (leader) 0.14, n2 not known" {
+	if text := coresText([]NodeCores{{Node: "n1", Leader: true, Cores: &one}, {Node: "n2"}}); text != "n1 (leader) 0.14, n2 unknown" {
 		t.Errorf("printed as %q", text)
 	}
 }
