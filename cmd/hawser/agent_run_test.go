@@ -123,10 +123,10 @@ func TestTakeover_Trials(t *testing.T) {
 		}
 	}
 	slices.Sort(took)
-	middle, late := took[len(took)/2], took[(len(took)*99-1)/100]
-	t.Logf("owner killed, %d trials: first save of the successor p50 %v, p99 %v; all: %v", len(took), middle, late, took)
-	if late > cmdtest.CommandTimeout || len(took) >= 50 && (middle > 1100*time.Millisecond || late > 1300*time.Millisecond) {
-		t.Errorf("p50 %v and p99 %v, wanted are 1.1 s and 1.3 s", middle, late)
+	median, late := took[len(took)/2], took[(len(took)*99-1)/100]
+	t.Logf("owner killed, %d trials: first save of the successor p50 %v, p99 %v; all: %v", len(took), median, late, took)
+	if late > cmdtest.CommandTimeout || len(took) >= 50 && (median > 1100*time.Millisecond || late > 1300*time.Millisecond) {
+		t.Errorf("p50 %v and p99 %v, wanted are 1.1 s and 1.3 s", median, late)
 	}
 }
 
@@ -179,9 +179,9 @@ func TestHolding_TerminatedWhenLost(t *testing.T) {
 // file.
 func TestHolding_LeavesNothingBehind(t *testing.T) {
 	t.Parallel()
-	heard := make(chan os.Signal, 1) // handle SIGHUP, so that commands do not inherit an ignored SIGHUP under nohup
-	signal.Notify(heard, syscall.SIGHUP)
-	defer signal.Stop(heard)
+	signals := make(chan os.Signal, 1) // handle SIGHUP, so that commands do not inherit an ignored SIGHUP under nohup
+	signal.Notify(signals, syscall.SIGHUP)
+	defer signal.Stop(signals)
 	f := startCluster(t, 1)
 	c := f.dial(t, "next")
 	for name, test := range map[string]struct {
@@ -245,7 +245,7 @@ func TestHolding_Restarts(t *testing.T) {
 
 // keep runs an agent indefinitely with a command that appends its fence to file. It returns the
 // path of the file with hawser's output.
-func (f *testCluster) keep(t *testing.T, agent, file string, flags ...string) (said string) {
+func (f *testCluster) keep(t *testing.T, agent, file string, flags ...string) (output string) {
 	t.Helper()
 	out, err := os.Create(filepath.Join(t.TempDir(), "said"))
 	if err != nil {

@@ -238,20 +238,20 @@ func TestNormalizeArgs_FlagsAfterChildCommand(t *testing.T) {
 			return strings.Join(normalized[slices.Index(normalized, "--")+1:], " "), err
 		}
 		got, err := parse(test.line)
-		said := stderr.String()
+		output := stderr.String()
 		if err != nil {
-			said = err.Error()
+			output = err.Error()
 		}
-		if got != test.arguments || !strings.Contains(said, test.says) || (said == "") != (test.says == "") {
-			t.Errorf("hawser %s\n  arguments %q, says %q", test.line, got, said)
+		if got != test.arguments || !strings.Contains(output, test.says) || (output == "") != (test.says == "") {
+			t.Errorf("hawser %s\n  arguments %q, says %q", test.line, got, output)
 		}
-		if _, better, isShown := strings.Cut(strings.TrimSpace(said), shown); isShown {
+		if _, better, isShown := strings.Cut(strings.TrimSpace(output), shown); isShown {
 			_, command, _ := strings.Cut(better, " -- ")
 			if got, err := parse(better); err != nil || stderr.Len() > 0 || !strings.HasSuffix(got, command) || !strings.HasSuffix(test.line, command) {
 				t.Errorf("hawser %s\n  arguments %q, says %q, %v", better, got, &stderr, err)
 			}
 		} else if test.says != "" {
-			t.Errorf("hawser %s: no better line in %q", test.line, said)
+			t.Errorf("hawser %s: no better line in %q", test.line, output)
 		}
 	}
 }

@@ -34,7 +34,7 @@ func TestCalm(t *testing.T) {
 	f, disks := startOnDisks(t, 3)
 	steps := []struct {
 		name string
-		do   func(t *testing.T, leader int) (fair bool)
+		do   func(t *testing.T, leader int) (valid bool)
 	}{
 		{"idle", func(t *testing.T, _ int) bool {
 			t.Helper()
@@ -153,7 +153,7 @@ func (f *testCluster) throttle(t *testing.T, node int, d time.Duration) {
 // stall freezes a node's file system for a second under load, and reports whether the trial is
 // valid. A leader transfers leadership if its disk stalls for two seconds. If a busy machine made
 // the freeze last that long, the trial is invalid and must be repeated.
-func (f *testCluster) stall(t *testing.T, disks []string, node int) (fair bool) {
+func (f *testCluster) stall(t *testing.T, disks []string, node int) (valid bool) {
 	t.Helper()
 	if disks == nil {
 		t.Skip("SKIPPED: freezing a file system needs root, loop devices, mkfs.ext4 and fsfreeze")

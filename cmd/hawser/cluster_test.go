@@ -336,16 +336,16 @@ func TestProcesses_StatusIncludesLeaderNotes(t *testing.T) {
 	f.leader(t)
 	// The cluster has two voters but wants three. The leader's note first says that the leader is
 	// new, and later that no standby is ready.
-	judged := func(note string) bool {
+	isLeaderNote := func(note string) bool {
 		return strings.Contains(note, "the leader is new") || strings.Contains(note, "no standby is ready")
 	}
 	deadline := time.Now().Add(cmdtest.CommandTimeout)
 	for i, n := range f.Nodes() {
 		status := cmdutil.StatusView{}
-		for !slices.ContainsFunc(status.Notes, judged) && time.Now().Before(deadline) { // the leader checks the members once per second
+		for !slices.ContainsFunc(status.Notes, isLeaderNote) && time.Now().Before(deadline) { // the leader checks the members once per second
 			status = decode[cmdutil.StatusView](t, f.want(t, cmdutil.ExitOK, "", "cluster", "status", "-o", "json", "--endpoints", n.Client).stdout)
 		}
-		told := slices.DeleteFunc(slices.Clone(status.Notes), func(note string) bool { return !judged(note) })
+		told := slices.DeleteFunc(slices.Clone(status.Notes), func(note string) bool { return !isLeaderNote(note) })
 		if len(told) != 1 {
 			t.Errorf("node %d: notes %q", i, status.Notes)
 		}

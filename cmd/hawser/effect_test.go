@@ -182,10 +182,10 @@ func TestProcesses_EffectRunSaysRunning(t *testing.T) {
 		cmd.Env = append(cmd.Environ(), "HAWSER_ENDPOINTS="+strings.Join(f.Endpoints(), ","))
 		_, inErr := cmd.StdinPipe() // stdin stays open until Wait is called
 		out, outErr := cmd.StdoutPipe()
-		said, saidErr := cmd.StderrPipe()
+		output, saidErr := cmd.StderrPipe()
 		cmdtest.NoError(t, errors.Join(inErr, outErr, saidErr, cmd.Start()))
 		t.Cleanup(func() { _ = cmd.Wait() })
-		return cmd, bufio.NewReader(out), bufio.NewReader(said)
+		return cmd, bufio.NewReader(out), bufio.NewReader(output)
 	}
 	wantLine := func(r *bufio.Reader, text string) {
 		t.Helper()
@@ -206,12 +206,12 @@ func TestProcesses_EffectRunSaysRunning(t *testing.T) {
 	for policy, code := range map[string]int{"ask": cmdutil.ExitConflict, "skip": cmdutil.ExitOK} {
 		eventually(t, func() bool { return strings.Contains(second(code, "pay", policy), "it is running at") })
 	}
-	_, retried, said := start("mail", "--on-unknown", "retry", "--", "echo", "again")
-	wantLine(said, "waiting for it to finish")
+	_, retried, output := start("mail", "--on-unknown", "retry", "--", "echo", "again")
+	wantLine(output, "waiting for it to finish")
 	cmdtest.NoError(t, errors.Join(first[0].Process.Kill(), first[1].Process.Kill()))
 	eventually(t, func() bool { return strings.Contains(second(cmdutil.ExitConflict, "pay", "ask"), "effect resolve") })
-	if said := second(cmdutil.ExitConflict, "pay", "ask"); strings.Count(said, "look up its key") != 1 {
-		t.Errorf("want the advice once:\n%s", said)
+	if said := second(cmdutil.ExitConflict, "pay", "ask"); strings.Count(output, "look up its key") != 1 {
+		t.Errorf("want the advice once:\n%s", output)
 	}
 	wantLine(retried, "again")
 }

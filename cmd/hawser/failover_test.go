@@ -107,7 +107,7 @@ func TestFailover_Cut(t *testing.T) {
 // checkFailover injects one kind of fault repeatedly, and checks how long writes were unavailable.
 // A single trial must stay within the first limit, which allows for a busy machine. With many
 // trials, the other two limits apply to the median and the maximum.
-func (f *testCluster) checkFailover(t *testing.T, once, middle, longest time.Duration, inject, recovery func(int) error) {
+func (f *testCluster) checkFailover(t *testing.T, once, median, longest time.Duration, inject, recovery func(int) error) {
 	t.Helper()
 	var gaps []time.Duration
 	for range *failoverTrials {
@@ -119,8 +119,8 @@ func (f *testCluster) checkFailover(t *testing.T, once, middle, longest time.Dur
 	if maxGap > once {
 		t.Errorf("%v without a write, the limit is %v", maxGap, once)
 	}
-	if len(gaps) >= 30 && (p50 > middle || maxGap > longest) {
-		t.Errorf("p50 %v and max %v, wanted are %v and %v", p50, maxGap, middle, longest)
+	if len(gaps) >= 30 && (p50 > median || maxGap > longest) {
+		t.Errorf("p50 %v and max %v, wanted are %v and %v", p50, maxGap, median, longest)
 	}
 }
 

@@ -229,7 +229,7 @@ func TestOperator_HeldUpgrade(t *testing.T) {
 		return []string{"env", "HAWSER_LOG_STORE=boltdb"}
 	})}
 	if previous != "" {
-		s.upgradeAndGoBack(t, previous)
+		s.upgradeAndDowngrade(t, previous)
 	}
 	eventually(t, func() bool { return s.statusContains(t, "upgrade-held") })
 	s.work(t, "held")
@@ -256,9 +256,9 @@ func TestOperator_HeldUpgrade(t *testing.T) {
 	}
 }
 
-// upgradeAndGoBack bootstraps a new cluster with the released binary, upgrades it, downgrades every
+// upgradeAndDowngrade bootstraps a new cluster with the released binary, upgrades it, downgrades every
 // node, and upgrades it again.
-func (s *operatorRun) upgradeAndGoBack(t *testing.T, previous string) {
+func (s *operatorRun) upgradeAndDowngrade(t *testing.T, previous string) {
 	t.Helper()
 	current := s.bin
 	use := func(program string) {

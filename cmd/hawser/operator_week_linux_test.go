@@ -58,7 +58,7 @@ var weekFaults = []struct {
 	{"all disks are full", true, fillAllDisks},
 	{"two nodes are away", true, loseMajority},
 	{"the power fails everywhere", true, cutPower},
-	{"the certificates end", true, endCertificates},
+	{"the certificates end", true, expireCertificates},
 }
 
 // Claim: no fault in weekFaults loses data: acknowledged saves, archives, retained versions,
@@ -81,7 +81,7 @@ func TestOperator_BadWeek(t *testing.T) {
 	for _, m := range weekFaults {
 		failed, lost := w.through(t, m.name, func() {
 			m.happen(t, w)
-			w.awaitWhole(t)
+			w.awaitAllReady(t)
 		})
 		if lost > 0 || failed > 0 && !m.outage {
 			t.Errorf("%s: %d acknowledged saves were lost, and %d calls failed", m.name, lost, failed)
@@ -167,8 +167,8 @@ func (w *badWeek) leader(t *testing.T) (i int) {
 	return i
 }
 
-// awaitWhole restarts the nodes that have exited, as systemd does, and waits until all are ready.
-func (w *badWeek) awaitWhole(t *testing.T) {
+// awaitAllReady restarts the nodes that have exited, as systemd does, and waits until all are ready.
+func (w *badWeek) awaitAllReady(t *testing.T) {
 	t.Helper()
 	w.until(t, "all nodes are ready", func() bool {
 		ctx, cancel := context.WithTimeout(t.Context(), 5*time.Second)
@@ -313,9 +313,9 @@ func cutPower(t *testing.T, w *badWeek) {
 	}
 }
 
-// endCertificates lets the nodes' certificate expire. It checks that the doctor names the cause,
+// expireCertificates lets the nodes' certificate expire. It checks that the doctor names the cause,
 // and that new certificate files fix the problem without a restart.
-func endCertificates(t *testing.T, w *badWeek) {
+func expireCertificates(t *testing.T, w *badWeek) {
 	t.Helper()
 	var hosts []string
 	for _, n := range w.Nodes() {

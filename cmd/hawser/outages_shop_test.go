@@ -24,14 +24,14 @@ type shop struct {
 	addr  string
 	flaky hawsertest.Flaky
 
-	mu      sync.Mutex // guards all below
-	server  *http.Server
-	deaf    bool                      // if true, the service executes calls but drops the responses
-	orders  map[string]map[int]string // idempotency keys, by agent and order number
-	keys    map[string]bool
-	answers map[string][]time.Time // response times, by agent
-	repeats int
-	odd     []string
+	mu            sync.Mutex // guards all below
+	server        *http.Server
+	dropResponses bool                      // if true, the service executes calls but drops the responses
+	orders        map[string]map[int]string // idempotency keys, by agent and order number
+	keys          map[string]bool
+	answers       map[string][]time.Time // response times, by agent
+	repeats       int
+	odd           []string
 }
 
 // openShop opens a service on loopback. It closes with the test.
@@ -88,7 +88,7 @@ func (s *shop) sell(w http.ResponseWriter, r *http.Request) {
 		s.odd = append(s.odd, fmt.Sprintf("order %d of %s came after %d", n, name, len(s.orders[name])))
 	}
 	s.orders[name][n], s.keys[key] = key, true
-	if !s.deaf {
+	if !s.dropResponses {
 		s.answers[name] = append(s.answers[name], time.Now())
 	}
 	_, _ = fmt.Fprintf(w, "receipt for order %d of %s", n, name)
@@ -124,7 +124,7 @@ func (s *shop) inject(t hawsertest.Trouble, wait func()) {
 func (s *shop) setDeaf(deaf bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.deaf = deaf
+	s.dropResponses = deaf
 }
 
 // shuffled returns a function that yields 0 to n-1 repeatedly, in a new order each round.

@@ -41,7 +41,7 @@ func TestReleased_Data(t *testing.T) {
 				if isRestored && !a.Archived {
 					continue
 				}
-				if got := printed(t, c, a.Command); !holds(got, a.Printed, isRestored) {
+				if got := printed(t, c, a.Command); !containsReleased(got, a.Printed, isRestored) {
 					t.Errorf("hawser %s printed\n%v\nand the release printed\n%v", a.Command, got, a.Printed)
 				}
 			}
@@ -60,22 +60,22 @@ func TestReleased_Data(t *testing.T) {
 	}
 }
 
-// holds reports whether the current JSON value contains everything in the JSON value that a release
+// containsReleased reports whether the current JSON value contains everything in the JSON value that a release
 // printed. The current value may have more keys. If isRestored is true, the current value may lack
 // the one flag that archives do not preserve (see docs/backup.md).
-func holds(now, was any, isRestored bool) bool {
+func containsReleased(now, was any, isRestored bool) bool {
 	switch was := was.(type) {
 	case map[string]any:
 		now, ok := now.(map[string]any)
 		for key := range was {
-			ok = ok && (isRestored && key == "moved_messages" || holds(now[key], was[key], isRestored))
+			ok = ok && (isRestored && key == "moved_messages" || containsReleased(now[key], was[key], isRestored))
 		}
 		return ok
 	case []any:
 		now, ok := now.([]any)
 		ok = ok && len(now) == len(was)
 		for i := range was {
-			ok = ok && holds(now[i], was[i], isRestored)
+			ok = ok && containsReleased(now[i], was[i], isRestored)
 		}
 		return ok
 	}

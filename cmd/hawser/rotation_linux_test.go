@@ -100,10 +100,10 @@ func TestRotation_LosesNoCall(t *testing.T) {
 	}
 	// reload makes all nodes reload their files, waits until each has logged that, and then waits
 	// for further saves.
-	said := map[string]int{}
+	output := map[string]int{}
 	reload := func(text string) {
 		t.Helper()
-		said[text]++
+		output[text]++
 		for i := range plan {
 			if err := syscall.Kill(f.Process(i).PID(), syscall.SIGHUP); err != nil {
 				t.Fatal(err)
@@ -116,7 +116,7 @@ func TestRotation_LosesNoCall(t *testing.T) {
 		for deadline := time.Now().Add(cmdtest.CommandTimeout); ; time.Sleep(20 * time.Millisecond) {
 			done := true
 			for i := range plan {
-				done = done && saves[i].Load() >= after[i] && strings.Count(f.Process(i).Tail(1<<20), text) >= said[text]
+				done = done && saves[i].Load() >= after[i] && strings.Count(f.Process(i).Tail(1<<20), text) >= output[text]
 			}
 			select {
 			case err := <-ended:

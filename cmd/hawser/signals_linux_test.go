@@ -44,9 +44,9 @@ func terminal(t *testing.T) (window, inside *os.File) {
 // pipe closes, as after "hawser dev | head".
 func TestDev_LeavesNothingWhenItsReaderGoes(t *testing.T) {
 	t.Parallel()
-	heard := make(chan os.Signal, 1) // under nohup, dev would inherit an ignored SIGHUP
-	signal.Notify(heard, syscall.SIGHUP)
-	defer signal.Stop(heard)
+	signals := make(chan os.Signal, 1) // under nohup, dev would inherit an ignored SIGHUP
+	signal.Notify(signals, syscall.SIGHUP)
+	defer signal.Stop(signals)
 	for _, where := range []string{"terminal", "pipe"} {
 		t.Run(where, func(t *testing.T) {
 			tmp := t.TempDir()
@@ -68,13 +68,13 @@ func TestDev_LeavesNothingWhenItsReaderGoes(t *testing.T) {
 			}
 			t.Cleanup(func() { _ = dev.Process.Kill() }) // its nodes exit when their stdin closes
 			_ = writer.Close()
-			said := ""
-			for lines := bufio.NewScanner(reader); !strings.Contains(said, "Ctrl-C stops") && lines.Scan(); {
-				said += lines.Text() + "\n"
+			output := ""
+			for lines := bufio.NewScanner(reader); !strings.Contains(output, "Ctrl-C stops") && lines.Scan(); {
+				output += lines.Text() + "\n"
 			}
-			pids := nodePIDs(t, strings.ReplaceAll(said, "\r", ""))
+			pids := nodePIDs(t, strings.ReplaceAll(output, "\r", ""))
 			if len(pids) != 1 {
-				t.Fatalf("dev said:\n%s", said)
+				t.Fatalf("dev said:\n%s", output)
 			}
 			if err := reader.Close(); err != nil {
 				t.Fatal(err)

@@ -79,7 +79,7 @@ func TestSnapshot_Work(t *testing.T) {
 	f.want(t, cmdutil.ExitOK, "", "snapshot", "verify", file)
 
 	fresh := startCluster(t, 1)
-	breakOff(t, fresh.dial(t, "test"), file)
+	interruptRestore(t, fresh.dial(t, "test"), file)
 	fresh.want(t, cmdutil.ExitOK, "", "snapshot", "restore", file)
 	conn = fresh.dial(t, "test")
 
@@ -118,8 +118,8 @@ func TestSnapshot_Work(t *testing.T) {
 	}
 }
 
-// breakOff interrupts a restore in the middle of the messages.
-func breakOff(t *testing.T, conn *client.Client, file string) {
+// interruptRestore interrupts a restore in the middle of the messages.
+func interruptRestore(t *testing.T, conn *client.Client, file string) {
 	t.Helper()
 	errEnough := errors.New("enough")
 	a, closeFile, err := snapshotcmd.OpenArchive(t.Context(), file, nil)

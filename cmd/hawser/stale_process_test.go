@@ -167,8 +167,8 @@ func TestStale_AllMachinesArePutBack(t *testing.T) {
 		case <-time.After(cmdtest.CommandTimeout):
 			t.Fatalf("%s goes on", nodes[i].Name)
 		}
-		if code, said := f.Process(i).ExitCode(), f.Process(i).Tail(4000); code != halt.RolledBack.ExitCode() || !strings.Contains(said, "hawser cluster recover DIR") {
-			t.Errorf("%s ended with %d:\n%s", nodes[i].Name, code, said)
+		if code, output := f.Process(i).ExitCode(), f.Process(i).Tail(4000); code != halt.RolledBack.ExitCode() || !strings.Contains(output, "hawser cluster recover DIR") {
+			t.Errorf("%s ended with %d:\n%s", nodes[i].Name, code, output)
 		}
 	}
 	f = f.renewFromArchive(t)

@@ -31,21 +31,21 @@ type FS[F File] interface {
 	Rename(from, to string) error
 }
 
-type machine struct{}
+type osFS struct{}
 
 // OpenFile implements FS.
-func (machine) OpenFile(name string, flag int, perm fs.FileMode) (*os.File, error) {
+func (osFS) OpenFile(name string, flag int, perm fs.FileMode) (*os.File, error) {
 	return os.OpenFile(name, flag, perm)
 }
 
 // Rename implements FS.
-func (machine) Rename(from, to string) error { return os.Rename(from, to) }
+func (osFS) Rename(from, to string) error { return os.Rename(from, to) }
 
 // WriteFile atomically replaces the file at path with data, using mode 0600. The new contents are
 // durable once it returns nil; a crash before that leaves the old or the new contents. It writes to
 // path+".tmp" first and overwrites any such file left by a crash. Calls for the same path must not
 // run concurrently.
-func WriteFile(path string, data []byte) error { return WriteFileOn(machine{}, path, data) }
+func WriteFile(path string, data []byte) error { return WriteFileOn(osFS{}, path, data) }
 
 // WriteFileOn is like [WriteFile] but uses the given file system.
 func WriteFileOn[F File](files FS[F], path string, data []byte) error {
@@ -68,7 +68,7 @@ func WriteFileOn[F File](files FS[F], path string, data []byte) error {
 }
 
 // SyncDir syncs dir, which makes earlier creations, renames and removals in it durable.
-func SyncDir(dir string) error { return SyncDirOn(machine{}, dir) }
+func SyncDir(dir string) error { return SyncDirOn(osFS{}, dir) }
 
 // SyncDirOn is like [SyncDir] but uses the given file system.
 func SyncDirOn[F File](files FS[F], dir string) error {

@@ -32,7 +32,7 @@ func prefixFlags(force string) []cli.Flag {
 
 // checkPrefixFlags validates the flags from prefixFlags. The argument forOne names the flags that
 // cannot be combined with --prefix.
-func checkPrefixFlags(c *cli.Context, forOne ...string) error {
+func checkPrefixFlags(c *cli.Context, singleAgentFlags ...string) error {
 	other, needs := []string{cmdutil.FlagDryRun, cmdutil.FlagYes, cmdutil.FlagForce}, "--"+cmdutil.FlagPrefix
 	switch {
 	case !c.IsSet(cmdutil.FlagPrefix) && c.NArg() == 0:
@@ -43,7 +43,7 @@ func checkPrefixFlags(c *cli.Context, forOne ...string) error {
 	case c.String(cmdutil.FlagPrefix) == "":
 		return cmdutil.UsageErrorf("--%s is empty, which would select every agent of the namespace", cmdutil.FlagPrefix)
 	default:
-		other, needs = forOne, "AGENT"
+		other, needs = singleAgentFlags, "AGENT"
 	}
 	for _, flag := range other {
 		if c.IsSet(flag) {

@@ -145,14 +145,14 @@ func deleteItem(ctx context.Context, agent *client.Agent, head uint64, force boo
 		case now.Owner != "":
 			return ownedBy(now.Owner)
 		case now.Version != nil && now.Version.Number != head:
-			return errSavedMeanwhile
+			return errSavedAfterListing
 		case now.Version != nil:
 			options = append(slices.Clip(options), client.ExpectVersion(head))
 		}
 	}
 	switch err := agent.Delete(ctx, options...); {
 	case errors.Is(err, hawser.ErrConflict):
-		return errSavedMeanwhile
+		return errSavedAfterListing
 	case errors.Is(err, hawser.ErrNotFound): // already deleted by another client
 		return nil
 	default:
@@ -160,7 +160,7 @@ func deleteItem(ctx context.Context, agent *client.Agent, head uint64, force boo
 	}
 }
 
-const errSavedMeanwhile skipError = "saved after being listed; use --force to include it"
+const errSavedAfterListing skipError = "saved after being listed; use --force to include it"
 
 func ownedBy(owner string) error {
 	return skipError(fmt.Sprintf("owned by %q; use --%s to include it", owner, cmdutil.FlagForce))

@@ -15,8 +15,8 @@ import (
 func TestArchiveNotice(t *testing.T) {
 	for words, status := range map[string]client.Status{
 		"still contain the agent; use \"hawser snapshot purge\"": {FeatureLevel: 2},
-		"may contain the agent for another 30d6h,":           {FeatureLevel: 1, BackupEvery: 6 * time.Hour, BackupKeep: 30 * 24 * time.Hour},
-		"the cluster keeps all":                    {FeatureLevel: 1, BackupEvery: time.Hour},
+		"may contain the agent for another 30d6h,":               {FeatureLevel: 1, BackupEvery: 6 * time.Hour, BackupKeep: 30 * 24 * time.Hour},
+		"the cluster keeps all":                                  {FeatureLevel: 1, BackupEvery: time.Hour},
 	} {
 		if got := archiveNotice(status); !strings.Contains(got, words) {
 			t.Errorf("%+v: %q lacks %q", status, got, words)

@@ -131,7 +131,7 @@ type target struct {
 }
 
 func (d *drill) run(ctx context.Context, rounds int, confirmed bool) error {
-	targets, elsewhere, err := d.find()
+	targets, otherAgents, err := d.find()
 	if err != nil {
 		return err
 	}
@@ -140,7 +140,7 @@ func (d *drill) run(ctx context.Context, rounds int, confirmed bool) error {
 			"the drill targets local Linux processes that \"hawser agent run\" started or that --%s names; %s lists the owners",
 			flagPID, hawser.Suggest("hawser agent claims", []string{d.prefix}).InText())
 	}
-	if err := d.confirm(targets, elsewhere, rounds, confirmed); err != nil {
+	if err := d.confirm(targets, otherAgents, rounds, confirmed); err != nil {
 		return err
 	}
 	for range rounds {
@@ -157,7 +157,7 @@ func (d *drill) run(ctx context.Context, rounds int, confirmed bool) error {
 
 // find returns the processes that the drill may signal, and the number of agents that other
 // processes own.
-func (d *drill) find() (targets []target, elsewhere int, err error) {
+func (d *drill) find() (targets []target, otherAgents int, err error) {
 	owners := map[string]string{} // keyed by agent name
 	err = d.call(func(ctx context.Context) error {
 		clear(owners)
@@ -176,15 +176,15 @@ func (d *drill) find() (targets []target, elsewhere int, err error) {
 	}
 	targets = findTargets(d.conn.Namespace(), owners, d.pids)
 	slices.SortFunc(targets, func(a, b target) int { return cmp.Compare(a.agents[0], b.agents[0]) })
-	elsewhere = len(owners)
+	otherAgents = len(owners)
 	for _, v := range targets {
-		elsewhere -= len(v.agents)
+		otherAgents -= len(v.agents)
 	}
-	return targets, elsewhere, nil
+	return targets, otherAgents, nil
 }
 
 // confirm prints the plan and asks for confirmation, unless confirmed is true.
-func (d *drill) confirm(targets []target, elsewhere, rounds int, confirmed bool) error {
+func (d *drill) confirm(targets []target, otherAgents, rounds int, confirmed bool) error {
 	t := cmdutil.NewTable("PROCESS", "AGENTS", "COMMAND")
 	for _, v := range targets {
 		t.Add(fmt.Sprint(v.pid), cmdutil.Escape(abridge(v.agents)), cmdutil.Escape(v.command))
@@ -192,8 +192,8 @@ func (d *drill) confirm(targets []target, elsewhere, rounds int, confirmed bool)
 	if err := t.Write(d.Stderr); err != nil {
 		return err
 	}
-	if elsewhere > 0 {
-		cmdutil.Notef(d.Stderr, "Skipping %s owned by other processes.\n", cmdutil.Plural(elsewhere, "agent"))
+	if otherAgents > 0 {
+		cmdutil.Notef(d.Stderr, "Skipping %s owned by other processes.\n", cmdutil.Plural(otherAgents, "agent"))
 	}
 	cmdutil.Notef(d.Stderr, "Each process will be %s, one at a time, %s.\n", strings.Join(d.faults, " and "), cmdutil.Plural(rounds, "time"))
 	if confirmed {

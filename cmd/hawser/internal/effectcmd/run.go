@@ -128,7 +128,7 @@ func commandError(id string, end, err error) error {
 // runRecorded runs the command of an effect, and returns its output and its error.
 func runRecorded(env *cmdutil.Env, c *cli.Context, path, key string) ([]byte, error) {
 	child := exec.Command(path, c.Args().Slice()[3:]...)
-	out := &outputRecorder{also: env.RawStdout()}
+	out := &outputRecorder{tee: env.RawStdout()}
 	child.Stdin, child.Stdout, child.Stderr = env.Stdin, out, env.Stderr
 	child.Env = append(child.Environ(), cmdutil.EnvEffectKey+"="+key)
 	end := subprocess.Run(c.Context, env, child, noHold{}, subprocess.Timeouts{Grace: c.Duration(cmdutil.FlagGrace)})
@@ -168,15 +168,15 @@ func replayOutcome(env *cmdutil.Env, output []byte, err error) error {
 // detected.
 type outputRecorder struct {
 	text []byte
-	also io.Writer
+	tee  io.Writer
 }
 
 // Write implements io.Writer.
 func (r *outputRecorder) Write(b []byte) (int, error) {
 	r.text = append(r.text, b[:min(len(b), hawser.MaxLongEffectResult+1-len(r.text))]...)
-	if r.also != nil {
-		if _, err := r.also.Write(b); err != nil {
-			r.also = nil
+	if r.tee != nil {
+		if _, err := r.tee.Write(b); err != nil {
+			r.tee = nil
 		}
 	}
 	return len(b), nil

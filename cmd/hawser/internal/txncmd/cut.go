@@ -108,7 +108,7 @@ func printCut(env *cmdutil.Env, c *cli.Context, cut hawser.Cut) error {
 	}
 	pairs := []string{"cut", cut.Name.Name, "created", cmdutil.FormatTime(cut.CreatedAt), "revision", fmt.Sprint(cut.Revision), "of", cutOf(cut), "label", cut.Label}
 	for _, b := range cut.Rollbacks {
-		pairs = append(pairs, "rolled back", fmt.Sprintf("%s by %s, %s%s", cmdutil.FormatTime(b.Time), b.Instance, cmdutil.Plural(b.Size, "agent"), because(b.Reason)))
+		pairs = append(pairs, "rolled back", fmt.Sprintf("%s by %s, %s%s", cmdutil.FormatTime(b.Time), b.Instance, cmdutil.Plural(b.Size, "agent"), reasonSuffix(b.Reason)))
 	}
 	if err := cmdutil.WriteFields(env.Stdout, pairs...); err != nil {
 		return err
@@ -120,7 +120,7 @@ func printCut(env *cmdutil.Env, c *cli.Context, cut hawser.Cut) error {
 	return t.Write(env.Stdout)
 }
 
-func because(reason string) string {
+func reasonSuffix(reason string) string {
 	if reason == "" {
 		return ""
 	}
