@@ -204,13 +204,13 @@ func TestProcesses_EffectRunSaysRunning(t *testing.T) {
 		first = append(first, cmd)
 	}
 	for policy, code := range map[string]int{"ask": cmdutil.ExitConflict, "skip": cmdutil.ExitOK} {
-		eventually(t, func() bool { return strings.Contains(second(code, "pay", policy), "it is running at") })
+		eventually(t, func() bool { return strings.Contains(second(code, "pay", policy), "the effect is running on instance") })
 	}
 	_, retried, output := start("mail", "--on-unknown", "retry", "--", "echo", "again")
 	wantLine(output, "waiting for it to finish")
 	cmdtest.NoError(t, errors.Join(first[0].Process.Kill(), first[1].Process.Kill()))
 	eventually(t, func() bool { return strings.Contains(second(cmdutil.ExitConflict, "pay", "ask"), "effect resolve") })
-	if said := second(cmdutil.ExitConflict, "pay", "ask"); strings.Count(output, "look up its key") != 1 {
+	if output := second(cmdutil.ExitConflict, "pay", "ask"); strings.Count(output, "look up its key") != 1 {
 		t.Errorf("want the advice once:\n%s", output)
 	}
 	wantLine(retried, "again")

@@ -53,9 +53,9 @@ func TestServer_VolumeOfAGroup(t *testing.T) {
 	for range 2 {
 		node := exec.Command(bin, singleNodeArgs(volume, "--cluster-secret-file", secret)...)
 		node.SysProcAttr = &syscall.SysProcAttr{Credential: &syscall.Credential{Uid: user, Gid: user, Groups: []uint32{group}}}
-		said := readUntil(t, node, "node belongs to the cluster")
-		if !strings.Contains(said, "the cluster secret file is accessible to its group") {
-			t.Errorf("no warning about the secret:\n%s", said)
+		output := readUntil(t, node, "node belongs to the cluster")
+		if !strings.Contains(output, "the cluster secret file is accessible to its group") {
+			t.Errorf("no warning about the secret:\n%s", output)
 		}
 		if err := errOr(node.Process.Signal(syscall.SIGTERM), node.Wait()); err != nil {
 			t.Error(err)
@@ -99,9 +99,9 @@ func readUntil(t *testing.T, c *exec.Cmd, text string) string {
 	}
 	t.Cleanup(func() { _ = c.Process.Kill() })
 	_ = file.Close()
-	said := ""
-	waitForFile(t, log, func(all string) bool { said = all; return strings.Contains(all, text) })
-	return said
+	output := ""
+	waitForFile(t, log, func(all string) bool { output = all; return strings.Contains(all, text) })
+	return output
 }
 
 // namedNodes is a script that runs with its own network and hosts file. Three nodes know each other
