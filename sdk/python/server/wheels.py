@@ -59,7 +59,7 @@ def build(folder: Path, tag: str, environment: dict[str, str]) -> str:
     """Compile the program, write the wheel that brings it, and return its name."""
     go = os.environ.get("GO") or shutil.which("go")
     if not go:
-        raise SystemExit("building hawserdb-server needs Go, see https://go.dev/dl")
+        raise SystemExit("building hawserdb-server requires Go; see https://go.dev/dl")
     every = {**os.environ, **environment}
     suffix = subprocess.run([go, "env", "GOEXE"], env=every, check=True, capture_output=True, text=True).stdout.strip()
     with tempfile.TemporaryDirectory() as built:

@@ -77,7 +77,7 @@ def test_a_growing_state_costs_what_is_new(agent: Agent) -> None:
 
 
 def test_refuses_names_and_labels_that_are_no_strings(hawser: testing.Server, agent: Agent) -> None:
-    with pytest.raises(TypeError, match="name of an agent is a string, not 7"):
+    with pytest.raises(TypeError, match="agent name must be a string, not 7"):
         hawser.agent(7)  # type: ignore[arg-type]
     with pytest.raises(TypeError, match="label 'step' is 3"):
         agent.save(1, labels={"step": 3})  # type: ignore[dict-item]

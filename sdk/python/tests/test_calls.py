@@ -137,7 +137,7 @@ def test_keeps_to_a_rate(clock: Clock) -> None:
 def test_leaves_a_function_that_hangs_behind(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(calls, "MAX_ABANDONED", 2)
     thaw = threading.Event()
-    with pytest.raises(CallFailed, match=r"no answer within.*too many calls hang") as failed:
+    with pytest.raises(CallFailed, match=r"no response within.*too many calls are hanging") as failed:
         CallPolicy("model", idempotent=True, timeout=0.01, pause=0, concurrent=1)(thaw.wait)()
     thaw.set()
     assert failed.value.attempts == 2
@@ -159,7 +159,7 @@ def test_coroutines_keep_to_the_limits_and_are_cancelled() -> None:
         limited = CallPolicy("model", concurrent=2, timeout=None)(ask)
         assert await asyncio.gather(*(limited(n, 0.01) for n in range(6))) == list(range(6))
         assert max(most) == 2
-        with pytest.raises(CallFailed, match="no answer"):
+        with pytest.raises(CallFailed, match="no response"):
             await CallPolicy("model", timeout=0.01)(ask)(0, 600)
         for number in (1, 2):  # a cancelled call gives its place back
             with pytest.raises(asyncio.TimeoutError):
@@ -185,7 +185,7 @@ def test_a_call_with_a_timeout_is_no_hang(hawser: testing.Server, agent: Agent) 
 
 
 def test_mistakes_are_named() -> None:
-    with pytest.raises(TypeError, match="name of its target"):
+    with pytest.raises(TypeError, match="requires a target name"):
         CallPolicy(print)
     with pytest.raises(Invalid, match="attempts"):
         CallPolicy("model", attempts=0)

@@ -67,7 +67,7 @@ def test_repeats_no_recorded_step_when_killed(hawser: testing.Server, outside: O
 def test_a_stopped_worker_ends_its_step(hawser: testing.Server, outside: Outside, capfd: pytest.CaptureFixture[str]) -> None:
     def stop(_: str) -> None:
         os.kill(outside.caller, signal.SIGTERM)
-        until(lambda: "takes no new runs" in capfd.readouterr().err)
+        until(lambda: "accepting no new runs" in capfd.readouterr().err)
 
     outside.hook = stop
     with command("work", "orders", "--ttl", "30") as worker:
@@ -92,11 +92,11 @@ def test_waits_for_a_person_without_a_process(hawser: testing.Server, outside: O
         assert orders.order.result("order-17") == [7, 7]
     assert outside.calls == {"order-17/pay": 1, "order-17/ship": 1}
     assert orders.order.run("order-17", 17) == [7, 7]
-    with pytest.raises(Invalid, match="there is another run 'order-17'"):
+    with pytest.raises(Invalid, match="a different run 'order-17' already exists"):
         orders.order.start("order-17", 18)
-    with pytest.raises(Invalid, match="run 'order-17' asks nothing now"):
+    with pytest.raises(Invalid, match="run 'order-17' has no open questions"):
         durable.answer("order-17", "yes", hawser=hawser)
-    with pytest.raises(NotFound, match="there is no run 'order-71'"):
+    with pytest.raises(NotFound, match="run 'order-71' not found"):
         durable.answer("order-71", "yes", hawser=hawser)
 
 
@@ -104,7 +104,7 @@ def test_a_worker_names_a_module_that_is_not_there() -> None:
     work = [sys.executable, "-m", "hawserdb.durable", "work", "orders.py"]
     ended = subprocess.run(work, capture_output=True, text=True, check=False)
     assert (ended.returncode, ended.stdout) == (1, "")
-    assert ended.stderr.startswith("there is no module 'orders.py'")
+    assert ended.stderr.startswith("module 'orders.py' not found")
 
 
 def test_a_person_says_what_became_of_a_step(hawser: testing.Server, outside: Outside) -> None:
@@ -222,7 +222,7 @@ def test_refuses_what_it_cannot_do(hawser: testing.Server) -> None:
         run.step("same", str, 1)
         run.step("same", str, 2)
 
-    with pytest.raises(Invalid, match="two steps 'same'; give each a key of its own"):
+    with pytest.raises(Invalid, match="two steps with the key 'same'; give each step a unique key"):
         twice.run("twice", hawser=hawser)
 
     @durable.workflow

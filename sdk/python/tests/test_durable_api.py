@@ -306,7 +306,7 @@ def test_a_duplicate_answer_is_refused_while_the_run_asks_nothing(db):
         durable.answer("a", "yes")
         try:
             assert began.wait(120)
-            with pytest.raises(Invalid, match="asks nothing now"):
+            with pytest.raises(Invalid, match="has no open questions"):
                 durable.answer("a", "yes")
         finally:
             may_end.set()
@@ -318,7 +318,7 @@ def test_an_answer_that_names_an_answered_question_does_not_reach_its_repeat(db)
     advance(db, loop, "a")
     durable.answer("a", "yes", question="Pay?")
     advance(db, loop, "a")
-    with pytest.raises(Invalid, match=r"has an answer already; the run asks: Pay\? #2"):
+    with pytest.raises(Invalid, match=r"is already answered; open questions: Pay\? #2"):
         durable.answer("a", "yes", question="Pay?")
 
 

@@ -146,13 +146,13 @@ def test_a_second_workflow_is_refused_and_a_renamed_one_takes_over(db: Hawser, c
             while series.advance(db, lambda _, period, s=series: runs.append((s._workflow, period.second)), now) <= now:
                 pass
     assert runs == [("jobs:old" if second < 25 else "jobs:new", second) for second in range(2, 50, 2)]
-    assert caplog.text.count("series 'n' is used by workflow 'jobs:old', so workflow 'jobs:new' gets no run") == 1
+    assert caplog.text.count("series 'n' is already used by workflow 'jobs:old', so workflow 'jobs:new' does not run") == 1
 
 
 def test_workflows_that_share_a_name_at_different_times_both_run(db: Hawser, caplog: pytest.LogCaptureFixture) -> None:
     workers = [daily(13, workflow="jobs:a"), daily(15, workflow="jobs:b")]
     assert simulate(db, workers, 0, 28) == ["26T13:00", "26T15:00", "27T13:00", "27T15:00"]
-    assert "give one of the two series another name" in caplog.text
+    assert "rename one of the two series" in caplog.text
 
 
 def test_a_run_of_another_workflow_does_not_block_a_series(db: Hawser) -> None:
@@ -221,7 +221,7 @@ def test_mistakes_in_a_series_are_refused(db: Hawser) -> None:
         with pytest.raises(Invalid):
             job.every("n", period, since=since)
     job.start("taken", 1)
-    with pytest.raises(Invalid, match="another name"):
+    with pytest.raises(Invalid, match="choose another series name"):
         started(db, Series("taken", DAY, None, catch_up=False), 0)
     started(db, Series("n", DAY, None, catch_up=False), 0)
     with pytest.raises(Invalid, match="another id"):
@@ -247,14 +247,14 @@ def test_a_call_that_can_never_work_starts_no_run(db: Hawser) -> None:
         return number
 
     for args in [(), (17, 18)]:
-        with pytest.raises(TypeError, match="'order' cannot take the arguments of run 'a'"):
+        with pytest.raises(TypeError, match="'order' does not accept the arguments of run 'a'"):
             order.start("a", *args)
     with pytest.raises(TypeError, match="the time of each period"):
         durable.workflow(lambda run: None).every("n", DAY)
     for call in (order.start, order.run, durable.status, durable.result, durable.cancel):
-        with pytest.raises(TypeError, match="the id of the run"):
+        with pytest.raises(TypeError, match="must be the run id"):
             call(17)
-        with pytest.raises(Invalid, match="no id of a run"):
+        with pytest.raises(Invalid, match="invalid run id"):
             call("")
     assert order.run("a", 17) == 17
 
@@ -324,6 +324,6 @@ def test_a_wait_for_a_result_says_that_no_worker_has_the_run(
     job.start("a")
     with caplog.at_level(logging.WARNING):
         result = in_thread(durable.result, "a")
-        until(lambda: "is open, and no worker has it" in caplog.text)
+        until(lambda: "is open, and no worker is executing it" in caplog.text)
     with working(db, job):
         assert result.result(60) == 7

@@ -211,7 +211,7 @@ def test_a_timeout_ends_an_attempt(bench: Bench) -> None:
         except TimeoutError as error:
             return str(error)
 
-    assert bench.go(order) == "step 'ask' has not ended in 0.05 s"
+    assert bench.go(order) == "step 'ask' timed out after 0.05 s"
     until(lambda: bench.calls == ["ask", "ask"])
     never.set()
 
@@ -261,7 +261,7 @@ def test_a_receipt_outlasts_an_owner_that_saves_nothing(parallel: Bench, caplog:
 
     def look() -> None:
         with bench.agent.claim(ttl=30):
-            until(lambda: "owned by somebody else" in caplog.text)
+            until(lambda: "has another owner" in caplog.text)
 
     def pay() -> str:
         claim = bench.execution.journal.claim

@@ -196,7 +196,7 @@ def test_a_worker_does_more_runs_than_its_backlog_holds(db: Any, monkeypatch: py
 
 
 def test_a_worker_needs_a_thread() -> None:
-    with pytest.raises(SystemExit, match="--threads is 0"):
+    with pytest.raises(SystemExit, match="--threads must be at least 1, not 0"):
         work("orders", 0, 3)
 
 
@@ -221,7 +221,7 @@ def test_the_released_result_outlasts_a_failure(db: Any, caplog: pytest.LogCaptu
     with working(db, order):
         order.start("a")
         waiting = in_thread(order.result, "a")
-        until(lambda: waiting.done() or re.search(r"WARNING.*result\(\) waits: run 'a' .* is failed", caplog.text))
+        until(lambda: waiting.done() or re.search(r"WARNING.*result\(\) is waiting: run 'a' .* is failed", caplog.text))
         durable.answer("a", "again")
         assert waiting.result(120) == 17
 
@@ -243,7 +243,7 @@ def test_an_agent_that_is_no_run_is_left_alone(db: Hawser) -> None:
     with db.agent("runs/plain").claim(ttl=60) as own:
         own.save(1)
         for call in (durable.cancel, durable.status, durable.result):
-            with pytest.raises(Invalid, match="is no durable run"):
+            with pytest.raises(Invalid, match="is not a durable run"):
                 call("plain")
             own.save(2)
 
@@ -257,10 +257,10 @@ def test_result_tells_why_there_is_none(db: Any) -> None:
             raise errors.pop()
         return run.ask("Ship?", choices=["yes", "no"])
 
-    with pytest.raises(NotFound, match="there is no run 'a'"):
+    with pytest.raises(NotFound, match="run 'a' not found"):
         order.result("a")
     order.start("a")
-    with pytest.raises(TimeoutError, match=r"no result after 0\.05 s: run 'a' of .*order is open, and no worker has it"):
+    with pytest.raises(TimeoutError, match=r"no result after 0\.05 s: run 'a' of .*order is open, and no worker is executing it"):
         order.result("a", timeout=0.05)
     with working(db, order):
         with pytest.raises(durable.RunFailed, match="run 'a' has failed: ValueError: no number"):
@@ -275,7 +275,7 @@ def test_result_tells_why_there_is_none(db: Any) -> None:
         durable.cancel("a", reason="a mistake")
         with pytest.raises(durable.RunCancelled, match="run 'a' was cancelled: a mistake"):
             order.result("a")
-    with pytest.raises(Invalid, match="asks nothing now"):
+    with pytest.raises(Invalid, match="has no open questions"):
         durable.answer("a", "yes")
     assert db.call("GET", "waiting").json()["waiting"] == []
     assert (list(durable.list()), [run.reason for run in durable.list(ended=True)]) == ([], ["a mistake"])
@@ -376,7 +376,7 @@ def test_a_test_skips_time(db: Hawser) -> None:
 
 @pytest.mark.parametrize("wrong", [1.8e9, math.nan, "1h", None])
 def test_a_sleep_refuses_what_is_no_time(db: Hawser, wrong: Any) -> None:
-    with pytest.raises(Invalid, match="seconds from now"):
+    with pytest.raises(Invalid, match="must be a number of seconds"):
         durable.workflow(lambda run: run.sleep(wrong)).run("a")
 
 

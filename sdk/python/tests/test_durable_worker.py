@@ -120,7 +120,7 @@ def test_a_stopped_worker_records_its_running_steps_and_begins_no_others(jobs, c
     with jobs.worker() as worker:
         until(jobs.calls)
         worker.terminate()
-        until(lambda: "takes no new runs" in capfd.readouterr().err)
+        until(lambda: "accepting no new runs" in capfd.readouterr().err)
         jobs.allow()
         assert worker.wait(120) == 0
     status = durable.status("a")
@@ -190,12 +190,12 @@ def test_an_old_worker_leaves_a_run_with_a_new_argument(db, caplog, decorate):
     new = durable.workflow(name="sale")(decorate(lambda run, number, coupon=None: "new"))
     with working(db, old):
         handle = new.start("a", 1, coupon="SPRING")
-        until(lambda: "run 'a' is left to workers with other code" in caplog.text)
+        until(lambda: "leaving run 'a' to workers with different code" in caplog.text)
         assert old.start("b", 2).result(timeout=120) == "old"
         assert (idle_in("a", "open").questions, db.agent("runs/a").show().head) == ({}, 1)
         with working(db, new):
             assert handle.result(timeout=120) == "new"
-    assert caplog.text.count("is left to workers with other code") == 1
+    assert caplog.text.count("to workers with different code") == 1
 
 
 @dataclasses.dataclass
@@ -211,5 +211,5 @@ def test_an_old_worker_leaves_a_run_whose_argument_has_a_new_field(db, caplog):
     state["input"][0]["coupon"] = "SPRING"
     agent.save(state, labels=agent.show().version.labels)
     with working(db, sale):
-        until(lambda: "run 'a' is left to workers with other code" in caplog.text or durable.status("a").state != "open")
+        until(lambda: "leaving run 'a' to workers with different code" in caplog.text or durable.status("a").state != "open")
     assert durable.status("a").state == "open"

@@ -121,7 +121,7 @@ def test_a_receipt_outlasts_an_outage_and_the_claim(hawser: testing.Server, agen
 
         with concurrent.futures.ThreadPoolExecutor() as pool:
             paying = pool.submit(own.effect, "pay", pay)
-            until(lambda: paying.done() or "waits to be recorded" in caplog.text)
+            until(lambda: paying.done() or "is not recorded yet" in caplog.text)
             client._transport._timeout, relay.faults = 30, []
             assert paying.result() == "receipt"
     assert show(agent, "pay")["result"] == '"receipt"'
@@ -228,7 +228,7 @@ def test_a_call_that_nobody_awaits_is_not_recorded_as_done(agent: Agent) -> None
         return "receipt"
 
     agent.save(0)
-    with pytest.raises(TypeError, match="nobody awaits"):
+    with pytest.raises(TypeError, match="never awaited"):
         _ = agent.effect("pay", lambda: pay())
     assert show(agent, "pay")["state"] == "open"
 

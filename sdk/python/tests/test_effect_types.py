@@ -153,7 +153,7 @@ def test_as_does_not_change_the_record(agent, value, as_):
 def test_a_result_that_does_not_match_is_recorded_and_refused(agent):
     agent.save(0)
     for call in (lambda: [{"number": "secret"}], pytest.fail):
-        with pytest.raises(Invalid, match=r"has happened.*result\[0\].number: cannot convert str to int$"):
+        with pytest.raises(Invalid, match=r"was executed.*result\[0\].number: cannot convert str to int$"):
             agent.effect("pay", call, as_=list[PaymentReceipt])
     assert agent.effect("pay", pytest.fail) == [{"number": "secret"}]
 

@@ -134,7 +134,7 @@ def test_a_hang_fails_the_probes_and_moves_the_agent(
             assert [status("/health"), status("/ready")] == [503, 503]
             assert hawser.run(agent.name, finish, start="", ttl=1) == "by the second"
             until(lambda: owner(agent).get("problem", "").endswith("after the claim was lost"))
-            for start in ("this process has lost", "this process takes over"):  # while the step still hangs
+            for start in ("this process lost ownership", "this process is taking over"):  # while the step still hangs
                 assert any(line.startswith(start) and "no progress" in line for line in caplog.messages), caplog.messages
         finally:
             woken.set()
@@ -166,7 +166,7 @@ def test_both_processes_log_the_end_of_a_step_limit(hawser, agent, caplog, has_s
         finally:
             woken.set()
         first.result()
-    for start in ("this process has lost", "this process takes over"):
+    for start in ("this process lost ownership", "this process is taking over"):
         assert any(line.startswith(start) and "no progress" in line for line in caplog.messages), caplog.messages
 
 

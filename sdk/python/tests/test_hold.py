@@ -47,7 +47,7 @@ def test_does_not_wait_longer_than_it_may(hawser: testing.Server, agent: Agent) 
         own.save(2)
     with agent.claim(timeout=0) as own:
         own.save(3)
-    with pytest.raises(OwnershipLost, match="given back"):
+    with pytest.raises(OwnershipLost, match="it was released"):
         own.save(4)
 
 
@@ -171,5 +171,5 @@ def test_a_wait_for_a_lock_of_this_process_says_so(
     inner = threading.Thread(target=take)
     with hawser.lock("within itself", ttl=60):
         inner.start()
-        until(lambda: "'within itself', which this process holds itself" in caplog.text)
+        until(lambda: "'within itself', which this process already holds" in caplog.text)
     inner.join()

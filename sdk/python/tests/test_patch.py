@@ -221,7 +221,7 @@ def test_an_unrecordable_change_is_named(code, message):
 def test_a_patch_for_another_structure_changes_nothing():
     root = context()
     root.items = []
-    with pytest.raises(Invalid, match=r"\.items\[1\] has another structure"):
+    with pytest.raises(Invalid, match=r"\.items\[1\] has a different structure"):
         replay(root, record(context(), run("c.total = 1; c.items[1].name = 'bowline'")))
     assert root.total == 100
 

@@ -79,7 +79,7 @@ def test_a_late_answer_is_dropped(hawser: testing.Server, agent: Agent) -> None:
 
 def test_programs_ask(hawser: testing.Server, agent: Agent) -> None:
     """The command line is written in Go, and asks an agent in Python."""
-    with pytest.raises(NotFound, match="no such agent"):
+    with pytest.raises(NotFound, match="the agent does not exist"):
         hawser.ask(agent.name, "Is there anybody?")
     agent.save({"answered": 0})
     assert hawser.ask(agent.name, "Is there anybody?", timeout=0) is None

@@ -275,7 +275,7 @@ def test_a_process_that_does_not_work_loses_what_it_owns(hawser: testing.Server,
         "alone": "no renewal was confirmed",
         "off": "$HAWSER_RENEWER is off",
         "frozen": "frozen or embedded",
-        "missing": "it did not start",
+        "missing": "failed to start",
     }
     for name, program in programs.items():
         with hawser.lock(f"lose/{name}", timeout=120):
@@ -357,7 +357,7 @@ def test_the_renewer_proves_who_calls_and_reports(start: Start, tmp_path: Path) 
             (tmp_path / "token").write_text("hwt_two")
             until(lambda: ("Bearer hwt_two", (7, False)) in seen)
             until(lambda: len(os.listdir(f"/proc/{program.renewers()[0]}/task")) == 1)  # noqa: PTH208  # it has the answer
-            assert "the cluster ended it" in program.wake()
+            assert "the cluster ended the lease" in program.wake()
         finally:
             node.shutdown()
 

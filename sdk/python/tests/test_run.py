@@ -316,7 +316,7 @@ def test_refuses_coroutine_functions(hawser: testing.Server, agent: Agent) -> No
 
 def test_an_effect_without_a_function_never_begins(agent: Agent) -> None:
     agent.save(0)
-    with pytest.raises(TypeError, match="needs a function"):
+    with pytest.raises(TypeError, match="requires a function"):
         agent.effect("pay", "a receipt")  # type: ignore[arg-type]
     assert agent.effect("pay", lambda: "paid") == "paid"
 
@@ -390,7 +390,7 @@ def test_states_of_older_programs_are_migrated(hawser: testing.Server, agent: Ag
     found = hawser.run(agent.name, step, start={"notes": []}, schema="research/2", migrations=migrations)
     assert found == {"notes": ["old", "new"]}
     assert agent.show().version.schema == "research/2"  # type: ignore[union-attr]
-    with pytest.raises(HawserError, match="'research/2', and no migration leads from it to 'research/1'"):
+    with pytest.raises(HawserError, match="'research/2', and there is no migration from it to 'research/1'"):
         hawser.run(agent.name, step, start={}, schema="research/1")
     assert agent.show().head == 2
 

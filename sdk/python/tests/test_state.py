@@ -74,14 +74,14 @@ class Opaque:
 @pytest.mark.parametrize(
     ("state", "says"),
     [
-        ({"a": [1, {"b": float("nan")}]}, r"state\['a'\]\[1\]\['b'\]: JSON has no nan"),
-        ([float("-inf")], r"state\[0\]: JSON has no -inf"),
-        ({"a": "x\ud83d"}, r"state\['a'\]: .*lone surrogate\) at 1"),
+        ({"a": [1, {"b": float("nan")}]}, r"state\['a'\]\[1\]\['b'\]: JSON cannot represent nan"),
+        ([float("-inf")], r"state\[0\]: JSON cannot represent -inf"),
+        ({"a": "x\ud83d"}, r"state\['a'\]: .*lone surrogate at index 1"),
         ({"\ud83d": 1}, "lone surrogate"),
-        ({"a": {1: 2}}, r"state\['a'\]: the key 1 is no string"),
-        ({"a": {1, 2}}, r"state\['a'\]: set has no JSON form; use a sorted list"),
-        ({"a": b"x"}, r"state\['a'\]: bytes has no JSON form; .*base64"),
-        (Note("x", at=Opaque()), r"state\.at: Opaque has no JSON form"),  # type: ignore[arg-type]
+        ({"a": {1: 2}}, r"state\['a'\]: the key 1 is not a string"),
+        ({"a": {1, 2}}, r"state\['a'\]: set is not JSON serializable; use a sorted list"),
+        ({"a": b"x"}, r"state\['a'\]: bytes is not JSON serializable; .*base64"),
+        (Note("x", at=Opaque()), r"state\.at: Opaque is not JSON serializable"),  # type: ignore[arg-type]
         ([10**5000], "digits"),
     ],
 )
@@ -93,7 +93,7 @@ def test_refuses_what_would_change_and_names_it(state: Any, says: str) -> None:
 def test_refuses_a_state_that_contains_itself() -> None:
     state: list[Any] = []
     state.append(state)
-    with pytest.raises(Invalid, match="contains itself"):
+    with pytest.raises(Invalid, match="circular reference"):
         encode(state)
 
 
@@ -124,5 +124,5 @@ def test_says_that_a_coroutine_was_not_awaited() -> None:
     async def search() -> None: ...
 
     forgotten = search()
-    with contextlib.closing(forgotten), pytest.raises(Invalid, match="coroutine has no JSON form; await it"):
+    with contextlib.closing(forgotten), pytest.raises(Invalid, match="coroutine is not JSON serializable; await it"):
         encode({"found": forgotten})

@@ -48,5 +48,5 @@ def test_ctrl_c_ends_a_wait_without_a_traceback(monkeypatch: pytest.MonkeyPatch)
 
 def test_a_bad_answer_names_the_flag(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(sys, "argv", ["durable", "answer", "run", "yes", "--json"])
-    with pytest.raises(SystemExit, match=r"not JSON .* without --json"):
+    with pytest.raises(SystemExit, match=r"not valid JSON .* omit --json"):
         main()

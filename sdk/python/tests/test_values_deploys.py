@@ -79,7 +79,7 @@ def test_a_moved_class_is_never_guessed(deploy, source, arguments):
 
     kept["result_types"][-1][2] = "shop_lazy:Receipt"
     deploy(shipping=source, shop_lazy=source)
-    with pytest.raises(Invalid, match="has no class shop_lazy:Receipt"):
+    with pytest.raises(Invalid, match="class shop_lazy:Receipt not found"):
         Values().unpack("result", kept)
     assert "shop_lazy" not in sys.modules
 
@@ -195,7 +195,7 @@ def test_a_class_may_gain_fields_but_an_old_class_is_detected(deploy, head, opti
     with pytest.raises(Invalid, match="lacks the recorded field"):
         Values().check_restorable("input", new)
     deploy(shop="")
-    with pytest.raises(Invalid, match="has no class shop:Order"):
+    with pytest.raises(Invalid, match="class shop:Order not found"):
         Values().check_restorable("input", new)
 
 

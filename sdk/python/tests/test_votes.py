@@ -73,7 +73,7 @@ def test_all_change_or_none(hawser: testing.Server, agent: Agent) -> None:
         with pytest.raises(Aborted, match="no funds") as no:
             hawser.transact({alice: -71, bob: 71}, timeout=LONG)
         assert (no.value.agent, no.value.reason, is_transient(no.value)) == (alice, "no funds", False)
-        with pytest.raises(Aborted, match="prepare has failed with TypeError"):
+        with pytest.raises(Aborted, match="prepare failed with TypeError"):
             hawser.transact({alice: "much", bob: 1}, timeout=LONG)
         hawser.transact({alice: -70, bob: 70}, timeout=LONG)
     assert credits_of(hawser, alice, bob) == [0, 200]  # also after their last steps
@@ -268,7 +268,7 @@ def test_mistakes_are_named(hawser: testing.Server, agent: Agent) -> None:
     with pytest.raises(Invalid, match="prepare="):
         hawser.run(agent.name, lambda turn: turn.wait(), start={})
     mixed_up: dict[str, Any] = {"start": {}, "check": {"disk": print}}  # instead of checks=
-    with pytest.raises(TypeError, match="check= takes one function"):
+    with pytest.raises(TypeError, match="check= must be a single function"):
         hawser.run(agent.name, lambda _: Done, **mixed_up)
     with wallet(hawser, agent.name, prepare=lambda *_: True), pytest.raises(Aborted, match="TypeError"):
         hawser.transact({agent.name: 1}, timeout=LONG)

@@ -27,7 +27,7 @@ export interface Cipher {
 export function aes(key: Uint8Array | string = process.env.LANGGRAPH_AES_KEY ?? ""): Cipher {
   const secret = Buffer.from(key as string);
   if (![16, 24, 32].includes(secret.length)) {
-    throw new TypeError(`a key for AES has 16, 24 or 32 bytes, not ${secret.length}; it is an argument, or $LANGGRAPH_AES_KEY`);
+    throw new TypeError(`an AES key must be 16, 24 or 32 bytes, not ${secret.length}; pass it as an argument or in $LANGGRAPH_AES_KEY`);
   }
   const run = (mode: string, start: Uint8Array, data: Uint8Array) =>
     createCipheriv(`aes-${8 * secret.length}-${mode}`, secret, start)
@@ -65,7 +65,7 @@ export function aes(key: Uint8Array | string = process.env.LANGGRAPH_AES_KEY ?? 
       const tag = xor(xor(start, header), sum(2, bytes));
       const found = all.subarray(block, 2 * block);
       if (found.length < block || !timingSafeEqual(tag, found)) {
-        throw new Error("an encrypted value has another key, or somebody has changed it");
+        throw new Error("cannot decrypt a value: the key is wrong, or the value was modified");
       }
       return run("ctr", start, bytes);
     },

@@ -77,7 +77,7 @@ export function locationAt(prefix: string, name: string): ThreadLocation | undef
 export function locationOf(config: RunnableConfig): ThreadLocation {
   const { thread_id: thread, checkpoint_ns: ns } = config.configurable ?? {};
   if (thread === undefined || thread === null || thread === "") {
-    throw new TypeError('the config needs a thread: { configurable: { thread_id: "..." } }');
+    throw new TypeError('the config requires a thread id: { configurable: { thread_id: "..." } }');
   }
   return new ThreadLocation(textOfId(thread), ns || "");
 }
@@ -87,13 +87,13 @@ export function locationOf(config: RunnableConfig): ThreadLocation {
  * taken as ids.
  */
 export function many(ids: unknown[], what: string): string[] {
-  if (typeof ids === "string") throw new TypeError(`${what} is a list of ids: write [${JSON.stringify(ids)}]`);
+  if (typeof ids === "string") throw new TypeError(`${what} must be a list of ids: write [${JSON.stringify(ids)}]`);
   return Array.from(ids, (id) => idOf(id, `an id in ${what}`));
 }
 
 /** Converts an id to a string, and rejects an empty one. */
 export function idOf(id: unknown, what: string): string {
-  if (id === undefined || id === null || id === "") throw new TypeError(`${what} is ${JSON.stringify(id)}: name one`);
+  if (id === undefined || id === null || id === "") throw new TypeError(`${what} is required, but is ${JSON.stringify(id)}`);
   return textOfId(id);
 }
 

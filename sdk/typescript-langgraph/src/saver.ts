@@ -47,7 +47,7 @@ export class ConcurrentRun extends Error {
 
   /** @internal */
   constructor(thread: string, what: string) {
-    super(`thread ${JSON.stringify(thread)} ${what}. Run the graph again: it begins where the other run has got to`);
+    super(`thread ${JSON.stringify(thread)} ${what}. Run the graph again to continue from the other run's latest checkpoint`);
   }
 }
 
@@ -61,7 +61,7 @@ export class CheckpointGone extends Error {
   /** @internal */
   constructor({ thread, ns }: ThreadLocation, id: string) {
     const where = `thread ${JSON.stringify(thread)}${ns && `, subgraph ${JSON.stringify(ns)},`}`;
-    const advice = "Retention or prune() may have removed it. Choose a checkpoint of getStateHistory(), or name none";
+    const advice = "Retention or prune() may have removed it. Choose a checkpoint from getStateHistory(), or omit the checkpoint id";
     super(`${where} has no checkpoint ${id} to continue from. ${advice}`);
   }
 }
@@ -101,8 +101,8 @@ export class HawserSaver extends BaseCheckpointSaver {
   constructor(options: HawserSaverOptions = {}) {
     super(options.serde);
     const { hawser = new Hawser(), prefix = "langgraph", writers = "any", cipher } = optionsOf(options);
-    if (writers !== "any" && writers !== "one") throw new TypeError(`writers is "any" or "one", not ${writers}`);
-    if (!prefix) throw new TypeError('the prefix is empty: name one, such as "langgraph"');
+    if (writers !== "any" && writers !== "one") throw new TypeError(`writers must be "any" or "one", not ${writers}`);
+    if (!prefix) throw new TypeError('the prefix must not be empty: use a name such as "langgraph"');
     this.hawser = hawser;
     this.#prefix = prefix;
     this.#hasOneWriter = writers === "one";
@@ -222,7 +222,7 @@ export class HawserSaver extends BaseCheckpointSaver {
     const saved = log.change(checkpoint.id, async (record) => {
       const isNew = !record?.checkpoint;
       if (this.#hasOneWriter && follows && log.newest !== parent && log.newest !== checkpoint.id) {
-        throw new ConcurrentRun(place.thread, `has gone on from checkpoint ${parent || "none"} to ${log.newest || "none"}`);
+        throw new ConcurrentRun(place.thread, `has advanced from checkpoint ${parent || "none"} to ${log.newest || "none"}`);
       }
       if (isNew && metadata.source === "input") await this.#admitInput(log);
       const before = await log.find(parent);
@@ -262,7 +262,7 @@ export class HawserSaver extends BaseCheckpointSaver {
   /** Rejects new input while another run is in progress on the thread. */
   async #admitInput(log: ThreadLog): Promise<void> {
     if (this.#hasOneWriter && !log.isOwned && isInProgress(await log.find(log.newest))) {
-      throw new ConcurrentRun(log.place.thread, "has a run that is under way");
+      throw new ConcurrentRun(log.place.thread, "has another run in progress");
     }
   }
 
@@ -270,7 +270,7 @@ export class HawserSaver extends BaseCheckpointSaver {
   override async putWrites(config: RunnableConfig, writes: PendingWrite[], taskId: string, taskPath = ""): Promise<void> {
     const place = locationOf(config);
     const id = getCheckpointId(config);
-    if (!id) throw new TypeError('writes need a checkpoint: { configurable: { checkpoint_id: "..." } }');
+    if (!id) throw new TypeError('writes require a checkpoint id: { configurable: { checkpoint_id: "..." } }');
     if (writes.length === 0) return;
     const dumped = writes.map(async ([, value]) => this.#seal(await this.#dump(value)));
     for (const value of dumped) value.catch(() => {});
@@ -382,7 +382,7 @@ export class HawserSaver extends BaseCheckpointSaver {
 
   /** Yields the agents of a thread and of its subgraphs. */
   #agentsOf(threadId: string): AsyncGenerator<string> {
-    return this.#names({ configurable: { thread_id: idOf(threadId, "the id of the thread") } });
+    return this.#names({ configurable: { thread_id: idOf(threadId, "the thread id") } });
   }
 
   /**
@@ -438,7 +438,7 @@ export class HawserSaver extends BaseCheckpointSaver {
    */
   async prune(threadIds: string[], { strategy = "keep_latest" }: { strategy?: "keep_latest" | "delete" } = {}): Promise<void> {
     if (strategy !== "keep_latest" && strategy !== "delete") {
-      throw new TypeError(`strategy is "keep_latest" or "delete", not ${strategy}`);
+      throw new TypeError(`strategy must be "keep_latest" or "delete", not ${strategy}`);
     }
     for (const threadId of many(threadIds, "threadIds")) {
       if (strategy === "delete") await this.deleteThread(threadId);
@@ -448,7 +448,7 @@ export class HawserSaver extends BaseCheckpointSaver {
 
   /** Copies all checkpoints of a thread and its subgraphs to another thread. */
   async copyThread(sourceThreadId: string, targetThreadId: string): Promise<void> {
-    const target = idOf(targetThreadId, "the id of the target");
+    const target = idOf(targetThreadId, "the target thread id");
     for (const [name, source] of await this.#locations(this.#agentsOf(sourceThreadId))) {
       const all: Found[] = [];
       for await (const found of newestFirst(this.hawser.agent(name))) all.unshift(found);
@@ -487,7 +487,7 @@ export class HawserSaver extends BaseCheckpointSaver {
    * an owner.
    */
   async own<T>(threadId: string, work: (signal: AbortSignal) => Promise<T>, options?: ClaimOptions): Promise<T> {
-    return (await this.#log(new ThreadLocation(idOf(threadId, "the id of the thread")))).own(work, options);
+    return (await this.#log(new ThreadLocation(idOf(threadId, "the thread id")))).own(work, options);
   }
 }
 

@@ -109,7 +109,7 @@ export class HawserStore extends BaseStore {
   constructor(options: HawserStoreOptions = {}) {
     super();
     const { hawser = new Hawser(), prefix = "langgraph-store" } = optionsOf(options);
-    if (!prefix) throw new TypeError('the prefix is empty: name one, such as "langgraph-store"');
+    if (!prefix) throw new TypeError('the prefix must not be empty: use a name such as "langgraph-store"');
     this.hawser = hawser;
     this.#prefix = prefix;
     this.#namespaceCache = new Recent((name) => new NamespaceItems(hawser.agent(name)));
@@ -157,7 +157,7 @@ export class HawserStore extends BaseStore {
     const name = await this.#name(namespaceOf(path));
     const parts = name.includes(`/${hashed}`, this.#prefix.length) ? (path.match(/.{1,512}/g) ?? []) : [];
     if (parts.length > pathLabels.length) {
-      throw new InvalidNamespaceError("the namespace has more than 4,096 bytes when it is percent-encoded: shorten it");
+      throw new InvalidNamespaceError("the namespace exceeds 4,096 bytes when percent-encoded: shorten it");
     }
     await this.#namespaceCache.get(name).write(values, Object.fromEntries(parts.map((part, i) => [pathLabels[i], part])));
   }
@@ -217,7 +217,7 @@ export class HawserStore extends BaseStore {
 
 /** Emits a warning once per process. */
 function warn(what: string): void {
-  if (!warned.has(what)) process.emitWarning(`HawserStore has no search by meaning: ${what}`);
+  if (!warned.has(what)) process.emitWarning(`HawserStore does not support semantic search: ${what}`);
   warned.add(what);
 }
 
@@ -227,7 +227,7 @@ function warn(what: string): void {
  */
 function segmentsOf(namespace: string[]): string[] {
   if (!Array.isArray(namespace) || !namespace.every((part) => typeof part === "string" && part)) {
-    throw new InvalidNamespaceError(`a namespace is a list of texts that are not empty, not ${JSON.stringify(namespace)}`);
+    throw new InvalidNamespaceError(`a namespace must be a list of non-empty strings, not ${JSON.stringify(namespace)}`);
   }
   return namespace.map(segmentOf);
 }
@@ -299,7 +299,7 @@ function matches(value: unknown, wanted: unknown): boolean {
     }
     const compare = operators[key];
     if (!compare)
-      throw new TypeError(`the filter has an unknown operator ${key}; there are ${Object.keys(operators).join(", ")}`);
+      throw new TypeError(`unknown filter operator ${key}; expected one of ${Object.keys(operators).join(", ")}`);
     return compare(value, other);
   });
 }

@@ -38,11 +38,11 @@ function open(cipher: Cipher | undefined, value: Value): Value {
   if (at < 0) return value;
   const name = value.kind.slice(at + 1);
   if (cipher?.name !== name) {
-    throw new Error(`the thread is encrypted with ${name}: give the checkpointer its cipher, { cipher: aes(key) }`);
+    throw new Error(`the thread is encrypted with ${name}: pass the cipher to the checkpointer, { cipher: aes(key) }`);
   }
   const data = Buffer.concat(decrypted(cipher, value).map(([data]) => data));
   if (!hash(data).equals(cipher.decrypt(value.pieces[0] as Uint8Array))) {
-    throw new Error("an encrypted value has other pieces than when it was saved");
+    throw new Error("the pieces of an encrypted value differ from those that were saved");
   }
   return { kind: value.kind.slice(0, at), pieces: [data] };
 }
@@ -67,7 +67,7 @@ async function loadTyped(serde: SerializerProtocol, value: Value): Promise<unkno
     return await serde.loadsTyped(value.kind, dataOf(value));
   } catch (cause) {
     if (value.kind !== "msgpack") throw cause;
-    throw new Error("Python has written this thread, in msgpack, which LangGraph.js cannot read", { cause });
+    throw new Error("this thread was written by Python in msgpack, which LangGraph.js cannot read", { cause });
   }
 }
 

@@ -41,7 +41,7 @@ it("notices another key and changed bytes", () => {
     const data = randomBytes(length);
     const bytes = Buffer.from(cipher.encrypt(data));
     expect(data.equals(cipher.decrypt(bytes))).toBe(true);
-    expect(() => aes("another key here").decrypt(bytes)).toThrow("another key");
+    expect(() => aes("another key here").decrypt(bytes)).toThrow("the key is wrong");
     for (const at of [0, 16, bytes.length - 1]) {
       const changed = Buffer.from(bytes);
       changed[at] = (changed[at] as number) ^ 1;
@@ -69,9 +69,9 @@ it("keeps the ciphertext of what stayed", async () => {
 
 it("notices a missing piece", async () => {
   const { kind, pieces } = seal(cipher, await dump("x".repeat(5000)));
-  await expect(load(serde, cipher, { kind, pieces: pieces.slice(0, -1) })).rejects.toThrow("other pieces");
+  await expect(load(serde, cipher, { kind, pieces: pieces.slice(0, -1) })).rejects.toThrow("pieces of an encrypted value differ");
   const [first, ...others] = pieces as [Uint8Array, ...Uint8Array[]];
-  await expect(load(serde, cipher, { kind, pieces: [first, ...others.reverse()] })).rejects.toThrow("other pieces");
+  await expect(load(serde, cipher, { kind, pieces: [first, ...others.reverse()] })).rejects.toThrow("pieces of an encrypted value differ");
 });
 
 /**

@@ -99,7 +99,7 @@ it("takes no mistake for the default cluster, for one thread, or for a deletion"
     expect(new Kind(hawser as never).hawser).toBe(hawser);
     expect(() => new Kind({ hawser: hawser.url as never })).toThrow("new Hawser(url)");
   }
-  await expect(echo(saver()).invoke(hello, at({ id: 1 }))).rejects.toThrow("an id is a text");
+  await expect(echo(saver()).invoke(hello, at({ id: 1 }))).rejects.toThrow("an id must be a string");
   const store = new HawserStore({ hawser, prefix });
   await store.put(["u"], "count", 0 as never);
   expect((await store.get(["u"], "count"))?.value).toBe(0);

@@ -71,7 +71,7 @@ it("shares threads with Python as far as the serializers do", async () => {
   const history = ["1 hello answer", "0 hello", "-1"];
   expect(python(checkpoints, hawser.url)).toEqual([...history, ...history, `a/b: ö ${"x".repeat(300)}`]);
 
-  await expect(saver.getTuple({ configurable: { thread_id: "python" } })).rejects.toThrow("Python has written this thread");
+  await expect(saver.getTuple({ configurable: { thread_id: "python" } })).rejects.toThrow("this thread was written by Python");
   await saver.deleteThread("python");
   expect(await saver.getTuple({ configurable: { thread_id: "python" } })).toBeUndefined();
 });

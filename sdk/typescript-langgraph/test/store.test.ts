@@ -78,9 +78,9 @@ it("keeps items apart from the objects that are given and returned", async () =>
     expect(item?.value).toStrictEqual({ list: [], at: "1970-01-01T00:00:00.000Z" });
     item?.value.list.push(2);
   }
-  await expect(store.put(["n"], "b", { of: new Map() })).rejects.toThrow("Map has no JSON form");
+  await expect(store.put(["n"], "b", { of: new Map() })).rejects.toThrow("Map is not JSON serializable");
   expect(await store.get(["n"], "b")).toBeNull();
-  await expect(store.search(["n"], { filter: { list: { $has: 1 } } })).rejects.toThrow("unknown operator $has");
+  await expect(store.search(["n"], { filter: { list: { $has: 1 } } })).rejects.toThrow("unknown filter operator $has");
 });
 
 it("forgets a namespace without items", async () => {
@@ -106,7 +106,7 @@ it("says what it cannot do", async () => {
   await store.put(["n"], "a", { text: "rope" }, ["text"]);
   expect(await store.search(["n"], { query: "knot" })).toHaveLength(1);
   expect(warn.mock.calls.join()).toMatch(/ignores index.*ignores the query/);
-  await expect(store.batch([{ namespacePrefix: [""] }])).rejects.toThrow("not empty");
+  await expect(store.batch([{ namespacePrefix: [""] }])).rejects.toThrow("non-empty strings");
 });
 
 it("takes namespaces that are no names, and values that JSON lacks", async () => {

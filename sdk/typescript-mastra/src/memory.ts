@@ -129,7 +129,7 @@ export class HawserMemory extends Observations {
 
   override async saveMessages(args: Args<"saveMessages">) {
     const stray = args.messages.find((message) => !message.threadId || !message.id);
-    if (stray) throw new TypeError(`message ${JSON.stringify(stray.id)} needs an id and a threadId`);
+    if (stray) throw new TypeError(`message ${JSON.stringify(stray.id)} requires an id and a threadId`);
     const checked = new InMemoryDB();
     const saved = await over(checked).saveMessages(args); // validate first, so that a rejected message changes no thread
     await this.#put([...checked.messages.values()]);

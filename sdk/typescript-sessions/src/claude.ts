@@ -62,7 +62,7 @@ export class HawserSessionStore implements SessionStore {
 
   #nameOf({ projectKey, sessionId, subpath }: SessionKey): string {
     const below = subpath?.split("/").filter(Boolean) ?? [];
-    if (subpath && below.length === 0) throw new TypeError(`the subpath ${subpath} names no subagent`);
+    if (subpath && below.length === 0) throw new TypeError(`the subpath ${subpath} does not identify a subagent`);
     return this.#name(projectKey, sessionId, ...below);
   }
 
@@ -90,7 +90,7 @@ export class HawserSessionStore implements SessionStore {
   async load(key: SessionKey): Promise<SessionStoreEntry[] | null> {
     const lines = await this.#transcript(key).read();
     if (!lines && !this.#project && !key.subpath) {
-      const hint = "if it began in another folder, give HawserSessionStore the project key of that folder as project";
+      const hint = "if the session started in another directory, pass that directory's project key to HawserSessionStore as project";
       process.emitWarning(`project ${key.projectKey} has no session ${key.sessionId}; ${hint}`);
     }
     return lines ? lines.map((line) => entryOf(line, key.sessionId)) : null;

@@ -99,7 +99,7 @@ export class HawserSession implements SessionHistoryTransactionAwareSession, Ses
    * another process.
    */
   async applyHistoryTransaction({ operationId, transaction }: SessionHistoryTransactionArgs): Promise<void> {
-    if (typeof operationId !== "string" || !operationId.trim()) throw new UserError("a transaction needs an operationId");
+    if (typeof operationId !== "string" || !operationId.trim()) throw new UserError("a transaction requires an operationId");
     const operation = { [operationLabel]: hash(operationId) };
     const isAppend = transaction.type === "append_items";
     const [end, added] = isAppend ? [[], transaction.items] : [transaction.expectedSuffix, transaction.replacement];
@@ -108,11 +108,11 @@ export class HawserSession implements SessionHistoryTransactionAwareSession, Ses
     await this.#lines.change(
       async (lines) => {
         const done = await this.#lines.labelsOf(operation);
-        if (done && done[changeLabel] !== change) throw new UserError(`operation ${operationId} has made another change`);
+        if (done && done[changeLabel] !== change) throw new UserError(`operation ${operationId} was already used for a different change`);
         if (done) return undefined;
         const begin = lines.length - expected.length;
         if (begin < 0 || !isDeepStrictEqual(lines.slice(begin).map(sorted), expected.map(sorted))) {
-          throw new UserError(`the history of session ${this.#id} does not end as operation ${operationId} expects`);
+          throw new UserError(`the history of session ${this.#id} does not end with the items that operation ${operationId} expects`);
         }
         return [...lines.slice(0, begin), ...replacement];
       },
@@ -125,7 +125,7 @@ const decode = (line: string): AgentInputItem => JSON.parse(line);
 
 /** Encodes an item as a line. Bytes become base64, which the SDK also accepts. */
 function encode(item: AgentInputItem): string {
-  if (typeof item !== "object" || item === null) throw new TypeError(`an item of a session is an object, not ${item}`);
+  if (typeof item !== "object" || item === null) throw new TypeError(`a session item must be an object, not ${item}`);
   return JSON.stringify(item, function (this: Record<string, unknown>, key, value) {
     const given = this[key]; // `value` is already the result of a Buffer's toJSON
     return given instanceof Uint8Array ? Buffer.from(given).toString("base64") : value;

@@ -138,7 +138,7 @@ test("takes any id and any text", async () => {
 });
 
 test("refuses what would mix sessions or make one unreadable", async () => {
-  assert.throws(() => new HawserSession({ sessionId: "a" } as never), /an id is a text/);
+  assert.throws(() => new HawserSession({ sessionId: "a" } as never), /an id must be a string/);
   assert.throws(() => new HawserSession("a", hawser.url as never), /new Hawser\(url\)/);
   const session = new HawserSession("mistakes", hawser as never);
   await assert.rejects(session.addItems([undefined as never]), TypeError);

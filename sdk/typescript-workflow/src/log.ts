@@ -55,12 +55,12 @@ export class Log {
     const { eventType: type, correlationId: id = "" } = request;
     const over = `run "${runId}" is ${run.status}`;
     const creates = isChildEntityCreationEvent(request) || type === "attr_set";
-    if (type === "run_created") throw new EntityConflictError(`run "${runId}" exists already`);
+    if (type === "run_created") throw new EntityConflictError(`run "${runId}" already exists`);
     if (type === "run_cancelled" && run.status === "cancelled") return [];
     if (this.isOver && (creates || isTerminalRunEventType(type))) throw new EntityConflictError(over);
     if (this.isOver && (type === "run_started" || type === "step_started")) throw new RunExpiredError(over);
     const isRepeatable = request.eventType === "attr_set" && request.eventData.writer.type === "step";
-    if (creates && !isRepeatable && this.created.has(id)) throw new EntityConflictError(`"${id}" exists already`);
+    if (creates && !isRepeatable && this.created.has(id)) throw new EntityConflictError(`"${id}" already exists`);
     switch (request.eventType) {
       case "run_started":
         return run.status === "running" ? [] : [{ ...request, eventData: undefined }];
@@ -74,7 +74,7 @@ export class Log {
         const created = { ...request, eventType: "step_created", eventData: { stepName: eventData.stepName, input } };
         if (creates) return [created as AnyEventRequest, { ...request, eventData }];
         const early = Number(this.#open(id).retryAfter ?? 0) - Date.now();
-        if (early > 0) throw new TooEarlyError(`step "${id}" waits for its retry`, { retryAfter: Math.ceil(early / 1000) });
+        if (early > 0) throw new TooEarlyError(`step "${id}" is waiting to be retried`, { retryAfter: Math.ceil(early / 1000) });
         break;
       }
       case "step_completed":
@@ -88,7 +88,7 @@ export class Log {
         break;
       case "wait_completed":
         if (!this.created.has(id)) throw new WorkflowWorldError(`Wait "${id}" not found`);
-        if (!this.waits.has(id)) throw new EntityConflictError(`wait "${id}" is over`);
+        if (!this.waits.has(id)) throw new EntityConflictError(`wait "${id}" has already completed`);
     }
     return [request];
   }

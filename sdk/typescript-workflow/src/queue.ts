@@ -30,7 +30,7 @@ export function createQueue(jobs: Jobs<Message>): Queue {
     createQueueHandler: (prefix, handler) => async (request) => {
       const { job, queueName } = (await request.json().catch(() => undefined)) ?? {};
       if (!jobs.covers(job) || !String(queueName).startsWith(prefix)) {
-        return new Response(`this route takes only jobs of the queues ${prefix}*`, { status: 400 });
+        return new Response(`this route accepts only jobs from the queues ${prefix}*`, { status: 400 });
       }
       await jobs.take(job, async ({ id, attempt, payload: { message, queueName } }) => {
         const result = await handler(message, { attempt, queueName, messageId: `msg_${id}` as MessageId });
@@ -62,6 +62,6 @@ export async function offer(baseUrl: string | undefined, job: string, { queueNam
 
 async function ownUrl(): Promise<string> {
   const port = process.env.PORT || (await getWorkflowPort({ endpoint: createWorkflowHealthEndpoint() }));
-  if (!port) throw new Error("this process has no server for workflows yet; if it never will, set WORKFLOW_LOCAL_BASE_URL");
+  if (!port) throw new Error("this process has no workflow server yet; if it will not start one, set WORKFLOW_LOCAL_BASE_URL");
   return createWorkflowBaseUrl(`http://localhost:${port}`);
 }

@@ -23,7 +23,7 @@ const maxBytes = 32 << 20; // total size of the cached states
 export function optionsOf<T extends { hawser?: Hawser }>(options: T): T {
   if (options instanceof Hawser) return { hawser: options as Hawser } as T;
   if (typeof options === "string" || typeof options.hawser === "string") {
-    throw new TypeError("name the cluster by a client: { hawser: new Hawser(url) }");
+    throw new TypeError("pass a client to select the cluster: { hawser: new Hawser(url) }");
   }
   return options;
 }
@@ -33,7 +33,7 @@ export function optionsOf<T extends { hawser?: Hawser }>(options: T): T {
  * string.
  */
 export function textOfId(id: unknown): string {
-  if (typeof id !== "string" && String(id) === "[object Object]") throw new TypeError("an id is a text, not an object");
+  if (typeof id !== "string" && String(id) === "[object Object]") throw new TypeError("an id must be a string, not an object");
   return String(id);
 }
 
@@ -84,7 +84,7 @@ export async function checkOwner(agent: Agent): Promise<void> {
   const answer = await agent.db.call("GET", `claims/${agent.name}`);
   const { fenced, holders } = answer.json() as { fenced: boolean; holders: { fence: string; ending: boolean }[] };
   if (fenced && !holders.some(({ fence, ending }) => fence === mine && !ending)) {
-    const detail = `${JSON.stringify(agent.name)} is fenced: what belongs to it takes writes of its owner only`;
+    const detail = `${JSON.stringify(agent.name)} is fenced: only its owner can write to its data`;
     throw new HawserError({ code: "fenced", retry: "never", detail });
   }
 }

@@ -85,7 +85,7 @@ export class Agent {
 
   /** @internal */
   constructor(db: Hawser, name: string) {
-    if (typeof name !== "string") throw new TypeError(`the name of an agent is a string, not ${name}`);
+    if (typeof name !== "string") throw new TypeError(`the agent name must be a string, not ${name}`);
     this.db = db;
     this.name = db.nameOf(name);
   }
@@ -134,7 +134,7 @@ export class Agent {
   async write(saving: Saving, overwrite = false): Promise<Version> {
     const { data, type, labels, schema, consume = [], send = [] } = saving;
     const hasMessages = consume.length + send.length > 0;
-    if (overwrite && hasMessages) throw invalid("a save with messages cannot overwrite: load the agent, then save");
+    if (overwrite && hasMessages) throw invalid("cannot overwrite in a save with messages: load the agent, then save");
     const digest = await sha256(data);
     const headers: Record<string, string> = {
       "Content-Type": type,
@@ -467,7 +467,7 @@ export class Agent {
    */
   async observe(metrics: Record<string, number>): Promise<string> {
     for (const [name, value] of Object.entries(metrics)) {
-      if (!Number.isFinite(value)) throw invalid(`metric ${name} is ${value}; leave out what is not a finite number`);
+      if (!Number.isFinite(value)) throw invalid(`metric ${name} must be a finite number, not ${value}`);
     }
     try {
       const call = { body: JSON.stringify({ metrics }), headers: { "Content-Type": json } };

@@ -60,9 +60,9 @@ export interface Resolution {
 /** Converts a resolution to its request body. */
 export function resolutionOf(state: string, { reason, result, force }: Resolution): object {
   if (result === undefined) return { reason, force };
-  if (state !== "done") throw invalid(`only an effect that is "done" has a result, not one that is ${JSON.stringify(state)}`);
+  if (state !== "done") throw invalid(`a result is allowed only if the effect is "done", not ${JSON.stringify(state)}`);
   const text = encodeResult(result);
-  if (text === undefined) throw invalid("the result cannot be kept; give one that JSON can hold");
+  if (text === undefined) throw invalid("cannot store the result; pass a JSON serializable value");
   return { reason, force, result: text };
 }
 
@@ -95,7 +95,7 @@ export async function runOnce(
 ): Promise<unknown> {
   if (typeof call !== "function") {
     throw new TypeError(
-      `effect ${JSON.stringify(id)} needs a function: write effect(id, () => pay(order)), not effect(id, pay(order))`,
+      `effect ${JSON.stringify(id)} requires a function: write effect(id, () => pay(order)), not effect(id, pay(order))`,
     );
   }
   const own = receipts.get(agent.db) ?? new Receipts();
@@ -104,7 +104,7 @@ export async function runOnce(
   try {
     return options.parse ? await options.parse(result as never) : result;
   } catch (cause) {
-    throw invalid(`effect ${JSON.stringify(id)} of ${agent.name} has happened, but parse refuses its result: ${cause}`, cause);
+    throw invalid(`effect ${JSON.stringify(id)} of ${agent.name} was executed, but parse rejected its result: ${cause}`, cause);
   }
 }
 
@@ -184,16 +184,16 @@ class Attempt {
       // An upgraded node returns this error itself.
       throw refuse(
         "effect_result_gone",
-        "has happened and does not run again, but its result could not be kept; go on without it",
+        "was executed and will not run again, but its result could not be stored; continue without the result",
       );
     }
     if (effect.state === "done") {
       const result = payloadOf(effect.result, effect.result_base64);
       return result.length > 0 ? unpack(decodeJson(result)) : undefined;
     }
-    if (effect.state === "failed") throw refuse("effect_failed", `did not happen and must not: ${effect.reason}`);
+    if (effect.state === "failed") throw refuse("effect_failed", `is recorded as failed and will not run again: ${effect.reason}`);
     const code = this.#options.onUnknown === "skip" ? "effect_skipped" : "effect_unknown";
-    const error = refuse(code, `began at ${effect.begun_at}, and nobody knows whether it happened`);
+    const error = refuse(code, `began at ${effect.begun_at}, and its outcome is unknown`);
     if (code === "effect_unknown") unknownEffects.set(error, { agent: this.#agent, id: this.#id });
     throw error;
   }

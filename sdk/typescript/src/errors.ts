@@ -23,13 +23,13 @@ export interface Problem {
 }
 
 const advice: Record<string, string> = {
-  conflict: "Call load(), make your change again, and save; or save with { overwrite: true }",
-  ownership_lost: "Claim the agent again and load it: somebody else may have continued",
-  lease_expired: "Claim the agent again and load it: somebody else may have continued",
-  fenced: "Write under agent.claim(), or open the agent with `hawser agent unclaim`",
-  version_gone: "versions() lists those that are left; pin the ones to keep",
-  corrupt: "load({ version }) has the versions before",
-  effect_unknown: "Find out at the other side, then record it with agent.resolveEffect() or `hawser effect resolve`",
+  conflict: "Call load(), reapply your change and save again, or save with { overwrite: true }",
+  ownership_lost: "Claim and load the agent again: another process may have changed it",
+  lease_expired: "Claim and load the agent again: another process may have changed it",
+  fenced: "Write under agent.claim(), or remove the fence with `hawser agent unclaim`",
+  version_gone: "versions() lists the remaining versions; pin a version to keep it",
+  corrupt: "Use load({ version }) to read an earlier version",
+  effect_unknown: "Check the outcome in the external system, then record it with agent.resolveEffect() or `hawser effect resolve`",
 };
 
 /**
@@ -85,7 +85,7 @@ export function invalid(detail: string, cause?: unknown): HawserError {
 
 /** Returns the error for a state whose checksum does not match. */
 export function corrupt(version: number, agent: string): HawserError {
-  const detail = `version ${version} of ${agent} has another SHA-256 than when it was saved`;
+  const detail = `version ${version} of ${agent} does not match its SHA-256 checksum`;
   return new HawserError({ code: "corrupt", retry: "never", detail });
 }
 

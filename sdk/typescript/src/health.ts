@@ -62,8 +62,8 @@ class CheckRunner {
 
   constructor(name: string, given: Check | CheckFunction) {
     const { run, interval = 5000, timeout = 5000, readyOnly = false } = typeof given === "function" ? { run: given } : given;
-    if (typeof run !== "function") throw new TypeError(`the check ${name} is no function`);
-    if (!(interval > 0 && timeout > 0)) throw new RangeError(`the interval and the timeout of the check ${name} must be above 0`);
+    if (typeof run !== "function") throw new TypeError(`the check ${name} must be a function`);
+    if (!(interval > 0 && timeout > 0)) throw new RangeError(`the interval and the timeout of the check ${name} must be greater than 0`);
     this.#name = name;
     this.check = { run, interval, timeout, readyOnly };
   }
@@ -80,7 +80,7 @@ class CheckRunner {
       const signal = over.signal;
       const end = () => over.abort();
       stop.addEventListener("abort", end);
-      const late = sleep(this.check.timeout, signal).then(() => `it takes longer than ${this.check.timeout} ms`);
+      const late = sleep(this.check.timeout, signal).then(() => `timed out after ${this.check.timeout} ms`);
       this.#error = await Promise.race([this.#once(signal), late]).finally(end);
       stop.removeEventListener("abort", end);
       this.#failures = this.#error ? this.#failures + 1 : 0;
@@ -96,9 +96,9 @@ class CheckRunner {
       this.metrics = values.flatMap(([key, value]) =>
         Number.isFinite(value) ? [[truncate(`${this.#name} ${key}`.trim(), limits.name), value as number]] : [],
       );
-      return found === false ? "it returned false" : "";
+      return found === false ? "returned false" : "";
     } catch (error) {
-      return scrub(String(error instanceof Error ? error.message || error.name : error)) || "it failed";
+      return scrub(String(error instanceof Error ? error.message || error.name : error)) || "failed";
     }
   }
 }
@@ -190,7 +190,7 @@ export class HealthMonitor {
     };
     if (!this.#hold || !silence || (await claimants()) > 0) return;
     await hold(db, "claims", name, { ttl: this.#hold.ttl, timeout: 0, signal }, {}, async (held) => {
-      const problem = () => `${hang([silence[0], 0], true)}: it goes on after the claim was lost`;
+      const problem = () => `${hang([silence[0], 0], true)}: the step is still running after the claim was lost`;
       held.report = () => ({ namespace: db.namespace, agent: name, steps: 0, problem: problem() });
       while (this.#isStuck && held.left > 0 && (await claimants()) === 1) await sleep(1000, signal);
     });
@@ -236,7 +236,7 @@ export interface Probes {
  * Serves `probe` on a port. Without `host` it listens on all addresses, which Kubernetes requires.
  */
 export async function serveProbes(port: number, host?: string): Promise<Probes> {
-  if (!builtin) throw new Error("this runtime has no node:http; answer with probe(path) in a server of your own");
+  if (!builtin) throw new Error("this runtime has no node:http; call probe(path) from your own server instead");
   const server = builtin("node:http").createServer(async (request, response) => {
     const answer = probe(request.url ?? "");
     response.writeHead(answer.status, { "Content-Type": "application/json", Connection: "close" }).end(await answer.text());

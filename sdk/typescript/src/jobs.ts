@@ -60,7 +60,7 @@ export class Jobs<T> {
 
   /** Creates a handle to a queue. It throws a `RangeError` if `concurrency` is less than 1. */
   constructor(hawser: Hawser, prefix: string, options: JobsOptions) {
-    if (!((options.concurrency ?? 1) >= 1)) throw new RangeError(`concurrency is ${options.concurrency}; set it to 1 or more`);
+    if (!((options.concurrency ?? 1) >= 1)) throw new RangeError(`concurrency must be at least 1, not ${options.concurrency}`);
     this.#hawser = hawser;
     this.#prefix = prefix;
     this.#options = options;
@@ -96,7 +96,7 @@ export class Jobs<T> {
    * with exponential backoff from 1 s to 5 min.
    */
   async take(name: string, work: (job: Job<T>) => Promise<number | undefined>): Promise<void> {
-    if (!this.covers(name)) throw new TypeError(`${JSON.stringify(name)} is no job of this queue`);
+    if (!this.covers(name)) throw new TypeError(`${JSON.stringify(name)} is not a job in this queue`);
     const agent = this.#hawser.agent(name);
     const attempt = async () => {
       const job = await load<T>(agent);

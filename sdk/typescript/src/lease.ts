@@ -62,7 +62,7 @@ const selfDeadlockDelay = 5000; // ms after which a wait without a timeout check
 const maxLateGrants = 3; // late grants after which a wait that has timed out gives up
 
 /** The reason for the end of a hold that this process has released. */
-export const releasedReason = "it was given back";
+export const releasedReason = "it was released";
 
 /** A claim on an agent, or a lock, that this process holds or waits for. */
 export class Hold {
@@ -136,8 +136,8 @@ export class Hold {
 
   #reason(end: End): string {
     if (end === "stalled") return "the work shows no progress";
-    if (end === "ended") return "the cluster ended it while this process was busy";
-    const hint = unavailableReason && ` (no renewer covers a blocked event loop: ${unavailableReason})`;
+    if (end === "ended") return "the cluster ended the lease while this process was busy";
+    const hint = unavailableReason && ` (leases are not renewed while the event loop is blocked: ${unavailableReason})`;
     return `no renewal was confirmed for ${safeFraction * this.ttl} ms${hint}`;
   }
 
@@ -150,7 +150,7 @@ export class Hold {
   /** Marks the hold as lost, and aborts its signal. */
   lose(reason: string): void {
     this.times.finish("ended");
-    const detail = `${this.name} is not owned by this process any more: ${reason}`;
+    const detail = `${this.name} is no longer owned by this process: ${reason}`;
     this.#lost.abort(new HawserError({ code: "ownership_lost", retry: "never", detail }));
   }
 
@@ -221,7 +221,7 @@ async function acquire(db: Hawser, path: string, name: string, options: HoldOpti
         if (grant.granted && held.left <= 0) {
           // The grant came too late: another process may be the owner by now.
           if (++late < maxLateGrants || rest > 0) continue;
-          const detail = `each grant of ${name} came after its TTL of ${held.ttl} ms; set a longer one`;
+          const detail = `every grant of ${name} arrived after its TTL of ${held.ttl} ms had expired; increase the TTL`;
           throw new HawserError({ code: "busy", retry: "never", detail });
         }
         if (grant.granted) {
@@ -233,10 +233,10 @@ async function acquire(db: Hawser, path: string, name: string, options: HoldOpti
         }
       } catch (error) {
         if (!hasCode(error, "lease_expired")) throw error;
-        held.lose("the process stood still while it waited");
+        held.lose("the process was paused while it was waiting");
         continue;
       }
-      if (rest <= 0) throw new HawserError({ code: "busy", retry: "never", detail: `${name} is owned by somebody else` });
+      if (rest <= 0) throw new HawserError({ code: "busy", retry: "never", detail: `${name} has another owner` });
       if (quiet === selfDeadlockDelay) await warnOfSelfDeadlock(db, path, name, options.signal);
       quiet = Number.POSITIVE_INFINITY;
     }
@@ -251,7 +251,7 @@ async function warnOfSelfDeadlock(db: Hawser, path: string, name: string, signal
   const answer = await db.call("GET", path, { signal }).catch(() => undefined); // on failure, keep waiting without a warning
   const { holders } = (answer?.json() ?? { holders: [] }) as { holders: { instance: string }[] };
   if (holders.some((holder) => holder.instance === db.instance)) {
-    console.warn(`hawserdb: waiting for ${name}, which this process holds itself; within its own callback the wait never ends`);
+    console.warn(`hawserdb: waiting for ${name}, which this process already holds; waiting inside the callback that holds it is a deadlock`);
   }
 }
 

@@ -18,7 +18,7 @@ const maxName = 512; // bytes of an agent's name
  */
 export function nameOf(prefix: string, ...ids: string[]): string {
   return ids.reduce((name, given) => {
-    if (!given) throw new TypeError("an id of a session cannot be empty");
+    if (!given) throw new TypeError("the session id must not be empty");
     const id = textOfId(given);
     const isWhole = !/\p{Surrogate}/u.test(id);
     const plain = isWhole && `${name}/${segmentOf(id)}`;

@@ -41,7 +41,7 @@ export class Questions {
   async ask(agent: string, question: unknown, options: ReceiveOptions): Promise<Message | undefined> {
     const own = this.#own;
     const to = own.db.nameOf(agent);
-    if (to === own.name) throw invalid("an agent that asks itself would wait for ever");
+    if (to === own.name) throw invalid("an agent cannot ask itself: it would wait forever");
     const { data } = encode(question);
     await this.#ensureVersion();
     const what = await digest(`${own.name}\n${to}\n`, data);
@@ -79,7 +79,7 @@ export class Questions {
     try {
       await this.#own.db.call("POST", `messages/${to}`, { query: { session, sequence: 1 }, headers, body, write: true });
     } catch (error) {
-      if (hasCode(error, "not_found")) throw absent(to, "there is no such agent, and nobody runs it");
+      if (hasCode(error, "not_found")) throw absent(to, "the agent does not exist, and no process is running it");
       throw error;
     }
   }
@@ -90,7 +90,7 @@ export class Questions {
     const newest = await db.agent(to).newest(); // an agent without a version may still have an owner
     if (!newest || newest.origin || !(finished in newest.labels)) return;
     const claim = (await db.call("GET", `claims/${to}`)).json() as { holders: unknown[]; waiters: unknown[] };
-    if (claim.holders.length + claim.waiters.length === 0) throw absent(to, "the agent is done, and nobody runs it");
+    if (claim.holders.length + claim.waiters.length === 0) throw absent(to, "the agent is done, and no process is running it");
   }
 
   /**

@@ -79,7 +79,7 @@ export async function register(db: Hawser, service: string, address: string, opt
   const size = (texts: string[]) => new TextEncoder().encode(texts.join("")).length;
   const areTexts = [address, ...Object.values(labels)].every((text) => typeof text === "string");
   if (!areTexts || !address || size([address]) > maxAddress || size(Object.entries(labels).flat()) > maxLabels) {
-    throw invalid(`an instance needs an address of at most ${maxAddress} bytes and labels of at most ${maxLabels}, as strings`);
+    throw invalid(`an instance requires an address of at most ${maxAddress} bytes and labels of at most ${maxLabels} bytes, all strings`);
   }
   const prefix = `${service.replace(/\/$/, "")}/`;
   const name = prefix + segmentOf(db.instance);
@@ -111,7 +111,7 @@ export async function register(db: Hawser, service: string, address: string, opt
         const isOver = hasCode(error, "ownership_lost", "fenced", "busy");
         if (tried && !isOver && !(error instanceof HawserError && error.retry !== "never")) return tried(error);
         tried?.();
-        if (!signal.aborted) options.log?.(`${name} is not registered, and tries again: ${error}`);
+        if (!signal.aborted) options.log?.(`${name} is not registered, retrying: ${error}`);
         await sleep(every / 2, signal).catch(() => {});
       }
     }
@@ -146,7 +146,7 @@ function reporter(db: Hawser, agent: string, { load, check }: RegisterOptions): 
     try {
       const busy = load?.();
       measured = {
-        problem: (await check?.()) === false ? "its check fails" : "",
+        problem: (await check?.()) === false ? "the health check failed" : "",
         metrics: Number.isFinite(busy) ? { load: busy } : {},
       };
     } catch (error) {
@@ -156,7 +156,7 @@ function reporter(db: Hawser, agent: string, { load, check }: RegisterOptions): 
   };
   return () => {
     if (!isMeasuring && performance.now() >= began + 0.9 * every) void measure();
-    const late = isMeasuring && performance.now() > began + checkTimeout && { problem: "its check does not return" };
+    const late = isMeasuring && performance.now() > began + checkTimeout && { problem: "the health check timed out" };
     return { namespace: db.namespace, agent, steps: 0, waiting: true, ...measured, ...late };
   };
 }

@@ -51,7 +51,7 @@ export function unpack(value: unknown): unknown {
 }
 
 function own(parent: Record<string | number, unknown>, place: string | number): unknown {
-  if (!Object.hasOwn(parent, place)) throw new TypeError("the recorded result has a type for a part that it lacks");
+  if (!Object.hasOwn(parent, place)) throw new TypeError("the recorded result has type information for a missing field");
   return parent[place];
 }
 
@@ -64,7 +64,7 @@ function isPacked(value: unknown): value is Packed {
  * detect cycles.
  */
 function write(value: unknown, path: Path, types: Types, above: Set<unknown>): unknown {
-  if (above.has(value)) throw new TypeError("the value contains itself");
+  if (above.has(value)) throw new TypeError("the value has a circular reference");
   const [data, kind] = split(value);
   let written = data;
   if (typeof data === "object" && data !== null) {

@@ -29,13 +29,13 @@ export interface RetentionOptions {
 export function rulesOf(options: RetentionOptions): string {
   const { keepLast, keepWithin, keepHourly, keepDaily, keepWeekly, keepAll, expireAfter, dryRun: _, ...unknown } = options;
   const [misspelt] = Object.keys(unknown); // ignoring a misspelled rule would remove versions
-  if (misspelt) throw invalid(`${misspelt} is no rule of retention`);
+  if (misspelt) throw invalid(`unknown retention rule ${misspelt}`);
   for (const [name, value] of Object.entries({ keepLast, keepWithin, keepHourly, keepDaily, keepWeekly, expireAfter })) {
     if (value === undefined || (Number.isSafeInteger(value) && value >= 0)) continue;
-    throw invalid(`${name} is ${value}; give a whole number that is not negative`);
+    throw invalid(`${name} must be a non-negative integer, not ${value}`);
   }
   if (Boolean(keepAll) === Boolean(keepLast || keepWithin || keepHourly || keepDaily || keepWeekly)) {
-    throw invalid("name either rules, such as keepLast: 100, or keepAll: true");
+    throw invalid("specify either retention rules, such as keepLast: 100, or keepAll: true");
   }
   const time = (ms: number | undefined) => (ms ? `${ms}ms` : undefined);
   const counts = { keep_last: keepLast, keep_hourly: keepHourly, keep_daily: keepDaily, keep_weekly: keepWeekly };

@@ -60,7 +60,7 @@ export class Rows<T> {
 
   /** Returns the name of the agent of an id. It throws a `TypeError` for an empty id. */
   nameOf(id: string): string {
-    if (!id) throw new TypeError(`an id below ${JSON.stringify(this.#prefix)} cannot be empty`);
+    if (!id) throw new TypeError(`an id under ${JSON.stringify(this.#prefix)} must not be empty`);
     return nameOf(this.#prefix, id).replace(/ $/, "%20");
   }
 

@@ -256,7 +256,7 @@ export class Turn<S> {
   async wait(call?: () => unknown): Promise<unknown> {
     const { voter } = this;
     if (call) return this.#allowTransactions(call);
-    if (!voter) throw invalid("no transaction can change this agent: give run a function prepare, or wait a call");
+    if (!voter) throw invalid("no transaction can change this agent: pass prepare to run(), or pass a function to wait()");
     return this.#allowTransactions(() => this.#wait("a transaction", () => voter.change()), false);
   }
 
@@ -358,7 +358,7 @@ export class Runner<S> {
   constructor(agent: Agent, step: Step<S>, options: RunOptions<S>) {
     for (const name of ["check", "prepare"] as const) {
       // A check that is not a function would reject every version, but only after a restart.
-      if (options[name] && typeof options[name] !== "function") throw new TypeError(`${name} takes one function`);
+      if (options[name] && typeof options[name] !== "function") throw new TypeError(`${name} must be a single function`);
     }
     this.#agent = agent;
     this.#step = step;
@@ -391,8 +391,8 @@ export class Runner<S> {
         return await this.#agent.claim((own) => this.#work(own, before), { ...this.#options, attend: this.#attend });
       } catch (error) {
         signal?.throwIfAborted();
-        if (error instanceof Reclaim) this.#log("it is claimed again, so that its effect can be resolved");
-        else if (error instanceof OwnershipMoved) this.#log(`this process waits for the agent again: ${error.message}`);
+        if (error instanceof Reclaim) this.#log("claiming the agent again so that its effect can be resolved");
+        else if (error instanceof OwnershipMoved) this.#log(`waiting to claim the agent again: ${error.message}`);
         else if (error instanceof HawserError && this.#isTransient(error)) await this.#backOff(error);
         else throw error;
       }
@@ -418,7 +418,7 @@ export class Runner<S> {
   #checkCluster({ db, hold, name }: Owned): void {
     const generation = hold.seen?.split(".")[0];
     if (generation && this.#generation && generation !== this.#generation && !hold.version && db.isLocal) {
-      const detail = `agent ${name}: the cluster was replaced (\`hawser dev\` keeps nothing without --data-dir); start the program again to work with the new cluster`;
+      const detail = `agent ${name}: the cluster was replaced (\`hawser dev\` keeps no data without --data-dir); restart the program to use the new cluster`;
       throw new HawserError({ code: "wrong_cluster", retry: "never", detail });
     }
     this.#generation = generation;
@@ -479,7 +479,7 @@ export class Runner<S> {
       const state = this.#decode(before);
       const result = await unlessAborted(Promise.resolve(prepare(state, request)), AbortSignal.timeout(prepareTimeout));
       if (result !== undefined && state !== null && typeof result !== typeof state) {
-        throw new TypeError(`prepare returns the next state or nothing, not a ${typeof result}; throw VoteNo to vote no`);
+        throw new TypeError(`prepare must return the next state or nothing, not a ${typeof result}; throw VoteNo to vote no`);
       }
       return this.#verify(encode(result === undefined ? state : result));
     };
@@ -515,12 +515,12 @@ export class Runner<S> {
       if (version.version === newest.version) continue;
       const older = await this.#load(own, version).catch(unusable);
       if (older instanceof Error) continue;
-      this.#log(`it goes back from version ${newest.version} to ${version.version}: ${scrub(found.message)}`);
+      this.#log(`rolling back from version ${newest.version} to ${version.version}: ${scrub(found.message)}`);
       await own.pin(newest.version); // keep the rejected version for inspection
       await own.rollback(version.version);
       return older;
     }
-    const detail = `agent ${own.name} has no version that can be used; nothing was written`;
+    const detail = `agent ${own.name} has no usable version; nothing was written`;
     throw new HawserError({ code: "corrupt", retry: "never", detail }, { cause: found });
   }
 
@@ -532,7 +532,7 @@ export class Runner<S> {
     if (wanted && schema !== wanted) {
       const migrate = migrations[schema];
       if (!migrate) {
-        const detail = `version ${version} of agent ${own.name} has the schema "${schema}", and no migration leads from it to "${wanted}"; run the program that wrote it, or add a migration`;
+        const detail = `version ${version} of agent ${own.name} has schema "${schema}", and there is no migration from it to "${wanted}"; run the program that wrote it, or add a migration`;
         throw new HawserError({ code: "schema", retry: "never", detail });
       }
       state = encode(migrate(decode(data, type)));
@@ -546,11 +546,11 @@ export class Runner<S> {
     try {
       if ((await this.#options.check?.(state)) !== false) return encoded;
     } catch (cause) {
-      if (!isTransient(cause)) throw invalid(`the check refuses the state: ${cause}`, cause);
-      const detail = `the check of the state could not finish: ${cause}`; // the state itself may be valid
+      if (!isTransient(cause)) throw invalid(`the check rejected the state: ${cause}`, cause);
+      const detail = `the state check could not finish: ${cause}`; // the state itself may be valid
       throw new HawserError({ code: "unavailable", retry: "backoff", detail }, { cause });
     }
-    throw invalid("the check refuses the state");
+    throw invalid("the check rejected the state");
   }
 
   /** Returns the saved state, as any other process would restore it. */
@@ -563,7 +563,7 @@ export class Runner<S> {
     try {
       return this.#options.parse ? this.#options.parse(state) : (state as S);
     } catch (cause) {
-      const detail = `the stored state is refused: ${(cause as Error).message}`;
+      const detail = `the stored state is invalid: ${(cause as Error).message}`;
       throw new HawserError({ code: "invalid", retry: "never", detail }, { cause });
     }
   }
@@ -648,7 +648,7 @@ export class Runner<S> {
     // the webhook.
     const reason = scrub(error instanceof Error ? String(error.message || error.name) : String(error));
     const requested = retryAfterMs(error);
-    this.#log(`it goes on in ${requested > maxBackoff ? `${Math.round(requested / 1000)} s` : "a moment"}: ${reason}`);
+    this.#log(`will retry ${requested > maxBackoff ? `in ${Math.round(requested / 1000)} s` : "shortly"}: ${reason}`);
     this.#lastFailure = (isAbsent(error) ? `no agent ${error.agent}` : reason).slice(0, maxReason);
     await this.#sleep(Math.max(this.#nextPause(), requested), own);
   }
@@ -671,7 +671,7 @@ export class Runner<S> {
   /** Waits until an effect with an unknown outcome is resolved. */
   async #awaitResolution(own: Owned, effect: UnknownEffect): Promise<void> {
     const awaited = `the resolution of effect ${JSON.stringify(effect.id)}`;
-    this.#warn(`it waits for ${awaited}, whose outcome is unknown; record the outcome with \`hawser effect resolve\``);
+    this.#warn(`waiting for ${awaited}, whose outcome is unknown; record the outcome with \`hawser effect resolve\``);
     this.#lastFailure = awaited.slice(0, maxReason);
     for (let pause = this.#nextPause(); ; pause = pollEvery) {
       await this.#sleep(pause, own);

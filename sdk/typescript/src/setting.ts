@@ -34,10 +34,10 @@ export function parseToken(text: string | Uint8Array, source: string): string {
   const token = clean(text instanceof Uint8Array ? decode(text) : text);
   if (/^[!#-&(-~]*$/.test(token)) return token; // visible ASCII except quotes
   if (/^(authorization:\s*)?bearer\s/i.test(token)) {
-    throw invalid(`${source} does not hold one token alone: remove "Bearer" and everything before it`);
+    throw invalid(`${source} must contain exactly one token: remove "Bearer" and everything before it`);
   }
   throw invalid(
-    `${source} does not hold one token alone: it contains spaces, several lines, a stray quote or characters outside ASCII`,
+    `${source} must contain exactly one token: found spaces, several lines, a stray quote or non-ASCII characters`,
   );
 }
 
@@ -51,7 +51,7 @@ export function parseAddresses(given: string): string {
     .map((item) => item.replace(/^(\w+:\/\/)?.*@/, "$1"));
   const mayHoldSecret = /[@?]/.test(text) || secretForm.test(text);
   if (mayHoldSecret && addresses.some((address) => !addressForm.test(address) || secretForm.test(address))) {
-    throw invalid("an address (not shown, because it may contain a secret) is not of the form http://HOST:PORT");
+    throw invalid("invalid address (not shown, because it may contain a secret): expected http://HOST:PORT");
   }
   return addresses.join(",");
 }
@@ -76,7 +76,7 @@ export function setting(name: string): string | undefined {
 export function checkPath(path: string): void {
   if (secretForm.test(path) && !exists(path)) {
     throw invalid(
-      "a file name looks like a secret, and no such file exists; write the secret to a file, and give the name of that file",
+      "file not found, and the file name looks like a secret; write the secret to a file, and pass the path of that file",
     );
   }
 }

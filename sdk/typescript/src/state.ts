@@ -43,7 +43,7 @@ export function decodeJson(data: Uint8Array): unknown {
   try {
     return parse(new TextDecoder("utf-8", { fatal: true }).decode(data));
   } catch (cause) {
-    throw invalid(`the stored state is no JSON: ${(cause as Error).message}`, cause);
+    throw invalid(`the stored state is not valid JSON: ${(cause as Error).message}`, cause);
   }
 }
 
@@ -64,10 +64,10 @@ export function stringify(value: unknown, name: string): string {
     const refuse = (reason: string) => invalid(`${path}: ${reason}`);
     switch (typeof value) {
       case "string":
-        if (!value.isWellFormed()) throw refuse("the string has half of a character (a lone surrogate)");
+        if (!value.isWellFormed()) throw refuse("the string contains a lone surrogate");
         return;
       case "number":
-        if (!Number.isFinite(value)) throw refuse(`JSON has no ${value}; use null or a string`);
+        if (!Number.isFinite(value)) throw refuse(`JSON cannot represent ${value}; use null or a string`);
         return;
       case "bigint":
         integers = true;
@@ -78,9 +78,9 @@ export function stringify(value: unknown, name: string): string {
         if (value) break;
         return;
       default:
-        throw refuse(`${typeof value} has no JSON form`);
+        throw refuse(`${typeof value} is not JSON serializable`);
     }
-    if (above.has(value)) throw refuse("the value contains itself");
+    if (above.has(value)) throw refuse("the value has a circular reference");
     above.add(value);
     const kind = Object.prototype.toString.call(value).slice(8, -1);
     if ("toJSON" in value && typeof value.toJSON === "function") {
@@ -89,7 +89,7 @@ export function stringify(value: unknown, name: string): string {
     } else if (Array.isArray(value)) {
       for (let i = 0; i < value.length; i++) check(value[i], `${path}[${i}]`);
     } else if (kind !== "Object") {
-      throw refuse(`${kind} has no JSON form${hints[kind] ?? ""}`);
+      throw refuse(`${kind} is not JSON serializable${hints[kind] ?? ""}`);
     } else {
       for (const [key, item] of Object.entries(value)) {
         if (item !== undefined)
@@ -101,7 +101,7 @@ export function stringify(value: unknown, name: string): string {
   try {
     check(value, name);
   } catch (cause) {
-    if (cause instanceof RangeError) throw invalid(`${name} has too many levels`, cause);
+    if (cause instanceof RangeError) throw invalid(`${name} is nested too deeply`, cause);
     throw cause;
   }
   if (!integers) return JSON.stringify(value);
@@ -113,8 +113,8 @@ const hints: Record<string, string> = {
   Map: "; use Object.fromEntries(map)",
   Set: "; use [...set]",
   Promise: "; is an await missing?",
-  Uint8Array: "; save bytes as the whole state, or as text with base64",
-  ArrayBuffer: "; save bytes as the whole state, or as text with base64",
+  Uint8Array: "; save bytes as the whole state, or encode them as a base64 string",
+  ArrayBuffer: "; save bytes as the whole state, or encode them as a base64 string",
 };
 
 const tokens = /"(?:[^"\\]|\\.)*"|-?\d+(?:\.\d+)?(?:[eE][-+]?\d+)?/g;

@@ -58,7 +58,7 @@ export async function logTakeover({ db, hold, name, stop }: Owned, log: (message
     for (const { since } of (claim.json() as { holders: { since: string }[] }).holders) {
       let moment = await firstOwnerChange(since);
       if (moment?.kind === "TAKEN_OVER") moment = await firstOwnerChange(moment.since, since); // lost before the grant
-      if (moment) log(`this process takes over: ${moment.text}${await lastProblem(moment)}`);
+      if (moment) log(`this process is taking over: ${moment.text}${await lastProblem(moment)}`);
     }
   } catch {} // a log line is not worth a retry
 }

@@ -52,7 +52,7 @@ export async function transact(
   { timeout = 10_000 }: TransactOptions,
 ): Promise<Record<string, number>> {
   if (!(timeout > 0 && timeout <= maxTimeout))
-    throw invalid(`the timeout of a transaction is 1 to ${maxTimeout} ms, not ${timeout}`);
+    throw invalid(`the transaction timeout must be between 1 and ${maxTimeout} ms, not ${timeout}`);
   const participants = Object.entries(payloads).map(([name, payload]) => ({
     agent: db.nameOf(name),
     ...partOf(encode(payload).data),
@@ -75,7 +75,7 @@ export async function transact(
     if (code === "not_found") throw new HawserError({ code, retry: "backoff", detail }); // the agent may not have started yet
     if (code === "txn_aborted") throw await aborted(db, id, detail);
     if (error.retry === "never" && code !== "request_expired") throw error;
-    const unknown = `transaction ${id} may have committed; the states of its agents tell: ${detail}`;
+    const unknown = `transaction ${id} may have committed; check the states of its agents: ${detail}`;
     throw new HawserError({ code: "outcome_unknown", retry: "same-id", detail: unknown }, { cause: error });
   }
 }
@@ -89,7 +89,7 @@ async function aborted(db: Hawser, id: string, detail: string): Promise<HawserEr
   const against = txn?.participants.find(({ vote, reason }) => vote === "no" && !reason?.startsWith(inStep));
   if (against)
     return new HawserError({ code: "txn_aborted", retry: "never", detail, agent: against.agent, reason: against.reason ?? "" });
-  const hint = "An owner votes if it runs with prepare: between steps, and in turn.wait, turn.receive and turn.transact";
+  const hint = "An owner votes only if it runs with prepare. It votes between steps, and in turn.wait, turn.receive and turn.transact";
   return new HawserError({ code: "txn_aborted", retry: "backoff", detail: `${detail}. ${hint}` });
 }
 
@@ -170,7 +170,7 @@ export class Voter {
     while (this.#isOpen); // another wait of the step reopened it
     const { state } = step;
     if (this.#before && !isSame(this.#unsaved, this.#before)) {
-      const detail = "the step changed its state while it waited, and so did a transaction";
+      const detail = "the step and a transaction both changed the state while the step was waiting";
       // If the step catches this error, the error is thrown again before any save.
       if (!isSame(encode(state), this.#before)) throw new HawserError({ code: "conflict", retry: "backoff", detail });
       step.state = patch(state, this.#run.decode(this.#unsaved));
@@ -239,7 +239,7 @@ export class Voter {
         if (hasCode(error, "ownership_lost", "lease_expired", "fenced")) own.hold.lose(error.detail);
         else if (!isTransient(error)) this.#failure = error;
         else {
-          this.#run.log(`it votes again in a moment: ${scrub(String(error))}`);
+          this.#run.log(`will retry voting shortly: ${scrub(String(error))}`);
           await sleep(maxPollInterval);
         }
       }
@@ -285,8 +285,8 @@ export class Voter {
     } catch (error) {
       const isNo = error instanceof VoteNo;
       if (!isNo && isTransient(error)) throw error;
-      if (!isNo) this.#run.log(`it votes no, because prepare has failed: ${scrub(String(error))}`);
-      const reason = isNo ? error.message : `prepare has failed with ${(error as Error)?.name}`;
+      if (!isNo) this.#run.log(`voting no because prepare failed: ${scrub(String(error))}`);
+      const reason = isNo ? error.message : `prepare failed with ${(error as Error)?.name}`;
       return this.#cast("POST", request.id, {}, JSON.stringify({ reason: reasonOf(reason) }));
     }
     await this.#voteYes(request.id, saved);
@@ -352,7 +352,7 @@ export class Voter {
 }
 
 /** Returns the reason why an owner must reload the agent. */
-export const overtaken = (version?: number) => `version ${version}, for which an earlier owner voted, has to be loaded first`;
+export const overtaken = (version?: number) => `version ${version}, which a previous owner voted for, must be loaded first`;
 
 const isSame = ({ data: a }: Encoded, { data: b }: Encoded) => a.length === b.length && a.every((byte, i) => byte === b[i]);
 

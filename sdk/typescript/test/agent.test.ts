@@ -58,7 +58,7 @@ test("an effect without a function never begins", async () => {
   const agent = hawser.agent("shop/careless");
   await agent.save(0);
   const receipt = "paid" as unknown as () => string;
-  await assert.rejects(agent.effect("pay", receipt), { name: "TypeError", message: /needs a function/ });
+  await assert.rejects(agent.effect("pay", receipt), { name: "TypeError", message: /requires a function/ });
   assert.equal(await agent.effect("pay", () => "paid"), "paid");
 });
 

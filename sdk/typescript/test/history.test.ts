@@ -66,7 +66,7 @@ test("run goes back to a version that it can use", async () => {
       [3, true],
     ],
   );
-  assert.match(log.join(), /^agent back: it goes back from version 3 to 1: the stored state is no JSON/);
+  assert.match(log.join(), /^agent back: rolling back from version 3 to 1: the stored state is not valid JSON/);
   await hawser.agent("bad").save("no count");
   await assert.rejects(run("bad"), { code: "corrupt", message: /nothing was written/ });
   assert.equal((await hawser.agent("bad").show()).head, 1);

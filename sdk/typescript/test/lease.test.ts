@@ -20,7 +20,7 @@ test("a lock taken within itself says so", async (t) => {
   const stop = new AbortController();
   t.mock.method(console, "warn", (text: string) => stop.abort(new Error(text)));
   const inner = () => hawser.lock("nested", async () => {}, { signal: stop.signal });
-  await assert.rejects(hawser.lock("nested", inner), /nested, which this process holds itself/);
+  await assert.rejects(hawser.lock("nested", inner), /nested, which this process already holds/);
 });
 
 test("several may hold a lock", async () => {

@@ -78,7 +78,7 @@ test("a late answer is dropped", async () => {
 });
 
 test("programs ask, in all languages", { timeout: 60_000 }, async () => {
-  await assert.rejects(hawser.ask("clerk", "Is there anybody?"), { code: "not_found", message: /no such agent/ });
+  await assert.rejects(hawser.ask("clerk", "Is there anybody?"), { code: "not_found", message: /the agent does not exist/ });
   const clerk = hawser.agent("clerk");
   await clerk.save({ answered: 0 });
   assert.equal(await hawser.ask("clerk", "Is there anybody?", { timeout: 0 }), undefined);

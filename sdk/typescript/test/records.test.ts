@@ -50,7 +50,7 @@ test("a row keeps dates, bytes and bigints, and texts that look like them", () =
 test("two processes lose no row, and an id without rows has no agent", async () => {
   const [a, b] = [0, 1].map(() => new Rows<number>(new Hawser(hawser.url), "rows")) as [Rows<number>, Rows<number>];
   const id = "a/b ";
-  assert.throws(() => a.nameOf(""), /an id below "rows" cannot be empty/);
+  assert.throws(() => a.nameOf(""), /an id under "rows" must not be empty/);
   await Promise.all([0, 1, 2, 3, 4, 5].map((i) => (i % 2 ? a : b).change(id, (rows) => [...rows, i].sort())));
   for await (const rows of a.readAll([a.nameOf("none"), a.nameOf(id)])) assert.deepEqual(rows, [0, 1, 2, 3, 4, 5]);
   await a.change(id, (rows) => rows);

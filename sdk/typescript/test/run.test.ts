@@ -120,7 +120,7 @@ test("states of an older program are converted", async () => {
   assert.deepEqual([version?.schema, head], ["research/2", 2]);
   await assert.rejects(hawser.run("old", step, { ...options, schema: "research/3" }), {
     code: "schema",
-    message: /no migration leads/,
+    message: /there is no migration/,
   });
   assert.equal((await agent.show()).head, 2);
 });

@@ -32,14 +32,14 @@ test("what would come back changed is refused by its path", () => {
   for (const [value, message] of [
     [{ prices: [1, Number.NaN] }, "state.prices[1]: JSON has no NaN; use null or a string"],
     [{ "a b": Number.POSITIVE_INFINITY }, 'state["a b"]: JSON has no Infinity; use null or a string'],
-    [["\ud800"], "state[0]: the string has half of a character (a lone surrogate)"],
-    [{ seen: new Set([1]) }, "state.seen: Set has no JSON form; use [...set]"],
-    [{ later: Promise.resolve(1) }, "state.later: Promise has no JSON form; is an await missing?"],
-    [[undefined], "state[0]: undefined has no JSON form"],
-    [undefined, "state: undefined has no JSON form"],
-    [{ f: () => 1 }, "state.f: function has no JSON form"],
+    [["\ud800"], "state[0]: the string contains a lone surrogate"],
+    [{ seen: new Set([1]) }, "state.seen: Set is not JSON serializable; use [...set]"],
+    [{ later: Promise.resolve(1) }, "state.later: Promise is not JSON serializable; is an await missing?"],
+    [[undefined], "state[0]: undefined is not JSON serializable"],
+    [undefined, "state: undefined is not JSON serializable"],
+    [{ f: () => 1 }, "state.f: function is not JSON serializable"],
     [{ at: new Date(Number.NaN) }, "state.at: the date is invalid"],
-    [self, "state.inner[0]: the value contains itself"],
+    [self, "state.inner[0]: the value has a circular reference"],
   ] as const) {
     assert.throws(() => encode(value), { code: "invalid", message });
   }

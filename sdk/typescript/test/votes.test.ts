@@ -44,7 +44,7 @@ test("all change or none", async () => {
   assert.deepEqual(await hawser.transact({ alice: -30, bob: 30 }, long), { alice: 2, bob: 2 });
   const no = { code: "txn_aborted", retry: "never", agent: "alice" };
   await assert.rejects(hawser.transact({ alice: -71, bob: 71 }, long), { ...no, reason: "no funds" });
-  await assert.rejects(hawser.transact({ alice: null, bob: 1 }, long), { ...no, reason: "prepare has failed with TypeError" });
+  await assert.rejects(hawser.transact({ alice: null, bob: 1 }, long), { ...no, reason: "prepare failed with TypeError" });
   await hawser.transact({ alice: -70, bob: 70 }, long);
   assert.deepEqual([await alice(), await bob()], [0, 200]);
 });
@@ -194,6 +194,6 @@ test("run goes back to a version that the check accepts", async () => {
   );
   await assert.rejects(
     async () => hawser.run("notes", () => done, { start, check: { disk() {} } as never }),
-    /takes one function/,
+    /must be a single function/,
   );
 });

@@ -97,7 +97,7 @@ test("parse gets the recorded form of a result, in the first call and in a repla
   assert.deepEqual(await agent.effect("pay", (): Receipt => assert.fail()), { at: "1970-01-01T00:00:00.000Z" });
   await assert.rejects(
     agent.effect("pay", () => 0, { parse: () => assert.fail("no receipt") }),
-    /has happened.*no receipt/,
+    /was executed.*no receipt/,
   );
 
   // The compiler checks the rest.

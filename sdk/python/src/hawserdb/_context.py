@@ -389,7 +389,7 @@ class TrackedStep:
         if "error" in change:
             label, location = change["error"]
             self._fail(
-                f"{label} has changed {name}{location}, which cannot be recorded. "
+                f"{label} changed {name}{location}, which cannot be recorded. "
                 "Create such values before the agent runs, or keep them out of the context, and start a new run"
             )
         if "repeated" not in change or self._execution.journal.format < FORMAT:

@@ -16,7 +16,9 @@ def extra(name: str) -> Iterator[None]:
     try:
         yield
     except ImportError as error:
-        error.msg = f"{error.msg}. This needs {_requirements(name)}: pip install './sdk/python[{name}]' in a checkout of Hawser"
+        error.msg = (
+            f"{error.msg}. This module requires {_requirements(name)}: pip install './sdk/python[{name}]' in a checkout of Hawser"
+        )
         raise
 
 

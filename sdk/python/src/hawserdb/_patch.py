@@ -59,7 +59,7 @@ def apply(root: Any, patch: list[Edit], reader: Reader, values: Values) -> None:
             node = decoder.node_at(edit["path"])
             writes.append((node.value, *decoder.contents(node, edit)))
         except (LookupError, TypeError) as error:
-            raise Invalid(f"{location_of(edit['path'])} has another structure than it had when it was recorded") from error
+            raise Invalid(f"{location_of(edit['path'])} has a different structure than when it was recorded") from error
         except Invalid as error:
             raise Invalid(f"{location_of(edit['path'])}: {error.detail.lstrip(': ')}") from error
     for write in writes:
@@ -292,7 +292,7 @@ def _class_named(name: str, base: Node | None) -> Any:
         return cls
     if len(moved := find_moved_classes(name)) == 1:
         return moved[0]
-    raise Invalid(f"this process has no class {name}; import it at the top of the workflow's module")
+    raise Invalid(f"class {name} not found in this process; import it at the top of the workflow's module")
 
 
 def _defaults(cls: Any, attributes: dict[str, Any]) -> dict[str, Any]:

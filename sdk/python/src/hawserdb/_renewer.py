@@ -45,7 +45,7 @@ def _unsupported_reason() -> str:
     if os.environ.get("HAWSER_RENEWER") == "off":
         return "$HAWSER_RENEWER is off"
     if os.name != "posix":
-        return "there is none for this operating system"
+        return "this operating system is not supported"
     is_python = Path(sys.executable or "").name.lower().startswith(("python", "pypy"))
     # sys.executable would start the application again.
     if not is_python or getattr(sys, "frozen", False) or "__compiled__" in globals():
@@ -112,7 +112,7 @@ class Renewer:
             if code is not None or len(self._unsent) > MAX_UNSENT:
                 self._stop()
             if code is not None and code > 0:  # it was not killed, so it would fail again
-                self._give_up(f"it ended with exit code {code}")
+                self._give_up(f"the renewer process exited with code {code}")
             if not self._running and not self.absent and now() >= self._started + RESTART_INTERVAL:
                 self._start()
             if not self._running:
@@ -123,7 +123,7 @@ class Renewer:
 
     def _give_up(self, reason: str) -> None:
         self.absent = reason
-        log.info("no renewer keeps claims and locks while the interpreter is blocked: %s", reason)
+        log.info("claims and locks will not be renewed while the interpreter is blocked: %s", reason)
 
     def _start(self) -> None:
         if reason := _unsupported_reason():
@@ -133,7 +133,7 @@ class Renewer:
         try:
             self._spawn()
         except Exception as error:  # sandboxes and patched modules raise arbitrary exceptions
-            self._give_up(f"it did not start: {error}")
+            self._give_up(f"the renewer process failed to start: {error}")
         finally:
             self._started = now()
 
@@ -176,7 +176,7 @@ class Renewer:
     def close(self) -> None:
         """Stop the renewer permanently, and reap its process."""
         with self._lock:
-            self.absent = "the process ends"
+            self.absent = "this process is exiting"
             self._stop()
             if self._file:
                 self._file.close()

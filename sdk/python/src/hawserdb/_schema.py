@@ -34,7 +34,7 @@ class StateSchema:
             is_refused = self.check is not None and (result := self.check(state)) is not None and not result
         except Exception as error:
             if is_transient(error):  # a transient error does not mean that the state is invalid
-                raise Unavailable(f"the check of the state could not finish: {error}") from error
-            raise Invalid(f"the check refuses the state: {type(error).__name__}: {error}") from error
+                raise Unavailable(f"the state check could not finish: {error}") from error
+            raise Invalid(f"the check rejected the state: {type(error).__name__}: {error}") from error
         if is_refused:
-            raise Invalid("the check refuses the state")
+            raise Invalid("the check rejected the state")

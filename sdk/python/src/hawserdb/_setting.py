@@ -46,10 +46,10 @@ def parse_token(text: str | bytes, source: str) -> str:
     """Return the token in a text, or "" if the text has none. ``source`` names the text in the error."""
     token = clean(decode(text) if isinstance(text, bytes) else text)
     if BEARER.match(token):
-        raise Invalid(f'{source} does not hold one token alone: remove "Bearer" and everything before it')
+        raise Invalid(f'{source} must contain exactly one token: remove "Bearer" and everything before it')
     if not TOKEN.fullmatch(token):
         raise Invalid(
-            f"{source} does not hold one token alone: it contains spaces, several lines, a stray quote or characters outside ASCII"
+            f"{source} must contain exactly one token: found spaces, several lines, a stray quote or non-ASCII characters"
         )
     return token
 
@@ -61,7 +61,7 @@ def parse_addresses(text: str) -> str:
     addresses = [re.sub(r"^(\w+://)?.*@", r"\1", item) for item in items if item]
     may_hold_secret = "@" in text or "?" in text or SECRET.search(text)
     if may_hold_secret and any(not ADDRESS.fullmatch(address) or SECRET.search(address) for address in addresses):
-        raise Invalid("an address (not shown, because it may contain a secret) is not of the form http://HOST:PORT")
+        raise Invalid("invalid address (not shown, because it may contain a secret): expected http://HOST:PORT")
     return ",".join(addresses)
 
 
@@ -78,6 +78,6 @@ def check_path(path: str | None, what: str) -> None:
     """Raise Invalid if a path is a secret instead of a file name, because an OSError would quote it."""
     if path and SECRET.search(os.fspath(path)) and not os.path.lexists(path):
         raise Invalid(
-            f"{what}: the file name looks like a secret, and no such file exists; "
-            "write the secret to a file, and give the name of that file"
+            f"{what}: file not found, and the file name looks like a secret; "
+            "write the secret to a file, and pass the path of that file"
         )

@@ -38,9 +38,9 @@ def encode(state: Any, what: str = "state") -> tuple[bytes, str]:
     except _Unencodable as error:
         raise Invalid(f"{what}{''.join(reversed(error.path))}: {error}") from None
     except RecursionError:
-        raise Invalid("the state contains itself, or has too many levels") from None
+        raise Invalid("the state has a circular reference or is nested too deeply") from None
     except ValueError as cause:  # an integer that exceeds Python's limit on digits
-        raise Invalid(f"the state has no JSON form: {cause}") from None
+        raise Invalid(f"the state is not JSON serializable: {cause}") from None
     return text.encode(), JSON
 
 
@@ -55,13 +55,13 @@ def _plain(value: Any) -> Any:
             try:
                 value.encode()
             except UnicodeEncodeError as cause:
-                raise _Unencodable(f"the string has half of a character (a lone surrogate) at {cause.start}") from None
+                raise _Unencodable(f"the string contains a lone surrogate at index {cause.start}") from None
         return value
     if isinstance(value, int):
         return int(value)
     if isinstance(value, float):
         if not math.isfinite(value):
-            raise _Unencodable(f"JSON has no {float(value)!r}; use None or a string")
+            raise _Unencodable(f"JSON cannot represent {float(value)!r}; use None or a string")
         return float(value)
     if isinstance(value, Mapping):
         return {_key(key): _inner(item, f"[{key!r}]") for key, item in value.items()}
@@ -76,14 +76,14 @@ def _plain(value: Any) -> Any:
     dump = getattr(value, "model_dump", None)  # pydantic
     if callable(dump) and not isinstance(value, type):
         return _plain(dump(mode="json"))
-    raise _Unencodable(f"{type(value).__name__} has no JSON form{_HINTS.get(type(value), '')}")
+    raise _Unencodable(f"{type(value).__name__} is not JSON serializable{_HINTS.get(type(value), '')}")
 
 
 _HINTS: dict[type, str] = {
     set: "; use a sorted list",
     frozenset: "; use a sorted list",
-    bytes: "; write it as text with base64",
-    bytearray: "; write it as text with base64",
+    bytes: "; encode it as a base64 string",
+    bytearray: "; encode it as a base64 string",
     types.CoroutineType: "; await it",
 }
 
@@ -106,7 +106,7 @@ def _key(key: Any) -> str:
     if isinstance(key, enum.Enum):
         key = key.value
     if not isinstance(key, str):
-        raise _Unencodable(f"the key {key!r} is no string, and would come back as one")
+        raise _Unencodable(f"the key {key!r} is not a string, and would be loaded as a string")
     return typing.cast("str", _plain(key))
 
 
@@ -122,7 +122,7 @@ def decode(data: bytes, content_type: str, as_: Any = None) -> Any:
         return value if as_ is None else convert(value, as_)
     except (ValueError, TypeError, KeyError, AttributeError) as cause:
         wanted = "JSON" if as_ is None else getattr(as_, "__name__", str(as_))
-        raise Invalid(f"the stored state is no {wanted}: {cause}") from cause
+        raise Invalid(f"the stored state is not a valid {wanted}: {cause}") from cause
 
 
 _FROM_TEXT: dict[Any, Callable[[str], Any]] = {
@@ -151,7 +151,7 @@ def convert(value: Any, kind: Any) -> Any:
         return value
     if dataclasses.is_dataclass(kind):
         if not isinstance(value, Mapping):
-            raise TypeError(f"{kind.__name__} is an object of JSON, not {type(value).__name__}")
+            raise TypeError(f"{kind.__name__} requires a JSON object, not {type(value).__name__}")
         hints = typing.get_type_hints(kind)
         known = {f.name: convert(value[f.name], hints[f.name]) for f in dataclasses.fields(kind) if f.init and f.name in value}
         return kind(**known)

@@ -239,7 +239,7 @@ def stand_in(name: str, plain: Any, traits: tuple[str, ...], attributes: Mapping
 
 @functools.lru_cache(maxsize=1024)
 def _stand_in_class(name: str, base: type, traits: tuple[str, ...]) -> type:
-    log.warning("a value works only as a plain %s: %s", base.__name__, _not_restored(name))
+    log.warning("a value was restored as a plain %s: %s", base.__name__, _not_restored(name))
     mixins = [TRAITS[trait] for trait in traits if trait in TRAITS and not (trait == "defaults" and hasattr(base, "__missing__"))]
     body = {"__module__": __name__, "_recorded_class": name, "_recorded_traits": traits}
     return type(f"StandIn[{name}]", (StandIn, *mixins, base), body)

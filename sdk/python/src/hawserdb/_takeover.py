@@ -24,7 +24,7 @@ LOOKBACK = datetime.timedelta(seconds=10)  # a problem this shortly before an ow
 def log_loss(hold: Hold, reason: str) -> None:
     """Log the loss of a claim at once. A step that hangs never notices the loss."""
     problem = "" if "no progress" in reason else hang(hold._hang_detector.silence)
-    log.warning("this process has lost agent %r: %s", hold.name, "; ".join(filter(None, (reason, problem))))
+    log.warning("this process lost ownership of agent %r: %s", hold.name, "; ".join(filter(None, (reason, problem))))
 
 
 def log_takeover(hold: Hold) -> None:
@@ -37,7 +37,7 @@ def log_takeover(hold: Hold) -> None:
             if event and event["kind"] == "TAKEN_OVER":  # the claim was lost before the grant
                 event = _first_owner_change(hold, since=event["since"], until=holder["since"])
             if event:
-                log.warning("this process takes over agent %r: %s%s", hold.name, event["text"], _last_problem(hold, event))
+                log.warning("this process is taking over agent %r: %s%s", hold.name, event["text"], _last_problem(hold, event))
 
 
 def _last_problem(hold: Hold, loss: Any) -> str:

@@ -218,9 +218,11 @@ class _Classes:
         candidates = [cls for cls in self._moved[name] if fits(cls)]
         if len(candidates) > 1:
             names, module = " or ".join(sorted(map(name_of, candidates))), name.partition(":")[0]
-            raise Invalid(f"class {name} may have moved to {names}; import the right one in module {module}, and load that module")
+            raise Invalid(
+                f"class {name} may have moved to {names}; import the correct class in module {module}, and load that module"
+            )
         if not candidates:
-            raise Invalid(f"this process has no class {name}; import it at the top of the workflow's module")
+            raise Invalid(f"class {name} not found in this process; import it at the top of the workflow's module")
         return candidates[0]
 
 
@@ -494,7 +496,7 @@ def _instance(cls: Any, kind: str, data: Any, names: list[str] | None, *, checks
         if checks_fields:
             _check_fields(cls, [], _lost_keys(data, json.loads(model.model_dump_json(by_alias=True, round_trip=True))))
         return model
-    raise Invalid(f"{name_of(cls)} is no {kind}")
+    raise Invalid(f"{name_of(cls)} is not of the recorded kind ({kind})")
 
 
 def _named_tuple(cls: Any, data: list[Any], names: list[str] | None, *, checks_fields: bool) -> Any:

@@ -181,7 +181,7 @@ class HawserSessionService(BaseSessionService):
             if old[-len(new) :] == new:
                 return None  # the response to an earlier attempt was lost
             if _is_stale(session, lines.version, head, old):
-                raise StaleSessionError("The session has changed since it was loaded. Get it again before you append to it.")
+                raise StaleSessionError("The session has changed since it was loaded. Reload it before appending events.")
             return [existing[0], *old, *new]
 
         def add(existing: list[bytes]) -> list[bytes] | None:
@@ -228,7 +228,7 @@ def _client_at(uri: str) -> Hawser:
     scheme, separator, rest = uri.partition("://")
     hosts, _, namespace = rest.partition("/")
     if not separator or "@" in rest or "?" in rest:
-        raise Invalid("the URI of the session service must be hawser://HOST:PORT/NAMESPACE; set a token in $HAWSER_TOKEN")
+        raise Invalid("the session service URI must be hawser://HOST:PORT/NAMESPACE; pass a token in $HAWSER_TOKEN")
     protocol = "https" if scheme in ("hawsers", "https") else "http"
     return Hawser(",".join(f"{protocol}://{host}" for host in hosts.split(",") if host), namespace=namespace.strip("/"))
 

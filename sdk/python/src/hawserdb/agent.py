@@ -81,7 +81,7 @@ class Agent:
 
     def __init__(self, db: Hawser, name: str) -> None:
         if not isinstance(name, str):
-            raise TypeError(f"the name of an agent is a string, not {name!r}")
+            raise TypeError(f"the agent name must be a string, not {name!r}")
         self._db = db
         self.name = db._name_of(name)
         self.head = 0
@@ -152,7 +152,7 @@ class Agent:
     ) -> Version:
         """Save bytes of any content type, as :meth:`save` does."""
         if overwrite and messages:
-            raise Invalid("a save with messages cannot overwrite: load the agent, then save")
+            raise Invalid("cannot overwrite in a save with messages: load the agent, then save")
         digest = hashlib.sha256(data)
         headers = {
             "Content-Type": content_type,
@@ -318,7 +318,7 @@ class Agent:
         number = int(answer.headers["ETag"].strip('W/"'))  # a proxy may turn the ETag into a weak one
         digest = base64.b64encode(hashlib.sha256(answer.body).digest()).decode()
         if f"sha-256=:{digest}:" != answer.headers["Repr-Digest"]:
-            raise Corrupt(f"version {number} of {self.name!r} has another SHA-256 than when it was saved")
+            raise Corrupt(f"version {number} of {self.name!r} does not match its SHA-256 checksum")
         state = read(answer.body, answer.headers["Content-Type"])
         if not query:
             self._at(number, answer.headers["Hawser-Seen"], answer.body)
@@ -680,14 +680,14 @@ class Agent:
         """
         for name, value in metrics.items():
             if not isinstance(value, SupportsFloat) or not math.isfinite(value):
-                raise Invalid(f"metric {name!r} is {value!r}; leave out what is not a finite number")
+                raise Invalid(f"metric {name!r} must be a finite number, not {value!r}")
         body = json.dumps({"metrics": {name: float(value) for name, value in metrics.items()}}).encode()
         try:
             return str(self._db.call("POST", "metrics/" + self.name, body=body).json()["odd"])
         except HawserError as error:
             if error.retry == "never" and error.code not in ("unimplemented", "storage_full"):
                 raise
-            log.info("metrics of agent %r are dropped: %s", self.name, error)
+            log.info("dropped the metrics of agent %r: %s", self.name, error)
             return ""
 
     @contextlib.contextmanager

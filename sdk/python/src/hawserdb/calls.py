@@ -81,13 +81,13 @@ class CallPolicy:
         per_second: float | None = None,
     ) -> None:
         if not isinstance(target, str):
-            raise TypeError('a policy needs the name of its target: write @CallPolicy("model")')
+            raise TypeError('a call policy requires a target name: write @CallPolicy("model")')
         limits = {"attempts": attempts, "timeout": timeout, "concurrent": concurrent, "per_second": per_second}
         for name, limit in limits.items():
             if limit is not None and not limit > 0:
-                raise Invalid(f"{name} must be above 0, not {limit!r}")
+                raise Invalid(f"{name} must be greater than 0, not {limit!r}")
         if not 0 <= pause < math.inf:
-            raise Invalid(f"pause must be a number of seconds from 0 on, not {pause!r}")
+            raise Invalid(f"pause must be a non-negative number of seconds, not {pause!r}")
         self.target = target
         self._idempotent, self._attempts, self._pause, self._timeout = idempotent, attempts, pause, timeout or math.inf
         self._concurrent, self._interval = concurrent, 1 / (per_second or math.inf)
@@ -100,7 +100,7 @@ class CallPolicy:
     def __call__(self, function: F) -> F:
         """Return the function under this policy. All functions of one policy share its breaker and its limits."""
         if inspect.isgeneratorfunction(function) or inspect.isasyncgenfunction(function):
-            raise TypeError("a policy cannot repeat a generator; read the whole stream within the function")
+            raise TypeError("a call policy cannot retry a generator; read the whole stream inside the function")
 
         async def awaited(*args: Any, **kwargs: Any) -> Any:
             return await on_loop(self._work(lambda end: self._once(as_task(functools.partial(function, *args, **kwargs)), end)))
@@ -152,10 +152,10 @@ class CallPolicy:
             with self._lock:
                 now, is_open = time.monotonic(), self._failures >= FAILURES
                 if is_open and (now < self._open_until or self._is_trying):
-                    raise self._failure(attempts, last, "the breaker is open") from last
+                    raise self._failure(attempts, last, "the circuit breaker is open") from last
                 self._abandoned = {future for future in self._abandoned if not future.done()}
                 if len(self._abandoned) >= MAX_ABANDONED:
-                    raise self._failure(attempts, last, "too many calls hang; give the function a timeout of its own") from last
+                    raise self._failure(attempts, last, "too many calls are hanging; set a timeout inside the function") from last
                 if self._running < self._concurrent and now >= self._next:
                     self._running, self._next = self._running + 1, now + self._interval
                     self._is_trying |= is_open
@@ -186,7 +186,7 @@ class CallPolicy:
     def _time_left(self, end: float) -> float:
         remaining = end - time.monotonic()
         if remaining <= 0:
-            raise TimeoutError(f"no answer within the policy's timeout of {self._timeout:g} s")
+            raise TimeoutError(f"no response within the policy's timeout of {self._timeout:g} s")
         return remaining
 
     def _abandon(self, future: Future) -> None:
@@ -210,7 +210,7 @@ def result_of(future: Future) -> Any:
     result = future.result()
     if inspect.isawaitable(result):
         getattr(result, "close", lambda: None)()
-        raise TypeError("the function has returned something to await; write it with async def, and await the call within it")
+        raise TypeError("the function returned an awaitable; define it with async def, and await the call inside it")
     if field(result, "raise_for_status") and field(result, "status_code") in BUSY:
         raise _BusyAnswer(result)
     return result

@@ -75,7 +75,9 @@ class HawserSessionStore(SessionStore):
         """Return a transcript, or None if it does not exist."""
         lines = await _call(self._transcript(key).read)
         if lines is None and not self._project and not key.get("subpath"):
-            hint = "if it began in another folder, give HawserSessionStore the project key of that folder as project="
+            hint = (
+                "if the session started in another directory, pass that directory's project key to HawserSessionStore as project="
+            )
             log.warning("project %r has no session %r; %s", key["project_key"], key["session_id"], hint)
         return None if lines is None else [_entry(line, key["session_id"]) for line in lines]
 

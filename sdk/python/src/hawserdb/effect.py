@@ -50,7 +50,9 @@ def bind(
     Mistakes are refused before the effect begins. Afterwards a TypeError would leave its outcome unknown.
     """
     if not callable(call):
-        raise TypeError(f"effect {name!r} needs a function, not {call!r}: write effect(id, pay, order), not effect(id, pay(order))")
+        raise TypeError(
+            f"effect {name!r} requires a function, not {call!r}: write effect(id, pay, order), not effect(id, pay(order))"
+        )
     if not kwargs:
         return call
     if key_as in kwargs:
@@ -71,14 +73,14 @@ def run_once(
     if inspect.iscoroutinefunction(call):
         raise TypeError(f"the function of effect {name!r} is a coroutine function; use AsyncHawser")
     if isinstance(as_, str):
-        raise TypeError(f"as_= of effect {name!r} takes a type, not the string {as_!r}")
+        raise TypeError(f"as_= of effect {name!r} must be a type, not the string {as_!r}")
     with receipts_of(agent._db).use(agent.name, name) as receipt:
         effect = _Effect(agent, name, on_unknown or ("retry" if key_as else "ask"), receipt, as_)
         result = effect.run(lambda key: call(*args, **({key_as: key} if key_as else {})))
     try:
         return result if as_ is None else convert(result, as_)
     except Invalid as error:
-        raise Invalid(f"effect {name!r} of {agent.name!r} has happened, but its result does not match as_: {error}") from error
+        raise Invalid(f"effect {name!r} of {agent.name!r} was executed, but its result does not match as_: {error}") from error
 
 
 class _Effect:
@@ -123,8 +125,8 @@ class _Effect:
         if inspect.iscoroutine(awaitable):
             awaitable.close()
         raise TypeError(
-            f"the function of {self._what} has returned {type(awaitable).__name__}, which nobody awaits; "
-            "use AsyncHawser, and await every call within the function"
+            f"the function of {self._what} returned {type(awaitable).__name__}, which is never awaited; "
+            "use AsyncHawser, and await every call inside the function"
         )
 
     def _begin(self) -> Any:
@@ -153,12 +155,12 @@ class _Effect:
             data = payload_of(entry, "result")
             if data == NOT_KEPT:  # an upgraded node returns this error itself
                 raise EffectResultGone(
-                    f"{self._what} has happened and does not run again, but its result could not be kept; go on without the result"
+                    f"{self._what} was executed and will not run again, but its result could not be stored; continue without the result"
                 )
             return _decode(data, strict=self._as is None)
         if entry["state"] == "failed":
-            raise EffectFailed(f"{self._what} did not happen and must not: {entry['reason']}")
-        detail = f"{self._what} began at {entry['begun_at']}, and nobody knows whether it happened"
+            raise EffectFailed(f"{self._what} is recorded as failed and will not run again: {entry['reason']}")
+        detail = f"{self._what} began at {entry['begun_at']}, and its outcome is unknown"
         if self._policy == "skip":
             raise EffectSkipped(detail)
         unknown = EffectUnknown(detail)
@@ -181,7 +183,7 @@ class _Effect:
             except HawserError as error:
                 if (error.retry == "never" and error.code not in ("deadline", "canceled")) or time.monotonic() >= end:
                     raise
-                log.warning("the outcome of %s waits to be recorded: %s", self._what, error)
+                log.warning("the outcome of %s is not recorded yet: %s", self._what, error)
                 time.sleep(0.1)
 
     def _finish(self) -> None:
@@ -194,8 +196,10 @@ class _Effect:
                 return
         self._call("PUT", {}, {}, body=NOT_KEPT)
         receipt.stage = Stage.NOT_KEPT
-        why = "has no JSON form" if receipt.data is None else f"is too long ({len(receipt.data)} bytes)"
-        log.warning("the result of %s %s: the effect is recorded without it, and other processes cannot get it", self._what, why)
+        why = "is not JSON serializable" if receipt.data is None else f"is too large ({len(receipt.data)} bytes)"
+        log.warning(
+            "the result of %s %s: the effect is recorded without a result, so other processes cannot read it", self._what, why
+        )
 
     def _call(self, method: str, query: Mapping[str, str], headers: Mapping[str, str], **kwargs: Any) -> Any:
         headers = {"Idempotency-Key": self._receipt.nonce, **self._fence, **headers}
@@ -240,10 +244,10 @@ def resolution_of(state: str, result: Any) -> dict[str, str]:
     """Return the fields of a resolution that contain its result."""
     if state != "done":
         if result is not None:
-            raise Invalid(f'only an effect that is "done" has a result, not one that is {state!r}')
+            raise Invalid(f'a result is allowed only if the effect is "done", not {state!r}')
         return {}
     if (data := _encode(result)) is None:
-        raise Invalid(f"a result of the type {type(result).__name__} cannot be kept; give one that JSON can hold")
+        raise Invalid(f"cannot store a result of type {type(result).__name__}; pass a JSON serializable value")
     return {"result": data.decode()}
 
 

@@ -50,7 +50,7 @@ class VersionGone(HawserError):
     """The version was removed, usually by retention."""
 
     code = "version_gone"
-    advice = "versions() lists those that are left; pin the ones to keep"
+    advice = "versions() lists the remaining versions; pin a version to keep it"
 
 
 class Conflict(HawserError):
@@ -60,7 +60,7 @@ class Conflict(HawserError):
     """
 
     code = "conflict"
-    advice = "Call load(), make your change again, and save; or save(..., overwrite=True)"
+    advice = "Call load(), reapply your change and save again, or use save(..., overwrite=True)"
     head: int = 0
     version: Version | None = None
 
@@ -69,14 +69,14 @@ class OwnershipLost(HawserError):
     """The claim or lock has ended, so nothing was written."""
 
     code = "ownership_lost"
-    advice = "Claim the agent again and load it: somebody else may have continued"
+    advice = "Claim and load the agent again: another process may have changed it"
 
 
 class Fenced(HawserError):
     """Another process owns the agent, so nothing was written. ``owner`` is its instance."""
 
     code = "fenced"
-    advice = "Write under agent.claim(), or open the agent with `hawser agent unclaim`"
+    advice = "Write under agent.claim(), or remove the fence with `hawser agent unclaim`"
     owner: str = ""
 
 
@@ -113,14 +113,14 @@ class Corrupt(HawserError):
     """A loaded state does not match the SHA-256 with which it was saved."""
 
     code = "corrupt"
-    advice = "load(version=...) has the versions before"
+    advice = "Use load(version=...) to read an earlier version"
 
 
 class EffectUnknown(HawserError):
     """An effect began, but its outcome is unknown. It is not run again."""
 
     code = "effect_unknown"
-    advice = "Find out at the other side, then record it with `hawser effect resolve` or agent.resolve_effect"
+    advice = "Check the outcome in the external system, then record it with `hawser effect resolve` or agent.resolve_effect"
     _effect: tuple[str, str, str] | None = None  # the namespace, the agent and the id
 
 

@@ -53,9 +53,9 @@ class Check:
 
     def __post_init__(self) -> None:
         if not callable(self.function):
-            raise TypeError(f"a check is a function, not {self.function!r}")
+            raise TypeError(f"a check must be a function, not {self.function!r}")
         if not (self.interval > 0 and self.timeout > 0):
-            raise ValueError("the interval and the timeout of a check must be above 0")
+            raise ValueError("the interval and the timeout of a check must be greater than 0")
 
 
 Checks = Mapping[str, "Check | Callable[[], object]"]
@@ -81,7 +81,7 @@ class _CheckRunner:
             began = self._began = now()
             self._error = self._once()
             if not self._error and now() - began > self.check.timeout:
-                self._error = f"it takes longer than {self.check.timeout:g} s"
+                self._error = f"timed out after {self.check.timeout:g} s"
             self._began, self._failures = math.inf, self._failures + 1 if self._error else 0
             self.has_passed |= not self._error
             stopped.wait(began + self.check.interval - now())
@@ -96,19 +96,19 @@ class _CheckRunner:
             self.metrics = {f"{self.name} {key}".strip(): value for key, value in numbers.items() if math.isfinite(value)}
         except Exception as error:
             return scrub(str(error)) or type(error).__name__
-        return "it returned False" if result is False else ""
+        return "returned False" if result is False else ""
 
     def problem(self) -> str:
         """Return the reason why the check fails, or "". A check that has never passed counts as failing at its first error."""
         if now() - self._began > FAILURES * self.check.timeout:
-            return f"{self.name}: no answer for {now() - self._began:.0f}s"
+            return f"{self.name}: no response for {now() - self._began:.0f}s"
         is_failing = self._failures >= (FAILURES if self.has_passed else 1)
         return f"{self.name}: {self._error}" if is_failing else ""
 
 
 def _no_loop(coroutine: Any, _timeout: float) -> object:
     coroutine.close()
-    raise TypeError("the check is a coroutine function; call it with AsyncHawser.run")
+    raise TypeError("the check is a coroutine function; use AsyncHawser.run")
 
 
 class Vitals:
@@ -199,7 +199,7 @@ class Vitals:
         hold = Hold(db, "claims", name, self._hold.ttl, {})
         hold._report = lambda: {
             "steps": 0,
-            "problem": hang((silence[0], 0), adaptive=True) + ": it goes on after the claim was lost",
+            "problem": hang((silence[0], 0), adaptive=True) + ": the step is still running after the claim was lost",
         }
         with held(hold, 0):
             while not stopped.wait(1) and self._is_stuck() and hold.left > 0 and claimants() == 1:

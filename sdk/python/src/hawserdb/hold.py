@@ -26,7 +26,7 @@ if TYPE_CHECKING:
 
 log = logging.getLogger("hawserdb")
 
-STALLED = "what it was for shows no progress"
+STALLED = "the work shows no progress"
 
 TTL = 3.0
 MIN_TTL, MAX_TTL = 0.5, 3600.0  # the limits of the nodes
@@ -40,7 +40,7 @@ QUEUE_TIMEOUT = 60.0  # seconds that a blocked process stays in a queue; a hung 
 def checked_ttl(ttl: float) -> float:
     """Return ``ttl``, or raise Invalid. A node treats 0 as its default, but this process would never consider itself the owner."""
     if not MIN_TTL <= ttl <= MAX_TTL:
-        raise Invalid(f"ttl must be a number of seconds from {MIN_TTL:g} to {MAX_TTL:g}, not {ttl!r}")
+        raise Invalid(f"ttl must be between {MIN_TTL:g} and {MAX_TTL:g} seconds, not {ttl!r}")
     return ttl
 
 
@@ -80,10 +80,10 @@ class Hold:
             OwnershipLost: The ownership may have ended, or belongs to the process from which this one was forked.
         """
         if self._pid != os.getpid():
-            raise OwnershipLost(f"{self.name!r} belongs to the process that this one was forked from")
+            raise OwnershipLost(f"{self.name!r} is owned by the parent of this forked process")
         self._check_expiry()
         if self._reason:
-            raise OwnershipLost(f"{self.name!r} is not owned by this process any more: {self._reason}")
+            raise OwnershipLost(f"{self.name!r} is no longer owned by this process: {self._reason}")
 
     @property
     def _epoch(self) -> int:
@@ -95,9 +95,9 @@ class Hold:
         if now() >= self._due:
             self._lose(STALLED)
         elif self._covered() == ENDED:
-            self._lose("the cluster ended it while this process was busy")
+            self._lose("the cluster ended the lease while this process was busy")
         elif self.left <= 0:
-            hint = f" (no renewer covers a blocked interpreter: {renewer.absent})" if renewer.absent else ""
+            hint = f" (leases are not renewed while the interpreter is blocked: {renewer.absent})" if renewer.absent else ""
             self._lose(f"no renewal was confirmed for {SAFE_FRACTION * self.ttl:g} s{hint}")
 
     def _lose(self, reason: str) -> None:
@@ -113,7 +113,7 @@ class Hold:
             try:
                 self.on_lost()
             except Exception:  # the thread has other holds to renew
-                log.exception("on_lost of %r failed", self.name)
+                log.exception("the on_lost callback of %r failed", self.name)
 
     def _renewed(self, sent: float) -> None:
         """Record the confirmation of a renewal that was sent at time ``sent``."""
@@ -195,9 +195,12 @@ class Hold:
         with contextlib.suppress(HawserError):
             holders = [holder["instance"] for holder in self._db.call("GET", self._path).json()["holders"]]
             if self._db.instance in holders:
-                log.warning("waiting for %r, which this process holds itself; within its own block the wait never ends", self.name)
+                log.warning(
+                    "waiting for %r, which this process already holds; waiting inside the block that holds it is a deadlock",
+                    self.name,
+                )
             elif holders:
-                log.info("waiting for %r, which %s holds", self.name, ", ".join(holders))
+                log.info("waiting for %r, which is held by %s", self.name, ", ".join(holders))
 
     def _borrow(self) -> bool:
         """Use the claim that `hawser agent run` holds for this process, if any. Waiting for that claim would deadlock."""
@@ -235,10 +238,10 @@ class Hold:
                 return
             late += grant["granted"]
             if late >= MAX_LATE_GRANTS and not remaining:
-                raise Busy(f"each grant of {self.name!r} came after its TTL of {self.ttl:g} s; set a longer one")
+                raise Busy(f"every grant of {self.name!r} arrived after its TTL of {self.ttl:g} s had expired; increase the TTL")
             if not grant["granted"] and end is not None and now() >= end:
-                raise Busy(f"{self.name!r} is owned by somebody else")
-        raise OwnershipLost(f"{self.name!r} is not waited for any more")
+                raise Busy(f"{self.name!r} has another owner")
+        raise OwnershipLost(f"the wait for {self.name!r} was cancelled")
 
     def _open(self) -> None:
         """Open a lease, and start renewing it."""
@@ -264,7 +267,7 @@ class Hold:
         self._released = True
         if not (self.lease or self.fence) or self._pid != os.getpid():
             return
-        self._reason = self._reason or "it was given back"  # set before another process can acquire the ownership
+        self._reason = self._reason or "it was released"  # set before another process can acquire the ownership
         self._close()
 
 

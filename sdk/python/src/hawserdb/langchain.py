@@ -118,13 +118,13 @@ class HawserMiddleware(AgentMiddleware[Any, Any, Any]):
     @property
     def _sync(self) -> Run:
         if not isinstance(self._run, Run):
-            raise TypeError("the workflow is a coroutine function; await agent.ainvoke(...) in it")
+            raise TypeError("the workflow is a coroutine function; use await agent.ainvoke(...)")
         return self._run
 
     @property
     def _async(self) -> AsyncRun:
         if not isinstance(self._run, AsyncRun):
-            raise TypeError("the workflow is no coroutine function; call agent.invoke(...) in it")
+            raise TypeError("the workflow is not a coroutine function; use agent.invoke(...)")
         return self._run
 
     def _next(self, kind: str) -> str:

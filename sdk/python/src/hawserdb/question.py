@@ -46,7 +46,7 @@ class Questions:
         own = self._own
         to = own._db._name_of(to)
         if to == own.name:
-            raise Invalid("an agent that asks itself would wait for ever")
+            raise Invalid("an agent cannot ask itself: it would wait forever")
         payload, _ = _state.encode(question)
         with self._version_lock:
             self._ensure_version()
@@ -88,7 +88,7 @@ class Questions:
         try:
             self._own._db.call("POST", "messages/" + to, query=query, headers=headers, body=payload, write=True)
         except NotFound as error:
-            raise _absent(to, "there is no such agent, and nobody runs it") from error
+            raise _absent(to, "the agent does not exist, and no process is running it") from error
 
     def _check_answerer(self, to: str) -> None:
         """Raise NotFound if the agent is done and no process runs it."""
@@ -100,7 +100,7 @@ class Questions:
         if newest and FINISHED in newest.labels and newest.origin is None:
             claim = db.call("GET", "claims/" + to).json()
             if not claim["holders"] and not claim["waiters"]:
-                raise _absent(to, "the agent is done, and nobody runs it")
+                raise _absent(to, "the agent is done, and no process is running it")
 
     def settle(self, consumed: list[int]) -> list[int]:
         """Return the messages that a save consumes: ``consumed`` and the answers, including late ones."""

@@ -73,11 +73,13 @@ class Registration:
         ttl: float,
     ) -> None:
         if not all(isinstance(text, str) for text in (address, *labels, *labels.values())):
-            raise TypeError('the address and the labels of an instance are strings, such as "10.0.0.7:8080"')
+            raise TypeError('the address and the labels of an instance must be strings, such as "10.0.0.7:8080"')
         if inspect.iscoroutinefunction(check):  # an unawaited coroutine would never fail
-            raise TypeError("check is a coroutine function; call it with AsyncHawser.register")
+            raise TypeError("check is a coroutine function; use AsyncHawser.register")
         if not 0 < len(address.encode()) <= MAX_ADDRESS or len("".join((*labels, *labels.values())).encode()) > MAX_LABELS:
-            raise Invalid(f"an instance needs an address of at most {MAX_ADDRESS} bytes, and labels of at most {MAX_LABELS}")
+            raise Invalid(
+                f"an instance requires an address of at most {MAX_ADDRESS} bytes, and labels of at most {MAX_LABELS} bytes"
+            )
         self._db, self._service, self._load, self._check, self._ttl = db, service.removesuffix("/"), load, check, ttl
         self._name = f"{self._service}/{quote(db.instance, safe='$&+=:@')}"
         shed = os.environ.get("HAWSER_SHED", "")
@@ -117,7 +119,7 @@ class Registration:
                         error.detail = before + after
                     self._error = error
                     return
-                log.warning("%r is not registered, and tries again: %s", self._name, error)
+                log.warning("%r is not registered, retrying: %s", self._name, error)
             finally:
                 self._tried.set()
             self._stopped.wait(REFRESH_INTERVAL / 2)
@@ -142,14 +144,14 @@ class Registration:
     def _measure(self) -> dict[str, Any]:
         try:
             load = float(self._load()) if self._load else math.nan
-            problem = "its check fails" if self._check and self._check() is False else ""
+            problem = "the health check failed" if self._check and self._check() is False else ""
         except Exception as error:
             return {"problem": f"{type(error).__name__}: {error}"[:MAX_PROBLEM].encode(errors="replace").decode()}
         return {"problem": problem, "metrics": {"load": load} if math.isfinite(load) else {}}
 
     def _report(self) -> dict[str, Any]:
         at, measured = self._measured
-        late = {"problem": "its check does not return"} if time.monotonic() > at + CHECK_TIMEOUT else {}
+        late = {"problem": "the health check timed out"} if time.monotonic() > at + CHECK_TIMEOUT else {}
         return {"steps": 0, "waiting": True, **measured, **late}
 
     def _sweep(self) -> None:
@@ -291,7 +293,7 @@ class Service:
             instances = list(self._read())
         except HawserError as error:
             if self._known and not self._last_error:
-                log.warning("the instances of %r cannot be listed; the last list stays: %s", self.name, error)
+                log.warning("cannot list the instances of %r, using the previous list: %s", self.name, error)
             self._last_error = error
             return
         with self._lock:

@@ -57,7 +57,7 @@ def require_functions(**functions: object) -> None:
     """Raise TypeError for an argument that is not callable. Such a check would reject every version after a restart."""
     for name, function in functions.items():
         if function is not None and not callable(function):
-            raise TypeError(f"{name}= takes one function, not {function!r}")
+            raise TypeError(f"{name}= must be a single function, not {function!r}")
 
 
 def _generation(seen: str | None) -> int:
@@ -173,7 +173,7 @@ class Turn(Generic[S]):
 
     def _voting(self) -> Voter:
         if not self._voter:
-            raise Invalid("no transaction can change this agent: give run a function prepare=, or wait a call")
+            raise Invalid("no transaction can change this agent: pass prepare= to run(), or pass a function to wait()")
         return self._voter
 
     @contextlib.contextmanager
@@ -355,7 +355,7 @@ class Runner(Generic[S]):
         require_functions(check=check, prepare=prepare)
         for what, function in (("the step", step), ("check", check), ("prepare", prepare)):
             if inspect.iscoroutinefunction(function):
-                raise TypeError(f"{what} is a coroutine function; call it with AsyncHawser.run")
+                raise TypeError(f"{what} is a coroutine function; use AsyncHawser.run")
         self._agent, self._step, self._ttl, self._once, self._limit = db.agent(name), step, ttl, once, limit
         self._transient, self._wait_for_resolution = transient, wait_for_resolution
         self._vitals = vitals or Vitals(self._agent, limit=limit)
@@ -386,14 +386,14 @@ class Runner(Generic[S]):
             self._hold._log_loss = functools.partial(log_loss, self._hold)
             self._vitals.attend(self._hold)
             if self._stopped.is_set():
-                raise OwnershipLost(f"{self._agent.name!r} is not run any more")
+                raise OwnershipLost(f"{self._agent.name!r} is no longer being run")
             try:
                 with held(self._hold, None):
                     return self._work(Owned(self._agent._db, self._hold))
             except _Reclaim:
-                log.info("agent %r is claimed again, so that its effect can be resolved", self._agent.name)
+                log.info("claiming agent %r again so that its effect can be resolved", self._agent.name)
             except _Moved as moved:
-                log.warning("this process waits for the agent again: %s", moved)
+                log.warning("waiting to claim the agent again: %s", moved)
             except HawserError as error:
                 if not self._transient(error):
                     raise
@@ -454,8 +454,8 @@ class Runner(Generic[S]):
         generation = _generation(own.hold._seen)
         if generation and self._generation not in (0, generation) and not own.head and own._db._transport.is_local:
             raise HawserError(
-                f"agent {own.name!r}: the cluster was replaced (`hawser dev` keeps nothing without --data-dir); "
-                "start the program again to work with the new cluster",
+                f"agent {own.name!r}: the cluster was replaced (`hawser dev` keeps no data without --data-dir); "
+                "restart the program to use the new cluster",
                 code="wrong_cluster",
             )
         self._generation = generation
@@ -496,12 +496,12 @@ class Runner(Generic[S]):
                 data = self._load(own, version)
             except (Corrupt, Invalid, VersionGone):
                 continue
-            log.error("agent %r goes back from version %d to %d: %s", own.name, newest.number, version.number, scrub(str(bad)))
+            log.error("rolling back agent %r from version %d to %d: %s", own.name, newest.number, version.number, scrub(str(bad)))
             own.pin(newest.number)  # keep the unusable version for inspection
             own.head = newest.number
             own.rollback(version.number)
             return data
-        raise Corrupt(f"agent {own.name!r} has no version that can be used; nothing was written") from bad
+        raise Corrupt(f"agent {own.name!r} has no usable version; nothing was written") from bad
 
     def _load(self, own: Owned, version: Version) -> bytes:
         """Load a version, migrate it to the current schema, and validate it."""
@@ -509,7 +509,7 @@ class Runner(Generic[S]):
         if self._schema and version.schema != self._schema:
             if version.schema not in self._migrations:
                 raise HawserError(
-                    f"version {version.number} of agent {own.name!r} has the schema {version.schema!r}, and no migration leads "
+                    f"version {version.number} of agent {own.name!r} has schema {version.schema!r}, and there is no migration "
                     f"from it to {self._schema!r}; run the program that wrote it, or add a migration",
                     code="schema",
                 )
@@ -571,7 +571,7 @@ class Runner(Generic[S]):
                 if error.code == "wrong_generation":  # the claim belongs to an earlier generation of the cluster
                     raise _Moved(error.detail) from error
                 if isinstance(error, Conflict) and error.version and error.version.txn:
-                    own.hold._lose(f"version {error.head}, for which an earlier owner voted, has to be loaded first")
+                    own.hold._lose(f"version {error.head}, which a previous owner voted for, must be loaded first")
                     self._check(own)
                 if error.retry == "never" and error.code != "txn_locked":
                     raise
@@ -582,9 +582,9 @@ class Runner(Generic[S]):
     def _back_off(self, error: Exception, own: Owned | None = None) -> None:
         """Wait before a retry. The backoff grows until a step is saved, and is at least the delay that a service requests."""
         requested = retry_after(error)
-        when = f"in {requested:.0f} s" if requested > MAX_BACKOFF else "in a moment"
+        when = f"in {requested:.0f} s" if requested > MAX_BACKOFF else "shortly"
         message = scrub(str(error))  # the health report reaches signals and the webhook
-        log.warning("agent %r goes on %s: %s", self._agent.name, when, message)
+        log.warning("agent %r will retry %s: %s", self._agent.name, when, message)
         reason = f"no agent {error.agent}" if isinstance(error, NotFound) and error.agent else message
         self._last_error = reason[:MAX_REASON] or type(error).__name__
         self._sleep(max(self._next_pause(), requested), own)
@@ -600,13 +600,13 @@ class Runner(Generic[S]):
             if now() >= end:
                 return True
             if own and not own.hold.lease and now() - logged > MAX_BACKOFF:  # `hawser agent run` treats a lack of output as a hang
-                log.warning("agent %r waits for another %.0f s", own.name, end - now())
+                log.warning("agent %r will retry in %.0f s", own.name, end - now())
                 logged = now()
         return False
 
     def _await_resolution(self, own: Owned, unknown: EffectUnknown) -> None:
         """Wait until an effect with an unknown outcome is resolved, or until the claim ends."""
-        log.warning("agent %r waits for a resolution: %s", own.name, unknown)
+        log.warning("agent %r is waiting for an effect to be resolved: %s", own.name, unknown)
         wait = ResolutionWait(own, unknown)
         self._last_error = wait.reason[:MAX_REASON]
         pause = self._next_pause()

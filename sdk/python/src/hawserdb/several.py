@@ -95,7 +95,7 @@ def _load_some(db: Hawser, wanted: Sequence[tuple[str, int]], wait: float) -> It
         elif "delta" in head:  # the node does not verify deltas; for a whole state it looks for an intact copy
             yield from _load_some(db, [(head["agent"], head["version"])], wait)
         else:
-            raise Corrupt(f"version {head['version']} of {head['agent']!r} has another SHA-256 than when it was saved")
+            raise Corrupt(f"version {head['version']} of {head['agent']!r} does not match its SHA-256 checksum")
 
 
 def _parts(body: bytes) -> Iterator[tuple[Any, bytes]]:
@@ -168,7 +168,7 @@ class Transaction(MutableMapping[str, Any]):
         self[name] = state
 
     def __delitem__(self, name: str) -> None:
-        raise TypeError("a transaction deletes no agents; use agent.delete()")
+        raise TypeError("a transaction cannot delete agents; use agent.delete()")
 
     def __iter__(self) -> Iterator[str]:
         return iter(self._agents)

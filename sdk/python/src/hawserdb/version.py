@@ -28,7 +28,7 @@ def header_of(labels: Mapping[str, str] | None) -> dict[str, str]:
         return {}
     for key, value in labels.items():
         if not isinstance(key, str) or not isinstance(value, str):
-            raise TypeError(f"label {key!r} is {value!r}: names and values of labels are strings")
+            raise TypeError(f"label {key!r} is {value!r}: label names and values must be strings")
     return {"Hawser-Label": ", ".join(f"{quote(k, safe='')}={quote(v, safe='')}" for k, v in labels.items())}
 
 

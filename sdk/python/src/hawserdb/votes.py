@@ -67,7 +67,7 @@ Prepare = Callable[[Any, TxnRequest], Any]
 def transact(db: Hawser, payloads: Mapping[str, Any], timeout: float) -> dict[str, int]:
     """Begin a transaction and wait for its decision. See :meth:`Hawser.transact`."""
     if not 0 < timeout <= MAX_TIMEOUT:
-        raise Invalid(f"the timeout of a transaction is above 0 and at most {MAX_TIMEOUT:g} s, not {timeout!r}")
+        raise Invalid(f"the transaction timeout must be greater than 0 and at most {MAX_TIMEOUT:g} s, not {timeout!r}")
     parts = [{"agent": db._name_of(name), **part_of(_state.encode(payload, "payload")[0])} for name, payload in payloads.items()]
     deadline = moment(db._transport.call("GET", "cluster").json()["machine_time"]) + datetime.timedelta(seconds=timeout)
     txn = secrets.token_hex(16)
@@ -81,7 +81,7 @@ def transact(db: Hawser, payloads: Mapping[str, Any], timeout: float) -> dict[st
             raise _aborted(db, txn, error.detail) from None
         if error.retry == "never" and error.code != "request_expired":
             raise
-        raise OutcomeUnknown(f"transaction {txn} may have committed; the states of its agents tell: {error.detail}") from error
+        raise OutcomeUnknown(f"transaction {txn} may have committed; check the states of its agents: {error.detail}") from error
     return {part["agent"]: part.get("version", 0) for part in decided["participants"]}
 
 
@@ -92,7 +92,9 @@ def _aborted(db: Hawser, txn: str, detail: str) -> Aborted:
         votes = db.call("GET", "transactions/" + txn).json()["participants"]
     against = [vote for vote in votes if vote["vote"] == "no" and not vote.get("reason", "").startswith(IN_STEP)]
     if not against:
-        hint = "An owner votes if it runs with prepare=: between steps, and in turn.wait, turn.receive and turn.transact"
+        hint = (
+            "An owner votes only if it runs with prepare=. It votes between steps, and in turn.wait, turn.receive and turn.transact"
+        )
         return Aborted(f"{detail}. {hint}", retry="backoff")
     error = Aborted(detail)
     error.agent, error.reason = against[0]["agent"], against[0].get("reason", "")
@@ -144,7 +146,7 @@ class Voter:
         self.close()
         if self._before is not None and self._unsaved != self._before:
             if _state.encode(state)[0] != self._before:  # if the step catches this error, it is raised again before any save
-                raise HawserError("the step changed its state while it waited, and so did a transaction", retry="backoff")
+                raise HawserError("the step and a transaction both changed the state while the step was waiting", retry="backoff")
             state = _patch(state, self._state_schema.decode(self._unsaved))
             self._unread = (self._before, self._unsaved) if self._is_operand else None
         self._before = None
@@ -199,7 +201,7 @@ class Voter:
                 if not is_transient(error):
                     self._failure = error
                     return
-                log.warning("agent %r votes again in a moment: %s", own.name, scrub(str(error)))
+                log.warning("agent %r will retry voting shortly: %s", own.name, scrub(str(error)))
                 time.sleep(MAX_POLL)
             finally:
                 with self._changed:
@@ -224,7 +226,7 @@ class Voter:
             self._await(lambda: self._is_open)
         duties = self._poll_requests(0)  # the step may have outlasted the transaction
         if duties["head"] > self._own.head:
-            raise OwnershipLost(f"version {duties['head']}, for which an earlier owner voted, has to be loaded first")
+            raise OwnershipLost(f"version {duties['head']}, which a previous owner voted for, must be loaded first")
         if duties.get("turn"):
             self._vote(TxnRequest(duties["turn"]["txn"], payload_of(duties, "payload")))
 
@@ -234,7 +236,7 @@ class Voter:
         result = in_thread(self._prepare, state, request).result(PREPARE_TIME)
         kinds = {type(state), type(result)}
         if len(kinds) > 1 and type(None) not in kinds and kinds != {int, float}:
-            raise TypeError(f"prepare returns the next state or None, not {type(result).__name__}; raise VoteNo to vote no")
+            raise TypeError(f"prepare must return the next state or None, not {type(result).__name__}; raise VoteNo to vote no")
         data, _ = _state.encode(state if result is None else result)
         self._state_schema.verify(data)
         return data
@@ -248,8 +250,8 @@ class Voter:
                 self._own.check()
                 if is_transient(error):
                     raise
-                log.exception("agent %r votes no, because prepare has failed", self._own.name)
-            reason = str(error) if isinstance(error, VoteNo) else f"prepare has failed with {type(error).__name__}"
+                log.exception("agent %r votes no because prepare failed", self._own.name)
+            reason = str(error) if isinstance(error, VoteNo) else f"prepare failed with {type(error).__name__}"
             text = "".join(c if c.isprintable() else " " for c in reason).encode()[:MAX_REASON].decode(errors="ignore").strip()
             self._cast("POST", request, {}, json.dumps({"reason": text or "for no reason given"}).encode())
             return
@@ -307,7 +309,7 @@ class Voter:
         if newest.number == own.head:
             return False
         if newest.txn != request.id:
-            raise OwnershipLost(f"version {newest.number} has to be loaded first")
+            raise OwnershipLost(f"version {newest.number} must be loaded first")
         own._by_txn = (newest.number, own._last_save)
         own._at(newest.number, answer.headers["Hawser-Seen"])
         return True

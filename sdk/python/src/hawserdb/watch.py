@@ -96,7 +96,7 @@ class Watch:
             headers = {"Last-Event-ID": self._after} if self._after else {}
             answer = self._db.call("GET", "events", query=self._query, headers=headers, stream=READ_TIMEOUT)
             if answer.stream is None:
-                raise HawserError("the node ended the watch at once")
+                raise HawserError("the node closed the watch immediately")
             self._connection, self._stream = answer.stream
             if self._try_to_read():
                 return
@@ -124,7 +124,7 @@ class Watch:
         while True:
             line = self._stream.readline().decode() if self._stream else ""
             if not line:
-                raise ConnectionError("the node has ended the watch")
+                raise ConnectionError("the node closed the watch")
             name, _, value = line.rstrip("\n").partition(": ")
             if name:
                 fields[name] = value

@@ -105,7 +105,7 @@ def test_a_session_continues_in_another_folder(hawser: testing.Server, caplog: p
         here, there = ({"project_key": project_key_for_directory(folder), "session_id": "moved"} for folder in ("/here", "/there"))
         await HawserSessionStore(hawser).append(here, [entry(1)])
         assert await HawserSessionStore(hawser).load(there) is None
-        assert "another folder" in caplog.text
+        assert "another directory" in caplog.text
         await HawserSessionStore(hawser, project=here["project_key"]).append(there, [entry(2)])
         assert await HawserSessionStore(hawser, project=here["project_key"]).load(there) == [entry(1), entry(2)]
 

@@ -123,8 +123,8 @@ def test_a_copy_tells_what_the_source_tells(
     said = capsys.readouterr().out.splitlines()
     total = len(copies(target))
     assert said == [
-        f"threads: 2, checkpoints to copy: {total}, there before: 0",
-        f"threads: 2, checkpoints copied: {total}, there before: 0",
+        f"threads: 2, checkpoints to copy: {total}, already present: 0",
+        f"threads: 2, checkpoints copied: {total}, already present: 0",
         f"threads: 2, checkpoints compared: {total}",
     ]
     assert len({*copies(target)}) == total
@@ -209,8 +209,8 @@ def test_verify_names_what_differs(address: str, target: HawserSaver) -> None:
         target.delete_thread("thread-2")
         assert sorted(verify_threads(source, target).problems) == [
             "thread 'thread-0', checkpoint 0004: another writes",
-            "thread 'thread-1': 2 checkpoints are missing, the first is 0001",
-            "thread 'thread-2': 5 checkpoints are missing, the first is 0000",
+            "thread 'thread-1': 2 checkpoints are missing, starting with 0001",
+            "thread 'thread-2': 5 checkpoints are missing, starting with 0000",
         ]
 
 
@@ -238,7 +238,7 @@ def test_a_thread_that_went_on_in_both_is_left(address: str, target: HawserSaver
             crew(source).invoke(Command(resume="there"), where(thread))
         problems = copy_threads(source, target, threads=["mine"]).problems
         assert len(problems) == 2  # the subgraph has one of its own
-        assert all("it has gone on in Hawser and in the source" in problem for problem in problems)
+        assert all("the thread has changed in both Hawser and the source" in problem for problem in problems)
         assert copy_threads(source, target, threads=["other"]).problems == []
     assert crew(target).get_state(where("mine")).values["answer"] == "here"
     assert crew(target).get_state(where("other")).values["answer"] == "there"
@@ -320,9 +320,13 @@ def test_the_source_stays_as_it_is(tmp_path: pathlib.Path, target: HawserSaver, 
 @pytest.mark.parametrize(
     ("made", "code", "said"),
     [
-        (None, 3, "there is no file"),
-        ("CREATE TABLE other (n)", 3, "has no tables of LangGraph's checkpointer"),
-        ("CREATE TABLE checkpoints (checkpoint_id); CREATE TABLE writes (idx)", 1, "setup() migrates them"),
+        (None, 3, "not found; the source must be"),
+        ("CREATE TABLE other (n)", 3, "has no LangGraph checkpointer tables"),
+        (
+            "CREATE TABLE checkpoints (checkpoint_id); CREATE TABLE writes (idx)",
+            1,
+            "To migrate them, call the checkpointer's setup()",
+        ),
     ],
 )
 def test_files_that_cannot_be_copied(
@@ -358,4 +362,4 @@ def test_no_message_has_the_password(nobody: str, monkeypatch: pytest.MonkeyPatc
 @pytest.mark.skipif("postgres" not in DATABASES, reason="HAWSER_SKIP_POSTGRES is set")
 def test_a_database_that_others_made(server: str, monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]) -> None:
     assert command(monkeypatch, "copy", server) == 3
-    assert "has no tables of LangGraph's checkpointer" in capsys.readouterr().err
+    assert "has no LangGraph checkpointer tables" in capsys.readouterr().err

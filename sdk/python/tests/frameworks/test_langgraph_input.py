@@ -37,9 +37,9 @@ def test_an_empty_id_names_no_thread(saver: HawserSaver) -> None:
         saver.delete_for_runs([empty])
         saver.copy_thread(empty, "copy")
         assert list(saver.list(at(empty))) == []
-        with pytest.raises(Invalid, match="needs a thread"):
+        with pytest.raises(Invalid, match="requires a thread id"):
             saver.copy_thread("a", empty)
-        with pytest.raises(Invalid, match="needs a thread"):
+        with pytest.raises(Invalid, match="requires a thread id"):
             saver.own(empty)
     for method in (saver.prune, saver.delete_for_runs):
         with pytest.raises(TypeError, match=r"write \['ab'\]"):

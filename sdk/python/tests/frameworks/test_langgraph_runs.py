@@ -122,7 +122,7 @@ def test_an_async_run_keeps_others_out_until_it_is_cancelled(saver: HawserSaver)
         one = beside(saver, writers="one")
         first = asyncio.create_task(echo(one, hang).ainvoke(HELLO, at(), durability="exit"))
         await reached.wait()
-        with pytest.raises(ConcurrentRun, match="under way"):
+        with pytest.raises(ConcurrentRun, match="another run is in progress"):
             await echo(one).ainvoke(HELLO, at())
         await echo(one).aget_state(at())
         await echo(one).ainvoke(HELLO, at("another thread"))
@@ -154,7 +154,7 @@ def test_a_run_is_refused_if_its_thread_has_gone_on(saver: HawserSaver) -> None:
 
     graph = echo(beside(saver, writers="one"), overtaken)
     echo(saver, interrupt_before=["node"]).invoke(HELLO, at())
-    with pytest.raises(ConcurrentRun, match="has gone on"):
+    with pytest.raises(ConcurrentRun, match="has advanced"):
         graph.invoke(None, at())
 
 
@@ -171,7 +171,7 @@ def test_the_owner_of_a_thread_owns_its_subgraphs(saver: HawserSaver) -> None:
         with pytest.raises(Fenced):
             beside(saver).put_writes(saver.get_tuple(at(checkpoint_ns="new")).config, [("n", 2)], "other task")
         saver.hawser._transport.call("DELETE", f"leases/{own.hold.lease}")
-        with pytest.raises(Exception, match=r"fenced|not owned"):
+        with pytest.raises(Exception, match=r"fenced|no longer owned"):
             put(saver)
     saver.hawser.call("POST", f"open/{saver._prefix}/t", body=b'{"reason": "a test"}')
     put(beside(saver))

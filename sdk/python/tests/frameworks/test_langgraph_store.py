@@ -113,7 +113,7 @@ def test_says_what_it_cannot_do(store: HawserStore) -> None:
     with pytest.warns(UserWarning, match="ignores the query"):
         assert [item.key for item in store.search(("n",), query="knot")] == ["a"]
     for ttl in (-1, math.nan, math.inf, "5"):
-        with pytest.raises(Invalid, match="ttl is a number of minutes"):
+        with pytest.raises(Invalid, match="ttl must be a non-negative number of minutes"):
             store.batch([PutOp(("n",), "b", {}), PutOp(("m",), "b", {}, ttl=ttl)])  # type: ignore[arg-type]
     assert store.get(("n",), "b") is None
     with pytest.raises(InvalidNamespaceError):
@@ -201,7 +201,7 @@ def test_tells_of_embeddings_that_do_not_fit(store: HawserStore) -> None:
     with_model(embed).put(("n",), "old", {})
     zeros = with_model(lambda _: [[0, 0]])
     zeros.put(("n",), "new", {})
-    with pytest.warns(UserWarning, match="another length"):
+    with pytest.warns(UserWarning, match="different length"):
         assert [(item.key, item.score) for item in zeros.search(("n",), query="knot")] == [("new", 0), ("old", None)]
 
 

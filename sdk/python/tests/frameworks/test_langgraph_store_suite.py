@@ -27,7 +27,7 @@ from wait import until
 from hawserdb import Hawser, testing
 from hawserdb.langgraph import HawserStore, _namespace
 
-pytestmark = pytest.mark.filterwarnings("ignore:HawserStore has no search by meaning")
+pytestmark = pytest.mark.filterwarnings("ignore:HawserStore does not support semantic search")
 
 # These tests hold SqliteStore to rules that InMemoryStore does not have: which keys a filter may have, dots in them, tables.
 RULES_OF_SQLITE = (

@@ -140,7 +140,7 @@ def test_a_person_refuses_and_two_calls_have_keys(hawser: testing.Server) -> Non
             return sail._continue(own)
 
     assert sailed("sail", "", "second") == ["The tool call was denied."] * 2
-    with pytest.raises(Invalid, match="two steps 'captain: answer 1'; give each a key of its own"):
+    with pytest.raises(Invalid, match="two steps with the key 'captain: answer 1'; give each step a unique key"):
         sailed("sail-2", "", "")
 
 
@@ -263,5 +263,5 @@ def test_a_workflow_that_is_no_coroutine_is_told_so(hawser: testing.Server) -> N
     def work(run: Any) -> str:
         return Agent(TestModel()).run_sync("Go!", capabilities=[HawserDurability(run)]).output
 
-    with pytest.raises(TypeError, match="`async def`, not a Run"):
+    with pytest.raises(TypeError, match="`async def` workflow, not a Run"):
         finish(hawser, work)

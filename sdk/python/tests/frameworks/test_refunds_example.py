@@ -132,7 +132,7 @@ def test_refunds_are_paid_once_through_a_deploy_and_a_kill(reader, tmp_path):
     new = [reader.start("durable work", "working on", folder) for _ in range(2)]
     reader.wait_until_ready()
     old.terminate()
-    reader.wait(lambda: "takes no new runs" in reader.processes[old][0].read_text())
+    reader.wait(lambda: "accepting no new runs" in reader.processes[old][0].read_text())
     assert reader.finish(17) == "Paid 60, receipt 1."
     assert old.wait(120) == 0
     ledger = reader.ledger()

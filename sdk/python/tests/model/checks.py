@@ -92,7 +92,7 @@ def check_outcome(key: str, history: History, final: str) -> None:
         assert len(receipts) == history.node["times"], "identical calls did not each get a result of their own"
         return
     possible = {*history.answers, *(call.outcome() for call in history.calls if call.end not in ("unrecordable", "interrupted"))}
-    possible.add(f"TimeoutError: step {key!r} has not ended in {TIMEOUT} s")
+    possible.add(f"TimeoutError: step {key!r} timed out after {TIMEOUT} s")
     assert set(history.seen) <= possible, "the program saw an outcome that no call returned and no person gave for it"
 
 

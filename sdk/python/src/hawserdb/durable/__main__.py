@@ -42,34 +42,38 @@ def main() -> None:
 
 def parser() -> argparse.ArgumentParser:
     """Return the parser of the command line."""
-    root = argparse.ArgumentParser(prog="python -m hawserdb.durable", description="Durable runs, at the nodes in $HAWSER_URL.")
+    root = argparse.ArgumentParser(
+        prog="python -m hawserdb.durable", description="Execute and manage durable runs on the cluster at $HAWSER_URL."
+    )
     commands = root.add_subparsers(dest="command", required=True)
-    worker = commands.add_parser("work", help="execute the runs of a module's workflows, also those whose process died")
-    worker.add_argument("module", help="as for python -m; it is imported")
-    worker.add_argument("--threads", type=int, default=8, help="runs at a time (default: %(default)s)")
+    worker = commands.add_parser("work", help="execute the runs of a module's workflows, including runs whose process died")
+    worker.add_argument("module", help="the module to import, named as for python -m")
+    worker.add_argument("--threads", type=int, default=8, help="maximum number of concurrent runs (default: %(default)s)")
     worker.add_argument("--ttl", type=float, default=TTL, help="seconds after which a dead process loses its runs (default: 3)")
-    worker.add_argument("--grace", type=float, default=GRACE, help="seconds that running steps get after SIGTERM (default: 60)")
-    worker.add_argument("--loop-per-run", action="store_true", help="give each coroutine run an event loop of its own")
-    listing = commands.add_parser("list", help="list the runs that have not ended, and what they ask")
-    listing.add_argument("prefix", nargs="?", default="", help="the first segments of their ids")
-    listing.add_argument("--all", action="store_true", help="also those that are done or cancelled")
-    listing.add_argument("--state", choices=STATES, help="only those in this state")
-    status = commands.add_parser("status", help="show the state of a run, and what it waits for")
+    worker.add_argument(
+        "--grace", type=float, default=GRACE, help="seconds to let running steps finish after SIGTERM (default: 60)"
+    )
+    worker.add_argument("--loop-per-run", action="store_true", help="give each async run its own event loop")
+    listing = commands.add_parser("list", help="list unfinished runs and their open questions")
+    listing.add_argument("prefix", nargs="?", default="", help="list only runs whose ids start with these path segments")
+    listing.add_argument("--all", action="store_true", help="include runs that are done or cancelled")
+    listing.add_argument("--state", choices=STATES, help="list only runs in this state")
+    status = commands.add_parser("status", help="show the state of a run and what it is waiting for")
     result = commands.add_parser("result", help="wait until a run is done, and print its result as JSON")
-    result.add_argument("--timeout", type=float, help="seconds to wait at most")
-    answer = commands.add_parser("answer", help="answer the question that a run has open")
+    result.add_argument("--timeout", type=float, help="maximum time to wait, in seconds")
+    answer = commands.add_parser("answer", help="answer an open question of a run")
     for command in (status, result, answer):
-        command.add_argument("run", help="its id")
-    answer.add_argument("answer", help="a text, or JSON with --json")
-    answer.add_argument("--question", default="", help="the question or its first words; needed if there are several")
-    answer.add_argument("--json", action="store_true", help="the answer is JSON")
-    retry = commands.add_parser("retry", help="continue a failed run, or all failed runs below a prefix")
-    cancel = commands.add_parser("cancel", help="end a run permanently, or all runs below a prefix")
-    cancel.add_argument("--reason", default="", help="a note for the status of the run")
+        command.add_argument("run", help="the run id")
+    answer.add_argument("answer", help="a string, or JSON with --json")
+    answer.add_argument("--question", default="", help="the question or its first words; required if several are open")
+    answer.add_argument("--json", action="store_true", help="parse the answer as JSON")
+    retry = commands.add_parser("retry", help="retry a failed run, or all failed runs under a prefix")
+    cancel = commands.add_parser("cancel", help="permanently cancel a run, or all runs under a prefix")
+    cancel.add_argument("--reason", default="", help="a reason to show in the run's status")
     for command in (retry, cancel):
         target = command.add_mutually_exclusive_group(required=True)
-        target.add_argument("run", nargs="?", help="its id")
-        target.add_argument("--prefix", help="the first segments of the ids; prints each id")
+        target.add_argument("run", nargs="?", help="the run id")
+        target.add_argument("--prefix", help="select runs whose ids start with these path segments, and print each id")
     return root
 
 
@@ -88,14 +92,14 @@ def run(arguments: argparse.Namespace) -> None:
         try:
             value = json.loads(arguments.answer) if arguments.json else arguments.answer
         except json.JSONDecodeError as error:
-            sys.exit(f"the answer is not JSON ({error}); without --json it is a text")
+            sys.exit(f"the answer is not valid JSON ({error}); omit --json to send a string")
         control.answer(arguments.run, value, question=arguments.question)
     elif arguments.command == "retry" and arguments.run is None:
-        report(control.retry_each(arguments.prefix, Hawser()), f"no run below {arguments.prefix!r} has failed")
+        report(control.retry_each(arguments.prefix, Hawser()), f"no failed runs under {arguments.prefix!r}")
     elif arguments.command == "retry":
         control.retry(arguments.run)
     elif arguments.run is None:
-        report(control.cancel_each(arguments.prefix, arguments.reason, Hawser()), f"no run below {arguments.prefix!r} is active")
+        report(control.cancel_each(arguments.prefix, arguments.reason, Hawser()), f"no active runs under {arguments.prefix!r}")
     else:
         control.cancel(arguments.run, reason=arguments.reason)
 
@@ -113,20 +117,20 @@ def report(run_ids: Iterator[str], if_none: str) -> None:
 def work(module: str, threads: int, ttl: float, grace: float = GRACE, loop_per_run: bool = False) -> None:
     """Execute the runs of a module's workflows until SIGINT or SIGTERM."""
     if threads < 1:
-        sys.exit(f"--threads is {threads}, so the worker would do nothing; set it to 1 or more")
+        sys.exit(f"--threads must be at least 1, not {threads}")
     sys.path.insert(0, "")
     try:
         names = vars(importlib.import_module(module))
     except ModuleNotFoundError as error:
         if not error.name or not f"{module}.".startswith(f"{error.name}."):
             raise  # the module is there, and imports one that is not
-        sys.exit(f"there is no module {module!r} in this folder or among the installed ones; for orders.py write orders")
+        sys.exit(f"module {module!r} not found in the current directory or the installed packages; for orders.py, pass orders")
     found: dict[str, AnyWorkflow] = {}
     for item in names.values():
         if isinstance(item, WorkflowFunction) and found.setdefault(item.full_name, item) is not item:
-            sys.exit(f"module {module!r} has two workflows {item.full_name!r}; give one of them another name=")
+            sys.exit(f"module {module!r} has two workflows named {item.full_name!r}; rename one with name=")
     if not found:
-        sys.exit(f"module {module!r} has no function that is marked with @durable.workflow")
+        sys.exit(f"module {module!r} has no function decorated with @durable.workflow")
     worker = Worker(Hawser(), found, threads, ttl, grace=grace, loop_per_run=loop_per_run, signal_delay=SIGNAL_DELAY)
     run_until_signal(worker, f"working on {', '.join(found)}")
     if worker.has_left_threads:  # Python would wait for some of them

@@ -81,7 +81,7 @@ class Claim:
             except HawserError as error:
                 if (error.retry == "never" and error.code not in ("storage_full", "busy")) or now() >= began + self.linger:
                     raise
-                log.warning("run %r is saved again in a moment: %s", self.own.name, error)
+                log.warning("cannot save run %r, retrying shortly: %s", self.own.name, error)
             wait([self.over], pause * random.uniform(0.5, 1))  # noqa: S311
             pause = min(2 * pause, MAX_PAUSE)
         raise OwnershipLost(f"{self.own.name!r} is no longer owned by this process")

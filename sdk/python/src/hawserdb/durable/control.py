@@ -49,14 +49,14 @@ def _choose(run_id: str, questions: Questions, beginning: str) -> str:
     """Return the one open question that a caller means."""
     open_questions = [text for text, record in questions.items() if "answer" not in record]
     if not open_questions:
-        raise Invalid(f"run {run_id!r} asks nothing now")
+        raise Invalid(f"run {run_id!r} has no open questions")
     if beginning and beginning in questions and beginning not in open_questions:
-        raise Invalid(f"question {beginning!r} of run {run_id!r} has an answer already; the run asks: {' | '.join(open_questions)}")
+        raise Invalid(f"question {beginning!r} of run {run_id!r} is already answered; open questions: {' | '.join(open_questions)}")
     found = [beginning] if beginning in open_questions else [text for text in open_questions if text.startswith(beginning)]
     if len(found) != 1:
         asked = " | ".join(open_questions)
         which = f"begin with {beginning!r}" if beginning else "are open"
-        raise Invalid(f"{len(found)} questions of run {run_id!r} {which}; name one of: {asked}")
+        raise Invalid(f"{len(found)} questions of run {run_id!r} {which}; specify one of: {asked}")
     return found[0]
 
 
@@ -64,18 +64,18 @@ def _answer(run_id: str, value: Any, hawser: Hawser | None, choose: Callable[[Qu
     """Choose a question from those that a run has now, and answer it unless it has closed by the time the run is free."""
     agent = agent_of(run_id, hawser)
     if (state := agent.load(default=None)) is None:
-        raise NotFound(f"there is no run {run_id!r}")
+        raise NotFound(f"run {run_id!r} not found")
     check_is_run(agent.name, state)
     question = choose(state["questions"])
     if any("began" in record for record in state["steps"].values()) and (owner := agent.show().owner):
-        log.info("the answer waits until %s has ended the steps of run %r", owner, run_id)
+        log.info("waiting for %s to finish the steps of run %r before answering", owner, run_id)
     with agent.claim() as own, contextlib.closing((journal := Journal(own)).claim):
         choices = journal.open_questions().get(question)
         if choices is None or journal.questions[question].get("id") != state["questions"][question].get("id"):
-            raise Invalid(f"run {run_id!r} no longer asks {question!r}; it was answered or withdrawn meanwhile")
+            raise Invalid(f"run {run_id!r} no longer asks {question!r}; the question was answered or withdrawn")
         kept = values_of(journal.format).pack("answer", value, "the answer")
         if choices and kept["answer"] not in choices:
-            raise Invalid(f"{value!r} is no answer to {question!r}; choose one of: {', '.join(map(str, choices))}")
+            raise Invalid(f"{value!r} is not a valid answer to {question!r}; choose one of: {', '.join(map(str, choices))}")
         journal.note(question, kept)
         journal.claim.linger = SAVE_TIMEOUT
         journal.save()
@@ -127,7 +127,7 @@ def cancel(id: str, *, reason: str = "", hawser: Hawser | None = None) -> None: 
                 journal.claim.linger = SAVE_TIMEOUT
                 journal.save()
     if labels[STATUS] == DONE:
-        raise Invalid(f"run {id!r} is done, and cannot be cancelled")
+        raise Invalid(f"run {id!r} is done and cannot be cancelled")
 
 
 def retry_all(prefix: str, *, hawser: Hawser | None = None) -> list[str]:
@@ -169,7 +169,7 @@ def retry_each(prefix: str, hawser: Hawser) -> Iterator[str]:
 def cancel_each(prefix: str, reason: str, hawser: Hawser) -> Iterator[str]:
     """Cancel the runs below a prefix, and yield the id of each."""
     if not prefix or not prefix.strip("/"):
-        raise Invalid("the prefix is empty, which would cancel every run; name the first segment of the ids")
+        raise Invalid("an empty prefix would cancel every run; specify at least the first segment of the run ids")
     active = (run.id for run in inspection.list(prefix, hawser=hawser) if run.state != CANCELLING)
     return _change_each(active, lambda run_id: cancel(run_id, reason=reason, hawser=hawser))
 
@@ -179,7 +179,7 @@ def _change_each(run_ids: Iterable[str], change: Callable[[str], None]) -> Itera
         try:
             change(run_id)
         except (Invalid, NotFound) as error:  # it has changed since it was listed
-            log.warning("run %r is skipped: %s", run_id, error)
+            log.warning("skipping run %r: %s", run_id, error)
         else:
             yield run_id
 

@@ -96,7 +96,7 @@ def step(
 
 def _wrap(function: Callable[..., Any], given_name: str | None, policy: Policy) -> Callable[..., Any]:
     if not callable(function):
-        raise TypeError(f"a step is a function, not {function!r}; to name it, write @durable.step(name=...)")
+        raise TypeError(f"a step must be a function, not {function!r}; to name a step, write @durable.step(name=...)")
     name = given_name or getattr(function, "__qualname__", type(function).__name__).rpartition("<locals>.")[2]
     module = "" if given_name else program_of(str(getattr(function, "__module__", "")))
     _modules[name].add(module)

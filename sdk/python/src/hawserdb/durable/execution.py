@@ -270,7 +270,7 @@ class Execution:
     def fail(self, error: Exception) -> NoReturn:
         """Fail the run with an error that the workflow cannot catch. The run continues after the answer ``again``."""
         self.ask(f"{FAILED}{error}. Try it again?", ["again"], error)
-        raise AssertionError("resume forgets the answer to a failure before the workflow is called")
+        raise AssertionError("unreachable: resume clears the answer to a failure before it calls the workflow")
 
     def note_error(self, key: str, error: BaseException) -> None:
         """Note that a step raises an error. The members of a group count too, because ``except*`` makes new groups."""

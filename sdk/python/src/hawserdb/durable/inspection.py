@@ -50,7 +50,7 @@ class RunFailed(HawserError):
     """A run has failed. It continues after :func:`durable.retry`, or the answer ``again``."""
 
     code = "run_failed"
-    advice = "To repeat the failed step, answer the run with: again"
+    advice = "To retry the failed step, answer the run with: again"
 
 
 class RunCancelled(HawserError):
@@ -88,7 +88,7 @@ class RunStatus:
     def __str__(self) -> str:
         head = f"run {self.id!r} of {self.workflow} is {self.state}"
         if self.owner or self.state == "open":
-            head += f", in {self.owner}" if self.owner else ", and no worker has it"
+            head += f", in {self.owner}" if self.owner else ", and no worker is executing it"
         head += f" until {self.wakes_at:%Y-%m-%d %H:%M:%S} UTC" if self.wakes_at else ""
         head += f": {self.reason}" if self.reason and self.state in (CANCELLED, CANCELLING) else ""
         return "\n    ".join([head, *(f"step {key!r} {how}" for key, how in self.steps.items()), *self._asked()])
@@ -127,7 +127,7 @@ def list(prefix: str = "", *, ended: bool = False, hawser: Hawser | None = None)
         The status of each run, in the order of the ids.
     """
     if not isinstance(prefix, str):
-        raise TypeError(f"the prefix is the first segments of the ids, a text such as 'shop', not {prefix!r}")
+        raise TypeError(f"the prefix must be a string with the first segments of the run ids, such as 'shop', not {prefix!r}")
     hawser = client_of(hawser)
     for found in hawser.agents((PREFIX + prefix).rstrip("/")):
         state = found.version.labels.get(STATUS) if found.version else None
@@ -166,7 +166,7 @@ def await_result(
 ) -> Any:
     """Do what :func:`result` does. With ``waits_for_again`` a failure is logged, and the wait continues."""
     if timeout is not None and not (isinstance(timeout, (int, float)) and timeout >= 0):
-        raise Invalid(f"timeout must be a number of seconds from 0 on, not {timeout!r}")
+        raise Invalid(f"timeout must be a non-negative number of seconds, not {timeout!r}")
     agent, end = agent_of(id, hawser), now() + (math.inf if timeout is None else timeout)
     logged = 0  # the last version that the log has named
     quiet = now() + LOG_WAIT_AFTER if timeout is None else math.inf  # until when the wait logs nothing
@@ -180,13 +180,13 @@ def await_result(
             has_failed = found.state == "failed"
             if has_failed and not waits_for_again:
                 raise RunFailed(f"run {id!r} has failed: {found.reason}")
-            log.log(logging.WARNING if has_failed else logging.INFO, "result() waits: %s", found)
+            log.log(logging.WARNING if has_failed else logging.INFO, "result() is waiting: %s", found)
             quiet = math.inf
         if now() >= quiet:
             quiet, is_left = math.inf, version.labels.get(STATUS) == OPEN and not owner
-            log.log(logging.WARNING if is_left else logging.INFO, "result() waits: %s", _status(agent, version, owner))
+            log.log(logging.WARNING if is_left else logging.INFO, "result() is waiting: %s", _status(agent, version, owner))
         if (left := end - now()) <= 0:
-            raise TimeoutError(f"there is no result after {timeout:g} s: {_status(agent, version, owner)}")
+            raise TimeoutError(f"no result after {timeout:g} s: {_status(agent, version, owner)}")
         return min(left, max(quiet - now(), 0.001))
 
     wait_for(agent, remaining, stop)
@@ -232,9 +232,9 @@ def newest(agent: Agent) -> tuple[Version, str]:
         found = agent.show()
         if found.version:
             if STATUS not in found.version.labels:
-                raise Invalid(f"agent {agent.name!r} is no durable run")
+                raise Invalid(f"agent {agent.name!r} is not a durable run")
             return found.version, found.owner
-    raise NotFound(f"there is no run {agent.name.removeprefix(PREFIX)!r}")
+    raise NotFound(f"run {agent.name.removeprefix(PREFIX)!r} not found")
 
 
 def _status(agent: Agent, version: Version, owner: str) -> RunStatus:

@@ -37,9 +37,9 @@ CLEANED = "cleaned"  # the label of a cancelled run that has no cleanup left; th
 def agent_of(id: str, hawser: Hawser | None) -> Agent:  # noqa: A002
     """Return the agent that keeps a run."""
     if not isinstance(id, str):
-        raise TypeError(f"the first argument is the id of the run, a text such as 'order-17', not {id!r}")
+        raise TypeError(f"the first argument must be the run id, a string such as 'order-17', not {id!r}")
     if not all(id.split("/")):
-        raise Invalid(f"{id!r} is no id of a run: it is empty, or has a slash at either end or two together")
+        raise Invalid(f"invalid run id {id!r}: must not be empty, start or end with a slash, or contain consecutive slashes")
     return client_of(hawser).agent(PREFIX + id)
 
 
@@ -92,9 +92,11 @@ def values_of(run_format: int, edit_for_old_workers: Callable[[str, Any], Any] =
 def check_is_run(name: str, state: Any) -> None:
     """Raise Invalid unless a state is that of a run in a format that this package knows."""
     if not isinstance(state, dict) or not {"workflow", "input", "steps", "questions"} <= state.keys():
-        raise Invalid(f"agent {name!r} is no durable run")
+        raise Invalid(f"agent {name!r} is not a durable run")
     if format_of(state) > FORMAT:
-        raise Invalid(f"run {name!r} has format {format_of(state)}, and this package reads up to {FORMAT}; upgrade hawserdb")
+        raise Invalid(
+            f"run {name!r} has format {format_of(state)}, but this package supports formats up to {FORMAT}; upgrade hawserdb"
+        )
 
 
 def has_outcome(record: Mapping[str, Any]) -> bool:

@@ -62,7 +62,7 @@ def _monitor(execution: Execution, ended: threading.Event) -> None:
                 execution.abandon(OPEN)
     except HawserError as error:
         if not execution.is_abandoned:
-            log.warning("run %r ends in this process: %s", execution.id, error)
+            log.warning("stopping run %r in this process: %s", execution.id, error)
         journal.claim.close()
     if journal.claim.over.done() and journal.about.get("cleanup") and not journal.needs_cleanup:
         in_thread(_hold_back_cleanup, execution)
@@ -76,7 +76,7 @@ def _check_attempt(execution: Execution, attempt: Attempt) -> None:
         log.warning("run %r: step %r has been running for %.0f s", execution.id, attempt.key, seconds)
     attempt.overdue += execution.now() > attempt.due
     if attempt.overdue == OVERDUE:
-        log.warning("run %r waits for a person: step %r has not ended in %.0f s", execution.id, attempt.key, seconds)
+        log.warning("run %r needs manual intervention: step %r has not finished after %.0f s", execution.id, attempt.key, seconds)
         execution.is_waiting = True
         execution.journal.ask(in_doubt(attempt.key), ())
         execution.abandon(WAITING)

@@ -37,11 +37,11 @@ class Policy:
 
     def __post_init__(self) -> None:
         if self.retries is not None and not (isinstance(self.retries, (int, float)) and self.retries >= 0):
-            raise Invalid(f"retries must be a number from 0 on, not {self.retries!r}")
+            raise Invalid(f"retries must be a non-negative number, not {self.retries!r}")
         if not (isinstance(self.pause, (int, float)) and 0 <= self.pause < math.inf):
-            raise Invalid(f"pause must be a number of seconds from 0 on, not {self.pause!r}")
+            raise Invalid(f"pause must be a non-negative number of seconds, not {self.pause!r}")
         if self.timeout is not None and not (isinstance(self.timeout, (int, float)) and self.timeout > 0):
-            raise Invalid(f"timeout must be a number of seconds above 0, not {self.timeout!r}")
+            raise Invalid(f"timeout must be a positive number of seconds, not {self.timeout!r}")
 
     def repeats(self, error: BaseException, failures: int) -> bool:
         """Report whether another attempt follows after a number of failed attempts."""

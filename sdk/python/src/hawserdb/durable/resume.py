@@ -76,7 +76,7 @@ def resume(
             if not _is_retried(execution, error, failures):
                 _fail(execution, error)
                 raise
-            log.warning("run %r failed outside of its steps, and is retried: %s", execution.id, describe(error))
+            log.warning("run %r failed outside its steps, retrying: %s", execution.id, describe(error))
             pause = 0 if execution.clock.skips else BODY.pause_after(failures, error)
         concurrent.futures.wait([journal.claim.over, execution.draining], pause, concurrent.futures.FIRST_COMPLETED)
         if execution.draining.done():
@@ -84,9 +84,9 @@ def resume(
     with contextlib.suppress(OwnershipLost):
         journal.save(WAITING if execution.is_waiting else SLEEPING if execution.wake < math.inf else OPEN, execution.wake)
         if execution.is_waiting:
-            log.info("run %r waits for a person: %s", execution.id, " | ".join(journal.open_questions()))
+            log.info("run %r is waiting for an answer: %s", execution.id, " | ".join(journal.open_questions()))
         elif execution.wake < math.inf:
-            log.info("run %r sleeps for %.0f s", execution.id, execution.wake - execution.clock())
+            log.info("run %r is sleeping for %.0f s", execution.id, execution.wake - execution.clock())
     raise execution.error or Stopped
 
 
@@ -146,7 +146,7 @@ def _counted(execution: Execution) -> Iterator[None]:
     journal = execution.journal
     deaths = journal.about.get("starts", 0)
     if deaths >= MAX_DEATHS:
-        log.warning("run %r has ended %d processes, and needs a person's answer", execution.id, deaths)
+        log.warning("run %r needs an answer to continue: %d processes died while executing it", execution.id, deaths)
         execution.decide(DIED, ["again"])
         deaths = SUSPECT
     if deaths >= SUSPECT:

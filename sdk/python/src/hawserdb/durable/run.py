@@ -107,7 +107,7 @@ class Run:
             Exception: The recorded error of the function's last attempt.
         """
         if inspect.iscoroutinefunction(call):
-            raise TypeError(f"the function of step {key!r} is a coroutine function; make the workflow one too")
+            raise TypeError(f"the function of step {key!r} is a coroutine function; define the workflow with async def")
         return cast("T", self._perform(StepCall(key, call, args, Policy(once, retries, pause, timeout), kwargs)))
 
     def _step(self, key: str, call: Callable[..., Any], args: Sequence[Any], policy: Policy) -> Any:
@@ -236,11 +236,11 @@ class Run:
         step = StepCall(key, call, args, Policy(once, retries, pause, timeout), kwargs, is_keyless=True)
         journal, (_, outer) = self._execution.journal, self._execution.scope()
         if outer:
-            raise Invalid(f"on_cancel is called inside of step {outer!r} of run {self.id!r}; call it in the workflow itself")
+            raise Invalid(f"on_cancel was called inside step {outer!r} of run {self.id!r}; call it in the workflow itself")
         if journal.format == FORMAT:
             journal.about.setdefault("cleanup", True)
         elif not self._cleanup:
-            log.warning("on_cancel has no effect in run %r, which a release before 0.3.0 started", self.id)
+            log.warning("on_cancel has no effect in run %r, which was started by a release before 0.3.0", self.id)
         self._cleanup[token := object()] = step
 
         def remove() -> None:
@@ -263,7 +263,7 @@ def _seconds_of(when: When) -> float:
         return min(when.timestamp(), LAST_DAY)
     seconds = when.total_seconds() if isinstance(when, datetime.timedelta) else when
     if not (isinstance(seconds, (int, float)) and -math.inf < seconds < MAX_DURATION):
-        raise Invalid(f"a wait takes seconds from now (up to 30 years), a timedelta or a datetime, not {when!r}")
+        raise Invalid(f"the time to wait must be a number of seconds (at most 30 years), a timedelta or a datetime, not {when!r}")
     return float(seconds)
 
 
@@ -273,7 +273,7 @@ def _complete(coroutine: Coroutine[Any, Any, T]) -> T:
         coroutine.send(None)
     except StopIteration as end:
         return cast("T", end.value)
-    raise AssertionError("a blocking step has suspended")
+    raise AssertionError("a synchronous step suspended unexpectedly")
 
 
 class AsyncRun:

@@ -48,12 +48,12 @@ class Series:
         skip_if_running: bool = False,
     ) -> None:
         if not (isinstance(name, str) and name):
-            raise Invalid(f"the name of a series is a text that is not empty, not {name!r}")
+            raise Invalid(f"the series name must be a non-empty string, not {name!r}")
         if not (isinstance(length, datetime.timedelta) and SECOND <= length <= 36500 * DAY and not length % SECOND):
-            raise Invalid(f"a period is a timedelta of whole seconds, from a second to 100 years, not {length!r}")
+            raise Invalid(f"the period must be a timedelta of whole seconds between 1 second and 100 years, not {length!r}")
         since = EPOCH if since is None else since
         if not isinstance(since, datetime.datetime) or since.utcoffset() is None:
-            raise Invalid(f"since is a datetime with a time zone, so that all workers agree; {since!r} is not")
+            raise Invalid(f"since must be a datetime with a time zone, so that all workers agree, not {since!r}")
         self.name, self._length, self._catch_up = name, length, catch_up
         self._workflow, self._skip_if_running = workflow, skip_if_running
         # since=datetime.now() differs in each process, so such a series counts from its recorded period instead.
@@ -80,7 +80,7 @@ class Series:
             self._save(agent, until.replace(microsecond=until.microsecond or 1), {})
             return now
         if not (isinstance(state, dict) and state.keys() == {"started_until"}):
-            raise Invalid(f"agent {agent.name!r} is a run or has another use; give the series another name")
+            raise Invalid(f"agent {agent.name!r} exists and is not a series; choose another series name")
         version = agent.show().version
         if not version or version.number != agent.head:
             return now
@@ -101,19 +101,19 @@ class Series:
             self._waiting_since = self._waiting_since or now
             if now < self._waiting_since + TAKEOVER:
                 return now + SECOND
-            log.warning("workflow %r takes over series %r from workflow %r", self._workflow, self.name, owner)
+            log.warning("workflow %r is taking over series %r from workflow %r", self._workflow, self.name, owner)
 
         if PENDING in labels:
             period = datetime.datetime.fromisoformat(labels[PENDING])
         else:
             newest = self._first_after(self._waiting_since or now) - 1  # periods that began during a takeover were not missed
             if first < newest and not self._catch_up:
-                log.warning("series %r skips %d periods in which no worker ran", self.name, newest - first)
+                log.warning("series %r skipped %d periods in which no worker was running", self.name, newest - first)
                 first = newest
             period = self._begin(first)
             previous = datetime.datetime.fromisoformat(labels.get(LAST_RUN) or state["started_until"])
             if self._skip_if_running and self._is_active(hawser, previous):
-                log.info("series %r skips %s, because run %r is active", self.name, period, self._run_id(previous))
+                log.info("series %r skipped %s because run %r is still active", self.name, period, self._run_id(previous))
                 self._save(agent, period, {LAST_RUN: previous.isoformat()})
                 return now
             self._save(agent, until, {**labels, PENDING: period.isoformat()})
@@ -128,8 +128,8 @@ class Series:
             return False
         if not self._seen or self._seen[0] != owner:
             log.error(
-                "series %r is used by workflow %r, so workflow %r gets no run in any period that both have; "
-                "give one of the two series another name, unless you have renamed the workflow",
+                "series %r is already used by workflow %r, so workflow %r does not run in periods that both share; "
+                "rename one of the two series, unless you have renamed the workflow",
                 *(self.name, owner, self._workflow),
             )
         if self._seen != (owner, until):

@@ -278,7 +278,7 @@ class SharedLoop(BaseLoop):
         self._logged[tenant.workflow] = time.monotonic()
         log.warning(
             "workflow %r blocks the event loop in run %r%s, which delays other runs; "
-            "if that recurs, await asyncio.to_thread(...) there, or set loop_per_run=True if it shares no async client",
+            "if this recurs, use await asyncio.to_thread(...) there, or set loop_per_run=True if runs share no async client",
             tenant.workflow,
             tenant.run_id,
             f" at {frame.f_code.co_filename}:{frame.f_lineno}" if frame else "",

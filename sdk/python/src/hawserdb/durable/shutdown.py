@@ -37,7 +37,7 @@ def run_until_signal(worker: Worker, greeting: str) -> None:
     while not (received or ended.wait(POLL_INTERVAL)):
         pass
     if received:
-        log.info("%s: the worker takes no new runs, and lets its running steps finish", signal.Signals(received[0]).name)
+        log.info("received %s: accepting no new runs, and waiting for running steps to finish", signal.Signals(received[0]).name)
     outcome.result()
 
 

@@ -66,7 +66,7 @@ class StepCall:
 
     def __post_init__(self) -> None:
         if not callable(self.function):
-            raise TypeError(f"step {self.key!r} needs a function: write step(key, pay, order), not step(key, pay(order))")
+            raise TypeError(f"step {self.key!r} requires a function: write step(key, pay, order), not step(key, pay(order))")
 
     def arguments(self) -> Sequence[Any]:
         """Return the values that a replay compares."""
@@ -149,7 +149,7 @@ class Step:
         name = f"{key} #{count + 1}" if count else key
         overlaps = name in execution.running or (last in execution.running and last not in execution.cancelled)
         if first != digest or overlaps or (count and (name in self._replay.seen or self.policy.once)):
-            raise Invalid(f"run {execution.id!r} has two steps {key!r}; give each a key of its own")
+            raise Invalid(f"run {execution.id!r} has two steps with the key {key!r}; give each step a unique key")
         self._replay.seen[key] = count + 1, digest
         return name
 
@@ -337,9 +337,7 @@ class Step:
             if error is None or is_last or self._is_cancelled:
                 self._error = error
                 return await self._finish(began, self._ended(value, error, began))
-            log.warning(
-                "run %r: attempt %d of step %r failed, and is retried: %s", execution.id, failures, self.key, describe(error)
-            )
+            log.warning("run %r: attempt %d of step %r failed, retrying: %s", execution.id, failures, self.key, describe(error))
             due = execution.clock() + policy.pause_after(failures, error)
             await self._finish(began, {**self._base, "failures": failures, "last": describe(error), "next": due})
             if policy.replays:
@@ -386,7 +384,7 @@ class Step:
             if self.policy.once:
                 ended.add_done_callback(lambda late: in_thread(self._record_late, began, late.result()))
                 execution.decide(in_doubt(self.key))
-            return None, TimeoutError(f"step {self.key!r} has not ended in {self._timeout:g} s")
+            return None, TimeoutError(f"step {self.key!r} timed out after {self._timeout:g} s")
         if ended[1] is not None and not isinstance(ended[1], FAILURES):
             raise ended[1]
         if attempt.is_over and not self._is_cancelled:  # the function has swallowed Stopped

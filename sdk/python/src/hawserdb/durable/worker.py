@@ -62,7 +62,7 @@ class Worker:
         signal_delay: float = 0,
     ) -> None:
         if not grace >= 0:
-            raise Invalid(f"grace must be a number of seconds from 0 on, not {grace!r}")
+            raise Invalid(f"grace must be a non-negative number of seconds, not {grace!r}")
         self._hawser, self._workflows, self._ttl = hawser, list(workflows.values()), checked_ttl(ttl)
         self._grace, self._signal_delay, self._runner = grace, signal_delay, run_on_new_loop if loop_per_run else None
         self._backlog = Backlog(self._workflows, threads, self._end_watch)
@@ -118,7 +118,7 @@ class Worker:
             try:
                 self._find()
             except HawserError as error:
-                log.warning("the worker looks for runs again in a moment: %s", error)
+                log.warning("the worker cannot poll for runs, retrying shortly: %s", error)
                 self._stopped.wait(PAUSE)
 
     def _tend(self) -> None:
@@ -134,7 +134,7 @@ class Worker:
                 logged.pop(job, None)
             except HawserError as error:
                 if logged.get(job) != error.code:
-                    log.warning("the worker cannot %s, and keeps trying: %s", job, error)
+                    log.warning("the worker cannot %s, retrying: %s", job, error)
                 logged[job] = error.code
 
         def advance(workflow: AnyWorkflow, series: Series) -> None:
@@ -189,7 +189,7 @@ class Worker:
             self._backlog.add(agent.name, found[0], wake)
         elif name not in self._foreign and len(self._foreign) < MAX_FOREIGN:
             self._foreign.add(name)
-            log.info("run %r is left to other workers, as are all runs of the workflow %r", agent.name, display_name(name))
+            log.info("leaving run %r, and all other runs of workflow %r, to other workers", agent.name, display_name(name))
 
     def _known_as(self, name: str) -> list[AnyWorkflow]:
         return [workflow for workflow in self._workflows if name in workflow._names]
@@ -213,9 +213,9 @@ class Worker:
             if self._stopped.is_set() and isinstance(error, KeyboardInterrupt):
                 log.warning("run %r was interrupted by the shutdown", name)
             elif is_outage:
-                log.warning("run %r is tried again in a moment: %s", name, error)
+                log.warning("retrying run %r shortly: %s", name, error)
             else:
-                log.exception("run %r has failed", name)
+                log.exception("run %r failed", name)
             if isinstance(error, HawserError):
                 self._stopped.wait(PAUSE)  # so that a run that cannot even be saved is not tried all the time
             return is_outage
@@ -254,7 +254,7 @@ class Worker:
             if not ended.done():
                 self.has_left_threads = True
             elif isinstance(error := ended.exception(), _Declined):
-                log.warning("run %r is left to workers with other code: %s", agent.name.removeprefix(PREFIX), error)
+                log.warning("leaving run %r to workers with different code: %s", agent.name.removeprefix(PREFIX), error)
                 self._decline(agent.name, version.number, workflow)
             else:
                 ended.result()
@@ -268,14 +268,14 @@ class Worker:
         """
         state = execution.journal.about
         if reason := workflow._refusal_of(state):
-            return f"workflow {workflow.name!r} cannot take its arguments: {reason}"
+            return f"workflow {workflow.name!r} does not accept the run's arguments: {reason}"
         if was_declined or ("starts" in state and state.get("started_at", 0) < self._started_at):
             return ""
         try:
             for name in state.keys() & {"input", "keywords"}:
                 execution.values.check_restorable(name, state)
         except Invalid as error:
-            return f"its input{error.detail}"
+            return f"the run's input{error.detail}"
         return ""
 
     def _decline(self, name: str, version: int, workflow: AnyWorkflow) -> None:
@@ -307,6 +307,6 @@ class Worker:
 def _release(execution: Execution) -> None:
     """Give up a run whose steps have outlasted the grace period. The next owner treats them as after a crash."""
     steps = ", ".join(map(repr, sorted(execution.running))) or "none"
-    log.warning("run %r is released at the end of the grace period; steps without a saved outcome: %s", execution.id, steps)
+    log.warning("releasing run %r at the end of the grace period; steps without a saved outcome: %s", execution.id, steps)
     execution.journal.claim.linger = RELEASE_TIMEOUT
     execution.abandon(WAITING if execution.is_waiting else OPEN)

@@ -75,11 +75,13 @@ class WorkflowFunction(Generic[P, R]):
         loop_per_run: bool = False,
     ) -> None:
         if not callable(function):
-            raise TypeError(f"a workflow is a function, not {function!r}; to name it, write @durable.workflow(name=...)")
+            raise TypeError(
+                f"a workflow must be a function, not {function!r}; to name a workflow, write @durable.workflow(name=...)"
+            )
         if name is not None and not (isinstance(name, str) and name):
-            raise Invalid(f"the name of a workflow is a text that is not empty, not {name!r}")
+            raise Invalid(f"the workflow name must be a non-empty string, not {name!r}")
         if not isinstance(priority, int) or not (limit is None or (isinstance(limit, int) and limit > 0)):
-            raise Invalid(f"priority is a whole number, and limit a number of runs from 1 on, not {priority!r} and {limit!r}")
+            raise Invalid(f"priority must be an integer and limit a positive integer, not {priority!r} and {limit!r}")
         self._priority, self._limit, self._loop_per_run = priority, limit, loop_per_run
         self.__doc__ = function.__doc__
         self.name: str = name or function.__name__
@@ -151,7 +153,7 @@ class WorkflowFunction(Generic[P, R]):
     def _check_is_same(self, agent: Agent, found: Any, args: Sequence[Any], kwargs: Mapping[str, Any]) -> None:
         """Raise Invalid unless a stored run is a run of this workflow with these arguments."""
         if not isinstance(found, dict) or "input" not in found:
-            raise Invalid(f"agent {agent.name!r} is no durable run; choose another id")
+            raise Invalid(f"agent {agent.name!r} is not a durable run; choose another id")
         values = values_of(format_of(found))
         given, recorded = _pack_input(values, args, kwargs), [found]
         with contextlib.suppress(Invalid):  # a class may have gained a field since
@@ -160,7 +162,7 @@ class WorkflowFunction(Generic[P, R]):
         if found["workflow"] not in self._names or not is_same:
             run_id, workflow = agent.name.removeprefix(PREFIX), display_name(found["workflow"])
             keywords = f" and {found['keywords']!r}" if "keywords" in found else ""
-            raise Invalid(f"there is another run {run_id!r}, of {workflow!r} with {found['input']!r}{keywords}")
+            raise Invalid(f"a different run {run_id!r} already exists, of workflow {workflow!r} with {found['input']!r}{keywords}")
 
     @overload
     async def start_async(self, id: str, *args: P.args, **kwargs: P.kwargs) -> AsyncRunHandle[R]: ...
@@ -240,7 +242,7 @@ class WorkflowFunction(Generic[P, R]):
             Exception: The error that ended the workflow, or an error of ``start``.
         """
         if inspect.iscoroutinefunction(self._function) and _is_in_loop():
-            raise TypeError(f"this would stop the event loop; write await {self.name}.run_async(...)")
+            raise TypeError(f"this call would block the event loop; use await {self.name}.run_async(...)")
         hawser = client_of(hawser)
         self.start(id, *args, hawser=hawser, **kwargs)
         return self._execute(agent_of(id, hawser), ttl, Clock(skips=skip_time))
@@ -302,7 +304,7 @@ class WorkflowFunction(Generic[P, R]):
             except HawserError as error:
                 if error.retry == "never" or executions != before:  # otherwise it is an outage, not the workflow's error
                     raise
-                log.warning("run %r is tried again in a moment: %s", agent.name.removeprefix(PREFIX), error)
+                log.warning("retrying run %r shortly: %s", agent.name.removeprefix(PREFIX), error)
                 time.sleep(PAUSE)
         raise Stopped
 
@@ -321,7 +323,7 @@ class WorkflowFunction(Generic[P, R]):
     def _check_call(self, caller: str, args: Sequence[Any], kwargs: Mapping[str, Any]) -> None:
         """Raise TypeError if the function cannot take the arguments. A decorator that wraps it may add arguments."""
         if reason := _refusal(self._function, args, kwargs, follow_wrapped=False):
-            raise TypeError(f"workflow {self.name!r} cannot take the arguments of {caller}: {reason}")
+            raise TypeError(f"workflow {self.name!r} does not accept the arguments of {caller}: {reason}")
 
     def _refusal_of(self, state: Mapping[str, Any]) -> str:
         """Return why the function cannot take the arguments of a stored run, or an empty string."""

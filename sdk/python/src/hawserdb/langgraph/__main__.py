@@ -26,22 +26,22 @@ from .saver import HawserSaver
 PERIOD = 5.0  # seconds between two progress lines
 CODES = {"not_found": 3, "conflict": 4, "unavailable": 5, "outcome_unknown": 6}
 
-ADDRESS = "postgresql://USER@HOST/DATABASE, or the file of a SQLite database"
+ADDRESS = "postgresql://USER@HOST/DATABASE, or the path of a SQLite database"
 
 
 def main() -> None:
     """Run a command."""
     parser = argparse.ArgumentParser(
         prog="python -m hawserdb.langgraph",
-        description="Take over the threads of LangGraph's checkpointers for PostgreSQL and SQLite, into the nodes in $HAWSER_URL.",
+        description="Copy threads from LangGraph's PostgreSQL or SQLite checkpointer to the cluster at $HAWSER_URL.",
     )
     commands = parser.add_subparsers(dest="command", required=True)
-    copying = commands.add_parser("copy", help="copy the threads with their history, or what is new since the last time")
-    copying.add_argument("--dry-run", action="store_true", help="only say how much there is to copy")
+    copying = commands.add_parser("copy", help="copy threads with their history; a repeated copy transfers only new data")
+    copying.add_argument("--dry-run", action="store_true", help="only report how much would be copied")
     verifying = commands.add_parser("verify", help="compare each checkpoint with its copy; exit code 1 if they differ")
     for command in (copying, verifying):
-        command.add_argument("source", help=ADDRESS + "; it stays as it is")
-        command.add_argument("--thread", action="append", metavar="ID", help="only this thread; may be repeated")
+        command.add_argument("source", help=ADDRESS + "; the source is not modified")
+        command.add_argument("--thread", action="append", metavar="ID", help="select only this thread; may be repeated")
         command.add_argument("--encrypted", action="store_true", help="the values are encrypted with $LANGGRAPH_AES_KEY")
     arguments = parser.parse_args()
     try:
@@ -50,7 +50,7 @@ def main() -> None:
         sys.stderr.write(f"{error}\n")
         sys.exit(CODES.get(error.code, 1))
     except KeyboardInterrupt:
-        sys.stderr.write("interrupted; the same command continues\n")
+        sys.stderr.write("interrupted; run the same command again to resume\n")
         sys.exit(130)
 
 
@@ -63,9 +63,7 @@ def run(arguments: argparse.Namespace) -> int:
             saver.serde = target.serde = encryption()
         if arguments.command == "copy":
             report = copy_threads(saver, target, dry_run=arguments.dry_run, **options)
-            done = (
-                f"checkpoints {'to copy' if arguments.dry_run else 'copied'}: {report.checkpoints}, there before: {report.present}"
-            )
+            done = f"checkpoints {'to copy' if arguments.dry_run else 'copied'}: {report.checkpoints}, already present: {report.present}"
         else:
             report = verify_threads(saver, target, **options)
             done = f"checkpoints compared: {report.checkpoints}"
@@ -73,7 +71,7 @@ def run(arguments: argparse.Namespace) -> int:
         sys.stderr.write(f"{problem}\n")
     sys.stdout.write(f"threads: {report.threads}, {done}\n")
     if report.removed:
-        sys.stdout.write(f"old checkpoints left out, because retention has removed their copies: {report.removed}\n")
+        sys.stdout.write(f"old checkpoints skipped because retention removed their copies: {report.removed}\n")
     return 1 if report.problems else 0
 
 
@@ -104,25 +102,25 @@ def source(address: str) -> contextlib.AbstractContextManager[BaseCheckpointSave
     if address.startswith(("postgresql://", "postgres://")):
         return postgres(address)
     if "://" in address:
-        raise Invalid(f"the source is {ADDRESS}")
+        raise Invalid(f"the source must be {ADDRESS}")
     return sqlite(pathlib.Path(address))
 
 
 def missing(package: str) -> HawserError:
     """Return the error for a package that is not installed."""
-    return HawserError(f"the source needs a package that is not installed: pip install {package}")
+    return HawserError(f"the source requires a package that is not installed: pip install {package}")
 
 
 def no_tables(where: str) -> HawserError:
     """Return the error for a database without checkpoint tables."""
-    return NotFound(f"{where} has no tables of LangGraph's checkpointer")
+    return NotFound(f"{where} has no LangGraph checkpointer tables")
 
 
 def old_tables(where: str, package: str) -> HawserError:
     """Return the error for tables that need a migration, which only their owner should start."""
     return Invalid(
-        f"{where} has the tables of an older checkpointer. Its method setup() migrates them: "
-        f"call it once with the {package} that is installed here, or install the release that your program uses"
+        f"{where} has the tables of an older checkpointer. To migrate them, call the checkpointer's setup() "
+        f"once with the {package} that is installed here, or install the release that your program uses"
     )
 
 
@@ -167,7 +165,7 @@ def sqlite(file: pathlib.Path) -> Iterator[BaseCheckpointSaver[Any]]:
     except ImportError:
         raise missing("langgraph-checkpoint-sqlite") from None
     if not file.is_file():
-        raise NotFound(f"there is no file {file}; the source is {ADDRESS}")
+        raise NotFound(f"file {file} not found; the source must be {ADDRESS}")
     with contextlib.closing(sqlite3.connect(f"{file.resolve().as_uri()}?mode=rw", uri=True, check_same_thread=False)) as connection:
         try:
             connection.execute("PRAGMA query_only = ON")

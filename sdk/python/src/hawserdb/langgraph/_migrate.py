@@ -136,11 +136,11 @@ class _Copier:
         wanted = {entry.id for entry in left if existing.get(entry.id, "") not in (entry.digest, None)}
         if wanted and None in existing.values():
             raise HawserError(
-                "it has gone on in Hawser and in the source since it was copied, so nothing was changed; "
-                "to take what the source has, delete the thread in Hawser first"
+                "the thread has changed in both Hawser and the source since it was copied, so it was skipped; "
+                "to use the source's version, delete the thread in Hawser first"
             )
         if wanted and _is_javascript(self.source.read(place, entries[-1].id)):
-            raise HawserError("it was saved by LangGraph.js; only threads of Python can be copied")
+            raise HawserError("the thread was saved by LangGraph.js; only Python threads can be copied")
         self._note(removed=len(entries) - len(left))
         changed: set[str] = set()
         for entry in left:
@@ -197,11 +197,11 @@ class _Copier:
             if original:
                 mine, other = self._parts(self.target, place, copied), self._parts(self.source.saver, place, original)
                 names = sorted(name for name in {*mine, *other} if mine.get(name) != other.get(name))
-                problems = [f"{_name(place)}, checkpoint {oldest}: another {', '.join(names)}"] if names else []
+                problems = [f"{_name(place)}, checkpoint {oldest}: different {', '.join(names)}"] if names else []
                 self._note(checkpoints=1, problems=problems)
         missing = sorted(id for id in left if id > oldest)  # noqa: A001
         if missing:
-            self._note(problems=[f"{_name(place)}: {len(missing)} checkpoints are missing, the first is {missing[0]}"])
+            self._note(problems=[f"{_name(place)}: {len(missing)} checkpoints are missing, starting with {missing[0]}"])
         self._note(removed=len(left) - len(missing))
 
     def _parts(self, saver: BaseCheckpointSaver[Any], place: Place, original: CheckpointTuple) -> dict[str, tuple[str, bytes]]:

@@ -116,7 +116,7 @@ class CheckpointLog:
         except Exception as failure:
             error, self._is_known = failure, False
         except BaseException:  # such as KeyboardInterrupt, which must not be raised in other threads
-            error, self._is_known = OutcomeUnknown("the process was interrupted while it saved"), False
+            error, self._is_known = OutcomeUnknown("the process was interrupted during a save"), False
             raise
         finally:
             for change in group:
@@ -162,7 +162,7 @@ class CheckpointLog:
         claim = self.agent._db.call("GET", "claims/" + self.agent.name).json()
         owners = [holder for holder in claim["holders"] if not holder["ending"]]
         if claim["fenced"] and fence not in [holder["fence"] for holder in owners]:
-            error = Fenced(f"thread {self.place.thread!r} is fenced: its subgraphs take writes of its owner only")
+            error = Fenced(f"thread {self.place.thread!r} is fenced: only its owner can write to its subgraphs")
             error.owner = owners[0]["instance"] if owners else ""
             raise error
 

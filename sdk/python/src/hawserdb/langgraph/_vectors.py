@@ -36,7 +36,7 @@ def unit(vector: Vector) -> list[float]:
     """Normalize a vector to length 1. A zero vector stays zero."""
     length = math.hypot(*vector)
     if len(vector) == 0 or not math.isfinite(length):
-        raise Invalid("the embedding is empty, or has NaN or infinity: check the function in index['embed']")
+        raise Invalid("the embedding is empty or contains NaN or infinity: check the function in index['embed']")
     return [number / (length or 1) for number in vector]
 
 

@@ -61,7 +61,7 @@ def matches(value: Any, wanted: Any) -> bool:
         return isinstance(value, Mapping) and all(matches(value.get(key), other) for key, other in wanted.items())
     unknown = wanted.keys() - _OPERATORS.keys()
     if unknown:
-        raise ValueError(f"the filter has an unknown operator {min(unknown)}; there are {', '.join(_OPERATORS)}")
+        raise ValueError(f"unknown filter operator {min(unknown)}; expected one of {', '.join(_OPERATORS)}")
     try:
         return all(_OPERATORS[key](value, other) for key, other in wanted.items())
     except TypeError:  # strings and numbers are not comparable

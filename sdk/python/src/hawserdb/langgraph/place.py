@@ -73,7 +73,7 @@ def thread_of(id: object) -> str:  # noqa: A002
 def many(ids: Iterable[object], what: str) -> list[str]:
     """Return the non-empty ids as strings. Reject a single string, whose characters would be treated as ids."""
     if isinstance(ids, (str, bytes)):
-        raise TypeError(f"{what} is a list of ids: write [{ids!r}]")
+        raise TypeError(f"{what} must be a list of ids: write [{ids!r}]")
     return [text for text in map(thread_of, ids) if text]
 
 
@@ -81,7 +81,7 @@ def place_of(config: RunnableConfig) -> Place:
     """Return the place that a config refers to."""
     where = config.get("configurable", {})
     if where.get("thread_id") in (None, ""):
-        raise Invalid('the config needs a thread: {"configurable": {"thread_id": "..."}}')
+        raise Invalid('the config requires a thread id: {"configurable": {"thread_id": "..."}}')
     return Place(str(where["thread_id"]), where.get("checkpoint_ns") or "")
 
 

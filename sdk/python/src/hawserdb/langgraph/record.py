@@ -130,7 +130,7 @@ def unpack(state: bytes, _content_type: str = "", *, with_values: bool = True) -
     at = state.index(b"\n") + 1
     head = json.loads(state[:at])
     if head["format"] != 1:
-        raise ValueError(f"the checkpoint has format {head['format']}: install a newer hawserdb to read it")
+        raise ValueError(f"unsupported checkpoint format {head['format']}: upgrade hawserdb to read it")
     singles: dict[str, Value] = {}
     channels: dict[str, tuple[ChannelVersion, Value]] = {}
     histories: dict[str, History] = {}

@@ -68,13 +68,13 @@ class ConcurrentRun(HawserError):
     """Another run is working on the thread, or has advanced it since this run read it. Nothing of this step was saved."""
 
     code = "conflict"
-    advice = "Run the graph again: it begins where the other run has got to"
+    advice = "Run the graph again to continue from the other run's latest checkpoint"
 
 
 class CheckpointGone(VersionGone):
     """The checkpoint from which a run or an update should continue does not exist. Nothing was saved."""
 
-    advice = "Retention or prune() may have removed it. Choose a checkpoint of get_state_history(), or name none"
+    advice = "Retention or prune() may have removed it. Choose a checkpoint from get_state_history(), or omit the checkpoint id"
 
 
 class HawserSaver(BaseCheckpointSaver[str]):
@@ -98,9 +98,9 @@ class HawserSaver(BaseCheckpointSaver[str]):
     ) -> None:
         super().__init__(serde=serde)
         if writers not in ("any", "one"):
-            raise Invalid(f'writers is "any" or "one", not {writers!r}')
+            raise Invalid(f'writers must be "any" or "one", not {writers!r}')
         if not prefix:
-            raise Invalid('the prefix is empty: name one, such as "langgraph"')
+            raise Invalid('the prefix must not be empty: use a name such as "langgraph"')
         self.hawser = client_of(hawser)
         self._prefix = prefix
         self._writers = writers
@@ -217,7 +217,7 @@ class HawserSaver(BaseCheckpointSaver[str]):
         def apply(log: CheckpointLog, record: Record | None) -> Record:
             if self._writers == "one" and follows and log.newest not in (parent, checkpoint["id"]):
                 raise ConcurrentRun(
-                    f"thread {place.thread!r} has gone on from checkpoint {parent or 'none'} to {log.newest or 'none'}"
+                    f"thread {place.thread!r} has advanced from checkpoint {parent or 'none'} to {log.newest or 'none'}"
                 )
             before = log.find(parent)
             is_new = not is_moved and not (record and record.checkpoint)
@@ -422,7 +422,7 @@ class HawserSaver(BaseCheckpointSaver[str]):
     def prune(self, thread_ids: Sequence[str], *, strategy: str = "keep_latest") -> None:
         """Remove all checkpoints of threads except the newest one, or with ``"delete"`` all of them."""
         if strategy not in ("keep_latest", "delete", "delete_all"):  # LangGraph's Agent Server passes "delete_all"
-            raise Invalid(f'strategy is "keep_latest" or "delete", not {strategy!r}')
+            raise Invalid(f'strategy must be "keep_latest" or "delete", not {strategy!r}')
         for thread_id in many(thread_ids, "thread_ids"):
             if strategy != "keep_latest":
                 self.delete_thread(thread_id)
@@ -550,7 +550,7 @@ def _acquire_run_lock(hold: Hold, place: Place) -> None:
     try:
         hold._acquire(WAIT)
     except Busy:
-        raise ConcurrentRun(f"another run is under way on thread {place.thread!r}") from None
+        raise ConcurrentRun(f"another run is in progress on thread {place.thread!r}") from None
 
 
 def _gone(place: Place, id: str) -> CheckpointGone:  # noqa: A002

@@ -47,8 +47,8 @@ class Unreadable(HawserError):
 
     code = "invalid"
     advice = (
-        "If your program encrypts with $LANGGRAPH_AES_KEY, set that and pass --encrypted. If it has a serializer of its own, "
-        "call copy_threads(source, HawserSaver(serde=yours)) of hawserdb.langgraph with a source that has it too"
+        "If your program encrypts with $LANGGRAPH_AES_KEY, set that variable and pass --encrypted. If it uses a custom serializer, "
+        "call hawserdb.langgraph.copy_threads(source, HawserSaver(serde=yours)) with a source that uses the same serializer"
     )
 
 
@@ -65,7 +65,7 @@ class Source:
             self._mark, self._writes, self._value = "?", "writes", "value"
             self._row, self._hash = "checkpoint, metadata", "value"
         else:
-            raise Invalid(f"the source is a PostgresSaver or a SqliteSaver, not {type(saver).__name__}")
+            raise Invalid(f"the source must be a PostgresSaver or a SqliteSaver, not {type(saver).__name__}")
         self.saver = saver
 
     def _rows(self, query: str, *values: Any) -> Iterator[tuple[Any, ...]]:

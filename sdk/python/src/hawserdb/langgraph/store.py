@@ -84,7 +84,7 @@ class HawserStore(BaseStore):
         ttl: TTLConfig | None = None,
     ) -> None:
         if not prefix:
-            raise Invalid('the prefix is empty: name one, such as "langgraph-store"')
+            raise Invalid('the prefix must not be empty: use a name such as "langgraph-store"')
         self.hawser = client_of(hawser)
         self.index_config, self.ttl_config = index, ttl
         self.embeddings = ensure_embeddings(index.get("embed")) if index else None
@@ -113,7 +113,7 @@ class HawserStore(BaseStore):
         """Return the labels that store a namespace whose name contains a hash."""
         labels: dict[str, str] = {}
         if f"/{HASHED}" in name[len(self._prefix) :] and not (labels := labels_of(PATH, _path(namespace))):
-            raise InvalidNamespaceError("the namespace has more than 4,096 bytes when it is percent-encoded: shorten it")
+            raise InvalidNamespaceError("the namespace exceeds 4,096 bytes when percent-encoded: shorten it")
         return labels
 
     def batch(self, ops: Iterable[Op]) -> list[Result]:
@@ -158,7 +158,7 @@ class HawserStore(BaseStore):
                 puts.setdefault(name, ({}, self._labels(name, op.namespace)))[0][sanitize(str(op.key))] = self._stored(op, vectors)
                 results.append(None)
             else:
-                raise TypeError(f"the store knows no operation {type(op).__name__}")
+                raise TypeError(f"unsupported store operation {type(op).__name__}")
         for name, (items, labels) in puts.items():
             self._namespace_cache[name].write(items, labels)
         return results
@@ -174,7 +174,7 @@ class HawserStore(BaseStore):
             item["vectors"] = [pack(vectors[text]) for text in dict.fromkeys(texts)]
         if op.ttl is not None:
             if not (isinstance(op.ttl, (int, float)) and 0 <= 60 * op.ttl < math.inf):
-                raise Invalid(f"ttl is a number of minutes from 0 on, or None, not {op.ttl!r}")
+                raise Invalid(f"ttl must be a non-negative number of minutes or None, not {op.ttl!r}")
             item["ttl"] = op.ttl
         return item
 
@@ -232,7 +232,7 @@ class HawserStore(BaseStore):
                 if matches(entry.item["value"], op.filter or {}):
                     similarity = score(query, entry.item.get("vectors", ())) if query else None
                     if query and similarity is None and "vectors" in entry.item:
-                        warnings.warn("HawserStore has items with vectors of another length: put them again", stacklevel=1)
+                        warnings.warn("HawserStore has items whose vectors have a different length: put() them again", stacklevel=1)
                     yield similarity, entry
 
         best = heapq.nlargest(op.offset + op.limit, scored(), lambda s: (-2 if s[0] is None else s[0], s[1].item["updated_at"]))
@@ -270,7 +270,7 @@ class HawserStore(BaseStore):
         """Call :meth:`sweep_ttl` on a thread, by default every five minutes, until the returned future is cancelled."""
         minutes = sweep_interval_minutes or (self.ttl_config or {}).get("sweep_interval_minutes") or SWEEP
         if not (isinstance(minutes, (int, float)) and 0 < 60 * minutes < threading.TIMEOUT_MAX):
-            raise Invalid(f"sweep_interval_minutes is a number of minutes above 0, not {minutes!r}")
+            raise Invalid(f"sweep_interval_minutes must be greater than 0, not {minutes!r}")
         if self._sweeper and not self._sweeper[1].done():
             return self._sweeper[1]
         future, stopped = Future[None](), threading.Event()
@@ -281,7 +281,7 @@ class HawserStore(BaseStore):
                 try:
                     self.sweep_ttl()
                 except HawserError as error:
-                    log.warning("expired items below %r are left for the next sweep: %s", self._prefix, error)
+                    log.warning("cannot delete expired items under %r, retrying at the next sweep: %s", self._prefix, error)
 
         self._sweeper = threading.Thread(target=sweep, name="hawserdb sweeper", daemon=True), future
         self._sweeper[0].start()
@@ -298,19 +298,19 @@ class HawserStore(BaseStore):
 
 
 def _warn(what: str) -> None:
-    warnings.warn(f"HawserStore has no search by meaning without its index setting: {what}", stacklevel=2)
+    warnings.warn(f"HawserStore does not support semantic search without the index setting: {what}", stacklevel=2)
 
 
 def _by_text(texts: Sequence[str], vectors: Sequence[Vector]) -> dict[str, Vector]:
     if len(texts) != len(vectors):
-        raise Invalid(f"index['embed'] has returned {len(vectors)} vectors for {len(texts)} texts")
+        raise Invalid(f"index['embed'] returned {len(vectors)} vectors for {len(texts)} texts")
     return dict(zip(texts, vectors, strict=True))
 
 
 def _segments(namespace: tuple[str, ...]) -> list[str]:
     """Return the parts of a namespace as segments of a name. An empty part would name the namespace above it."""
     if isinstance(namespace, str) or not all(isinstance(part, str) and part for part in namespace):
-        raise InvalidNamespaceError(f"a namespace is a tuple of texts that are not empty, not {namespace!r}")
+        raise InvalidNamespaceError(f"a namespace must be a tuple of non-empty strings, not {namespace!r}")
     return [segment_of(sanitize(part)) for part in namespace]
 
 

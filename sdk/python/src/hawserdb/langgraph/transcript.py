@@ -39,7 +39,7 @@ def dump_transcript(serde: SerializerProtocol, value: Any, known: Iterable[Value
         kind, data = serde.dumps_typed(entry.value)
         pieces.append(json.dumps([entry.message_id, kind]).encode() + b"\n" + data)
     if len(pieces) != value.head + 1:
-        raise ValueError(f"transcript {value.transcript_id} has {len(pieces) - 1} entries and not {value.head}")
+        raise ValueError(f"transcript {value.transcript_id} has {len(pieces) - 1} entries, expected {value.head}")
     return Value(KIND, tuple(pieces))
 
 
@@ -63,4 +63,4 @@ def _find(id: str, length: int, known: Iterable[Value]) -> tuple[bytes, ...]:  #
     for value in known:
         if value.kind == KIND and value.pieces[0] == id.encode() and len(value.pieces) > length:
             return value.pieces[1 : length + 1]
-    raise ValueError(f"transcript {id} has no {length} entries here")
+    raise ValueError(f"transcript {id} with {length} entries not found")

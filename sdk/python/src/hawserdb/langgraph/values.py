@@ -40,7 +40,7 @@ def load(serde: SerializerProtocol, value: Value) -> Any:
     kind, _, name = value.kind.rpartition("+")
     data = b"".join(piece for piece, _ in _decrypt(serde.cipher, value))
     if serde.cipher.decrypt(name, value.pieces[0]) != hashlib.sha256(data).digest():
-        raise Corrupt("an encrypted value has other pieces than when it was saved")
+        raise Corrupt("the pieces of an encrypted value differ from those that were saved")
     return serde.serde.loads_typed((kind, data))
 
 

@@ -83,7 +83,7 @@ class StreamedRun:
 
     def __getattr__(self, name: str) -> Any:
         if self.__dict__.get("_result") is None:
-            raise AttributeError(f"the run has no {name} before you read stream_events()")
+            raise AttributeError(f"{name} is not available until you read stream_events()")
         return getattr(self._result, name)
 
 

@@ -37,7 +37,7 @@ class HawserSession:
         session_settings: SessionSettings | dict[str, Any] | None = None,
     ) -> None:
         if not session_id:
-            raise Invalid("an id of a session cannot be empty")
+            raise Invalid("the session id must not be empty")
         self.session_id = session_id
         self.session_settings = coerce_session_settings(session_settings or {})
         self._lines = Lines(client_of(hawser).agent(name_of(prefix, session_id)), begins_empty=True)

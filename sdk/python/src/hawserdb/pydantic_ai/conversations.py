@@ -48,7 +48,7 @@ class HawserConversationStore(ConversationStore):
 
     def __init__(self, hawser: Hawser | None = None, *, prefix: str = "conversations") -> None:
         if not prefix:
-            raise Invalid('the prefix is empty: name one, such as "conversations"')
+            raise Invalid('the prefix must not be empty: use a name such as "conversations"')
         self._db, self._prefix = client_of(hawser), prefix
         self._open = LRUCache(lambda name: Lines(self._db.agent(name), begins_empty=True))
 

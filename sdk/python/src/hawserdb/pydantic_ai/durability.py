@@ -76,7 +76,7 @@ class HawserDurability(BaseDurabilityCapability[Any]):
 
     def __init__(self, run: AsyncRun | None = None, *, key: str = "") -> None:
         if not isinstance(run, AsyncRun | None):
-            raise TypeError(f"HawserDurability takes the run of a workflow that is an `async def`, not a {type(run).__name__}")
+            raise TypeError(f"HawserDurability requires the run of an `async def` workflow, not a {type(run).__name__}")
         super().__init__(name=key or "agent")
         self._run, self._key = run, key
         self._counts: collections.Counter[Any] = collections.Counter()  # shared by all agents that get this capability with a run
