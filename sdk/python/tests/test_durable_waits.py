@@ -141,12 +141,12 @@ def test_the_backlog_keeps_priorities_and_limits() -> None:
     for name in ("b1", "b2", "b3", "o1", "o2", "u1", "u2"):
         backlog.add(name, {"b": bulk, "o": other, "u": urgent}[name[0]])
     assert [backlog.take()[0] for _ in range(6)] == ["u1", "u2", "b1", "o1", "b2", "o2"]  # type: ignore[index]
-    assert [backlog.is_in_the_way(name) for name in ("b1", "o1")] == [True, False]
+    assert [backlog.is_blocking_others(name) for name in ("b1", "o1")] == [True, False]
     backlog.add("o1", other)  # found again while a thread has it
     for name in ("u1", "o1"):
-        backlog.give_back(name, again=False)
+        backlog.finish(name, again=False)
     assert backlog.take()[0] == "o1"  # type: ignore[index]
-    backlog.give_back("b1", again=False)
+    backlog.finish("b1", again=False)
     assert backlog.take()[0] == "b3"  # type: ignore[index]
     with pytest.raises(Invalid, match="limit"):
         durable.workflow(limit=0)(str)
@@ -166,7 +166,7 @@ def test_the_backlog_is_bounded_and_asks_for_what_it_has_dropped(monkeypatch: py
     backlog.add("late", bulk)
     backlog.add("other", other)
     assert ({backlog.take()[0] for _ in range(2)}, looks) == ({"due 1", "other"}, [])  # type: ignore[index]
-    assert (backlog.is_in_the_way("due 1"), looks) == (False, [None])
+    assert (backlog.is_blocking_others("due 1"), looks) == (False, [None])
 
 
 def test_new_runs_do_not_keep_a_dropped_run_asleep() -> None:
@@ -177,7 +177,7 @@ def test_new_runs_do_not_keep_a_dropped_run_asleep() -> None:
     backlog._drop(time.time() - 1, nap)
     backlog.add("b", nap)
     backlog.take()
-    assert (backlog.is_in_the_way("a"), looks) == (False, [None])
+    assert (backlog.is_blocking_others("a"), looks) == (False, [None])
 
 
 @pytest.mark.parametrize("asleep", [False, True])

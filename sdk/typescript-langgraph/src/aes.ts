@@ -27,7 +27,9 @@ export interface Cipher {
 export function aes(key: Uint8Array | string = process.env.LANGGRAPH_AES_KEY ?? ""): Cipher {
   const secret = Buffer.from(key as string);
   if (![16, 24, 32].includes(secret.length)) {
-    throw new TypeError(`an AES key must be 16, 24 or 32 bytes, not ${secret.length}; pass it as an argument or in $LANGGRAPH_AES_KEY`);
+    throw new TypeError(
+      `an AES key must be 16, 24 or 32 bytes, not ${secret.length}; pass it as an argument or in $LANGGRAPH_AES_KEY`,
+    );
   }
   const run = (mode: string, start: Uint8Array, data: Uint8Array) =>
     createCipheriv(`aes-${8 * secret.length}-${mode}`, secret, start)

@@ -132,8 +132,7 @@ export function pack({ place, record, newest, last }: Unpacked): Uint8Array {
 export function unpack(state: Uint8Array): Unpacked {
   let at = state.indexOf(10) + 1;
   const head = JSON.parse(new TextDecoder().decode(state.subarray(0, at)));
-  if (head.format !== 1)
-    throw new Error(`unsupported checkpoint format ${head.format}: upgrade @hawserdb/langgraph to read it`);
+  if (head.format !== 1) throw new Error(`unsupported checkpoint format ${head.format}: upgrade @hawserdb/langgraph to read it`);
   const { id, parent, labels, newest, last } = head;
   const record: Record = { id, parent, labels, channels: new Map(), writes: [], histories: new Map() };
   for (const [what, ...about] of head.parts) {

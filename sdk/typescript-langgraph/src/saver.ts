@@ -61,7 +61,8 @@ export class CheckpointGone extends Error {
   /** @internal */
   constructor({ thread, ns }: ThreadLocation, id: string) {
     const where = `thread ${JSON.stringify(thread)}${ns && `, subgraph ${JSON.stringify(ns)},`}`;
-    const advice = "Retention or prune() may have removed it. Choose a checkpoint from getStateHistory(), or omit the checkpoint id";
+    const advice =
+      "Retention or prune() may have removed it. Choose a checkpoint from getStateHistory(), or omit the checkpoint id";
     super(`${where} has no checkpoint ${id} to continue from. ${advice}`);
   }
 }

@@ -298,8 +298,7 @@ function matches(value: unknown, wanted: unknown): boolean {
       return matches(has ? (value as { [key: string]: unknown })[key] : undefined, other);
     }
     const compare = operators[key];
-    if (!compare)
-      throw new TypeError(`unknown filter operator ${key}; expected one of ${Object.keys(operators).join(", ")}`);
+    if (!compare) throw new TypeError(`unknown filter operator ${key}; expected one of ${Object.keys(operators).join(", ")}`);
     return compare(value, other);
   });
 }

@@ -71,7 +71,9 @@ it("notices a missing piece", async () => {
   const { kind, pieces } = seal(cipher, await dump("x".repeat(5000)));
   await expect(load(serde, cipher, { kind, pieces: pieces.slice(0, -1) })).rejects.toThrow("pieces of an encrypted value differ");
   const [first, ...others] = pieces as [Uint8Array, ...Uint8Array[]];
-  await expect(load(serde, cipher, { kind, pieces: [first, ...others.reverse()] })).rejects.toThrow("pieces of an encrypted value differ");
+  await expect(load(serde, cipher, { kind, pieces: [first, ...others.reverse()] })).rejects.toThrow(
+    "pieces of an encrypted value differ",
+  );
 });
 
 /**

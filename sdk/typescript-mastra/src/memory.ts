@@ -128,8 +128,8 @@ export class HawserMemory extends Observations {
   }
 
   override async saveMessages(args: Args<"saveMessages">) {
-    const stray = args.messages.find((message) => !message.threadId || !message.id);
-    if (stray) throw new TypeError(`message ${JSON.stringify(stray.id)} requires an id and a threadId`);
+    const invalid = args.messages.find((message) => !message.threadId || !message.id);
+    if (invalid) throw new TypeError(`message ${JSON.stringify(invalid.id)} requires an id and a threadId`);
     const checked = new InMemoryDB();
     const saved = await over(checked).saveMessages(args); // validate first, so that a rejected message changes no thread
     await this.#put([...checked.messages.values()]);

@@ -117,7 +117,10 @@ test("a copy of a thread outlasts its source, and deleted threads leave no agent
   const [{ memory: a }, { memory: b }] = pair("copies");
   await a.saveThread({ thread: threadOf("t") });
   await a.saveMessages({ messages: [messageOf("m1", "t"), messageOf("m2", "t", "ada", 1)] });
-  await assert.rejects(a.saveMessages({ messages: [messageOf("m3", "t"), messageOf("m4", "")] }), /requires an id and a threadId/);
+  await assert.rejects(
+    a.saveMessages({ messages: [messageOf("m3", "t"), messageOf("m4", "")] }),
+    /requires an id and a threadId/,
+  );
   const { thread, messageIdMap } = await b.cloneThread({ sourceThreadId: "t", resourceId: "bob" });
   await assert.rejects(b.cloneThread({ sourceThreadId: "t", newThreadId: thread.id }), /already exists/);
   await a.deleteThread({ threadId: "t" });

@@ -90,7 +90,8 @@ export class HawserSessionStore implements SessionStore {
   async load(key: SessionKey): Promise<SessionStoreEntry[] | null> {
     const lines = await this.#transcript(key).read();
     if (!lines && !this.#project && !key.subpath) {
-      const hint = "if the session started in another directory, pass that directory's project key to HawserSessionStore as project";
+      const hint =
+        "if the session started in another directory, pass that directory's project key to HawserSessionStore as project";
       process.emitWarning(`project ${key.projectKey} has no session ${key.sessionId}; ${hint}`);
     }
     return lines ? lines.map((line) => entryOf(line, key.sessionId)) : null;

@@ -108,11 +108,14 @@ export class HawserSession implements SessionHistoryTransactionAwareSession, Ses
     await this.#lines.change(
       async (lines) => {
         const done = await this.#lines.labelsOf(operation);
-        if (done && done[changeLabel] !== change) throw new UserError(`operation ${operationId} was already used for a different change`);
+        if (done && done[changeLabel] !== change)
+          throw new UserError(`operation ${operationId} was already used for a different change`);
         if (done) return undefined;
         const begin = lines.length - expected.length;
         if (begin < 0 || !isDeepStrictEqual(lines.slice(begin).map(sorted), expected.map(sorted))) {
-          throw new UserError(`the history of session ${this.#id} does not end with the items that operation ${operationId} expects`);
+          throw new UserError(
+            `the history of session ${this.#id} does not end with the items that operation ${operationId} expects`,
+          );
         }
         return [...lines.slice(0, begin), ...replacement];
       },

@@ -104,7 +104,7 @@ export class Log {
   /** Adds the next event. */
   add(event: Event): void {
     const { runId, createdAt: now, specVersion, correlationId: id = "" } = event;
-    const born = { runId, specVersion, createdAt: now, updatedAt: now };
+    const initial = { runId, specVersion, createdAt: now, updatedAt: now };
     const run = (fields: Partial<Record<keyof WorkflowRun, unknown>>) => {
       this.run = { ...this.run, ...fields, updatedAt: now } as WorkflowRun;
       if (this.isOver) for (const open of [this.hooks, this.waits]) open.clear();
@@ -117,7 +117,7 @@ export class Log {
     switch (event.eventType) {
       case "run_created": {
         const { allowReservedAttributes: _, attributes = {}, ...fields } = event.eventData;
-        run({ ...fields, ...born, attributes, status: "pending" }); break;
+        run({ ...fields, ...initial, attributes, status: "pending" }); break;
       }
       case "run_started": run({ status: "running", startedAt: now }); break;
       case "run_completed": run({ status: "completed", completedAt: now, output: event.eventData.output }); break;
@@ -126,7 +126,7 @@ export class Log {
       case "attr_set": run({ attributes: applyAttributeChanges(this.run?.attributes ?? {}, event.eventData.changes) }); break;
       case "step_created": {
         const { stepName, input } = event.eventData;
-        step({ ...born, stepId: id, stepName, input, status: "pending", attempt: 0 }); break;
+        step({ ...initial, stepId: id, stepName, input, status: "pending", attempt: 0 }); break;
       }
       case "step_started": {
         const { startedAt = now, attempt } = before as Step;

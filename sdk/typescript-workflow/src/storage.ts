@@ -45,16 +45,16 @@ class Run extends Lines {
   }
 
   /** Returns a copy of what `pick` finds in the newest log. */
-  async look<T>(runId: string, pick: (log: Log) => T): Promise<T> {
+  async withLog<T>(runId: string, pick: (log: Log) => T): Promise<T> {
     const lines = await this.read();
     return structuredClone(pick(this.logOf(runId, lines ?? [])));
   }
 
   /**
-   * Appends the events of a request. `rival` is the run, if any, that already holds the token of
+   * Appends the events of a request. `conflictingRun` is the run, if any, that already holds the token of
    * the hook to create.
    */
-  async append(runId: string, request: AnyEventRequest, params: CreateEventParams, rival?: string) {
+  async append(runId: string, request: AnyEventRequest, params: CreateEventParams, conflictingRun?: string) {
     let result: EventResult = {};
     let freed: Hook[] = [];
     let labels = {};
@@ -63,11 +63,11 @@ class Run extends Lines {
       const resumeId = request.eventType === "hook_received" ? params.resumeId : undefined;
       const repeated = log.resumes.get(resumeId ?? "");
       const accepted: object[] = repeated ? [] : log.accept(runId, request);
-      if (rival && request.eventType === "hook_created") {
+      if (conflictingRun && request.eventType === "hook_created") {
         accepted[0] = {
           ...request,
           eventType: "hook_conflict",
-          eventData: { token: request.eventData.token, conflictingRunId: rival },
+          eventData: { token: request.eventData.token, conflictingRunId: conflictingRun },
         };
       }
       const stamp = { runId, resumeId, createdAt: new Date(), specVersion: request.specVersion ?? SPEC_VERSION_CURRENT };
@@ -98,8 +98,8 @@ export function createStorage(hawser: Hawser, prefix: string): Storage {
   const recent = new Recent((name) => new Run(hawser, name));
   const runOf = (id: string) => recent.get(all.nameOf(id));
   const tokens = new Rows<Holder>(hawser, `${prefix}/hooks`);
-  const look = <T>(id: string, pick: (log: Log) => T) => runOf(id).look(id, pick);
-  const hookOf = (holder?: Holder) => holder && look(holder.runId, (log) => log.hooks.get(holder.hookId));
+  const withLog = <T>(id: string, pick: (log: Log) => T) => runOf(id).withLog(id, pick);
+  const hookOf = (holder?: Holder) => holder && withLog(holder.runId, (log) => log.hooks.get(holder.hookId));
 
   /**
    * Reserves a token before its hook is created, or returns the run that holds the token. A holder
@@ -107,25 +107,25 @@ export function createStorage(hawser: Hawser, prefix: string): Storage {
    * resumable hooks share a token.
    */
   async function reserve(wanted: Holder): Promise<string | undefined> {
-    let rival: string | undefined;
+    let conflictingRun: string | undefined;
     await tokens.change(wanted.token, async (holders) => {
       const holder = holderOf(wanted.token, holders);
       const holds = ({ isOver, hooks, created }: Log, id: string) => !isOver && (hooks.has(id) || !created.has(id));
       const isOther = holder && (holder.runId !== wanted.runId || holder.hookId !== wanted.hookId);
-      rival = isOther && (await look(holder.runId, (log) => holds(log, holder.hookId))) ? holder.runId : undefined;
-      return [rival ? (holder as Holder) : wanted];
+      conflictingRun = isOther && (await withLog(holder.runId, (log) => holds(log, holder.hookId))) ? holder.runId : undefined;
+      return [conflictingRun ? (holder as Holder) : wanted];
     });
-    return rival;
+    return conflictingRun;
   }
 
   async function create(id: string | null, request: AnyEventRequest, params: CreateEventParams = {}): Promise<EventResult> {
     const runId = id || newRunId();
-    let rival: string | undefined;
+    let conflictingRun: string | undefined;
     if (request.eventType === "hook_created") {
-      await look(runId, (log) => log.accept(runId, request)); // a rejected hook reserves nothing
-      rival = await reserve({ runId, hookId: request.correlationId, token: request.eventData.token });
+      await withLog(runId, (log) => log.accept(runId, request)); // a rejected hook reserves nothing
+      conflictingRun = await reserve({ runId, hookId: request.correlationId, token: request.eventData.token });
     }
-    const { result, freed } = await runOf(runId).append(runId, request, params, rival);
+    const { result, freed } = await runOf(runId).append(runId, request, params, conflictingRun);
     const release = ({ token, hookId }: Hook) =>
       tokens.change(token, (holders) => holders.filter((holder) => holder.runId !== runId || holder.hookId !== hookId));
     await Promise.allSettled(freed.map(release)); // a token counts as free even if this fails
@@ -142,7 +142,7 @@ export function createStorage(hawser: Hawser, prefix: string): Storage {
   }
 
   async function listHooks(runId?: string): Promise<Hook[]> {
-    if (runId) return look(runId, (log) => [...log.hooks.values()]);
+    if (runId) return withLog(runId, (log) => [...log.hooks.values()]);
     const hooks: (Hook | undefined)[] = [];
     for await (const [name, [holder]] of tokens.readNamed((await tokens.list()).map(({ name }) => name))) {
       if (holder && tokens.nameOf(holder.token) === name) hooks.push(await hookOf(holder));
@@ -154,7 +154,7 @@ export function createStorage(hawser: Hawser, prefix: string): Storage {
   return {
     runs: {
       get: async (id: string, params?: Params) =>
-        shown((await look(id, (log) => log.run)) ?? fail(new WorkflowRunNotFoundError(id)), params),
+        shown((await withLog(id, (log) => log.run)) ?? fail(new WorkflowRunNotFoundError(id)), params),
       async list(params: Params & { workflowName?: string; status?: string | string[] } = {}) {
         const { workflowName, status } = params;
         const matches = ({ labels }: { labels: Record<string, string> }) =>
@@ -174,9 +174,9 @@ export function createStorage(hawser: Hawser, prefix: string): Storage {
     },
     steps: {
       get: async (runId: string, id: string, params?: Params) =>
-        shown((await look(runId, (log) => log.steps.get(id))) ?? missing(`step "${id}" of run "${runId}"`), params),
+        shown((await withLog(runId, (log) => log.steps.get(id))) ?? missing(`step "${id}" of run "${runId}"`), params),
       async list(params: Params & { runId: string }) {
-        const found = await look(params.runId, (log) => page([...log.steps.values()], (step) => step.stepId, params.pagination));
+        const found = await withLog(params.runId, (log) => page([...log.steps.values()], (step) => step.stepId, params.pagination));
         return { ...found, data: found.data.map((step) => shown(step, params)) };
       },
     },

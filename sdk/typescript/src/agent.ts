@@ -108,8 +108,8 @@ export class Agent {
 
   /** @internal Sets the version that the next save is based on. */
   stand(head: number, seen?: string | null, state?: Encoded["data"]): void {
-    const isWorthIt = this.db.sendsDeltas && state && state.length >= minDelta && state.length <= maxDelta;
-    this.#base = isWorthIt ? state : undefined;
+    const usesDeltas = this.db.sendsDeltas && state && state.length >= minDelta && state.length <= maxDelta;
+    this.#base = usesDeltas ? state : undefined;
     this.#head = head;
     this.#seen = seen ?? undefined;
     this.#lostSave = undefined;

@@ -60,7 +60,8 @@ export class CallPolicy {
   constructor(target: string, options: CallPolicyOptions = {}) {
     const { idempotent = false, attempts = 5, pause = 1000, timeout = 30_000, concurrent = 64 } = options;
     const limits = { attempts, timeout, concurrent, perSecond: options.perSecond ?? Number.POSITIVE_INFINITY };
-    for (const [name, limit] of Object.entries(limits)) if (!(limit > 0)) throw invalid(`${name} must be greater than 0, not ${limit}`);
+    for (const [name, limit] of Object.entries(limits))
+      if (!(limit > 0)) throw invalid(`${name} must be greater than 0, not ${limit}`);
     if (!(pause >= 0)) throw invalid(`pause must be a non-negative number of ms, not ${pause}`);
     this.target = target;
     this.options = { ...limits, idempotent, pause };
@@ -134,7 +135,8 @@ export class CallPolicy {
       signal?.throwIfAborted();
       const now = performance.now();
       const isOpen = this.#failures >= breakerThreshold;
-      if (isOpen && (now < this.#openUntil || this.#isTrialRunning)) throw this.#failure(made, last, "the circuit breaker is open");
+      if (isOpen && (now < this.#openUntil || this.#isTrialRunning))
+        throw this.#failure(made, last, "the circuit breaker is open");
       if (this.#running < this.options.concurrent && now >= this.#next) {
         this.#running++;
         this.#next = now + 1000 / this.options.perSecond;

@@ -191,7 +191,8 @@ class Attempt {
       const result = payloadOf(effect.result, effect.result_base64);
       return result.length > 0 ? unpack(decodeJson(result)) : undefined;
     }
-    if (effect.state === "failed") throw refuse("effect_failed", `is recorded as failed and will not run again: ${effect.reason}`);
+    if (effect.state === "failed")
+      throw refuse("effect_failed", `is recorded as failed and will not run again: ${effect.reason}`);
     const code = this.#options.onUnknown === "skip" ? "effect_skipped" : "effect_unknown";
     const error = refuse(code, `began at ${effect.begun_at}, and its outcome is unknown`);
     if (code === "effect_unknown") unknownEffects.set(error, { agent: this.#agent, id: this.#id });

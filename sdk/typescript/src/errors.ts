@@ -29,7 +29,8 @@ const advice: Record<string, string> = {
   fenced: "Write under agent.claim(), or remove the fence with `hawser agent unclaim`",
   version_gone: "versions() lists the remaining versions; pin a version to keep it",
   corrupt: "Use load({ version }) to read an earlier version",
-  effect_unknown: "Check the outcome in the external system, then record it with agent.resolveEffect() or `hawser effect resolve`",
+  effect_unknown:
+    "Check the outcome in the external system, then record it with agent.resolveEffect() or `hawser effect resolve`",
 };
 
 /**

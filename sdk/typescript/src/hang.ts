@@ -27,21 +27,21 @@ const unproven = 3; // the number of a new owner's steps that get the long thres
 export type Silence = readonly [since: number, due: number];
 
 /**
- * Describes the hang of a step, or returns "" if there is none. `byHabit` means that the program
+ * Describes the hang of a step, or returns "" if there is none. `isAdaptive` means that the program
  * has set no limit. In that case the text ends in "seems to hang", which supervisors match.
  */
-export function hang(silence: Silence | undefined, byHabit = false): string {
+export function hang(silence: Silence | undefined, isAdaptive = false): string {
   const [at] = now();
   if (!silence || at <= silence[1]) return "";
-  return `a step shows no progress for ${Math.round((at - silence[0]) / 1000)}s${byHabit ? " and seems to hang" : ""}`;
+  return `a step shows no progress for ${Math.round((at - silence[0]) / 1000)}s${isAdaptive ? " and seems to hang" : ""}`;
 }
 
 /**
  * Converts a report to its wire form, and sets the report's problem if a step hangs. This lets the
  * renewer thread report a blocked event loop.
  */
-export function wireReport({ silence, byHabit, ...report }: { silence?: Silence; byHabit?: boolean }): object {
-  const problem = hang(silence, byHabit);
+export function wireReport({ silence, isAdaptive, ...report }: { silence?: Silence; isAdaptive?: boolean }): object {
+  const problem = hang(silence, isAdaptive);
   return problem ? { ...report, problem } : report;
 }
 

@@ -63,7 +63,8 @@ class CheckRunner {
   constructor(name: string, given: Check | CheckFunction) {
     const { run, interval = 5000, timeout = 5000, readyOnly = false } = typeof given === "function" ? { run: given } : given;
     if (typeof run !== "function") throw new TypeError(`the check ${name} must be a function`);
-    if (!(interval > 0 && timeout > 0)) throw new RangeError(`the interval and the timeout of the check ${name} must be greater than 0`);
+    if (!(interval > 0 && timeout > 0))
+      throw new RangeError(`the interval and the timeout of the check ${name} must be greater than 0`);
     this.#name = name;
     this.check = { run, interval, timeout, readyOnly };
   }
@@ -136,7 +137,7 @@ export class HealthMonitor {
   async running<T>(work: () => Promise<T>): Promise<T> {
     const stop = new AbortController();
     const loops = this.#runners.map((watch) => watch.run(stop.signal));
-    const ended = Promise.allSettled(this.#isDefault ? [...loops, this.#stayVisible(stop.signal)] : loops);
+    const ended = Promise.allSettled(this.#isDefault ? [...loops, this.#reportWhileHung(stop.signal)] : loops);
     running.add(this);
     try {
       if (builtin) current ??= new (builtin("node:async_hooks").AsyncLocalStorage)();
@@ -156,7 +157,7 @@ export class HealthMonitor {
   report(): object {
     const metrics = Object.fromEntries(this.#runners.flatMap((watch) => watch.metrics).slice(0, limits.metrics));
     const problem = truncate(this.#problem(), limits.problem);
-    return { problem, metrics, yield: this.#failover, silence: this.pulse.tell(), byHabit: this.#isDefault };
+    return { problem, metrics, yield: this.#failover, silence: this.pulse.tell(), isAdaptive: this.#isDefault };
   }
 
   /** Returns the agent's entry in a probe response. */
@@ -173,7 +174,7 @@ export class HealthMonitor {
   }
 
   /** Keeps the agent listed while its step hangs and no other process claims it. */
-  async #stayVisible(stop: AbortSignal): Promise<void> {
+  async #reportWhileHung(stop: AbortSignal): Promise<void> {
     for (let since = performance.now(); ; await sleep(1000, stop)) {
       if (!this.#isStuck) since = performance.now();
       else if (performance.now() - since > rule.stuck) await this.#claimToReportHang(stop).catch(() => {}); // the next attempt may succeed

@@ -204,10 +204,10 @@ async function acquire(db: Hawser, path: string, name: string, options: HoldOpti
   const began = now();
   let held = new Hold(name, options.ttl ?? 3000);
   try {
-    let quiet = Number.isFinite(options.timeout) ? Number.POSITIVE_INFINITY : selfDeadlockDelay;
+    let warnAfter = Number.isFinite(options.timeout) ? Number.POSITIVE_INFINITY : selfDeadlockDelay;
     for (let late = 0; ; ) {
       const rest = (options.timeout ?? Number.POSITIVE_INFINITY) - since(began);
-      const wait = Math.round(Math.min(Math.max(rest, 0), longPoll, quiet));
+      const wait = Math.round(Math.min(Math.max(rest, 0), longPoll, warnAfter));
       if (held.left <= 0) {
         await release(db, held);
         held = await open(db, name, held.ttl);
@@ -237,8 +237,8 @@ async function acquire(db: Hawser, path: string, name: string, options: HoldOpti
         continue;
       }
       if (rest <= 0) throw new HawserError({ code: "busy", retry: "never", detail: `${name} has another owner` });
-      if (quiet === selfDeadlockDelay) await warnOfSelfDeadlock(db, path, name, options.signal);
-      quiet = Number.POSITIVE_INFINITY;
+      if (warnAfter === selfDeadlockDelay) await warnOfSelfDeadlock(db, path, name, options.signal);
+      warnAfter = Number.POSITIVE_INFINITY;
     }
   } catch (error) {
     await release(db, held);
@@ -251,7 +251,9 @@ async function warnOfSelfDeadlock(db: Hawser, path: string, name: string, signal
   const answer = await db.call("GET", path, { signal }).catch(() => undefined); // on failure, keep waiting without a warning
   const { holders } = (answer?.json() ?? { holders: [] }) as { holders: { instance: string }[] };
   if (holders.some((holder) => holder.instance === db.instance)) {
-    console.warn(`hawserdb: waiting for ${name}, which this process already holds; waiting inside the callback that holds it is a deadlock`);
+    console.warn(
+      `hawserdb: waiting for ${name}, which this process already holds; waiting inside the callback that holds it is a deadlock`,
+    );
   }
 }
 

@@ -79,7 +79,9 @@ export async function register(db: Hawser, service: string, address: string, opt
   const size = (texts: string[]) => new TextEncoder().encode(texts.join("")).length;
   const areTexts = [address, ...Object.values(labels)].every((text) => typeof text === "string");
   if (!areTexts || !address || size([address]) > maxAddress || size(Object.entries(labels).flat()) > maxLabels) {
-    throw invalid(`an instance requires an address of at most ${maxAddress} bytes and labels of at most ${maxLabels} bytes, all strings`);
+    throw invalid(
+      `an instance requires an address of at most ${maxAddress} bytes and labels of at most ${maxLabels} bytes, all strings`,
+    );
   }
   const prefix = `${service.replace(/\/$/, "")}/`;
   const name = prefix + segmentOf(db.instance);
@@ -296,8 +298,8 @@ export class Service {
 
   async #pick(instances: Instance[], key: string | undefined): Promise<Instance> {
     const healthy = instances.filter((i) => i.health !== "unhealthy");
-    const rested = healthy.filter((i) => (this.#ejected.get(i.id)?.until ?? 0) <= performance.now());
-    const usable = [rested, healthy].find((list) => list.length > 0) ?? instances;
+    const available = healthy.filter((i) => (this.#ejected.get(i.id)?.until ?? 0) <= performance.now());
+    const usable = [available, healthy].find((list) => list.length > 0) ?? instances;
     if (key !== undefined) {
       const weights = await Promise.all(usable.map((i) => weightOf(key, i)));
       return usable[weights.reduce((best, weight, i) => (weight > (weights[best] as bigint) ? i : best), 0)] as Instance;

@@ -373,7 +373,7 @@ export class Runner<S> {
   }
 
   /** Attaches health reporting to a claim, including while it waits. */
-  readonly #attend = (held: Hold): void => {
+  readonly #onHold = (held: Hold): void => {
     this.#monitor.attend(held);
     held.report = () => {
       const waitsFor = held.waitsFor || this.#lastFailure;
@@ -388,7 +388,7 @@ export class Runner<S> {
     for (;;) {
       signal?.throwIfAborted();
       try {
-        return await this.#agent.claim((own) => this.#work(own, before), { ...this.#options, attend: this.#attend });
+        return await this.#agent.claim((own) => this.#work(own, before), { ...this.#options, attend: this.#onHold });
       } catch (error) {
         signal?.throwIfAborted();
         if (error instanceof Reclaim) this.#log("claiming the agent again so that its effect can be resolved");
@@ -611,8 +611,8 @@ export class Runner<S> {
           saving.send = others;
           if (isAnswer) continue; // the agent that asked no longer exists
         }
-        const mayPass = isAbsent(error) ? this.#isTransient(error) : error instanceof HawserError && error.retry !== "never";
-        if (!mayPass && !hasCode(error, "txn_locked")) throw error;
+        const isRetryable = isAbsent(error) ? this.#isTransient(error) : error instanceof HawserError && error.retry !== "never";
+        if (!isRetryable && !hasCode(error, "txn_locked")) throw error;
         await this.#backOff(error);
       }
     }

@@ -36,9 +36,7 @@ export function parseToken(text: string | Uint8Array, source: string): string {
   if (/^(authorization:\s*)?bearer\s/i.test(token)) {
     throw invalid(`${source} must contain exactly one token: remove "Bearer" and everything before it`);
   }
-  throw invalid(
-    `${source} must contain exactly one token: found spaces, several lines, a stray quote or non-ASCII characters`,
-  );
+  throw invalid(`${source} must contain exactly one token: found spaces, several lines, a stray quote or non-ASCII characters`);
 }
 
 /** Returns a list of addresses separated by commas, without users and passwords, which nodes do not use. */

@@ -89,7 +89,8 @@ async function aborted(db: Hawser, id: string, detail: string): Promise<HawserEr
   const against = txn?.participants.find(({ vote, reason }) => vote === "no" && !reason?.startsWith(inStep));
   if (against)
     return new HawserError({ code: "txn_aborted", retry: "never", detail, agent: against.agent, reason: against.reason ?? "" });
-  const hint = "An owner votes only if it runs with prepare. It votes between steps, and in turn.wait, turn.receive and turn.transact";
+  const hint =
+    "An owner votes only if it runs with prepare. It votes between steps, and in turn.wait, turn.receive and turn.transact";
   return new HawserError({ code: "txn_aborted", retry: "backoff", detail: `${detail}. ${hint}` });
 }
 
@@ -145,7 +146,7 @@ export class Voter {
     this.#own = own;
     this.#run = run;
     this.saved = this.#unsaved = saved;
-    void this.#attend();
+    void this.#voteLoop();
   }
 
   /** Allows transactions while a step with this state waits. */
@@ -230,7 +231,7 @@ export class Voter {
   }
 
   /** Votes until the claim ends. */
-  async #attend(): Promise<void> {
+  async #voteLoop(): Promise<void> {
     const own = this.#own;
     while (!own.signal.aborted && !this.#failure) {
       try {

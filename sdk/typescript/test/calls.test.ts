@@ -123,7 +123,10 @@ test("keeps to its limits, and ends what hangs", async () => {
   const began = performance.now();
   await Promise.all([1, 2, 3].map(() => slow.call(() => {})));
   assert.ok(performance.now() - began >= 200);
-  await assert.rejects(new CallPolicy("model", { timeout: 5 }).call(never), { code: "call_failed", message: /no response within/ });
+  await assert.rejects(new CallPolicy("model", { timeout: 5 }).call(never), {
+    code: "call_failed",
+    message: /no response within/,
+  });
 });
 
 const register = (service: string, instance: string, options: RegisterOptions = {}) =>

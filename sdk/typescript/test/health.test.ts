@@ -118,7 +118,9 @@ test("a step that hangs fails the probes, stays visible without its claim, and l
   await until(async () => (await status("/health")) === 503);
   await until(async () => (await instances("hangs"))[0]?.state === "unhealthy");
   assert.deepEqual(await hawser.run("hangs", () => done, { start: { by: "second" }, ttl: 1000 }), { by: "second" });
-  await until(async () => (await instances("hangs"))[0]?.problem?.includes("seems to hang: the step is still running after") ?? false);
+  await until(
+    async () => (await instances("hangs"))[0]?.problem?.includes("seems to hang: the step is still running after") ?? false,
+  );
   const logged = warn.mock.calls.map((call) => call.arguments[0]).join("\n");
   assert.match(logged, /no longer owned by this process: .*no progress/);
   assert.match(logged, /this process is taking over: .*no progress/);

@@ -88,7 +88,7 @@ class Agent:
         """The version that this handle last loaded or saved, or 0 for none. The next save builds on it."""
         self._seen: str | None = None
         self._lost: _UnconfirmedSave | None = None
-        self._is_frequent = False
+        self._saves_often = False
         """Whether the handle makes frequent small changes. It then also sends deltas for small states and to local nodes."""
         self._base = (0, b"")
         """The version and state against which the next delta is computed."""
@@ -233,7 +233,7 @@ class Agent:
     def _at(self, head: int, seen: str, state: bytes = b"") -> None:
         """Record the version on which the next save builds, and its state if known."""
         self.head, self._seen, self._lost = head, seen, None
-        use_delta = self._is_frequent or (len(state) >= MIN_DELTA and not self._db._transport.is_local)
+        use_delta = self._saves_often or (len(state) >= MIN_DELTA and not self._db._transport.is_local)
         is_kept = use_delta and len(state) <= MAX_DELTA
         self._base = (head, state if is_kept else b"")
 

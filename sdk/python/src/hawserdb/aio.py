@@ -23,7 +23,7 @@ from .agent import Agent, Owned
 from .client import ASKER_TTL, Hawser
 from .effect import Policy, Scalar, bind
 from .errors import OwnershipLost
-from .health import Checks, Vitals
+from .health import Checks, HealthMonitor
 from .hold import TTL, Hold
 from .message import Message
 from .question import Questions
@@ -646,7 +646,7 @@ class AsyncHawser:
             "wait_for_resolution": wait_for_resolution,
             "check": check and (lambda state: callback_bridge.call(check, state)),
             "prepare": prepare and (lambda state, request: callback_bridge.call(prepare, state, request)),
-            "vitals": Vitals(self.sync.agent(name), checks, failover, step_limit, finish),
+            "health": HealthMonitor(self.sync.agent(name), checks, failover, step_limit, finish),
         }
         runner = Runner(self.sync, name, on_thread, start, ttl, once, step_limit, transient, schema, migrations or {}, **options)
 

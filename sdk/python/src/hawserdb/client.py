@@ -21,7 +21,7 @@ from ._setting import parse_addresses
 from .agent import Agent
 from .calls import CallPolicy
 from .errors import Invalid
-from .health import Checks, Vitals
+from .health import Checks, HealthMonitor
 from .hold import TTL, Hold, Keeper, held
 from .message import Message, Sender
 from .question import Questions
@@ -339,8 +339,8 @@ class Hawser:
             Corrupt: The agent has no version that can be used.
             Exception: Any error of a step that is not transient.
         """
-        vitals = Vitals(self.agent(name), checks, failover, step_limit)
-        options: dict[str, Any] = {"check": check, "prepare": prepare, "vitals": vitals, "wait_for_resolution": wait_for_resolution}
+        health = HealthMonitor(self.agent(name), checks, failover, step_limit)
+        options: dict[str, Any] = {"check": check, "prepare": prepare, "health": health, "wait_for_resolution": wait_for_resolution}
         return Runner(self, name, step, start, ttl, once, step_limit, transient, schema, migrations or {}, **options).run()
 
     def transact(self, payloads: Mapping[str, Any], *, timeout: float = TIMEOUT) -> dict[str, int]:

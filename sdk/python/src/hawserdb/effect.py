@@ -155,7 +155,7 @@ class _Effect:
             data = payload_of(entry, "result")
             if data == NOT_KEPT:  # an upgraded node returns this error itself
                 raise EffectResultGone(
-                    f"{self._what} was executed and will not run again, but its result could not be stored; continue without the result"
+                    f"{self._what} was executed and will not run again, but its result could not be stored; continue without it"
                 )
             return _decode(data, strict=self._as is None)
         if entry["state"] == "failed":

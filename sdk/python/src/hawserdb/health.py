@@ -111,7 +111,7 @@ def _no_loop(coroutine: Any, _timeout: float) -> object:
     raise TypeError("the check is a coroutine function; use AsyncHawser.run")
 
 
-class Vitals:
+class HealthMonitor:
     """The health of an agent in this process, for reports to the cluster and for probes."""
 
     def __init__(
@@ -131,7 +131,7 @@ class Vitals:
             for name, check in (checks or {}).items()
         ]
 
-    def attend(self, hold: Hold) -> None:
+    def monitor(self, hold: Hold) -> None:
         """Monitor the steps that run under a claim."""
         self._hold, hold._hang_detector, self.pulse.changed = hold, self.pulse, hold._sync_report
         self.pulse.is_owner = lambda: not hold._reason
@@ -140,7 +140,7 @@ class Vitals:
     def running(self) -> Iterator[None]:
         """Run the checks, and include the agent in probes, during a block."""
         stopped = threading.Event()
-        for work in [runner.run for runner in self._runners] + [self._stay_visible] * self._is_default:
+        for work in [runner.run for runner in self._runners] + [self._report_while_hung] * self._is_default:
             threading.Thread(target=work, args=(stopped,), name="hawserdb health", daemon=True).start()
         _running.add(self)
         before = _hang.current.set(self.pulse)
@@ -176,7 +176,7 @@ class Vitals:
         """Report whether a step is still running although its claim is lost."""
         return bool(self._hold and self._hold._reason and self.pulse.silence)
 
-    def _stay_visible(self, stopped: threading.Event) -> None:
+    def _report_while_hung(self, stopped: threading.Event) -> None:
         """Keep the agent in health listings while its step hangs and no other process claims it."""
         since = now()
         while not stopped.wait(1):
@@ -184,9 +184,9 @@ class Vitals:
                 since = now()
             elif now() - since > STUCK:
                 with contextlib.suppress(HawserError):  # the cluster is unavailable, or another process claimed the agent first
-                    self._stand_in(stopped)
+                    self._claim_to_report_hang(stopped)
 
-    def _stand_in(self, stopped: threading.Event) -> None:
+    def _claim_to_report_hang(self, stopped: threading.Event) -> None:
         """Hold a claim that runs no steps, only to report the hang."""
         db, name, silence = self._agent._db, self._agent.name, self.pulse.silence
 
@@ -206,7 +206,7 @@ class Vitals:
                 pass
 
 
-_running: set[Vitals] = set()
+_running: set[HealthMonitor] = set()
 
 
 def probe(path: str) -> tuple[int, list[dict[str, Any]]]:
@@ -220,7 +220,7 @@ def probe(path: str) -> tuple[int, list[dict[str, Any]]]:
     Returns:
         The HTTP status, and the status of each agent of this process.
     """
-    agents = [vitals.status() for vitals in list(_running)]
+    agents = [monitor.status() for monitor in list(_running)]
     is_ready = bool(agents) and all(agent["ready"] for agent in agents)
     is_healthy = {
         "/health": not any(agent["problem"] for agent in agents),

@@ -88,7 +88,7 @@ class Questions:
         try:
             self._own._db.call("POST", "messages/" + to, query=query, headers=headers, body=payload, write=True)
         except NotFound as error:
-            raise _absent(to, "the agent does not exist, and no process is running it") from error
+            raise _no_recipient(to, "the agent does not exist, and no process is running it") from error
 
     def _check_answerer(self, to: str) -> None:
         """Raise NotFound if the agent is done and no process runs it."""
@@ -100,7 +100,7 @@ class Questions:
         if newest and FINISHED in newest.labels and newest.origin is None:
             claim = db.call("GET", "claims/" + to).json()
             if not claim["holders"] and not claim["waiters"]:
-                raise _absent(to, "the agent is done, and no process is running it")
+                raise _no_recipient(to, "the agent is done, and no process is running it")
 
     def settle(self, consumed: list[int]) -> list[int]:
         """Return the messages that a save consumes: ``consumed`` and the answers, including late ones."""
@@ -116,6 +116,6 @@ class Questions:
                 self._own._db.call("DELETE", "sessions/" + self._sessions.pop(), timeout=1)
 
 
-def _absent(agent: str, why: str) -> NotFound:
+def _no_recipient(agent: str, why: str) -> NotFound:
     """Return the error for a question without a recipient. It is retryable, because agents start at different times."""
     return NotFound(f"ask {agent!r}: {why}", retry="backoff")

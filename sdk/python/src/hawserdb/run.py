@@ -24,7 +24,7 @@ from .agent import Owned
 from .effect import Policy, Scalar
 from .errors import Conflict, Corrupt, EffectUnknown, Fenced, HawserError, Invalid, NotFound, OwnershipLost, VersionGone
 from .errors import Done as Done
-from .health import Vitals
+from .health import HealthMonitor
 from .hold import Hold, held
 from .message import ANSWER_TO, ANSWERS, Message, Messages
 from .question import Questions
@@ -349,7 +349,7 @@ class Runner(Generic[S]):
         *,
         check: Callable[[Any], object] | None = None,
         prepare: Prepare | None = None,
-        vitals: Vitals | None = None,
+        health: HealthMonitor | None = None,
         wait_for_resolution: bool = False,
     ) -> None:
         require_functions(check=check, prepare=prepare)
@@ -358,7 +358,7 @@ class Runner(Generic[S]):
                 raise TypeError(f"{what} is a coroutine function; use AsyncHawser.run")
         self._agent, self._step, self._ttl, self._once, self._limit = db.agent(name), step, ttl, once, limit
         self._transient, self._wait_for_resolution = transient, wait_for_resolution
-        self._vitals = vitals or Vitals(self._agent, limit=limit)
+        self._health = health or HealthMonitor(self._agent, limit=limit)
         self._schema, self._migrations = schema, migrations
         self._steps, self._last_error = 0, ""
         self._initial, self._content_type = _state.encode(start)
@@ -371,7 +371,7 @@ class Runner(Generic[S]):
 
     def run(self) -> S:
         """Run steps, or wait while another process runs them, until the agent is done."""
-        with self._vitals.running():
+        with self._health.running():
             return self._run()
 
     def _run(self) -> S:
@@ -384,7 +384,7 @@ class Runner(Generic[S]):
             self._hold = Hold(self._agent._db, "claims", self._agent.name, self._ttl, {})
             self._hold._report = self._report
             self._hold._log_loss = functools.partial(log_loss, self._hold)
-            self._vitals.attend(self._hold)
+            self._health.monitor(self._hold)
             if self._stopped.is_set():
                 raise OwnershipLost(f"{self._agent.name!r} is no longer being run")
             try:
@@ -402,7 +402,7 @@ class Runner(Generic[S]):
     def _report(self) -> dict[str, Any]:
         """Return the agent's health report, which `hawser agent health` shows."""
         waits_for = (self._hold.waits_for if self._hold else "") or self._last_error
-        return {"steps": self._steps, "waiting": bool(waits_for), "waits_for": waits_for, **self._vitals.report()}
+        return {"steps": self._steps, "waiting": bool(waits_for), "waits_for": waits_for, **self._health.report()}
 
     def stop(self) -> None:
         """Stop the thread in run: release the agent, or stop waiting for it."""
@@ -418,7 +418,7 @@ class Runner(Generic[S]):
         self._saved = self._restore(own, newest) if newest else self._initial
         if newest and self._is_finished(newest):
             return self._decode()
-        detector = self._vitals.pulse
+        detector = self._health.pulse
         detector.own(own.hold._epoch, own.hold._grant["version"]["epoch"] if newest else 0)
         if self._prepare:
             self._ensure_version(own)

@@ -170,10 +170,10 @@ class AsyncStep(Step):
         if not self._outer:
             await self._settle()  # the other side of a race sets its timer
             self._execution.timers.note_pause()
-            await self._nap(0)
+            await self._idle(0)
         await super()._pause(due)
 
-    async def _nap(self, seconds: float) -> None:
+    async def _idle(self, seconds: float) -> None:
         if not self._outer:  # the run may have been suspended, or a test may have skipped time
             await self._advance_clock(self._execution.timers.resume(self._execution.clock()))
         await self._wait(Future(), seconds)
@@ -219,7 +219,7 @@ class AsyncStep(Step):
         if self._deferred and (task := asyncio.current_task()):
             self._scheduler.deferred.add(task)
         record, stamp = self._record or {}, self._stamp()
-        if self.key not in self._scheduler.undelivered or not self._moves:
+        if self.key not in self._scheduler.undelivered or not self._moves_to_end:
             if "unseen" in record:
                 self._journal.put(self.key, without(record, "unseen") | stamp)
             return
@@ -243,7 +243,7 @@ class AsyncStep(Step):
         execution = self._execution
         if self._is_cancelled or execution.has_raised_stopped or self._journal.claim.over.done():
             return  # the end of an execution cancels its branches, but lets their steps finish
-        self._is_cancelled, self._moves = True, False
+        self._is_cancelled, self._moves_to_end = True, False
         with execution.lock:
             execution.cancelled.add(self.key)
         if not (self._parent and self._parent.is_over) and not execution.is_unwinding(self._outer):

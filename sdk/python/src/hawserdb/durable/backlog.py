@@ -75,7 +75,7 @@ class Backlog:
                     self._changed.wait(min(first - time.time(), POLL_INTERVAL) if self._wakes or self._dropped else None)
         return None
 
-    def give_back(self, name: str, *, again: bool) -> None:
+    def finish(self, name: str, *, again: bool) -> None:
         """Note that a thread has finished with a run."""
         with self._changed:
             workflow = self._busy.pop(name)
@@ -84,7 +84,7 @@ class Backlog:
                 self._queue(name, workflow)
             self._changed.notify()
 
-    def is_in_the_way(self, name: str) -> bool:
+    def is_blocking_others(self, name: str) -> bool:
         """Report whether a busy run keeps another run from a thread, or from a place within its workflow's limit."""
         with self._changed:
             if self._next():

@@ -32,7 +32,7 @@ class Claim:
 
     def __init__(self, own: Owned) -> None:
         self.own = own
-        own._is_frequent = True
+        own._saves_often = True
         self.over: Future[None] = Future()
         """Done when this process has given up the run."""
         self.linger = math.inf
@@ -105,7 +105,7 @@ class Claim:
             if not self._is_untouched(Version.of(version) if version else None):
                 return self.close()
             self.own = Owned(old._db, hold)
-            self.own._is_frequent = True
+            self.own._saves_often = True
             self.limit(self._due)
         finally:
             (hold if self.own is old or self.over.done() else old.hold).release()

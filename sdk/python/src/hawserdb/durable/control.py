@@ -118,7 +118,7 @@ def cancel(id: str, *, reason: str = "", hawser: Hawser | None = None) -> None: 
     """
     agent = agent_of(id, hawser)
     while (labels := inspection.newest(agent)[0].labels)[STATUS] not in (DONE, CANCELLED) and CANCELLING not in labels:
-        with contextlib.suppress(OwnershipLost), _taken(agent) as own, contextlib.closing((journal := Journal(own)).claim):
+        with contextlib.suppress(OwnershipLost), _claimed(agent) as own, contextlib.closing((journal := Journal(own)).claim):
             if "result" not in journal.about:
                 if "cancelled" not in journal.about:
                     for question in journal.open_questions():
@@ -185,7 +185,7 @@ def _change_each(run_ids: Iterable[str], change: Callable[[str], None]) -> Itera
 
 
 @contextlib.contextmanager
-def _taken(agent: Agent) -> Iterator[Owned]:
+def _claimed(agent: Agent) -> Iterator[Owned]:
     """Own a run for the duration of a block, after taking it from its owner."""
     hold = Hold(agent._db, "claims", agent.name, TTL, {"priority": ABOVE_OWNERS})
     hold._instance = f"cancel-{secrets.token_hex(8)}"  # the owner may be this process

@@ -108,7 +108,7 @@ class Execution:
         self.is_waiting = False  # the run waits for a person
         self.wake = math.inf  # when the run is to continue by itself
         self.clock = Clock()
-        self.is_in_the_way: Callable[[], bool] = lambda: False  # of other runs that need its thread
+        self.is_blocking_others: Callable[[], bool] = lambda: False  # of other runs that need its thread
         self.is_abandoned = False  # the run was given up while the workflow or a step was running
         self.is_to_replay = False  # the next attempt of a step needs a new execution
         self.error: Exception | None = None
@@ -121,7 +121,7 @@ class Execution:
         self._replay = Replay(records, "", self.now)
         self.attempts: set[Attempt] = set()
         self._pauses: dict[str, float] = {}  # running steps that wait, and until when
-        self._moves = 0  # how often a step has ended, or has begun or ended a pause
+        self._moves_to_end = 0  # how often a step has ended, or has begun or ended a pause
 
     def now(self) -> float:
         """Return the monotonic time by which this run's attempts time out."""
@@ -188,13 +188,13 @@ class Execution:
         """Note that a step runs no longer."""
         with self.lock:
             self.running.discard(key)
-            self._moves += 1
+            self._moves_to_end += 1
             self.lock.notify_all()
 
     def pause(self, key: str, due: float) -> Generator[float, None, None]:
         """Yield the seconds for which a step is to sleep, until a time or a shutdown. Stop if the run is idle for long."""
         with self.lock:
-            self._pauses[key], self._moves = due, self._moves + 1
+            self._pauses[key], self._moves_to_end = due, self._moves_to_end + 1
         try:
             seen = None  # the moves at the last check, if all steps paused then
             while (left := due - self.clock()) > 0:
@@ -205,7 +205,7 @@ class Execution:
                     outer = {
                         one for one in self.running if self.clock.skips and any(k.startswith(f"{one} / ") for k in self._pauses)
                     }
-                    last, seen = seen, None if self.running - self._pauses.keys() - outer else self._moves
+                    last, seen = seen, None if self.running - self._pauses.keys() - outer else self._moves_to_end
                     if seen is not None and seen == last:
                         self._suspend(min(self._pauses.values()))
                 yield min(left, self.clock.tick)
@@ -213,7 +213,7 @@ class Execution:
         finally:
             with self.lock:
                 del self._pauses[key]
-                self._moves += 1
+                self._moves_to_end += 1
 
     def _suspend(self, wake: float) -> None:
         """Give up the thread until a time, if that is worth a replay."""
@@ -223,7 +223,7 @@ class Execution:
         if self.clock.skips:
             self.timers.suspend(since, wake)
             self.clock.skip_to(wake)
-        elif left > LONG or (left > SHORT and self.is_in_the_way()):
+        elif left > LONG or (left > SHORT and self.is_blocking_others()):
             self.timers.suspend(since, wake)
             self.wake = min(self.wake, wake)
             self.stop()

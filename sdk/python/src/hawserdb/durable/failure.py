@@ -122,7 +122,7 @@ def _moved_class(name: str, following: list[str]) -> type | None:
     candidates = [cls for cls in find_moved_classes(name) if fits(cls)]
     if len(candidates) > 1:
         log.warning(
-            "error class %s may have moved to %s, so the error is restored as its base class; import the correct class in module %s",
+            "error class %s may have moved to %s, so the error is restored as its base class; import the right class in module %s",
             name,
             " or ".join(sorted(map(name_of, candidates))),
             name.partition(":")[0],

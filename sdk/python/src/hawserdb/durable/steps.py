@@ -100,7 +100,7 @@ class Step:
             **({"sleep": list(call.sleep)} if call.sleep else {}),
         }
         self._error: BaseException | None = None  # as the function raised it
-        self._moves = True  # the outcome goes to the end of the journal, unless it replaces an earlier outcome
+        self._moves_to_end = True  # the outcome goes to the end of the journal, unless it replaces an earlier outcome
         self._attempt: Attempt | None = None
         self._is_cancelled = False  # by asyncio
         self._is_approved = False  # a person has decided that this new step runs
@@ -189,11 +189,11 @@ class Step:
         if has_outcome(record):
             if self._has_same_arguments(record):
                 return False
-            self._moves = False
+            self._moves_to_end = False
             if execution.decide(_changed_arguments(self.key), ["keep", "again"]) == "keep":
                 self._journal.put(self.key, {**record, **self._base})
                 return False
-        elif doubt := self._doubt(record):
+        elif doubt := self._in_doubt_question(record):
             result = execution.decide(doubt, error=Invalid(record["unkept"]) if "unkept" in record else None)
             if not (isinstance(result, str) and result == "again"):
                 attached = {"attached": record["attached"]} if "attached" in record else {}
@@ -301,7 +301,7 @@ class Step:
             self._journal.put(key, {**(self._journal.step(key) or {}), "optional": True})
         self._replay.accept(missing)
 
-    def _doubt(self, record: dict[str, Any]) -> str:
+    def _in_doubt_question(self, record: dict[str, Any]) -> str:
         """Return the question to ask before a step without an outcome is called again, or an empty string."""
         if "unkept" in record:
             return f"Step {self.key!r} has happened, but {record['unkept']}. Answer with its result, or: again"
@@ -349,12 +349,12 @@ class Step:
             return
         with contextlib.closing(self._execution.pause(self.key, due)) as pause:
             for seconds in pause:
-                await self._nap(seconds)
+                await self._idle(seconds)
                 if self._is_cancelled:
                     return
         await self._check(is_interrupted=due > self._execution.clock())
 
-    async def _nap(self, seconds: float) -> None:
+    async def _idle(self, seconds: float) -> None:
         await self._wait(Future(), seconds)
 
     async def _stop_if_interrupted(self, error: BaseException, *, is_last: bool) -> None:
@@ -409,7 +409,7 @@ class Step:
     def _order(self) -> dict[str, Any]:
         """Return the fields by which a replay delivers the outcome at the same point of the program."""
         last = self._replay.last_reached
-        return {"after": list(last)} if last and last[0] != self.key and self._moves else {}
+        return {"after": list(last)} if last and last[0] != self.key and self._moves_to_end else {}
 
     async def _finish(self, began: dict[str, Any], record: dict[str, Any]) -> None:
         """Save how an attempt has ended."""
@@ -419,12 +419,12 @@ class Step:
             if "last" not in record:
                 await self._wait(in_thread(record_outcome, self._journal.claim, self.key, began["began"], record), None)
             raise
-        if not self._is_cancelled and (doubt := self._doubt(saved := self._record or {})):
+        if not self._is_cancelled and (doubt := self._in_doubt_question(saved := self._record or {})):
             self._execution.decide(doubt, error=Invalid(saved["unkept"]))
 
     async def _save(self, record: dict[str, Any]) -> None:
         """Save a record. Stop unless this process still owns the run afterwards."""
-        self._journal.put(self.key, record, last=self._moves and has_outcome(record))
+        self._journal.put(self.key, record, last=self._moves_to_end and has_outcome(record))
         if has_outcome(record) or (self._is_cancelled and "began" not in record):
             self._execution.note_outcome(self.key)
         await self._block(functools.partial(self._commit, has_result="result" in record))

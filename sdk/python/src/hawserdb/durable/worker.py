@@ -67,7 +67,7 @@ class Worker:
         self._grace, self._signal_delay, self._runner = grace, signal_delay, run_on_new_loop if loop_per_run else None
         self._backlog = Backlog(self._workflows, threads, self._end_watch)
         self._threads = [threading.Thread(target=self._work, name=f"run {i}", daemon=True) for i in range(threads)]
-        self._threads.append(threading.Thread(target=self._tend, name="series", daemon=True))
+        self._threads.append(threading.Thread(target=self._maintain, name="series", daemon=True))
         self._started_at = time.time()
         self._stopped = threading.Event()
         self._draining: Future[None] = Future()
@@ -121,7 +121,7 @@ class Worker:
                 log.warning("the worker cannot poll for runs, retrying shortly: %s", error)
                 self._stopped.wait(PAUSE)
 
-    def _tend(self) -> None:
+    def _maintain(self) -> None:
         """Hold the locks that show the workflows of this worker, and start the runs of their series."""
         presence = Presence(self._hawser, (name for one in self._workflows for name in (one.full_name, one._tagged_name)))
         due = {(workflow, series): EPOCH for workflow in self._workflows for series in workflow._series.values()}
@@ -163,15 +163,15 @@ class Worker:
             for agent in self._hawser.agents(PREFIX[:-1]):
                 if self._stopped.is_set():
                     return
-                self._consider(agent)
+                self._enqueue_if_eligible(agent)
             while not self._stopped.is_set() and (event := next(events, None)):
                 if event.kind == "CLAIM_ENDED" or event.number == 1 or event.reason:  # an undelete has a reason
                     try:
-                        self._consider(self._hawser.agent(event.name).show())
+                        self._enqueue_if_eligible(self._hawser.agent(event.name).show())
                     except NotFound:
                         self._backlog.forget(event.name)
 
-    def _consider(self, agent: AgentInfo) -> None:
+    def _enqueue_if_eligible(self, agent: AgentInfo) -> None:
         """Put a run into the backlog if it is one for this worker, now or at a known time."""
         labels = agent.version.labels if agent.version and not agent.owner else {}
         name = labels.get(WORKFLOW, ":")
@@ -199,7 +199,7 @@ class Worker:
         while found := self._backlog.take():
             is_due = self._try(*found)
             self._executions.pop(found[0], None)
-            self._backlog.give_back(found[0], again=is_due)
+            self._backlog.finish(found[0], again=is_due)
 
     def _try(self, name: str, since: float) -> bool:
         """Execute a run, and report whether to try it again."""
@@ -242,7 +242,7 @@ class Worker:
                 if reason := self._reason_to_decline(workflow, execution, was_declined=was_declined):
                     raise _Declined(reason)
                 self._executions[agent.name] = execution
-                execution.is_in_the_way = lambda: self._backlog.is_in_the_way(agent.name)
+                execution.is_blocking_others = lambda: self._backlog.is_blocking_others(agent.name)
                 execution.draining, execution.signal_delay = self._draining, self._signal_delay
                 execution.journal.claim.over.add_done_callback(lambda _: fire(abandoned) if execution.is_abandoned else None)
                 if self._stopped.is_set():

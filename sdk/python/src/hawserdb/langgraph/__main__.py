@@ -63,7 +63,10 @@ def run(arguments: argparse.Namespace) -> int:
             saver.serde = target.serde = encryption()
         if arguments.command == "copy":
             report = copy_threads(saver, target, dry_run=arguments.dry_run, **options)
-            done = f"checkpoints {'to copy' if arguments.dry_run else 'copied'}: {report.checkpoints}, already present: {report.present}"
+            done = (
+                f"checkpoints {'to copy' if arguments.dry_run else 'copied'}: {report.checkpoints}, "
+                f"already present: {report.present}"
+            )
         else:
             report = verify_threads(saver, target, **options)
             done = f"checkpoints compared: {report.checkpoints}"

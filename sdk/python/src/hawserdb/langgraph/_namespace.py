@@ -48,7 +48,7 @@ class NamespaceItems:
 
     def __init__(self, agent: Agent) -> None:
         self._agent = agent
-        self._agent._is_frequent = True
+        self._agent._saves_often = True
         self.size = 0
         """The size of the items in bytes."""
         self._items: dict[str, Stored] = {}  # the items of the handle's current version

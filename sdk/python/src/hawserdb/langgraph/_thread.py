@@ -318,7 +318,7 @@ class CheckpointLog:
 
     def write_as(self, agent: Agent) -> None:
         """Use another handle, such as the owner's, for all further writes."""
-        agent._is_frequent = True
+        agent._saves_often = True
         with self._lock:
             self.agent, self._is_known = agent, False
 

@@ -128,8 +128,8 @@ class HawserSaver(BaseCheckpointSaver[str]):
             if run and id and log.newest:
                 raise _gone(place, id)
             child = config["configurable"].get(CHILD)
-            return self._stand_in(place, child) if child else None
-        about = self._about(place, record)
+            return self._placeholder_parent(place, child) if child else None
+        about = self._tuple_fields(place, record)
         if record.histories and record.parent and is_walking():
             about["parent_config"]["configurable"][CHILD] = record
         if self._writers == "one":
@@ -143,7 +143,7 @@ class HawserSaver(BaseCheckpointSaver[str]):
         hold = Hold(self.hawser, "locks", f"{agent.name}/run", TTL, {"capacity": 1})
         return hold if hold_until_end(run, hold) else None
 
-    def _stand_in(self, place: Place, child: Record) -> CheckpointTuple:
+    def _placeholder_parent(self, place: Place, child: Record) -> CheckpointTuple:
         """Return a substitute for a removed parent, with the history of the child's delta channels.
 
         LangGraph's Agent Server walks over the parents of a checkpoint instead of calling
@@ -162,7 +162,7 @@ class HawserSaver(BaseCheckpointSaver[str]):
             versions.update({name: _pad_version(version, record) for name, version in versions.items()})
         return checkpoint  # type: ignore[no-any-return]
 
-    def _about(self, place: Place, record: Record) -> dict[str, Any]:
+    def _tuple_fields(self, place: Place, record: Record) -> dict[str, Any]:
         """Return the fields of a CheckpointTuple other than the checkpoint."""
         return {
             "config": place.config(record.id),
@@ -221,7 +221,7 @@ class HawserSaver(BaseCheckpointSaver[str]):
                 )
             before = log.find(parent)
             is_new = not is_moved and not (record and record.checkpoint)
-            if is_new and parent and not before and log.newest and not _stands_alone(checkpoint, metadata, new_versions):
+            if is_new and parent and not before and log.newest and not _is_self_contained(checkpoint, metadata, new_versions):
                 raise _gone(place, parent)
             channels: dict[str, tuple[ChannelVersion, Value]] = {}
             for name, version in checkpoint["channel_versions"].items():
@@ -270,7 +270,7 @@ class HawserSaver(BaseCheckpointSaver[str]):
         def apply(log: CheckpointLog, record: Record | None) -> Record | None:
             if record is None and id <= log.deleted:
                 return None  # saving would recreate a deleted thread
-            before = record or _ahead(id, log.find(log.newest))
+            before = record or _early_record(id, log.find(log.newest))
             after = before.add(dumped())
             if not place.ns:  # the root graph also receives the interrupts of its subgraphs
                 after = replace(after, labels=with_question(after.labels, writes, is_secret=self._is_secret))
@@ -307,7 +307,7 @@ class HawserSaver(BaseCheckpointSaver[str]):
                 stored = unpack(state, with_values=False)
                 if not stored.record.checkpoint:
                     continue
-                about = self._about(places[name].resolve(given).resolve(stored.place), stored.record)
+                about = self._tuple_fields(places[name].resolve(given).resolve(stored.place), stored.record)
                 if not wanted.matches(about["metadata"]):
                     continue
                 yield Listed.of(functools.partial(self._unpack, state), **about)
@@ -530,7 +530,7 @@ class HawserSaver(BaseCheckpointSaver[str]):
         return f"{number + 1:0{DIGITS}}.{secrets.token_hex(4)}"
 
 
-def _ahead(id: str, newest: Record | None) -> Record:  # noqa: A002
+def _early_record(id: str, newest: Record | None) -> Record:  # noqa: A002
     """Return a record for writes that arrive before their checkpoint.
 
     It contains the values of the newest checkpoint, so that the deltas to the previous and next states are small.
@@ -558,7 +558,7 @@ def _gone(place: Place, id: str) -> CheckpointGone:  # noqa: A002
     return CheckpointGone(f"thread {place.thread!r}{subgraph} has no checkpoint {id} to continue from")
 
 
-def _stands_alone(checkpoint: Checkpoint, metadata: CheckpointMetadata, new_versions: ChannelVersions) -> bool:
+def _is_self_contained(checkpoint: Checkpoint, metadata: CheckpointMetadata, new_versions: ChannelVersions) -> bool:
     """Report whether a checkpoint is complete without its parent: its run has read the parent, and it has all values."""
     versions = checkpoint["channel_versions"]
     deltas = (name for name in metadata.get("counters_since_delta_snapshot") or () if name in versions)

@@ -26,15 +26,15 @@ IDS = ("run_id", "conversation_id")  # each process generates new ids, so a reco
 _open: contextvars.ContextVar[tuple[Changes, ...]] = contextvars.ContextVar("hawserdb changes", default=())
 
 
-def steady(messages: list[ModelMessage]) -> list[Any]:
+def stable_parts(messages: list[ModelMessage]) -> list[Any]:
     """Return the parts of messages that the model sees, without timestamps, which differ in each process."""
     dumped = MESSAGES.dump_python(messages, mode="json")
     return [[message.get("instructions"), *({**part, "timestamp": None} for part in message["parts"])] for message in dumped]
 
 
 def without_instructions(messages: list[ModelMessage]) -> list[Any]:
-    """Return what ``steady`` returns, except instructions and system prompts. Those may change on replay, as a date does."""
-    kept = ([part for part in parts if not part["part_kind"].startswith(INSTRUCTIONS)] for _, *parts in steady(messages))
+    """Return what ``stable_parts`` returns, except instructions and system prompts. Those may change on replay, as a date does."""
+    kept = ([part for part in parts if not part["part_kind"].startswith(INSTRUCTIONS)] for _, *parts in stable_parts(messages))
     return [parts for parts in kept if parts]
 
 
@@ -102,7 +102,7 @@ class Changes:
         if effects:
             changes["effects"] = TypeAdapter(UnitSideEffects).dump_python(effects, mode="json")
         if moved := [item for item, was in self._waiting if priorities.get(item.enqueue_id) != was]:
-            changes["moved"] = [[item.enqueue_id, steady(item.messages), priorities.get(item.enqueue_id)] for item in moved]
+            changes["moved"] = [[item.enqueue_id, stable_parts(item.messages), priorities.get(item.enqueue_id)] for item in moved]
         if loads := [item for item in self._queue._capability_loads if item not in self._loads]:
             changes["loads"] = LOADS.dump_python(loads, mode="json")
         if (wanted := _compactions(self._ctx).requested) is not self._compaction:
@@ -122,7 +122,7 @@ async def replay(ctx: RunContext[Any], changes: dict[str, Any]) -> None:
     for enqueue_id, content, priority in changes.get("moved", ()):
         # A message that no step has queued has a new id in each process.
         same = [item for item in queue if item.enqueue_id == enqueue_id] or [
-            item for item in queue if steady(item.messages) == content
+            item for item in queue if stable_parts(item.messages) == content
         ]
         if same and priority:
             queue.set_enqueue_priority(same[0].enqueue_id, priority)

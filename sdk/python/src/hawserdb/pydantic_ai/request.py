@@ -24,7 +24,7 @@ from pydantic_ai.durable_exec._capability_operation import get_durable_operation
 
 from .._context import ignores_instructions
 from ..durable.policy import Policy
-from .changes import Changes, History, replay, steady, without_instructions
+from .changes import Changes, History, replay, stable_parts, without_instructions
 from .steps import Steps, outcome_of, raise_recorded
 
 ANSWER = TypeAdapter(ModelResponse)
@@ -39,7 +39,7 @@ class Request:
 
     def __init__(self, steps: Steps, ctx: RunContext[Any], request_context: Any) -> None:
         self.steps, self.ctx, self._context = steps, ctx, request_context
-        self.asked = (without_instructions if ignores_instructions(steps.run.sync) else steady)(request_context.messages)
+        self.asked = (without_instructions if ignores_instructions(steps.run.sync) else stable_parts)(request_context.messages)
         self.tracked = steps.tracked("a hook of a model request", ctx)
         self._phases: list[dict[str, Any]] = []
         self._begun = 0
