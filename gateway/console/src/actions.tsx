@@ -43,7 +43,7 @@ export function Actions({ place, version, head, next, claim }: Props) {
     <div class="actions">
       {allowed.has("rollback") && later > 0 && (
         <Action
-          title="Roll back to this"
+          title="Roll back to this version"
           lines={[command("hawser", "state", "rollback", ...(owner ? ["--force"] : []), ...about(namespace, name, number))]}
           run={async () => {
             const body = { version: version.version, force: Boolean(owner) };
@@ -57,12 +57,11 @@ export function Actions({ place, version, head, next, claim }: Props) {
           }}
         >
           <p>
-            The agent gets a new version {next} that is equal to version {number}. The {count(later, "version")} since then stay
-            in its history. Effects that it had in the world outside stay done.
+            The agent gets a new version {next} with the state of version {number}. The history keeps the {count(later, "later version")}. Effects in external systems are not undone.
           </p>
           {owner && (
             <p>
-              <Name>{owner}</Name> owns the agent. Its claim ends, and the next owner continues from there.
+              <Name>{owner}</Name> owns the agent. Its claim ends, and the next owner continues from the new version.
             </p>
           )}
         </Action>
@@ -78,7 +77,7 @@ export function Actions({ place, version, head, next, claim }: Props) {
             go(href("agent", target));
           }}
         >
-          <p>A new agent begins with the state of version {number}. This one does not change.</p>
+          <p>A new agent starts with the state of version {number}. This agent does not change.</p>
           <label>
             Name of the new agent{" "}
             <input required value={target} onInput={(event) => setTarget(event.currentTarget.value)} autocomplete="off" />
@@ -100,8 +99,8 @@ export function Actions({ place, version, head, next, claim }: Props) {
         >
           <p>
             {version.pinned
-              ? "Retention may remove this version again."
-              : "Retention keeps this version, whatever its rules say."}
+              ? "Retention will be able to remove this version."
+              : "Retention will never remove this version."}
           </p>
         </Action>
       )}
@@ -114,10 +113,10 @@ export function Actions({ place, version, head, next, claim }: Props) {
           }
         >
           <p>
-            <Name>{owner}</Name> may write no more. The other process gets the agent as soon as this one has stopped.
+            <Name>{owner}</Name> can no longer write. The new owner gets the agent as soon as the current owner has stopped.
           </p>
           <label>
-            Process that gets it{" "}
+            New owner{" "}
             <select value={to} onChange={(event) => setInstance(event.currentTarget.value)}>
               {waiting.map((each) => (
                 <option key={each}>{each}</option>

@@ -21,7 +21,7 @@ export function AnomalyList({ found, withNames = false }: { found: Anomalies | u
   if (!found?.anomalies.length) return null;
   return (
     <section aria-labelledby="odd">
-      <h2 id="odd">Looks odd</h2>
+      <h2 id="odd">Anomalies</h2>
       {found.anomalies.slice(0, listed).map(({ agent, since, what }) => (
         <p key={`${agent} ${what}`}>
           {withNames && (

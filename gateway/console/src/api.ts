@@ -64,7 +64,7 @@ export function path(route: string, name: string): string {
 /** Returns the node's response, or throws a Problem. */
 export async function request(route: string, call: Call = {}): Promise<Response> {
   // A browser would resolve such a segment, and send the token to another path.
-  if (/\/\.\.?(\/|$)/.test(route)) throw new Problem(400, "invalid", 'A name cannot have the segment "." or "..".');
+  if (/\/\.\.?(\/|$)/.test(route)) throw new Problem(400, "invalid", 'A name must not contain the segment "." or "..".');
   const search = new URLSearchParams();
   for (const [name, value] of Object.entries(call.query ?? {}))
     if (value !== undefined && value !== "") search.set(name, String(value));
@@ -81,7 +81,7 @@ export async function request(route: string, call: Call = {}): Promise<Response>
   } catch (cause) {
     if (call.signal?.aborted) throw cause;
     broadcast("hawser-unreachable", true);
-    throw new Problem(0, "unreachable", "This node does not answer.");
+    throw new Problem(0, "unreachable", "This node is not responding.");
   }
   broadcast("hawser-unreachable", false);
   if (answer.ok) return answer;
@@ -90,7 +90,7 @@ export async function request(route: string, call: Call = {}): Promise<Response>
   throw new Problem(
     answer.status,
     String(problem.code ?? ""),
-    String(problem.detail ?? `The node answers with ${answer.status}.`),
+    String(problem.detail ?? `The node returned HTTP ${answer.status}.`),
   );
 }
 

@@ -44,7 +44,7 @@ export function App() {
     );
   }, [attempt]);
   useEffect(() => {
-    const refuse = () => setCaller(new Problem(401, "unauthenticated", "This cluster asks who you are."));
+    const refuse = () => setCaller(new Problem(401, "unauthenticated", "This cluster requires authentication."));
     addEventListener("hawser-unauthenticated", refuse);
     return () => removeEventListener("hawser-unauthenticated", refuse);
   }, []);
@@ -111,7 +111,7 @@ function Elsewhere({ nodes }: { nodes: readonly Member[] }) {
   if (!isNeeded || others.length === 0 || location.pathname !== "/") return null;
   return (
     <p class="failure" role="alert">
-      This node does not answer. See the same at{" "}
+      This node is not responding. Open this page on{" "}
       {others.map((node) => (
         <span key={node.id}>
           <a href={`${location.protocol}//${node.http_address}/${location.hash}`}>{node.name}</a>{" "}
@@ -199,7 +199,7 @@ function Shown({ screen, place }: { screen: Screen; place: Place }) {
 function Missing() {
   return (
     <p>
-      There is no such screen. <a href={href("")}>Go to the first one.</a>
+      Page not found. <a href={href("")}>Go to the overview.</a>
     </p>
   );
 }
@@ -223,7 +223,7 @@ function SignIn({ again }: { again: () => void }) {
   };
   return (
     <main class="sign-in">
-      <h1 class="sentence">This cluster asks who you are.</h1>
+      <h1 class="sentence">This cluster requires authentication.</h1>
       <form onSubmit={submit}>
         <label for="token">Your token</label>
         <input
@@ -238,13 +238,12 @@ function SignIn({ again }: { again: () => void }) {
         <button type="submit">Sign in</button>
       </form>
       <Failure error={error} />
-      <p>It is kept until you close this tab. An administrator makes one:</p>
+      <p>The token is kept until you close this tab. An administrator can create a token with:</p>
       <Commands
         lines={[command("hawser", "token", "create", "alice", "--expires", "90d"), "hawser access grant alice read --everywhere"]}
       />
       <p>
-        If your browser has a client certificate of this cluster, open a private window and choose it there: browsers ask once,
-        and keep to the answer until they end.
+        To use a client certificate, open a private window and select the certificate there. Browsers ask only once, and remember your choice until they are restarted.
       </p>
     </main>
   );

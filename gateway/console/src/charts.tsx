@@ -47,14 +47,14 @@ export function Charts({ members }: { members: readonly Member[] }) {
         <Chart
           trend={data}
           title="Saves"
-          sum={`${digits(points.reduce((sum, point) => sum + point.saves, 0))} in all`}
+          sum={`${digits(points.reduce((sum, point) => sum + point.saves, 0))} in total`}
           of={(point) => point.saves}
           tell={(point) => `${digits(point.saves)} in ${data.step_ms / 60_000} min`}
         />
         <Chart
           trend={data}
           title="Latency, p99"
-          sum={worst > 0 ? `${latency(worst)} at worst` : "no saves"}
+          sum={worst > 0 ? `${latency(worst)} at peak` : "no saves"}
           of={(point) => point.save_p99_ms}
           tell={(point) => (point.saves > 0 ? latency(point.save_p99_ms) : "no saves")}
         />
@@ -62,11 +62,10 @@ export function Charts({ members }: { members: readonly Member[] }) {
       </div>
       {missing.length > 0 && (
         <p class="pale">
-          The numbers of <Name>{missing.map((id) => members.find((member) => member.id === id)?.name || id).join(", ")}</Name> are
-          missing.
+          Data from <Name>{missing.map((id) => members.find((member) => member.id === id)?.name || id).join(", ")}</Name> is missing.
         </p>
       )}
-      {error && <p class="pale">The charts are not up to date.</p>}
+      {error && <p class="pale">The charts are out of date.</p>}
     </section>
   );
 }

@@ -176,7 +176,7 @@ export function Guard({ children, data }: { children: ComponentChildren; data?: 
   if (!error) return <Fragment>{children}</Fragment>;
   return (
     <p class="failure" role="alert">
-      This cannot be shown: it does not have the form that it should have.
+      Cannot display this data: its format is unexpected.
     </p>
   );
 }
@@ -225,12 +225,12 @@ function Allowed() {
     <div class="failure" role="alert">
       {known?.rules.length === 0 ? (
         <>
-          <p>You have no role yet. An administrator gives you one:</p>
+          <p>You have no role yet. An administrator can grant you one with:</p>
           <Commands lines={[grantAll(known.identity)]} />
         </>
       ) : (
         <p>
-          Your role does not show all of this. {places.length > 0 && "You may see "}
+          Your role does not allow you to see everything on this page. {places.length > 0 && "You have access to "}
           {places.map(({ namespace, prefix }) => (
             <span key={`${namespace}/${prefix}`}>
               <a

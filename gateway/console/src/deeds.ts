@@ -58,12 +58,12 @@ async function loadAuditEntries({ namespace, agent, from, to }: Span, signal: Ab
 const sentences: Record<string, (agent: string, detail: string) => string> = {
   "roll back": (agent, detail) => `rolled ${agent} back ${detail.replace(", by force", "")}`,
   "delete agent": (agent, detail) => `deleted ${agent} ${detail}`,
-  "undelete agent": (agent) => `brought ${agent} back`,
-  "save by force": (agent) => `saved ${agent} in the place of its owner`,
+  "undelete agent": (agent) => `undeleted ${agent}`,
+  "save by force": (agent) => `saved ${agent} by force, bypassing its owner`,
   "hand over agent": (agent, detail) => `handed ${agent} over ${detail}`,
   "unclaim agent": (agent, detail) => `took ${agent} from its owner: ${detail}`,
   "resolve effect": (agent, detail) =>
-    `said how an effect of ${agent} ended: ${detail.replace(/ is retry(?=: |$)/, " is to be tried again")}`,
+    `resolved an effect of ${agent}: ${detail.replace(/ is retry(?=: |$)/, " will be retried")}`,
   "resolve transaction": (agent, detail) => `acknowledged a transaction for ${agent}: ${detail}`,
 };
 

@@ -56,9 +56,9 @@ export function duration(ms: number): string {
  * protocol.
  */
 export function who(instance: string): string {
-  if (instance === "console") return "Somebody at the console";
+  if (instance === "console") return "A console user";
   if (instance.endsWith("@console")) return `${instance.slice(0, -"@console".length)}, from the console,`;
-  return instance === "" || instance === "http" ? "Somebody without a name" : instance;
+  return instance === "" || instance === "http" ? "An anonymous caller" : instance;
 }
 
 /** Returns the user's time zone at the given time, such as "UTC+2". */

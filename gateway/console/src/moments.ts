@@ -165,12 +165,12 @@ export function summarize(moments: readonly Moment[]): string {
   const refused = of("WRITE_REFUSED").reduce((sum, moment) => sum + moment.count, 0);
   const parts = [
     some(of("LEADER_ELECTED").length, "election"),
-    some(of("NODE_SILENT").length, "silent node"),
+    some(of("NODE_SILENT").length, "unresponsive node"),
     agents > 0 ? `${count(agents, "agent")} that lost ${agents === 1 ? "its owner" : "their owners"}` : "",
-    some(refused, "refused write"),
-    some(moments.filter(({ isFromAudit }) => isFromAudit).length, "change by hand", "changes by hand"),
+    some(refused, "rejected write"),
+    some(moments.filter(({ isFromAudit }) => isFromAudit).length, "manual change"),
   ].filter(Boolean);
-  if (parts.length === 0) return moments.length === 0 ? "nothing" : "nothing bad";
+  if (parts.length === 0) return moments.length === 0 ? "nothing" : "no problems";
   const last = parts.pop() as string;
   return parts.length === 0 ? last : `${parts.join(", ")} and ${last}`;
 }

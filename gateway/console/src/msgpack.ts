@@ -19,7 +19,7 @@ class Reader {
   }
 
   value(depth: number): unknown {
-    if (depth > deepest) throw new RangeError("the value is too deep");
+    if (depth > deepest) throw new RangeError("the value is nested too deeply");
     const kind = this.#number(1);
     if (kind < 0x80) return kind;
     if (kind < 0x90) return this.#map(kind & 0x0f, depth);
@@ -76,13 +76,13 @@ class Reader {
       case 0xdf:
         return this.#map(this.#number(2 ** (kind - 0xdd)), depth);
     }
-    throw new RangeError(`no value begins with ${kind}`);
+    throw new RangeError(`unknown MessagePack type ${kind}`);
   }
 
   #skip(length: number): number {
     const at = this.#at;
     this.#at += length;
-    if (this.#at > this.bytes.length) throw new RangeError("the value is cut short");
+    if (this.#at > this.bytes.length) throw new RangeError("the value is truncated");
     return at;
   }
 

@@ -76,7 +76,7 @@ export function Namespaces({ current = "default" }: { current: string | undefine
                 {digits(size.agents)} agent{size.agents !== 1 && "s"}, {bytes(size.stored_size)}
                 {size.deleted_size > 0 && `, and ${bytes(size.deleted_size)} deleted`}
               </span>
-              <meter min={0} max={total || 1} value={held(size)} aria-label="Share of what is stored" />
+              <meter min={0} max={total || 1} value={held(size)} aria-label="Share of stored data" />
             </a>
           </li>
         ))}

@@ -26,6 +26,6 @@ export const screens: readonly Screen[] = [
   { id: "", title: "Now", view: Now },
   { id: "agents", title: "Agents", view: Agents },
   { id: "agent", title: "Agent", below: "agents", view: AgentScreen },
-  { id: "waiting", title: "Waits for you", view: Waiting },
+  { id: "waiting", title: "Waiting for you", view: Waiting },
   { id: "history", title: "What happened", view: History },
 ];

@@ -56,9 +56,9 @@ export function stepsOf(run: unknown): Step[] {
 }
 
 const statuses = new Map([
-  ["open", "is under way"],
-  ["sleeping", "sleeps"],
-  ["waiting", "waits for a person"],
+  ["open", "is in progress"],
+  ["sleeping", "is sleeping"],
+  ["waiting", "is waiting for an answer"],
   ["done", "is done"],
   ["cancelled", "was cancelled"],
 ]);
@@ -72,13 +72,13 @@ export function Steps({ run, labels, isNewest }: { run: unknown; labels: Record<
   return (
     <>
       <p>
-        The run {statuses.get(labels.run ?? "") ?? "has no known status"}. {capital(count(done, "step"))}{" "}
+        The run {statuses.get(labels.run ?? "") ?? "has an unknown status"}. {capital(count(done, "step"))}{" "}
         {done === 1 ? "is" : "are"} done.
       </p>
       {labels.run === "waiting" &&
         questions.slice(0, listed).map(([question]) => (
           <p key={question} class="facts">
-            It asks: <Name>{question}</Name> {isNewest && <a href={href("waiting", "runs")}>Answer</a>}
+            Question: <Name>{question}</Name> {isNewest && <a href={href("waiting", "runs")}>Answer</a>}
           </p>
         ))}
       {steps.length > 0 && (
@@ -137,5 +137,5 @@ function Row({ step: { key, state, attempts, next, error, result }, isNewest }: 
 
 function Left({ until }: { until: number }) {
   const left = until - useNow();
-  return <>, {left > 0 ? `in ${duration(left)}` : "which is due"}</>;
+  return <>, {left > 0 ? `in ${duration(left)}` : "due now"}</>;
 }

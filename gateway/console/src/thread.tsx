@@ -26,17 +26,17 @@ export function ThreadForm({ namespace, one, done }: Props) {
   );
   if (!found.data) return <Pending error={found.error} />;
   const { thread } = found.data;
-  if (!thread) return <p>Only its program can take the answer.</p>;
+  if (!thread) return <p>This question can be answered only through the program that asked it.</p>;
   if (!thread.interrupts) {
     return (
       <div class="deed">
-        <p>The thread is encrypted. Only its program can show the question, and go on with the answer:</p>
+        <p>The thread is encrypted. Only its program can show the question and resume with an answer:</p>
         <Commands lines={[resumption(thread, "ANSWER")]} />
       </div>
     );
   }
   const [first, ...others] = thread.interrupts;
-  if (!first) return <p>It asks nothing now.</p>;
+  if (!first) return <p>There are no open questions.</p>;
   if (others.length > 0) return <Several thread={thread} interrupts={thread.interrupts} />;
   const actions = actionsOf(first.value);
   const props = { one, thread, value: first.value, done };
@@ -58,7 +58,7 @@ function Several({ thread, interrupts }: { thread: Thread; interrupts: readonly 
           </li>
         ))}
       </ul>
-      <p>It asks all this at once. Only its program can go on with the answers:</p>
+      <p>These questions must be answered together. Only the thread's program can resume with the answers:</p>
       <Commands lines={[resumption(thread, `{${answers.join(", ")}}`)]} />
     </div>
   );
@@ -111,7 +111,7 @@ interface Action {
 const decisions: Record<string, string> = {
   approve: "Approve",
   reject: "Reject",
-  respond: "Answer in the place of the tool",
+  respond: "Respond instead of the tool",
 };
 
 /** Returns the tool calls in an approval request, or undefined for any other question. */
@@ -161,7 +161,7 @@ function Approval({ one, thread, actions, done }: FormProps & { actions: readonl
           ))}
           {made[i]?.type && made[i]?.type !== "approve" && (
             <Line
-              label={made[i]?.type === "reject" ? "Why, for the agent" : "The answer"}
+              label={made[i]?.type === "reject" ? "Reason, sent to the agent" : "Response"}
               value={made[i]?.message ?? ""}
               set={(message) => set(i, { type: made[i]?.type ?? "", ...(message && { message }) })}
             />

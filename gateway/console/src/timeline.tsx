@@ -177,8 +177,8 @@ function Lane({ name, isShown, children }: { name: string; isShown: boolean; chi
  */
 function exchange({ version, moved_messages: hasMoved, derived_from: sources = [] }: Version): string {
   const from = sources.map((source) => `${source.agent}@${source.version}`).join(", ");
-  if (!hasMoved) return from && `Version ${version} was made from ${from}`;
-  return `Version ${version} took or sent messages${from && `, from ${from}`}`;
+  if (!hasMoved) return from && `Version ${version} was derived from ${from}`;
+  return `Version ${version} consumed or sent messages${from && `, from ${from}`}`;
 }
 
 function describe(version: Version): string {

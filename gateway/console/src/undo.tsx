@@ -54,7 +54,7 @@ export function Undo({ place, done }: { place: Place; done: () => void }) {
     planned.reload();
     setYoung(steps?.filter(({ was }) => !was) ?? []);
     if (refused.length > 0) throw new Error(refused.join("\n"));
-    setSaid(`${capital(count(ready.length, "agent"))} ${ready.length === 1 ? "is" : "are"} as at ${clock(at)}.`);
+    setSaid(`${capital(count(ready.length, "agent"))} ${ready.length === 1 ? "was" : "were"} rolled back to ${clock(at)}.`);
     setTime("");
   };
   return (
@@ -69,18 +69,18 @@ export function Undo({ place, done }: { place: Place; done: () => void }) {
       >
         <label>
           <span>
-            What <Name>{place.name}</Name> was at, by your clock ({zone(at || Date.now())})
+            Roll back <Name>{place.name}</Name> to this local time ({zone(at || Date.now())})
           </span>
           <input type="datetime-local" step="1" required value={time} onInput={(event) => setTime(event.currentTarget.value)} />
         </label>
-        {at > 0 && !steps && !planned.error && <p role="status">Looking for what has changed since then.</p>}
+        {at > 0 && !steps && !planned.error && <p role="status">Searching for changes since that time.</p>}
         <Failure error={planned.error} />
         {steps && <Preview steps={steps} />}
       </Action>
       <p role="status">{said}</p>
       {young.length > 0 && (
         <div class="young">
-          <p>{young.length === 1 ? "One agent began later, and stays:" : "These agents began later, and stay:"}</p>
+          <p>{young.length === 1 ? "One agent was created later, and remains:" : "These agents were created later, and remain:"}</p>
           <ul>
             {young.map((step) => (
               <li key={step.agent}>
@@ -117,8 +117,7 @@ function Delete({ namespace, step: { agent, later }, done }: { namespace: string
   return (
     <Action title="Delete" lines={[line]} run={run}>
       <p>
-        <Name>{agent}</Name> goes with {later === 1 ? "its only version" : `all its versions, ${later} so far`}. For 7 days this
-        brings it back, unless the disks need the space:{" "}
+        <Name>{agent}</Name> will be deleted with {later === 1 ? "its only version" : `all ${later} of its versions`}. You can restore it with this command for 7 days, unless the disk space is needed sooner:{" "}
         <code>{command("hawser", "agent", "undelete", ...about(namespace, agent))}</code>
       </p>
     </Action>
@@ -130,8 +129,7 @@ function Preview({ steps }: { steps: readonly Step[] }) {
   return (
     <>
       <p role="status">
-        Each agent gets a new version that is equal to the one it had. Its history stays, and effects that it had in the world
-        outside stay done. Owners lose their claims, and the next ones continue from there.
+        Each agent gets a new version with the state that it had at that time. Its history is kept, and effects in external systems are not undone. Owners lose their claims, and the next owners continue from the new versions.
       </p>
       <ul class="plan">
         {steps.map(({ agent, was, later }) => (
@@ -145,8 +143,8 @@ function Preview({ steps }: { steps: readonly Step[] }) {
 }
 
 function fate(was: Version | undefined, later: number): string {
-  if (!was) return "began later, and stays";
-  if (was.state !== "live") return `stays: version ${was.version} is ${was.state}`;
+  if (!was) return "was created later, and remains";
+  if (was.state !== "live") return `unchanged: version ${was.version} is ${was.state}`;
   return `to version ${was.version}, undoing ${later}`;
 }
 
@@ -159,7 +157,7 @@ async function plan(namespace: string | undefined, prefix: string, at: number, s
     const answer = await ask<{ agents: Agent[]; next: string }>("agents", { query, signal });
     changed.push(...answer.agents.filter(({ version }) => version && Date.parse(version.created_at) > at));
     if (changed.length > maxAgents)
-      throw new Error(`More than ${maxAgents} agents have changed since then. Choose fewer by a longer name.`);
+      throw new Error(`More than ${maxAgents} agents have changed since then. Use a longer prefix to select fewer agents.`);
     page = answer.next;
   } while (page);
   const steps: Step[] = [];

@@ -38,7 +38,7 @@ function Items({ value, depth }: { value: object; depth: number }) {
   const [isOpen, setOpen] = useState(depth < open);
   const [limit, setLimit] = useState(shown);
   const entries = Object.entries(value);
-  if (entries.length === 0) return <span>{Array.isArray(value) ? "an empty list" : "nothing"}</span>;
+  if (entries.length === 0) return <span>{Array.isArray(value) ? "an empty list" : "an empty object"}</span>;
   return (
     <details open={isOpen} onToggle={(event) => setOpen(event.currentTarget.open)}>
       <summary>

@@ -126,7 +126,7 @@ function Body({ namespace, reading, isNewest, more }: BodyProps) {
     return <Steps run={preview.value} labels={version.labels} isNewest={isNewest} />;
   if (show === "steps" && preview.loaded < version.size) {
     if (version.size > maxLoad)
-      return <p>The run is too long to show its steps. “What changed” shows each step as it is saved.</p>;
+      return <p>The run is too large to show its steps. “What changed” shows each step as it is saved.</p>;
     return (
       <button type="button" onClick={() => more(version.size)}>
         Load the steps, {bytes(version.size)}
@@ -144,8 +144,8 @@ function Facts({ version }: { version: Version }) {
         <Name>{who(version.instance)}</Name>{" "}
         {version.origin ? (
           <>
-            {version.origin.agent === version.agent ? "rolled the agent back to" : "made it from"}{" "}
-            <Source of={version.origin} isOwn={version.origin.agent === version.agent} />. It has {bytes(version.size)}.
+            {version.origin.agent === version.agent ? "rolled the agent back to" : "created it from"}{" "}
+            <Source of={version.origin} isOwn={version.origin.agent === version.agent} />. Its size is {bytes(version.size)}.
           </>
         ) : (
           `saved ${bytes(version.size)}, of which ${bytes(version.stored_size)} were new.`
@@ -153,7 +153,7 @@ function Facts({ version }: { version: Version }) {
         {version.derived_from && version.derived_from.length > 0 && (
           <>
             {" "}
-            It was made from{" "}
+            It was derived from{" "}
             {version.derived_from.map((source) => (
               <span key={`${source.agent}@${source.version}`}>
                 <Source of={source} />{" "}
@@ -161,12 +161,12 @@ function Facts({ version }: { version: Version }) {
             ))}
           </>
         )}
-        {version.moved_messages && " With it, the agent took messages from its inbox, or sent some."}
+        {version.moved_messages && " This save also consumed or sent messages."}
         {version.pinned && " It is pinned."}
         {version.txn && (
           <>
             {" "}
-            Transaction <Name>{version.txn}</Name> made it.
+            Transaction <Name>{version.txn}</Name> created it.
           </>
         )}
       </p>
@@ -204,10 +204,10 @@ function Effects({ effects }: { effects: readonly Effect[] }) {
 }
 
 const ended: Record<Effect["state"], string> = {
-  open: "has not ended",
+  open: "is unfinished",
   done: "is done",
   failed: "failed",
-  retry: "is to be tried again",
+  retry: "will be retried",
 };
 
 function Source({ of, isOwn }: { of: Ref; isOwn?: boolean }) {
@@ -229,7 +229,7 @@ function Changes({ reading: { version, before, difference: data }, compare }: { 
   if (!data) {
     return (
       <button type="button" onClick={compare}>
-        Compare two states of some {bytes(version.size)}
+        Compare the states, about {bytes(version.size)} each
       </button>
     );
   }
@@ -264,7 +264,7 @@ function Changes({ reading: { version, before, difference: data }, compare }: { 
               Bytes {digits(one.new_start)} to {digits(one.new_end)}
             </dt>
             <dd>
-              {bytes(one.new_end - one.new_start)} in place of {bytes(one.old_end - one.old_start)}
+              {bytes(one.new_end - one.new_start)} replaced {bytes(one.old_end - one.old_start)}
             </dd>
           </div>
         ))}
@@ -277,7 +277,7 @@ function Changes({ reading: { version, before, difference: data }, compare }: { 
 function Conversation({ reading: { preview, fresh } }: { reading: Reading }) {
   const [shown, setShown] = useState(0); // the number of messages that the user has requested
   const turns = preview?.turns;
-  if (!turns) return <p>There are no messages in the part of the state that is loaded. “State” shows it as it is.</p>;
+  if (!turns) return <p>The loaded part of the state contains no messages. “State” shows the raw data.</p>;
   // Start at the new messages, with a few earlier ones for context.
   const first = fresh?.indexOf(true) ?? -1;
   const few = first < 0 ? turnsShown : Math.min(turnsShown, turns.length - first + turnsBefore);
@@ -303,7 +303,7 @@ function Conversation({ reading: { preview, fresh } }: { reading: Reading }) {
                 ) : (
                   <details key={place}>
                     <summary>
-                      {{ thought: "thought", call: "calls", result: "answer of" }[part.kind]} <Name>{part.name}</Name>
+                      {{ thought: "thought", call: "calls", result: "result of" }[part.kind]} <Name>{part.name}</Name>
                     </summary>
                     <pre>{part.text}</pre>
                   </details>
@@ -332,7 +332,7 @@ function State({ namespace, version, preview, more }: StateProps) {
       {preview.value !== undefined ? (
         <Value value={preview.value} />
       ) : preview.text === undefined ? (
-        <p>It is no text{version.content_type && `, but ${version.content_type}`}.</p>
+        <p>The state is not text{version.content_type && `: its type is ${version.content_type}`}.</p>
       ) : (
         <pre class="state">{preview.text}</pre>
       )}

@@ -117,8 +117,8 @@ export function answerThread({ agent, number }: Waiting, thread: Thread, answer:
   return {
     title: "Answer",
     past: "Answered",
-    next: "Its program goes on at once if it waits for answers, else with this call:",
-    follows: "The thread keeps your answer. Its program goes on with it: at once if it waits for answers, else with this call:",
+    next: "If the thread's program is waiting for answers, it resumes immediately. Otherwise resume it with this call:",
+    follows: "Your answer is stored in the thread. If the thread's program is waiting for answers, it resumes immediately. Otherwise resume it with this call:",
     commands: [resumption(thread)],
     call: { method: "POST", route: path("answers", agent), body: { version: number, answer } },
   };
@@ -164,7 +164,7 @@ export function answerMessage(
   return {
     title: "Answer",
     past: "Answered the question to",
-    follows: `${instance} gets the answer. The question is gone from the inbox, and the state of ${agent} stays as it is.`,
+    follows: `${instance} gets the answer. The question is removed from the inbox, and the state of ${agent} does not change.`,
     commands: [
       `${command("printf", "%s", answer)} | ${command("hawser", "message", "answer", ...about(namespace, agent, String(number)))}`,
     ],
@@ -191,12 +191,12 @@ export function resolveEffect(
   };
   const line = command("hawser", "effect", "resolve", ...flags[state], ...about(namespace, agent, id));
   return {
-    title: "Record it",
-    past: `Recorded how ${id} ended for`,
+    title: "Record",
+    past: `Recorded the outcome of ${id} for`,
     follows: {
-      done: "The agent gets this result the next time, and does not make the call again. That cannot be changed later.",
-      failed: "The agent is told that it failed, and does not make the call again. That cannot be changed later.",
-      retry: "The agent makes the call again the next time it comes to it.",
+      done: "The agent receives this result on its next attempt, and does not repeat the call. This cannot be undone.",
+      failed: "The agent receives a failure, and does not repeat the call. This cannot be undone.",
+      retry: "The agent repeats the call the next time it reaches this effect.",
     }[state],
     commands: [state === "done" && result ? `${command("printf", "%s", result)} | ${line}` : line],
     call: {
@@ -212,7 +212,7 @@ export function release(namespace: string | undefined, { agent }: Waiting, reaso
   return {
     title: "Release",
     past: "Released",
-    follows: "The agent runs again when a program asks for it.",
+    follows: "The agent can run again as soon as a program claims it.",
     commands: [command("hawser", "agent", "unquarantine", "--reason", reason || "WHY", ...about(namespace, agent))],
     call: { method: "DELETE", route: path("quarantine", agent), body: { reason } },
   };
@@ -223,10 +223,10 @@ export function release(namespace: string | undefined, { agent }: Waiting, reaso
  */
 export function acknowledge(namespace: string | undefined, { agent, id = "" }: Waiting, reason: string): Operation {
   return {
-    title: "Acknowledge it",
+    title: "Acknowledge",
     past: `Acknowledged ${id} for`,
     follows:
-      "The decision stays what it is, and the agent is not asked about it again. What it had to do elsewhere is not done by this.",
+      "The decision does not change, and the agent is no longer notified of it. This does not perform the agent's external work.",
     commands: [command("hawser", "txn", "resolve", "--reason", reason || "WHY", ...about(namespace, id, agent))],
     call: { method: "POST", route: path("transactions", id), body: { agent, reason } },
   };

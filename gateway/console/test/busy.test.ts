@@ -107,7 +107,7 @@ test("a busy agent can be read", async () => {
     await page.getByRole("button", { name: "Version 30," }).waitFor();
     assert.deepEqual(await look(), before, way);
 
-    await page.getByRole("link", { name: "Follow it" }).click();
+    await page.getByRole("link", { name: "Follow the latest version" }).click();
     await version(page, 72).waitFor();
     await talk(1);
     await version(page, 73).getByText("Question 73.").waitFor();
@@ -128,7 +128,7 @@ test("the steps of a run", async () => {
   await save({ pay, ship: { failures: 3, last: "TimeoutError: no parcel", next: Date.now() / 1000 + 36_000 } }, "sleeping");
   const { page, faults } = await openConsole(browser, hawser.url, "#/agent/runs/order");
   await page.getByRole("row", { name: /^ship 3 retries at .*, in 10 h TimeoutError: no parcel$/ }).waitFor();
-  await page.getByText("The run sleeps. One step is done.").waitFor();
+  await page.getByText("The run is sleeping. One step is done.").waitFor();
   await save({ pay, ship: { began: "a1", failures: 3 } }, "open");
   await page.getByRole("row", { name: "ship 4 begun" }).waitFor();
   await page.getByRole("row", { name: "pay 2" }).getByText("done").click();
@@ -167,9 +167,9 @@ test("what happened has the newest first, and a filter", async () => {
   await hawser.call("DELETE", "state/order/last");
   await items.first().filter({ hasText: "deleted order/last" }).waitFor();
   await page.getByLabel("Find").fill("QUARANTINE -first -third");
-  await page.getByText("1 of 4 moments").waitFor();
+  await page.getByText("1 of 4 events").waitFor();
   await page.reload();
-  await page.getByText("1 of 4 moments").waitFor();
+  await page.getByText("1 of 4 events").waitFor();
   assert.match((await items.allInnerTexts()).join("|"), /^[^|]*order\/second[^|]*$/);
   assert.deepEqual(faults, []);
 });
@@ -215,14 +215,14 @@ test("what waits is shown page by page", async () => {
     return route.continue({ url: url.href });
   });
   await page.evaluate(() => location.assign("#/waiting/slow"));
-  await page.getByText("It has looked as far as crew/4999").waitFor();
-  assert.equal(await page.getByText("Nothing waits").count(), 0);
+  await page.getByText("It has reached crew/4999").waitFor();
+  assert.equal(await page.getByText("Nothing is waiting").count(), 0);
   gates[0]?.open();
-  await page.getByRole("heading", { level: 1, name: "At least one thing waits for you." }).waitFor();
+  await page.getByRole("heading", { level: 1, name: "At least one thing is waiting for you." }).waitFor();
   await page.getByRole("link", { name: "slow/a" }).waitFor();
-  await page.getByText(/It has looked as far as .*slow\//).waitFor();
+  await page.getByText(/It has reached .*slow\//).waitFor();
   gates[1]?.open();
-  await page.getByRole("heading", { level: 1, name: "Two things wait for you.", exact: true }).waitFor();
-  assert.equal(await page.getByText("It has looked").count(), 0);
+  await page.getByRole("heading", { level: 1, name: "Two things are waiting for you.", exact: true }).waitFor();
+  assert.equal(await page.getByText("It has reached").count(), 0);
   assert.deepEqual(faults, []);
 });

@@ -42,29 +42,29 @@ test("what waits is settled", async () => {
   await call("DELETE", `leases/${lease}`);
 
   const { page, faults } = await openConsole(browser, nodes[0] as string, "#/waiting");
-  await page.getByRole("heading", { level: 1, name: "Three things wait for you." }).waitFor();
+  await page.getByRole("heading", { level: 1, name: "Three things are waiting for you." }).waitFor();
   const item = (text: string) => page.getByRole("listitem").filter({ hasText: text });
 
   await page.getByLabel("yes").check();
   await page.getByText("python -m hawserdb.durable answer --question 'Ship it?' -- 17 yes").waitFor();
   await page.getByRole("button", { name: "Answer" }).click();
   await page.getByRole("status").getByText("Answered runs/17.").waitFor();
-  await page.getByRole("heading", { level: 1, name: "Two things wait for you." }).waitFor();
+  await page.getByRole("heading", { level: 1, name: "Two things are waiting for you." }).waitFor();
   assert.deepEqual((await (await call("GET", "state/runs/17")).json()).questions, { "Ship it?": { answer: "yes" } });
 
-  await item("buyer").getByText("Say how it ended").click();
+  await item("buyer").getByText("Record the outcome").click();
   await page.getByLabel("It happened").check();
-  assert.equal(await page.getByRole("button", { name: "Record it" }).isDisabled(), true, "there is no reason yet");
-  await page.getByLabel("How you know").fill("found at the bank");
+  assert.equal(await page.getByRole("button", { name: "Record" }).isDisabled(), true, "there is no reason yet");
+  await page.getByLabel("How you verified the outcome").fill("found at the bank");
   await page.getByText("hawser effect resolve --done --reason 'found at the bank' buyer pay").waitFor();
-  await page.getByRole("button", { name: "Record it" }).click();
-  await page.getByRole("heading", { level: 1, name: "One thing waits for you." }).waitFor();
+  await page.getByRole("button", { name: "Record" }).click();
+  await page.getByRole("heading", { level: 1, name: "One thing is waiting for you." }).waitFor();
 
   await item("mad").getByText("Release").click();
-  await page.getByText(`Why: ${hostile}`).waitFor();
-  await page.getByLabel("Why it may run again").fill("build 44 is fixed");
+  await page.getByText(`Reason: ${hostile}`).waitFor();
+  await page.getByLabel("Reason for the release").fill("build 44 is fixed");
   await page.getByRole("button", { name: "Release" }).click();
-  await page.getByRole("heading", { level: 1, name: "Nothing waits for you." }).waitFor();
+  await page.getByRole("heading", { level: 1, name: "Nothing is waiting for you." }).waitFor();
   assert.deepEqual(faults, []);
 });
 
@@ -123,12 +123,12 @@ test("a transaction is acknowledged", async () => {
   await call("DELETE", `leases/${lease}`);
 
   const { page, faults } = await openConsole(browser, nodes[0] as string, "#/waiting/teller");
-  await page.getByText("Acknowledge it").click();
-  assert.equal(await page.getByRole("button", { name: "Acknowledge it" }).isDisabled(), true, "there is no reason yet");
-  await page.getByLabel("How its part was looked after").fill("paid by hand");
+  await page.getByText("Acknowledge").click();
+  assert.equal(await page.getByRole("button", { name: "Acknowledge" }).isDisabled(), true, "there is no reason yet");
+  await page.getByLabel("How the agent's part was handled").fill("paid by hand");
   await page.getByText("hawser txn resolve --reason 'paid by hand' move teller").waitFor();
-  await page.getByRole("button", { name: "Acknowledge it" }).click();
-  await page.getByRole("heading", { level: 1, name: "Nothing waits for you." }).waitFor();
+  await page.getByRole("button", { name: "Acknowledge" }).click();
+  await page.getByRole("heading", { level: 1, name: "Nothing is waiting for you." }).waitFor();
   assert.deepEqual(faults, []);
 });
 
@@ -145,7 +145,7 @@ test("a leader is killed while somebody looks", async () => {
     .first()
     .waitFor();
   const now = await openConsole(browser, other);
-  await now.page.getByRole("heading", { level: 1, name: "Three nodes work, and one may fail." }).waitFor();
+  await now.page.getByRole("heading", { level: 1, name: "Three nodes are up, and one may fail." }).waitFor();
   const orphan = await openConsole(browser, `http://${leader.http_address}`, "#/agents");
   await orphan.page.getByRole("link", { name: "buyer" }).first().waitFor();
   await hawser.killLeader();
@@ -153,7 +153,7 @@ test("a leader is killed while somebody looks", async () => {
 
   await orphan.page.getByRole("alert").getByRole("link").first().click();
   await orphan.page.waitForURL((url) => url.host !== leader.http_address && url.hash === "#/agents");
-  await now.page.getByRole("heading", { level: 1, name: "Two of three nodes work, and none may fail." }).waitFor();
+  await now.page.getByRole("heading", { level: 1, name: "Two of three nodes are up, and another failure would lose the quorum." }).waitFor();
   await now.page.getByText("systemctl status hawser").first().waitFor();
   await now.page.getByRole("link", { name: "election" }).click();
   await now.page.waitForURL(/history/);
@@ -169,11 +169,11 @@ test("a leader is killed while somebody looks", async () => {
     .locator('[aria-current="true"]')
     .filter({ hasText: `in place of ${leader.name}` })
     .waitFor();
-  await page.getByText("Hand it over").click();
+  await page.getByText("Export").click();
   await page.getByText(/hawser cluster history --since .* --markdown/).waitFor();
   const report = page.locator("pre").filter({ hasText: "## What happened from" });
   assert.match(await report.innerText(), /mad/);
-  await page.getByRole("link", { name: "Only nodes, in the minutes around it" }).click();
+  await page.getByRole("link", { name: "Only nodes, in the minutes around this event" }).click();
   await page.getByText("Only nodes.").waitFor();
   await report
     .filter({ hasNotText: "mad" })
@@ -186,14 +186,14 @@ test("a leader is killed while somebody looks", async () => {
   await page.keyboard.type("0312AM");
   assert.equal(page.url(), address);
   await page.keyboard.press("Enter");
-  await page.getByRole("heading", { level: 1, name: "In this time" }).waitFor();
+  await page.getByRole("heading", { level: 1, name: "In this period" }).waitFor();
   const from = new URLSearchParams(page.url().split("?")[1]).get("from") ?? "";
   assert.equal(new Date(from).toLocaleTimeString("en-GB"), "03:07:00");
 
   await page.getByLabel("or from").fill("2026-01-31T04:00:00");
   await page.getByLabel("to", { exact: true }).fill("2026-01-31T03:00:00");
   await page.getByRole("button", { name: "Show" }).click();
-  await page.getByRole("heading", { level: 1, name: "This time ends before it begins." }).waitFor();
+  await page.getByRole("heading", { level: 1, name: "The end time is before the start time." }).waitFor();
 
   await page.setViewportSize({ width: 360, height: 740 });
   assert.equal(await page.evaluate(() => document.documentElement.scrollWidth), 360);
@@ -224,7 +224,7 @@ test("many agents are one incident", () => {
     incidents(moments).map((alike) => alike.length),
     [1, 5000, 1],
   );
-  assert.equal(summarize(moments), "one election, 5,000 agents that lost their owners and 13 refused writes");
+  assert.equal(summarize(moments), "one election, 5,000 agents that lost their owners and 13 rejected writes");
   assert.equal(summarize([]), "nothing");
   const axis = lanes(moments, 0, 100_000);
   assert.equal(axis.length, 10);
@@ -265,10 +265,10 @@ test("deeds are told", () => {
   ].map(({ text, agent }) => [text, agent]);
   assert.deepEqual(texts, [
     ["alice, from the console, rolled a back to version 4", "a"],
-    ["Somebody at the console rolled a back to version 4", "a"],
+    ["A console user rolled a back to version 4", "a"],
     ["ci deleted lab/a", "a"],
-    ["Somebody at the console said how an effect of a ended: pay is to be tried again: not at the bank", "a"],
-    ["Somebody without a name asked to promote node: n2", undefined],
+    ["A console user said how an effect of a ended: pay is to be tried again: not at the bank", "a"],
+    ["An anonymous caller asked to promote node: n2", undefined],
   ]);
 });
 

@@ -28,7 +28,7 @@ try {
   };
   await time(`the first of ${agents} agents`, "#/agents", ".agents tbody th");
   await time("how many there are, and what they store", "#/agents", ".groups li");
-  await time("what waits for a person at any of them", "#/waiting", "text=Nothing waits for you");
+  await time("what waits for a person at any of them", "#/waiting", "text=Nothing is waiting for you");
   await time("one found by a part of its name", "#/agents?find=-099999", "text=agent-099999");
   await time("those that store most", "#/agents?sort=size", "text=long-state");
   await time(`the newest of ${versions} versions`, "#/agent/long-history", `text=Version ${versions}`);

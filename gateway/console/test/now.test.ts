@@ -23,7 +23,7 @@ after(async () => {
 // Claim: the first screen summarizes the cluster in a sentence, and keeps it up to date.
 test("the first screen counts nodes and agents", async () => {
   const { page, faults } = await openConsole(browser, hawser.url);
-  await page.getByRole("heading", { level: 1, name: "One node works; if it fails, agents wait." }).waitFor();
+  await page.getByRole("heading", { level: 1, name: "One node is up; if it fails, agents wait." }).waitFor();
   await hawser.agent("crew/writer").save({ step: 1 });
   await page.getByRole("heading", { level: 1, name: "One agent." }).waitFor();
   await page.getByRole("rowheader").first().waitFor();
@@ -36,7 +36,7 @@ test("odd metrics are shown", async () => {
   for (let n = 0; n < 50; n++) await agent.observe({ latency: 200 + (n % 9) });
   await agent.observe({ latency: 4000 });
   const { page, faults } = await openConsole(browser, hawser.url);
-  await page.getByRole("region", { name: "Looks odd" }).getByRole("link", { name: "crew/writer" }).click();
+  await page.getByRole("region", { name: "Anomalies" }).getByRole("link", { name: "crew/writer" }).click();
   await page.getByRole("heading", { level: 1, name: "crew/writer" }).waitFor();
   await page.getByText("latency is 4000, its median 204").waitFor();
   assert.deepEqual(faults, []);
@@ -49,10 +49,10 @@ test("the last day has charts", async () => {
   const chart = (title: string) =>
     page.getByRole("region", { name: "The last day" }).getByRole("figure").filter({ hasText: title });
   await chart("Saves")
-    .getByText(/^[1-9]\d* in all$/)
+    .getByText(/^[1-9]\d* in total$/)
     .waitFor();
   await chart("Latency")
-    .getByText(/\d m?s at worst$/)
+    .getByText(/\d m?s at peak$/)
     .waitFor();
   await chart("Disk")
     .getByText(/B, .*B free$/)
@@ -92,17 +92,17 @@ test("an effect in the first step is seen", async () => {
   await hawser.call("POST", "effects/first/buyer", { query: { id: "pay", policy: "ask" }, headers: { "Hawser-Fence": fence } });
   await hawser.call("DELETE", `leases/${lease}`, { query: { namespace: undefined } });
   const { page } = await openConsole(browser, hawser.url, "#/agent/first/buyer");
-  await page.getByRole("link", { name: "One thing waits for your answer" }).click();
-  await page.getByRole("heading", { name: "Nobody knows whether first/buyer did pay" }).waitFor();
+  await page.getByRole("link", { name: "One thing is waiting for your answer" }).click();
+  await page.getByRole("heading", { name: "It is unknown whether first/buyer did pay" }).waitFor();
   await call("POST", "resolve/first/buyer", { id: "pay", state: "done", reason: "paid" });
-  await page.getByRole("heading", { name: "Nothing waits for you." }).waitFor();
+  await page.getByRole("heading", { name: "Nothing is waiting for you." }).waitFor();
 });
 
 // Claim: the first screen names an agent that waits for a service, and does not report the cluster
 // as healthy while a node's status is missing.
 test("a wait for a service and a silent node are not healthy", async () => {
   const { page } = await openConsole(browser, hawser.url);
-  const calm = page.getByText("Nothing needs you.");
+  const calm = page.getByText("Nothing needs attention.");
   await calm.waitFor();
   await page.route(/\/v1\/cluster$/, async (route) => {
     const json = await (await route.fetch()).json();
@@ -120,7 +120,7 @@ test("a wait for a service and a silent node are not healthy", async () => {
   };
   await page.route(/\/v1\/health\?/, (route) => route.fulfill({ json: { instances: [owner], owners: {} } }));
   await page.reload();
-  await page.getByRole("heading", { name: "support waits for a service: no credit" }).waitFor();
+  await page.getByRole("heading", { name: "support is waiting for a service: no credit" }).waitFor();
 });
 
 // Claim: on a phone nothing is wider than the screen.
@@ -155,7 +155,7 @@ test("a token signs in", async () => {
     await restricted.page.keyboard.press("Enter");
     await restricted.page.getByRole("link", { name: "Hawser" }).click(); // the first screen has only the data that this user may read
     await restricted.page.getByRole("alert").first().waitFor();
-    assert.equal(await restricted.page.getByText("Nothing needs you").count(), 0);
+    assert.equal(await restricted.page.getByText("Nothing needs attention").count(), 0);
     await restricted.page.getByRole("link", { name: "Agents", exact: true }).click();
     await restricted.page.getByRole("link", { name: "crew/writer" }).waitFor(); // the list contains the agents that this user may read
     await restricted.page.getByRole("alert").first().getByRole("link", { name: "crew" }).click();

@@ -87,12 +87,12 @@ for (const keepsHost of [true, false]) {
     await agent.save({ word: "bad" });
     await page.getByRole("heading", { name: "Version 2" }).waitFor();
     await page.getByRole("button", { name: "Version 1," }).click();
-    await page.getByRole("button", { name: "Roll back to this" }).click();
-    await page.getByRole("dialog").getByRole("button", { name: "Roll back to this" }).click();
+    await page.getByRole("button", { name: "Roll back to this version" }).click();
+    await page.getByRole("dialog").getByRole("button", { name: "Roll back to this version" }).click();
     await page.getByRole("heading", { name: "Version 3" }).waitFor();
 
     await page.evaluate(() => location.assign("#/agent/../../../other"));
-    await page.getByText("A name cannot have the segment").waitFor();
+    await page.getByText("A name must not contain the segment").waitFor();
     assert.deepEqual(faults, []);
   });
 }

@@ -106,8 +106,8 @@ test("old messages stay in their lane", async () => {
     await reader.save(step, { consume: [await reader.receive()] });
   }
   const { page, faults } = await openConsole(browser, hawser.url, "#/agent/mail/reader");
-  await page.getByTitle("Version 2 took or sent messages, from mail/writer@1").waitFor();
-  await page.getByTitle("Version 3 took or sent messages", { exact: true }).waitFor();
+  await page.getByTitle("Version 2 consumed or sent messages, from mail/writer@1").waitFor();
+  await page.getByTitle("Version 3 consumed or sent messages", { exact: true }).waitFor();
   assert.deepEqual(faults, []);
 });
 
@@ -116,10 +116,10 @@ test("rolling back", async () => {
   const agent = hawser.agent("undo me");
   for (const word of ["good", "bad"]) await agent.save({ word });
   const { page, faults } = await openConsole(browser, hawser.url, "#/agent/undo%20me?at=1");
-  await page.getByRole("button", { name: "Roll back to this" }).click();
+  await page.getByRole("button", { name: "Roll back to this version" }).click();
   const dialog = page.getByRole("dialog");
   await dialog.getByText("hawser state rollback 'undo me' 1").waitFor();
-  await dialog.getByRole("button", { name: "Roll back to this" }).click();
+  await dialog.getByRole("button", { name: "Roll back to this version" }).click();
   await page.getByRole("heading", { name: "Version 3" }).waitFor();
   assert.deepEqual(await hawser.agent("undo me").load(), { word: "good" });
   assert.deepEqual(faults, []);
@@ -134,10 +134,10 @@ test("an undeleted agent shows its newest version, and rolls back", async () => 
   const { page, faults } = await openConsole(browser, hawser.url, "#/agents/back");
   await page.getByRole("table").getByText("#2").waitFor();
   await page.goto(`${hawser.url}/#/agent/back%2Fa?at=1`);
-  await page.getByRole("button", { name: "Roll back to this" }).click();
+  await page.getByRole("button", { name: "Roll back to this version" }).click();
   const dialog = page.getByRole("dialog");
-  await dialog.getByText("a new version 4 that is equal to version 1. The one version since").waitFor();
-  await dialog.getByRole("button", { name: "Roll back to this" }).click();
+  await dialog.getByText("a new version 4 with the state of version 1. The history keeps the one later version").waitFor();
+  await dialog.getByRole("button", { name: "Roll back to this version" }).click();
   await page.getByRole("heading", { name: "Version 4" }).waitFor();
   assert.deepEqual(await agent.load(), { word: "good" });
   assert.deepEqual(faults, []);
@@ -160,21 +160,21 @@ test("a crew goes back to a time", async () => {
   await page.getByRole("button", { name: "Roll back to a time" }).press("Enter");
   const dialog = page.getByRole("dialog");
   const zone = 60_000 * new Date(time).getTimezoneOffset();
-  await dialog.getByLabel("What team was at").fill(new Date(time - zone).toISOString().slice(0, 19));
+  await dialog.getByLabel("Roll back team to this local time").fill(new Date(time - zone).toISOString().slice(0, 19));
   await dialog.getByText("hawser state rollback --force team/a 1").waitFor();
-  await dialog.getByText("began later, and stays").waitFor();
+  await dialog.getByText("was created later, and remains").waitFor();
   await dialog.getByRole("button", { name: "Roll back to a time" }).press("Enter");
-  await page.getByText("Two agents are as at").waitFor();
+  await page.getByText("Two agents were rolled back to").waitFor();
   await page.locator("button:focus", { hasText: "Roll back to a time" }).waitFor();
   const states = ["team/a", "team/b", "team/young"].map((name) => hawser.agent(name).load());
   assert.deepEqual(await Promise.all(states), ["good", "good", "bad"]);
   await page.getByRole("button", { name: "Delete" }).press("Enter");
   await dialog.getByText("hawser agent delete --expect-version 1 team/young").waitFor();
   await dialog.getByRole("button", { name: "Delete" }).press("Enter");
-  await page.getByText("One agent began later").waitFor({ state: "detached" });
+  await page.getByText("One agent was created later").waitFor({ state: "detached" });
   await page.getByRole("link", { name: "team/young" }).waitFor({ state: "detached" });
   await page.getByRole("table").getByRole("link", { name: "team/a" }).press("Enter");
-  await page.getByText("Somebody at the console rolled the agent back to version 1.").waitFor();
+  await page.getByText("A console user rolled the agent back to version 1.").waitFor();
   assert.deepEqual(faults, []);
 });
 
@@ -190,7 +190,7 @@ test("why an agent stopped", async () => {
   await hawser.call("POST", "rollback/stopped", { body });
   const { page, faults } = await openConsole(browser, hawser.url);
   const item = page.getByRole("listitem").filter({ hasText: "since host-7 lost it" });
-  await item.getByRole("link", { name: "What happened then" }).press("Enter");
+  await item.getByRole("link", { name: "Show the events at that time" }).press("Enter");
   await page.locator('[aria-current="true"]').getByText("host-7 lost stopped").waitFor();
   await page.goBack();
   await item.getByRole("link", { name: "stopped" }).press("Enter");

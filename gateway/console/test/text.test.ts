@@ -94,11 +94,11 @@ test("the sentence about nodes", () => {
         version: "",
       })),
     });
-  assert.equal(nodes("aaas"), "Three nodes work, and one may fail.");
-  assert.equal(nodes("aad"), "Two of three nodes work, and none may fail.");
-  assert.equal(nodes("add"), "One of three nodes works, too few to save anything.");
-  assert.equal(nodes("aaa", ""), "Three nodes work, and they are electing a leader.");
-  assert.equal(nodes("a"), "One node works; if it fails, agents wait.");
+  assert.equal(nodes("aaas"), "Three nodes are up, and one may fail.");
+  assert.equal(nodes("aad"), "Two of three nodes are up, and another failure would lose the quorum.");
+  assert.equal(nodes("add"), "One of three nodes works, too few for a quorum.");
+  assert.equal(nodes("aaa", ""), "Three nodes are up, and a leader election is in progress.");
+  assert.equal(nodes("a"), "One node is up; if it fails, agents wait.");
 });
 
 // Claim: events are parsed correctly wherever the stream is split into chunks.

@@ -146,12 +146,12 @@ export function AgentScreen({ place }: { place: Place }) {
           actions={(version) => <Actions place={place} version={version} head={head} next={next} claim={claim.data} />}
         />
       ) : (
-        shown.data && asked > 0 && <p>Version {asked} is not there any more.</p>
+        shown.data && asked > 0 && <p>Version {asked} no longer exists.</p>
       )}
       {asked > 0 && head > Math.max(asked, firstHead.current) && (
         <p class="newer">
           The agent is at version {head}.{" "}
-          <a href={change(place, { at: undefined, from: undefined, end: undefined })}>Follow it</a>
+          <a href={change(place, { at: undefined, from: undefined, end: undefined })}>Follow the latest version</a>
         </p>
       )}
     </>
@@ -175,7 +175,7 @@ function Inbox({ messages }: { messages: readonly Message[] }) {
   return (
     <details class="inbox">
       <summary>
-        {capital(count(messages.length, "message"))} {messages.length === 1 ? "waits" : "wait"} for it
+        {capital(count(messages.length, "message"))} {messages.length === 1 ? "is" : "are"} waiting in the inbox
       </summary>
       <ul>
         {messages.slice(0, listed).map((message) => (
@@ -183,7 +183,7 @@ function Inbox({ messages }: { messages: readonly Message[] }) {
             <span class="pale">
               {message.from ? <Name>{message.from.agent}</Name> : <Name>{message.instance}</Name>}, <Ago at={message.sent_at} />:
             </span>{" "}
-            <Name>{message.payload === undefined ? "no text" : message.payload.slice(0, lineLength)}</Name>
+            <Name>{message.payload === undefined ? "binary data" : message.payload.slice(0, lineLength)}</Name>
           </li>
         ))}
       </ul>
@@ -206,10 +206,10 @@ function effectsOf(version: Version, versions: readonly Version[], isLive: boole
 function Owner({ claim }: { claim: Holding | undefined }) {
   const owner = claim?.holders[0];
   if (!claim) return null;
-  if (!owner) return <>Nobody owns it now.</>;
+  if (!owner) return <>The agent has no owner.</>;
   return (
     <>
-      <Name>{owner.instance}</Name> has owned it for <Lasting since={owner.since} />.
+      <Name>{owner.instance}</Name> has owned the agent for <Lasting since={owner.since} />.
     </>
   );
 }
@@ -248,7 +248,7 @@ function RecentEvents({ place: { name }, past }: { place: Place; past: TimedHist
   };
   const earlier = past.moments.length - lately;
   return (
-    <ol class="moments lately" aria-label="What happened to it">
+    <ol class="moments lately" aria-label="Recent events">
       {past.moments
         .slice(-lately)
         .reverse()
@@ -276,7 +276,7 @@ function HistorySlider({ place, head, end, columns }: { place: Place; head: numb
     <form class="travel" onSubmit={(event) => event.preventDefault()}>
       <input
         type="range"
-        aria-label="Part of the history"
+        aria-label="Position in the history"
         min={Math.min(columns, head)}
         max={head}
         value={end}
@@ -328,7 +328,7 @@ function Blocked({ namespace, name }: { namespace: string | undefined; name: str
   return (
     <p>
       <a href={href("waiting", name)}>
-        {things(waiting, true)} {waiting === 1 ? "waits" : "wait"} for your answer
+        {things(waiting, true)} {waiting === 1 ? "is" : "are"} waiting for your answer
       </a>
       .
     </p>

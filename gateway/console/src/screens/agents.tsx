@@ -77,7 +77,7 @@ export function Agents({ place }: { place: Place }) {
               Order{" "}
               <select value={sort ?? ""} onChange={(event) => go(change(place, { sort: event.currentTarget.value }), true)}>
                 <option value="">by name</option>
-                <option value="size">the largest</option>
+                <option value="size">by size</option>
               </select>
             </label>
           </form>
@@ -154,7 +154,7 @@ async function summarize(
     if (!page) return sums;
     show(sums);
   }
-  throw new Error("There are too many agents to sum them up. Choose a prefix in the address.");
+  throw new Error("There are too many agents to summarize. Add a prefix to the URL.");
 }
 
 function Groups({ groups, stored }: { groups: readonly Group[]; stored: number }) {
@@ -172,7 +172,7 @@ function Groups({ groups, stored }: { groups: readonly Group[]; stored: number }
               <span class="pale">
                 {digits(group.agents)} agents, {bytes(group.stored_size)}
               </span>
-              <meter min={0} max={stored || 1} value={group.stored_size} aria-label="Share of what is stored" />
+              <meter min={0} max={stored || 1} value={group.stored_size} aria-label="Share of stored data" />
             </a>
           </li>
         ))}
@@ -264,7 +264,7 @@ function None({ namespace, prefix, find }: Omit<ListProps, "states" | "begun">) 
   const save = command("hawser", "state", "save", ...about(namespace, prefix ? `${prefix}/writer` : "crew/writer"));
   return (
     <>
-      <p>An agent is there as soon as it saves its state:</p>
+      <p>An agent appears here when it first saves its state:</p>
       <Commands lines={[`echo '{"step":1}' | ${save}`]} />
     </>
   );
@@ -340,7 +340,7 @@ function Table({ rows, stored, states, more }: TableProps) {
       <thead>
         <tr>
           <th scope="col">Agent</th>
-          {stored !== undefined && <th scope="col">Stores</th>}
+          {stored !== undefined && <th scope="col">Stored</th>}
           <th scope="col">Last step</th>
           <th scope="col">Owner</th>
           <th scope="col">Newest state</th>
@@ -364,7 +364,7 @@ function Table({ rows, stored, states, more }: TableProps) {
               <Ago at={row.savedAt} /> <span class="pale">#{row.head}</span>
             </td>
             <td>
-              {row.owner ? <Name>{row.owner}</Name> : <span class="pale">nobody</span>}{" "}
+              {row.owner ? <Name>{row.owner}</Name> : <span class="pale">none</span>}{" "}
               {states.has(row.agent) && <strong class="needed">{states.get(row.agent)}</strong>}
             </td>
             <td>

@@ -43,21 +43,21 @@ export function History({ place }: { place: Place }) {
     <>
       <h1 class="sentence" tabIndex={-1}>
         {isBackwards
-          ? "This time ends before it begins."
+          ? "The end time is before the start time."
           : isForbidden(past.error)
             ? "What happened"
-            : `${isFixed ? "In this time" : `In ${title}`}: ${data ? summarize(data.moments) : "…"}.`}
+            : `${isFixed ? "In this period" : `In ${title}`}: ${data ? summarize(data.moments) : "…"}.`}
       </h1>
       {data ? <Failure error={past.error} /> : <Pending error={past.error} />}
       <Choice place={place} from={data?.from} to={data?.to} isFixed={isFixed} />
       <search class="filter">
         <Find />
         <span class="pale" role="status">
-          {data && find && `${digits(moments.length)} of ${digits(data.moments.length)} moments`}
+          {data && find && `${digits(moments.length)} of ${digits(data.moments.length)} events`}
         </span>
       </search>
       {data && moments.length > 0 && <Axis place={place} moments={moments} from={data.from} to={data.to} />}
-      {data?.isCut && <p>Too much happened to show it all: the oldest moments are missing. Choose a shorter time to see them.</p>}
+      {data?.isCut && <p>There are too many events, so the oldest are not shown. Choose a shorter period to see them.</p>}
       {data && moments.length > 0 && (
         <>
           <Handover place={place} moments={moments} from={data.from} to={data.to} />
@@ -76,16 +76,16 @@ function Handover({ place, moments, from, to }: ListProps) {
   const [isOpen, setOpen] = useState(false);
   return (
     <details class="export" open={isOpen} onToggle={(event) => setOpen(event.currentTarget.open)}>
-      <summary>Hand it over</summary>
+      <summary>Export</summary>
       {isOpen && (
         <>
-          <p>For the others and for a post-mortem, as Markdown:</p>
+          <p>As Markdown, for sharing or for a post-mortem:</p>
           <Commands lines={[markdown(moments, from, to)]} />
-          <p>This page, as a link:</p>
+          <p>A link to this page:</p>
           <Commands lines={[new URL(momentAddress(place, undefined, from, to), location.href).href]} />
           {!place.query.only && !place.query.find && (
             <>
-              <p>What happened by itself, and what somebody did, in a terminal:</p>
+              <p>Commands that show the cluster's events and the audit log:</p>
               <Commands lines={exportCommands(place, from, to)} />
             </>
           )}
@@ -316,7 +316,7 @@ function Narrow({ place, moment }: { place: Place; moment: Moment }) {
   const query = agent === undefined ? { only: "nodes" } : { ns: namespace === "default" ? undefined : namespace };
   return (
     <a class="then" href={around(moment, agent, query)}>
-      Only {agent === undefined ? "nodes" : "this agent"}, in the minutes around it
+      Only {agent === undefined ? "nodes" : "this agent"}, in the minutes around this event
     </a>
   );
 }
@@ -329,7 +329,7 @@ function Then({ moment }: { moment: Moment }) {
       class="then"
       href={href("agent", moment.agent, { ns: moment.namespace === "default" ? undefined : moment.namespace, when: moment.time })}
     >
-      The agent then
+      The agent at that time
     </a>
   );
 }

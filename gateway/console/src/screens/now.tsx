@@ -63,7 +63,7 @@ export function Now({ place }: { place: Place }) {
       <LoadNotice error={cluster.error ?? health.error ?? waiting.error} seesAll={seesAll} />
       {needs.length > 0 && (
         <section aria-labelledby="needs">
-          <h2 id="needs">Needs you</h2>
+          <h2 id="needs">Needs attention</h2>
           <Needs needs={needs} />
         </section>
       )}
@@ -100,20 +100,20 @@ function abandoned(left: readonly Moment[]): Need[] {
     id: `lost by ${instance}`,
     cause: (
       <>
-        Nobody runs{" "}
+        No process has run{" "}
         {lost.slice(0, maxNames).map(({ agent = "" }, i) => (
           <Fragment key={agent}>
             {i > 0 && ", "}
             <AgentLink name={agent} />
           </Fragment>
         ))}
-        {lost.length > maxNames && <> and {digits(lost.length - maxNames)} more</>} since <Name>{instance || "somebody"}</Name>{" "}
+        {lost.length > maxNames && <> and {digits(lost.length - maxNames)} more</>} since <Name>{instance || "the owner"}</Name>{" "}
         lost {lost.length === 1 ? "it" : "them"}
       </>
     ),
-    follows: `${lost.length === 1 ? "It stands" : "They stand"} still until a process takes over. Start the old one again, or another.`,
+    follows: `${lost.length === 1 ? "The agent is" : "The agents are"} stalled until a process takes over. Restart the previous process, or start another.`,
     since: lost[0]?.time,
-    more: { title: "What happened then", address: around(lost[0] as Moment) },
+    more: { title: "Show the events at that time", address: around(lost[0] as Moment) },
   }));
 }
 
@@ -122,7 +122,7 @@ function waits(known: Known | undefined): Need[] {
   const waiting = known?.all ?? [];
   const [oldest] = waiting.toSorted((a, b) => Date.parse(a.since) - Date.parse(b.since));
   if (!oldest) return [];
-  const cause = `${things(waiting.length, known?.lookedTo === undefined)} ${waiting.length === 1 ? "waits" : "wait"} for your answer`;
+  const cause = `${things(waiting.length, known?.lookedTo === undefined)} ${waiting.length === 1 ? "is" : "are"} waiting for your answer`;
   return [
     {
       id: "waiting",
@@ -140,7 +140,7 @@ function Nodes({ cluster }: { cluster: Cluster }) {
       <thead>
         <tr>
           <th scope="col">Node</th>
-          <th scope="col">Does</th>
+          <th scope="col">Role</th>
           <th scope="col">Log</th>
           <th scope="col">Free disk</th>
           {versions.size > 1 && <th scope="col">Version</th>}
@@ -164,9 +164,9 @@ function Nodes({ cluster }: { cluster: Cluster }) {
 }
 
 function does(member: Member): string {
-  if (member.liveness !== "alive") return member.liveness === "suspect" ? "may be down" : "is down";
-  if (member.leader) return "leads";
-  return member.role === "voter" ? "follows" : "stands by";
+  if (member.liveness !== "alive") return member.liveness === "suspect" ? "possibly down" : "down";
+  if (member.leader) return "leader";
+  return member.role === "voter" ? "follower" : "standby";
 }
 
 function lag(entries: number): string {
@@ -178,25 +178,25 @@ export function nodesSentence({ members, leader }: Pick<Cluster, "members" | "le
   const voters = members.filter((member) => member.role === "voter");
   const alive = voters.filter((member) => member.liveness === "alive").length;
   const spare = alive - Math.floor(voters.length / 2) - 1;
-  if (voters.length === 0) return "This node does not say who belongs to its cluster.";
+  if (voters.length === 0) return "This node did not report the members of its cluster.";
   const working =
     alive === voters.length
-      ? `${capital(count(alive, "node"))} ${alive === 1 ? "works" : "work"}`
-      : `${capital(inWords(alive))} of ${count(voters.length, "node")} ${alive === 1 ? "works" : "work"}`;
-  if (spare < 0) return `${working}, too few to save anything.`;
-  if (!leader) return `${working}, and they are electing a leader.`;
+      ? `${capital(count(alive, "node"))} ${alive === 1 ? "is" : "are"} up`
+      : `${capital(inWords(alive))} of ${count(voters.length, "node")} ${alive === 1 ? "is" : "are"} up`;
+  if (spare < 0) return `${working}, too few for a quorum.`;
+  if (!leader) return `${working}, and a leader election is in progress.`;
   if (voters.length === 1) return `${working}; if it fails, agents wait.`;
-  return spare === 0 ? `${working}, and none may fail.` : `${working}, and ${inWords(spare)} may fail.`;
+  return spare === 0 ? `${working}, and another failure would lose the quorum.` : `${working}, and ${inWords(spare)} may fail.`;
 }
 
 function agentsSentence(agents: number, owners: number): string {
-  if (agents === 0) return owners > 0 ? `${capital(count(owners, "agent"))} at work.` : "";
+  if (agents === 0) return owners > 0 ? `${capital(count(owners, "agent"))} active.` : "";
   // Owners that report no health are not counted, so zero is not shown.
-  return `${capital(count(agents, "agent"))}${owners === 0 ? "" : `, ${inWords(owners)} at work`}.`;
+  return `${capital(count(agents, "agent"))}${owners === 0 ? "" : `, ${inWords(owners)} active`}.`;
 }
 
 function needsSentence(needs: number, isWhole: boolean): string {
-  return needs === 0 ? "Nothing needs you." : `${things(needs, isWhole)} ${needs === 1 ? "needs" : "need"} you.`;
+  return needs === 0 ? "Nothing needs attention." : `${things(needs, isWhole)} ${needs === 1 ? "needs" : "need"} attention.`;
 }
 
 function conditions(cluster: Cluster): Need[] {
@@ -226,7 +226,7 @@ function unhealthy(instances: readonly Health[], namespace: string | undefined):
         <AgentLink name={owner.agent} />: <Name>{owner.reasons.join("; ")}</Name>
       </>
     ),
-    follows: "The agent stands still until this process recovers or another one takes over.",
+    follows: "The agent is stalled until this process recovers or another one takes over.",
     commands: [command("hawser", "agent", "health", ...about(namespace, owner.agent))],
   }));
   if (owners.length > maxAgents) {
@@ -248,16 +248,16 @@ function stalled(instances: readonly Health[], namespace: string | undefined): N
     id: `service of ${owner.agent}`,
     cause: (
       <>
-        <AgentLink name={owner.agent} /> waits for a service: <Name>{owner.waits_for ?? ""}</Name>
+        <AgentLink name={owner.agent} /> is waiting for a service: <Name>{owner.waits_for ?? ""}</Name>
       </>
     ),
-    follows: "The agent retries until the service works. Some causes need a person, such as an account without credit.",
+    follows: "The agent retries until the service recovers. Some causes need manual action, such as an account without credit.",
     commands: [command("hawser", "agent", "health", ...about(namespace, owner.agent))],
   }));
   if (owners.length > maxAgents) {
     needs.push({
       id: "more services",
-      cause: `${digits(owners.length - maxAgents)} more agents wait for a service`,
+      cause: `${digits(owners.length - maxAgents)} more agents are waiting for a service`,
       commands: [command("hawser", "agent", "health", ...about(namespace))],
     });
   }

@@ -30,7 +30,7 @@ const listed = 100;
 const opened = 10; // questions that are expanded initially; each loads its run's state
 const kinds = ["EFFECT_RESOLVED", "RUNTIME_RECOVERY", "TXN_RESOLVED"];
 
-/** The "Waits for you" screen. */
+/** The "Waiting for you" screen. */
 export function Waiting({ place }: { place: Place }) {
   const namespace = place.query.ns;
   const [limit, setLimit] = useState(listed);
@@ -53,26 +53,25 @@ export function Waiting({ place }: { place: Place }) {
         {all && (isWhole || all.length > 0) ? (
           <em class={all.length > 0 ? "needed" : ""}>
             {all.length === 0
-              ? "Nothing waits for you."
-              : `${things(all.length, isWhole)} ${all.length === 1 ? "waits" : "wait"} for you.`}
+              ? "Nothing is waiting for you."
+              : `${things(all.length, isWhole)} ${all.length === 1 ? "is" : "are"} waiting for you.`}
           </em>
         ) : (
-          "What waits for you"
+          "Waiting for you"
         )}
       </h1>
       <div role="status">{settled && <Settled {...settled} />}</div>
       {all ? <LoadNotice error={waiting.error} seesAll={seesAll} /> : <Pending error={waiting.error} />}
       {!isWhole && (
         <p class="aside pale">
-          {isCut ? "The search has stopped" : "The search goes on. It has looked"} {isCut ? "at" : "as far as"}{" "}
-          <Name>{lookedTo || "the first agents"}</Name>, in the order of names.{" "}
-          {isCut && "Settle these, or add a prefix to the address, to see the others."}
+          {isCut ? "The search stopped at" : "The search is still running. It has reached"}{" "}
+          <Name>{lookedTo || "the first agents"}</Name>, in name order.{" "}
+          {isCut && "Resolve these items, or add a prefix to the URL, to see the others."}
         </p>
       )}
       {isWhole && all?.length === 0 && (
         <p class="empty">
-          Questions of agents come here, effects of which nobody knows how they ended, decisions that nobody has acted on, and
-          agents in quarantine.
+          This page lists questions from agents, effects with an unknown outcome, unacknowledged transactions, and quarantined agents.
         </p>
       )}
       <ul class="needs">
@@ -136,7 +135,7 @@ const parts: Record<
   message: {
     cause: ({ agent, instance, text }) => (
       <>
-        <AgentLink name={instance ?? ""} /> asks <AgentLink name={agent} />: <Name>{text || "something that is no text"}</Name>
+        <AgentLink name={instance ?? ""} /> asks <AgentLink name={agent} />: <Name>{text || "binary data"}</Name>
       </>
     ),
     summary: "Answer",
@@ -146,7 +145,7 @@ const parts: Record<
   effect: {
     cause: ({ agent, id, text }) => (
       <>
-        Nobody knows whether <AgentLink name={agent} /> did <Name>{id ?? ""}</Name>
+        It is unknown whether <AgentLink name={agent} /> did <Name>{id ?? ""}</Name>
         {text && (
           <>
             : <Name>{text}</Name>
@@ -154,7 +153,7 @@ const parts: Record<
         )}
       </>
     ),
-    summary: "Say how it ended",
+    summary: "Record the outcome",
     action: "resolve-effect",
     Form: EffectForm,
   },
@@ -164,14 +163,14 @@ const parts: Record<
         <AgentLink name={agent} /> has no owner to act on transaction <Name>{id ?? ""}</Name>, which is {text?.replace(/,.*/, "")}
       </>
     ),
-    summary: "Acknowledge it",
+    summary: "Acknowledge",
     action: "resolve",
     Form: TransactionForm,
   },
   quarantine: {
     cause: ({ agent }) => (
       <>
-        <AgentLink name={agent} /> is in quarantine: nobody runs it
+        <AgentLink name={agent} /> is in quarantine: no process runs it
       </>
     ),
     summary: "Release",
@@ -223,7 +222,7 @@ function Allowed(props: { namespace: string | undefined; agent: string; action: 
   if (right.data.enforced && !right.data.allowed) {
     return (
       <p>
-        This takes the role {right.data.needed} for <Name>{agent}</Name>, which you do not have.
+        This action requires the role {right.data.needed} for <Name>{agent}</Name>, which you do not have.
       </p>
     );
   }
@@ -238,7 +237,7 @@ function RunForm({ namespace, one, done }: ItemProps) {
   const run = useLoad((signal) => ask<Run>(path("state", one.agent), { query: { namespace }, signal }), [one.number]);
   const open = Object.entries(run.data?.questions ?? {}).filter(([, asked]) => !("answer" in asked));
   if (!run.data) return <Pending error={run.error} />;
-  if (open.length === 0) return <p>It asks nothing now.</p>;
+  if (open.length === 0) return <p>There are no open questions.</p>;
   return (
     <>
       {open.map(([question, asked]) => (
@@ -301,8 +300,8 @@ function MessageForm({ namespace, one, done }: ItemProps) {
 
 const outcomes: Record<Outcome, string> = {
   done: "It happened",
-  failed: "It did not happen, and must not",
-  retry: "It did not happen, and the agent may try again",
+  failed: "It did not happen, and must not be retried",
+  retry: "It did not happen, and the agent may retry",
 };
 
 function EffectForm({ namespace, one, done }: ItemProps) {
@@ -313,19 +312,19 @@ function EffectForm({ namespace, one, done }: ItemProps) {
     <Fields>
       {one.key && (
         <p>
-          Look it up at the other side by the key <code>{one.key}</code>.
+          Look up the call in the external system by its idempotency key, <code>{one.key}</code>.
         </p>
       )}
       <fieldset>
-        <legend>How did it end?</legend>
+        <legend>What was the outcome?</legend>
         {(Object.keys(outcomes) as Outcome[]).map((each) => (
           <label key={each}>
             <input type="radio" name={idOf(one)} checked={each === outcome} onChange={() => setOutcome(each)} /> {outcomes[each]}
           </label>
         ))}
       </fieldset>
-      {outcome === "done" && <Line label="Its result, if the agent needs one" value={result} set={setResult} />}
-      {outcome && <Line label="How you know" value={reason} set={setReason} />}
+      {outcome === "done" && <Line label="Result, if the agent needs one" value={result} set={setResult} />}
+      {outcome && <Line label="How you verified the outcome" value={reason} set={setReason} />}
       {outcome && (
         <Do operation={resolveEffect(namespace, one, outcome, reason, result)} isReady={reason.trim() !== ""} done={done} />
       )}
@@ -344,10 +343,9 @@ function TransactionForm({ namespace, one, done }: ItemProps) {
   return (
     <Fields>
       <p>
-        The next owner of the agent acknowledges it by itself. Only if there will be none: do what <Name>{one.agent}</Name> had to
-        do elsewhere, and then acknowledge it here.
+        The agent's next owner acknowledges the transaction automatically. If the agent will never run again, first do the external work that <Name>{one.agent}</Name> had to do, and then acknowledge the transaction here.
       </p>
-      <Line label="How its part was looked after" value={reason} set={setReason} />
+      <Line label="How the agent's part was handled" value={reason} set={setReason} />
       <Do operation={acknowledge(namespace, one, reason)} isReady={reason.trim() !== ""} done={done} />
     </Fields>
   );
@@ -365,10 +363,10 @@ function QuarantineForm({ namespace, one, done }: ItemProps) {
       <Failure error={record.error} />
       {evidence && (
         <p>
-          Why: <Name>{evidence}</Name>
+          Reason: <Name>{evidence}</Name>
         </p>
       )}
-      <Line label="Why it may run again" value={reason} set={setReason} />
+      <Line label="Reason for the release" value={reason} set={setReason} />
       <Do operation={release(namespace, one, reason)} isReady={reason.trim() !== ""} done={done} />
     </Fields>
   );
