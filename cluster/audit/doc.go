@@ -8,7 +8,7 @@
 // auditing adds no cost or delay to them.
 //
 // The text of an entry comes from the Note method of its command, in package fsm or below it. The
-// texts for calls that are not commands are in note.go. gateway/console/src/deeds.ts matches some
+// texts for calls that are not commands are in note.go. gateway/console/src/audit.ts matches some
 // of them.
 //
 // A [Collector] counts identical denials and reads over an interval, and then sends a limited

@@ -5,9 +5,9 @@
 
 import type { ComponentChildren } from "preact";
 import { useEffect, useRef, useState } from "preact/hooks";
-import { ask, type Holding, may, path, type Version } from "./api";
+import { fetchJSON, type Holding, isAllowed, path, type Version } from "./api";
 import { Commands, Failure, Name } from "./components";
-import { about, command, count } from "./format";
+import { command, count, targetArgs } from "./format";
 import { useLoad } from "./hooks";
 import { change, go, href, type Place } from "./route";
 
@@ -27,7 +27,7 @@ export function Actions({ place, version, head, next, claim }: Props) {
   const name = version.agent;
   const allowed = useLoad(async (signal) => {
     const offered = ["rollback", "fork", "pin", "handover"];
-    const rights = await Promise.all(offered.map((action) => may(action, signal, namespace, name)));
+    const rights = await Promise.all(offered.map((action) => isAllowed(action, signal, namespace, name)));
     return new Set(offered.filter((_, i) => rights[i]));
   }, []).data;
   const [target, setTarget] = useState("");
@@ -44,10 +44,10 @@ export function Actions({ place, version, head, next, claim }: Props) {
       {allowed.has("rollback") && later > 0 && (
         <Action
           title="Roll back to this version"
-          lines={[command("hawser", "state", "rollback", ...(owner ? ["--force"] : []), ...about(namespace, name, number))]}
+          lines={[command("hawser", "state", "rollback", ...(owner ? ["--force"] : []), ...targetArgs(namespace, name, number))]}
           run={async () => {
             const body = { version: version.version, force: Boolean(owner) };
-            await ask(path("rollback", name), {
+            await fetchJSON(path("rollback", name), {
               method: "POST",
               query: { namespace },
               headers: { "If-Match": `"${head}"` },
@@ -57,7 +57,8 @@ export function Actions({ place, version, head, next, claim }: Props) {
           }}
         >
           <p>
-            The agent gets a new version {next} with the state of version {number}. The history keeps the {count(later, "later version")}. Effects in external systems are not undone.
+            The agent gets a new version {next} with the state of version {number}. The history keeps the{" "}
+            {count(later, "later version")}. Effects in external systems are not undone.
           </p>
           {owner && (
             <p>
@@ -70,10 +71,10 @@ export function Actions({ place, version, head, next, claim }: Props) {
         <Action
           title="Fork"
           isReady={target !== ""}
-          lines={[command("hawser", "agent", "fork", ...about(namespace, `${name}@${number}`, target || "NAME"))]}
+          lines={[command("hawser", "agent", "fork", ...targetArgs(namespace, `${name}@${number}`, target || "NAME"))]}
           run={async () => {
             const body = { from: { agent: name, version: version.version } };
-            await ask(path("fork", target), { method: "POST", query: { namespace }, body });
+            await fetchJSON(path("fork", target), { method: "POST", query: { namespace }, body });
             go(href("agent", target));
           }}
         >
@@ -87,9 +88,11 @@ export function Actions({ place, version, head, next, claim }: Props) {
       {allowed.has("pin") && (
         <Action
           title={version.pinned ? "Unpin" : "Pin"}
-          lines={[command("hawser", "state", "pin", ...(version.pinned ? ["--remove"] : []), ...about(namespace, name, number))]}
+          lines={[
+            command("hawser", "state", "pin", ...(version.pinned ? ["--remove"] : []), ...targetArgs(namespace, name, number)),
+          ]}
           run={async () => {
-            await ask(path("pin", name), {
+            await fetchJSON(path("pin", name), {
               method: "POST",
               query: { namespace },
               body: { version: version.version, pinned: !version.pinned },
@@ -97,19 +100,15 @@ export function Actions({ place, version, head, next, claim }: Props) {
             version.pinned = !version.pinned;
           }}
         >
-          <p>
-            {version.pinned
-              ? "Retention will be able to remove this version."
-              : "Retention will never remove this version."}
-          </p>
+          <p>{version.pinned ? "Retention will be able to remove this version." : "Retention will never remove this version."}</p>
         </Action>
       )}
       {allowed.has("handover") && owner && waiting.length > 0 && (
         <Action
           title="Hand over"
-          lines={[command("hawser", "agent", "handover", ...about(namespace, name, to))]}
+          lines={[command("hawser", "agent", "handover", ...targetArgs(namespace, name, to))]}
           run={() =>
-            ask(path("handover", name), { method: "POST", query: { namespace }, body: { to, reason: "by the console" } })
+            fetchJSON(path("handover", name), { method: "POST", query: { namespace }, body: { to, reason: "by the console" } })
           }
         >
           <p>

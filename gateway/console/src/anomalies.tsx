@@ -3,9 +3,9 @@
 
 // The anomalies of agents. They are hints, and require no action.
 
-import { type Anomalies, ask } from "./api";
+import { type Anomalies, fetchJSON } from "./api";
 import { AgentLink, Name } from "./components";
-import { clock } from "./format";
+import { formatTime } from "./format";
 import { useLoad } from "./hooks";
 
 const listed = 20;
@@ -13,7 +13,7 @@ const listed = 20;
 /** Loads all anomalies of one agent, or the anomalous metrics of all agents. */
 export function useAnomalies(namespace: string | undefined, agent?: string) {
   const query = { namespace, agent, only_metrics: agent ? undefined : "true" };
-  return useLoad((signal) => ask<Anomalies>("anomalies", { query, signal }), [namespace, agent], 10_000);
+  return useLoad((signal) => fetchJSON<Anomalies>("anomalies", { query, signal }), [namespace, agent], 10_000);
 }
 
 /** Lists anomalies, optionally with the agents' names. */
@@ -29,11 +29,11 @@ export function AnomalyList({ found, withNames = false }: { found: Anomalies | u
               <AgentLink name={agent} />:{" "}
             </>
           )}
-          <Name>{what}</Name>. <span class="pale">Since {clock(since)}.</span>
+          <Name>{what}</Name>. <span class="muted">Since {formatTime(since)}.</span>
         </p>
       ))}
       {found.anomalies.length > listed && (
-        <p class="pale">
+        <p class="muted">
           <code>hawser agent anomalies</code> lists more.
         </p>
       )}

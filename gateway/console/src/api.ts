@@ -52,7 +52,7 @@ let self = "console";
  * Sets the instance name that the node records for changes. A header can contain only printable
  * ASCII.
  */
-export function introduce(identity: string): void {
+export function setIdentity(identity: string): void {
   self = /^[\x21-\x7e]{1,100}$/.test(identity) ? `${identity}@console` : "console";
 }
 
@@ -100,7 +100,7 @@ function broadcast(what: string, detail: boolean): void {
 }
 
 /** Sends a request, and parses its JSON response. */
-export async function ask<T>(route: string, call: Call = {}): Promise<T> {
+export async function fetchJSON<T>(route: string, call: Call = {}): Promise<T> {
   const limit = AbortSignal.timeout(requestTimeout);
   const answer = await request(route, { ...call, signal: call.signal ? AbortSignal.any([call.signal, limit]) : limit });
   return answer.status === 204 ? (undefined as T) : ((await answer.json()) as T);
@@ -110,9 +110,9 @@ export async function ask<T>(route: string, call: Call = {}): Promise<T> {
  * Reports whether the user may perform an action on an agent or, without a name, on the cluster.
  * Asking first avoids an audit entry for a denied attempt.
  */
-export async function may(action: string, signal: AbortSignal, namespace?: string, name?: string): Promise<boolean> {
+export async function isAllowed(action: string, signal: AbortSignal, namespace?: string, name?: string): Promise<boolean> {
   const query = { namespace, action, name };
-  const right = await ask<{ allowed: boolean; enforced: boolean }>("access/explain", { query, signal });
+  const right = await fetchJSON<{ allowed: boolean; enforced: boolean }>("access/explain", { query, signal });
   return right.allowed || !right.enforced;
 }
 

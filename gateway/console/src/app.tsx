@@ -4,8 +4,8 @@
 // The app shell: navigation and sign-in.
 
 import { useEffect, useRef, useState } from "preact/hooks";
-import { ask, type Cluster, hasToken, introduce, type Member, Problem, signIn } from "./api";
-import { Commands, Failure, Guard, Name, Pending } from "./components";
+import { type Cluster, fetchJSON, hasToken, type Member, Problem, setIdentity, signIn } from "./api";
+import { Commands, ErrorBoundary, Failure, Name, Pending } from "./components";
 import { command } from "./format";
 import { useLoad } from "./hooks";
 import { go, href, type Place, usePlace } from "./route";
@@ -32,9 +32,9 @@ export function App() {
   const [attempt, setAttempt] = useState(0);
   useEffect(() => {
     // The action does not matter: every response includes the caller's identity.
-    ask<Caller>("access/explain", { query: { action: "agents" } }).then(
+    fetchJSON<Caller>("access/explain", { query: { action: "agents" } }).then(
       (known) => {
-        introduce(known.identity);
+        setIdentity(known.identity);
         setCaller(known);
       },
       (error: Error) => {
@@ -49,17 +49,17 @@ export function App() {
     return () => removeEventListener("hawser-unauthenticated", refuse);
   }, []);
 
-  const isIn = caller !== undefined && !(caller instanceof Error);
-  const around = useLoad<ShellData | undefined>(
+  const isSignedIn = caller !== undefined && !(caller instanceof Error);
+  const shell = useLoad<ShellData | undefined>(
     async (signal) => {
-      if (!isIn) return undefined;
+      if (!isSignedIn) return undefined;
       const [{ members }, { namespaces }] = await Promise.all([
-        ask<Cluster>("cluster", { signal }),
-        ask<{ namespaces: string[] }>("namespaces", { signal }),
+        fetchJSON<Cluster>("cluster", { signal }),
+        fetchJSON<{ namespaces: string[] }>("namespaces", { signal }),
       ]);
       return { nodes: members, namespaces };
     },
-    [isIn],
+    [isSignedIn],
     60_000,
   ).data;
 
@@ -81,9 +81,9 @@ export function App() {
   const screen = screens.find(({ id }) => id === place.screen);
   return (
     <>
-      <Header place={place} caller={caller} namespaces={around?.namespaces ?? []} />
-      <Elsewhere nodes={around?.nodes ?? []} />
-      <main id="main">{screen ? <Shown key={key(place)} screen={screen} place={place} /> : <Missing />}</main>
+      <Header place={place} caller={caller} namespaces={shell?.namespaces ?? []} />
+      <OtherNodes nodes={shell?.nodes ?? []} />
+      <main id="main">{screen ? <ScreenView key={key(place)} screen={screen} place={place} /> : <NotFound />}</main>
     </>
   );
 }
@@ -98,12 +98,12 @@ function isRefused(error: Error): boolean {
 }
 
 /** Links to the same page on other nodes while this node is unreachable. */
-function Elsewhere({ nodes }: { nodes: readonly Member[] }) {
+function OtherNodes({ nodes }: { nodes: readonly Member[] }) {
   const [isNeeded, setNeeded] = useState(false);
   useEffect(() => {
-    const hear = (event: Event) => setNeeded((event as CustomEvent<boolean>).detail);
-    addEventListener("hawser-unreachable", hear);
-    return () => removeEventListener("hawser-unreachable", hear);
+    const onChange = (event: Event) => setNeeded((event as CustomEvent<boolean>).detail);
+    addEventListener("hawser-unreachable", onChange);
+    return () => removeEventListener("hawser-unreachable", onChange);
   }, []);
   const others = nodes.filter((node) => node.http_address && node.http_address !== location.host);
   // If the page's path is not "/", a reverse proxy served the page, and the browser should not use
@@ -129,7 +129,7 @@ interface HeaderProps {
 
 function Header({ place, caller, namespaces }: HeaderProps) {
   const current = screens.find(({ id }) => id === place.screen)?.below ?? place.screen;
-  const leave = () => {
+  const signOut = () => {
     signIn("");
     location.reload();
   };
@@ -164,7 +164,7 @@ function Header({ place, caller, namespaces }: HeaderProps) {
         <p class="caller">
           <Name>{caller.identity}</Name>
           {hasToken() && (
-            <button type="button" onClick={leave}>
+            <button type="button" onClick={signOut}>
               Sign out
             </button>
           )}
@@ -177,7 +177,7 @@ function Header({ place, caller, namespaces }: HeaderProps) {
 let isFirst = true; // whether this is the first screen since the page was loaded
 
 /** Renders a screen, and announces it through the page title and the focus. */
-function Shown({ screen, place }: { screen: Screen; place: Place }) {
+function ScreenView({ screen, place }: { screen: Screen; place: Place }) {
   const top = useRef<HTMLDivElement>(null);
   useEffect(() => {
     document.title = `${place.name || screen.title} · Hawser`;
@@ -189,14 +189,14 @@ function Shown({ screen, place }: { screen: Screen; place: Place }) {
   const View = screen.view;
   return (
     <div ref={top} tabIndex={-1} class="screen">
-      <Guard>
+      <ErrorBoundary>
         <View place={place} />
-      </Guard>
+      </ErrorBoundary>
     </div>
   );
 }
 
-function Missing() {
+function NotFound() {
   return (
     <p>
       Page not found. <a href={href("")}>Go to the overview.</a>
@@ -214,7 +214,7 @@ function SignIn({ again }: { again: () => void }) {
     event.preventDefault();
     signIn(token.trim());
     try {
-      await ask("access/explain", { query: { action: "agents" } });
+      await fetchJSON("access/explain", { query: { action: "agents" } });
       again();
     } catch (refused) {
       signIn("");
@@ -243,7 +243,8 @@ function SignIn({ again }: { again: () => void }) {
         lines={[command("hawser", "token", "create", "alice", "--expires", "90d"), "hawser access grant alice read --everywhere"]}
       />
       <p>
-        To use a client certificate, open a private window and select the certificate there. Browsers ask only once, and remember your choice until they are restarted.
+        To use a client certificate, open a private window and select the certificate there. Browsers ask only once, and remember
+        your choice until they are restarted.
       </p>
     </main>
   );

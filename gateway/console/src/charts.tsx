@@ -4,12 +4,12 @@
 // Charts of the saves, the save latency and the disk usage over the last day.
 
 import { useState } from "preact/hooks";
-import { ask, type Member, may } from "./api";
+import { fetchJSON, isAllowed, type Member } from "./api";
 import { Name } from "./components";
 import { bytes, digits, duration } from "./format";
 import { useLoad } from "./hooks";
 
-const shortest = 3_600_000; // minimum span of a chart in ms; it grows to the one day that nodes keep
+const minSpan = 3_600_000; // minimum span of a chart in ms; it grows to the one day that nodes keep
 const [width, height] = [288, 48]; // a chart's view box, which is stretched to fit
 
 interface Point {
@@ -32,7 +32,7 @@ interface Trend {
  */
 export function Charts({ members }: { members: readonly Member[] }) {
   const { data, error } = useLoad(
-    async (signal) => ((await may("trend", signal)) ? ask<Trend>("cluster/trend", { signal }) : undefined),
+    async (signal) => ((await isAllowed("trend", signal)) ? fetchJSON<Trend>("cluster/trend", { signal }) : undefined),
     [members.filter(({ liveness }) => liveness === "alive").length],
     30_000,
   );
@@ -49,23 +49,24 @@ export function Charts({ members }: { members: readonly Member[] }) {
           title="Saves"
           sum={`${digits(points.reduce((sum, point) => sum + point.saves, 0))} in total`}
           of={(point) => point.saves}
-          tell={(point) => `${digits(point.saves)} in ${data.step_ms / 60_000} min`}
+          describe={(point) => `${digits(point.saves)} in ${data.step_ms / 60_000} min`}
         />
         <Chart
           trend={data}
           title="Latency, p99"
           sum={worst > 0 ? `${latency(worst)} at peak` : "no saves"}
           of={(point) => point.save_p99_ms}
-          tell={(point) => (point.saves > 0 ? latency(point.save_p99_ms) : "no saves")}
+          describe={(point) => (point.saves > 0 ? latency(point.save_p99_ms) : "no saves")}
         />
-        <Chart trend={data} title="Disk" sum={disk(last)} of={(point) => point.used_bytes} tell={disk} />
+        <Chart trend={data} title="Disk" sum={disk(last)} of={(point) => point.used_bytes} describe={disk} />
       </div>
       {missing.length > 0 && (
-        <p class="pale">
-          Data from <Name>{missing.map((id) => members.find((member) => member.id === id)?.name || id).join(", ")}</Name> is missing.
+        <p class="muted">
+          Data from <Name>{missing.map((id) => members.find((member) => member.id === id)?.name || id).join(", ")}</Name> is
+          missing.
         </p>
       )}
-      {error && <p class="pale">The charts are out of date.</p>}
+      {error && <p class="muted">The charts are out of date.</p>}
     </section>
   );
 }
@@ -85,24 +86,24 @@ interface ChartProps {
   sum: string;
   of: (point: Point) => number;
   /** Returns a short description of the point under the pointer. */
-  tell: (point: Point) => string;
+  describe: (point: Point) => string;
 }
 
 /**
  * Draws one bar per step, starting at zero. The newest step is at the right edge, regardless of the
  * browser's clock.
  */
-function Chart({ trend: { points, step_ms: step }, title, sum, of, tell }: ChartProps) {
+function Chart({ trend: { points, step_ms: step }, title, sum, of, describe }: ChartProps) {
   const [pointed, setPointed] = useState<Point>();
   const end = Date.parse(points.at(-1)?.time ?? "") + step;
-  const span = Math.max(shortest, end - Date.parse(points[0]?.time ?? ""));
+  const span = Math.max(minSpan, end - Date.parse(points[0]?.time ?? ""));
   const left = (point: Point) => width * (1 - (end - Date.parse(point.time)) / span);
-  const most = Math.max(...points.map(of)) || 1;
+  const max = Math.max(...points.map(of)) || 1;
   const bar = (point: Point) => {
-    const top = of(point) > 0 ? Math.max(1, (height * of(point)) / most) : 0;
+    const top = of(point) > 0 ? Math.max(1, (height * of(point)) / max) : 0;
     return `M${left(point).toFixed(2)} ${height}v${-top.toFixed(1)}h${(width * step) / span}V${height}z`;
   };
-  const aim = (event: PointerEvent) => {
+  const selectNearest = (event: PointerEvent) => {
     const box = (event.currentTarget as Element).getBoundingClientRect();
     const distance = (point: Point) =>
       Math.abs(left(point) + (width * step) / span / 2 - (width * (event.clientX - box.left)) / box.width);
@@ -112,13 +113,13 @@ function Chart({ trend: { points, step_ms: step }, title, sum, of, tell }: Chart
   return (
     <figure>
       <figcaption>
-        <b>{title}</b> <span class="pale">{pointed ? `${time(Date.parse(pointed.time))}: ${tell(pointed)}` : sum}</span>
+        <b>{title}</b> <span class="muted">{pointed ? `${time(Date.parse(pointed.time))}: ${describe(pointed)}` : sum}</span>
       </figcaption>
       <svg
         viewBox={`0 0 ${width} ${height}`}
         preserveAspectRatio="none"
         aria-hidden="true"
-        onPointerMove={aim}
+        onPointerMove={selectNearest}
         onPointerLeave={() => setPointed(undefined)}
       >
         <path d={points.map(bar).join("")} />

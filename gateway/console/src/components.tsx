@@ -5,8 +5,8 @@
 
 import { type ComponentChildren, Fragment } from "preact";
 import { useEffect, useErrorBoundary, useRef, useState } from "preact/hooks";
-import { ask, isForbidden, may } from "./api";
-import { clock, command, duration, escapeBidi } from "./format";
+import { fetchJSON, isAllowed, isForbidden } from "./api";
+import { command, duration, escapeBidi, formatTime } from "./format";
 import { useLoad, useNow } from "./hooks";
 import { change, go, here, href, type Query } from "./route";
 
@@ -21,7 +21,7 @@ export function AgentLink({ name }: { name: string }) {
   return (
     <a class="agent" href={href("agent", name)}>
       <bdi>
-        {cut > 0 && <span class="pale">{name.slice(0, cut)}</span>}
+        {cut > 0 && <span class="muted">{name.slice(0, cut)}</span>}
         {name.slice(cut)}
       </bdi>
     </a>
@@ -54,17 +54,17 @@ export function Ago({ at }: { at: string }) {
   const now = useNow();
   const age = now - Date.parse(at);
   return (
-    <time dateTime={at} title={clock(at, now)}>
+    <time dateTime={at} title={formatTime(at, now)}>
       {age < 1500 ? "now" : `${duration(age)} ago`}
     </time>
   );
 }
 
 /** How long something has lasted. */
-export function Lasting({ since }: { since: string }) {
+export function Elapsed({ since }: { since: string }) {
   const now = useNow();
   return (
-    <time dateTime={since} title={clock(since, now)}>
+    <time dateTime={since} title={formatTime(since, now)}>
       {duration(now - Date.parse(since))}
     </time>
   );
@@ -112,7 +112,7 @@ export function Commands({ lines }: { lines: readonly string[] }) {
 }
 
 /** A problem that needs a person's attention. */
-export interface Need {
+export interface Alert {
   /** A unique key. */
   id: string;
   /** What is wrong. */
@@ -131,14 +131,14 @@ export interface Need {
 }
 
 /** Lists problems, each with its cause, its consequence and its remedy. */
-export function Needs({ needs }: { needs: readonly Need[] }) {
+export function AlertList({ needs }: { needs: readonly Alert[] }) {
   return (
     <ul class="needs">
       {needs.map((need) => (
         <li key={need.id} class={need.isCritical ? "critical" : ""}>
           <h3>{need.cause}</h3>
           <p>
-            {need.follows} {need.since && <span class="pale">Since {clock(need.since)}.</span>}{" "}
+            {need.follows} {need.since && <span class="muted">Since {formatTime(need.since)}.</span>}{" "}
             {need.more && <a href={need.more.address}>{need.more.title}</a>}
             {need.runbook?.startsWith("https://") && (
               <a href={need.runbook} rel="noreferrer">
@@ -168,7 +168,7 @@ export function Failure({ error }: { error: Error | undefined }) {
  * An error boundary that keeps malformed data from breaking the rest of the page. It renders again
  * when `data` changes.
  */
-export function Guard({ children, data }: { children: ComponentChildren; data?: unknown }) {
+export function ErrorBoundary({ children, data }: { children: ComponentChildren; data?: unknown }) {
   const [error, reset] = useErrorBoundary();
   useEffect(() => {
     if (error) reset();
@@ -195,13 +195,13 @@ export function Pending({ error }: { error: Error | undefined }) {
  * Reports whether the user may read all agents below a prefix. Lists show only what the user may
  * read.
  */
-export function useSeesAll(namespace: string | undefined, prefix: string): boolean | undefined {
-  return useLoad((signal) => may("verify", signal, namespace, prefix), [namespace, prefix], 30_000).data; // "verify" requires access to every agent below the prefix
+export function useCanReadAll(namespace: string | undefined, prefix: string): boolean | undefined {
+  return useLoad((signal) => isAllowed("verify", signal, namespace, prefix), [namespace, prefix], 30_000).data; // "verify" requires access to every agent below the prefix
 }
 
 /** Shows the load error, if any. Otherwise it shows a notice if the user's role hides some data. */
-export function LoadNotice({ error, seesAll }: { error: Error | undefined; seesAll: boolean | undefined }) {
-  return !error && seesAll === false ? <Allowed /> : <Failure error={error} />;
+export function LoadNotice({ error, canReadAll }: { error: Error | undefined; canReadAll: boolean | undefined }) {
+  return !error && canReadAll === false ? <Allowed /> : <Failure error={error} />;
 }
 
 /** Returns the command that lets an identity read everything. */
@@ -215,8 +215,11 @@ function grantAll(identity: string): string {
  */
 function Allowed() {
   const known = useLoad(async (signal) => {
-    const { identity } = await ask<{ identity: string }>("access/explain", { query: { action: "agents" }, signal });
-    const { rules } = await ask<{ rules: { namespace: string; prefix: string }[] }>("access", { query: { identity }, signal });
+    const { identity } = await fetchJSON<{ identity: string }>("access/explain", { query: { action: "agents" }, signal });
+    const { rules } = await fetchJSON<{ rules: { namespace: string; prefix: string }[] }>("access", {
+      query: { identity },
+      signal,
+    });
     return { identity, rules };
   }, []).data;
   const { screen } = here();

@@ -20,14 +20,14 @@ export interface Piece {
 
 type Fields = Record<string, unknown>;
 
-const deepest = 4; // levels that are searched for messages
-const widest = 200; // values searched per level
+const maxDepth = 4; // levels that are searched for messages
+const maxWidth = 200; // values searched per level
 
 /** Returns the longest list of messages in a value, undefined if there is none. */
 export function conversationIn(value: unknown): Turn[] | undefined {
   let best: Turn[] | undefined;
   let level: unknown[] = [value];
-  for (let depth = 0; depth < deepest && level.length > 0; depth++) {
+  for (let depth = 0; depth < maxDepth && level.length > 0; depth++) {
     for (const candidate of level) {
       if (!Array.isArray(candidate) || candidate.length <= (best?.length ?? 0)) continue;
       const turns = candidate.map(turnOf).filter((turn) => turn !== undefined);
@@ -36,7 +36,7 @@ export function conversationIn(value: unknown): Turn[] | undefined {
       if (2 * turns.length > candidate.length && turns.some(({ who }) => speakers.has(who))) best = turns;
     }
     if (best) return best;
-    level = level.flatMap((parent) => (isFields(parent) ? Object.values(parent).slice(0, widest) : [])).slice(0, widest);
+    level = level.flatMap((parent) => (isFields(parent) ? Object.values(parent).slice(0, maxWidth) : [])).slice(0, maxWidth);
   }
   return undefined;
 }

@@ -16,7 +16,7 @@ export function digits(n: number): string {
 }
 
 /** Capitalizes the first letter of a text. */
-export function capital(text: string): string {
+export function capitalize(text: string): string {
   return text.charAt(0).toUpperCase() + text.slice(1);
 }
 
@@ -26,8 +26,8 @@ export function count(n: number, one: string, many = `${one}s`): string {
 }
 
 /** Returns a count such as "Two things", or "At least two things" if the count is incomplete. */
-export function things(n: number, isWhole: boolean): string {
-  return capital(`${isWhole ? "" : "at least "}${count(n, "thing")}`);
+export function countItems(n: number, isComplete: boolean): string {
+  return capitalize(`${isComplete ? "" : "at least "}${count(n, "thing")}`);
 }
 
 /** Returns a size: "532 B", "1.2 MB". */
@@ -55,7 +55,7 @@ export function duration(ms: number): string {
  * Returns a display name for an instance. Anonymous calls are recorded with the name of their
  * protocol.
  */
-export function who(instance: string): string {
+export function displayName(instance: string): string {
   if (instance === "console") return "A console user";
   if (instance.endsWith("@console")) return `${instance.slice(0, -"@console".length)}, from the console,`;
   return instance === "" || instance === "http" ? "An anonymous caller" : instance;
@@ -68,7 +68,7 @@ export function zone(at: number): string {
 }
 
 /** Returns the time of day of a moment, with the date unless it is today. */
-export function clock(at: string | number, now = Date.now()): string {
+export function formatTime(at: string | number, now = Date.now()): string {
   const date = new Date(at);
   const time = date.toLocaleTimeString("en-GB");
   if (date.toDateString() === new Date(now).toDateString()) return time;
@@ -118,7 +118,7 @@ function printf(text: string): string {
 }
 
 /** Returns a command's namespace flag and positional arguments. */
-export function about(namespace: string | undefined, ...names: string[]): string[] {
+export function targetArgs(namespace: string | undefined, ...names: string[]): string[] {
   const flag = namespace && namespace !== "default" ? ["--namespace", namespace] : [];
   return names.some((name) => name.startsWith("-")) ? [...flag, "--", ...names] : [...flag, ...names];
 }

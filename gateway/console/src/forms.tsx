@@ -5,13 +5,13 @@
 
 import type { ComponentChildren } from "preact";
 import { useState } from "preact/hooks";
-import { ask } from "./api";
+import { fetchJSON } from "./api";
 import { Commands, Failure } from "./components";
 import { here } from "./route";
 import type { Operation } from "./waiting";
 
 /** Shows an operation's consequences, and a button that performs it. */
-export function Do({
+export function SubmitOperation({
   operation,
   isReady,
   done,
@@ -27,7 +27,7 @@ export function Do({
     setBusy(true);
     setError(undefined);
     try {
-      await ask(operation.call.route, {
+      await fetchJSON(operation.call.route, {
         method: operation.call.method,
         body: operation.call.body,
         query: { namespace: here().query.ns },
@@ -57,14 +57,14 @@ export function Do({
 /** A form whose Enter key submits nothing by itself. */
 export function Fields({ children }: { children: ComponentChildren }) {
   return (
-    <form class="deed" onSubmit={(event) => event.preventDefault()}>
+    <form class="operation" onSubmit={(event) => event.preventDefault()}>
       {children}
     </form>
   );
 }
 
 /** A labelled text input. */
-export function Line({ label, value, set }: { label: string; value: string; set: (value: string) => void }) {
+export function TextField({ label, value, set }: { label: string; value: string; set: (value: string) => void }) {
   return (
     <label>
       {label}

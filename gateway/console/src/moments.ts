@@ -3,8 +3,8 @@
 
 // Loads and summarizes the cluster's history. A moment is one entry of the history.
 
-import { ask, type Cluster, type Member } from "./api";
-import { capital, count, escapeBidi } from "./format";
+import { type Cluster, fetchJSON, type Member } from "./api";
+import { capitalize, count, escapeBidi } from "./format";
 import { newest } from "./newest";
 import { href, type Query } from "./route";
 
@@ -12,7 +12,7 @@ const maxPages = 10;
 const named = 20; // agents named per incident in a post-mortem
 /** The context shown before and after a moment, in ms. */
 export const close = 5 * 60_000;
-const together = 10_000; // maximum ms between the moments of one incident
+const incidentGap = 10_000; // maximum ms between the moments of one incident
 
 /** An entry of the history. */
 export interface Moment {
@@ -49,12 +49,12 @@ export interface Span {
 export interface Past {
   moments: Moment[];
   /** Whether the oldest moments were omitted because there are too many. */
-  isCut: boolean;
+  isTruncated: boolean;
 }
 
 /** Loads the history of a time span, without audit entries. */
 export async function load({ namespace, agent, from, to }: Span, signal: AbortSignal): Promise<Past> {
-  const members = ask<Cluster>("cluster", { signal }).then(
+  const members = fetchJSON<Cluster>("cluster", { signal }).then(
     (cluster) => cluster.members,
     () => [], // if the members cannot be loaded, nodes are shown by id
   );
@@ -64,14 +64,14 @@ export async function load({ namespace, agent, from, to }: Span, signal: AbortSi
     since: new Date(from).toISOString(),
     until: new Date(to).toISOString(),
   };
-  const { entries, isCut } = await newest(async (after, limit) => {
-    const answer = await ask<{ moments: Moment[]; more: boolean }>("cluster/history", {
+  const { entries, isTruncated } = await newest(async (after, limit) => {
+    const answer = await fetchJSON<{ moments: Moment[]; more: boolean }>("cluster/history", {
       query: { ...query, after, limit },
       signal,
     });
     return { entries: answer.moments, more: answer.more };
   }, maxPages);
-  return { moments: order(nameNodes(entries, await members)), isCut };
+  return { moments: order(nameNodes(entries, await members)), isTruncated };
 }
 
 /**
@@ -140,7 +140,7 @@ export function incidents(moments: readonly Moment[]): Moment[][] {
       moment.agent !== undefined &&
       before.kind === moment.kind &&
       before.instance === moment.instance &&
-      Date.parse(moment.time) - Date.parse(before.time) < together;
+      Date.parse(moment.time) - Date.parse(before.time) < incidentGap;
     if (last && isAlike) last.push(moment);
     else found.push([moment]);
   }
@@ -258,5 +258,5 @@ export function markdown(moments: readonly Moment[], from: number, to: number): 
     return `| ${time(first.time)} | ${plain(first.text)}${others.length > 0 ? ` (also ${names.join(", ")}${rest})` : ""} |`;
   });
   const title = `## What happened from ${time(from)} to ${time(to)}`;
-  return [title, "", `${capital(summarize(moments))}.`, "", "| time (UTC) | what happened |", "|---|---|", ...rows].join("\n");
+  return [title, "", `${capitalize(summarize(moments))}.`, "", "| time (UTC) | what happened |", "|---|---|", ...rows].join("\n");
 }

@@ -3,7 +3,7 @@
 
 // Reads MessagePack as LangGraph writes it: https://github.com/msgpack/msgpack/blob/master/spec.md.
 
-const deepest = 100;
+const maxDepth = 100;
 
 /** Decodes a MessagePack value, or throws a RangeError if the bytes are malformed. */
 export function unpack(bytes: Uint8Array): unknown {
@@ -19,7 +19,7 @@ class Reader {
   }
 
   value(depth: number): unknown {
-    if (depth > deepest) throw new RangeError("the value is nested too deeply");
+    if (depth > maxDepth) throw new RangeError("the value is nested too deeply");
     const kind = this.#number(1);
     if (kind < 0x80) return kind;
     if (kind < 0x90) return this.#map(kind & 0x0f, depth);

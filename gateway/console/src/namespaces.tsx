@@ -5,7 +5,7 @@
 // fills the disk.
 
 import { useState } from "preact/hooks";
-import { ask } from "./api";
+import { fetchJSON } from "./api";
 import { Name } from "./components";
 import { bytes, digits } from "./format";
 import { useLoad } from "./hooks";
@@ -30,7 +30,7 @@ async function load(signal: AbortSignal): Promise<Size[]> {
   let page = "";
   for (let pages = 0; pages < maxPages; pages++) {
     const query = { sizes: true, limit: 1000, page };
-    const answer = await ask<{ sizes?: Size[]; next: string }>("namespaces", { query, signal });
+    const answer = await fetchJSON<{ sizes?: Size[]; next: string }>("namespaces", { query, signal });
     found.push(...(answer.sizes ?? []));
     page = answer.next;
     if (!page) break;
@@ -39,7 +39,7 @@ async function load(signal: AbortSignal): Promise<Size[]> {
 }
 
 /** Names the largest namespace, unless it is the current one. */
-export function Larger({ current = "default" }: { current: string | undefined }) {
+export function LargestNamespace({ current = "default" }: { current: string | undefined }) {
   const [largest] = useLoad(load, [], 30_000).data ?? [];
   if (!largest || largest.namespace === current) return null;
   return (
@@ -59,20 +59,20 @@ export function Larger({ current = "default" }: { current: string | undefined })
  */
 export function Namespaces({ current = "default" }: { current: string | undefined }) {
   const sizes = useLoad(load, [], 30_000).data ?? [];
-  const [isWhole, setWhole] = useState(false);
+  const [isComplete, setComplete] = useState(false);
   if (sizes.every(({ namespace }) => namespace === current)) return null;
   const total = sizes.reduce((sum, size) => sum + held(size), 0);
   return (
     <section aria-labelledby="namespaces">
       <h2 id="namespaces">Namespaces store {bytes(total)}</h2>
       <ul class="groups">
-        {sizes.slice(0, isWhole ? undefined : shown).map((size) => (
+        {sizes.slice(0, isComplete ? undefined : shown).map((size) => (
           <li key={size.namespace}>
             <a href={address(size)}>
               <b>
                 <Name>{size.namespace}</Name>
               </b>
-              <span class="pale">
+              <span class="muted">
                 {digits(size.agents)} agent{size.agents !== 1 && "s"}, {bytes(size.stored_size)}
                 {size.deleted_size > 0 && `, and ${bytes(size.deleted_size)} deleted`}
               </span>
@@ -81,8 +81,8 @@ export function Namespaces({ current = "default" }: { current: string | undefine
           </li>
         ))}
       </ul>
-      {sizes.length > shown && !isWhole && (
-        <button type="button" onClick={() => setWhole(true)}>
+      {sizes.length > shown && !isComplete && (
+        <button type="button" onClick={() => setComplete(true)}>
           {digits(sizes.length - shown)} more
         </button>
       )}

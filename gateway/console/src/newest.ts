@@ -13,12 +13,12 @@ const pageSize = 1000;
 
 /**
  * Returns all entries if they fit into `pages` pages. Otherwise it returns the newest entries, and
- * sets `isCut`.
+ * sets `isTruncated`.
  */
 export async function newest<T extends { sequence: number }>(
   page: Pager<T>,
   pages: number,
-): Promise<{ entries: T[]; isCut: boolean }> {
+): Promise<{ entries: T[]; isTruncated: boolean }> {
   const from = async (after: number | undefined) => {
     const entries: T[] = [];
     let more = true;
@@ -30,7 +30,7 @@ export async function newest<T extends { sequence: number }>(
     return { entries, more };
   };
   const { entries, more } = await from(undefined);
-  if (!more) return { entries, isCut: false };
+  if (!more) return { entries, isTruncated: false };
 
   // Search for the end: an entry follows low, and none follows high.
   const follows = async (sequence: number) => (await page(sequence, 1)).entries.length > 0;
@@ -48,5 +48,5 @@ export async function newest<T extends { sequence: number }>(
   // entries.
   const overlaps = start <= (entries.at(-1)?.sequence ?? 0);
   const all = [...entries.filter(({ sequence }) => overlaps && sequence <= start), ...latest.entries];
-  return { entries: all.slice(-pages * pageSize), isCut: true };
+  return { entries: all.slice(-pages * pageSize), isTruncated: true };
 }

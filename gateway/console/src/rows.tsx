@@ -8,7 +8,7 @@ import { useEffect, useRef, useState } from "preact/hooks";
 
 /** The height of a row in pixels. It must match style.css. */
 const height = 48;
-const spare = 12; // extra rows above and below the viewport
+const overscan = 12; // extra rows above and below the viewport
 
 /** Renders the body of a table. It calls `more` when the user scrolls near the last row. */
 export function Rows<T>({
@@ -25,21 +25,21 @@ export function Rows<T>({
   const current = useRef(more);
   current.current = more;
   useEffect(() => {
-    const look = () => {
+    const update = () => {
       const top = body.current?.getBoundingClientRect().top ?? 0;
       const seen = {
-        first: Math.min(items.length, Math.max(0, Math.floor(-top / height) - spare)),
-        last: Math.max(0, Math.ceil((innerHeight - top) / height) + spare),
+        first: Math.min(items.length, Math.max(0, Math.floor(-top / height) - overscan)),
+        last: Math.max(0, Math.ceil((innerHeight - top) / height) + overscan),
       };
       setSeen((before) => (before.first === seen.first && before.last === seen.last ? before : seen));
       if (seen.last >= items.length) current.current();
     };
-    look();
-    addEventListener("scroll", look, { passive: true });
-    addEventListener("resize", look);
+    update();
+    addEventListener("scroll", update, { passive: true });
+    addEventListener("resize", update);
     return () => {
-      removeEventListener("scroll", look);
-      removeEventListener("resize", look);
+      removeEventListener("scroll", update);
+      removeEventListener("resize", update);
     };
   }, [items.length]);
   return (

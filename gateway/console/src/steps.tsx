@@ -5,7 +5,7 @@
 
 import { useState } from "preact/hooks";
 import { Name } from "./components";
-import { capital, clock, count, digits, duration } from "./format";
+import { capitalize, count, digits, duration, formatTime } from "./format";
 import { useNow } from "./hooks";
 import { href } from "./route";
 import { Value } from "./value";
@@ -72,7 +72,7 @@ export function Steps({ run, labels, isNewest }: { run: unknown; labels: Record<
   return (
     <>
       <p>
-        The run {statuses.get(labels.run ?? "") ?? "has an unknown status"}. {capital(count(done, "step"))}{" "}
+        The run {statuses.get(labels.run ?? "") ?? "has an unknown status"}. {capitalize(count(done, "step"))}{" "}
         {done === 1 ? "is" : "are"} done.
       </p>
       {labels.run === "waiting" &&
@@ -123,10 +123,10 @@ function Row({ step: { key, state, attempts, next, error, result }, isNewest }: 
             {isOpen && <Value value={result} />}
           </details>
         )}
-        {next ? ` ${state === "sleeps" ? "until" : "at"} ${clock(next)}` : ""}
-        {next && isNewest ? <Left until={next} /> : ""}
+        {next ? ` ${state === "sleeps" ? "until" : "at"} ${formatTime(next)}` : ""}
+        {next && isNewest ? <Countdown until={next} /> : ""}
         {error && (
-          <div class="pale">
+          <div class="muted">
             <Name>{error.slice(0, lineLength)}</Name>
           </div>
         )}
@@ -135,7 +135,7 @@ function Row({ step: { key, state, attempts, next, error, result }, isNewest }: 
   );
 }
 
-function Left({ until }: { until: number }) {
+function Countdown({ until }: { until: number }) {
   const left = until - useNow();
   return <>, {left > 0 ? `in ${duration(left)}` : "due now"}</>;
 }

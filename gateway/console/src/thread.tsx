@@ -6,7 +6,7 @@
 import { useState } from "preact/hooks";
 import { type Interrupt, loadThread, type Thread } from "./checkpoint";
 import { Commands, Name, Pending } from "./components";
-import { Do, Fields, Line } from "./forms";
+import { Fields, SubmitOperation, TextField } from "./forms";
 import { useLoad } from "./hooks";
 import { Value } from "./value";
 import { answerThread, type Operation, resumption, type Waiting } from "./waiting";
@@ -29,7 +29,7 @@ export function ThreadForm({ namespace, one, done }: Props) {
   if (!thread) return <p>This question can be answered only through the program that asked it.</p>;
   if (!thread.interrupts) {
     return (
-      <div class="deed">
+      <div class="operation">
         <p>The thread is encrypted. Only its program can show the question and resume with an answer:</p>
         <Commands lines={[resumption(thread, "ANSWER")]} />
       </div>
@@ -37,7 +37,7 @@ export function ThreadForm({ namespace, one, done }: Props) {
   }
   const [first, ...others] = thread.interrupts;
   if (!first) return <p>There are no open questions.</p>;
-  if (others.length > 0) return <Several thread={thread} interrupts={thread.interrupts} />;
+  if (others.length > 0) return <MultipleQuestions thread={thread} interrupts={thread.interrupts} />;
   const actions = actionsOf(first.value);
   const props = { one, thread, value: first.value, done };
   return actions ? <Approval key={first.id} {...props} actions={actions} /> : <Question key={first.id} {...props} />;
@@ -47,10 +47,10 @@ export function ThreadForm({ namespace, one, done }: Props) {
  * Shows a thread with several questions. LangGraph accepts their answers only together, and only
  * from the program.
  */
-function Several({ thread, interrupts }: { thread: Thread; interrupts: readonly Interrupt[] }) {
+function MultipleQuestions({ thread, interrupts }: { thread: Thread; interrupts: readonly Interrupt[] }) {
   const answers = interrupts.map(({ id }) => `${JSON.stringify(id)}: ANSWER`);
   return (
-    <div class="deed">
+    <div class="operation">
       <ul>
         {interrupts.map(({ id, value }) => (
           <li key={id}>
@@ -78,11 +78,11 @@ function Question({ one, thread, value, done }: FormProps) {
   return (
     <Fields>
       {value !== one.text && <Value value={value} />}
-      <Line label="Your answer" value={text} set={setText} />
+      <TextField label="Your answer" value={text} set={setText} />
       <label>
         <input type="checkbox" checked={isJSON} onChange={() => setJSON(!isJSON)} /> The answer is JSON
       </label>
-      <Do
+      <SubmitOperation
         operation={answerThread(one, thread, answer)}
         isReady={answer !== undefined && answer !== null && answer !== ""}
         done={done}
@@ -160,7 +160,7 @@ function Approval({ one, thread, actions, done }: FormProps & { actions: readonl
             </label>
           ))}
           {made[i]?.type && made[i]?.type !== "approve" && (
-            <Line
+            <TextField
               label={made[i]?.type === "reject" ? "Reason, sent to the agent" : "Response"}
               value={made[i]?.message ?? ""}
               set={(message) => set(i, { type: made[i]?.type ?? "", ...(message && { message }) })}
@@ -168,7 +168,7 @@ function Approval({ one, thread, actions, done }: FormProps & { actions: readonl
           )}
         </fieldset>
       ))}
-      {isReady && <Do operation={answerThread(one, thread, { decisions: made })} isReady done={done} />}
+      {isReady && <SubmitOperation operation={answerThread(one, thread, { decisions: made })} isReady done={done} />}
     </Fields>
   );
 }

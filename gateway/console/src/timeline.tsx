@@ -6,7 +6,7 @@
 import type { ComponentChildren } from "preact";
 import { useEffect, useRef, useState } from "preact/hooks";
 import type { Effect, Version } from "./api";
-import { bytes, capital, clock, count, duration, escapeBidi } from "./format";
+import { bytes, capitalize, count, duration, escapeBidi, formatTime } from "./format";
 import { barHeight, columnOf, owners, pauses } from "./lanes";
 
 const columnWidth = 19; // minimum width in pixels
@@ -137,7 +137,7 @@ export function Timeline({ versions, effects, waiting, at, from, pick }: Props) 
           </span>
         ))}
         {waiting ? (
-          <span class="mark open" style={cell(now)} title={`${capital(count(waiting, "message"))} waiting`}>
+          <span class="mark open" style={cell(now)} title={`${capitalize(count(waiting, "message"))} waiting`}>
             <span class="hidden">{count(waiting, "message")} waiting</span>
           </span>
         ) : null}
@@ -151,9 +151,11 @@ export function Timeline({ versions, effects, waiting, at, from, pick }: Props) 
       </Lane>
       <Lane name="" isShown>
         <span class="clock" style={cell(0, now + 1)}>
-          <span>{versions[0] && clock(versions[0].created_at)}</span>
+          <span>{versions[0] && formatTime(versions[0].created_at)}</span>
           {now > 1 && (
-            <span>{isLive ? "now" : clock(versions.at(-1)?.created_at ?? "", Date.parse(versions[0]?.created_at ?? ""))}</span>
+            <span>
+              {isLive ? "now" : formatTime(versions.at(-1)?.created_at ?? "", Date.parse(versions[0]?.created_at ?? ""))}
+            </span>
           )}
         </span>
       </Lane>
@@ -165,7 +167,7 @@ function Lane({ name, isShown, children }: { name: string; isShown: boolean; chi
   if (!isShown) return null;
   return (
     <div class="lane">
-      <span class="pale">{name}</span>
+      <span class="muted">{name}</span>
       {children}
     </div>
   );
@@ -184,5 +186,5 @@ function exchange({ version, moved_messages: hasMoved, derived_from: sources = [
 function describe(version: Version): string {
   const kind = version.origin ? `, the same as ${version.origin.agent}@${version.origin.version}` : "";
   const state = version.state === "live" ? "" : `, ${version.state}`;
-  return `Version ${version.version}, ${clock(version.created_at)}, ${bytes(version.size)}${kind}${state}`;
+  return `Version ${version.version}, ${formatTime(version.created_at)}, ${bytes(version.size)}${kind}${state}`;
 }

@@ -5,9 +5,9 @@
 
 import { useState } from "preact/hooks";
 import { Action } from "./actions";
-import { type Agent, ask, may, path, type Version } from "./api";
+import { type Agent, fetchJSON, isAllowed, path, type Version } from "./api";
 import { AgentLink, Failure, Name } from "./components";
-import { about, capital, clock, command, count, zone } from "./format";
+import { capitalize, command, count, formatTime, targetArgs, zone } from "./format";
 import { useLoad } from "./hooks";
 import type { Place } from "./route";
 import { versionAt } from "./versions";
@@ -32,11 +32,11 @@ interface Plan {
 export function Undo({ place, done }: { place: Place; done: () => void }) {
   const namespace = place.query.ns;
   const [time, setTime] = useState("");
-  const [said, setSaid] = useState("");
-  const [young, setYoung] = useState<readonly Step[]>([]);
+  const [status, setStatus] = useState("");
+  const [newer, setNewer] = useState<readonly Step[]>([]);
   const allowed = useLoad(async (signal) => {
     const [rollback, remove] = await Promise.all(
-      ["rollback", "delete"].map((action) => may(action, signal, namespace, place.name)),
+      ["rollback", "delete"].map((action) => isAllowed(action, signal, namespace, place.name)),
     );
     return { rollback, remove };
   }, []).data;
@@ -48,13 +48,15 @@ export function Undo({ place, done }: { place: Place; done: () => void }) {
   const ready = steps?.filter(({ was }) => was?.state === "live") ?? [];
   const run = async () => {
     const refused = await each(ready, ({ agent, was }) =>
-      ask(path("rollback", agent), { method: "POST", query: { namespace }, body: { version: was?.version, force: true } }),
+      fetchJSON(path("rollback", agent), { method: "POST", query: { namespace }, body: { version: was?.version, force: true } }),
     );
     done();
     planned.reload();
-    setYoung(steps?.filter(({ was }) => !was) ?? []);
+    setNewer(steps?.filter(({ was }) => !was) ?? []);
     if (refused.length > 0) throw new Error(refused.join("\n"));
-    setSaid(`${capital(count(ready.length, "agent"))} ${ready.length === 1 ? "was" : "were"} rolled back to ${clock(at)}.`);
+    setStatus(
+      `${capitalize(count(ready.length, "agent"))} ${ready.length === 1 ? "was" : "were"} rolled back to ${formatTime(at)}.`,
+    );
     setTime("");
   };
   return (
@@ -63,7 +65,7 @@ export function Undo({ place, done }: { place: Place; done: () => void }) {
         title="Roll back to a time"
         isReady={ready.length > 0}
         lines={ready.map(({ agent, was }) =>
-          command("hawser", "state", "rollback", "--force", ...about(namespace, agent, String(was?.version))),
+          command("hawser", "state", "rollback", "--force", ...targetArgs(namespace, agent, String(was?.version))),
         )}
         run={run}
       >
@@ -77,12 +79,14 @@ export function Undo({ place, done }: { place: Place; done: () => void }) {
         <Failure error={planned.error} />
         {steps && <Preview steps={steps} />}
       </Action>
-      <p role="status">{said}</p>
-      {young.length > 0 && (
+      <p role="status">{status}</p>
+      {newer.length > 0 && (
         <div class="young">
-          <p>{young.length === 1 ? "One agent was created later, and remains:" : "These agents were created later, and remain:"}</p>
+          <p>
+            {newer.length === 1 ? "One agent was created later, and remains:" : "These agents were created later, and remain:"}
+          </p>
           <ul>
-            {young.map((step) => (
+            {newer.map((step) => (
               <li key={step.agent}>
                 <AgentLink name={step.agent} />{" "}
                 {allowed.remove && (
@@ -90,7 +94,7 @@ export function Undo({ place, done }: { place: Place; done: () => void }) {
                     namespace={namespace}
                     step={step}
                     done={() => {
-                      setYoung((before) => before.filter(({ agent }) => agent !== step.agent));
+                      setNewer((before) => before.filter(({ agent }) => agent !== step.agent));
                       done();
                     }}
                   />
@@ -110,15 +114,16 @@ export function Undo({ place, done }: { place: Place; done: () => void }) {
  */
 function Delete({ namespace, step: { agent, later }, done }: { namespace: string | undefined; step: Step; done: () => void }) {
   const run = async () => {
-    await ask(path("agents", agent), { method: "DELETE", query: { namespace }, headers: { "If-Match": `"${later}"` } });
+    await fetchJSON(path("agents", agent), { method: "DELETE", query: { namespace }, headers: { "If-Match": `"${later}"` } });
     done();
   };
-  const line = command("hawser", "agent", "delete", "--expect-version", String(later), ...about(namespace, agent));
+  const line = command("hawser", "agent", "delete", "--expect-version", String(later), ...targetArgs(namespace, agent));
   return (
     <Action title="Delete" lines={[line]} run={run}>
       <p>
-        <Name>{agent}</Name> will be deleted with {later === 1 ? "its only version" : `all ${later} of its versions`}. You can restore it with this command for 7 days, unless the disk space is needed sooner:{" "}
-        <code>{command("hawser", "agent", "undelete", ...about(namespace, agent))}</code>
+        <Name>{agent}</Name> will be deleted with {later === 1 ? "its only version" : `all ${later} of its versions`}. You can
+        restore it with this command for 7 days, unless the disk space is needed sooner:{" "}
+        <code>{command("hawser", "agent", "undelete", ...targetArgs(namespace, agent))}</code>
       </p>
     </Action>
   );
@@ -129,12 +134,13 @@ function Preview({ steps }: { steps: readonly Step[] }) {
   return (
     <>
       <p role="status">
-        Each agent gets a new version with the state that it had at that time. Its history is kept, and effects in external systems are not undone. Owners lose their claims, and the next owners continue from the new versions.
+        Each agent gets a new version with the state that it had at that time. Its history is kept, and effects in external
+        systems are not undone. Owners lose their claims, and the next owners continue from the new versions.
       </p>
       <ul class="plan">
         {steps.map(({ agent, was, later }) => (
           <li key={agent}>
-            <Name>{agent}</Name> <span class="pale">{fate(was, later)}</span>
+            <Name>{agent}</Name> <span class="muted">{describeStep(was, later)}</span>
           </li>
         ))}
       </ul>
@@ -142,7 +148,7 @@ function Preview({ steps }: { steps: readonly Step[] }) {
   );
 }
 
-function fate(was: Version | undefined, later: number): string {
+function describeStep(was: Version | undefined, later: number): string {
   if (!was) return "was created later, and remains";
   if (was.state !== "live") return `unchanged: version ${was.version} is ${was.state}`;
   return `to version ${was.version}, undoing ${later}`;
@@ -154,7 +160,7 @@ async function plan(namespace: string | undefined, prefix: string, at: number, s
   let page = "";
   do {
     const query = { namespace, prefix, page, limit: 1000 };
-    const answer = await ask<{ agents: Agent[]; next: string }>("agents", { query, signal });
+    const answer = await fetchJSON<{ agents: Agent[]; next: string }>("agents", { query, signal });
     changed.push(...answer.agents.filter(({ version }) => version && Date.parse(version.created_at) > at));
     if (changed.length > maxAgents)
       throw new Error(`More than ${maxAgents} agents have changed since then. Use a longer prefix to select fewer agents.`);

@@ -20,13 +20,13 @@ export function Value({ value, depth = 0 }: { value: unknown; depth?: number }) 
 }
 
 function LongText({ text }: { text: string }) {
-  const [isWhole, setWhole] = useState(false);
+  const [isComplete, setComplete] = useState(false);
   const limit = 10 * shown;
   return (
     <bdi class="string">
-      {isWhole ? text : text.slice(0, limit)}
-      {text.length > limit && !isWhole && (
-        <button type="button" onClick={() => setWhole(true)}>
+      {isComplete ? text : text.slice(0, limit)}
+      {text.length > limit && !isComplete && (
+        <button type="button" onClick={() => setComplete(true)}>
           {digits(text.length - limit)} more characters
         </button>
       )}

@@ -4,7 +4,7 @@
 // Loads all data for the view of a version together, so that one version replaces another in a
 // single render.
 
-import { ask, type Difference, path, type Version } from "./api";
+import { type Difference, fetchJSON, path, type Version } from "./api";
 import { newTurns } from "./conversation";
 import { piece } from "./decode";
 import { load as loadPreview, type Preview } from "./preview";
@@ -63,7 +63,7 @@ export async function read(
   if (before === 0) return reading;
   if (reading.show === "changes" && (more > 0 || 2 * version.size <= compared)) {
     const query = { namespace, from: before, to: version.version };
-    reading.difference = await ask<Difference>(path("diff", version.agent), { query, signal });
+    reading.difference = await fetchJSON<Difference>(path("diff", version.agent), { query, signal });
   }
   if (reading.show === "conversation" && preview?.turns) {
     const earlier = await previewOf(namespace, version.agent, before, signal).catch(() => undefined); // on failure, no message is marked as new
@@ -74,6 +74,6 @@ export async function read(
 
 async function previewOf(namespace: string | undefined, agent: string, number: number, signal: AbortSignal) {
   const query = { namespace, before: number + 1, limit: 1 };
-  const { versions } = await ask<{ versions: Version[] }>(path("versions", agent), { query, signal });
+  const { versions } = await fetchJSON<{ versions: Version[] }>(path("versions", agent), { query, signal });
   return versions[0] && loadPreview(namespace, versions[0], piece, signal);
 }

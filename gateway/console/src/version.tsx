@@ -6,9 +6,9 @@
 import type { ComponentChildren } from "preact";
 import { useEffect, useRef, useState } from "preact/hooks";
 import type { Effect, Ref, Version } from "./api";
-import { Commands, Failure, Guard, Name, Pending } from "./components";
+import { Commands, ErrorBoundary, Failure, Name, Pending } from "./components";
 import { maxLoad } from "./decode";
-import { about, bytes, capital, clock, command, count, digits, who } from "./format";
+import { bytes, capitalize, command, count, digits, displayName, formatTime, targetArgs } from "./format";
 import { useHold } from "./hold";
 import { useLoad } from "./hooks";
 import type { Preview } from "./preview";
@@ -30,7 +30,7 @@ export interface Chosen {
 }
 
 /** A version that is loaded, with the view that the address asked for. */
-interface Drawn {
+interface LoadedVersion {
   chosen: Chosen;
   asked: string | undefined;
   reading: Reading;
@@ -59,15 +59,15 @@ export function VersionView({ place, chosen, head, isFollowing, hold, actions }:
   const more = wanted.number === number && wanted.asked === asked ? wanted.bytes : 0;
   const newest = useRef(chosen);
   newest.current = chosen;
-  const last = useRef<Drawn>(undefined);
-  const loaded = useLoad<Drawn>(
+  const last = useRef<LoadedVersion>(undefined);
+  const loaded = useLoad<LoadedVersion>(
     async (signal) => {
       const chosen = newest.current;
       return { chosen, asked, reading: await read(namespace, { ...chosen, show: asked, more }, last.current?.reading, signal) };
     },
     [isFollowing ? 0 : number, from, asked, more],
   );
-  const isChosen = (drawn: Drawn | undefined) => drawn?.chosen.version.version === number;
+  const isChosen = (drawn: LoadedVersion | undefined) => drawn?.chosen.version.version === number;
   // A new save does not abort the running load, or a very busy agent would never be shown.
   useEffect(() => {
     if (isFollowing && !isChosen(loaded.data) && (loaded.data || loaded.error)) loaded.reload();
@@ -87,7 +87,7 @@ export function VersionView({ place, chosen, head, isFollowing, hold, actions }:
     <section ref={box} class={isFollowing ? "version-view following" : "version-view"} aria-label={`Version ${version.version}`}>
       <div class="top">
         <h2>
-          Version {version.version} <span class="pale">{clock(version.created_at)}</span>
+          Version {version.version} <span class="muted">{formatTime(version.created_at)}</span>
         </h2>
         {actions(version)}
       </div>
@@ -102,9 +102,9 @@ export function VersionView({ place, chosen, head, isFollowing, hold, actions }:
       </nav>
       {data ? <Failure error={loaded.error} /> : <Pending error={loaded.error} />}
       {data && (
-        <Guard key={show} data={data}>
+        <ErrorBoundary key={show} data={data}>
           <Body namespace={namespace} reading={data.reading} isNewest={isFollowing || number === head} more={wantMore} />
-        </Guard>
+        </ErrorBoundary>
       )}
     </section>
   );
@@ -141,7 +141,7 @@ function Facts({ version }: { version: Version }) {
   return (
     <>
       <p class="facts">
-        <Name>{who(version.instance)}</Name>{" "}
+        <Name>{displayName(version.instance)}</Name>{" "}
         {version.origin ? (
           <>
             {version.origin.agent === version.agent ? "rolled the agent back to" : "created it from"}{" "}
@@ -236,15 +236,15 @@ function Changes({ reading: { version, before, difference: data }, compare }: { 
   const changed = data.changes.length + data.ranges.length;
   return (
     <>
-      <p class="pale">
-        {changed === 0 ? "Nothing changed" : `${capital(count(changed, "change"))}${data.truncated ? " and more" : ""}`} since
+      <p class="muted">
+        {changed === 0 ? "Nothing changed" : `${capitalize(count(changed, "change"))}${data.truncated ? " and more" : ""}`} since
         version {before}.
       </p>
       <dl class="changes">
         {data.changes.map((one) => (
           <div key={one.path} class={one.change}>
             <dt>
-              <Name>{one.path || "the whole state"}</Name> <span class="pale">{one.change}</span>
+              <Name>{one.path || "the whole state"}</Name> <span class="muted">{one.change}</span>
             </dt>
             {one.old !== undefined && (
               <dd>
@@ -325,8 +325,15 @@ interface StateProps {
 }
 
 function State({ namespace, version, preview, more }: StateProps) {
-  const isWhole = preview.loaded >= version.size;
-  const restore = command("hawser", "state", "restore", "--version", String(version.version), ...about(namespace, version.agent));
+  const isComplete = preview.loaded >= version.size;
+  const restore = command(
+    "hawser",
+    "state",
+    "restore",
+    "--version",
+    String(version.version),
+    ...targetArgs(namespace, version.agent),
+  );
   return (
     <>
       {preview.value !== undefined ? (
@@ -336,7 +343,7 @@ function State({ namespace, version, preview, more }: StateProps) {
       ) : (
         <pre class="state">{preview.text}</pre>
       )}
-      {!isWhole && (
+      {!isComplete && (
         <p>
           {bytes(preview.loaded)} of {bytes(version.size)} are shown.{" "}
           {preview.loaded < maxLoad && preview.text !== undefined && (

@@ -3,7 +3,7 @@
 
 // Finds versions by their time.
 
-import { ask, path, type Version } from "./api";
+import { fetchJSON, path, type Version } from "./api";
 
 /**
  * Finds the version that was an agent's newest at the time `when`. `found` is undefined if the
@@ -18,7 +18,7 @@ export async function versionAt(
 ): Promise<{ found: Version | undefined; next: number }> {
   const upTo = async (number: number) => {
     const query = { namespace, limit: 1, before: number + 1 };
-    return (await ask<{ versions: Version[] }>(path("versions", name), { query, signal })).versions[0];
+    return (await fetchJSON<{ versions: Version[] }>(path("versions", name), { query, signal })).versions[0];
   };
   let [low, high] = [1, head];
   let found: Version | undefined;

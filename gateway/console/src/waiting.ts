@@ -4,9 +4,9 @@
 // Loads the items that wait for a person, and builds the operations that resolve them.
 
 import { useState } from "preact/hooks";
-import { ask, path } from "./api";
+import { fetchJSON, path } from "./api";
 import type { Thread } from "./checkpoint";
-import { about, command } from "./format";
+import { command, targetArgs } from "./format";
 import { useLoad } from "./hooks";
 
 const maxPages = 500; // a page takes about a second at most
@@ -35,9 +35,9 @@ export interface Known {
    */
   all: readonly Waiting[];
   /** The last agent scanned, or undefined once the scan is complete. */
-  lookedTo: string | undefined;
+  scannedTo: string | undefined;
   /** Whether the scan ended early because it reached the limit on items. */
-  isCut: boolean;
+  isTruncated: boolean;
 }
 
 interface Page {
@@ -54,13 +54,13 @@ export function useWaiting(namespace: string | undefined, prefix: string, every:
   const [known, setKnown] = useState<Known>();
   const { error, reload } = useLoad(
     async (signal) => {
-      const met = new Set<string>();
+      const seen = new Set<string>();
       let page = "";
       for (let pages = 1; ; pages++) {
-        const answer = await ask<Page>("waiting", { query: { namespace, prefix, page, limit: 1000 }, signal });
-        for (const one of answer.waiting) met.add(idOf(one));
-        const isLast = !answer.next || met.size >= maxFound || pages === maxPages;
-        const ids = new Set(met);
+        const answer = await fetchJSON<Page>("waiting", { query: { namespace, prefix, page, limit: 1000 }, signal });
+        for (const one of answer.waiting) seen.add(idOf(one));
+        const isLast = !answer.next || seen.size >= maxFound || pages === maxPages;
+        const ids = new Set(seen);
         setKnown((before) => add(before, answer, ids, isLast));
         if (isLast) return;
         page = answer.next;
@@ -74,15 +74,15 @@ export function useWaiting(namespace: string | undefined, prefix: string, every:
   return { known, error, reload, drop };
 }
 
-/** Adds a page to the known items. `met` holds the ids that this scan has seen so far. */
-function add(before: Known | undefined, page: Page, met: ReadonlySet<string>, isLast: boolean): Known {
+/** Adds a page to the known items. `seen` holds the ids that this scan has seen so far. */
+function add(before: Known | undefined, page: Page, seen: ReadonlySet<string>, isLast: boolean): Known {
   const agents = new Set(page.waiting.map(({ agent }) => agent));
-  const kept = (before?.all ?? []).filter((one) => met.has(idOf(one)) || !(isLast || agents.has(one.agent)));
+  const kept = (before?.all ?? []).filter((one) => seen.has(idOf(one)) || !(isLast || agents.has(one.agent)));
   const found = page.waiting.toSorted((a, b) => Date.parse(a.since) - Date.parse(b.since));
   const all = [...new Map([...kept, ...found].map((one) => [idOf(one), one])).values()];
-  if (before && !isLast && (before.isCut || before.lookedTo === undefined)) return { ...before, all };
-  const lookedTo = page.next ? page.looked_to || page.waiting.at(-1)?.agent || before?.lookedTo || "" : undefined;
-  return { all, lookedTo, isCut: isLast && page.next !== "" };
+  if (before && !isLast && (before.isTruncated || before.scannedTo === undefined)) return { ...before, all };
+  const scannedTo = page.next ? page.looked_to || page.waiting.at(-1)?.agent || before?.scannedTo || "" : undefined;
+  return { all, scannedTo, isTruncated: isLast && page.next !== "" };
 }
 
 /** Returns a unique key for a waiting item. */
@@ -118,7 +118,8 @@ export function answerThread({ agent, number }: Waiting, thread: Thread, answer:
     title: "Answer",
     past: "Answered",
     next: "If the thread's program is waiting for answers, it resumes immediately. Otherwise resume it with this call:",
-    follows: "Your answer is stored in the thread. If the thread's program is waiting for answers, it resumes immediately. Otherwise resume it with this call:",
+    follows:
+      "Your answer is stored in the thread. If the thread's program is waiting for answers, it resumes immediately. Otherwise resume it with this call:",
     commands: [resumption(thread)],
     call: { method: "POST", route: path("answers", agent), body: { version: number, answer } },
   };
@@ -166,7 +167,7 @@ export function answerMessage(
     past: "Answered the question to",
     follows: `${instance} gets the answer. The question is removed from the inbox, and the state of ${agent} does not change.`,
     commands: [
-      `${command("printf", "%s", answer)} | ${command("hawser", "message", "answer", ...about(namespace, agent, String(number)))}`,
+      `${command("printf", "%s", answer)} | ${command("hawser", "message", "answer", ...targetArgs(namespace, agent, String(number)))}`,
     ],
     call: { method: "POST", route: path("answers", agent), body: { message: number, answer } },
   };
@@ -189,7 +190,7 @@ export function resolveEffect(
     failed: ["--failed", why],
     retry: ["--retry", "--reason", why],
   };
-  const line = command("hawser", "effect", "resolve", ...flags[state], ...about(namespace, agent, id));
+  const line = command("hawser", "effect", "resolve", ...flags[state], ...targetArgs(namespace, agent, id));
   return {
     title: "Record",
     past: `Recorded the outcome of ${id} for`,
@@ -213,7 +214,7 @@ export function release(namespace: string | undefined, { agent }: Waiting, reaso
     title: "Release",
     past: "Released",
     follows: "The agent can run again as soon as a program claims it.",
-    commands: [command("hawser", "agent", "unquarantine", "--reason", reason || "WHY", ...about(namespace, agent))],
+    commands: [command("hawser", "agent", "unquarantine", "--reason", reason || "WHY", ...targetArgs(namespace, agent))],
     call: { method: "DELETE", route: path("quarantine", agent), body: { reason } },
   };
 }
@@ -227,7 +228,7 @@ export function acknowledge(namespace: string | undefined, { agent, id = "" }: W
     past: `Acknowledged ${id} for`,
     follows:
       "The decision does not change, and the agent is no longer notified of it. This does not perform the agent's external work.",
-    commands: [command("hawser", "txn", "resolve", "--reason", reason || "WHY", ...about(namespace, id, agent))],
+    commands: [command("hawser", "txn", "resolve", "--reason", reason || "WHY", ...targetArgs(namespace, id, agent))],
     call: { method: "POST", route: path("transactions", id), body: { agent, reason } },
   };
 }

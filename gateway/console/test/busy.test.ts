@@ -142,14 +142,14 @@ test("all kinds of steps", () => {
     "(sleep 1)": { next: 5 },
     odd: { began: "a1", failures: 1, unkept: "a socket cannot be kept" },
   };
-  const told = (run: unknown) => stepsOf(run).map(({ key, state, attempts, error }) => [key, state, attempts, error].join());
-  assert.deepEqual(told({ steps }), [
+  const describe = (run: unknown) => stepsOf(run).map(({ key, state, attempts, error }) => [key, state, attempts, error].join());
+  assert.deepEqual(describe({ steps }), [
     "(sleep 1),sleeps,0,",
     "odd,is in doubt,2,a socket cannot be kept",
     "failed,failed,1,ValueError: no",
   ]);
-  assert.equal(told({ steps, cancelled: "" })[0], "(sleep 1),was cancelled,0,");
-  assert.deepEqual(told(null), []);
+  assert.equal(describe({ steps, cancelled: "" })[0], "(sleep 1),was cancelled,0,");
+  assert.deepEqual(describe(null), []);
 });
 
 // Claim: the newest event is listed first, and a search filters the list. The address keeps the
@@ -185,12 +185,12 @@ test("the newest entries of a long list", async () => {
   ] as const) {
     const all = Array.from({ length }, (_, i) => ({ sequence: (i + 1) * gap }));
     let calls = 0;
-    const { entries, isCut } = await newest(async (after = 0, limit) => {
+    const { entries, isTruncated } = await newest(async (after = 0, limit) => {
       calls++;
       const first = Math.floor(after / gap);
       return { entries: all.slice(first, first + limit), more: first + limit < length };
     }, 3);
-    assert.equal(isCut, length > 3000);
+    assert.equal(isTruncated, length > 3000);
     assert.ok(entries.length * gap >= 1500 && calls < 40, `${entries.length} entries by ${calls} calls`);
     assert.deepEqual(entries, all.slice(-entries.length));
   }

@@ -71,9 +71,9 @@ function run(...words: string[]): void {
 // Claim: a browser's client certificate signs the user in, and the console shows the identity.
 // Without a certificate it asks for a token.
 test("a certificate signs in", async () => {
-  const stranger = await openOwn(join(home, "stranger"), url);
-  await stranger.page.getByLabel("Your token").waitFor();
-  await stranger.close();
+  const outsider = await openOwn(join(home, "stranger"), url);
+  await outsider.page.getByLabel("Your token").waitFor();
+  await outsider.close();
 
   const nss = join(home, "alice/.pki/nssdb");
   mkdirSync(nss, { recursive: true });

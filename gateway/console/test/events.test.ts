@@ -5,7 +5,7 @@ import assert from "node:assert/strict";
 import { after, before, test } from "node:test";
 import type { Browser } from "playwright-core";
 import { type Server, startServer } from "../../../sdk/typescript/src/testing";
-import { toMoment } from "../src/deeds";
+import { toMoment } from "../src/audit";
 import { incidents, lanes, lastTime, type Moment, markdown, nameNodes, summarize } from "../src/moments";
 import { openBrowser, openConsole } from "./browser";
 import { saveThread } from "./crew";
@@ -153,7 +153,9 @@ test("a leader is killed while somebody looks", async () => {
 
   await orphan.page.getByRole("alert").getByRole("link").first().click();
   await orphan.page.waitForURL((url) => url.host !== leader.http_address && url.hash === "#/agents");
-  await now.page.getByRole("heading", { level: 1, name: "Two of three nodes are up, and another failure would lose the quorum." }).waitFor();
+  await now.page
+    .getByRole("heading", { level: 1, name: "Two of three nodes are up, and another failure would lose the quorum." })
+    .waitFor();
   await now.page.getByText("systemctl status hawser").first().waitFor();
   await now.page.getByRole("link", { name: "election" }).click();
   await now.page.waitForURL(/history/);
@@ -254,7 +256,7 @@ test("nodes are called by their names", () => {
 });
 
 // Claim: an audit entry is described in words, with the actor if it is known.
-test("deeds are told", () => {
+test("audit entries become sentences", () => {
   const entry = { sequence: 1, time: "", action: "roll back", namespace: "default", name: "a", detail: "to version 4, by force" };
   const texts = [
     toMoment({ ...entry, identity: "alice", instance: "alice@console" }),
@@ -267,7 +269,7 @@ test("deeds are told", () => {
     ["alice, from the console, rolled a back to version 4", "a"],
     ["A console user rolled a back to version 4", "a"],
     ["ci deleted lab/a", "a"],
-    ["A console user said how an effect of a ended: pay is to be tried again: not at the bank", "a"],
+    ["A console user resolved an effect of a: pay will be retried: not at the bank", "a"],
     ["An anonymous caller asked to promote node: n2", undefined],
   ]);
 });

@@ -172,10 +172,10 @@ test("a token signs in", async () => {
     );
 
     const eve = await (await call("POST", "access/tokens", { identity: "eve", ttl_ms: 0, admin: false }, alice.token)).json();
-    const stranger = await openConsole(browser, hawser.url, "#/agents");
-    await stranger.page.getByLabel("Your token").fill(eve.token);
-    await stranger.page.keyboard.press("Enter");
-    await stranger.page.getByText("hawser access grant eve read --everywhere").waitFor();
+    const outsider = await openConsole(browser, hawser.url, "#/agents");
+    await outsider.page.getByLabel("Your token").fill(eve.token);
+    await outsider.page.keyboard.press("Enter");
+    await outsider.page.getByText("hawser access grant eve read --everywhere").waitFor();
 
     await page.reload();
     await page.getByText("alice").waitFor();

@@ -52,7 +52,7 @@ try {
     },
     { name: "run", address: "#/agent/runs/order-17", ready: ".steps td", viewport: { width: 1180, height: 920 } },
     { name: "phone", address: "#/agents/crew", ready: ".agents tbody th", viewport: { width: 390, height: 780 } },
-    { name: "waiting", address: "#/waiting", ready: ".deed label", viewport: { width: 1180, height: 1090 } },
+    { name: "waiting", address: "#/waiting", ready: ".operation label", viewport: { width: 1180, height: 1090 } },
     // This screenshot comes last, because it kills the leader.
     {
       name: "history",

@@ -11,7 +11,7 @@ import { unpack } from "../src/msgpack";
 import { type Row, update } from "../src/screens/agents";
 
 /** A conversation as "Person: hello | Agent: search({...})". */
-function told(value: unknown): string {
+function describe(value: unknown): string {
   const turns = conversationIn(value) ?? [];
   return turns
     .map(({ who, pieces }) => `${who}: ${pieces.map(({ kind, name, text }) => `${kind} ${name}${text}`).join(" + ")}`)
@@ -65,7 +65,7 @@ test("conversations of many frameworks", () => {
       { kind: "request", parts: [{ part_kind: "tool-return", tool_name: "search", content: "7" }] },
     ],
   };
-  for (const [name, value] of Object.entries(forms)) assert.equal(told(value), want, name);
+  for (const [name, value] of Object.entries(forms)) assert.equal(describe(value), want, name);
 
   const claude = [
     { type: "summary", summary: "x" },
@@ -85,14 +85,14 @@ test("conversations of many frameworks", () => {
       message: { role: "user", content: [{ type: "tool_result", tool_use_id: "1", content: [{ type: "text", text: "7" }] }] },
     },
   ];
-  assert.equal(told(claude), "Person: text hi | Agent: thought hm + call ls{} | Tool: result 7");
+  assert.equal(describe(claude), "Person: text hi | Agent: thought hm + call ls{} | Tool: result 7");
   const responses = [
     { type: "message", role: "user", content: [{ type: "input_text", text: "hi" }] },
     { type: "function_call", name: "ls", arguments: "{}" },
     { type: "function_call_output", output: "7" },
     { type: "message", role: "assistant", content: [{ type: "output_text", text: "bye" }] },
   ];
-  assert.equal(told({ items: responses }), "Person: text hi | Agent: call ls{} | Tool: result 7 | Agent: text bye");
+  assert.equal(describe({ items: responses }), "Person: text hi | Agent: call ls{} | Tool: result 7 | Agent: text bye");
 });
 
 // Claim: the search for messages never throws, and finds no messages in a state without a
@@ -112,7 +112,7 @@ test("states without a conversation", () => {
   for (const value of strange) assert.equal(conversationIn(value), undefined, JSON.stringify(value));
   const hostile = { toString: 1, valueOf: 1 };
   const parts = [[hostile], { type: hostile, name: hostile, text: hostile }, { type: "tool_use", name: hostile, input: hostile }];
-  assert.match(told([{ role: "user", content: parts }]), /^Person: text /);
+  assert.match(describe([{ role: "user", content: parts }]), /^Person: text /);
 });
 
 test("new messages", () => {

@@ -6,7 +6,7 @@ import { execFileSync } from "node:child_process";
 import { test } from "node:test";
 import type { LiveEvent } from "../src/events";
 import { Batches } from "../src/events";
-import { about, bytes, command, duration, escapeBidi } from "../src/format";
+import { bytes, command, duration, escapeBidi, targetArgs } from "../src/format";
 import { parse } from "../src/route";
 import { nodesSentence } from "../src/screens/now";
 
@@ -30,7 +30,7 @@ test("commands quote strangers' names", () => {
     "a\u00ad'; echo x; '",
     "a\n\n",
   ]) {
-    const line = command("printf", "%s\\0", ...about("research", name));
+    const line = command("printf", "%s\\0", ...targetArgs("research", name));
     const words = execFileSync("sh", ["-c", line]).toString().split("\0");
     assert.equal(words.at(-2), name, line);
   }
@@ -96,7 +96,7 @@ test("the sentence about nodes", () => {
     });
   assert.equal(nodes("aaas"), "Three nodes are up, and one may fail.");
   assert.equal(nodes("aad"), "Two of three nodes are up, and another failure would lose the quorum.");
-  assert.equal(nodes("add"), "One of three nodes works, too few for a quorum.");
+  assert.equal(nodes("add"), "One of three nodes is up, too few for a quorum.");
   assert.equal(nodes("aaa", ""), "Three nodes are up, and a leader election is in progress.");
   assert.equal(nodes("a"), "One node is up; if it fails, agents wait.");
 });

@@ -30,8 +30,8 @@ test("what would come back changed is refused by its path", () => {
   const self: Record<string, unknown> = {};
   self.inner = [self];
   for (const [value, message] of [
-    [{ prices: [1, Number.NaN] }, "state.prices[1]: JSON has no NaN; use null or a string"],
-    [{ "a b": Number.POSITIVE_INFINITY }, 'state["a b"]: JSON has no Infinity; use null or a string'],
+    [{ prices: [1, Number.NaN] }, "state.prices[1]: JSON cannot represent NaN; use null or a string"],
+    [{ "a b": Number.POSITIVE_INFINITY }, 'state["a b"]: JSON cannot represent Infinity; use null or a string'],
     [["\ud800"], "state[0]: the string contains a lone surrogate"],
     [{ seen: new Set([1]) }, "state.seen: Set is not JSON serializable; use [...set]"],
     [{ later: Promise.resolve(1) }, "state.later: Promise is not JSON serializable; is an await missing?"],

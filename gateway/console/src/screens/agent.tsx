@@ -6,10 +6,10 @@
 import { useEffect, useRef } from "preact/hooks";
 import { Actions } from "../actions";
 import { AnomalyList, useAnomalies } from "../anomalies";
-import { type Agent, ask, type Effect, type Holding, type Message, path, type Version } from "../api";
-import { Ago, Breadcrumbs, Failure, Lasting, Name, Pending } from "../components";
-import { load as loadPast } from "../deeds";
-import { capital, clock, count, digits, things } from "../format";
+import { type Agent, type Effect, fetchJSON, type Holding, type Message, path, type Version } from "../api";
+import { load as loadPast } from "../audit";
+import { Ago, Breadcrumbs, Elapsed, Failure, Name, Pending } from "../components";
+import { capitalize, count, countItems, digits, formatTime } from "../format";
 import { useEvents, useLoad } from "../hooks";
 import { columnOf } from "../lanes";
 import type { Past } from "../moments";
@@ -19,8 +19,8 @@ import { type Chosen, VersionView } from "../version";
 import { versionAt } from "../versions";
 import { useWaiting } from "../waiting";
 
-const lately = 3; // recent events that are listed
-const longest = 80; // the longest name that is shown in a large font
+const maxRecent = 3; // recent events that are listed
+const maxTitleLength = 80; // the longest name that is shown in a large font
 const listed = 100; // inbox messages that are listed
 const lineLength = 300; // characters shown per message
 
@@ -34,10 +34,10 @@ export function AgentScreen({ place }: { place: Place }) {
   const { name } = place;
   const { ns: namespace, when } = place.query;
   const query = { namespace };
-  const agent = useLoad((signal) => ask<Agent>(path("agents", name), { query, signal }), []);
-  const claim = useLoad((signal) => ask<Holding>(path("claims", name), { query, signal }), []);
-  const inbox = useLoad((signal) => ask<{ messages: Message[] }>(path("messages", name), { query, signal }), []);
-  const odd = useAnomalies(namespace, name);
+  const agent = useLoad((signal) => fetchJSON<Agent>(path("agents", name), { query, signal }), []);
+  const claim = useLoad((signal) => fetchJSON<Holding>(path("claims", name), { query, signal }), []);
+  const inbox = useLoad((signal) => fetchJSON<{ messages: Message[] }>(path("messages", name), { query, signal }), []);
+  const anomalies = useAnomalies(namespace, name);
 
   const columns = useColumns();
   const head = agent.data?.version?.version ?? 0;
@@ -96,8 +96,8 @@ export function AgentScreen({ place }: { place: Place }) {
   };
   // Wait until all parts have loaded, because a late part would shift the versions under the
   // pointer.
-  const parts = [shown, claim, inbox, odd, ...(versions.length > 0 ? [past] : [])];
-  const isWhole = head === 0 || parts.every(({ data, error }) => data || error);
+  const parts = [shown, claim, inbox, anomalies, ...(versions.length > 0 ? [past] : [])];
+  const isComplete = head === 0 || parts.every(({ data, error }) => data || error);
   const pick = (at: number, from?: number) => {
     const isSeen = versions.some((version) => version.version === at);
     go(
@@ -122,10 +122,10 @@ export function AgentScreen({ place }: { place: Place }) {
       </p>
       {!agent.data.version && <Blocked namespace={namespace} name={name} />}
       <Inbox messages={inbox.data?.messages ?? []} />
-      <AnomalyList found={odd.data} />
-      {isWhole ? <Failure error={agent.error ?? shown.error} /> : <Pending error={agent.error ?? shown.error} />}
-      {isWhole && past.data && <RecentEvents place={place} past={past.data} />}
-      {isWhole && versions.length > 0 && (
+      <AnomalyList found={anomalies.data} />
+      {isComplete ? <Failure error={agent.error ?? shown.error} /> : <Pending error={agent.error ?? shown.error} />}
+      {isComplete && past.data && <RecentEvents place={place} past={past.data} />}
+      {isComplete && versions.length > 0 && (
         <Timeline
           versions={versions}
           effects={shown.data?.effects ?? []}
@@ -136,7 +136,7 @@ export function AgentScreen({ place }: { place: Place }) {
         />
       )}
       {head > columns && <HistorySlider place={place} head={head} end={isLive ? head : end} columns={columns} />}
-      {isWhole && chosen ? (
+      {isComplete && chosen ? (
         <VersionView
           place={place}
           chosen={chosen}
@@ -162,7 +162,7 @@ function Title({ name }: { name: string }) {
   return (
     <>
       <Breadcrumbs name={name.split("/").slice(0, -1).join("/")} />
-      <h1 class={name.length > longest ? "sentence name long" : "sentence name"} tabIndex={-1}>
+      <h1 class={name.length > maxTitleLength ? "sentence name long" : "sentence name"} tabIndex={-1}>
         <Name>{name}</Name>
       </h1>
     </>
@@ -175,12 +175,12 @@ function Inbox({ messages }: { messages: readonly Message[] }) {
   return (
     <details class="inbox">
       <summary>
-        {capital(count(messages.length, "message"))} {messages.length === 1 ? "is" : "are"} waiting in the inbox
+        {capitalize(count(messages.length, "message"))} {messages.length === 1 ? "is" : "are"} waiting in the inbox
       </summary>
       <ul>
         {messages.slice(0, listed).map((message) => (
           <li key={message.number}>
-            <span class="pale">
+            <span class="muted">
               {message.from ? <Name>{message.from.agent}</Name> : <Name>{message.instance}</Name>}, <Ago at={message.sent_at} />:
             </span>{" "}
             <Name>{message.payload === undefined ? "binary data" : message.payload.slice(0, lineLength)}</Name>
@@ -209,7 +209,7 @@ function Owner({ claim }: { claim: Holding | undefined }) {
   if (!owner) return <>The agent has no owner.</>;
   return (
     <>
-      <Name>{owner.instance}</Name> has owned the agent for <Lasting since={owner.since} />.
+      <Name>{owner.instance}</Name> has owned the agent for <Elapsed since={owner.since} />.
     </>
   );
 }
@@ -246,16 +246,16 @@ function RecentEvents({ place: { name }, past }: { place: Place; past: TimedHist
     const times = { from: new Date(past.from).toISOString(), to: new Date(past.to).toISOString() };
     return href("history", name, { ...times, at: at === undefined ? undefined : String(at) });
   };
-  const earlier = past.moments.length - lately;
+  const earlier = past.moments.length - maxRecent;
   return (
-    <ol class="moments lately" aria-label="Recent events">
+    <ol class="moments recent" aria-label="Recent events">
       {past.moments
-        .slice(-lately)
+        .slice(-maxRecent)
         .reverse()
         .map((moment) => (
           <li key={moment.sequence}>
             <a href={address(moment.sequence)}>
-              <time dateTime={moment.time}>{clock(moment.time)}</time>
+              <time dateTime={moment.time}>{formatTime(moment.time)}</time>
             </a>
             <Name>{moment.text}</Name>
           </li>
@@ -309,11 +309,11 @@ async function around(
   signal: AbortSignal,
 ): Promise<Shown> {
   const query = { namespace, limit, before: end > 0 ? end + 1 : undefined };
-  const { versions } = await ask<{ versions: Version[] }>(path("versions", name), { query, signal });
+  const { versions } = await fetchJSON<{ versions: Version[] }>(path("versions", name), { query, signal });
   versions.reverse();
   const until = end > 0 ? versions.at(-1)?.created_at : undefined;
   const times = { namespace, limit: 1000, since: versions[0]?.created_at, until };
-  const { effects } = await ask<{ effects: Effect[] }>(path("effects", name), { query: times, signal });
+  const { effects } = await fetchJSON<{ effects: Effect[] }>(path("effects", name), { query: times, signal });
   return { versions, effects };
 }
 
@@ -328,7 +328,7 @@ function Blocked({ namespace, name }: { namespace: string | undefined; name: str
   return (
     <p>
       <a href={href("waiting", name)}>
-        {things(waiting, true)} {waiting === 1 ? "is" : "are"} waiting for your answer
+        {countItems(waiting, true)} {waiting === 1 ? "is" : "are"} waiting for your answer
       </a>
       .
     </p>

@@ -4,12 +4,12 @@
 // The list of all agents, by name.
 
 import { useEffect, useRef, useState } from "preact/hooks";
-import { type Agent, ask, type HealthAnswer, type HealthState, isForbidden } from "../api";
-import { AgentLink, Ago, Breadcrumbs, Commands, Failure, Find, LoadNotice, Name, Pending, useSeesAll } from "../components";
+import { type Agent, fetchJSON, type HealthAnswer, type HealthState, isForbidden } from "../api";
+import { AgentLink, Ago, Breadcrumbs, Commands, Failure, Find, LoadNotice, Name, Pending, useCanReadAll } from "../components";
 import type { LiveEvent } from "../events";
-import { about, bytes, capital, command, count, digits } from "../format";
+import { bytes, capitalize, command, count, digits, targetArgs } from "../format";
 import { useEvents, useLoad } from "../hooks";
-import { Larger } from "../namespaces";
+import { LargestNamespace } from "../namespaces";
 import { change, go, href, type Place } from "../route";
 import { Rows } from "../rows";
 import { Undo } from "../undo";
@@ -43,11 +43,11 @@ export function Agents({ place }: { place: Place }) {
   const { ns, find, sort } = place.query;
   const [partial, setPartial] = useState<Sums>();
   const loaded = useLoad((signal) => summarize(ns, place.name, setPartial, signal), [], 5000);
-  const seesAll = useSeesAll(ns, place.name);
+  const canReadAll = useCanReadAll(ns, place.name);
   const sums = loaded.data ?? partial; // with many agents, show partial sums while loading
   const health = useLoad(
     (signal) =>
-      ask<HealthAnswer>("health", { query: { namespace: ns, prefix: place.name, state: "unhealthy,degrading" }, signal }),
+      fetchJSON<HealthAnswer>("health", { query: { namespace: ns, prefix: place.name, state: "unhealthy,degrading" }, signal }),
     [ns, place.name],
     10_000,
   );
@@ -61,12 +61,12 @@ export function Agents({ place }: { place: Place }) {
         {sums?.groups.length === 0
           ? "There are no agents yet."
           : sums
-            ? `${loaded.data ? "" : "More than "}${capital(count(total, "agent"))} ${total === 1 ? "stores" : "store"} ${bytes(stored)}.`
+            ? `${loaded.data ? "" : "More than "}${capitalize(count(total, "agent"))} ${total === 1 ? "stores" : "store"} ${bytes(stored)}.`
             : "Agents"}
         {loaded.data && total > 1 && <LargestAgent largest={loaded.data.largest[0]} stored={stored} />}
       </h1>
-      <LoadNotice error={loaded.error} seesAll={seesAll} />
-      {!place.name && <Larger current={ns} />}
+      <LoadNotice error={loaded.error} canReadAll={canReadAll} />
+      {!place.name && <LargestNamespace current={ns} />}
       <Groups groups={(sums?.groups ?? []).filter((group) => group.agents > 1 && group.name !== place.name)} stored={stored} />
       {place.name && total > 0 && <Undo place={place} done={loaded.reload} />}
       {!isForbidden(loaded.error) && (
@@ -134,7 +134,7 @@ async function summarize(
   let largest: Agent[] = [];
   let page = "";
   for (let pages = 0; pages < maxPages; pages++) {
-    const answer = await ask<Sums & { next: string }>("groups", {
+    const answer = await fetchJSON<Sums & { next: string }>("groups", {
       query: { namespace, prefix, page },
       headers: { "Hawser-Consistency": "stale" },
       signal,
@@ -158,18 +158,18 @@ async function summarize(
 }
 
 function Groups({ groups, stored }: { groups: readonly Group[]; stored: number }) {
-  const [isWhole, setWhole] = useState(false);
+  const [isComplete, setComplete] = useState(false);
   if (groups.length === 0) return null;
   return (
     <>
       <ul class="groups">
-        {groups.slice(0, isWhole ? undefined : groupsShown).map((group) => (
+        {groups.slice(0, isComplete ? undefined : groupsShown).map((group) => (
           <li key={group.name}>
             <a href={href("agents", group.name)}>
               <b>
                 <Name>{group.name.slice(group.name.lastIndexOf("/") + 1)}</Name>
               </b>
-              <span class="pale">
+              <span class="muted">
                 {digits(group.agents)} agents, {bytes(group.stored_size)}
               </span>
               <meter min={0} max={stored || 1} value={group.stored_size} aria-label="Share of stored data" />
@@ -177,8 +177,8 @@ function Groups({ groups, stored }: { groups: readonly Group[]; stored: number }
           </li>
         ))}
       </ul>
-      {groups.length > groupsShown && !isWhole && (
-        <button type="button" onClick={() => setWhole(true)}>
+      {groups.length > groupsShown && !isComplete && (
+        <button type="button" onClick={() => setComplete(true)}>
           {digits(groups.length - groupsShown)} more
         </button>
       )}
@@ -216,7 +216,7 @@ function List({ namespace, prefix, find, states, begun }: ListProps) {
     now.isBusy = true;
     const query = { namespace, prefix, contains: find, detail: true, limit: pageSize, page: now.next };
     try {
-      const answer = await ask<{ agents: Listed[]; next: string }>("agents", { query, signal: now.end.signal });
+      const answer = await fetchJSON<{ agents: Listed[]; next: string }>("agents", { query, signal: now.end.signal });
       const found = answer.agents.filter((agent) => agent.version).map(rowOf);
       setRows((before) => (now.next === "" ? found : [...before, ...found]));
       setError(undefined);
@@ -261,7 +261,7 @@ function None({ namespace, prefix, find }: Omit<ListProps, "states" | "begun">) 
       </p>
     );
   }
-  const save = command("hawser", "state", "save", ...about(namespace, prefix ? `${prefix}/writer` : "crew/writer"));
+  const save = command("hawser", "state", "save", ...targetArgs(namespace, prefix ? `${prefix}/writer` : "crew/writer"));
   return (
     <>
       <p>An agent appears here when it first saves its state:</p>
@@ -282,8 +282,8 @@ function rowOf(agent: Listed): Row {
   };
 }
 
-/** Applies events to rows. `isWhole` means that all pages are loaded. */
-export function update(rows: readonly Row[], events: readonly LiveEvent[], isWhole: boolean, find: string): readonly Row[] {
+/** Applies events to rows. `isComplete` means that all pages are loaded. */
+export function update(rows: readonly Row[], events: readonly LiveEvent[], isComplete: boolean, find: string): readonly Row[] {
   const byName = new Map<string, LiveEvent[]>();
   for (const event of events) byName.set(event.name, [...(byName.get(event.name) ?? []), event]);
   const changed: Row[] = [];
@@ -298,7 +298,7 @@ export function update(rows: readonly Row[], events: readonly LiveEvent[], isWho
     if (!after || !name.toLowerCase().includes(find.toLowerCase())) continue;
     const place = changed.findIndex((row) => row.agent > name);
     if (place >= 0) changed.splice(place, 0, after);
-    else if (isWhole) changed.push(after);
+    else if (isComplete) changed.push(after);
   }
   return changed;
 }
@@ -357,21 +357,21 @@ function Table({ rows, stored, states, more }: TableProps) {
             </th>
             {stored !== undefined && (
               <td>
-                {bytes(row.stored)} <span class="pale">{share(row.stored, stored)}</span>
+                {bytes(row.stored)} <span class="muted">{share(row.stored, stored)}</span>
               </td>
             )}
             <td>
-              <Ago at={row.savedAt} /> <span class="pale">#{row.head}</span>
+              <Ago at={row.savedAt} /> <span class="muted">#{row.head}</span>
             </td>
             <td>
-              {row.owner ? <Name>{row.owner}</Name> : <span class="pale">none</span>}{" "}
+              {row.owner ? <Name>{row.owner}</Name> : <span class="muted">none</span>}{" "}
               {states.has(row.agent) && <strong class="needed">{states.get(row.agent)}</strong>}
             </td>
             <td>
-              <Growth sizes={row.sizes} /> {bytes(row.sizes.at(-1) ?? 0)}
+              <Sparkline sizes={row.sizes} /> {bytes(row.sizes.at(-1) ?? 0)}
             </td>
             {stored === undefined && (
-              <td>{row.inbox === undefined ? "" : row.inbox > 0 ? digits(row.inbox) : <span class="pale">0</span>}</td>
+              <td>{row.inbox === undefined ? "" : row.inbox > 0 ? digits(row.inbox) : <span class="muted">0</span>}</td>
             )}
           </tr>
         )}
@@ -381,9 +381,9 @@ function Table({ rows, stored, states, more }: TableProps) {
 }
 
 /** A sparkline of the state's size. */
-function Growth({ sizes }: { sizes: readonly number[] }) {
-  const most = Math.max(...sizes, 1);
-  const points = sizes.map((size, i) => `${(i * 60) / Math.max(1, sizes.length - 1)},${18 - (16 * size) / most}`);
+function Sparkline({ sizes }: { sizes: readonly number[] }) {
+  const max = Math.max(...sizes, 1);
+  const points = sizes.map((size, i) => `${(i * 60) / Math.max(1, sizes.length - 1)},${18 - (16 * size) / max}`);
   if (points.length < 2) points.push("60,2");
   return (
     <svg class="growth" viewBox="0 0 60 20" width="60" height="20" aria-hidden="true">

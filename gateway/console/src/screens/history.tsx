@@ -5,9 +5,9 @@
 
 import { useEffect, useRef, useState } from "preact/hooks";
 import { isForbidden } from "../api";
+import { load } from "../audit";
 import { Commands, Failure, Find, Name, Pending } from "../components";
-import { load } from "../deeds";
-import { about, capital, clock, command, digits, zone } from "../format";
+import { capitalize, command, digits, formatTime, targetArgs, zone } from "../format";
 import { useLoad } from "../hooks";
 import { around, close, incidents, lanes, lastTime, type Moment, markdown, matching, summarize } from "../moments";
 import { change, go, href, type Place } from "../route";
@@ -30,9 +30,9 @@ export function History({ place }: { place: Place }) {
     async (signal) => {
       const end = isFixed ? Date.parse(to ?? "") : Date.now();
       const span = { from: isFixed ? Date.parse(from ?? "") : end - length, to: end };
-      if (isBackwards) return { ...span, moments: [], isCut: false };
-      const { moments, isCut } = await load({ namespace, agent: below(place), ...span }, signal);
-      return { ...span, isCut, moments: only === "nodes" ? moments.filter(({ agent }) => agent === undefined) : moments };
+      if (isBackwards) return { ...span, moments: [], isTruncated: false };
+      const { moments, isTruncated } = await load({ namespace, agent: below(place), ...span }, signal);
+      return { ...span, isTruncated, moments: only === "nodes" ? moments.filter(({ agent }) => agent === undefined) : moments };
     },
     [namespace, place.name, last, from, to, only],
     isFixed ? 0 : 5000,
@@ -49,18 +49,18 @@ export function History({ place }: { place: Place }) {
             : `${isFixed ? "In this period" : `In ${title}`}: ${data ? summarize(data.moments) : "…"}.`}
       </h1>
       {data ? <Failure error={past.error} /> : <Pending error={past.error} />}
-      <Choice place={place} from={data?.from} to={data?.to} isFixed={isFixed} />
+      <RangeForm place={place} from={data?.from} to={data?.to} isFixed={isFixed} />
       <search class="filter">
         <Find />
-        <span class="pale" role="status">
+        <span class="muted" role="status">
           {data && find && `${digits(moments.length)} of ${digits(data.moments.length)} events`}
         </span>
       </search>
       {data && moments.length > 0 && <Axis place={place} moments={moments} from={data.from} to={data.to} />}
-      {data?.isCut && <p>There are too many events, so the oldest are not shown. Choose a shorter period to see them.</p>}
+      {data?.isTruncated && <p>There are too many events, so the oldest are not shown. Choose a shorter period to see them.</p>}
       {data && moments.length > 0 && (
         <>
-          <Handover place={place} moments={moments} from={data.from} to={data.to} />
+          <ExportPanel place={place} moments={moments} from={data.from} to={data.to} />
           <List place={place} moments={moments} from={data.from} to={data.to} />
         </>
       )}
@@ -72,7 +72,7 @@ export function History({ place }: { place: Place }) {
  * Offers the history as Markdown, a link and commands. It is placed above the list, which can be
  * long.
  */
-function Handover({ place, moments, from, to }: ListProps) {
+function ExportPanel({ place, moments, from, to }: ListProps) {
   const [isOpen, setOpen] = useState(false);
   return (
     <details class="export" open={isOpen} onToggle={(event) => setOpen(event.currentTarget.open)}>
@@ -101,7 +101,7 @@ function below({ name }: Place): string {
 }
 
 function exportCommands(place: Place, from: number, to: number): string[] {
-  const agent = [...(place.name ? [`--agent=${below(place)}`] : []), ...about(place.query.ns)];
+  const agent = [...(place.name ? [`--agent=${below(place)}`] : []), ...targetArgs(place.query.ns)];
   const time = (at: number) => `${new Date(at).toISOString().slice(0, 19)}Z`;
   return [
     command("hawser", "cluster", "history", "--since", time(from), "--until", time(to), ...agent, "--markdown"),
@@ -109,7 +109,7 @@ function exportCommands(place: Place, from: number, to: number): string[] {
   ];
 }
 
-interface ChoiceProps {
+interface RangeFormProps {
   place: Place;
   from: number | undefined;
   to: number | undefined;
@@ -117,7 +117,7 @@ interface ChoiceProps {
 }
 
 /** The form that selects the time range. */
-function Choice({ place, from, to, isFixed }: ChoiceProps) {
+function RangeForm({ place, from, to, isFixed }: RangeFormProps) {
   // Apply the range only on submit, because browsers report a change after each digit.
   const show = (event: SubmitEvent) => {
     event.preventDefault();
@@ -140,7 +140,7 @@ function Choice({ place, from, to, isFixed }: ChoiceProps) {
           href={change(place, { from: undefined, to: undefined, at: undefined, last: name })}
           aria-current={last === name ? "true" : undefined}
         >
-          {capital(title)}
+          {capitalize(title)}
         </a>
       ))}
       <span class="bounds">
@@ -150,7 +150,7 @@ function Choice({ place, from, to, isFixed }: ChoiceProps) {
         <Bound title="or from" name="from" time={from} isFixed={isFixed} />
         <Bound title="to" name="to" time={to} isFixed={isFixed} />
         <button type="submit">Show</button>
-        <span class="pale">{zone(to ?? Date.now())}</span>
+        <span class="muted">{zone(to ?? Date.now())}</span>
       </span>
       {(place.name || place.query.only) && (
         <span>
@@ -209,7 +209,7 @@ function Axis({ place, moments, from, to }: ListProps) {
     <div class="axis" aria-hidden="true">
       {lanes(moments, begin, to).map((lane) => (
         <div key={`${lane.isAgent} ${lane.name}`} class="track">
-          <span class="pale">
+          <span class="muted">
             <Name>{lane.name}</Name>
           </span>
           <div>
@@ -220,23 +220,23 @@ function Axis({ place, moments, from, to }: ListProps) {
                 // biome-ignore lint/a11y/useAnchorContent: the list below has the same content for screen readers
                 <a
                   key={first.sequence}
-                  class={`${isCalm(first) ? "calm" : ""} ${isSelected ? "selected" : ""}`}
+                  class={`${isBenign(first) ? "calm" : ""} ${isSelected ? "selected" : ""}`}
                   style={{ left: `min(${100 * mark.at}%, 100% - 5px)`, width: `${100 * mark.length}%` }}
                   href={momentAddress(place, first, from, to)}
                   tabIndex={-1}
-                  title={`${clock(first.time)}: ${first.text}${mark.moments.length > 1 ? `, and ${digits(mark.moments.length - 1)} more` : ""}`}
+                  title={`${formatTime(first.time)}: ${first.text}${mark.moments.length > 1 ? `, and ${digits(mark.moments.length - 1)} more` : ""}`}
                 />
               );
             })}
           </div>
         </div>
       ))}
-      <div class="track scale pale">
+      <div class="track scale muted">
         <span />
         <div>
-          <span>{clock(begin)}</span>
-          <span>{clock((begin + to) / 2)}</span>
-          <span>{clock(to)}</span>
+          <span>{formatTime(begin)}</span>
+          <span>{formatTime((begin + to) / 2)}</span>
+          <span>{formatTime(to)}</span>
         </div>
       </div>
     </div>
@@ -244,7 +244,7 @@ function Axis({ place, moments, from, to }: ListProps) {
 }
 
 /** The kinds of moments that do not indicate a problem. */
-const calm = new Set([
+const benignKinds = new Set([
   "NODE_STARTED",
   "NODE_JOINED",
   "NODE_PROMOTED",
@@ -256,8 +256,8 @@ const calm = new Set([
   "HEALTHY",
 ]);
 
-function isCalm({ kind, isFromAudit }: Moment): boolean {
-  return isFromAudit || calm.has(kind);
+function isBenign({ kind, isFromAudit }: Moment): boolean {
+  return isFromAudit || benignKinds.has(kind);
 }
 
 interface ListProps {
@@ -285,15 +285,15 @@ function List({ place, moments, from, to }: ListProps) {
             <li
               key={one.sequence}
               ref={isSelected ? mark : null}
-              class={`${isCalm(one) ? "calm" : ""} ${isSelected ? "selected" : ""}`}
+              class={`${isBenign(one) ? "calm" : ""} ${isSelected ? "selected" : ""}`}
               aria-current={isSelected ? "true" : undefined}
             >
               <a href={momentAddress(place, one, from, to)}>
-                <time dateTime={one.time}>{clock(one.time)}</time>
+                <time dateTime={one.time}>{formatTime(one.time)}</time>
               </a>
               <div>
-                <Name>{one.text}</Name> <Then moment={one} />
-                {isSelected && <Narrow place={place} moment={one} />}
+                <Name>{one.text}</Name> <VersionLink moment={one} />
+                {isSelected && <ContextLink place={place} moment={one} />}
                 {others.length > 0 && <Others moments={others} />}
               </div>
             </li>
@@ -310,7 +310,7 @@ function List({ place, moments, from, to }: ListProps) {
 }
 
 /** Links to the events of the same agent, or of the nodes, in the minutes around a moment. */
-function Narrow({ place, moment }: { place: Place; moment: Moment }) {
+function ContextLink({ place, moment }: { place: Place; moment: Moment }) {
   const { agent, namespace } = moment;
   if (agent === undefined ? place.query.only : place.name === agent) return null;
   const query = agent === undefined ? { only: "nodes" } : { ns: namespace === "default" ? undefined : namespace };
@@ -322,7 +322,7 @@ function Narrow({ place, moment }: { place: Place; moment: Moment }) {
 }
 
 /** Links to the version that the agent had at the time of a moment. */
-function Then({ moment }: { moment: Moment }) {
+function VersionLink({ moment }: { moment: Moment }) {
   if (!moment.agent) return null;
   return (
     <a
@@ -343,7 +343,7 @@ function Others({ moments }: { moments: readonly Moment[] }) {
         <ul>
           {moments.slice(0, 5 * listed).map((moment) => (
             <li key={moment.sequence}>
-              <Name>{moment.text}</Name> <Then moment={moment} />
+              <Name>{moment.text}</Name> <VersionLink moment={moment} />
             </li>
           ))}
         </ul>

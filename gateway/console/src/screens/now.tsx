@@ -6,10 +6,10 @@
 import { Fragment } from "preact";
 import { useEffect } from "preact/hooks";
 import { AnomalyList, useAnomalies } from "../anomalies";
-import { ask, type Cluster, type Health, type HealthAnswer, type Member } from "../api";
+import { type Cluster, fetchJSON, type Health, type HealthAnswer, type Member } from "../api";
 import { Charts } from "../charts";
-import { AgentLink, LoadNotice, Name, type Need, Needs, Pending, useSeesAll } from "../components";
-import { about, bytes, capital, command, count, digits, inWords, things } from "../format";
+import { AgentLink, type Alert, AlertList, LoadNotice, Name, Pending, useCanReadAll } from "../components";
+import { bytes, capitalize, command, count, countItems, digits, inWords, targetArgs } from "../format";
 import { useEvents, useLoad } from "../hooks";
 import { around, load as loadPast, type Moment, orphans, summarize } from "../moments";
 import { Namespaces } from "../namespaces";
@@ -21,20 +21,20 @@ const maxNames = 5; // agents named per process that lost them
 const day = 86_400_000; // ms
 const stalledReason = "service-unavailable"; // prefix of the health reason of an owner that has waited long for a service
 const noStatusNote = "did not report its status"; // text in a node's note about a member whose status is missing
-const lagging = 1000; // log entries that a node may lag and still show as up to date
+const maxLag = 1000; // log entries that a node may lag and still show as up to date
 
 /** The first screen. */
 export function Now({ place }: { place: Place }) {
   const namespace = place.query.ns;
-  const cluster = useLoad((signal) => ask<Cluster>("cluster", { signal }), [], 2000);
+  const cluster = useLoad((signal) => fetchJSON<Cluster>("cluster", { signal }), [], 2000);
   const health = useLoad(
-    (signal) => ask<HealthAnswer>("health", { query: { namespace, state: "unhealthy,degrading" }, signal }),
+    (signal) => fetchJSON<HealthAnswer>("health", { query: { namespace, state: "unhealthy,degrading" }, signal }),
     [namespace],
     10_000,
   );
   const waiting = useWaiting(namespace, "", 10_000);
-  const odd = useAnomalies(namespace);
-  const seesAll = useSeesAll(namespace, "");
+  const anomalies = useAnomalies(namespace);
+  const canReadAll = useCanReadAll(namespace, "");
   const past = useLoad(lastDay, [], 30_000);
   useEffect(past.reload, [cluster.data?.leader, cluster.data?.conditions.length]); // a new leader or condition adds to the history
   useEvents({ namespace, kinds: ["HEALTH_CHANGED"] }, health.reload, health.reload);
@@ -42,32 +42,32 @@ export function Now({ place }: { place: Place }) {
 
   const left = orphans(past.data?.moments ?? []).filter((moment) => moment.namespace === (namespace ?? "default"));
   const owned = (health.data?.instances ?? []).filter((instance) => instance.role === "owner");
-  const troubles = [
+  const problems = [
     ...conditions(cluster.data),
     ...unhealthy(owned, namespace),
     ...stalled(owned, namespace),
     ...abandoned(left),
   ];
-  const needs = [...troubles, ...waits(waiting.known)];
-  const total = troubles.length + (waiting.known?.all.length ?? 0);
-  const isWhole = waiting.known?.lookedTo === undefined;
+  const needs = [...problems, ...waits(waiting.known)];
+  const total = problems.length + (waiting.known?.all.length ?? 0);
+  const isComplete = waiting.known?.scannedTo === undefined;
   const isLoaded = waiting.known && health.data && !cluster.error && !health.error && !waiting.error;
-  const isKnown = seesAll && isLoaded && isWhole && isFullyReported(cluster.data); // the user's role may hide some problems
+  const isKnown = canReadAll && isLoaded && isComplete && isFullyReported(cluster.data); // the user's role may hide some problems
   const owners = Object.values(health.data?.owners ?? {}).reduce((sum, n) => sum + n, 0);
   return (
     <>
       <h1 class="sentence" tabIndex={-1}>
         {nodesSentence(cluster.data)} {agentsSentence(cluster.data.agents, owners)}{" "}
-        {(total > 0 || isKnown) && <em class={total > 0 ? "needed" : ""}>{needsSentence(total, isWhole)}</em>}
+        {(total > 0 || isKnown) && <em class={total > 0 ? "needed" : ""}>{needsSentence(total, isComplete)}</em>}
       </h1>
-      <LoadNotice error={cluster.error ?? health.error ?? waiting.error} seesAll={seesAll} />
+      <LoadNotice error={cluster.error ?? health.error ?? waiting.error} canReadAll={canReadAll} />
       {needs.length > 0 && (
         <section aria-labelledby="needs">
-          <h2 id="needs">Needs attention</h2>
-          <Needs needs={needs} />
+          <h2 id="needs">AlertList attention</h2>
+          <AlertList needs={needs} />
         </section>
       )}
-      <AnomalyList found={odd.data} withNames />
+      <AnomalyList found={anomalies.data} withNames />
       <section aria-labelledby="nodes">
         <h2 id="nodes">Nodes</h2>
         {cluster.data.members.length > 0 && <Nodes cluster={cluster.data} />}
@@ -93,7 +93,7 @@ function lastDay(signal: AbortSignal) {
 }
 
 /** Returns the agents that are stalled because a process lost them. */
-function abandoned(left: readonly Moment[]): Need[] {
+function abandoned(left: readonly Moment[]): Alert[] {
   const byProcess = new Map<string, Moment[]>();
   for (const moment of left) byProcess.set(moment.instance ?? "", [...(byProcess.get(moment.instance ?? "") ?? []), moment]);
   return [...byProcess].map(([instance, lost]) => ({
@@ -118,11 +118,11 @@ function abandoned(left: readonly Moment[]): Need[] {
 }
 
 /** Returns one entry that links to the screen of waiting items. */
-function waits(known: Known | undefined): Need[] {
+function waits(known: Known | undefined): Alert[] {
   const waiting = known?.all ?? [];
   const [oldest] = waiting.toSorted((a, b) => Date.parse(a.since) - Date.parse(b.since));
   if (!oldest) return [];
-  const cause = `${things(waiting.length, known?.lookedTo === undefined)} ${waiting.length === 1 ? "is" : "are"} waiting for your answer`;
+  const cause = `${countItems(waiting.length, known?.scannedTo === undefined)} ${waiting.length === 1 ? "is" : "are"} waiting for your answer`;
   return [
     {
       id: "waiting",
@@ -152,7 +152,7 @@ function Nodes({ cluster }: { cluster: Cluster }) {
             <th scope="row">
               <Name>{member.name || member.id}</Name>
             </th>
-            <td>{does(member)}</td>
+            <td>{roleOf(member)}</td>
             <td>{member.liveness === "alive" ? lag(cluster.commit_index - member.applied_index) : "unknown"}</td>
             <td>{member.liveness === "alive" && member.free_bytes > 0 ? bytes(member.free_bytes) : "unknown"}</td>
             {versions.size > 1 && <td>{member.version}</td>}
@@ -163,14 +163,14 @@ function Nodes({ cluster }: { cluster: Cluster }) {
   );
 }
 
-function does(member: Member): string {
+function roleOf(member: Member): string {
   if (member.liveness !== "alive") return member.liveness === "suspect" ? "possibly down" : "down";
   if (member.leader) return "leader";
   return member.role === "voter" ? "follower" : "standby";
 }
 
 function lag(entries: number): string {
-  return entries < lagging ? "up to date" : `${digits(entries)} entries behind`;
+  return entries < maxLag ? "up to date" : `${digits(entries)} entries behind`;
 }
 
 /** Describes how many nodes work, and how many more may fail. */
@@ -181,8 +181,8 @@ export function nodesSentence({ members, leader }: Pick<Cluster, "members" | "le
   if (voters.length === 0) return "This node did not report the members of its cluster.";
   const working =
     alive === voters.length
-      ? `${capital(count(alive, "node"))} ${alive === 1 ? "is" : "are"} up`
-      : `${capital(inWords(alive))} of ${count(voters.length, "node")} ${alive === 1 ? "is" : "are"} up`;
+      ? `${capitalize(count(alive, "node"))} ${alive === 1 ? "is" : "are"} up`
+      : `${capitalize(inWords(alive))} of ${count(voters.length, "node")} ${alive === 1 ? "is" : "are"} up`;
   if (spare < 0) return `${working}, too few for a quorum.`;
   if (!leader) return `${working}, and a leader election is in progress.`;
   if (voters.length === 1) return `${working}; if it fails, agents wait.`;
@@ -190,16 +190,18 @@ export function nodesSentence({ members, leader }: Pick<Cluster, "members" | "le
 }
 
 function agentsSentence(agents: number, owners: number): string {
-  if (agents === 0) return owners > 0 ? `${capital(count(owners, "agent"))} active.` : "";
+  if (agents === 0) return owners > 0 ? `${capitalize(count(owners, "agent"))} active.` : "";
   // Owners that report no health are not counted, so zero is not shown.
-  return `${capital(count(agents, "agent"))}${owners === 0 ? "" : `, ${inWords(owners)} active`}.`;
+  return `${capitalize(count(agents, "agent"))}${owners === 0 ? "" : `, ${inWords(owners)} active`}.`;
 }
 
-function needsSentence(needs: number, isWhole: boolean): string {
-  return needs === 0 ? "Nothing needs attention." : `${things(needs, isWhole)} ${needs === 1 ? "needs" : "need"} attention.`;
+function needsSentence(needs: number, isComplete: boolean): string {
+  return needs === 0
+    ? "Nothing needs attention."
+    : `${countItems(needs, isComplete)} ${needs === 1 ? "needs" : "need"} attention.`;
 }
 
-function conditions(cluster: Cluster): Need[] {
+function conditions(cluster: Cluster): Alert[] {
   const names = new Map(cluster.members.map((member) => [member.id, member.name]));
   return cluster.conditions.map((condition) => ({
     id: `${condition.name} ${condition.node}`,
@@ -217,9 +219,9 @@ function conditions(cluster: Cluster): Need[] {
   }));
 }
 
-function unhealthy(instances: readonly Health[], namespace: string | undefined): Need[] {
+function unhealthy(instances: readonly Health[], namespace: string | undefined): Alert[] {
   const owners = instances.filter((instance) => instance.state === "unhealthy");
-  const needs: Need[] = owners.slice(0, maxAgents).map((owner) => ({
+  const needs: Alert[] = owners.slice(0, maxAgents).map((owner) => ({
     id: `agent ${owner.agent}`,
     cause: (
       <>
@@ -227,24 +229,24 @@ function unhealthy(instances: readonly Health[], namespace: string | undefined):
       </>
     ),
     follows: "The agent is stalled until this process recovers or another one takes over.",
-    commands: [command("hawser", "agent", "health", ...about(namespace, owner.agent))],
+    commands: [command("hawser", "agent", "health", ...targetArgs(namespace, owner.agent))],
   }));
   if (owners.length > maxAgents) {
     needs.push({
       id: "more agents",
       cause: `${digits(owners.length - maxAgents)} more agents are unhealthy`,
-      commands: [command("hawser", "agent", "health", ...about(namespace))],
+      commands: [command("hawser", "agent", "health", ...targetArgs(namespace))],
     });
   }
   return needs;
 }
 
 /** Returns the agents that have waited long for a service. */
-function stalled(instances: readonly Health[], namespace: string | undefined): Need[] {
+function stalled(instances: readonly Health[], namespace: string | undefined): Alert[] {
   const owners = instances.filter(
     ({ state, reasons }) => state !== "unhealthy" && reasons.some((r) => r.startsWith(stalledReason)),
   );
-  const needs: Need[] = owners.slice(0, maxAgents).map((owner) => ({
+  const needs: Alert[] = owners.slice(0, maxAgents).map((owner) => ({
     id: `service of ${owner.agent}`,
     cause: (
       <>
@@ -252,13 +254,13 @@ function stalled(instances: readonly Health[], namespace: string | undefined): N
       </>
     ),
     follows: "The agent retries until the service recovers. Some causes need manual action, such as an account without credit.",
-    commands: [command("hawser", "agent", "health", ...about(namespace, owner.agent))],
+    commands: [command("hawser", "agent", "health", ...targetArgs(namespace, owner.agent))],
   }));
   if (owners.length > maxAgents) {
     needs.push({
       id: "more services",
       cause: `${digits(owners.length - maxAgents)} more agents are waiting for a service`,
-      commands: [command("hawser", "agent", "health", ...about(namespace))],
+      commands: [command("hawser", "agent", "health", ...targetArgs(namespace))],
     });
   }
   return needs;

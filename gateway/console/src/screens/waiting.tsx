@@ -5,10 +5,10 @@
 
 import { type ComponentChildren, Fragment } from "preact";
 import { useRef, useState } from "preact/hooks";
-import { ask, path } from "../api";
-import { AgentLink, Commands, Failure, Guard, Lasting, LoadNotice, Name, Pending, useSeesAll } from "../components";
-import { digits, things } from "../format";
-import { Do, Fields, Line } from "../forms";
+import { fetchJSON, path } from "../api";
+import { AgentLink, Commands, Elapsed, ErrorBoundary, Failure, LoadNotice, Name, Pending, useCanReadAll } from "../components";
+import { countItems, digits } from "../format";
+import { Fields, SubmitOperation, TextField } from "../forms";
 import { useEvents, useLoad } from "../hooks";
 import type { Place } from "../route";
 import { ThreadForm } from "../thread";
@@ -36,9 +36,9 @@ export function Waiting({ place }: { place: Place }) {
   const [limit, setLimit] = useState(listed);
   const waiting = useWaiting(namespace, place.name, 5000);
   useEvents({ namespace, prefix: place.name, kinds }, waiting.reload, waiting.reload);
-  const { all, lookedTo, isCut } = waiting.known ?? {};
-  const isWhole = lookedTo === undefined;
-  const seesAll = useSeesAll(namespace, place.name);
+  const { all, scannedTo, isTruncated } = waiting.known ?? {};
+  const isComplete = scannedTo === undefined;
+  const canReadAll = useCanReadAll(namespace, place.name);
   const top = useRef<HTMLHeadingElement>(null);
   const [settled, setSettled] = useState<{ agent: string; operation: Operation }>();
   const done = (one: One) => (operation: Operation) => {
@@ -50,28 +50,29 @@ export function Waiting({ place }: { place: Place }) {
   return (
     <>
       <h1 ref={top} class="sentence" tabIndex={-1}>
-        {all && (isWhole || all.length > 0) ? (
+        {all && (isComplete || all.length > 0) ? (
           <em class={all.length > 0 ? "needed" : ""}>
             {all.length === 0
               ? "Nothing is waiting for you."
-              : `${things(all.length, isWhole)} ${all.length === 1 ? "is" : "are"} waiting for you.`}
+              : `${countItems(all.length, isComplete)} ${all.length === 1 ? "is" : "are"} waiting for you.`}
           </em>
         ) : (
           "Waiting for you"
         )}
       </h1>
-      <div role="status">{settled && <Settled {...settled} />}</div>
-      {all ? <LoadNotice error={waiting.error} seesAll={seesAll} /> : <Pending error={waiting.error} />}
-      {!isWhole && (
-        <p class="aside pale">
-          {isCut ? "The search stopped at" : "The search is still running. It has reached"}{" "}
-          <Name>{lookedTo || "the first agents"}</Name>, in name order.{" "}
-          {isCut && "Resolve these items, or add a prefix to the URL, to see the others."}
+      <div role="status">{settled && <Confirmation {...settled} />}</div>
+      {all ? <LoadNotice error={waiting.error} canReadAll={canReadAll} /> : <Pending error={waiting.error} />}
+      {!isComplete && (
+        <p class="aside muted">
+          {isTruncated ? "The search stopped at" : "The search is still running. It has reached"}{" "}
+          <Name>{scannedTo || "the first agents"}</Name>, in name order.{" "}
+          {isTruncated && "Resolve these items, or add a prefix to the URL, to see the others."}
         </p>
       )}
-      {isWhole && all?.length === 0 && (
+      {isComplete && all?.length === 0 && (
         <p class="empty">
-          This page lists questions from agents, effects with an unknown outcome, unacknowledged transactions, and quarantined agents.
+          This page lists questions from agents, effects with an unknown outcome, unacknowledged transactions, and quarantined
+          agents.
         </p>
       )}
       <ul class="needs">
@@ -95,7 +96,7 @@ export function Waiting({ place }: { place: Place }) {
 }
 
 /** Confirms an operation, whose item has left the list, and shows any remaining steps. */
-function Settled({ agent, operation }: { agent: string; operation: Operation }) {
+function Confirmation({ agent, operation }: { agent: string; operation: Operation }) {
   return (
     <div class="settled">
       <p>
@@ -186,8 +187,8 @@ function Item({ isOpened, ...props }: ItemProps & { isOpened: boolean }) {
   return (
     <li>
       <h3>{cause(one)}</h3>
-      <p class="pale">
-        For <Lasting since={one.since} />
+      <p class="muted">
+        For <Elapsed since={one.since} />
         {one.instance && one.kind !== "message" && (
           <>
             , by <Name>{one.instance}</Name>
@@ -198,9 +199,9 @@ function Item({ isOpened, ...props }: ItemProps & { isOpened: boolean }) {
         <summary>{summary}</summary>
         {isOpen && (
           <Allowed namespace={namespace} agent={one.agent} action={action}>
-            <Guard>
+            <ErrorBoundary>
               <Form {...props} />
-            </Guard>
+            </ErrorBoundary>
           </Allowed>
         )}
       </details>
@@ -208,7 +209,7 @@ function Item({ isOpened, ...props }: ItemProps & { isOpened: boolean }) {
   );
 }
 
-interface Right {
+interface Permission {
   allowed: boolean;
   needed: string;
   enforced: boolean;
@@ -217,12 +218,15 @@ interface Right {
 /** Shows a form if the user's role allows its action, and otherwise names the missing role. */
 function Allowed(props: { namespace: string | undefined; agent: string; action: string; children: ComponentChildren }) {
   const { namespace, agent, action } = props;
-  const right = useLoad((signal) => ask<Right>("access/explain", { query: { namespace, name: agent, action }, signal }), []);
-  if (!right.data) return <Pending error={right.error} />;
-  if (right.data.enforced && !right.data.allowed) {
+  const permission = useLoad(
+    (signal) => fetchJSON<Permission>("access/explain", { query: { namespace, name: agent, action }, signal }),
+    [],
+  );
+  if (!permission.data) return <Pending error={permission.error} />;
+  if (permission.data.enforced && !permission.data.allowed) {
     return (
       <p>
-        This action requires the role {right.data.needed} for <Name>{agent}</Name>, which you do not have.
+        This action requires the role {permission.data.needed} for <Name>{agent}</Name>, which you do not have.
       </p>
     );
   }
@@ -234,7 +238,7 @@ interface Run {
 }
 
 function RunForm({ namespace, one, done }: ItemProps) {
-  const run = useLoad((signal) => ask<Run>(path("state", one.agent), { query: { namespace }, signal }), [one.number]);
+  const run = useLoad((signal) => fetchJSON<Run>(path("state", one.agent), { query: { namespace }, signal }), [one.number]);
   const open = Object.entries(run.data?.questions ?? {}).filter(([, asked]) => !("answer" in asked));
   if (!run.data) return <Pending error={run.error} />;
   if (open.length === 0) return <p>There are no open questions.</p>;
@@ -276,10 +280,10 @@ function Question({ namespace, agent, question, choices, done }: QuestionProps) 
             <Name>{typeof choice === "string" ? choice : JSON.stringify(choice)}</Name>
           </label>
         ))}
-        {choices.length === 0 && <Line label="Your answer" value={String(answer)} set={setAnswer} />}
+        {choices.length === 0 && <TextField label="Your answer" value={String(answer)} set={setAnswer} />}
       </fieldset>
       {answer !== undefined && (
-        <Do operation={answerRun(namespace, agent, question, answer)} isReady={answer !== ""} done={done} />
+        <SubmitOperation operation={answerRun(namespace, agent, question, answer)} isReady={answer !== ""} done={done} />
       )}
     </Fields>
   );
@@ -293,7 +297,7 @@ function MessageForm({ namespace, one, done }: ItemProps) {
         Your answer
         <textarea rows={3} value={answer} onInput={(event) => setAnswer(event.currentTarget.value)} />
       </label>
-      <Do operation={answerMessage(namespace, one, answer)} isReady={answer !== ""} done={done} />
+      <SubmitOperation operation={answerMessage(namespace, one, answer)} isReady={answer !== ""} done={done} />
     </Fields>
   );
 }
@@ -323,17 +327,21 @@ function EffectForm({ namespace, one, done }: ItemProps) {
           </label>
         ))}
       </fieldset>
-      {outcome === "done" && <Line label="Result, if the agent needs one" value={result} set={setResult} />}
-      {outcome && <Line label="How you verified the outcome" value={reason} set={setReason} />}
+      {outcome === "done" && <TextField label="Result, if the agent needs one" value={result} set={setResult} />}
+      {outcome && <TextField label="How you verified the outcome" value={reason} set={setReason} />}
       {outcome && (
-        <Do operation={resolveEffect(namespace, one, outcome, reason, result)} isReady={reason.trim() !== ""} done={done} />
+        <SubmitOperation
+          operation={resolveEffect(namespace, one, outcome, reason, result)}
+          isReady={reason.trim() !== ""}
+          done={done}
+        />
       )}
     </Fields>
   );
 }
 
 /** The record of a supervised agent. */
-interface Kept {
+interface RecoveryRecord {
   reason?: string;
   last?: { by?: string; failure?: string; evidence?: string[] };
 }
@@ -343,10 +351,11 @@ function TransactionForm({ namespace, one, done }: ItemProps) {
   return (
     <Fields>
       <p>
-        The agent's next owner acknowledges the transaction automatically. If the agent will never run again, first do the external work that <Name>{one.agent}</Name> had to do, and then acknowledge the transaction here.
+        The agent's next owner acknowledges the transaction automatically. If the agent will never run again, first do the
+        external work that <Name>{one.agent}</Name> had to do, and then acknowledge the transaction here.
       </p>
-      <Line label="How the agent's part was handled" value={reason} set={setReason} />
-      <Do operation={acknowledge(namespace, one, reason)} isReady={reason.trim() !== ""} done={done} />
+      <TextField label="How the agent's part was handled" value={reason} set={setReason} />
+      <SubmitOperation operation={acknowledge(namespace, one, reason)} isReady={reason.trim() !== ""} done={done} />
     </Fields>
   );
 }
@@ -354,7 +363,7 @@ function TransactionForm({ namespace, one, done }: ItemProps) {
 function QuarantineForm({ namespace, one, done }: ItemProps) {
   const [reason, setReason] = useState("");
   const record = useLoad(
-    (signal) => ask<Kept>(path("state", `recovery/${one.agent}`), { query: { namespace }, signal }),
+    (signal) => fetchJSON<RecoveryRecord>(path("state", `recovery/${one.agent}`), { query: { namespace }, signal }),
     [one.since],
   );
   const evidence = [record.data?.reason, ...(record.data?.last?.evidence ?? [])].filter(Boolean).join("; ");
@@ -366,8 +375,8 @@ function QuarantineForm({ namespace, one, done }: ItemProps) {
           Reason: <Name>{evidence}</Name>
         </p>
       )}
-      <Line label="Reason for the release" value={reason} set={setReason} />
-      <Do operation={release(namespace, one, reason)} isReady={reason.trim() !== ""} done={done} />
+      <TextField label="Reason for the release" value={reason} set={setReason} />
+      <SubmitOperation operation={release(namespace, one, reason)} isReady={reason.trim() !== ""} done={done} />
     </Fields>
   );
 }

@@ -3,8 +3,8 @@
 
 // Adds the actions of users and programs, from the audit log, to the cluster's history.
 
-import { ask, may } from "./api";
-import { who } from "./format";
+import { fetchJSON, isAllowed } from "./api";
+import { displayName } from "./format";
 import { load as loadMoments, type Moment, type Past, type Span } from "./moments";
 import { newest } from "./newest";
 
@@ -31,27 +31,27 @@ let isShown: Promise<boolean> | undefined; // whether the user may read the audi
 
 /** Loads the history of a time span, with audit entries if the user may read them. */
 export async function load(span: Span, signal: AbortSignal): Promise<Past> {
-  const [past, deeds] = await Promise.all([loadMoments(span, signal), loadAuditEntries(span, signal)]);
-  const moments = [...past.moments, ...deeds.moments].sort(
+  const [past, audited] = await Promise.all([loadMoments(span, signal), loadAuditEntries(span, signal)]);
+  const moments = [...past.moments, ...audited.moments].sort(
     (a, b) => Date.parse(a.time) - Date.parse(b.time) || a.sequence - b.sequence,
   );
-  return { moments, isCut: past.isCut || deeds.isCut };
+  return { moments, isTruncated: past.isTruncated || audited.isTruncated };
 }
 
 async function loadAuditEntries({ namespace, agent, from, to }: Span, signal: AbortSignal): Promise<Past> {
-  isShown ??= may("audit", AbortSignal.timeout(10_000));
+  isShown ??= isAllowed("audit", AbortSignal.timeout(10_000));
   const known = await isShown.catch(() => {
     isShown = undefined;
     return false;
   });
-  if (!known) return { moments: [], isCut: false };
+  if (!known) return { moments: [], isTruncated: false };
   const query = { namespace: agent ? namespace : undefined, name: agent, since: new Date(from).toISOString() };
-  const { entries, isCut } = await newest(async (after, limit) => {
-    const answer = await ask<{ entries: Entry[] }>("audit", { query: { ...query, after, limit }, signal });
+  const { entries, isTruncated } = await newest(async (after, limit) => {
+    const answer = await fetchJSON<{ entries: Entry[] }>("audit", { query: { ...query, after, limit }, signal });
     const inTime = answer.entries.filter(({ time }) => Date.parse(time) < to);
     return { entries: inTime, more: inTime.length === limit };
   }, maxPages);
-  return { moments: entries.filter(({ address, refused }) => address && !refused).map(toMoment), isCut };
+  return { moments: entries.filter(({ address, refused }) => address && !refused).map(toMoment), isTruncated };
 }
 
 /** Describes an action on an agent, as a sentence without its subject. */
@@ -69,7 +69,7 @@ const sentences: Record<string, (agent: string, detail: string) => string> = {
 
 /** Converts an audit entry to a moment. */
 export function toMoment({ sequence, time, identity, instance = "", action, namespace, name = "", detail = "" }: Entry): Moment {
-  const person = identity && !instance.startsWith(`${identity}@`) ? identity : who(instance);
+  const person = identity && !instance.startsWith(`${identity}@`) ? identity : displayName(instance);
   const subject = namespace && namespace !== "default" ? `${namespace}/${name}` : name;
   const sentence = sentences[action];
   const text = sentence ? sentence(subject, detail) : `asked to ${`${action} ${subject}`.trim()}${detail && `: ${detail}`}`;
