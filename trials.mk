@@ -17,7 +17,7 @@ demo: ## three nodes, kill -9 of the leader, every version verified (STATES=dir 
 jepsen-soak: ## run after run for DURATION (8h); the report is soak.md in OUT (a new /tmp/hawser-soak-TIME)
 	$(GO) run ./jepsen -duration 1m -soak $(or $(DURATION),8h) -out $(or $(OUT),/tmp/hawser-soak-$$(date +%Y%m%d-%H%M%S))
 
-jepsen-liveness: ## lasting faults that leave a majority in touch, 8 s each: clients must go on saving
+jepsen-liveness: ## lasting faults that leave a majority in touch, 8 s each: clients must keep saving
 	$(GO) run ./jepsen -liveness
 
 sim: ## check the guarantees in virtual time, for SEEDS (120) minutes of faults

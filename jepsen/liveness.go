@@ -117,7 +117,7 @@ func (h *livenessRun) runAll(ctx context.Context, faults []nemesis.Lasting) (err
 	}
 	h.report.Level = describeCluster(r)
 	rng := rand.New(rand.NewPCG(h.Seed, 1))
-	progress := check.Verdict{Name: "clients go on saving"}
+	progress := check.Verdict{Name: "clients keep saving"}
 	defer func() {
 		err = errors.Join(err, r.Close(ctx))
 		panics, panicsErr := checkPanics(r)
@@ -154,7 +154,7 @@ func lastingFaults(names []string) (chosen []nemesis.Lasting, err error) {
 		}
 	}
 	if len(chosen) < len(names) {
-		return nil, fmt.Errorf("not all of %q are lasting faults", strings.Join(names, ","))
+		return nil, fmt.Errorf("unknown lasting fault in %q", strings.Join(names, ","))
 	}
 	return chosen, nil
 }
@@ -277,7 +277,7 @@ func (h *livenessRun) text() string {
 	for _, name := range h.report.Skipped {
 		p("SKIPPED %s", name)
 	}
-	p("each fault lasts %s or longer; no client may be without an answered save for longer than is allowed\n", h.hold)
+	p("each fault lasts at least %s; every client must get a save acknowledged within the allowed gap\n", h.hold)
 	p("| lasting fault | saves | first answered after | longest gap | allowed | |\n|---|---|---|---|---|---|")
 	for _, l := range h.list {
 		p("| %s | %d | %s | %s | %s | %s |", l.name, l.saves, l.first.Round(time.Millisecond), l.gap.Round(time.Millisecond), l.within, l.verdict())

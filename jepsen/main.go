@@ -80,7 +80,7 @@ func command(ctx context.Context, args []string) (code int, err error) {
 	code, err = o.run(ctx)
 	interrupted := ctx.Err() != nil && code != codeViolation
 	if interrupted {
-		code, err = codeInterrupted, errors.New("interrupted, which proves nothing")
+		code, err = codeInterrupted, errors.New("interrupted; the run is inconclusive")
 	}
 	if o.out == "" && o.soakDuration == 0 && (interrupted || code == codeOK) {
 		err = errors.Join(err, os.RemoveAll(o.plan.Dir))
@@ -102,24 +102,24 @@ func parse(args []string) (*options, error) {
 	var o options
 	var workloads, faults string
 	flags := flag.NewFlagSet("jepsen", flag.ContinueOnError)
-	flags.Uint64Var(&o.plan.Seed, "seed", rand.Uint64(), "decides the faults and what clients do")
-	flags.DurationVar(&o.plan.Duration, "duration", time.Minute, "how long clients work and faults happen")
-	flags.IntVar(&o.plan.Nodes, "nodes", 3, "nodes of the cluster")
-	flags.IntVar(&o.plan.Clients, "clients", 6, "clients of each workload")
-	flags.StringVar(&workloads, "workloads", "", "workloads by name, separated by commas (default: all)")
-	flags.StringVar(&faults, "faults", "", "faults by name, separated by commas, all of which must be injected and show an effect (default: those that this machine can inject, by chance; none: none)")
+	flags.Uint64Var(&o.plan.Seed, "seed", rand.Uint64(), "random seed for faults and client operations")
+	flags.DurationVar(&o.plan.Duration, "duration", time.Minute, "how long to run clients and inject faults")
+	flags.IntVar(&o.plan.Nodes, "nodes", 3, "number of nodes")
+	flags.IntVar(&o.plan.Clients, "clients", 6, "number of clients per workload")
+	flags.StringVar(&workloads, "workloads", "", "comma-separated workloads (default: all)")
+	flags.StringVar(&faults, "faults", "", "comma-separated faults, each of which must be injected and have an effect, or none (default: a random choice of the faults that this machine supports)")
 	flags.StringVar(&o.plan.Program, "program", "", "the hawser executable (default: built from this checkout)")
-	flags.StringVar(&o.plan.Previous, "previous", "", "an executable of an older version, with which the cluster begins and from which it is upgraded (default: the released one, built from git, for -soak and -faults upgrade; else none)")
-	flags.StringVar(&o.mutants, "mutants", "", "build programs with known defects instead, by name, separated by commas, or all, and find them")
-	flags.DurationVar(&o.soakDuration, "soak", 0, "repeat with one seed after the other for so long, and write soak.md")
-	flags.BoolVar(&o.liveness, "liveness", false, "hold lasting faults instead, one after the other, and judge whether clients go on saving")
+	flags.StringVar(&o.plan.Previous, "previous", "", "an older hawser executable that the cluster starts with and upgrades from (default: the last release, built from git, for -soak and -faults upgrade; otherwise none)")
+	flags.StringVar(&o.mutants, "mutants", "", "instead of a normal run, build and detect these mutants (programs with known defects): comma-separated names, or all")
+	flags.DurationVar(&o.soakDuration, "soak", 0, "repeat with consecutive seeds for this duration, and write soak.md")
+	flags.BoolVar(&o.liveness, "liveness", false, "instead of a normal run, hold each lasting fault in turn, and check that clients can still save")
 	flags.DurationVar(&o.hold, "hold", 8*time.Second, "how long each lasting fault is held")
-	flags.StringVar(&o.out, "out", "", "directory of the report, new or empty (default: a temporary one, removed when all is well)")
+	flags.StringVar(&o.out, "out", "", "directory for the report, new or empty (default: a temporary directory, removed on success)")
 	if err := flags.Parse(args); err != nil {
 		return nil, nil //nolint:nilerr,nilnil // flag has printed it
 	}
 	if flags.NArg() > 0 {
-		return nil, fmt.Errorf("arguments that mean nothing: %q", flags.Args())
+		return nil, fmt.Errorf("unexpected arguments: %q", flags.Args())
 	}
 	if faults != "" {
 		o.plan.Faults = strings.Split(faults, ",")
@@ -135,12 +135,12 @@ func (o *options) validate() error {
 	p := &o.plan
 	switch {
 	case p.Nodes < 1 || p.Clients < 2 || p.Duration <= 0 || o.soakDuration < 0 || o.hold <= 0:
-		return fmt.Errorf("%d nodes, %d clients, a duration of %v, a soak of %v, a hold of %v: it needs a node, two clients, and times above 0",
+		return fmt.Errorf("%d nodes, %d clients, duration %v, soak %v, hold %v: need at least one node, two clients, and positive durations",
 			p.Nodes, p.Clients, p.Duration, o.soakDuration, o.hold)
 	}
 	for _, name := range p.Workloads {
 		if !slices.ContainsFunc(workload.All(nil, workload.Site{}), func(w workload.Workload) bool { return w.Name() == name }) {
-			return fmt.Errorf("%q is no workload", name)
+			return fmt.Errorf("unknown workload %q", name)
 		}
 	}
 	if o.liveness || len(p.Faults) == 1 && p.Faults[0] == "none" {
@@ -163,7 +163,7 @@ func (o *options) prepare(ctx context.Context) (err error) {
 		return err
 	}
 	if entries, err := os.ReadDir(p.Dir); err != nil || len(entries) > 0 {
-		return errors.Join(err, fmt.Errorf("%s is not empty: what is in it is not overwritten", p.Dir))
+		return errors.Join(err, fmt.Errorf("%s is not empty; refusing to overwrite its contents", p.Dir))
 	}
 	if p.Dir, err = filepath.Abs(p.Dir); err != nil {
 		return err
@@ -173,7 +173,7 @@ func (o *options) prepare(ctx context.Context) (err error) {
 			if ctx.Err() != nil || slices.Contains(p.Faults, "upgrade") {
 				return err
 			}
-			fmt.Fprintln(os.Stderr, "jepsen: no upgrades:", err)
+			fmt.Fprintln(os.Stderr, "jepsen: skipping upgrades:", err)
 		}
 	}
 	if p.Previous != "" {
@@ -201,7 +201,7 @@ func checkExecutable(ctx context.Context, program *string) (err error) {
 	}
 	out, err := exec.CommandContext(ctx, *program, "version").CombinedOutput()
 	if err != nil || !strings.Contains(string(out), "hawser") {
-		return errors.Join(err, fmt.Errorf("%s is no hawser: \"version\" says %q", *program, out))
+		return errors.Join(err, fmt.Errorf("%s is not a hawser executable: \"version\" printed %q", *program, out))
 	}
 	return nil
 }
@@ -234,7 +234,7 @@ func (o *options) run(ctx context.Context) (code int, err error) {
 }
 
 func unprovedError(missing []string) error {
-	return fmt.Errorf("no effect was seen of these faults, which were asked for: %s; it proves nothing of them", strings.Join(missing, ", "))
+	return fmt.Errorf("the run is inconclusive for these requested faults, which had no observed effect: %s", strings.Join(missing, ", "))
 }
 
 // build builds hawser from this checkout and returns its path.

@@ -27,7 +27,7 @@ func runMutants(ctx context.Context, plan Plan, names string) (code int, err err
 		wanted := strings.Split(names, ",")
 		mutants = slices.DeleteFunc(mutants, func(m mutant.Mutant) bool { return !slices.Contains(wanted, m.Name) })
 		if len(mutants) != len(wanted) {
-			return codeFailed, fmt.Errorf("not all of %q are mutants", names)
+			return codeFailed, fmt.Errorf("unknown mutant in %q", names)
 		}
 	}
 	root, err := mutant.Root(ctx)
@@ -71,7 +71,7 @@ func runControl(ctx context.Context, plan Plan) (err error) {
 	report, err := plan.Run(ctx)
 	if err == nil && !report.Good() {
 		report.Print(os.Stderr)
-		err = errors.New("something was found, so that what is found in others proves nothing")
+		err = errors.New("a violation was found, so the results for the mutants would be meaningless")
 	}
 	return err
 }
@@ -146,9 +146,9 @@ func detect(ctx context.Context, plan Plan, m mutant.Mutant, root string) (how d
 		case len(others) > 0:
 			how.text += fmt.Sprintf(", only %s in run %d", strings.Join(others, ", "), run+1)
 		case err != nil:
-			return how, fmt.Errorf("a run that proves nothing: %w", err)
+			return how, fmt.Errorf("inconclusive run: %w", err)
 		case len(plan.Faults) > 0 && len(report.Unproved(plan.Faults)) == len(plan.Faults):
-			return how, fmt.Errorf("the faults by which it is to be found cannot be injected here: %s", strings.Join(plan.Faults, ", "))
+			return how, fmt.Errorf("this machine cannot inject the faults that expose the mutant: %s", strings.Join(plan.Faults, ", "))
 		}
 		plan.Seed++
 	}

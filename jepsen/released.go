@@ -31,7 +31,7 @@ func buildReleased(ctx context.Context, dir string) (program string, err error) 
 	defer func() { err = errors.Join(err, os.RemoveAll(sources), os.RemoveAll(archive)) }()
 	root, err := exec.CommandContext(ctx, "go", "list", "-m", "-f", "{{.Dir}}").Output()
 	if err != nil {
-		return "", fmt.Errorf("the released program is built within the repository: %w", err)
+		return "", fmt.Errorf("the released program must be built inside the repository: %w", err)
 	}
 	top := string(root[:max(0, len(root)-1)])
 	if out, err := exec.CommandContext(ctx, "git", "-C", top, "archive", "-o", archive, releasedCommit).CombinedOutput(); err != nil {

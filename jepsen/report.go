@@ -103,13 +103,13 @@ func (r *Report) Print(w io.Writer) {
 	}
 	p("%d operations: %d ok, %d failed, %d unknown", len(r.Ops), outcomes[history.OK], outcomes[history.Failed], outcomes[history.Unknown])
 	for _, f := range r.faults() {
-		p("fault %-20s %3d times, %d without effect or with an error; up to %s without an answered save", f.name, f.times, f.without, f.gap.Round(time.Millisecond))
+		p("fault %-20s %3d times, %d without effect or with an error; up to %s without an acknowledged save", f.name, f.times, f.without, f.gap.Round(time.Millisecond))
 		if len(f.outcomes) > 0 {
 			p("  %s", f.outcomes)
 		}
 	}
 	if missed := r.missed(); len(missed) > 0 {
-		p("%d kinds of faults were not drawn: %s", len(missed), strings.Join(missed, ", "))
+		p("%d kinds of faults were not selected: %s", len(missed), strings.Join(missed, ", "))
 	}
 	if r.Failure != "" {
 		p("FAILED: %s", r.Failure)

@@ -117,7 +117,7 @@ func (p *Plan) needsAuth() bool {
 func describeCluster(r *testcluster.Cluster) string {
 	level := "joined by " + r.Joined
 	if r.WithoutDisks == "" {
-		level += ", with disks of our own"
+		level += ", with fault-injecting disks"
 	} else {
 		level += ", with the machine's disk (" + r.WithoutDisks + ")"
 	}
@@ -205,7 +205,7 @@ func (r *run) choose() (*nemesis.Nemesis, error) {
 		}
 	}
 	if len(r.runner.Workloads) == 0 || len(r.Workloads) > len(r.runner.Workloads) {
-		return nil, fmt.Errorf("not all of %q are workloads", strings.Join(r.Workloads, ","))
+		return nil, fmt.Errorf("unknown workload in %q", strings.Join(r.Workloads, ","))
 	}
 	n := &nemesis.Nemesis{Cluster: r.cluster, Rng: rand.New(rand.NewPCG(r.Seed, 1)), Now: r.recorder.Now, Log: r.Log}
 	if len(r.Faults) == 1 && r.Faults[0] == "none" {

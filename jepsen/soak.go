@@ -120,7 +120,7 @@ func (s *soakSummary) text(took time.Duration) string {
 	for _, level := range slices.Sorted(maps.Keys(s.level)) {
 		p("%d runs with nodes %s.", s.level[level], level)
 	}
-	p("\n| fault | times | without effect, or with an error | longest time without an answered save | what became of it |\n|---|---|---|---|---|")
+	p("\n| fault | times | without effect, or with an error | longest time without an acknowledged save | outcomes |\n|---|---|---|---|---|")
 	for _, name := range slices.Sorted(maps.Keys(s.faults)) {
 		f := s.faults[name]
 		p("| %s | %d | %d | %s | %s |", f.name, f.times, f.without, f.gap.Round(time.Millisecond), f.outcomes)

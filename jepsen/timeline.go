@@ -119,8 +119,8 @@ body { font: 14px sans-serif; margin: 2em } svg text { font-size: 11px } pre { w
 .broken { color: #a00 } .tick { stroke: #ddd }
 </style>
 <h1>Hawser under faults</h1>
-<p>Seed {{.Report.Seed}}, nodes {{.Report.Level}}. Again: <code>go run ./jepsen {{.Report.Plan}}</code></p>
-<p>Operations by the time of their answer: <span style="color:#585">done</span>, <span style="color:#885">not done</span>, <span style="color:#a33">unknown</span>. Below the faults; grey ones had no effect that was seen.</p>
+<p>Seed {{.Report.Seed}}, nodes {{.Report.Level}}. To repeat: <code>go run ./jepsen {{.Report.Plan}}</code></p>
+<p>Operations by completion time: <span style="color:#585">done</span>, <span style="color:#885">not done</span>, <span style="color:#a33">unknown</span>. Faults are shown below; grey faults had no observed effect.</p>
 <svg width="{{.Width}}" height="{{.Height}}">
 {{range .Seconds}}<line class="tick" x1="{{.X}}" x2="{{.X}}" y1="0" y2="100%"/><text x="{{.X}}" y="175">{{.Second}} s</text>
 {{end}}{{range .Bars}}<rect class="{{.Outcome}}" x="{{.X}}" y="{{.Y}}" width="{{.Width}}" height="{{.Height}}"><title>{{.Count}} {{.Outcome}}</title></rect>

@@ -128,7 +128,7 @@ func write(ctx context.Context, t *agent.Turn[report]) error {
 
 // standIn simulates a model with deterministic answers.
 func standIn(_ context.Context, _, question string) (string, error) {
-	return fmt.Sprintf("(%d letters were asked.)", len(question)), nil
+	return fmt.Sprintf("(The question had %d characters.)", len(question)), nil
 }
 
 // run runs one agent in this process, until it is done or ctx ends.

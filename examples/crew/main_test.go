@@ -41,7 +41,7 @@ func (m *slowModel) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		m.asked[question] = map[string]bool{}
 	}
 	m.asked[question][key] = true
-	fmt.Fprintf(w, "(%d letters were asked.)", len(question))
+	fmt.Fprintf(w, "(The question had %d characters.)", len(question))
 }
 
 // The report is what an undisturbed crew writes, and each question has one key at the

@@ -41,7 +41,7 @@ func model() func(ctx context.Context, key, question string) (string, error) {
 		defer func() { _ = resp.Body.Close() }()
 		body, err := io.ReadAll(io.LimitReader(resp.Body, maxAnswer))
 		if err == nil && resp.StatusCode != http.StatusOK {
-			err = fmt.Errorf("the model says %s: %.200s", resp.Status, body)
+			err = fmt.Errorf("the model returned %s: %.200s", resp.Status, body)
 		}
 		return string(body), err
 	}

@@ -67,7 +67,7 @@ func openBank() (address string, done func(), err error) {
 		for _, n := range b.asked {
 			asked += n
 		}
-		fmt.Printf("the bank was asked %d times, and has charged %d orders\n", asked, len(b.charged))
+		fmt.Printf("the bank received %d requests, and charged %d orders\n", asked, len(b.charged))
 	}, nil
 }
 
@@ -93,7 +93,7 @@ func bankAt(address string) func(ctx context.Context, key string, o order) ([]by
 		defer func() { _ = resp.Body.Close() }()
 		receipt, err := io.ReadAll(io.LimitReader(resp.Body, maxReceipt))
 		if err == nil && resp.StatusCode != http.StatusOK {
-			err = fmt.Errorf("the bank says %s: %.200s", resp.Status, receipt)
+			err = fmt.Errorf("the bank returned %s: %.200s", resp.Status, receipt)
 		}
 		return receipt, err
 	}

@@ -175,7 +175,7 @@ func decide(ctx context.Context, c *client.Client, a attempt) (refused string, e
 		if _, taken := found.Orders[a.Order.ID]; err != nil || taken {
 			return "", err
 		}
-		return "time ran out", nil
+		return "timed out", nil
 	}
 	return "", err
 }
@@ -183,7 +183,7 @@ func decide(ctx context.Context, c *client.Client, a attempt) (refused string, e
 // asked returns the order in a transaction's request.
 func asked(req client.TxnRequest) (o order, err error) {
 	if err = json.Unmarshal(req.Payload, &o); err != nil || o.Count < 1 {
-		err = client.VoteNo("that is no order")
+		err = client.VoteNo("invalid order")
 	}
 	return o, err
 }
@@ -199,7 +199,7 @@ func (b *book) prepare(req client.TxnRequest) error {
 		return err
 	}
 	if _, taken := b.Orders[o.ID]; taken {
-		return client.VoteNo("it was taken before")
+		return client.VoteNo("duplicate order")
 	}
 	if b.Orders == nil {
 		b.Orders = map[string]order{}
@@ -237,7 +237,7 @@ func (p *payment) prepare(req client.TxnRequest) error {
 		return err
 	}
 	if o.Price > credit {
-		return client.VoteNo(fmt.Sprintf("%d EUR are too much", o.Price))
+		return client.VoteNo(fmt.Sprintf("%d EUR exceeds the limit", o.Price))
 	}
 	p.Due = append(p.Due, o)
 	return nil
@@ -293,7 +293,7 @@ func run(ctx context.Context, c *client.Client, name string) error {
 	case paymentName:
 		return agent.Run(ctx, c, agent.Config[payment]{Name: name, Failover: true, Once: true, Logger: quiet, Participant: takesPart((*payment).prepare)}, charge(bankAt(os.Getenv("BANK_URL"))))
 	}
-	return fmt.Errorf("%s is none of %s", name, strings.Join(shop, ", "))
+	return fmt.Errorf("%s is not one of %s", name, strings.Join(shop, ", "))
 }
 
 var shop = []string{customerName, clerkName, bookName, stockName, paymentName}

@@ -170,7 +170,7 @@ func TestOrder_TooLate(t *testing.T) {
 		t.Fatal(err)
 	}
 	late := attempt{Order: nth(1), Deadline: time.Now().Add(-time.Minute)}
-	if refused, err := decide(t.Context(), c, late); err != nil || refused != "time ran out" {
+	if refused, err := decide(t.Context(), c, late); err != nil || refused != "timed out" {
 		t.Errorf("refused: %q, %v", refused, err)
 	}
 	taken := encode(book{Orders: map[string]order{late.Order.ID: late.Order}})

@@ -65,7 +65,7 @@ func (b *bank) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	defer b.mu.Unlock()
 	b.requests++
 	key := r.Header.Get("Idempotency-Key")
-	what := "known already"
+	what := "duplicate"
 	if b.receipts[key] == "" {
 		b.receipts[key], what = fmt.Sprintf("receipt %d", len(b.receipts)+1), "paid"
 	}
@@ -115,7 +115,7 @@ func buy(ctx context.Context, order string, policy hawser.EffectPolicy, die bool
 	receipt, err := own.Effect(ctx, "pay "+order, policy, func(ctx context.Context, key string) ([]byte, error) {
 		receipt, err := charge(ctx, key)
 		if die {
-			fmt.Println("paid, and dies")
+			fmt.Println("paid, now crashing")
 			os.Exit(1)
 		}
 		return receipt, err

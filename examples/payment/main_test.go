@@ -49,7 +49,7 @@ func TestPayment_DiesAfterTheCall(t *testing.T) {
 			t.Errorf("%s: the bank saw %d requests and made %d payments, want %d and %d", when, b.requests, len(b.receipts), requests, payments)
 		}
 	}
-	if out, err := buy("order-1", "--ask", "--die"); err == nil || !strings.Contains(out, "paid, and dies") {
+	if out, err := buy("order-1", "--ask", "--die"); err == nil || !strings.Contains(out, "paid, now crashing") {
 		t.Fatalf("%v: %s", err, out)
 	}
 	for range 2 {

@@ -22,10 +22,10 @@ import (
 )
 
 const usage = `usage:
-  postgres setup                        make the tables, and an account alice with 1000
-  postgres wallet WALLET                own a wallet and take part for it, until Ctrl-C
-  postgres move WALLET ACCOUNT AMOUNT   from the account to the wallet; a negative amount goes back
-  postgres show WALLET                  what there is, and what is under way
+  postgres setup                        create the tables, and an account alice with a balance of 1000
+  postgres wallet WALLET                own a wallet and vote in its transactions, until Ctrl-C
+  postgres move WALLET ACCOUNT AMOUNT   move money from the account to the wallet, or back if negative
+  postgres show WALLET                  show the balances and the open transactions
 
 HAWSER_ENDPOINTS names the cluster (default ` + client.DefaultEndpoint + `), DATABASE_URL or the
 variables of libpq (PGHOST, ...) the database`

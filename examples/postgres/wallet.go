@@ -59,10 +59,10 @@ func serve(ctx context.Context, c *client.Client, pool *pgxpool.Pool, name strin
 	for ctx.Err() == nil {
 		claim, err := c.Agent(name).Claim(ctx, client.TTL(ttl))
 		if err == nil {
-			logger.Info("owns the wallet", "wallet", name, "fence", claim.Fence())
+			logger.Info("claimed the wallet", "wallet", name, "fence", claim.Fence())
 			err = attend(ctx, c, pool, claim, logger)
 			if ctx.Err() == nil {
-				logger.Warn("goes on", "wallet", name, "error", err)
+				logger.Warn("retrying", "wallet", name, "error", err)
 			}
 			ending, cancel := context.WithTimeout(context.WithoutCancel(ctx), time.Second)
 			_ = claim.Release(ending) // otherwise the claim expires soon
@@ -104,18 +104,18 @@ func work(ctx context.Context, agent *client.Agent, tx pgx.Tx, req client.TxnReq
 		}
 	}
 	if w.Balance += x.Amount; w.Balance < 0 {
-		return nil, client.VoteNo("the wallet has not so much")
+		return nil, client.VoteNo("insufficient funds in the wallet")
 	}
 	tag, err := tx.Exec(ctx, "UPDATE accounts SET balance = balance - $2 WHERE name = $1", x.Account, x.Amount)
 	const checkViolation = "23514"
 	if failed, ok := errors.AsType[*pgconn.PgError](err); ok && failed.Code == checkViolation {
-		return nil, client.VoteNo("the account has not so much")
+		return nil, client.VoteNo("insufficient funds in the account")
 	}
 	switch {
 	case err != nil:
 		return nil, fmt.Errorf("change account %q: %w", x.Account, err)
 	case tag.RowsAffected() == 0:
-		return nil, client.VoteNo(fmt.Sprintf("there is no account %q", x.Account))
+		return nil, client.VoteNo(fmt.Sprintf("account %q not found", x.Account))
 	}
 	return json.Marshal(w)
 }

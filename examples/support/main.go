@@ -75,7 +75,7 @@ func answer(c *client.Client) agent.Step[conversations] {
 		}
 		e, err := read(c, m)
 		if err != nil {
-			fmt.Fprintf(os.Stderr, "support: message %d is no question: %v\n", m.Number, err)
+			fmt.Fprintf(os.Stderr, "support: message %d is not a valid question: %v\n", m.Number, err)
 			return nil // the save takes it out of the inbox
 		}
 		said := t.State.By[e.Customer]
@@ -127,9 +127,9 @@ func model(ctx context.Context, said []exchange, e exchange) ([]byte, error) {
 		return nil, context.Cause(ctx)
 	}
 	if len(said) == 0 {
-		return fmt.Appendf(nil, "Welcome, %s. About %q: we look into it.", e.Customer, e.Question), nil
+		return fmt.Appendf(nil, "Welcome, %s. About %q: we are looking into it.", e.Customer, e.Question), nil
 	}
-	return fmt.Appendf(nil, "About %q: it is as with %q, which you asked before.", e.Question, said[len(said)-1].Question), nil
+	return fmt.Appendf(nil, "About %q: the same applies as for %q, which you asked before.", e.Question, said[len(said)-1].Question), nil
 }
 
 // serve answers questions, or waits as the passive process, until ctx ends.

@@ -211,8 +211,8 @@ func (d *desks) ask(ctx context.Context) {
 		}
 	}
 	for i, want := range []string{
-		"1. Welcome, alice. About \"Where is it?\": we look into it. (answered by one)\n",
-		"2. About \"And now?\": it is as with \"Where is it?\", which you asked before. (answered by one)\n",
+		"1. Welcome, alice. About \"Where is it?\": we are looking into it. (answered by one)\n",
+		"2. About \"And now?\": the same applies as for \"Where is it?\", which you asked before. (answered by one)\n",
 	} {
 		p := d.Run(nil, d.program, "ask", "alice", []string{"Where is it?", "And now?"}[i])
 		select {

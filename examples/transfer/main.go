@@ -48,7 +48,7 @@ func run(ctx context.Context, args []string) error {
 	case len(args) == 4 && args[0] == "move":
 		amount, err := strconv.Atoi(args[3])
 		if err != nil || amount <= 0 {
-			return fmt.Errorf("an amount of %q: a whole number above 0 is needed", args[3])
+			return fmt.Errorf("invalid amount %q: must be a positive integer", args[3])
 		}
 		return move(ctx, c, args[1], args[2], amount)
 	}
@@ -81,7 +81,7 @@ func serveOne(ctx context.Context, account *client.Agent) error {
 			return err
 		}
 	}
-	log.Printf("%s is served", account.ID().Name)
+	log.Printf("serving %s", account.ID().Name)
 	return own.Participate(ctx, client.Participant{
 		// Prepare changes nothing. The next state is staged with the vote.
 		Prepare: func(ctx context.Context, req client.TxnRequest) ([]byte, error) {
@@ -91,7 +91,7 @@ func serveOne(ctx context.Context, account *client.Agent) error {
 			}
 			change, err := strconv.Atoi(string(req.Payload))
 			if err != nil {
-				return nil, client.VoteNo("no number")
+				return nil, client.VoteNo("invalid amount")
 			}
 			if balance += change; balance < 0 {
 				return nil, client.VoteNo("no funds")

@@ -25,7 +25,7 @@ func Archives(ops []history.Op, made map[string]map[string]Chain, final Final) V
 		}
 		holds, ok := made[op.Value]
 		if !ok {
-			v.add("it is no archive: %s", describe(op))
+			v.add("not a valid archive: %s", describe(op))
 			continue
 		}
 		for _, node := range slices.Sorted(maps.Keys(final)) {
@@ -59,7 +59,7 @@ func (v *Verdict) archive(op history.Op, node string, holds, chains map[string]C
 				want.Txn = "" // archives do not record the transaction
 			}
 			if is != want {
-				v.add("it has %+v as version %d of agent %s, and node %s %+v up to its revision: %s", is, i+1, agent, node, want, describe(op))
+				v.add("the archive has %+v as version %d of agent %s, but node %s has %+v at the archive's revision: %s", is, i+1, agent, node, want, describe(op))
 				break
 			}
 		}
@@ -76,7 +76,7 @@ func Unarchived(ops []history.Op, final Final) Verdict {
 			continue
 		}
 		if op.Outcome == history.OK && op.Version != *op.Expect+1 {
-			v.add("it is not the version after %d: %s", *op.Expect, describe(op))
+			v.add("the restored version does not follow version %d: %s", *op.Expect, describe(op))
 			continue
 		}
 		for _, node := range slices.Sorted(maps.Keys(final)) {
@@ -94,13 +94,13 @@ func (v *Verdict) unarchived(op history.Op, node string, chains map[string]Chain
 	case op.Outcome == history.OK:
 		v.Checked++
 		if made.Value != archived.Value || made.Revision != op.Revision {
-			v.add("node %s has %+v as version %d of it, and %+v was archived: %s", node, made, number, archived, describe(op))
+			v.add("node %s has %+v as version %d of the restored agent, but %+v was archived: %s", node, made, number, archived, describe(op))
 		}
 	case !isNew || made == Version{}:
 	case op.Outcome == history.Failed:
-		v.add("node %s has an agent of what was refused: %s", node, describe(op))
+		v.add("node %s has an agent from a rejected restore: %s", node, describe(op))
 	case made.Value != archived.Value:
-		v.add("node %s has %+v as version %d of it, and %+v was archived: %s", node, made, number, archived, describe(op))
+		v.add("node %s has %+v as version %d of the restored agent, but %+v was archived: %s", node, made, number, archived, describe(op))
 	}
 }
 

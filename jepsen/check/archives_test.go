@@ -33,7 +33,7 @@ func TestArchives(t *testing.T) {
 		"an agent made up":    {op, map[string]Chain{"a": chain("x", "y"), "c": later}, "has no agent c"},
 		"another content":     {op, map[string]Chain{"a": changed}, "as version 2 of agent a"},
 		"another owner":       {op, map[string]Chain{"a": claimed}, "as version 2 of agent a"},
-		"damaged":             {op, nil, "is no archive"},
+		"damaged":             {op, nil, "not a valid archive"},
 		"none":                {interrupted, nil, "checked: 0"},
 	} {
 		made := map[string]map[string]Chain{}
@@ -65,8 +65,8 @@ func TestUnarchived(t *testing.T) {
 		"as a new agent":           {restored(history.OK, "copy", 2, 0, 1), ""},
 		"another content":          {restored(history.OK, "copy", 1, 0, 1), "as version 1 of it"},
 		"lost":                     {restored(history.OK, "gone", 1, 0, 1), "as version 1 of it"},
-		"on top of a newer one":    {restored(history.OK, "a", 1, 1, 3), "not the version after 1"},
-		"refused and made":         {restored(history.Failed, "copy", 2, 0, 0), "of what was refused"},
+		"on top of a newer one":    {restored(history.OK, "a", 1, 1, 3), "does not follow version 1"},
+		"refused and made":         {restored(history.Failed, "copy", 2, 0, 0), "from a rejected restore"},
 		"unknown, another content": {restored(history.Unknown, "copy", 1, 0, 0), "as version 1 of it"},
 		"unknown, and not made":    {restored(history.Unknown, "gone", 1, 0, 0), "checked: 0"},
 		"a conflict":               {restored(history.Failed, "a", 1, 1, 0), "checked: 0"},

@@ -22,7 +22,7 @@ func Bank(ops []history.Op, final Final, money int) Verdict {
 	for _, op := range ops {
 		if op.Kind == history.Total && op.Outcome == history.OK {
 			if v.Checked++; op.Sum != money {
-				v.add("there are %d in all accounts, not %d: %s", op.Sum, money, describe(op))
+				v.add("the accounts total %d, expected %d: %s", op.Sum, money, describe(op))
 			}
 			for _, id := range op.Txns {
 				seen[id] = op
@@ -44,7 +44,7 @@ func Bank(ops []history.Op, final Final, money int) Verdict {
 		}
 		for _, id := range slices.Sorted(maps.Keys(seen)) {
 			if v.Checked++; len(halves[id]) == 0 {
-				v.add("what transfer %s has staged was read, and node %s has nothing of it: %s", id, node, describe(seen[id]))
+				v.add("a read saw the staged state of transfer %s, but node %s has no version from it: %s", id, node, describe(seen[id]))
 			}
 		}
 		for _, id := range slices.Sorted(maps.Keys(transfers)) {
@@ -54,15 +54,15 @@ func Bank(ops []history.Op, final Final, money int) Verdict {
 			switch {
 			case len(found) == 0 && op.Outcome != history.OK:
 			case len(found) == 0:
-				v.add("node %s has nothing of what was committed: %s", node, describe(op))
+				v.add("node %s has no version from a committed transfer: %s", node, describe(op))
 			case op.Outcome == history.Failed:
-				v.add("node %s has versions %v of what was aborted: %s", node, found, describe(op))
+				v.add("node %s has versions %v from an aborted transfer: %s", node, found, describe(op))
 			case len(found) != len(op.Agents) || slices.ContainsFunc(found, func(h half) bool { return h.revision != found[0].revision || !slices.Contains(op.Agents, h.agent) }):
-				v.add("node %s has %v of a transfer between %v: %s", node, found, op.Agents, describe(op))
+				v.add("node %s has versions %v for a transfer between %v: %s", node, found, op.Agents, describe(op))
 			}
 		}
 		for _, id := range slices.Sorted(maps.Keys(halves)) {
-			v.add("node %s has versions %v of a transfer that nobody began", node, halves[id])
+			v.add("node %s has versions %v from a transfer that no client began", node, halves[id])
 		}
 	}
 	return v
@@ -78,7 +78,7 @@ func (v *Verdict) transfers(ops []history.Op) map[string]history.Op {
 			continue
 		}
 		if op.Code == hawser.CodeRequestMismatch {
-			v.add("it was taken for another transaction: %s", describe(op))
+			v.add("the request was mistaken for another transaction: %s", describe(op))
 		}
 		before, again := all[op.Value]
 		if !again {
@@ -86,7 +86,7 @@ func (v *Verdict) transfers(ops []history.Op) map[string]history.Op {
 			continue
 		}
 		if isDecided(before) && isDecided(op) && (before.Outcome != op.Outcome || !slices.Equal(before.Numbers, op.Numbers)) {
-			v.add("%s\n  and another decision: %s", describe(before), describe(op))
+			v.add("%s\n  conflicts with the decision: %s", describe(before), describe(op))
 		}
 		all[op.Value] = combine(before, op)
 	}

@@ -30,7 +30,7 @@ func Fencing(ops []history.Op, final Final) Verdict {
 			continue
 		}
 		if f.saved[op.Value] = op; op.Deposed && op.Outcome == history.OK {
-			v.add("it had been given back: %s", describe(op))
+			v.add("the claim had been released: %s", describe(op))
 		}
 	}
 	v.checkOwners(ops)
@@ -44,7 +44,7 @@ func Fencing(ops []history.Op, final Final) Verdict {
 		}
 	}
 	if open > 0 {
-		v.note(fmt.Sprintf("%d versions of an agent that was open", open))
+		v.note(fmt.Sprintf("%d versions were saved to an unfenced agent", open))
 	}
 	return v
 }
@@ -65,17 +65,17 @@ func (f *fences) chain(v *Verdict, node, agent string, chain Chain) (open int) {
 		is := fmt.Sprintf("node %s: version %d of agent %s", node, i+1, agent)
 		switch {
 		case known && op.Epoch != made.Epoch:
-			v.add("%s is of epoch %d, but: %s", is, made.Epoch, describe(op))
+			v.add("%s has epoch %d, but: %s", is, made.Epoch, describe(op))
 		case made.Epoch == 0:
 			open++
 			if why := f.whyNotOpen(agent, made, op); why != "" {
-				v.add("%s is of nobody who owned it, and it was not open: %s", is, why)
+				v.add("%s was saved without a claim while the agent was fenced: %s", is, why)
 			}
 		case made.Epoch < last:
-			v.add("%s is of epoch %d, one before it of %d", is, made.Epoch, last)
+			v.add("%s has epoch %d, but an earlier version has epoch %d", is, made.Epoch, last)
 		default:
 			if t := f.claims.of(agent, made.Epoch); t == nil || !t.heldAt(made.Revision) {
-				v.add("%s is of epoch %d, which did not last at revision %d: %+v", is, made.Epoch, made.Revision, t)
+				v.add("%s has epoch %d, whose claim was not held at revision %d: %+v", is, made.Epoch, made.Revision, t)
 			}
 		}
 		last = max(last, made.Epoch)
@@ -92,7 +92,7 @@ func (f *fences) whyNotOpen(agent string, made Version, save history.Op) string 
 		return "" // it never had an owner
 	}
 	if !last.endedBefore(made.Revision) {
-		return "it had an owner: " + describe(last.granted)
+		return "the agent had an owner: " + describe(last.granted)
 	}
 	claimed := notBefore(f.ops, last.granted.Revision)
 	for _, op := range f.ops {
@@ -110,7 +110,7 @@ func (f *fences) whyNotOpen(agent string, made Version, save history.Op) string 
 			return ""
 		}
 	}
-	return "nobody unclaimed it since " + describe(last.granted)
+	return "the agent was not unclaimed since " + describe(last.granted)
 }
 
 // checkEpochsRise checks that the end of a claim also consumes an epoch, so that an epoch observed during a
@@ -120,7 +120,7 @@ func (v *Verdict) checkEpochsRise(all claimsByAgent) {
 		list := all[agent]
 		for i := 1; i < len(list); i++ {
 			if before, after := list[i-1].granted, list[i].granted; after.Epoch < before.Epoch+2 {
-				v.add("an epoch does not rise with the end: %s\n  and then %s", describe(before), describe(after))
+				v.add("the epoch did not increase after a claim ended: %s\n  and then %s", describe(before), describe(after))
 			}
 		}
 	}
@@ -245,13 +245,13 @@ func (v *Verdict) checkHandovers(ops []history.Op, all claimsByAgent) {
 		i := all.endedBy(op)
 		switch {
 		case op.Outcome == history.Failed && i >= 0:
-			v.add("it was refused, and a claim has ended for it: %s\n  at %s", describe(op), describe(all[op.Agent][i].ended))
+			v.add("a rejected request ended a claim: %s\n  at %s", describe(op), describe(all[op.Agent][i].ended))
 		case op.Kind == history.Unclaim:
 			if op.Outcome == history.OK {
 				opened++
 			}
 		case op.Outcome == history.OK && i < 0 && !all.mayBeNoOp(ops, op):
-			v.add("a claim was handed over, and has not ended: %s", describe(op))
+			v.add("a claim was handed over, but did not end: %s", describe(op))
 		case i >= 0:
 			handed++
 			if all.grantedNext(v, op, i) {
@@ -262,12 +262,12 @@ func (v *Verdict) checkHandovers(ops []history.Op, all claimsByAgent) {
 	for _, list := range all {
 		for _, t := range list {
 			if r := t.ended.Reason; (strings.HasPrefix(r, handedOver) || strings.HasPrefix(r, unclaimed)) && !asked[r] {
-				v.add("nobody asked for that: %s", describe(t.ended))
+				v.add("a claim ended without a request: %s", describe(t.ended))
 			}
 		}
 	}
 	if handed+opened > 0 {
-		v.note(fmt.Sprintf("%d claims handed over, %d of them to who had waited; %d unclaimed", handed, went, opened))
+		v.note(fmt.Sprintf("%d claims handed over, %d of them to a waiter; %d unclaimed", handed, went, opened))
 	}
 }
 
@@ -292,7 +292,7 @@ func (t claimsByAgent) grantedNext(v *Verdict, op history.Op, i int) bool {
 	}
 	for _, later := range list[i+2:] {
 		if later.granted.Value == op.Lease {
-			v.add("a claim was handed over to one who waited, and went to another: %s\n  at %s\n  and then %s\n  and only then %s",
+			v.add("a claim was handed over to one waiter, but granted to another: %s\n  at %s\n  and then %s\n  and only then %s",
 				describe(op), describe(list[i].ended), describe(list[i+1].granted), describe(later.granted))
 		}
 	}

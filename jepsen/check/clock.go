@@ -47,7 +47,7 @@ func Times(ops []history.Op, began time.Time) Verdict {
 		since = op.Call
 		switch {
 		case i > 0 && op.Machine < saves[i-1].Machine:
-			v.add("the clock goes back by %d ns: %s, and then %s", saves[i-1].Machine-op.Machine, describe(saves[i-1]), describe(op))
+			v.add("the clock went back by %d ns: %s, and then %s", saves[i-1].Machine-op.Machine, describe(saves[i-1]), describe(op))
 		case at > op.Return+maxAhead:
 			v.add("the clock is ahead: at %s %s", at, describe(op))
 		case at < op.Call-maxBehind-excused:

@@ -27,11 +27,11 @@ type Restored struct {
 // Contents checks that every node can serve each version that it lists from its own storage, with
 // the content that was saved (G1).
 func Contents(restored map[string][]Restored, final Final) Verdict {
-	v := Verdict{Name: "contents are there"}
+	v := Verdict{Name: "contents are readable"}
 	heads := 0
 	for _, node := range slices.Sorted(maps.Keys(final)) {
 		if len(restored[node]) == 0 && len(final[node]) > 0 {
-			v.Inconclusive = fmt.Sprintf("node %s was asked for nothing", node)
+			v.Inconclusive = fmt.Sprintf("no version was read from node %s", node)
 		}
 		for _, is := range restored[node] {
 			v.Checked++
@@ -42,11 +42,11 @@ func Contents(restored map[string][]Restored, final Final) Verdict {
 			}
 			switch {
 			case is.Error != "":
-				v.add("node %s lists version %d of agent %s and does not give it: %s", node, number, is.Agent, is.Error)
+				v.add("node %s lists version %d of agent %s but cannot return it: %s", node, number, is.Agent, is.Error)
 			case number == 0 || number > uint64(len(chain)) || is.Version != number:
-				v.add("node %s lists %d versions of agent %s and gives version %d for %d", node, len(chain), is.Agent, is.Version, is.Number)
+				v.add("node %s lists %d versions of agent %s but returns version %d instead of %d", node, len(chain), is.Agent, is.Version, is.Number)
 			case is.Value != chain[number-1].Value:
-				v.add("node %s lists %q as version %d of agent %s and gives %q", node, chain[number-1].Value, number, is.Agent, is.Value)
+				v.add("node %s lists %q as version %d of agent %s but returns %q", node, chain[number-1].Value, number, is.Agent, is.Value)
 			}
 		}
 	}
@@ -71,10 +71,10 @@ func Corrupt(ops []history.Op, damaged []Span) Verdict {
 			explained++
 			continue
 		}
-		v.add("no file was damaged: %s", describe(op))
+		v.add("corruption was reported although no file was damaged: %s", describe(op))
 	}
 	if explained > 0 {
-		v.note(fmt.Sprintf("%d were told so while a file was damaged", explained))
+		v.note(fmt.Sprintf("%d calls reported corruption while a file was damaged", explained))
 	}
 	return v
 }

@@ -89,7 +89,7 @@ func (c *groupChecker) checkSameVersions() {
 				b = other[i]
 			}
 			if a.Value != b.Value || a.Revision != b.Revision {
-				c.add("node %s has as version %d of agent %s %q of revision %d, and of agent %s %q of revision %d",
+				c.add("node %s has version %d of agent %s as %q at revision %d, but of agent %s as %q at revision %d",
 					c.node, i+1, first, a.Value, a.Revision, agent, b.Value, b.Revision)
 				break // later versions differ too
 			}
@@ -122,7 +122,7 @@ func (c *groupChecker) check(ops []history.Op) {
 			if cut, known := c.cuts[op.Value]; known && slices.Equal(op.Agents, cut.Agents) {
 				c.checkCreated(op, func(i int) string { return c.at(cut, i).Value })
 			} else if known {
-				c.add("not the agents of the cut: %s\n  and %s", describe(op), describe(cut))
+				c.add("the agents differ from those of the cut: %s\n  and %s", describe(op), describe(cut))
 			}
 		}
 	}
@@ -133,7 +133,7 @@ func (c *groupChecker) check(ops []history.Op) {
 func (c *groupChecker) checkCreated(op history.Op, value func(i int) string) {
 	for i, agent := range op.Agents {
 		if is := c.at(op, i); is.Revision != op.Revision || is.Value != value(i) {
-			c.add("node %s has as version %d of agent %s %q of revision %d, not %q: %s",
+			c.add("node %s has version %d of agent %s as %q at revision %d, expected %q: %s",
 				c.node, op.Numbers[i], agent, is.Value, is.Revision, value(i), describe(op))
 		}
 	}
@@ -142,10 +142,10 @@ func (c *groupChecker) checkCreated(op history.Op, value func(i int) string) {
 // checkCut checks that a cut contains the versions that were current at its revision.
 func (c *groupChecker) checkCut(op history.Op) {
 	if !slices.Equal(op.Agents, c.members[c.name]) {
-		c.add("not the agents of the group: %s", describe(op))
+		c.add("the agents differ from those of the group: %s", describe(op))
 	}
 	if cut := c.cuts[op.Value]; cut.Revision != op.Revision || !slices.Equal(cut.Numbers, op.Numbers) {
-		c.add("a cut changes: %s\n  and %s", describe(cut), describe(op))
+		c.add("a cut changed: %s\n  and %s", describe(cut), describe(op))
 	}
 	for i, agent := range op.Agents {
 		is, next := c.at(op, i), Version{}
@@ -153,7 +153,7 @@ func (c *groupChecker) checkCut(op history.Op) {
 			next = chain[op.Numbers[i]]
 		}
 		if is.Revision == 0 || is.Revision > op.Revision || next.Revision != 0 && next.Revision <= op.Revision {
-			c.add("node %s: version %d of agent %s is of revision %d and the next one of %d: %s",
+			c.add("node %s: version %d of agent %s has revision %d and the next version has %d: %s",
 				c.node, op.Numbers[i], agent, is.Revision, next.Revision, describe(op))
 		}
 	}
@@ -183,9 +183,9 @@ func (c *groupChecker) checkDuplicates(ops []history.Op) {
 		op, known := c.saves[made.Value]
 		switch {
 		case !known:
-			c.add("node %s has a version %d of group %s that nobody saved: %q", c.node, i+1, c.name, made.Value)
+			c.add("node %s has version %d of group %s, which no client saved: %q", c.node, i+1, c.name, made.Value)
 		case op.Outcome == history.Failed:
-			c.add("node %s has as version %d of group %s what was refused: %s", c.node, i+1, c.name, describe(op))
+			c.add("node %s has version %d of group %s from a rejected save: %s", c.node, i+1, c.name, describe(op))
 		case !seen[made.Value]:
 			seen[made.Value] = true
 		case !done[made.Revision]:
@@ -194,7 +194,7 @@ func (c *groupChecker) checkDuplicates(ops []history.Op) {
 				j = slices.Index(open, "")
 			}
 			if j < 0 {
-				c.add("node %s has as version %d of group %s %q again, and nobody rolled back to it", c.node, i+1, c.name, made.Value)
+				c.add("node %s has version %d of group %s, which repeats %q without a rollback", c.node, i+1, c.name, made.Value)
 				continue
 			}
 			open = slices.Delete(open, j, j+1)

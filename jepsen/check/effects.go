@@ -127,7 +127,7 @@ func (j *journals) index(op history.Op) {
 		e.journal = &op
 	case op.Deposed:
 		if op.Outcome == history.OK {
-			j.add("its claim had been given back: %s", describe(op))
+			j.add("the claim had been released: %s", describe(op))
 		}
 		return
 	case op.Kind == history.Run || op.Kind == history.Begin:
@@ -136,7 +136,7 @@ func (j *journals) index(op history.Op) {
 	}
 	if op.Key != "" {
 		if e.key != "" && e.key != op.Key {
-			j.add("its key was %q before: %s", e.key, describe(op))
+			j.add("the effect's key changed from %q: %s", e.key, describe(op))
 		}
 		e.key = op.Key
 	}
@@ -183,7 +183,7 @@ func (j *journals) addSaved(node string, ops []history.Op, chains map[string]Cha
 		case !is && op.Outcome == history.OK:
 			j.add("node %s does not have the version: %s", node, describe(op))
 		case !is && j.onlyFrom(e, op):
-			j.add("node %s does not have the version, and there is the end: %s", node, describe(op))
+			j.add("node %s does not have the version, but the effect's outcome is recorded: %s", node, describe(op))
 		}
 	}
 }
@@ -206,15 +206,15 @@ func (j *journals) check(e *effect) {
 	ended := j.ended(e.agent, e.id)
 	for _, op := range e.tries {
 		if op.Key != "" && op.Call > ended {
-			j.add("it was run after its end was recorded, by %.3fs: %s", ended.Seconds(), describe(op))
+			j.add("the effect ran after its outcome was recorded, by %.3fs: %s", ended.Seconds(), describe(op))
 		}
 	}
 	for _, op := range e.ends {
 		if first := e.ends[0]; resultOf(op) != resultOf(first) {
-			j.add("two ends of one effect: %s\n  and %s", describe(first), describe(op))
+			j.add("one effect has two outcomes: %s\n  and %s", describe(first), describe(op))
 		}
 		if !j.serverReturned(e, resultOf(op)) {
-			j.add("the server did not give it for the key %q: %s", j.key(e.agent, e.id), describe(op))
+			j.add("the server did not return this result for the key %q: %s", j.key(e.agent, e.id), describe(op))
 		}
 	}
 	j.checkInherited(e)
@@ -222,13 +222,13 @@ func (j *journals) check(e *effect) {
 		return // the journal was never read
 	}
 	if e.journal.Outcome == history.Failed && e.begun < e.journal.Call {
-		j.add("it is not in the journal of agent %s, and was begun by %.3fs: %q", e.agent, e.begun.Seconds(), e.id)
+		j.add("the journal of agent %s lacks an effect that began by %.3fs: %q", e.agent, e.begun.Seconds(), e.id)
 	}
 	if len(e.ends) > 0 && e.journal.Value == "" {
-		j.add("its end is not in the journal: %s", describe(e.ends[0]))
+		j.add("the effect's outcome is not in the journal: %s", describe(e.ends[0]))
 	}
 	if uint64(len(e.paid)) > e.journal.Number {
-		j.add("there were %d requests, and %d permissions: %s", len(e.paid), e.journal.Number, describe(e.paid[len(e.paid)-1]))
+		j.add("%d requests were sent, but only %d attempts were permitted: %s", len(e.paid), e.journal.Number, describe(e.paid[len(e.paid)-1]))
 	}
 }
 
@@ -280,20 +280,20 @@ func (j *journals) checkInherited(e *effect) {
 	bothKnown := e.key != "" && source.key != ""
 	switch {
 	case source.begun < fork.Call && bothKnown && e.key != source.key:
-		j.add("agent %s began effect %q by %.3fs, and has another key: %s", source.agent, e.id, source.begun.Seconds(), describe(fork))
+		j.add("agent %s began effect %q by %.3fs, but the fork has a different key: %s", source.agent, e.id, source.begun.Seconds(), describe(fork))
 	case source.first > fork.Return && bothKnown && e.key == source.key && !isFork:
-		j.add("agent %s began effect %q at %.3fs, and has the same key: %s", source.agent, e.id, source.first.Seconds(), describe(fork))
+		j.add("agent %s began effect %q at %.3fs, but the fork has the same key: %s", source.agent, e.id, source.first.Seconds(), describe(fork))
 	}
 	if source.begun >= fork.Call {
 		return
 	}
 	for _, op := range e.tries {
 		if op.Key != "" && op.Call > source.ended && !slices.ContainsFunc(e.tries, func(other history.Op) bool { return other.Call < op.Call }) {
-			j.add("agent %s had its end by %.3fs: %s", source.agent, source.ended.Seconds(), describe(op))
+			j.add("agent %s had recorded the outcome by %.3fs: %s", source.agent, source.ended.Seconds(), describe(op))
 		}
 	}
 	if len(e.paid) == 0 && len(e.ends) > 0 && len(source.ends) > 0 && resultOf(e.ends[0]) != resultOf(source.ends[0]) {
-		j.add("another end than that of agent %s, %q: %s", source.agent, resultOf(source.ends[0]), describe(e.ends[0]))
+		j.add("the outcome differs from that of agent %s, %q: %s", source.agent, resultOf(source.ends[0]), describe(e.ends[0]))
 	}
 }
 
@@ -304,11 +304,11 @@ func (j *journals) checkKeys() {
 		asked := j.requests[key]
 		for _, op := range asked {
 			if first := asked[0]; op.Effect != first.Effect || j.root(op.Agent) != j.root(first.Agent) {
-				j.add("two effects have one key: %s\n  and %s", describe(first), describe(op))
+				j.add("two effects have the same key: %s\n  and %s", describe(first), describe(op))
 			}
 		}
 		if len(asked) > 1 && !strings.HasPrefix(asked[0].Effect, "retry") {
-			j.add("what must not be repeated was requested %d times: %s\n  and %s", len(asked), describe(asked[0]), describe(asked[1]))
+			j.add("an effect that must not be repeated was requested %d times: %s\n  and %s", len(asked), describe(asked[0]), describe(asked[1]))
 		}
 	}
 }
@@ -381,9 +381,9 @@ func (j *journals) checkRestore(op history.Op, made time.Duration, first map[str
 			continue
 		}
 		if is, ok := received[e.id]; !ok {
-			j.add("effect %q was begun by %.3fs, after the version, and is not told of: %s", e.id, e.begun.Seconds(), describe(op))
+			j.add("effect %q began by %.3fs, after the version, but is not reported: %s", e.id, e.begun.Seconds(), describe(op))
 		} else if is == "" && e.ended < op.Call {
-			j.add("effect %q had its end by %.3fs, and is told of as open: %s", e.id, e.ended.Seconds(), describe(op))
+			j.add("effect %q finished by %.3fs, but is reported as open: %s", e.id, e.ended.Seconds(), describe(op))
 		}
 	}
 }

@@ -35,7 +35,7 @@ func Identities(ops []history.Op, final Final) Verdict {
 		case last.Kind == history.Grant && last.Return <= op.Call:
 			v.Checked++
 			if isRefused {
-				v.add("it was refused, and has the right: %s\n  %s", describe(op), describe(last))
+				v.add("an authorized call was denied: %s\n  %s", describe(op), describe(last))
 			} else if op.Outcome == history.OK {
 				allowed++
 			}
@@ -56,13 +56,13 @@ func Identities(ops []history.Op, final Final) Verdict {
 	}
 	for _, op := range ops {
 		if op.Kind == history.Grant && op.Outcome == history.Failed {
-			v.Inconclusive = "an identity could not be made: " + op.Error
+			v.Inconclusive = "cannot create an identity: " + op.Error
 		}
 	}
 	if v.Checked > 0 && (allowed == 0 || refused == 0) {
-		v.Inconclusive = fmt.Sprintf("%d calls of identities with the right were done, and %d without it refused; it needs some of both", allowed, refused)
+		v.Inconclusive = fmt.Sprintf("%d authorized calls succeeded and %d unauthorized calls were denied; the check needs some of both", allowed, refused)
 	}
-	v.note(fmt.Sprintf("%d done, %d refused, %d old reads at nodes without a leader", allowed, refused, cutOff))
+	v.note(fmt.Sprintf("%d allowed, %d denied, %d stale reads at nodes without a leader", allowed, refused, cutOff))
 	return v
 }
 
@@ -136,11 +136,11 @@ func (r *permissions) violation(op, revoked history.Op) string {
 	from := op.Return - revocationDelay
 	switch {
 	case op.Kind != history.Restore || !op.Stale:
-		return "it was done without the right"
+		return "an unauthorized call succeeded"
 	case op.Revision > revoked.Revision: // a revocation creates no revision of its own
-		return "a node that knew of the revocation has let it read"
+		return "a node that knew of the revocation allowed the read"
 	case slices.ContainsFunc(r.begun[op.Node], func(at time.Duration) bool { return from < at && at <= op.Return }):
-		return "a node that had just begun, or stood still, has let it read"
+		return "a node that had just started or been paused allowed the read"
 	}
 	first, last := time.Duration(-1), time.Duration(-1)
 	for _, answer := range r.led[op.Node] {
@@ -153,7 +153,7 @@ func (r *permissions) violation(op, revoked history.Op) string {
 		last = max(last, answer.Call)
 	}
 	if last-first >= minLeaderTime {
-		return "a node that had a leader has let it read"
+		return "a node that had a leader allowed the read"
 	}
 	return ""
 }

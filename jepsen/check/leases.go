@@ -41,7 +41,7 @@ func Leases(ops []history.Op) Verdict {
 		v.Checked++
 		l.checkEarly(&v, end)
 		if own := l.owned[grant{end.Agent, end.Epoch}]; own.Sure > end.Call {
-			v.add("its holder still counted on it: %s\n  after %s", describe(own), describe(end))
+			v.add("the holder still relied on the lease: %s\n  after %s", describe(own), describe(end))
 		}
 	}
 	for lease, last := range l.renewed { // a lease that outlived its TTL shows that renewals work
@@ -166,14 +166,14 @@ func (l *leases) checkEarly(v *Verdict, end history.Op) {
 		return // the holder's renewals were not recorded
 	}
 	if left := renewed.Call + renewed.TTL - end.Call; left > 0 {
-		v.add("it expired %s too early: %s\n  was renewed by %s", left, describe(end), describe(renewed))
+		v.add("a lease expired %s too early: %s\n  was renewed by %s", left, describe(end), describe(renewed))
 	}
 	for _, t := range l.terms {
 		if t.before == 0 || t.seen == 0 || t.revision >= end.Revision {
 			continue
 		}
 		if left := t.before + renewed.TTL - end.Call; left > 0 {
-			v.add("it expired %s too early: %s\n  of term %d, which had not begun at %.3fs; its TTL is %s",
+			v.add("a lease expired %s too early: %s\n  in term %d, which had not begun at %.3fs; its TTL is %s",
 				left, describe(end), t.number, t.before.Seconds(), renewed.TTL)
 		}
 	}
@@ -199,7 +199,7 @@ func (l *leases) checkLate(v *Verdict, own history.Op) {
 		}
 	}
 	if allowed := renewed.TTL + lateEnd + l.downtime(from, over); over-from > allowed {
-		v.add("it ended %s after its owner, and not within %s of %.3fs: %s", over-died, allowed, from.Seconds(), describe(own))
+		v.add("a lease ended %s after its owner died, not within %s of %.3fs: %s", over-died, allowed, from.Seconds(), describe(own))
 	}
 }
 

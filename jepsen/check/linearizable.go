@@ -30,9 +30,9 @@ func Linearizable(ops []history.Op, within time.Duration) Verdict {
 	result, info := porcupine.CheckOperationsVerbose(headModel, events, within)
 	switch result {
 	case porcupine.Unknown:
-		v.Inconclusive = fmt.Sprintf("no order was found or excluded within %s", within)
+		v.Inconclusive = fmt.Sprintf("the search for a valid order timed out after %s", within)
 	case porcupine.Illegal:
-		v.add("no order of the operations explains their answers; the picture shows which")
+		v.add("no order of the operations explains their results; see the visualization")
 		var page bytes.Buffer
 		if err := porcupine.Visualize(headModel, info, &page); err == nil {
 			v.Picture = page.Bytes()

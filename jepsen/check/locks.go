@@ -46,17 +46,17 @@ func (v *Verdict) checkGrants(ops []history.Op) map[grant]history.Op {
 		v.Checked++
 		at, by := grant{op.Agent, op.Epoch}, stream{op.Client, op.Agent}
 		if before, ok := last[by]; ok && (op.Epoch <= before.Epoch || op.Revision <= before.Revision) {
-			v.add("a fence does not rise: %s\n  and then %s", describe(before), describe(op))
+			v.add("a fence did not increase: %s\n  and then %s", describe(before), describe(op))
 		}
 		last[by] = op
 		if other, ok := granted[at]; ok && (other.Value != op.Value || other.Revision != op.Revision) {
-			v.add("two watchers were told of different grants: %s\n  and %s", describe(other), describe(op))
+			v.add("two watchers received different grants: %s\n  and %s", describe(other), describe(op))
 		}
 		granted[at] = op
 	}
 	for _, op := range ops {
 		if _, ok := granted[grant{op.Agent, op.Epoch}]; op.Kind == history.Own && !ok {
-			v.add("no watcher was told of the grant: %s", describe(op))
+			v.add("no watcher received the grant: %s", describe(op))
 		}
 	}
 	return granted
@@ -84,7 +84,7 @@ func (v *Verdict) checkResource(ops []history.Op, granted map[grant]history.Op) 
 		case accepted:
 			newest[op.Agent] = op
 		case !known || op.Epoch >= before.Epoch:
-			v.add("a fence was refused, and no newer one was seen: %s", describe(op))
+			v.add("a fence was rejected, but no newer fence was seen: %s", describe(op))
 		default:
 			refused++
 		}
@@ -99,14 +99,14 @@ func (v *Verdict) checkResource(ops []history.Op, granted map[grant]history.Op) 
 			continue
 		}
 		if v.Checked++; !known || is.Outcome != op.Outcome {
-			v.add("the resource does not know what its writer was told: %s", describe(op))
+			v.add("the resource has no record of the result that its writer received: %s", describe(op))
 		}
 	}
 	if refused > 0 {
-		v.note(fmt.Sprintf("%d writes with an old fence refused", refused))
+		v.note(fmt.Sprintf("%d writes with an old fence rejected", refused))
 	}
 	if late > 0 {
-		v.note(fmt.Sprintf("%d judged when their writer had given up", late))
+		v.note(fmt.Sprintf("%d decided after their writer had given up", late))
 	}
 }
 
@@ -123,12 +123,12 @@ func Semaphores(ops []history.Op) Verdict {
 			certain := certainAt(owned[agent], op)
 			peak = max(peak, len(certain))
 			if len(certain) > capacity.of(agent) {
-				v.add("%d hold it at a time, and it has %d places: %s", len(certain), capacity.of(agent), describeAll(certain))
+				v.add("%d concurrent holders exceed the capacity of %d: %s", len(certain), capacity.of(agent), describeAll(certain))
 			}
 		}
 	}
 	if peak > 0 {
-		v.note(fmt.Sprintf("up to %d held one at a time", peak))
+		v.note(fmt.Sprintf("up to %d concurrent holders", peak))
 	}
 	return v
 }

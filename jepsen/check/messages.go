@@ -132,10 +132,10 @@ func (p *pipeline) find(is messageKey, number uint64, by history.Op) *message {
 	m := p.messages[is]
 	switch {
 	case m == nil:
-		p.add("node %s: nobody sent message %d %q: %s", p.node, number, is.value, describe(by))
+		p.add("node %s: no client sent message %d %q: %s", p.node, number, is.value, describe(by))
 		return nil
 	case m.outcome() == history.Failed:
-		p.add("node %s: message %d was refused (%s): %s", p.node, number, describe(m.op), describe(by))
+		p.add("node %s: message %d was rejected (%s): %s", p.node, number, describe(m.op), describe(by))
 		return nil
 	}
 	p.setPosition(is, number)
@@ -177,7 +177,7 @@ func (p *pipeline) addRemaining(ops []history.Op) {
 				continue
 			}
 			if m.left || m.by != "" && m.consumed <= op.Revision {
-				p.add("node %s: message %q of agent %s is consumed by %q, and left, or left twice", p.node, value, op.Agent, m.by)
+				p.add("node %s: message %q of agent %s is consumed by %q but still in the inbox, or is in the inbox twice", p.node, value, op.Agent, m.by)
 			}
 			m.left = true
 		}
@@ -200,7 +200,7 @@ func (p *pipeline) checkNoneLost(ops []history.Op) {
 			continue
 		}
 		if !read[m.agent] {
-			p.Inconclusive = "nobody has read what is left in the inbox of agent " + m.agent
+			p.Inconclusive = "no client read the remaining inbox of agent " + m.agent
 		} else {
 			p.add("node %s: message %d to agent %s is lost: %s", p.node, m.number, m.agent, describe(m.op))
 		}
@@ -208,9 +208,9 @@ func (p *pipeline) checkNoneLost(ops []history.Op) {
 	for _, agent := range slices.Sorted(maps.Keys(last)) {
 		for number := uint64(1); number <= last[agent]; number++ {
 			if is, ok := p.held[slot{agent, number}]; !ok {
-				p.add("node %s: nobody has seen message %d of agent %s, which has %d", p.node, number, agent, last[agent])
+				p.add("node %s: no client saw message %d of agent %s, whose last message is %d", p.node, number, agent, last[agent])
 			} else if m := p.messages[is]; read[agent] && m.by == "" && !m.left {
-				p.add("node %s: message %d of agent %s is neither consumed nor left: %s", p.node, number, agent, describe(m.op))
+				p.add("node %s: message %d of agent %s is neither consumed nor in the inbox: %s", p.node, number, agent, describe(m.op))
 			}
 		}
 	}
@@ -282,7 +282,7 @@ func (p *pipeline) checkReads(ops []history.Op) {
 		has := map[string]bool{}
 		for i, value := range op.Values {
 			if has[value] || i > 0 && op.Numbers[i] <= op.Numbers[i-1] {
-				p.add("message %d comes again, or out of order: %s", op.Numbers[i], describe(op))
+				p.add("message %d is repeated or out of order: %s", op.Numbers[i], describe(op))
 			}
 			has[value] = true
 			m := p.find(messageKey{op.Agent, value}, op.Numbers[i], op)
@@ -295,7 +295,7 @@ func (p *pipeline) checkReads(ops []history.Op) {
 		}
 		for _, m := range inboxes[op.Agent] {
 			if !has[m.value] && m.sent <= op.Revision && (m.by == "" || m.consumed > op.Revision) {
-				p.add("message %d of revision %d was not shown: %s", m.number, m.sent, describe(op))
+				p.add("message %d of revision %d was not delivered: %s", m.number, m.sent, describe(op))
 			}
 		}
 	}

@@ -29,18 +29,18 @@ func (v *Verdict) checkOwners(ops []history.Op) {
 		for i := 1; i < len(list); i++ {
 			before, after := list[i-1], list[i]
 			if after.Epoch <= before.Epoch {
-				v.add("an epoch goes back: %s\n  and then %s", describe(before), describe(after))
+				v.add("an epoch decreased: %s\n  and then %s", describe(before), describe(after))
 			}
 			switch {
 			case before.Sure > after.Call, before.Return == 0, !before.Paused && before.Return > after.Call+ownSlack:
-				v.add("two own it at a time: %s\n  and %s", describe(before), describe(after))
+				v.add("two concurrent owners: %s\n  and %s", describe(before), describe(after))
 			case before.Return > after.Call:
 				allowed++
 			}
 		}
 	}
 	if allowed > 0 {
-		v.note(fmt.Sprintf("%d times one that stood still learned late that it was another's", allowed))
+		v.note(fmt.Sprintf("%d times a paused owner noticed late that it had lost the agent", allowed))
 	}
 }
 
@@ -56,7 +56,7 @@ func (v *Verdict) checkEpochs(ops []history.Op) map[string][]history.Op {
 		v.Checked++
 		at := grant{op.Agent, op.Epoch}
 		if other, ok := owners[at]; ok && other.Client != op.Client {
-			v.add("an epoch is two clients': %s\n  and %s", describe(other), describe(op))
+			v.add("two clients have the same epoch: %s\n  and %s", describe(other), describe(op))
 		}
 		owners[at] = op
 		if op.Paused && op.Sure == 0 {

@@ -52,7 +52,7 @@ func Revisions(ops []history.Op) Verdict {
 			continue
 		}
 		if m.op.Revision < m.op.Least {
-			v.add("it is older than revision %d: %s", m.op.Least, describe(*m.op))
+			v.add("the result is older than revision %d: %s", m.op.Least, describe(*m.op))
 		}
 		if last == nil || m.op.Stale {
 			continue
@@ -72,7 +72,7 @@ func Reads(ops []history.Op, final Final) Verdict {
 	v := Verdict{Name: "reads reflect their revision"}
 	nodes := slices.Sorted(maps.Keys(final))
 	if len(nodes) == 0 {
-		v.Inconclusive = "no node told what it has"
+		v.Inconclusive = "no node reported its final state"
 		return v
 	}
 	gone := deletes(ops)

@@ -44,7 +44,7 @@ func Serializable(ops []history.Op, final Final) Verdict {
 	v.Checked = len(g.events)
 	g.addRealTimeEdges()
 	if cycle := g.cycle(); cycle != nil {
-		v.add("no order explains them:\n  %s", g.describe(cycle))
+		v.add("no serial order explains these operations:\n  %s", g.describe(cycle))
 	}
 	return v
 }
@@ -109,7 +109,7 @@ func (g *graph) write(v *Verdict, transfers map[string]history.Op, read map[stag
 			if number, ok := read[staged{made.Txn, agent, sha}]; ok {
 				g.reads(event, agent, number)
 			} else {
-				v.add("nobody has staged version %d of %s, %+v, for: %s", i+1, agent, made, describe(g.events[event]))
+				v.add("no transaction staged version %d of %s, %+v, for: %s", i+1, agent, made, describe(g.events[event]))
 			}
 		}
 	}
@@ -162,7 +162,7 @@ func (g *graph) addRealTimeEdges() {
 		}
 		g.next = append(g.next, map[int]string{})
 		moment := len(g.next) - 1
-		g.addEdge(e.event, moment, "was over before")
+		g.addEdge(e.event, moment, "finished before")
 		if last >= 0 {
 			g.addEdge(last, moment, "")
 		}

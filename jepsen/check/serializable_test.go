@@ -59,13 +59,13 @@ func TestSerializable(t *testing.T) {
 		"read while it is committed":    {both, inOrder, []history.Op{s, totalled(1, 1, 1, 5), totalled(2, 2, 1, 2), u}, ""},
 		"unknown, long ago":             {both, inOrder, []history.Op{transferred("s", history.Unknown, 1, 2), totalled(1, 1, 3, 4), transferred("u", history.OK, 5, 6)}, ""},
 		"half of a transfer is read":    {both, inOrder, []history.Op{s, totalled(2, 1, 1, 2), u}, "is read in a by"},
-		"an old state is read":          {both, inOrder, []history.Op{s, totalled(1, 1, 3, 4), u}, "was over before"},
-		"a state is read of later":      {both, inOrder, []history.Op{totalled(2, 2, 0, 0), s, u}, "was over before"},
-		"two reads, the second older":   {both, inOrder, []history.Op{transferred("s", history.Unknown, 0, 0), totalled(2, 2, 1, 2), totalled(1, 1, 3, 4), u}, "was over before"},
-		"the later one is first":        {both, inOrder, []history.Op{transferred("s", history.OK, 3, 4), transferred("u", history.OK, 1, 2)}, "was over before"},
+		"an old state is read":          {both, inOrder, []history.Op{s, totalled(1, 1, 3, 4), u}, "finished before"},
+		"a state is read of later":      {both, inOrder, []history.Op{totalled(2, 2, 0, 0), s, u}, "finished before"},
+		"two reads, the second older":   {both, inOrder, []history.Op{transferred("s", history.Unknown, 0, 0), totalled(2, 2, 1, 2), totalled(1, 1, 3, 4), u}, "finished before"},
+		"the later one is first":        {both, inOrder, []history.Op{transferred("s", history.OK, 3, 4), transferred("u", history.OK, 1, 2)}, "finished before"},
 		"one order in a, another in b":  {crossed, crossing, []history.Op{transferred("s", history.OK, 1, 9), transferred("u", history.OK, 1, 9)}, "is overwritten in"},
 		"a lost update":                 {both, append([]history.Op{voted("u", "a", 1)}, inOrder[:2]...), []history.Op{transferred("s", history.OK, 1, 9), transferred("u", history.OK, 1, 9), voted("u", "b", 2)}, "did not yet see in a"},
-		"nobody has staged it":          {both, inOrder[1:], []history.Op{s, u}, "nobody has staged version 2 of a"},
+		"nobody has staged it":          {both, inOrder[1:], []history.Op{s, u}, "no transaction staged version 2 of a"},
 		"read in two orders by readers": {map[string]Chain{"a": account("s"), "b": account("u")}, []history.Op{voted("s", "a", 1), voted("u", "b", 1)}, []history.Op{transferred("s", history.OK, 1, 9), transferred("u", history.OK, 1, 9), totalled(2, 1, 1, 9), totalled(1, 2, 1, 9)}, "did not yet see in"},
 	} {
 		v := Serializable(slices.Concat(tt.votes, tt.ops), Final{"n1": tt.chains})
@@ -101,10 +101,10 @@ func TestBank_AskedForAgain(t *testing.T) {
 		"not begun, then unknown":     {once, []history.Op{op(history.Failed, ""), op(history.Unknown, "")}, ""},
 		"committed twice":             {once, []history.Op{op(history.OK, "", 1, 1), op(history.OK, "", 1, 1)}, ""},
 		"committed, then not found":   {once, []history.Op{op(history.OK, "", 1, 1), op(history.Failed, "")}, ""},
-		"done twice":                  {map[string]Chain{"a": made(2), "b": made(2)}, []history.Op{op(history.Unknown, ""), op(history.OK, "", 1, 1)}, "of a transfer between"},
-		"committed, then aborted":     {once, []history.Op{op(history.OK, "", 1, 1), op(history.Failed, "aborted")}, "another decision"},
-		"committed to other versions": {once, []history.Op{op(history.OK, "", 1, 1), op(history.OK, "", 2, 2)}, "another decision"},
-		"never begun, and done":       {once, []history.Op{op(history.Failed, ""), op(history.Failed, "")}, "was aborted"},
+		"done twice":                  {map[string]Chain{"a": made(2), "b": made(2)}, []history.Op{op(history.Unknown, ""), op(history.OK, "", 1, 1)}, "for a transfer between"},
+		"committed, then aborted":     {once, []history.Op{op(history.OK, "", 1, 1), op(history.Failed, "aborted")}, "conflicts with the decision"},
+		"committed to other versions": {once, []history.Op{op(history.OK, "", 1, 1), op(history.OK, "", 2, 2)}, "conflicts with the decision"},
+		"never begun, and done":       {once, []history.Op{op(history.Failed, ""), op(history.Failed, "")}, "from an aborted transfer"},
 		"taken for another one":       {once, []history.Op{op(history.OK, "", 1, 1), other}, "for another transaction"},
 	} {
 		v := Bank(tt.calls, Final{"n1": tt.chains}, 7)

@@ -102,17 +102,17 @@ func (v *Verdict) missing(ops []history.Op, gone map[string]deleted) {
 	for _, op := range ops {
 		switch {
 		case op.Kind == history.Save && op.Outcome == history.Failed && op.Code == hawser.CodeNotFound:
-			v.add("a save was told that there is nothing: %s", describe(op))
+			v.add("a save failed with not found: %s", describe(op))
 		case op.Outcome == history.Failed && op.Code == hawser.CodeInvalid:
-			v.add("what is valid was refused: %s", describe(op))
+			v.add("a valid request was rejected: %s", describe(op))
 		case op.Kind == history.Restore && op.Outcome == history.OK && op.Number != 0 && op.Version != 0 && !op.Stale:
 			if by, ok := gone[op.Agent].removed[op.Number]; ok && by.Outcome == history.OK && by.Return < op.Call {
-				v.add("a version was read that was removed: %s\n  %s", describe(by), describe(op))
+				v.add("a removed version was read: %s\n  %s", describe(by), describe(op))
 			}
 		case op.Kind == history.Restore && op.Outcome == history.OK && op.Number != 0 && op.Version == 0:
 			v.Checked++
 			if by, ok := made[version{op.Agent, op.Number}]; ok && by.Return < op.Call && !gone[op.Agent].maybe(op.Number) {
-				v.add("a version was not found that was there: %s\n  %s", describe(by), describe(op))
+				v.add("an existing version was not found: %s\n  %s", describe(by), describe(op))
 			}
 		}
 	}
@@ -185,9 +185,9 @@ func (v *Verdict) chain(node, agent string, chain Chain, sent map[string]history
 		case gone.surely(number):
 			v.add("node %s has version %d of agent %s, which was deleted: %q", node, number, agent, value)
 		case !ok || op.Agent != agent:
-			v.add("node %s has a version %d of agent %s that nobody saved: %q", node, number, agent, value)
+			v.add("node %s has version %d of agent %s, which no client saved: %q", node, number, agent, value)
 		case op.Outcome == history.Failed:
-			v.add("node %s has as version %d of agent %s a save that was refused: %s", node, number, agent, describe(op))
+			v.add("node %s has version %d of agent %s from a rejected save: %s", node, number, agent, describe(op))
 		case made.Parent != parentOf(chain, i, gone):
 			v.add("node %s has version %d of agent %s after version %d, and not after %d: %s", node, number, agent, made.Parent, parentOf(chain, i, gone), describe(op))
 		case i > 0 && chain[i-1].Revision >= made.Revision:
@@ -220,7 +220,7 @@ func Replicas(final Final) Verdict {
 	v := Verdict{Name: "replicas are equal"}
 	nodes := slices.Sorted(maps.Keys(final))
 	if len(nodes) < 2 {
-		v.Inconclusive = "fewer than two nodes told what they have"
+		v.Inconclusive = "fewer than two nodes reported their final state"
 		return v
 	}
 	for _, node := range nodes[1:] {

@@ -24,7 +24,7 @@ func Watches(watchers map[string][]Delivery, final Final) Verdict {
 	v := Verdict{Name: "watches"}
 	nodes := slices.Sorted(maps.Keys(final))
 	if len(nodes) == 0 {
-		v.Inconclusive = "no node told what it has"
+		v.Inconclusive = "no node reported its final state"
 		return v
 	}
 	var stored []Delivery
@@ -45,7 +45,7 @@ func Watches(watchers map[string][]Delivery, final Final) Verdict {
 		v.Checked += len(received)
 		for i := 1; i < len(received); i++ {
 			if received[i].Revision < received[i-1].Revision {
-				v.add("watcher %s was told of %+v after %+v", name, received[i], received[i-1])
+				v.add("watcher %s received %+v after %+v", name, received[i], received[i-1])
 			}
 		}
 		received = slices.DeleteFunc(slices.Clone(received), func(t Delivery) bool {
@@ -63,13 +63,13 @@ func (v *Verdict) difference(name string, received, stored []Delivery) {
 	for len(received) > 0 || len(stored) > 0 {
 		switch {
 		case len(stored) == 0 || len(received) > 0 && received[0].Revision < stored[0].Revision:
-			v.add("watcher %s was told of %+v, which is not there, or was told before", name, received[0])
+			v.add("watcher %s received %+v, which does not exist or is a duplicate", name, received[0])
 			received = received[1:]
 		case len(received) == 0 || received[0].Revision > stored[0].Revision:
-			v.add("watcher %s was not told of %+v", name, stored[0])
+			v.add("watcher %s did not receive %+v", name, stored[0])
 			stored = stored[1:]
 		case received[0] != stored[0]:
-			v.add("watcher %s was told of %+v, and there is %+v", name, received[0], stored[0])
+			v.add("watcher %s received %+v, but %+v is stored", name, received[0], stored[0])
 			received, stored = received[1:], stored[1:]
 		default:
 			received, stored = received[1:], stored[1:]
@@ -104,7 +104,7 @@ func (v *Verdict) checkSameEvents(one, other int, received map[int][]history.Op)
 	for k := range min(len(first), len(second)) {
 		a, b := first[k], second[k]
 		if b.Client, b.Call, b.Return = a.Client, a.Call, a.Return; describe(a) != describe(b) {
-			v.add("watchers %d and %d were not told the same: %s\n  and %s", one, other, describe(a), describe(b))
+			v.add("watchers %d and %d received different events: %s\n  and %s", one, other, describe(a), describe(b))
 			return
 		}
 	}
@@ -113,7 +113,7 @@ func (v *Verdict) checkSameEvents(one, other int, received map[int][]history.Op)
 		if len(second) > len(first) {
 			longer = second
 		}
-		v.add("watchers %d and %d were told %d and %d grants and ends; only one was told of: %s",
+		v.add("watchers %d and %d received %d and %d grants and ends; only one received: %s",
 			one, other, len(first), len(second), describe(longer[min(len(first), len(second))]))
 	}
 }
@@ -130,11 +130,11 @@ func (v *Verdict) checkCapacity(received []history.Op, capacity capacities) {
 		at := grant{op.Agent, op.Epoch}
 		switch {
 		case op.Kind == history.Granted && count[op.Agent] >= capacity.of(op.Agent):
-			v.add("it was granted before it had ended: %s\n  and then %s", describe(before), describe(op))
+			v.add("a hold was granted again before it had ended: %s\n  and then %s", describe(before), describe(op))
 		case op.Kind == history.Ended && ok && !held[at]:
-			v.add("an end is not of what is held: %s\n  and then %s", describe(before), describe(op))
+			v.add("an end does not match the current hold: %s\n  and then %s", describe(before), describe(op))
 		case op.Revision < before.Revision:
-			v.add("the order of the log goes back: %s\n  and then %s", describe(before), describe(op))
+			v.add("events are out of log order: %s\n  and then %s", describe(before), describe(op))
 		}
 		switch {
 		case op.Kind == history.Granted:

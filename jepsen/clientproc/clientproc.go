@@ -143,7 +143,7 @@ func (c *Group) Kill() error {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if !c.process.Running() {
-		return errors.New("the clients do not run")
+		return errors.New("the clients are not running")
 	}
 	err := c.process.Kill()
 	return errors.Join(err, <-c.followed)
@@ -159,7 +159,7 @@ func (c *Group) Close(ctx context.Context) error {
 	alone := !c.process.Running()
 	err := errors.Join(c.process.Signal(syscall.SIGCONT), stop(ctx, c.process))
 	if code := c.process.ExitCode(); err == nil && (code != 0 || alone) {
-		err = fmt.Errorf("it ended with code %d: %s", code, c.process.Tail(1000))
+		err = fmt.Errorf("exited with code %d: %s", code, c.process.Tail(1000))
 	}
 	if !alone {
 		err = errors.Join(err, <-c.followed)

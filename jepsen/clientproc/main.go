@@ -23,7 +23,7 @@ import (
 func Main(ctx context.Context, text string, in io.Reader, out io.Writer) error {
 	var task Task
 	if err := json.Unmarshal([]byte(text), &task); err != nil {
-		return fmt.Errorf("the task of a crew: %w", err)
+		return fmt.Errorf("read the client process's task: %w", err)
 	}
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
@@ -44,7 +44,7 @@ func (t Task) work(ctx context.Context, recorder *history.Recorder) error {
 	for _, m := range t.Members {
 		w, ok := known[m.Workload]
 		if !ok {
-			return fmt.Errorf("there is no workload %q", m.Workload)
+			return fmt.Errorf("unknown workload %q", m.Workload)
 		}
 		members.Go(func() {
 			conn, err := workload.Dial(ctx, recorder, t.Site, w, m.ID, m.Endpoints)
@@ -66,7 +66,7 @@ func stop(ctx context.Context, p *localcluster.Process) error {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), stopTimeout)
 	defer cancel()
 	if err := p.Stop(ctx); err != nil {
-		return errors.Join(errors.New("it does not end"), err)
+		return errors.Join(errors.New("the workload did not stop"), err)
 	}
 	return nil
 }

@@ -31,7 +31,7 @@ type Resource struct {
 func StartResource(ctx context.Context, dir string, recorder *history.Recorder) (*Resource, error) {
 	own, err := os.MkdirTemp("", "hawser-resource-") // a socket path must be short
 	if err != nil {
-		return nil, fmt.Errorf("a directory for the resource: %w", err)
+		return nil, fmt.Errorf("create a directory for the resource: %w", err)
 	}
 	r := &Resource{Socket: fencedresource.Socket(own), dir: own}
 	task := fencedresource.Task{Dir: own, Begin: recorder.StartTime()}
@@ -46,7 +46,7 @@ func StartResource(ctx context.Context, dir string, recorder *history.Recorder) 
 			return nil, errors.Join(ctx.Err(), r.Close(ctx))
 		}
 	}
-	return nil, errors.Join(errors.New("the resource does not listen"), r.Close(ctx))
+	return nil, errors.Join(errors.New("the resource is not listening"), r.Close(ctx))
 }
 
 // Process returns the resource's process.
@@ -56,7 +56,7 @@ func (r *Resource) Process() *localcluster.Process { return r.process }
 func (r *Resource) Close(ctx context.Context) error {
 	err := stop(ctx, r.process)
 	if code := r.process.ExitCode(); err == nil && code != 0 {
-		err = fmt.Errorf("it ended with code %d: %s", code, r.process.Tail(1000))
+		err = fmt.Errorf("exited with code %d: %s", code, r.process.Tail(1000))
 	}
 	if err = errors.Join(err, <-r.followed); err != nil {
 		err = fmt.Errorf("the resource: %w", err)

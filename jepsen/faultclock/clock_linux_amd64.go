@@ -65,7 +65,7 @@ func Attach(pid int) (*Clock, error) {
 		}
 		time.Sleep(time.Millisecond)
 	}
-	return nil, fmt.Errorf("process %d always reads its clock", pid)
+	return nil, fmt.Errorf("cannot patch the clock of process %d: it is always being read", pid)
 }
 
 // install stops the process and writes the code. It returns false without writing if a thread is
@@ -119,7 +119,7 @@ func vdso(pid int) (begin, end int64, err error) {
 			return begin, end, err
 		}
 	}
-	return 0, 0, errors.New("it has no vDSO")
+	return 0, 0, errors.New("no vDSO found")
 }
 
 // function returns the offset and size of clock_gettime in a vDSO image.
@@ -142,12 +142,12 @@ func function(image []byte) (at, size int64, err error) {
 	for _, s := range symbols {
 		if s.Name == "__vdso_clock_gettime" {
 			if s.Size < uint64(len(code)+8) {
-				return 0, 0, fmt.Errorf("clock_gettime has %d bytes, too few", s.Size)
+				return 0, 0, fmt.Errorf("clock_gettime is too short to patch: %d bytes", s.Size)
 			}
 			return int64(s.Value - base), int64(s.Size), nil
 		}
 	}
-	return 0, 0, errors.New("it has no clock_gettime")
+	return 0, 0, errors.New("clock_gettime not found")
 }
 
 // Set steps the process's wall clock to the machine's time plus offset, truncated to whole seconds.

@@ -15,7 +15,7 @@ type Clock struct{}
 
 // Attach returns an error, because it requires Linux on amd64.
 func Attach(int) (*Clock, error) {
-	return nil, errors.New("the clock of one process is set on Linux on amd64 only")
+	return nil, errors.New("setting the clock of one process requires Linux on amd64")
 }
 
 // Set does nothing.

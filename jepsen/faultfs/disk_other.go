@@ -31,7 +31,9 @@ type Counts struct {
 }
 
 // Mount returns an error, because it requires Linux.
-func Mount(string) (*Disk, error) { return nil, errors.New("a file system of ours needs Linux") }
+func Mount(string) (*Disk, error) {
+	return nil, errors.New("the fault-injecting file system requires Linux")
+}
 
 // Path returns nothing.
 func (*Disk) Path() string { return "" }

@@ -42,7 +42,7 @@ type host struct {
 // depends only on seed.
 func New(n int, seed uint64) (*LAN, error) {
 	if n < 1 || n > 100 {
-		return nil, fmt.Errorf("network of %d hosts: it has 1 to 100", n)
+		return nil, fmt.Errorf("invalid network size %d: must be 1 to 100 hosts", n)
 	}
 	l := &LAN{name: "hj" + strconv.Itoa(os.Getpid()), links: map[[2]int]*link{}}
 	if err := l.make(n, seed); err != nil {
@@ -132,7 +132,7 @@ func tunHere(namespace, name string) (*os.File, error) {
 	}
 	if err != nil {
 		_ = unix.Close(fd)
-		return nil, fmt.Errorf("make %s: %w", name, err)
+		return nil, fmt.Errorf("create %s: %w", name, err)
 	}
 	return os.NewFile(uintptr(fd), name), nil
 }

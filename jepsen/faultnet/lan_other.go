@@ -12,7 +12,7 @@ type LAN struct{}
 
 // New returns an error, because network namespaces require Linux.
 func New(n int, seed uint64) (*LAN, error) {
-	return nil, errors.New("a network of namespaces needs Linux")
+	return nil, errors.New("network namespaces require Linux")
 }
 
 // Address returns nothing.

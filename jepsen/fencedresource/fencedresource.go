@@ -53,7 +53,7 @@ type WriteRequest struct {
 func Main(ctx context.Context, text string, in io.Reader, out io.Writer) error {
 	var task Task
 	if err := json.Unmarshal([]byte(text), &task); err != nil {
-		return fmt.Errorf("the task of a resource: %w", err)
+		return fmt.Errorf("read the resource's task: %w", err)
 	}
 	listener, err := (&net.ListenConfig{}).Listen(ctx, "unix", Socket(task.Dir))
 	if err != nil {

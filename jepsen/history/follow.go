@@ -56,7 +56,7 @@ func (r *Recorder) Follow(in io.Reader) error {
 			}
 			return nil
 		case err != nil:
-			return fmt.Errorf("history: what a process tells: %w", err)
+			return fmt.Errorf("history: read a process's operations: %w", err)
 		case n.Begun:
 			open[n.Number] = n.Op
 		default:

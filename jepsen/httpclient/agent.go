@@ -154,7 +154,7 @@ func (a *Agent) Restore(ctx context.Context, number uint64, consistency string) 
 		return Restored{}, err
 	}
 	if has := got.header.Get("Repr-Digest"); has != digestOf(got.body) {
-		return Restored{}, &hawser.Error{Code: hawser.CodeCorrupt, Op: "restore", Key: a.name, Msg: "the state has another SHA-256 than " + has}
+		return Restored{}, &hawser.Error{Code: hawser.CodeCorrupt, Op: "restore", Key: a.name, Msg: "the state does not match the SHA-256 checksum " + has}
 	}
 	a.learn(got)
 	out := Restored{State: got.body}

@@ -125,10 +125,10 @@ func (c *Client) do(ctx context.Context, r request) (answer, error) {
 	if lost != nil {
 		return answer{}, &hawser.Error{Code: hawser.CodeOutcomeUnknown, Op: r.method, Key: r.path, Err: lost}
 	}
-	return answer{}, &hawser.Error{Code: hawser.CodeUnavailable, Op: r.method, Key: r.path, Msg: "no node has taken it in time"}
+	return answer{}, &hawser.Error{Code: hawser.CodeUnavailable, Op: r.method, Key: r.path, Msg: "no node accepted the request in time"}
 }
 
-var errLost = errors.New("the answer got lost")
+var errLost = errors.New("the response was lost")
 
 // errUnsent means that no connection was ever established, so the request was not sent. The error
 // from net/http cannot show this: when a connection breaks, net/http itself retries a request with
@@ -171,7 +171,7 @@ func (c *Client) try(ctx context.Context, r request, node string, attempt int) (
 	}
 	p := new(problem)
 	if err := json.Unmarshal(body, p); err != nil || p.Code == "" {
-		return answer{}, fmt.Errorf("%s from something that is no node: %.100q", resp.Status, body)
+		return answer{}, fmt.Errorf("%s from a server that is not a Hawser node: %.100q", resp.Status, body)
 	}
 	return answer{}, p
 }

@@ -7,17 +7,17 @@ package mutant
 func All() []Mutant {
 	return []Mutant{
 		{
-			Name: "read-unconfirmed", Defect: "a node reads without asking the others whether it is still up to date",
+			Name: "read-unconfirmed", Defect: "a node serves a read without confirming that it is up to date",
 			By:   []string{"linearizable", "revisions follow real time"},
 			File: "cluster/service/read.go", Change: []string{"err := b.Reads.Wait(ctx)", "err := error(nil)"},
 		},
 		{
-			Name: "read-without-waiting", Defect: "a node learns how far it must be for a read, and does not wait until it is",
+			Name: "read-without-waiting", Defect: "a node gets the read index, but does not wait until it has applied that index",
 			By:   []string{"revisions follow real time", "linearizable"},
 			File: "cluster/readindex/indexer.go", Change: []string{"err = x.cfg.Machine.Wait(ctx, index)", "_ = index"},
 		},
 		{
-			Name: "leader-unconfirmed", Defect: "a leader that may be deposed reads without asking a majority",
+			Name: "leader-unconfirmed", Defect: "a leader that may be deposed serves reads without confirming with a quorum",
 			By:     []string{"revisions follow real time", "linearizable"},
 			File:   "cluster/readindex/round.go",
 			Change: []string{"if err := x.poll(ctx, ready, hedgeAfter, confirmed); err != nil {", "if err := error(nil); confirmed == nil && err != nil {"},
@@ -32,17 +32,17 @@ func All() []Mutant {
 		},
 		{
 			Name: "term-not-begun", Defect: "a new leader reads before it has an entry of its own term",
-			By:   []string{"watches", "does not come to the end", "revisions follow real time", "linearizable"},
+			By:   []string{"watches", "does not reach the last event", "revisions follow real time", "linearizable"},
 			File: "cluster/readindex/round.go", Change: []string{"ready := x.cfg.ReadyTerm()", "ready := x.cfg.Term()"},
 		},
 		{
-			Name: "repeat-forgotten", Defect: "a request that comes again is executed again",
+			Name: "repeat-forgotten", Defect: "a retried request is executed again",
 			By:     []string{"linearizable", "versions"},
 			File:   "fsm/history/dedup.go",
 			Change: []string{"rec, err := c.findAttempt(a, q)", "rec, err := (*table.VersionRecord)(nil), error(nil)"},
 		},
 		{
-			Name: "http-key-ignored", Defect: "the HTTP API gives each attempt a request id of its own, whatever its Idempotency-Key",
+			Name: "http-key-ignored", Defect: "the HTTP API ignores Idempotency-Key, and gives each attempt a new request id",
 			By:        []string{"linearizable", "versions"},
 			File:      "gateway/write.go",
 			Change:    []string{"Nonce: hawser.Nonce(*w.Key)", "Nonce: hawser.NewNonce()"},
@@ -54,12 +54,12 @@ func All() []Mutant {
 			File: "fsm/history/dedup.go", Change: []string{"if expect != nil && *expect != a.Live {", "if expect != nil && *expect > a.Live {"},
 		},
 		{
-			Name: "save-lost", Defect: "one save in fifty is answered and not stored",
+			Name: "save-lost", Defect: "one save in fifty is acknowledged but not stored",
 			By:   []string{"linearizable", "versions"},
 			File: "fsm/history/save.go", Change: []string{"a.Head, a.Changed = rec.Number, true", "a.Head, a.Changed = rec.Number, rec.Number%50 != 0"},
 		},
 		{
-			Name: "fence-unchecked", Defect: "a save under a claim that is over is executed",
+			Name: "fence-unchecked", Defect: "a save under an ended claim is executed",
 			By:   []string{"fencing"},
 			File: "fsm/claim/fence.go", Change: []string{
 				"if live == nil || live.Number != number {\n\t\treturn 0, fencedError(a, live), nil", "if live == nil || live.Number != number {\n\t\treturn number, nil, nil",
@@ -78,34 +78,34 @@ func All() []Mutant {
 			Faults: []string{"pause-client", "kill-client"},
 		},
 		{
-			Name: "time-not-given-again", Defect: "a new leader takes the time of all leases for over",
+			Name: "time-not-given-again", Defect: "a new leader treats all leases as expired",
 			By:   []string{"leases"},
 			File: "cluster/leader/lease/table.go", Change: []string{"t.open(info.ID, info.TTL, now)", "t.open(info.ID, info.TTL, now-info.TTL)"},
 			Faults: []string{"kill-leader", "transfers", "pause-leader"},
 		},
 		{
-			Name: "fence-does-not-rise", Defect: "one grant of a lock in five has the fence of the one before",
+			Name: "fence-does-not-rise", Defect: "one lock grant in five reuses the previous fence",
 			By:     []string{"locks", "semaphores", "watches of holds"},
 			File:   "fsm/claim/acquire.go",
 			Change: []string{"c.State.Grants++", "if c.State.Revision%5 != 0 || c.State.Grants == 0 {\n\t\t\tc.State.Grants++\n\t\t}"},
 		},
 		{
-			Name: "handover-forgotten", Defect: "a claim that is handed over goes to whoever waits first",
+			Name: "handover-forgotten", Defect: "a handed-over claim goes to the first waiter instead of the target",
 			By:   []string{"fencing"},
 			File: "fsm/claim/release.go", Change: []string{"r.Holders[0].Successor = successor", "_ = successor"},
 		},
 		{
-			Name: "open-though-claimed", Defect: "an agent that was unclaimed stays open when it is claimed again",
+			Name: "open-though-claimed", Defect: "an unclaimed agent stays unfenced when it is claimed again",
 			By:   []string{"fencing"},
 			File: "fsm/claim/acquire.go", Change: []string{"a.Fenced, a.Changed = true, true", "a.Fenced, a.Changed = a.Fenced || a.Epoch == 1, true"},
 		},
 		{
-			Name: "place-too-many", Defect: "a semaphore has one place more than it is to have",
+			Name: "place-too-many", Defect: "a semaphore admits one holder more than its capacity",
 			By:   []string{"semaphores", "watches of holds"},
 			File: "fsm/claim/resource.go", Change: []string{"uint64(len(r.Holders)) < r.Capacity", "uint64(len(r.Holders)) < r.Capacity+min(r.Capacity-1, 1)"},
 		},
 		{
-			Name: "claimed-for-two", Defect: "whoever asks for what is free is given also what somebody owns",
+			Name: "claimed-for-two", Defect: "a request for free agents is also granted agents that have an owner",
 			By:   []string{"watches of holds", "fencing"},
 			File: "fsm/claim/free.go", Change: []string{
 				"case a.Live == 0 || a.Busy || l.Held >= maxHolds:", "case a.Live == 0 || l.Held >= maxHolds:", "if agents++; !rec.Busy && len(free) < limit {", "if agents++; (!rec.Busy || true) && len(free) < limit {",
@@ -119,24 +119,24 @@ func All() []Mutant {
 			},
 		},
 		{
-			Name: "transfer-done-again", Defect: "a transaction that is committed is begun again when somebody asks for it again",
+			Name: "transfer-done-again", Defect: "a committed transaction is begun again when it is retried",
 			By:   []string{"bank"},
 			File: "fsm/twophase/begin.go", Change: []string{"\tt, err := c.Txn(b.ID)\n", "\tt, err := c.Txn(b.ID)\n\tif t != nil && t.State == hawser.TxnCommitted {\n\t\tt = nil\n\t}\n"},
 			Faults: []string{"pause-leader"}, Workloads: []string{"bank"},
 		},
 		{
-			Name: "event-left-out", Defect: "a watch leaves an event out now and then",
+			Name: "event-left-out", Defect: "a watch occasionally drops an event",
 			By:   []string{"watches"},
 			File: "cluster/watch/subscription.go", Change: []string{"\t\tif s.matches(e) {\n\t\t\tevents = append(events, *e)", "\t\tif s.matches(e) && e.Number%20 != 0 {\n\t\t\tevents = append(events, *e)"},
 		},
 		{
-			Name: "resume-off-by-one", Defect: "a watch goes on one revision too late",
+			Name: "resume-off-by-one", Defect: "a watch resumes one revision too late",
 			By:   []string{"watches"},
 			File: "cluster/watch/subscription.go", Change: []string{"i := r.after(from)\n", "i := r.after(from + 1)\n"},
 		},
 		{
-			Name: "failure-retried", Defect: "a node goes on after an error of its log",
-			By:   []string{"goes on although a sync failed"},
+			Name: "failure-retried", Defect: "a node keeps running after a log error",
+			By:   []string{"keeps running although a sync failed"},
 			File: "cluster/consensus/failstop.go",
 			Change: []string{
 				"return l.fail(halt.Wrap(reason, where, fmt.Errorf(\"%s: %w\", what, err)))", "return halt.Wrap(reason, where, fmt.Errorf(\"%s: %w\", what, err))",
@@ -154,13 +154,13 @@ func All() []Mutant {
 			Faults: []string{"power-all", "power-one"},
 		},
 		{
-			Name: "wall-clock", Defect: "the cluster's clock is the leader's",
+			Name: "wall-clock", Defect: "the cluster's clock follows the leader's wall clock",
 			By:   []string{"machine time"},
 			File: "cluster/propose/clock.go", Change: []string{"c.now, c.at = next, at\n", "c.now, c.at = unixNano(c.cfg.Wall()), at+0*time.Duration(next)\n"},
 			Faults: []string{"clock-leader", "clock-one"},
 		},
 		{
-			Name: "replica-differs", Defect: "what a replica makes of an entry depends on its own clock",
+			Name: "replica-differs", Defect: "the result of applying an entry depends on the replica's clock",
 			By:   []string{Ended, "replicas are equal", "digests are equal"},
 			File: "fsm/history/save.go", Change: []string{
 				"import (", "import (\n\t\"time\"\n",
@@ -183,7 +183,7 @@ func All() []Mutant {
 			File: "fsm/inbox/message.go", Change: []string{"for _, e := range emit {\n\t\tm :=", "for _, e := range append(emit, emit[:len(emit)*int(1-min(rec.Number%20, 1))]...) {\n\t\tm :="},
 		},
 		{
-			Name: "message-repeat-forgotten", Defect: "a message that a sender sends again is sent again",
+			Name: "message-repeat-forgotten", Defect: "a retried message is delivered twice",
 			By:   []string{"messages"},
 			File: "fsm/inbox/message.go", Change: []string{
 				"case s.ID.Sequence == session.sequence && digest == session.digest:\n\t\treturn c.sentBefore(s, session), nil", "case s.ID.Sequence == session.sequence && digest == session.digest && session.sequence == 0:\n\t\treturn c.sentBefore(s, session), nil",
@@ -200,27 +200,27 @@ func All() []Mutant {
 			},
 		},
 		{
-			Name: "effect-not-asked", Defect: "an effect of which nobody knows whether it has run is run again with every policy",
+			Name: "effect-not-asked", Defect: "an effect with an unknown outcome is run again under every policy",
 			By:   []string{"effects"},
 			File: "fsm/effect/begin.go", Change: []string{"e.state == hawser.EffectOpen && b.Policy == hawser.OnUnknownRetry:", "e.state == hawser.EffectOpen:"},
 		},
 		{
-			Name: "effect-end-lost", Defect: "a save makes its version and not the end of the effect",
+			Name: "effect-end-lost", Defect: "a save stores its version but not the effect's outcome",
 			By:   []string{"effects"},
 			File: "fsm/effect/finish.go", Change: []string{"func (f *Effects) Saved(ends []EffectEnd, version uint64) error {\n", "func (f *Effects) Saved(ends []EffectEnd, version uint64) error {\n\tif version%10 == 0 {\n\t\tends = nil\n\t}\n"},
 		},
 		{
-			Name: "fork-forgets-effects", Defect: "a fork does not know what its source has begun",
+			Name: "fork-forgets-effects", Defect: "a fork does not inherit the effects that its source began",
 			By:   []string{"effects"},
 			File: "fsm/effect/lineage.go", Change: []string{"if err != nil || parent == 0 {\n\t\treturn err\n\t}\n\tj := &", "if err != nil || parent >= 0 {\n\t\treturn err\n\t}\n\tj := &"},
 		},
 		{
-			Name: "rollback-not-told", Defect: "a restore after a rollback does not tell of the effects after what it went back to",
+			Name: "rollback-not-told", Defect: "a restore after a rollback does not report the effects after the rollback's target",
 			By:   []string{"effects"},
 			File: "fsm/effect/lineage.go", Change: []string{"if a.Journal == 0 {\n\t\treturn nil\n\t}\n\tj, err := c.journal(a.Journal)", "if a.Journal >= 0 {\n\t\treturn nil\n\t}\n\tj, err := c.journal(a.Journal)"},
 		},
 		{
-			Name: "cut-of-now", Defect: "a cut has of its second agent the version before the one that is current",
+			Name: "cut-of-now", Defect: "a cut records the previous version of its second agent instead of the current one",
 			By:   []string{"cuts"},
 			File: "fsm/cut/make.go", Change: []string{
 				"rec, err := c.Record(a.ID, a.Live)", "rec, err := c.Record(a.ID, max(1, a.Live-uint64(min(i, 1))))",
@@ -233,44 +233,44 @@ func All() []Mutant {
 			File: "fsm/cut/rollback.go", Change: []string{"\t\tif s.problem, err = c.cutProblem(s.a, s.number); err != nil {", "\t\tif i == 1 {\n\t\t\tdefer func() { s.number = s.a.Live }()\n\t\t}\n\t\tif s.problem, err = c.cutProblem(s.a, s.number); err != nil {"},
 		},
 		{
-			Name: "rollback-repeat-forgotten", Defect: "a rollback to a cut that is asked for again is done again",
+			Name: "rollback-repeat-forgotten", Defect: "a retried rollback to a cut is executed again",
 			By:   []string{"cuts"},
 			File: "fsm/cut/rollback.go", Change: []string{"if k.rollbacks[i].nonce == q.Request.Nonce {", "if k.rollbacks[i].nonce == q.Request.Nonce && i < 0 {"},
 			Faults: []string{"kill-leader", "pause-leader", "unplug-leader"}, Workloads: []string{"cuts"},
 		},
 		{
-			Name: "archive-behind", Defect: "an archive leaves the newest version of an agent out now and then",
+			Name: "archive-behind", Defect: "an archive occasionally omits an agent's newest version",
 			By:   []string{"archives"},
 			File: "fsm/history/export.go", Change: []string{
 				"func (x *exporter) agent(ctx context.Context, id hawser.AgentID, a table.AgentRecord) error {\n", "func (x *exporter) agent(ctx context.Context, id hawser.AgentID, a table.AgentRecord) error {\n\tif a.Live > 1 && a.Versions > 1 && a.Head%3 == 0 {\n\t\ta.Head, a.Live, a.Versions = a.Head-1, a.Live-1, a.Versions-1\n\t}\n",
 			},
 		},
 		{
-			Name: "version-denied", Defect: "a version that is there is not found now and then",
+			Name: "version-denied", Defect: "an existing version is occasionally not found",
 			By:     []string{"versions"},
 			File:   "cluster/service/restore.go",
 			Change: []string{"\tversion, path, err := view.Path(agent, r.GetVersion())\n", "\tversion, path, err := view.Path(agent, r.GetVersion())\n\tif r.GetVersion() != 0 && view.Info().Revision%4 == 0 {\n\t\terr = hawser.ErrNotFound\n\t}\n"},
 		},
 		{
-			Name: "restore-corrupt", Defect: "a restore says now and then that what is there is corrupt",
+			Name: "restore-corrupt", Defect: "a restore occasionally reports an intact version as corrupt",
 			By:     []string{"nothing is corrupt"},
 			File:   "cluster/service/restore.go",
 			Change: []string{"\terr = restore.all(path.Places[held:], held == 0, first)\n", "\terr = restore.all(path.Places[held:], held == 0, first)\n\tif first.GetHeader().GetRevision()%20 == 0 {\n\t\terr = hawser.ErrCorrupt\n\t}\n"},
 		},
 		{
-			Name: "save-denied", Defect: "a save is told now and then that there is no such agent",
+			Name: "save-denied", Defect: "a save occasionally fails with not found",
 			By:     []string{"versions"},
 			File:   "cluster/service/save.go",
 			Change: []string{"func (s *Service) Save(ctx context.Context, r *hawserv1.SaveRequest) (*hawserv1.SaveResponse, error) {\n", "func (s *Service) Save(ctx context.Context, r *hawserv1.SaveRequest) (*hawserv1.SaveResponse, error) {\n\tif n := r.GetRequest().GetNonce(); len(n) > 0 && n[0]%5 == 0 && len(r.GetAgent().GetName()) > 9 && r.GetAgent().GetName()[:9] == \"register/\" {\n\t\treturn nil, hawser.ErrNotFound\n\t}\n"},
 		},
 		{
-			Name: "archive-stale", Defect: "a node archives what it has, without asking the others whether that is up to date",
+			Name: "archive-stale", Defect: "a node writes an archive without confirming that it is up to date",
 			By:   []string{"revisions follow real time"},
 			File: "cluster/service/archive.go", Change: []string{"s.exportView(ctx, r.GetRead())", "s.exportView(ctx, &hawserv1.ReadOptions{Consistency: hawserv1.Consistency_CONSISTENCY_STALE})"},
 			Faults: []string{"pause-one", "cut-one", "slow-links"}, Workloads: []string{"archives", "register"},
 		},
 		{
-			Name: "repeat-forgotten-by-successor", Defect: "a request that comes again after a new leader has begun is executed again",
+			Name: "repeat-forgotten-by-successor", Defect: "a request that is retried after a leader change is executed again",
 			By:   []string{"linearizable", "versions"},
 			File: "fsm/history/dedup.go", Change: []string{
 				"const dedupWindow = 64\n", "const dedupWindow = 64\n\nvar termBegan = map[uint64]uint64{}\n",
@@ -280,7 +280,7 @@ func All() []Mutant {
 			Faults: []string{"pause-leader", "unplug-leader", "transfers"}, Workloads: []string{"register"},
 		},
 		{
-			Name: "revocation-ignored", Defect: "a token stays good after it was revoked",
+			Name: "revocation-ignored", Defect: "a token stays valid after it was revoked",
 			By:   []string{"identities"},
 			File: "cluster/authz/guard.go", Change: []string{
 				"\tg.current.Store(newPolicy(record))\n\tg.loadedAt", "\tnext := newPolicy(record)\n\tfor hash, token := range g.current.Load().tokens {\n\t\tnext.tokens[hash] = token\n\t}\n\tg.current.Store(next)\n\tg.loadedAt",
@@ -288,25 +288,25 @@ func All() []Mutant {
 			Workloads: []string{"identities"},
 		},
 		{
-			Name: "rules-may-be-old", Defect: "a node that stood still, or has just begun, lets read by the rules that it had",
+			Name: "rules-may-be-old", Defect: "a node that was paused or has just started authorizes reads with stale rules",
 			By:   []string{"identities"},
 			File: "cluster/authz/freshness.go", Change: []string{"return c.checkLocked() || time.Since(c.leaderlessSince) < maxBehind", "return c.checkLocked() && c.leaderlessSince.After(c.lastCheck)"},
 			Faults: []string{"pause-one", "kill-one"}, Workloads: []string{"identities"},
 		},
 		{
-			Name: "http-loss-hidden", Defect: "the HTTP API does not tell an owner that its claim was taken away",
+			Name: "http-loss-hidden", Defect: "the HTTP API does not notify an owner that its claim was revoked",
 			Test: "TestRenew_TellsWhatWasTakenAway",
 			File: "gateway/lease.go", Change: []string{"range resp.GetEnded()", "range resp.GetEnded()[:0]"},
 		},
 		{
-			Name: "heartbeats-overtake", Defect: "raft deals with heartbeats beside the goroutine that runs elections",
+			Name: "heartbeats-overtake", Defect: "raft handles heartbeats concurrently with the goroutine that runs elections",
 			Test: "TestTransport_HeartbeatsDoNotRaceWithElections",
 			File: "cluster/consensus/transport.go", Change: []string{
 				"func (t *transport) SetHeartbeatHandler(func(raft.RPC)) {}", "func (t *transport) SetHeartbeatHandler(handle func(raft.RPC)) { t.NetworkTransport.SetHeartbeatHandler(handle) }",
 			},
 		},
 		{
-			Name: "expires-by-old-term", Defect: "a lease expires by the time of a leader that another one has followed",
+			Name: "expires-by-old-term", Defect: "a lease expires on the timer of a deposed leader",
 			Test: "TestEndLease_ByTheTimeOfALeader",
 			File: "fsm/claim/lease.go", Change: []string{"case l.IsOpen() && e.Term != 0 && e.Term != c.State.LeaderTerm:", "case l.IsOpen() && e.Term != 0 && e.Term > c.State.LeaderTerm+1<<40:"},
 		},
@@ -316,8 +316,8 @@ func All() []Mutant {
 			File: "cluster/leader/lease/table.go", Change: []string{"\t\t\tm.lease.state = closing\n", "\t\t\tm.lease.state = open\n"},
 		},
 		{
-			Name: "log-end-unchecked", Defect: "a node whose log has lost its end goes on with what is left",
-			By:   []string{"has lost the end of its log, and goes on"},
+			Name: "log-end-unchecked", Defect: "a node whose log has lost its tail keeps running",
+			By:   []string{"has lost the end of its log, but keeps running"},
 			File: "cluster/consensus/logstore.go", Change: []string{
 				"if at.index > last {", "if at.index > last && false {", "if at.index >= s.first {", "if at.index >= s.first && at.index <= last {",
 			},

@@ -37,7 +37,7 @@ type Mutant struct {
 }
 
 // Ended is the detector name for a node exit that no fault explains.
-const Ended = "the end of a node"
+const Ended = "a node's exit"
 
 // Root returns the module's root directory, to which the mutants' files are relative.
 func Root(ctx context.Context) (string, error) {
@@ -80,7 +80,7 @@ func (m Mutant) Fails(ctx context.Context, root, dir string) (bool, error) {
 	}
 	out, err := test()
 	if err == nil && !strings.Contains(out, "--- PASS: "+m.Test) {
-		err = errors.New("it was not run")
+		err = errors.New("the test did not run")
 	}
 	if err != nil {
 		return false, fmt.Errorf("mutant %s: %s without the defect: %w\n%s", m.Name, m.Test, err, out)
@@ -111,7 +111,7 @@ func (m Mutant) texts(root string) (sound, changed string, err error) {
 	changed = string(source)
 	for i := 0; i+1 < len(m.Change); i += 2 {
 		if n := strings.Count(changed, m.Change[i]); n != 1 {
-			return "", "", fmt.Errorf("mutant %s: %s has %d times, and not once: %s", m.Name, m.File, n, m.Change[i])
+			return "", "", fmt.Errorf("mutant %s: %s has %d matches, expected one: %s", m.Name, m.File, n, m.Change[i])
 		}
 		changed = strings.Replace(changed, m.Change[i], m.Change[i+1], 1)
 	}

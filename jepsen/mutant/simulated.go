@@ -8,13 +8,13 @@ package mutant
 func Simulated() []Mutant {
 	return []Mutant{
 		{
-			Name: "snapshot-unflushed", Defect: "the log is cut off before the state is on the disk",
+			Name: "snapshot-unflushed", Defect: "the log is truncated before the state is on disk",
 			By:   []string{Ended},
 			File: "cluster/consensus/fsm.go", Change: []string{`"flush", p.f.machine.Flush)`, `"flush", func() error { return nil })`},
 			Faults: []string{"kill-one"},
 		},
 		{
-			Name: "log-name-unsynced", Defect: "the directory of a new file of the log is not synced",
+			Name: "log-name-unsynced", Defect: "the directory of a new log file is not synced",
 			By:   []string{Ended, "versions", "linearizable"},
 			File: "cluster/consensus/wal_fs.go", Change: []string{"err = f.syncName()", "err = nil"},
 			Faults: []string{"power-all", "power-one"},
@@ -32,7 +32,7 @@ func Simulated() []Mutant {
 			Faults: []string{"pause-leader"},
 		},
 		{
-			Name: "last-fence-good", Defect: "the fence of the owner before the present one is good",
+			Name: "last-fence-good", Defect: "the previous owner's fence is accepted",
 			By:   []string{"fencing"},
 			File: "fsm/claim/fence.go", Change: []string{"live == nil || live.Number != number {", "live == nil || live.Number > number+2 {"},
 		},
@@ -63,13 +63,13 @@ func Simulated() []Mutant {
 			Faults: []string{"resets", "kill-one"},
 		},
 		{
-			Name: "unknown-told-as-failed", Defect: "a client reports a save as failed whose answer was lost",
+			Name: "unknown-told-as-failed", Defect: "a client reports a save as failed when its response was lost",
 			By:   []string{"versions", "linearizable"},
 			File: "client/retry.go", Change: []string{"return &hawser.UnknownOutcomeError{RequestID: cl.id, Err: cause}", "return hawser.ErrUnavailable"},
 			Faults: []string{"lost-answers", "unplug-clients", "power-all"},
 		},
 		{
-			Name: "fence-not-needed", Defect: "an agent that was claimed takes saves without a fence while nobody owns it",
+			Name: "fence-not-needed", Defect: "a previously claimed agent accepts saves without a fence while it has no owner",
 			By:   []string{"fencing"},
 			File: "fsm/claim/fence.go", Change: []string{"(by.Force || !a.Fenced) {", "(by.Force || !a.Fenced || !a.Busy) {"},
 		},

@@ -22,7 +22,7 @@ func anyClientProcess(r *testcluster.Cluster, rng *rand.Rand) (*clientproc.Group
 			return r.ClientProcesses[i], nil
 		}
 	}
-	return nil, errors.New("no client runs in a process of its own")
+	return nil, errors.New("no client runs in a separate process")
 }
 
 // killClient kills a client process with SIGKILL. Healing starts a new one.
@@ -36,7 +36,7 @@ func killClient() Fault {
 		if err := c.Kill(); err != nil {
 			return ActiveFault{}, err
 		}
-		proof := evidence(func() bool { return process != c.Process() }, "no other process has come after it")
+		proof := evidence(func() bool { return process != c.Process() }, "the process was not replaced")
 		return ActiveFault{What: fmt.Sprintf("kill -9 of the clients %s", c.Name), Heal: func(context.Context) error { return c.Start() }, Proof: proof}, nil
 	}}
 }
@@ -58,7 +58,7 @@ func pauseClient() Fault {
 func pauseResource() Fault {
 	return Fault{Name: "pause-judge", Inject: func(_ context.Context, r *testcluster.Cluster, _ *rand.Rand) (ActiveFault, error) {
 		if r.Resource == nil {
-			return notInjected("no resource is guarded")
+			return notInjected("no fenced resource is running")
 		}
 		return freeze(r.Resource.Process(), "the resource that locks guard")
 	}}

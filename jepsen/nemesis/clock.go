@@ -38,7 +38,7 @@ func clockJump(target chooser) Fault {
 			err = c.Set(offset)
 		}
 		if errors.Is(err, fs.ErrNotExist) || err != nil && !r.Running(i) {
-			return notInjected("%s has ended", names([]int{i}))
+			return notInjected("%s has exited", names([]int{i}))
 		}
 		if err != nil {
 			return ActiveFault{}, err

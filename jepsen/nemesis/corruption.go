@@ -60,7 +60,7 @@ type damage struct {
 }
 
 // errEmpty is returned for a file that has no data to corrupt.
-var errEmpty = errors.New("there is nothing in the file")
+var errEmpty = errors.New("the file is empty")
 
 // flip flips a random bit of a file, ignoring trailing zeros.
 func flip(path string, rng *rand.Rand) (damage, error) {
@@ -100,7 +100,7 @@ func truncate(path string, rng *rand.Rand) (damage, error) {
 		is, err := os.Stat(path)
 		return err == nil && os.SameFile(info, is) && is.Size() <= size
 	}
-	return damage{fmt.Sprintf("cut off after %d bytes of %d", size, len(text)), there}, nil
+	return damage{fmt.Sprintf("truncated to %d of %d bytes", size, len(text)), there}, nil
 }
 
 // lose removes a file.

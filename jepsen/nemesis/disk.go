@@ -21,7 +21,7 @@ func power(target chooser) Fault {
 	return Fault{Name: "power-" + target.name, Disks: true, Inject: func(ctx context.Context, r *testcluster.Cluster, rng *rand.Rand) (ActiveFault, error) {
 		nodes := target.choose(ctx, r, rng)
 		if !r.Risk(nodes...) {
-			return notInjected("another node has lost data, or may")
+			return notInjected("another node has lost data or is about to")
 		}
 		if err := killAll(r, nodes); err != nil {
 			return ActiveFault{}, err
@@ -39,7 +39,7 @@ func power(target chooser) Fault {
 			r.Safe(nodes...)
 			return startAgain(r, nodes)
 		}
-		proof := evidence(func() bool { return lost != 0 }, "nothing was lost: it was no more than a kill")
+		proof := evidence(func() bool { return lost != 0 }, "nothing was lost, so the fault was only a kill")
 		return ActiveFault{What: what, Heal: heal, Proof: proof}, nil
 	}}
 }
@@ -63,7 +63,7 @@ func syncError(name string, times int, target chooser) Fault {
 			// Another fault may have ended the process, or started the next one.
 			for end := time.Now().Add(exitTimeout); failed && r.Process(i) == p && r.Running(i) && !r.Stuck(i); {
 				if time.Now().After(end) {
-					return &testcluster.BehaviorError{What: names([]int{i}) + " goes on although a sync failed"}
+					return &testcluster.BehaviorError{What: names([]int{i}) + " keeps running although a sync failed"}
 				}
 				async.Sleep(ctx, 10*time.Millisecond)
 			}
@@ -126,7 +126,7 @@ func disk(name, what string, set diskSwitch, seen func(faultfs.Counts) uint64, t
 }
 
 func hungDisk(target chooser) Fault {
-	return disk("hung-disk", "no sync of %s ends", hungSyncs, func(c faultfs.Counts) uint64 { return c.HungSyncs }, target)
+	return disk("hung-disk", "syncs of %s hang", hungSyncs, func(c faultfs.Counts) uint64 { return c.HungSyncs }, target)
 }
 
 func fullDisk(target chooser) Fault {

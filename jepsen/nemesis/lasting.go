@@ -36,7 +36,7 @@ type Lasting struct {
 func (l Lasting) Begin(ctx context.Context, r *testcluster.Cluster, rng *rand.Rand) (ActiveFault, error) {
 	leader := r.Leader(ctx)
 	if leader < 0 || leader >= r.Size() {
-		return ActiveFault{}, errors.New("no node leads")
+		return ActiveFault{}, errors.New("there is no leader")
 	}
 	core, outside := l.split(rng.Perm(r.Size()), leader)
 	return l.begin(r, core, outside)

@@ -33,10 +33,10 @@ func lostWrites() Fault {
 	return Fault{Name: "lost-writes-one", Network: true, Disks: true, Inject: func(ctx context.Context, r *testcluster.Cluster, rng *rand.Rand) (ActiveFault, error) {
 		i := exposed.choose(ctx, r, rng)[0]
 		if !r.Risk(i) {
-			return notInjected("another node has lost data, or may")
+			return notInjected("another node has lost data or is about to")
 		}
 		l := &lyingDisk{rig: r, node: i, files: []string{"data/wal/*.wal"}, renewals: r.Replacements(i)}
-		what := fmt.Sprintf("syncs of the log of %s are lies", names([]int{i}))
+		what := fmt.Sprintf("syncs of the log of %s are silently dropped", names([]int{i}))
 		if l.undetectable = rng.IntN(3) == 0; l.undetectable {
 			l.files = append(l.files, "data/wal/mark")
 			what += ", and its mark is lost too"
@@ -127,12 +127,12 @@ func (l *lyingDisk) restartAlone(ctx context.Context) error {
 	for l.rig.Running(l.node) {
 		if lastIndex(ctx, l.rig, l.node) != 0 {
 			if l.outcome = "unnoticed"; !l.undetectable {
-				return &testcluster.BehaviorError{What: names([]int{l.node}) + " has lost the end of its log, and goes on"}
+				return &testcluster.BehaviorError{What: names([]int{l.node}) + " has lost the end of its log, but keeps running"}
 			}
 			return nil
 		}
 		if !async.Sleep(ctx, 20*time.Millisecond) {
-			return &testcluster.BehaviorError{What: names([]int{l.node}) + " neither opens its log nor refuses it"}
+			return &testcluster.BehaviorError{What: names([]int{l.node}) + " neither opens nor rejects its log"}
 		}
 	}
 	l.outcome = fmt.Sprintf("refused (%d)", l.rig.Process(l.node).ExitCode())

@@ -34,7 +34,7 @@ func transfers() Fault {
 			return conn.Close()
 		})
 		proof := evidence(func() bool { return made != 0 }, "no transfer succeeded")
-		return ActiveFault{What: "the leadership is handed on every 300 ms", Heal: heal, Proof: proof}, nil
+		return ActiveFault{What: "leadership is transferred every 300 ms", Heal: heal, Proof: proof}, nil
 	}}
 }
 
@@ -84,7 +84,7 @@ func addRemove() Fault {
 			}
 			return r.RestoreMembership(ctx)
 		}
-		proof := evidence(func() bool { return voted }, "it did not become a voter in time")
+		proof := evidence(func() bool { return voted }, "the node did not become a voter in time")
 		return ActiveFault{What: what, Heal: stop, Finish: finish, Proof: proof}, nil
 	}}
 }
@@ -126,7 +126,7 @@ func awaitMember(ctx context.Context, r *testcluster.Cluster, cluster *client.Cl
 			return err
 		}
 		if !slices.ContainsFunc(members, func(m client.Member) bool { return m.ID == s.Self.ID }) {
-			return fmt.Errorf("%s is no member yet", s.Self.ID)
+			return fmt.Errorf("%s is not a member yet", s.Self.ID)
 		}
 		id = s.Self.ID
 		return nil

@@ -188,7 +188,7 @@ func (n *Nemesis) recordEnd(i *injection) {
 		i.err = fmt.Errorf("heal %s: %w", i.What, i.err)
 	} else if i.Proof != nil {
 		if unproven := i.Proof(); unproven != nil {
-			text = fmt.Sprintf("no effect was seen: %v", unproven)
+			text = fmt.Sprintf("no effect observed: %v", unproven)
 		}
 	}
 	if i.Outcome != nil {
@@ -269,7 +269,7 @@ func Choose(names []string) ([]Fault, error) {
 			for _, f := range all {
 				known = append(known, f.Name)
 			}
-			return nil, fmt.Errorf("there is no fault %q; there are %s", name, strings.Join(known, ", "))
+			return nil, fmt.Errorf("unknown fault %q; expected one of %s", name, strings.Join(known, ", "))
 		}
 		chosen = append(chosen, all[i])
 	}

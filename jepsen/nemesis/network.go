@@ -38,7 +38,7 @@ func degradeLinks(r *testcluster.Cluster, what string, links [][2]int, how fault
 func packetsAffected(r *testcluster.Cluster, links [][2]int) func() error {
 	hurt := func() uint64 { return r.Network.Lost(links...) + r.Network.Delayed(links...) }
 	before := hurt()
-	return evidence(func() bool { return hurt() != before }, "no packet was lost or held back")
+	return evidence(func() bool { return hurt() != before }, "no packet was lost or delayed")
 }
 
 var cut = faultnet.Quality{Cut: true}
@@ -90,9 +90,9 @@ func oneWay(target chooser) Fault {
 		mute := rng.IntN(2) == 0
 		links := across([]int{i}, hostsExcept(i, r.Hosts()), mute, !mute)
 		if mute {
-			return links, fmt.Sprintf("nothing that %s sends arrives at the others", names([]int{i}))
+			return links, fmt.Sprintf("all packets from %s to the others are dropped", names([]int{i}))
 		}
-		return links, fmt.Sprintf("nothing that the others send arrives at %s", names([]int{i}))
+		return links, fmt.Sprintf("all packets from the others to %s are dropped", names([]int{i}))
 	})
 }
 
@@ -127,6 +127,6 @@ func move(target chooser) Fault {
 				return onlyRestart(r, "each node has one address here", nodes...)
 			}
 		}
-		return ActiveFault{What: fmt.Sprintf("%s begin again at other addresses", names(nodes)), Heal: restart(r, nodes...)}, nil
+		return ActiveFault{What: fmt.Sprintf("%s restart at new addresses", names(nodes)), Heal: restart(r, nodes...)}, nil
 	}}
 }

@@ -69,7 +69,7 @@ func electable(r *testcluster.Cluster) bool {
 }
 
 // errNoLeader is returned when a fault targets the leader and no node claims to be the leader.
-var errNoLeader = errors.New("no node leads")
+var errNoLeader = errors.New("there is no leader")
 
 // node chooses one node.
 func (c chooser) node(ctx context.Context, r *testcluster.Cluster, rng *rand.Rand) (int, error) {
@@ -85,7 +85,7 @@ func kill(target chooser) Fault {
 	return Fault{Name: "kill-" + target.name, Inject: func(ctx context.Context, r *testcluster.Cluster, rng *rand.Rand) (ActiveFault, error) {
 		nodes := slices.DeleteFunc(target.choose(ctx, r, rng), func(i int) bool { return !r.Running(i) })
 		if len(nodes) == 0 {
-			return notInjected("no node runs that can be killed")
+			return notInjected("no running node to kill")
 		}
 		if err := killAll(r, nodes); err != nil {
 			return ActiveFault{}, err
@@ -116,7 +116,7 @@ func rolling() Fault {
 			}
 			return nil
 		}
-		proof := evidence(func() bool { return stopped != 0 }, "no node ran that could be stopped")
+		proof := evidence(func() bool { return stopped != 0 }, "no running node to stop")
 		return ActiveFault{What: "every node is stopped and started again", Heal: heal, Proof: proof}, nil
 	}}
 }
@@ -126,7 +126,7 @@ func pause(target chooser) Fault {
 	return Fault{Name: "pause-" + target.name, Inject: func(ctx context.Context, r *testcluster.Cluster, rng *rand.Rand) (ActiveFault, error) {
 		nodes := slices.DeleteFunc(target.choose(ctx, r, rng), func(i int) bool { return !r.Running(i) })
 		if len(nodes) == 0 {
-			return notInjected("no node runs that can be paused")
+			return notInjected("no running node to pause")
 		}
 		return pauseAll(r, nodes)
 	}}
@@ -174,7 +174,7 @@ func starve(target chooser) Fault {
 			}
 			return nil
 		})
-		proof := evidence(func() bool { return cycles != 0 }, "it was never stopped")
+		proof := evidence(func() bool { return cycles != 0 }, "the node was never paused")
 		return ActiveFault{What: fmt.Sprintf("%s runs for a fifth of the time", names([]int{i})), Heal: heal, Proof: proof}, nil
 	}}
 }

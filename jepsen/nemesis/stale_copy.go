@@ -25,7 +25,7 @@ func putBack() Fault {
 	return Fault{Name: "put-back-one", Disks: true, Inject: func(ctx context.Context, r *testcluster.Cluster, rng *rand.Rand) (ActiveFault, error) {
 		i := exposed.choose(ctx, r, rng)[0]
 		if !r.Risk(i) {
-			return notInjected("another node has lost data, or may")
+			return notInjected("another node has lost data or is about to")
 		}
 		c := &staleCopy{rig: r, node: i, renewals: r.Replacements(i)}
 		if err := r.Kill(i); err != nil {
@@ -38,9 +38,9 @@ func putBack() Fault {
 		} else if err != nil {
 			return ActiveFault{}, err
 		}
-		proof := evidence(func() bool { return c.done }, "the copy was not put back")
+		proof := evidence(func() bool { return c.done }, "the copy was not restored")
 		return ActiveFault{
-			What: fmt.Sprintf("%s gets back its files of now", names([]int{i})), Heal: restart(r, i),
+			What: fmt.Sprintf("%s is later reverted to a copy of its current files", names([]int{i})), Heal: restart(r, i),
 			Finish: c.finish, Proof: proof, Outcome: func() string { return c.outcome },
 		}, nil
 	}}

@@ -55,7 +55,7 @@ func throttleDisks() Fault {
 			}
 			return nil
 		}
-		return ActiveFault{What: fmt.Sprintf("every disk writes %d KiB a second", narrowDisk>>10), Heal: heal, Proof: proof}, nil
+		return ActiveFault{What: fmt.Sprintf("every disk writes %d KiB per second", narrowDisk>>10), Heal: heal, Proof: proof}, nil
 	}}
 }
 
@@ -80,7 +80,7 @@ func throttleLinks() Fault {
 			defer restore()
 			return awaitCatchUp(ctx, r, i)
 		}
-		what := fmt.Sprintf("%s is down, and catches up over links of %d KiB a second", names([]int{i}), narrowLink>>10)
+		what := fmt.Sprintf("%s is down, and catches up over links of %d KiB per second", names([]int{i}), narrowLink>>10)
 		return ActiveFault{What: what, Heal: heal, Finish: finish}, nil
 	}}
 }
@@ -101,7 +101,7 @@ func awaitCatchUp(ctx context.Context, r *testcluster.Cluster, i int) error {
 			return nil
 		}
 		if !async.Sleep(ctx, retryDelay) {
-			return &testcluster.BehaviorError{What: fmt.Sprintf("%s got %d entries over a narrow link in %s", names([]int{i}), last-first, followsWithin)}
+			return &testcluster.BehaviorError{What: fmt.Sprintf("%s received %d entries over a throttled link in %s", names([]int{i}), last-first, followsWithin)}
 		}
 	}
 }

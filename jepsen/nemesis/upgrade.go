@@ -23,9 +23,9 @@ func upgrade() Fault {
 		program := r.Other()
 		switch {
 		case program == r.Previous:
-			return notInjected("all nodes have the new version already")
+			return notInjected("all nodes already run the new version")
 		case r.Size() < 2:
-			return notInjected("there is no other node that keeps the old version")
+			return notInjected("no other node would keep the old version")
 		}
 		order := rng.Perm(r.Size())
 		first, wentBack := order[:1+rng.IntN(r.Size()-1)], 0
@@ -64,11 +64,11 @@ func upgrade() Fault {
 				}
 			}
 			if wentBack == 0 {
-				return errors.New("no node went back")
+				return errors.New("no node was downgraded")
 			}
 			return nil
 		}
-		what := fmt.Sprintf("%s go on with %s, then back, then all", names(first), program)
+		what := fmt.Sprintf("%s are upgraded to %s and downgraded, then all nodes are upgraded", names(first), program)
 		return ActiveFault{What: what, Heal: restart(r, order...), Finish: finish, Proof: proof}, nil
 	}}
 }
@@ -94,7 +94,7 @@ func awaitFeatureLevel(ctx context.Context, r *testcluster.Cluster) error {
 			return nil
 		}
 		if !async.Sleep(ctx, 200*time.Millisecond) {
-			return &testcluster.BehaviorError{What: fmt.Sprintf("all nodes know feature level %d, and the cluster stays at %d", known, s.FeatureLevel), Err: errors.Join(err, ctx.Err())}
+			return &testcluster.BehaviorError{What: fmt.Sprintf("all nodes support feature level %d, but the cluster stays at %d", known, s.FeatureLevel), Err: errors.Join(err, ctx.Err())}
 		}
 	}
 }

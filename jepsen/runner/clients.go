@@ -109,7 +109,7 @@ func (t *Runner) startClients(ctx context.Context, group *sync.WaitGroup) {
 		group.Go(func() {
 			conn, err := workload.Dial(ctx, t.Recorder, t.Site, w, id, endpoints, more...)
 			if err != nil {
-				t.Log.Error("a client did not begin", "workload", w.Name(), "client", id, "error", err)
+				t.Log.Error("a client failed to start", "workload", w.Name(), "client", id, "error", err)
 				return
 			}
 			defer func() { _ = conn.Close() }()

@@ -53,7 +53,7 @@ func (t *Runner) finish(ctx context.Context) error {
 	for _, w := range t.Workloads {
 		if last, ok := w.(workload.Finisher); ok {
 			if err := last.Finish(ctx, conn); err != nil {
-				return fmt.Errorf("what there is in the end of %s: %w", w.Name(), err)
+				return fmt.Errorf("read the final state of %s: %w", w.Name(), err)
 			}
 		}
 	}
@@ -81,12 +81,12 @@ func (t *Runner) finalState(ctx context.Context, ops []history.Op) (check.Final,
 			err = closeErr
 		}
 		if err != nil {
-			return nil, nil, fmt.Errorf("what node %s has: %w", n.Name, err)
+			return nil, nil, fmt.Errorf("read the final state of node %s: %w", n.Name, err)
 		}
 	}
 	for name, w := range t.watchers {
 		if delivered[name], err = w.Deliveries(ctx, last); err != nil {
-			return nil, nil, &BehaviorError{What: "watcher " + name + " does not come to the end", Err: err}
+			return nil, nil, &BehaviorError{What: "watcher " + name + " does not reach the last event", Err: err}
 		}
 	}
 	return final, delivered, nil
@@ -156,7 +156,7 @@ func (t *Runner) checkContents(ctx context.Context) (check.Verdict, error) {
 	v := check.Contents(restored, t.final)
 	for i, err := range errs {
 		if err != nil {
-			v.Inconclusive = fmt.Sprintf("node %s has given %d versions within %s, and not all heads: %v", nodes[i].Name, len(got[i]), RecoverTime, err)
+			v.Inconclusive = fmt.Sprintf("node %s returned only %d versions within %s, and not all heads: %v", nodes[i].Name, len(got[i]), RecoverTime, err)
 		}
 	}
 	return v, nil
@@ -196,7 +196,7 @@ func (t *Runner) checkDigests(ctx context.Context) (check.Verdict, error) {
 		case err != nil:
 			return v, err
 		case differs != 0:
-			v.Violations = append(v.Violations, fmt.Sprintf("node %s has found that replicas differ; see its log", node.Name))
+			v.Violations = append(v.Violations, fmt.Sprintf("node %s detected that replicas differ; see its log", node.Name))
 		}
 	}
 	return v, nil

@@ -34,7 +34,7 @@ func (t *tally) add(o outcome) {
 
 // String summarizes the amount of work and the simulation speed.
 func (t *tally) String() string {
-	return fmt.Sprintf("%d faults, %d operations, %s of virtual time in %s of processor time (%.1f to 1)",
+	return fmt.Sprintf("%d faults, %d operations, %s of virtual time in %s of CPU time (%.1f to 1)",
 		t.faults, t.ops, t.virtual.Round(time.Second), t.cpu.Round(100*time.Millisecond), t.virtual.Seconds()/t.cpu.Seconds())
 }
 

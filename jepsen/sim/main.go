@@ -79,17 +79,17 @@ func parse(args []string) (*options, error) {
 	o := new(options)
 	flags := flag.NewFlagSet("sim", flag.ContinueOnError)
 	flags.Uint64Var(&o.seed, "seed", rand.Uint64N(1e9), "the first seed")
-	flags.IntVar(&o.order, "order", 0, "another number gives the same plan another history")
-	flags.IntVar(&o.seeds, "seeds", 1, "how many seeds to run, one after the other; with -mutants, at most for each")
+	flags.IntVar(&o.order, "order", 0, "scheduling order; a different number gives a different history for the same plan")
+	flags.IntVar(&o.seeds, "seeds", 1, "number of consecutive seeds to run; with -mutants, the maximum per mutant")
 	flags.DurationVar(&o.duration, "duration", time.Minute, "virtual time of work and faults for each seed")
-	flags.IntVar(&o.pace, "pace", world.DefaultPace, "clients pause so many times as long as in jepsen; 1 is the full load")
-	flags.IntVar(&o.drift, "drift", -1, fmt.Sprintf("monotonic clocks are up to so many percent slow; with -1 each seed draws 0 or %d", world.MaxDrift))
-	flags.Func("workloads", "separated by commas (default: two for each seed): "+strings.Join(world.Workloads(), ", "), o.setWorkloads)
-	flags.Func("faults", "none, or faults such as cut-leader@12.5s+3s, or kinds to draw from, separated by commas (default: some for each seed): "+
+	flags.IntVar(&o.pace, "pace", world.DefaultPace, "factor by which clients pause longer than in jepsen; 1 is full load")
+	flags.IntVar(&o.drift, "drift", -1, fmt.Sprintf("maximum slowdown of monotonic clocks, in percent; with -1 each seed picks 0 or %d", world.MaxDrift))
+	flags.Func("workloads", "comma-separated workloads (default: two per seed): "+strings.Join(world.Workloads(), ", "), o.setWorkloads)
+	flags.Func("faults", "none, or comma-separated faults such as cut-leader@12.5s+3s, or kinds to pick from (default: a few per seed): "+
 		strings.Join(world.Kinds(), ", "), o.setFaults)
-	flags.IntVar(&o.shrinkRuns, "shrink", 60, "most runs to repeat and shrink a failure")
-	flags.IntVar(&o.parallel, "parallel", runtime.GOMAXPROCS(0), "seeds at a time")
-	flags.Func("mutants", "find known defects instead: all, or names of jepsen/mutant, separated by commas", o.setMutants)
+	flags.IntVar(&o.shrinkRuns, "shrink", 60, "maximum number of runs for repeating and shrinking a failure")
+	flags.IntVar(&o.parallel, "parallel", runtime.GOMAXPROCS(0), "number of seeds to run concurrently")
+	flags.Func("mutants", "instead of a normal run, detect known defects: all, or comma-separated names from jepsen/mutant", o.setMutants)
 	flags.StringVar(&o.dir, "out", "", "keep the log and history of every run in this directory (default: a temporary one, kept after a failure)")
 	flags.BoolVar(&o.profile, "profile", false, "write cpu.prof for each run; needs -out")
 	switch err := flags.Parse(args); {
@@ -111,7 +111,7 @@ func (o *options) setWorkloads(text string) error {
 	o.workloads = strings.Split(text, ",")
 	for _, name := range o.workloads {
 		if !slices.Contains(world.Workloads(), name) {
-			return fmt.Errorf("%q is no workload", name)
+			return fmt.Errorf("unknown workload %q", name)
 		}
 	}
 	return nil
@@ -131,7 +131,7 @@ func (o *options) setFaults(text string) error {
 		case world.IsKind(name):
 			o.kinds = append(o.kinds, name)
 		default:
-			return fmt.Errorf("%q is no kind of fault", name)
+			return fmt.Errorf("unknown fault kind %q", name)
 		}
 	}
 	return nil

@@ -26,10 +26,10 @@ func (o *options) setMutants(text string) error {
 			}
 		}
 		if len(o.mutants) == before {
-			return fmt.Errorf("%q is no mutant", name)
+			return fmt.Errorf("unknown mutant %q", name)
 		}
 		if why := unsupported(o.mutants[before]); why != "" {
-			return fmt.Errorf("the simulator cannot show %s, which needs %s", name, why)
+			return fmt.Errorf("the simulator cannot detect %s, which needs %s", name, why)
 		}
 	}
 	return nil
@@ -111,9 +111,9 @@ func runMutants(ctx context.Context, o *options, r *runner, out io.Writer) error
 	control := *o
 	control.seeds = min(o.seeds, controlSeeds)
 	if err := explore(ctx, &control, r.run, out); err != nil {
-		return fmt.Errorf("with no mutant on, so that a hunt would prove nothing: %w", err)
+		return fmt.Errorf("failed without a mutant, so the results for the mutants would be meaningless: %w", err)
 	}
-	printf(out, "\nThat was with no mutant on.\n\n| mutant | found by | seeds | virtual time | processor time |\n|---|---|---|---|---|")
+	printf(out, "\nThe run above had no mutant enabled.\n\n| mutant | found by | seeds | virtual time | CPU time |\n|---|---|---|---|---|")
 	var missed []string
 	for _, m := range o.mutants {
 		r.mutant = m.Name

@@ -130,7 +130,7 @@ func (r *runner) run(ctx context.Context, plan world.Plan) (o outcome, err error
 	}
 	words := crashPattern.Find(log.Bytes())
 	if o.cpu > world.MaxCPUTime(plan)-time.Second {
-		words = fmt.Appendf(nil, "the run does not end within %s of processor time: repeat it, and send it SIGQUIT to see where it is", o.cpu)
+		words = fmt.Appendf(nil, "the run did not finish within %s of CPU time: repeat it, and send it SIGQUIT to get a stack trace", o.cpu)
 	}
 	if words == nil {
 		return o, fmt.Errorf("seed %d: %w\n%s", plan.Seed, ended, result.Bytes())

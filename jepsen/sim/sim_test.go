@@ -89,7 +89,7 @@ func TestWorlds(t *testing.T) {
 			t.Error(err)
 		}
 		var out bytes.Buffer
-		if err := explore(t.Context(), ordered(t, flags+"50"), r.run, &out); !strings.Contains(out.String(), "its holder still counted on it") {
+		if err := explore(t.Context(), ordered(t, flags+"50"), r.run, &out); !strings.Contains(out.String(), "the holder still relied on the lease") {
 			t.Errorf("%v\n%s", err, &out)
 		}
 	})
@@ -185,13 +185,13 @@ func TestFindings_NoArchiveIsNoFailure(t *testing.T) {
 
 // Claim: only a mutant's expected checkers count as finding it.
 func TestDetectedBy(t *testing.T) {
-	m := mutant.Mutant{By: []string{"archives", "does not come to the end"}}
+	m := mutant.Mutant{By: []string{"archives", "does not reach the last event"}}
 	for _, tt := range []struct {
 		verdict check.Verdict
 		finds   bool
 	}{
 		{check.Verdict{Name: "archives", Checked: 1, Violations: []string{"x"}}, true},
-		{check.Verdict{Name: "watcher at n1 does not come to the end", Violations: []string{"x"}}, true},
+		{check.Verdict{Name: "watcher at n1 does not reach the last event", Violations: []string{"x"}}, true},
 		{check.Verdict{Name: "restores from archives", Checked: 1, Violations: []string{"x"}}, false},
 		{check.Verdict{Name: "archives", Inconclusive: "x"}, false},
 	} {

@@ -49,7 +49,7 @@ func (r *Cluster) enableAuth(ctx context.Context) error {
 			break
 		}
 		if !async.Sleep(ctx, retryDelay) { // a new cluster does not support tokens yet
-			return fmt.Errorf("make an administrator: %w", err)
+			return fmt.Errorf("create an administrator: %w", err)
 		}
 	}
 	file := filepath.Join(r.dir, "administrator.token")

@@ -37,7 +37,7 @@ func (r *Cluster) stopForeign(ctx context.Context) error {
 	}
 	var ended error
 	if !r.foreign.Process(0).Running() {
-		ended = errors.New("the node of the other cluster has ended by itself; see " + r.foreign.Nodes()[0].Log)
+		ended = errors.New("the node of the other cluster exited unexpectedly; see " + r.foreign.Nodes()[0].Log)
 	}
 	return errors.Join(ended, r.foreign.StopAll(ctx))
 }

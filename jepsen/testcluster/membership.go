@@ -113,7 +113,7 @@ func (r *Cluster) clear(i int) error {
 	}
 	r.slots.change(i, func(p *slot) { p.replaced = filepath.Dir(into) })
 	if err := errors.Join(errs...); err != nil {
-		return fmt.Errorf("an empty disk for node %s: %w", node.Name, err)
+		return fmt.Errorf("create an empty disk for node %s: %w", node.Name, err)
 	}
 	return nil
 }
@@ -135,7 +135,7 @@ func (r *Cluster) RestoreMembership(ctx context.Context) error {
 			break
 		}
 		if !async.Sleep(ctx, retryDelay) {
-			return &BehaviorError{What: "the cluster is not whole again", Err: open}
+			return &BehaviorError{What: "the cluster does not regain all its members", Err: open}
 		}
 	}
 	return r.stopSpare(ctx)
@@ -174,9 +174,9 @@ func (r *Cluster) reconcile(ctx context.Context, cluster *client.Cluster) error 
 	for _, id := range ids {
 		switch m, ok := byID[id]; {
 		case !ok:
-			return fmt.Errorf("%s is no member", id)
+			return fmt.Errorf("%s is not a member", id)
 		case m.Role != client.RoleVoter:
-			return errors.Join(fmt.Errorf("%s is no voter", id), cluster.Promote(ctx, id))
+			return errors.Join(fmt.Errorf("%s is not a voter", id), cluster.Promote(ctx, id))
 		}
 		delete(byID, id)
 	}
@@ -245,11 +245,11 @@ func (r *Cluster) stopSpare(ctx context.Context) error {
 	select {
 	case <-r.Process(i).Done():
 		if code := r.Process(i).ExitCode(); code != halt.Removed.ExitCode() {
-			return fmt.Errorf("node %s was removed and ended with code %d", r.Nodes()[i].Name, code)
+			return fmt.Errorf("node %s was removed and exited with code %d", r.Nodes()[i].Name, code)
 		}
 		return nil
 	case <-time.After(leaveTimeout):
-		return errors.Join(fmt.Errorf("node %s was removed and goes on", r.Nodes()[i].Name), r.Kill(i))
+		return errors.Join(fmt.Errorf("node %s was removed but is still running", r.Nodes()[i].Name), r.Kill(i))
 	case <-ctx.Done():
 		return errors.Join(ctx.Err(), r.Kill(i))
 	}

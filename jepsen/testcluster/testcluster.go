@@ -155,7 +155,7 @@ func (r *Cluster) command(ctx context.Context, args ...string) error {
 func sweep(log *slog.Logger) {
 	for what, sweep := range map[string]func() ([]string, error){"disks": faultfs.Sweep, "network namespaces": faultnet.Sweep} {
 		if swept, err := sweep(); len(swept) > 0 || err != nil {
-			log.Warn("an earlier run has left something", "what", what, "removed", swept, "error", err)
+			log.Warn("cleaning up after an earlier run", "what", what, "removed", swept, "error", err)
 		}
 	}
 }
@@ -166,7 +166,7 @@ func (r *Cluster) mount(cfg Config, nodes []localcluster.Node) error {
 	for i := range nodes {
 		d, err := faultfs.Mount(nodes[i].Dir)
 		if err != nil {
-			cfg.Log.Warn("no disks of our own: faults of disks are skipped", "error", err)
+			cfg.Log.Warn("fault-injecting disks are unavailable: skipping disk faults", "error", err)
 			r.WithoutDisks = err.Error()
 			err = r.unmount()
 			r.Disks = nil
@@ -302,9 +302,9 @@ type ExitError struct {
 
 // Error implements error.
 func (e *ExitError) Error() string {
-	s := fmt.Sprintf("node %s ended with code %d (%s)", e.Node, e.Code, e.Reason)
+	s := fmt.Sprintf("node %s exited with code %d (%s)", e.Node, e.Code, e.Reason)
 	if e.Panicked {
-		s += ", by a panic"
+		s += ", after a panic"
 	}
 	return s + "; see its log, " + e.Log
 }
@@ -364,7 +364,7 @@ func Freeze(p *localcluster.Process) error {
 		}
 		time.Sleep(time.Millisecond)
 	}
-	return fmt.Errorf("process %d does not stop", p.PID())
+	return fmt.Errorf("process %d did not stop", p.PID())
 }
 
 // Paused reports whether the process of node i is stopped.

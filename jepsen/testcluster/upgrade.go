@@ -34,7 +34,7 @@ func (r *Cluster) Settle(program string) {
 func (r *Cluster) Switch(ctx context.Context, i int, program string) error {
 	if r.Running(i) {
 		if err := r.Process(i).Stop(ctx); err != nil {
-			return fmt.Errorf("node %s goes over to %s: %w", r.Nodes()[i].Name, program, err)
+			return fmt.Errorf("switch node %s to %s: %w", r.Nodes()[i].Name, program, err)
 		}
 		if err := r.Explain(i); err != nil {
 			return err

@@ -237,7 +237,7 @@ func (a *Archives) chain(archive *snapshot.Archive, entry snapshot.Entry) (chain
 			value = unknownContent(version.SHA256)
 		}
 		if version.Number == 0 || version.Number > uint64(len(chain)) {
-			return nil, fmt.Errorf("it has %d versions, and one with the number %d", len(chain), version.Number)
+			return nil, fmt.Errorf("found %d versions, but one has the number %d", len(chain), version.Number)
 		}
 		chain[version.Number-1] = check.Version{Parent: version.Parent, Value: value, Revision: uint64(version.Revision), Epoch: version.Epoch}
 	}

@@ -86,7 +86,7 @@ func noise(head, seed string, size int) []byte {
 func valueOf(agent string, state []byte) string {
 	value, _, _ := strings.Cut(string(state[:min(len(state), 200)]), "\n")
 	if string(content(agent, value)) != string(state) {
-		return fmt.Sprintf("%d bytes that begin with %q and are no state of it", len(state), value)
+		return fmt.Sprintf("%d bytes that begin with %q but are not a valid state for that value", len(state), value)
 	}
 	return value
 }

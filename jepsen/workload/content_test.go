@@ -23,7 +23,7 @@ func TestContent_RoundTrips(t *testing.T) {
 			t.Errorf("%q is the same of another agent", value)
 		}
 		state[len(state)-2]++
-		if got := valueOf("a", state); got == value || !strings.Contains(got, "no state") {
+		if got := valueOf("a", state); got == value || !strings.Contains(got, "not a valid state") {
 			t.Errorf("%q is the same with another byte", value)
 		}
 	}

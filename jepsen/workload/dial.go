@@ -85,7 +85,7 @@ func (s Site) Through(id int) []grpc.DialOption {
 func (s Site) Only(id int, endpoint string) grpc.DialOption {
 	return grpc.WithContextDialer(func(ctx context.Context, address string) (net.Conn, error) {
 		if address != endpoint {
-			return nil, fmt.Errorf("%s is not asked: this client is one of %s alone", address, endpoint)
+			return nil, fmt.Errorf("not dialing %s: this client uses only %s", address, endpoint)
 		}
 		return s.connect(ctx, id, "tcp", address)
 	})

@@ -91,10 +91,10 @@ func (s Store) Delete(ctx context.Context, id string) error {
 // hash.
 func (s Store) agent(id string) (*client.Agent, error) {
 	if s.Client == nil {
-		return nil, errors.New("eino.Store has no Client: set it to what client.Dial returns")
+		return nil, errors.New("eino.Store has no Client: set it to the result of client.Dial")
 	}
 	if id == "" {
-		return nil, errors.New("the checkpoint id is empty: name one with compose.WithCheckPointID or adk.WithCheckPointID")
+		return nil, errors.New("the checkpoint id is empty: set one with compose.WithCheckPointID or adk.WithCheckPointID")
 	}
 	prefix := cmp.Or(s.Prefix, DefaultPrefix)
 	name := prefix + "/" + segment(id)

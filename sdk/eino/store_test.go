@@ -146,7 +146,7 @@ func TestStore_Errors(t *testing.T) {
 		id    string
 		want  string
 	}{
-		{eino.Store{}, "x", "set it to what client.Dial returns"},
+		{eino.Store{}, "x", "set it to the result of client.Dial"},
 		{eino.Store{Client: c}, "", "compose.WithCheckPointID"},
 		{eino.Store{Client: c, Prefix: strings.Repeat("x", 600)}, "x", "512 bytes"},
 		{eino.Store{Client: c}, "x", "is closed"},
@@ -168,7 +168,7 @@ func TestExample_SecondProcessContinues(t *testing.T) {
 	if out, err := exec.CommandContext(t.Context(), "go", "build", "-o", program, "./example").CombinedOutput(); err != nil {
 		t.Fatalf("%v: %s", err, out)
 	}
-	const asks, pays = "The model reads the ticket.\nMay the customer have the money back? Run this again to say yes.\n", "40 euros are on their way back.\n"
+	const asks, pays = "The model reads the ticket.\nRefund the customer? Run this again to approve.\n", "40 euros are on their way back.\n"
 	for i, want := range []string{asks, pays, asks} { // a third one has a new ticket
 		cmd := exec.CommandContext(t.Context(), program)
 		cmd.Env = append(os.Environ(), "HAWSER_ENDPOINTS="+cluster.Endpoint(0))

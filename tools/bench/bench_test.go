@@ -122,7 +122,7 @@ func TestLoad_CountsWaits(t *testing.T) {
 // Claim: unknown names are rejected, and the error lists the valid ones.
 func TestRun_RefusesUnknownNames(t *testing.T) {
 	err := run(t.Context(), []string{"-systems", "etcd,consul", "-works", "save-2", "-rounds", "0"})
-	for _, want := range []string{"-hawser is missing", `no "consul", only hawser, etcd`, `no "save-2", only save-1,`, "-rounds"} {
+	for _, want := range []string{"-hawser is required", `"consul"; expected one of hawser, etcd`, `"save-2"; expected one of save-1,`, "-rounds"} {
 		if err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("%v: want %s in it", err, want)
 		}
@@ -163,7 +163,7 @@ func TestTable_SaysWhatIsMissing(t *testing.T) {
 		Skipped: map[string]string{"fsyncs": "install strace", "postgres": "not installed"},
 	}
 	table := r.table()
-	for _, want := range []string{"(1 of 4 failed)", "Fsyncs were left out: install strace.", "PostgreSQL was left out: not installed."} {
+	for _, want := range []string{"(1 of 4 failed)", "Fsyncs were skipped: install strace.", "PostgreSQL was skipped: not installed."} {
 		if !strings.Contains(table, want) {
 			t.Errorf("%s\nwant %s in it", table, want)
 		}

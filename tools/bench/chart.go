@@ -35,7 +35,7 @@ func (r *report) chart() string {
 	text := func(x, y int, style, s string) {
 		fmt.Fprintf(&b, `<text x="%d" y="%d" %s>%s</text>`+"\n", x, y, style, html.EscapeString(s))
 	}
-	text(10, 20, `font-size="15" font-weight="bold"`, "Calls a second; more is better")
+	text(10, 20, `font-size="15" font-weight="bold"`, "Calls per second; more is better")
 	text(10, 38, `font-size="11" fill="#555"`, r.Machine.String())
 	text(10, 53, `font-size="11" fill="#555"`, r.Command)
 	for i, w := range works {

@@ -66,7 +66,7 @@ func startEtcd(ctx context.Context, o options, dir string) (store, error) {
 // list.
 func serveEtcd(args []string) error {
 	if len(args) != 5 {
-		return errors.New("etcd-node: only for the benchmark itself")
+		return errors.New("etcd-node: for internal use by the benchmark")
 	}
 	cfg := embed.NewConfig()
 	cfg.Name, cfg.Dir, cfg.InitialCluster, cfg.LogLevel = args[0], args[1], args[4], "warn"
@@ -113,7 +113,7 @@ func (s *etcdStore) load(ctx context.Context, n int, agent string) (int, error) 
 		return 0, err
 	}
 	if len(found.Kvs) == 0 {
-		return 0, fmt.Errorf("%s is not there", agent)
+		return 0, fmt.Errorf("%s not found", agent)
 	}
 	return len(found.Kvs[0].Value), nil
 }

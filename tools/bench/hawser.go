@@ -32,7 +32,7 @@ func startHawser(ctx context.Context, o options, dir string) (store, error) {
 	}
 	secret := filepath.Join(dir, "secret")
 	if out, err := exec.CommandContext(ctx, program, "secret", "generate", "-f", secret).CombinedOutput(); err != nil {
-		return nil, fmt.Errorf("make a secret: %w\n%s", err, out)
+		return nil, fmt.Errorf("create a secret: %w\n%s", err, out)
 	}
 	plan, err := localcluster.PlanFree(dir, nodes)
 	if err != nil {

@@ -49,14 +49,14 @@ func run(ctx context.Context, args []string) error {
 	var systems, works string
 	flags := flag.NewFlagSet("bench", flag.ContinueOnError)
 	flags.StringVar(&o.hawser, "hawser", "", "the hawser `program` to measure (required)")
-	flags.StringVar(&o.dir, "dir", "", "keep the nodes' data under `DIR` while they run (the default for temporary files)")
+	flags.StringVar(&o.dir, "dir", "", "store the nodes' data under `DIR` during the run (default: the temporary directory)")
 	flags.StringVar(&o.out, "out", ".", "write peers.json, peers.md and peers.svg into `DIR`")
 	flags.StringVar(&systems, "systems", strings.Join(names(allSystems), ","), "measure these `SYSTEMS`")
-	flags.StringVar(&works, "works", strings.Join(names(allWorkloads), ","), "do these kinds of `WORK`")
-	flags.BoolVar(&o.again, "again", false, "measure nothing: write peers.md and peers.svg from the peers.json that is in -out")
-	flags.BoolVar(&o.fsyncs, "fsyncs", true, "give each system one more turn, in which strace counts its fsyncs")
-	flags.IntVar(&o.rounds, "rounds", 3, "have each system take its turn `N` times, and tell the median")
-	flags.DurationVar(&o.duration, "duration", 5*time.Second, "do each work for this `TIME`, where it has no end of its own")
+	flags.StringVar(&works, "works", strings.Join(names(allWorkloads), ","), "run these `WORKLOADS`")
+	flags.BoolVar(&o.again, "again", false, "do not measure; regenerate peers.md and peers.svg from the peers.json in -out")
+	flags.BoolVar(&o.fsyncs, "fsyncs", true, "run one extra round per system, in which strace counts fsyncs")
+	flags.IntVar(&o.rounds, "rounds", 3, "run each system `N` times, and report the median")
+	flags.DurationVar(&o.duration, "duration", 5*time.Second, "run each open-ended workload for this `TIME`")
 	if err := flags.Parse(args); errors.Is(err, flag.ErrHelp) { // it has been printed
 		return nil
 	} else if err != nil {
@@ -75,13 +75,13 @@ func run(ctx context.Context, args []string) error {
 func (o options) check(rest []string) error {
 	var errs []error
 	if o.hawser == "" {
-		errs = append(errs, errors.New("-hawser is missing: name the program to measure, or run make bench-peers"))
+		errs = append(errs, errors.New("-hawser is required: specify the program to measure, or run make bench-peers"))
 	}
 	if len(rest) > 0 {
-		errs = append(errs, fmt.Errorf("unexpected %q", rest))
+		errs = append(errs, fmt.Errorf("unexpected arguments %q", rest))
 	}
 	if o.rounds < 1 || o.duration <= 0 {
-		errs = append(errs, errors.New("-rounds and -duration must be more than 0"))
+		errs = append(errs, errors.New("-rounds and -duration must be greater than 0"))
 	}
 	errs = append(errs, known("-systems", o.systems, names(allSystems)), known("-works", o.works, names(allWorkloads)))
 	return errors.Join(errs...)
@@ -90,7 +90,7 @@ func (o options) check(rest []string) error {
 func known(flag string, given, all []string) error {
 	for _, name := range given {
 		if !slices.Contains(all, name) {
-			return fmt.Errorf("%s: there is no %q, only %s", flag, name, strings.Join(all, ", "))
+			return fmt.Errorf("%s: unknown value %q; expected one of %s", flag, name, strings.Join(all, ", "))
 		}
 	}
 	return nil
@@ -139,12 +139,12 @@ func (o options) run(ctx context.Context) error {
 // countFsyncs runs the workloads against each system once more, and measures only the fsyncs.
 func (o options) countFsyncs(ctx context.Context, r *report) error {
 	if !o.fsyncs {
-		r.Skipped["fsyncs"] = "they were not asked for"
+		r.Skipped["fsyncs"] = "not requested"
 		return r.write(o.out)
 	}
 	if o.tracer = newTracer(); o.tracer.strace == "" {
 		r.Skipped["fsyncs"] = "install strace to count them"
-		fmt.Fprintln(os.Stderr, "fsyncs are left out:", r.Skipped["fsyncs"])
+		fmt.Fprintln(os.Stderr, "skipping fsyncs:", r.Skipped["fsyncs"])
 		return r.write(o.out)
 	}
 	o.duration = min(o.duration, tracedTime)
@@ -168,7 +168,7 @@ func (o options) turn(ctx context.Context, s system, r *report, results *[]resul
 	err := o.measureAll(ctx, s, r, results)
 	if errors.Is(err, errMissing) {
 		r.Skipped[s.name] = err.Error()
-		fmt.Fprintln(os.Stderr, "  left out:", err)
+		fmt.Fprintln(os.Stderr, "  skipped:", err)
 	} else if err != nil {
 		return fmt.Errorf("%s: %w", s.title, err)
 	}
@@ -194,7 +194,7 @@ func (o options) measureAll(ctx context.Context, s system, r *report, results *[
 	st, err := s.start(starting, o, dir)
 	if err != nil {
 		if keep = ctx.Err() == nil && !errors.Is(err, errMissing); keep {
-			err = fmt.Errorf("%w\nits logs are in %s: remove them when you have read them", err, dir)
+			err = fmt.Errorf("%w\nthe logs are in %s; delete them when you no longer need them", err, dir)
 		}
 		return err
 	}
@@ -214,7 +214,7 @@ func (o options) measureAll(ctx context.Context, s system, r *report, results *[
 			return ctx.Err()
 		}
 		result.System, result.Work = s.name, w.name
-		said := fmt.Sprintf("%7.0f a second, p50 %.1f ms, p99 %.1f ms", result.PerSecond, result.P50, result.P99)
+		said := fmt.Sprintf("%7.0f per second, p50 %.1f ms, p99 %.1f ms", result.PerSecond, result.P50, result.P99)
 		if err != nil {
 			result.Error = err.Error()
 			said = "failed: " + result.Error

@@ -69,7 +69,7 @@ func (s *natsStore) connect(ctx context.Context, urls string) error {
 			return err
 		}
 		if i == 0 {
-			if err := retry(ctx, "make a bucket", func(ctx context.Context) error { return makeBucket(ctx, js) }); err != nil {
+			if err := retry(ctx, "create a bucket", func(ctx context.Context) error { return makeBucket(ctx, js) }); err != nil {
 				return err
 			}
 		}
@@ -103,7 +103,7 @@ func makeBucket(ctx context.Context, js jetstream.JetStream) error {
 // serveNATS runs a NATS node. args holds its name, directory, client port, cluster port and routes.
 func serveNATS(args []string) error {
 	if len(args) != 5 {
-		return errors.New("nats-node: only for the benchmark itself")
+		return errors.New("nats-node: for internal use by the benchmark")
 	}
 	port, portErr := strconv.Atoi(args[2])
 	clusterPort, clusterErr := strconv.Atoi(args[3])
@@ -122,7 +122,7 @@ func serveNATS(args []string) error {
 	node.ConfigureLogger()
 	node.Start()
 	if !node.ReadyForConnections(time.Minute) {
-		return errors.New("the node takes no connections")
+		return errors.New("the node is not accepting connections")
 	}
 	awaitStdin()
 	node.Shutdown()

@@ -98,7 +98,7 @@ func (s *postgresStore) start(ctx context.Context, dir string) error {
 	}
 	if as := unprivileged(); as != nil {
 		if out, err := exec.CommandContext(ctx, "chown", "postgres:postgres", dir).CombinedOutput(); err != nil {
-			return fmt.Errorf("%w: PostgreSQL does not run as root, and there is no user postgres: %s", errMissing, out)
+			return fmt.Errorf("%w: PostgreSQL cannot run as root, and the user postgres does not exist: %s", errMissing, out)
 		}
 	}
 	primary, standby := filepath.Join(dir, "primary"), filepath.Join(dir, "standby")

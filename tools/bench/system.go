@@ -52,7 +52,7 @@ var (
 	// errMissing means that a system cannot run on this machine.
 	errMissing = errors.New("not installed")
 	// errUnsupported means that a system does not support a workload.
-	errUnsupported = errors.New("the system has nothing like it")
+	errUnsupported = errors.New("not supported by this system")
 )
 
 const (

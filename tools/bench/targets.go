@@ -28,9 +28,9 @@ type figure struct {
 }
 
 var (
-	rate    = figure{name: "calls a second", value: func(r result) float64 { return r.PerSecond }}
+	rate    = figure{name: "calls per second", value: func(r result) float64 { return r.PerSecond }}
 	p50     = figure{name: "p50", value: func(r result) float64 { return r.P50 }, atMost: true, unit: " ms"}
-	cpuTime = figure{name: "processor time a call", value: func(r result) float64 { return r.NodesCPU + r.ClientCPU }, atMost: true, unit: " µs"}
+	cpuTime = figure{name: "CPU time per call", value: func(r result) float64 { return r.NodesCPU + r.ClientCPU }, atMost: true, unit: " µs"}
 )
 
 var targets = []target{
@@ -55,7 +55,7 @@ var targets = []target{
 // targets formats the results against the targets as Markdown, with missed targets in bold.
 func (r *report) targets() string {
 	var b strings.Builder
-	b.WriteString("| work | what counts | target | reached |\n|---|---|---|---|\n")
+	b.WriteString("| work | metric | target | reached |\n|---|---|---|---|\n")
 	for _, t := range targets {
 		own, found := r.median("hawser", t.work)
 		if !found || own.Error != "" {

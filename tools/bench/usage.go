@@ -39,7 +39,7 @@ func usageOf(roots []*localcluster.Process, t tracer) (u usage, err error) {
 	u.client = time.Duration(self.Utime.Nano() + self.Stime.Nano())
 	for _, root := range roots {
 		if !root.Running() {
-			return u, fmt.Errorf("a node has ended with code %d; the end of its log:\n%s", root.ExitCode(), root.Tail(2000))
+			return u, fmt.Errorf("a node exited with code %d; the end of its log:\n%s", root.ExitCode(), root.Tail(2000))
 		}
 	}
 	for _, root := range roots {

@@ -68,7 +68,7 @@ func TestCommit_NeedsTheRoleThatPrepared(t *testing.T) {
 			}
 			continue
 		}
-		if err == nil || !strings.Contains(err.Error(), `role "monday" has prepared it and this process is role "tuesday"`) {
+		if err == nil || !strings.Contains(err.Error(), `prepared by role "monday", but this process uses role "tuesday"`) {
 			t.Errorf("the other role is told %v", err)
 		}
 		if err := as("monday", self.epoch+1).Commit(t.Context(), req.ID, 1); err != nil {

@@ -71,11 +71,11 @@ func (d database) check(ctx context.Context) error {
 	err := d.pool.QueryRow(ctx, "SELECT current_setting('max_prepared_transactions'), to_regclass('hawser_transactions') IS NOT NULL", unnamed).Scan(&most, &there)
 	switch {
 	case err != nil:
-		return fmt.Errorf("pgtxn: look at the database: %w", err)
+		return fmt.Errorf("pgtxn: check the database: %w", err)
 	case most == "0":
-		return errors.New("pgtxn: PostgreSQL prepares no transactions: set max_prepared_transactions to what all participants need at once, and restart it")
+		return errors.New("pgtxn: prepared transactions are disabled: set max_prepared_transactions to the number that all participants need concurrently, and restart PostgreSQL")
 	case !there:
-		return errors.New("pgtxn: there is no table hawser_transactions: call Setup once")
+		return errors.New("pgtxn: table hawser_transactions not found: call Setup once")
 	}
 	return nil
 }
@@ -106,7 +106,7 @@ func (d database) prepare(ctx context.Context, work Work, req client.TxnRequest)
 	}
 	// For a failed transaction, PostgreSQL answers ROLLBACK instead of an error.
 	if tag.String() != "PREPARE TRANSACTION" {
-		return nil, fmt.Errorf("pgtxn: prepare %s: PostgreSQL has answered %s: a statement of the work failed, or the work has ended the transaction", req.Prepared, tag)
+		return nil, fmt.Errorf("pgtxn: prepare %s: PostgreSQL returned %s: a statement in Work failed, or Work ended the transaction", req.Prepared, tag)
 	}
 	return next, nil
 }
@@ -120,7 +120,7 @@ func (d database) perform(ctx context.Context, tx pgx.Tx, work Work, req client.
 	id := req.Prepared
 	_, err := tx.Exec(ctx, "INSERT INTO hawser_transactions (cluster, agent, txn) VALUES ($1, $2, $3)", unnamed, id.Cluster, id.Agent, id.Txn)
 	if hasCode(err, codeUniqueViolation) {
-		return nil, client.VoteNo("PostgreSQL has done a transaction of this id before")
+		return nil, client.VoteNo("PostgreSQL has already committed a transaction with this id")
 	}
 	if err != nil {
 		return nil, fmt.Errorf("pgtxn: mark the transaction: %w", err)
@@ -140,11 +140,11 @@ func milliseconds(d time.Duration) string {
 func (d database) prepared(ctx context.Context, o owner) ([]hawser.PreparedID, error) {
 	rows, err := d.pool.Query(ctx, "SELECT gid FROM pg_prepared_xacts WHERE database = current_database() AND starts_with(gid, 'hawser:') ORDER BY prepared, gid", unnamed)
 	if err != nil {
-		return nil, fmt.Errorf("pgtxn: look for what is prepared: %w", err)
+		return nil, fmt.Errorf("pgtxn: list prepared transactions: %w", err)
 	}
 	names, err := pgx.CollectRows(rows, pgx.RowTo[string])
 	if err != nil {
-		return nil, fmt.Errorf("pgtxn: look for what is prepared: %w", err)
+		return nil, fmt.Errorf("pgtxn: list prepared transactions: %w", err)
 	}
 	var found []hawser.PreparedID
 	for _, name := range names {
@@ -185,7 +185,7 @@ func (d database) roleError(ctx context.Context, id hawser.PreparedID, refused e
 	if err != nil {
 		return refused
 	}
-	return fmt.Errorf("role %q has prepared it and this process is role %q: all owners of an agent need the same role, see Roles in the documentation of pgtxn: %w", preparer, own, refused)
+	return fmt.Errorf("prepared by role %q, but this process uses role %q: all owners of an agent must use the same role, see Roles in the pgtxn documentation: %w", preparer, own, refused)
 }
 
 // done reports whether an agent's part of a transaction was committed.
@@ -194,7 +194,7 @@ func (d database) done(ctx context.Context, o owner, txn hawser.TxnID) (done boo
 	err = d.pool.QueryRow(ctx, "SELECT EXISTS (SELECT FROM hawser_transactions WHERE cluster = $1 AND agent = $2 AND txn = $3)",
 		unnamed, id.Cluster, id.Agent, id.Txn).Scan(&done)
 	if err != nil {
-		return false, fmt.Errorf("pgtxn: look whether transaction %s was done: %w", txn, err)
+		return false, fmt.Errorf("pgtxn: check whether transaction %s was committed: %w", txn, err)
 	}
 	return done, nil
 }

@@ -51,10 +51,10 @@ type Config struct {
 
 func (c *Config) complete() error {
 	if c.Client == nil || c.Claim == nil || c.Pool == nil || c.Work == nil {
-		return errors.New("pgtxn: Config needs Client, Claim, Pool and Work")
+		return errors.New("pgtxn: Config requires Client, Claim, Pool and Work")
 	}
 	if c.Every < 0 || c.LockTimeout < 0 || c.IdleTimeout < 0 {
-		return errors.New("pgtxn: a time in Config is negative")
+		return errors.New("pgtxn: durations in Config must not be negative")
 	}
 	if c.Every == 0 {
 		c.Every = 10 * time.Second
@@ -113,13 +113,13 @@ type owner struct {
 func ownerOf(ctx context.Context, c *client.Client, claim *client.Claim) (owner, error) {
 	status, err := c.Cluster().Status(ctx)
 	if err != nil {
-		return owner{}, fmt.Errorf("pgtxn: ask for the cluster's id: %w", err)
+		return owner{}, fmt.Errorf("pgtxn: get the cluster id: %w", err)
 	}
 	o := owner{agent: claim.Agent().ID()}
 	o.generation, o.epoch = hawser.SplitToken(claim.Fence().Token)
 	id, err := hex.DecodeString(status.ClusterID)
 	if err != nil || len(id) != len(o.cluster) {
-		return owner{}, fmt.Errorf("pgtxn: the node that answered does not know its cluster's id yet (%q)", status.ClusterID)
+		return owner{}, fmt.Errorf("pgtxn: the node does not know its cluster id yet (%q)", status.ClusterID)
 	}
 	copy(o.cluster[:], id)
 	return o, nil
@@ -141,7 +141,7 @@ func (p *Participant) Participate(ctx context.Context) error {
 // agent has already voted. In that case the earlier attempt counts, and Prepare fails.
 func (p *Participant) Prepare(ctx context.Context, req client.TxnRequest) ([]byte, error) {
 	if !p.owner.made(req.Prepared) {
-		return nil, fmt.Errorf("pgtxn: %s is not of this claim", req.Prepared)
+		return nil, fmt.Errorf("pgtxn: %s does not belong to this claim", req.Prepared)
 	}
 	if err := p.enter(ctx); err != nil {
 		return nil, err
@@ -149,10 +149,10 @@ func (p *Participant) Prepare(ctx context.Context, req client.TxnRequest) ([]byt
 	defer p.leave()
 	t, err := p.ask(ctx, req.Prepared)
 	if err != nil {
-		return nil, fmt.Errorf("pgtxn: ask how transaction %s stands: %w", req.ID, err)
+		return nil, fmt.Errorf("pgtxn: get the state of transaction %s: %w", req.ID, err)
 	}
 	if me := p.owner.part(t); t.State.Decided() || me == nil || me.Vote != hawser.VoteNone {
-		return nil, fmt.Errorf("pgtxn: transaction %s does not wait for %s any more", req.ID, p.owner.agent)
+		return nil, fmt.Errorf("pgtxn: transaction %s is no longer waiting for %s", req.ID, p.owner.agent)
 	}
 	// This agent's leftover transactions may hold locks that Work needs.
 	left, err := p.finish(ctx, "")
@@ -178,7 +178,7 @@ func (p *Participant) Commit(ctx context.Context, id hawser.TxnID, _ uint64) err
 	}
 	done, err := p.done(ctx, p.owner, id)
 	if err == nil && !done {
-		err = fmt.Errorf("pgtxn: transaction %s is committed, but PostgreSQL has neither prepared nor done it: somebody has rolled it back, or the database is an older copy", id)
+		err = fmt.Errorf("pgtxn: transaction %s is committed, but PostgreSQL has neither prepared nor committed it: it was rolled back manually, or the database is an older copy", id)
 	}
 	return err
 }
@@ -200,7 +200,7 @@ func (p *Participant) end(ctx context.Context, id hawser.TxnID) error {
 	}
 	for _, left := range r.Pending {
 		if left.Epoch <= p.owner.epoch {
-			return fmt.Errorf("pgtxn: %s waits for a decision", left)
+			return fmt.Errorf("pgtxn: %s is waiting for a decision", left)
 		}
 	}
 	return nil

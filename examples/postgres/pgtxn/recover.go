@@ -41,16 +41,16 @@ func (p *Participant) keepRecovering(ctx context.Context) {
 	for {
 		report, err := p.Recover(ctx)
 		for _, id := range report.Committed {
-			p.cfg.Logger.Info("committed what was left over", "prepared", id)
+			p.cfg.Logger.Info("committed a leftover prepared transaction", "prepared", id)
 		}
 		for _, id := range report.RolledBack {
-			p.cfg.Logger.Info("rolled back what was left over", "prepared", id)
+			p.cfg.Logger.Info("rolled back a leftover prepared transaction", "prepared", id)
 		}
 		for _, id := range report.InDoubt {
-			p.cfg.Logger.Warn("in doubt: prepared in another life of the cluster, to be ended by hand", "prepared", id)
+			p.cfg.Logger.Warn("in doubt: prepared under another incarnation of the cluster; commit or roll it back manually", "prepared", id)
 		}
 		if err != nil && ctx.Err() == nil {
-			p.cfg.Logger.Warn("cannot finish what is left over", "error", err)
+			p.cfg.Logger.Warn("cannot finish leftover prepared transactions", "error", err)
 		}
 		select {
 		case <-tick.C:
@@ -123,7 +123,7 @@ func (p *Participant) fate(ctx context.Context, id hawser.PreparedID) (fate, err
 	case errors.Is(err, hawser.ErrWrongGeneration):
 		return inDoubt, nil
 	case err != nil:
-		return pending, fmt.Errorf("pgtxn: ask what becomes of %s: %w", id, err)
+		return pending, fmt.Errorf("pgtxn: get the outcome of %s: %w", id, err)
 	}
 	return p.owner.fate(id, t), nil
 }

@@ -105,7 +105,7 @@ func writeOverlay(ctx context.Context, dir string) (string, error) {
 			return "", err
 		}
 		if n := bytes.Count(text, []byte(c.from)); n != 1 {
-			return "", fmt.Errorf("runtime/%s of this version of Go has %q %d times, and not once: adapt jepsen/sim/goruntime", c.file, c.from, n)
+			return "", fmt.Errorf("runtime/%s of this Go version contains %q %d times, expected once: adapt jepsen/sim/goruntime", c.file, c.from, n)
 		}
 		if err := os.WriteFile(to, []byte(strings.Replace(string(text), c.from, c.to, 1)+more), 0o600); err != nil {
 			return "", err

@@ -55,7 +55,7 @@ func MaxCPUTime(plan Plan) time.Duration { return time.Minute + 3*plan.Duration 
 // violations to the working directory. If profile is true, it also writes cpu.prof.
 func Main(plan Plan, profile bool) {
 	if !goruntime.IsLinked() {
-		exitOn(errors.New("a world needs the runtime of jepsen/sim/goruntime"))
+		exitOn(errors.New("the simulation requires the runtime of jepsen/sim/goruntime"))
 	}
 	most := uint64(MaxCPUTime(plan).Seconds())
 	exitOn(syscall.Setrlimit(syscall.RLIMIT_CPU, &syscall.Rlimit{Cur: most, Max: most}))

@@ -122,7 +122,7 @@ func (n *node) supervise(ctx context.Context) {
 		if !hasEnded || err == nil {
 			continue
 		}
-		n.world.log.Warn("process has ended", "node", n, "error", err)
+		n.world.log.Warn("process exited", "node", n, "error", err)
 		if stopped, ok := errors.AsType[*halt.Error](err); !ok || !slices.Contains(excuses, stopped.Reason) {
 			n.world.report(mutant.Ended, fmt.Errorf("%s: %w", n, err))
 		}
@@ -315,5 +315,5 @@ func (n *node) ready(ctx context.Context) error {
 	if opened := n.running(); opened != nil {
 		return opened.Ready(ctx)
 	}
-	return errors.New("it does not run")
+	return errors.New("the node is not running")
 }

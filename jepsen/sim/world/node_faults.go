@@ -86,7 +86,7 @@ func (h *injection) operate(do func(*client.Cluster) error) {
 		err = errors.Join(do(conn.Cluster()), conn.Close())
 	}
 	if err != nil {
-		h.report("the cluster is not whole again", err)
+		h.report("the cluster does not regain all its members", err)
 	}
 }
 
@@ -138,7 +138,7 @@ func (h *injection) syncError(ctx context.Context) {
 	select {
 	case ended := <-failed:
 		if !n.endsWithin(ended, 5*time.Second) {
-			h.report(n.String()+" goes on although a sync failed", errors.New("it still runs after 5s"))
+			h.report(n.String()+" keeps running although a sync failed", errors.New("still running after 5s"))
 		}
 	case <-ctx.Done():
 	}
@@ -170,7 +170,7 @@ func (h *injection) flip(ctx context.Context) {
 		defer n.allowExit(halt.Directory, halt.Log, halt.Stable, halt.Engine, halt.Damaged, halt.Level, halt.Diverged, halt.RolledBack)()
 		began := h.recorder.Now()
 		path, _ := n.currentDisk().Rot(func(path string) bool { return !strings.HasSuffix(path, "/lock") }) // it contains the process ID
-		h.log.Warn("a bit has flipped", "file", path)
+		h.log.Warn("flipped a bit", "file", path)
 		if async.Sleep(ctx, between(h.rng, 0, 2*time.Second)) {
 			n.kill(simdisk.Kill)
 		}
@@ -186,7 +186,7 @@ func (h *injection) flip(ctx context.Context) {
 // would then lose data.
 func (h *injection) lose(ctx context.Context, harm func(*node)) {
 	if !h.losing.TryLock() {
-		h.log.Warn("fault is left out: another node has lost its data")
+		h.log.Warn("skipping the fault: another node has lost its data")
 		return
 	}
 	defer h.losing.Unlock()
@@ -214,9 +214,9 @@ func (w *world) reconcile(ctx context.Context, c *client.Cluster) error {
 		i := slices.IndexFunc(members, func(m client.Member) bool { return opened != nil && m.ID == opened.ID() })
 		switch {
 		case i < 0:
-			return fmt.Errorf("%s is no member", n)
+			return fmt.Errorf("%s is not a member", n)
 		case members[i].Role != client.RoleVoter:
-			return errors.Join(fmt.Errorf("%s is no voter", n), c.Promote(ctx, members[i].ID))
+			return errors.Join(fmt.Errorf("%s is not a voter", n), c.Promote(ctx, members[i].ID))
 		}
 		members = slices.Delete(members, i, i+1)
 	}

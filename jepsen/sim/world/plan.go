@@ -59,7 +59,7 @@ func ParseFault(text string) (f Fault, err error) {
 		f.For, err = time.ParseDuration(lasts)
 	}
 	if err != nil || f.At < 0 || f.For < 0 || !IsKind(kind) {
-		return Fault{}, fmt.Errorf("%q is no fault such as cut-leader@12.5s+3s", text)
+		return Fault{}, fmt.Errorf("invalid fault %q: expected a form such as cut-leader@12.5s+3s", text)
 	}
 	return f, nil
 }

@@ -142,7 +142,7 @@ func (w *world) try(ctx context.Context) error {
 	starting, cancel := context.WithTimeout(ctx, runner.RecoverTime)
 	defer cancel()
 	if err := w.Ready(starting); err != nil {
-		return &runner.BehaviorError{What: "the cluster does not begin", Err: err}
+		return &runner.BehaviorError{What: "the cluster does not start", Err: err}
 	}
 	// Discard the metrics of libraries, which would cost a thirtieth of the run time.
 	if _, err := gometrics.NewGlobal(new(gometrics.Config), new(gometrics.BlackholeSink)); err != nil {

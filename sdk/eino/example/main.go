@@ -49,7 +49,7 @@ func run(ctx context.Context) error {
 	const id = "ticket-7"
 	answer, err := support.Invoke(ctx, []*schema.Message{schema.UserMessage("The lamp arrived broken.")}, compose.WithCheckPointID(id))
 	if _, interrupted := compose.ExtractInterruptInfo(err); interrupted {
-		fmt.Println("May the customer have the money back? Run this again to say yes.")
+		fmt.Println("Refund the customer? Run this again to approve.")
 		return nil
 	}
 	if err != nil {

@@ -33,7 +33,7 @@ func StartBouncer(ctx context.Context, behind *Server) (*Server, error) {
 		program = "/usr/sbin/pgbouncer"
 	}
 	if _, err := os.Stat(program); err != nil {
-		return nil, fmt.Errorf("%w: there is no pgbouncer; on Debian, install the package pgbouncer", ErrMissing)
+		return nil, fmt.Errorf("%w: pgbouncer not found; on Debian, install the package pgbouncer", ErrMissing)
 	}
 	s, as, err := newServer()
 	if err != nil {

@@ -49,7 +49,7 @@ func Missing(t testing.TB, err error) {
 	if os.Getenv(skipVariable) != "" {
 		t.Skip("SKIPPED: ", err)
 	}
-	t.Fatalf("%v; install the package postgresql, or set %s=1 to skip what needs it", err, skipVariable)
+	t.Fatalf("%v; install the package postgresql, or set %s=1 to skip the tests that need it", err, skipVariable)
 }
 
 // keeper runs the server until its stdin ends: when the test closes it, or is
@@ -133,7 +133,7 @@ func (s *Server) await(ctx context.Context) error {
 		case <-time.After(50 * time.Millisecond):
 		case <-ctx.Done():
 			stopped := s.Stop()
-			return errors.Join(fmt.Errorf("%s does not answer: %w\n%s", s.DSN, err, s.log), stopped)
+			return errors.Join(fmt.Errorf("%s is not responding: %w\n%s", s.DSN, err, s.log), stopped)
 		}
 	}
 }
@@ -183,5 +183,5 @@ func account() (*syscall.SysProcAttr, error) {
 			return as, nil
 		}
 	}
-	return nil, fmt.Errorf("%w: it does not run as root, and there is neither a user postgres nor nobody", ErrMissing)
+	return nil, fmt.Errorf("%w: PostgreSQL cannot run as root, and neither the user postgres nor the user nobody exists", ErrMissing)
 }
