@@ -47,7 +47,7 @@ func (p *Participant) keepRecovering(ctx context.Context) {
 			p.cfg.Logger.Info("rolled back a leftover prepared transaction", "prepared", id)
 		}
 		for _, id := range report.InDoubt {
-			p.cfg.Logger.Warn("in doubt: prepared under another incarnation of the cluster; commit or roll it back manually", "prepared", id)
+			p.cfg.Logger.Warn("in doubt: prepared in another generation of the cluster; commit or roll it back manually", "prepared", id)
 		}
 		if err != nil && ctx.Err() == nil {
 			p.cfg.Logger.Warn("cannot finish leftover prepared transactions", "error", err)
