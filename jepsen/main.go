@@ -116,7 +116,7 @@ func parse(args []string) (*options, error) {
 	flags.DurationVar(&o.hold, "hold", 8*time.Second, "how long each lasting fault is held")
 	flags.StringVar(&o.out, "out", "", "directory for the report, new or empty (default: a temporary directory, removed on success)")
 	if err := flags.Parse(args); err != nil {
-		return nil, nil //nolint:nilerr,nilnil // flag has printed it
+		return nil, nil //nolint:nilerr,nilnil // package flag has printed the error
 	}
 	if flags.NArg() > 0 {
 		return nil, fmt.Errorf("unexpected arguments: %q", flags.Args())

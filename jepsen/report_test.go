@@ -12,8 +12,8 @@ import (
 	"github.com/hawserdb/hawser/jepsen/nemesis"
 )
 
-// Claim: a fault without a visible effect is unproved. A run in which no fault had an effect is
-// unproved too, unless faults were disabled.
+// Claim: Report.Unproved lists each requested fault that had no visible effect. It also flags a run
+// in which no fault had an effect, unless faults were disabled.
 func TestReport_Unproved(t *testing.T) {
 	events := []nemesis.Event{{Fault: "a"}, {Fault: "a", Error: "no effect was seen"}, {Fault: "b", Error: "no effect was seen"}}
 	for _, test := range []struct {

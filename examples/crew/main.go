@@ -1,13 +1,13 @@
 // Copyright 2026 The Hawser Authors
 // SPDX-License-Identifier: Apache-2.0
 
-// Crew is a research crew: a planner asks three workers questions, they ask a model,
-// and a writer makes a report of the answers. Each agent is a process; kill any of
-// them with -9 and start it again, or start it twice.
+// Crew is a research crew: a planner sends questions to three workers, the workers ask a model, and
+// a writer compiles the answers into a report. Each agent is a process. You can kill any of them
+// with -9 and restart it, or start it twice.
 //
 //	go run ./cmd/hawser dev --nodes 3      # in another terminal
-//	go run ./examples/crew                 # all five, one process each, and the report
-//	go run ./examples/crew worker-1        # one of them alone, in this process
+//	go run ./examples/crew                 # run all five agents, one process each, and print the report
+//	go run ./examples/crew worker-1        # run one agent, in this process
 package main
 
 import (
@@ -175,7 +175,7 @@ func superviseAll(ctx context.Context, c *client.Client, program string) error {
 	for i, name := range crew() {
 		all.Go(func() {
 			if errs[i] = supervise(ctx, c, program, name); errs[i] != nil || name == writer {
-				stop() // the others are no longer needed, or would wait forever for this one
+				stop() // stop the other agents, which are no longer needed or would wait forever for this one
 			}
 		})
 	}

@@ -24,7 +24,8 @@ import (
 	"github.com/hawserdb/hawser/hawsertest"
 )
 
-// slowModel answers after a while, and counts questions by key and by text.
+// slowModel is a fake model that responds after a delay. It counts its requests by idempotency key
+// and by question.
 type slowModel struct {
 	mu    sync.Mutex
 	keys  map[string]int
@@ -44,8 +45,8 @@ func (m *slowModel) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	fmt.Fprintf(w, "(The question had %d characters.)", len(question))
 }
 
-// The report is what an undisturbed crew writes, and each question has one key at the
-// model, though processes of the crew are killed all the time.
+// Claim: although the crew's processes are killed repeatedly, the report is the same as without
+// failures, and the model sees only one idempotency key per question.
 func TestCrew_SurvivesKills(t *testing.T) {
 	program := build.Program(t, ".")
 	cluster := hawsertest.StartCluster(t, 1)
@@ -110,7 +111,7 @@ func killChild(pid int) bool {
 	for _, file := range stats {
 		text, err := os.ReadFile(file)
 		if err != nil {
-			continue // it has ended
+			continue // the process has exited
 		}
 		var child, parent int
 		var state string

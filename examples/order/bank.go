@@ -23,8 +23,8 @@ const maxReceipt = 1 << 10
 // bank charges once for each idempotency key, as payment services do. It counts its requests.
 type bank struct {
 	mu       sync.Mutex
-	receipts map[string]string // by key; mu guards this and the fields below
-	asked    map[string]int    // by key
+	receipts map[string]string // receipt by idempotency key; mu guards this and the fields below
+	asked    map[string]int    // number of requests, by idempotency key
 	charged  map[string]int    // number of charges, by order
 	takes    time.Duration     // response time
 }
@@ -58,7 +58,7 @@ func openBank() (address string, done func(), err error) {
 	served := make(chan struct{})
 	go func() {
 		defer close(served)
-		_ = server.Serve(listener) // until it is closed
+		_ = server.Serve(listener) // serves until done closes the server
 	}()
 	return "http://" + listener.Addr().String(), func() {
 		_ = server.Close()
@@ -71,8 +71,8 @@ func openBank() (address string, done func(), err error) {
 	}, nil
 }
 
-// bankAt returns a client for the bank at address. Until the bank responds, it is unknown whether
-// it has charged.
+// bankAt returns a client for the bank at address. If a call gets no response, the caller cannot
+// know whether the bank has charged the order.
 func bankAt(address string) func(ctx context.Context, key string, o order) ([]byte, error) {
 	policy, err := call.New(call.Config{})
 	if err != nil {

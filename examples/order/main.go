@@ -2,12 +2,12 @@
 // SPDX-License-Identifier: Apache-2.0
 
 // Order is a shop in which three agents accept an order together or not at all: one records the
-// order, one reduces the stock, and one charges the payment. Each agent is a process; kill any of
-// them with -9.
+// order, one reduces the stock, and one charges the payment. Each agent is a process. You can kill
+// any of them with -9.
 //
 //	go run ./cmd/hawser dev --nodes 3      # in another terminal
-//	go run ./examples/order                # all of them, one process each, and what became of 30 orders
-//	go run ./examples/order stock          # one of them alone, in this process
+//	go run ./examples/order                # run all agents, and print the outcomes of 30 orders
+//	go run ./examples/order stock          # run one agent, in this process
 package main
 
 import (
@@ -65,7 +65,7 @@ func nth(n int) order {
 		o.Item, o.Count, o.Price = "anchor", 1, 40
 	}
 	if n%10 == 0 {
-		o.Price = 500 // above the credit
+		o.Price = 500 // above the credit limit, so the order is refused
 	}
 	return o
 }
@@ -124,8 +124,9 @@ type attempt struct {
 	Deadline time.Time `json:"deadline"`
 }
 
-// take receives an order in one step, and runs its transaction in the next. The save between the
-// steps lets another process resume the same transaction.
+// take returns the clerk's step function. It receives an order in one step, and runs the order's
+// transaction in the next step. The save between the steps lets another process resume the same
+// transaction.
 func take(c *client.Client) agent.Step[clerk] {
 	return func(ctx context.Context, t *agent.Turn[clerk]) error {
 		if t.State.Current == nil {
@@ -169,8 +170,8 @@ func decide(ctx context.Context, c *client.Client, a attempt) (refused string, e
 		return aborted.Txn.Reason, nil
 	}
 	if errors.Is(err, hawser.ErrRequestExpired) {
-		// The transaction ended before its deadline or never started. If it committed, the book has
-		// the order.
+		// The transaction has already ended or never started. It committed if the book contains the
+		// order.
 		found, err := client.RestoreJSON[book](ctx, c.Agent(bookName))
 		if _, taken := found.Orders[a.Order.ID]; err != nil || taken {
 			return "", err
@@ -271,7 +272,7 @@ func idle[S any](ctx context.Context, t *agent.Turn[S]) error {
 	return err
 }
 
-// takesPart turns a function that changes a state or votes no into a participant.
+// takesPart returns a participant that calls prepare, which either changes the state or votes no.
 func takesPart[S any](prepare func(*S, client.TxnRequest) error) agent.Participant[S] {
 	return agent.Participant[S]{Prepare: func(_ context.Context, s *S, req client.TxnRequest) (*S, error) {
 		return s, prepare(s, req)
@@ -335,7 +336,7 @@ func superviseAll(ctx context.Context, c *client.Client, program string) error {
 	for i, name := range shop {
 		all.Go(func() {
 			if errs[i] = supervise(ctx, c, program, name, bank); errs[i] != nil || name == customerName {
-				stop() // the others are no longer needed
+				stop() // stop the other agents, which are no longer needed
 			}
 		})
 	}

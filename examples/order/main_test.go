@@ -21,12 +21,13 @@ import (
 	"github.com/hawserdb/hawser/internal/testutil"
 )
 
-// maxKills lets the shop finish even on a slow machine.
+// maxKills limits the number of kills, so that the shop finishes even on a slow machine.
 const maxKills = 15
 
-// Claim: while the shop's processes are killed repeatedly, at every revision each order is either
-// in the book, deducted from the stock and due or paid, or none of these. In the end each accepted
-// order is charged once, and no other is. Method: a bank that counts, and cuts of the three agents.
+// Claim: although the shop's processes are killed repeatedly, each order is atomic. At every
+// revision, it is either recorded by all three agents (book, stock and payment) or by none. In the
+// end each accepted order is charged once, and no other order is charged. Method: the test takes
+// cuts of the three agents, and the bank counts its charges.
 func TestOrder_AllOrNone(t *testing.T) {
 	testutil.Long(t)
 	f := fleet.Start(t, 3)
@@ -66,13 +67,13 @@ func TestOrder_AllOrNone(t *testing.T) {
 	}
 }
 
-// checkCut compares the three agents as they are at one revision, and reports whether
-// it could.
+// checkCut checks that the three agents are consistent at one revision. It returns false if it
+// could not create the cut.
 func checkCut(t *testing.T, c *client.Client, name string) bool {
 	t.Helper()
 	cut, err := c.Cut(t.Context(), name, client.CutAgents(bookName, stockName, paymentName))
 	if err != nil {
-		return false // they are not there yet
+		return false // the agents do not exist yet
 	}
 	at := map[string]uint64{}
 	for _, a := range cut.Agents {
@@ -91,7 +92,8 @@ func restore[T any](t *testing.T, c *client.Client, name string, version uint64)
 	return state
 }
 
-// checkShop compares versions of the three agents, and returns what the book has.
+// checkShop checks that the given versions of the three agents are consistent, and returns the
+// state of the book.
 func checkShop(t *testing.T, c *client.Client, at map[string]uint64) book {
 	t.Helper()
 	orders := restore[book](t, c, bookName, at[bookName])

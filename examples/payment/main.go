@@ -53,7 +53,7 @@ func run(ctx context.Context, args []string) error {
 	return errors.New("usage: payment bank | payment buy ORDER [--ask] [--die]")
 }
 
-// bank pays once for each key, and counts.
+// bank pays once for each idempotency key, and counts its requests.
 type bank struct {
 	mu       sync.Mutex
 	requests int               // guarded by mu

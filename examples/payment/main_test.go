@@ -26,10 +26,10 @@ func TestMain(m *testing.M) {
 	os.Exit(m.Run())
 }
 
-// Claim: a process that dies between the call and its record has paid once. With the policy ask,
-// the bank sees one request however often the agent restarts, and resolving the effect lets the
-// agent resume. With retry, the bank sees a second request with the same key and does not pay
-// again.
+// Claim: the bank pays only once if the agent dies after the call but before it records the result.
+// With the policy ask, the bank sees one request however often the agent restarts, and resolving
+// the effect lets the agent resume. With the policy retry, the bank sees a second request with the
+// same key, and does not pay again.
 func TestPayment_DiesAfterTheCall(t *testing.T) {
 	cluster := hawsertest.StartCluster(t, 1)
 	b := &bank{receipts: map[string]string{}}

@@ -27,17 +27,17 @@ type node struct {
 
 	mu    sync.Mutex
 	cmd   *exec.Cmd
-	stdin io.Closer // closing it ends the node, as the end of this process does
+	stdin io.Closer // the node exits when stdin closes, which also happens if this process dies
 }
 
-// cluster is three nodes of the built program.
+// cluster is a cluster of three hawser processes.
 type cluster struct {
 	program string
 	nodes   []*node
 }
 
-// startCluster builds hawser, unless HAWSER_BIN names it, and starts three nodes
-// in dir.
+// startCluster starts three nodes in dir. It builds hawser first, unless HAWSER_BIN names an
+// executable.
 func startCluster(ctx context.Context, dir string) (*cluster, error) {
 	c := &cluster{program: os.Getenv("HAWSER_BIN")}
 	if c.program == "" {
@@ -88,7 +88,7 @@ func (c *cluster) endpoints() (endpoints []string) {
 	return endpoints
 }
 
-// at returns the node with a client address.
+// at returns the node that has the given client address.
 func (c *cluster) at(address string) *node {
 	for _, n := range c.nodes {
 		if n.client == address {
@@ -110,7 +110,7 @@ func (n *node) start(program string) error {
 	if err != nil {
 		return err
 	}
-	defer func() { _ = log.Close() }() // the node has its own
+	defer func() { _ = log.Close() }() // the node has its own descriptor
 	cmd := exec.Command(program, n.args...)
 	cmd.Stdout, cmd.Stderr = log, log
 	stdin, err := cmd.StdinPipe()
@@ -126,7 +126,7 @@ func (n *node) start(program string) error {
 	return nil
 }
 
-// kill ends the node as a power cut would. One that never ran is no error.
+// kill kills the node with SIGKILL. It returns nil if the node never ran.
 func (n *node) kill() error {
 	n.mu.Lock()
 	defer n.mu.Unlock()
@@ -134,13 +134,13 @@ func (n *node) kill() error {
 		return nil
 	}
 	err := n.cmd.Process.Kill()
-	_ = n.cmd.Wait() // it was killed
+	_ = n.cmd.Wait() // the error only reports the kill
 	_ = n.stdin.Close()
 	n.cmd = nil
 	return err
 }
 
-// ready waits until the node says that it is.
+// ready waits until the node reports that it is ready.
 func (n *node) ready(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, 2*time.Minute)
 	defer cancel()

@@ -2,7 +2,7 @@
 // SPDX-License-Identifier: Apache-2.0
 
 // Postgres moves money between a table in PostgreSQL and the state of an agent. Both change or
-// neither does, even if a process is killed. README.md says what to type.
+// neither does, even if a process is killed. See README.md for usage.
 package main
 
 import (

@@ -38,11 +38,11 @@ func TestMain(m *testing.M) {
 	os.Exit(code)
 }
 
-// rig is a PostgreSQL and a cluster of three nodes, all real processes, which the
-// tests share. Each has wallets and accounts of its own.
+// rig is a PostgreSQL server and a three-node cluster, all real processes, which the tests share.
+// Each test uses its own wallets and accounts.
 type rig struct {
 	once sync.Once
-	err  error // why there is none
+	err  error // the reason that the rig could not start
 
 	dir     string
 	server  *pgtest.Server
@@ -53,7 +53,7 @@ type rig struct {
 
 var shared rig
 
-// get starts it, once.
+// get returns the shared rig, and starts it on first use.
 func get(t *testing.T) *rig {
 	t.Helper()
 	r := &shared
@@ -120,7 +120,7 @@ func (r *rig) create(t *testing.T, names ...string) {
 	}
 }
 
-// balances returns what a wallet and an account have.
+// balances returns the balances of the wallet and the account with the given name.
 func (r *rig) balances(t *testing.T, name string) (inWallet, inAccount int64) {
 	t.Helper()
 	state, err := client.RestoreJSON[wallet](t.Context(), r.client.Agent(name))
@@ -140,7 +140,8 @@ func (r *rig) want(t *testing.T, name string, moved int64) {
 	}
 }
 
-// prepared lists what is prepared in PostgreSQL, of some transactions or of all.
+// prepared lists the prepared transactions in PostgreSQL that belong to txns, or all of them if
+// txns is empty.
 func (r *rig) prepared(t *testing.T, txns ...string) (names []string) {
 	t.Helper()
 	rows, err := r.pool.Query(t.Context(), "SELECT gid FROM pg_prepared_xacts")
@@ -163,7 +164,7 @@ func (r *rig) prepared(t *testing.T, txns ...string) (names []string) {
 	return names
 }
 
-// settled waits until a transaction is done, and nothing of it prepared.
+// settled waits until a transaction is done, and PostgreSQL has no prepared transaction for it.
 func (r *rig) settled(t *testing.T, txn string) {
 	t.Helper()
 	eventually(t, txn+" is done and nothing of it prepared", func() bool {
@@ -190,7 +191,7 @@ func eventually(t *testing.T, what string, ok func() bool) {
 	}
 }
 
-// transact begins a transfer of 10 to the wallet from the account of its name.
+// transact starts a transfer of 10 from the named account to the wallet of the same name.
 func (r *rig) transact(t *testing.T, txn, name string, timeout time.Duration, decide func(context.Context, hawser.TxnInfo) error) error {
 	t.Helper()
 	_, err := r.client.Transact(t.Context(), client.Txn{
@@ -247,7 +248,7 @@ func (r *rig) survive(t *testing.T, name string, f fault, abort bool) {
 	}
 	txn := name + "-1"
 	over := make(chan error, 1)
-	go func() { over <- r.transact(t, txn, name, 30*time.Second, decide) }() // the test waits for it
+	go func() { over <- r.transact(t, txn, name, 30*time.Second, decide) }() // the test waits for the result
 	eventually(t, "the owner is down", first.down)
 	second := r.start(t, role{Wallets: []string{name}})
 	moved := int64(10)
@@ -260,7 +261,7 @@ func (r *rig) survive(t *testing.T, name string, f fault, abort bool) {
 	r.want(t, name, moved)
 	if f.Signal == syscall.SIGSTOP { // the process resumes, and later owns the wallet again
 		first.signal(syscall.SIGCONT)
-		time.Sleep(200 * time.Millisecond) // time to do harm
+		time.Sleep(200 * time.Millisecond) // give the resumed process time to cause damage, if it can
 		second.kill()
 	}
 	if err := r.transact(t, name+"-2", name, 30*time.Second, nil); err != nil {
@@ -273,9 +274,9 @@ func (r *rig) survive(t *testing.T, name string, f fault, abort bool) {
 	}
 }
 
-// Claim: what an owner that was killed has prepared is found and finished by the
-// next one at its start: rolled back when the cluster has forgotten the
-// transaction, committed when it was decided and an operator has resolved it.
+// Claim: a new owner finishes the transactions that a killed owner left prepared. It rolls back a
+// transaction that the cluster has forgotten, and commits a committed transaction that an operator
+// has resolved.
 func TestTransfer_OrphansAreFinished(t *testing.T) {
 	r := get(t)
 	for name, c := range map[string]struct {
@@ -312,8 +313,9 @@ func TestTransfer_OrphansAreFinished(t *testing.T) {
 	}
 }
 
-// Claim: a transfer that is over is committed again when PostgreSQL fails over to a copy in which
-// it is still prepared. Method: the database is put back to the moment before COMMIT PREPARED.
+// Claim: a finished transfer is committed again if PostgreSQL fails over to a copy in which the
+// transfer is still prepared. Method: the test reverts the database to its state before COMMIT
+// PREPARED.
 func TestTransfer_SurvivesFailoverToAnOlderCopy(t *testing.T) {
 	r := get(t)
 	t.Parallel()
@@ -323,7 +325,7 @@ func TestTransfer_SurvivesFailoverToAnOlderCopy(t *testing.T) {
 	r.owned(t, name)
 	var prepared []string
 	if err := r.transact(t, txn, name, 10*time.Second, func(context.Context, hawser.TxnInfo) error {
-		prepared = r.prepared(t, txn) //nolint:contextcheck // that of the test
+		prepared = r.prepared(t, txn) //nolint:contextcheck // prepared uses the test's context
 		return nil
 	}); err != nil {
 		t.Fatal(err)
@@ -350,8 +352,8 @@ func TestTransfer_SurvivesFailoverToAnOlderCopy(t *testing.T) {
 	r.want(t, name, 10)
 }
 
-// Claim: a transfer whose initiator is killed before its decision is undone in both
-// places at its deadline.
+// Claim: if the initiator is killed before it decides, the transfer is rolled back in both stores
+// at its deadline.
 func TestTransfer_SurvivesItsInitiator(t *testing.T) {
 	r := get(t)
 	t.Parallel()

@@ -27,19 +27,20 @@ import (
 	"github.com/hawserdb/hawser/client"
 )
 
-// roleVariable holds what a child process of the tests is, as JSON of role.
+// roleVariable is the environment variable that passes a JSON-encoded role to a child process.
 const roleVariable = "HAWSER_EXAMPLE_ROLE"
 
-// role is what a child process does until it is killed, or its stdin ends.
+// role configures a child process, which runs until it is killed or its stdin closes.
 type role struct {
 	Endpoints []string
 	DSN       string
-	// Wallets are served; with Accounts, money is moved between them and those.
+	// The process serves Wallets. If Accounts is set, it instead moves money between Wallets and
+	// Accounts.
 	Wallets, Accounts []string
-	// Fault happens once.
+	// Fault is injected once.
 	Fault fault
-	// Txn, if it is set, is begun over the first wallet, and the process is
-	// killed when it has to decide.
+	// Txn, if set, is a transaction that the process begins on the first wallet. The process kills
+	// itself just before the decision.
 	Txn string
 }
 
@@ -68,7 +69,7 @@ func play(ctx context.Context, text string) error {
 	if err := json.Unmarshal([]byte(text), &r); err != nil {
 		return err
 	}
-	go func() { // until the process ends, which it does with its stdin
+	go func() { // exit when stdin closes
 		_, _ = io.Copy(io.Discard, os.Stdin)
 		os.Exit(0)
 	}()
@@ -114,9 +115,9 @@ func dieDeciding(ctx context.Context, c *client.Client, r role) {
 	fmt.Fprintln(os.Stderr, "not killed: ", err)
 }
 
-// moveMoney begins random transfers, of one wallet or of two. Most are between a
-// wallet and the account of its name: two wallets that want the same row wait for
-// each other until a deadline.
+// moveMoney starts random transfers that involve one or two wallets. Most transfers use the account
+// with the wallet's name, because two wallets that need the same row block each other until a
+// deadline.
 func moveMoney(ctx context.Context, c *client.Client, r role) {
 	for ctx.Err() == nil {
 		w := rand.IntN(len(r.Wallets))
@@ -136,8 +137,7 @@ func moveMoney(ctx context.Context, c *client.Client, r role) {
 	}
 }
 
-// saboteur kills or stops its own process at a statement, once. It sees what pgx
-// sends.
+// saboteur is a pgx tracer that kills or stops its own process once, at a given SQL statement.
 type saboteur struct {
 	fault fault
 	done  atomic.Bool
@@ -164,17 +164,17 @@ func (s *saboteur) at(sql string, end bool) {
 	}
 }
 
-// signalSelf returns when the process is continued after a stop.
+// signalSelf sends a signal to this process. After SIGSTOP, it returns when the process resumes.
 func signalSelf(signal syscall.Signal) {
-	_ = syscall.Kill(os.Getpid(), signal) // the process exists
-	time.Sleep(20 * time.Millisecond)     // the signal may come to another thread first
+	_ = syscall.Kill(os.Getpid(), signal) // cannot fail for this process
+	time.Sleep(20 * time.Millisecond)     // another thread may receive the signal, so wait for it to take effect
 }
 
-// process is a child.
+// process is a child process of the test.
 type process struct {
 	cmd   *exec.Cmd
 	stdin io.Closer
-	done  chan struct{} // closed when it has ended
+	done  chan struct{} // closed when the process has exited
 }
 
 // start starts a child, which is killed when the test ends.
@@ -197,8 +197,8 @@ func (r *rig) start(t *testing.T, what role) *process {
 	if err := p.cmd.Start(); err != nil {
 		t.Fatal(err)
 	}
-	go func() { // ends with the child, which the test kills
-		_ = p.cmd.Wait() // how it ended does not matter
+	go func() { // returns when the test kills the child
+		_ = p.cmd.Wait() // the exit status does not matter
 		close(p.done)
 	}()
 	t.Cleanup(p.kill)
@@ -206,12 +206,12 @@ func (r *rig) start(t *testing.T, what role) *process {
 }
 
 func (p *process) kill() {
-	_ = p.cmd.Process.Kill() // it may have exited already
+	_ = p.cmd.Process.Kill() // the process may already have exited
 	<-p.done
 	_ = p.stdin.Close()
 }
 
-// signal may find the process gone.
+// signal sends s to the process, and ignores the error if the process has exited.
 func (p *process) signal(s syscall.Signal) { _ = p.cmd.Process.Signal(s) }
 
 // down reports whether the process has exited or is stopped.

@@ -34,7 +34,7 @@ type transfer struct {
 func (x transfer) task(wallet string) client.TxnTask {
 	payload, err := json.Marshal(x)
 	if err != nil {
-		panic(err) // a string and a number
+		panic(err) // encoding a string and a number cannot fail
 	}
 	return client.TxnTask{Agent: wallet, Payload: payload}
 }

@@ -25,8 +25,8 @@ func TestQuickstart_GoesOnAfterKill(t *testing.T) {
 	}
 }
 
-// runAndKill runs the agent, expects it to print steps from first on, kills it
-// after three and returns the step with which the next run must begin.
+// runAndKill runs the agent, checks that its steps start at first, and kills it after three steps.
+// It returns the step at which the next run must start.
 func runAndKill(t *testing.T, program, endpoint string, first int) int {
 	t.Helper()
 	cmd := exec.CommandContext(t.Context(), program)
@@ -50,10 +50,10 @@ func runAndKill(t *testing.T, program, endpoint string, first int) int {
 	if err := cmd.Process.Kill(); err != nil {
 		t.Error(err)
 	}
-	for lines.Scan() { // what it printed before the signal arrived
+	for lines.Scan() { // read the steps printed before the signal arrived
 		step++
 	}
-	_ = cmd.Wait() // it was killed
+	_ = cmd.Wait() // the error only reports the kill
 	if t.Failed() {
 		t.FailNow()
 	}

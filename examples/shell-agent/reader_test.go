@@ -41,9 +41,10 @@ func writeText(t *testing.T) (path string, report []string) {
 	return path, report
 }
 
-// Claim: the script produces the correct report once, with one more line per version. This holds
-// when the script or its runner is killed, and when a stale copy continues after a takeover, whose
-// saves are rejected. Method: the script runs twice under "hawser agent run".
+// Claim: the script produces the correct report once, and each version adds one line. This holds
+// when the script or its runner is killed. It also holds when a former owner continues after a
+// takeover, because its saves are rejected. Method: two copies of the script run under "hawser
+// agent run".
 func TestReader_SurvivesKills(t *testing.T) {
 	testutil.Long(t)
 	f := fleet.Start(t, 3)
@@ -77,7 +78,7 @@ func TestReader_SurvivesKills(t *testing.T) {
 
 	frozen := owner(ctx, t, c, "")
 	stale := running[frozen]
-	freeze(t, stale, syscall.SIGSTOP) // its script keeps running
+	freeze(t, stale, syscall.SIGSTOP) // only the runner stops; its script keeps running
 	owner(ctx, t, c, frozen)
 	refused := func(sign func() bool) {
 		for !sign() {
@@ -88,7 +89,7 @@ func TestReader_SurvivesKills(t *testing.T) {
 		}
 	}
 	refused(func() bool { return stale.Child(path) == 0 })
-	freeze(t, stale, syscall.SIGCONT) // it forwards the script's last output
+	freeze(t, stale, syscall.SIGCONT) // the runner then forwards the script's last output
 	refused(func() bool { return strings.Contains(stale.Output(), "fenced") })
 
 	want, reports := strings.Join(report, "")+fmt.Sprintf("in all: %d words\n", lines/7*21+3), 0
@@ -127,7 +128,7 @@ func freeze(t *testing.T, p *fleet.Process, signal syscall.Signal) {
 	}
 }
 
-// owner waits until an instance owns the agent that is not the given one.
+// owner waits until the agent is owned by an instance other than not, and returns that instance.
 func owner(ctx context.Context, t *testing.T, c *client.Client, not string) string {
 	t.Helper()
 	for h, err := range c.Agent(agent).Observe(ctx) {
@@ -142,7 +143,7 @@ func owner(ctx context.Context, t *testing.T, c *client.Client, not string) stri
 	return ""
 }
 
-// await waits until the agent has a version, and then for a part of a step.
+// await waits until the agent has reached the given version, and then for a fraction of a step.
 func await(ctx context.Context, t *testing.T, c *client.Client, version uint64) {
 	t.Helper()
 	for cp, err := range c.Agent(agent).Follow(ctx) {

@@ -33,12 +33,14 @@ type world struct {
 	client  *client.Client
 	program []string
 	env     []string
-	// busy makes the model respond with 503. next handles only the next request.
+	// While busy is set, the model responds with 503. If next is set, it handles the model's next
+	// request.
 	busy atomic.Bool
 	next atomic.Pointer[http.HandlerFunc]
 }
 
-// inEachLanguage tries the programs of a system, each in a world of its own.
+// inEachLanguage calls try for the Go and the Python program of an example, each with its own
+// cluster and model.
 func inEachLanguage(t *testing.T, system string, try func(w *world)) {
 	t.Helper()
 	hawser := build.Program(t, "github.com/hawserdb/hawser/cmd/hawser")
@@ -53,7 +55,7 @@ func inEachLanguage(t *testing.T, system string, try func(w *world)) {
 	}
 }
 
-// programOf returns the command of a system's program in a language.
+// programOf returns the command that runs an example's program in the given language.
 func programOf(t *testing.T, system, language string) []string {
 	t.Helper()
 	if language == "go" {
@@ -62,7 +64,7 @@ func programOf(t *testing.T, system, language string) []string {
 	return []string{"python3", filepath.Join(system, "main.py")}
 }
 
-// newWorld starts the model, and three nodes of a built hawser.
+// newWorld starts the fake model and a three-node cluster of the given executable.
 func newWorld(t *testing.T, hawser string) *world {
 	t.Helper()
 	w := &world{t: t}
@@ -76,7 +78,7 @@ func newWorld(t *testing.T, hawser string) *world {
 	return w
 }
 
-// ServeHTTP is the model.
+// ServeHTTP implements the fake model.
 func (w *world) ServeHTTP(to http.ResponseWriter, r *http.Request) {
 	switch next := w.next.Swap(nil); {
 	case next != nil:
@@ -131,7 +133,7 @@ func (w *world) run(env, command []string) *fleet.Process {
 func (w *world) hawser(args ...string) string {
 	cmd := exec.CommandContext(w.t.Context(), w.Hawser, args...)
 	cmd.Env = w.Env()
-	out, _ := cmd.Output() // the caller asks again
+	out, _ := cmd.Output() // the caller retries after an error
 	return string(out)
 }
 
@@ -159,14 +161,14 @@ var counted = regexp.MustCompile(`(?m)^(?:answer from|answer|page|call|moved|not
 // numbers returns the number in each progress line that a process has printed.
 func numbers(p *fleet.Process) (list []int) {
 	for _, m := range counted.FindAllStringSubmatch(p.Output(), -1) {
-		n, _ := strconv.Atoi(m[1]) // digits
+		n, _ := strconv.Atoi(m[1]) // the pattern matches only digits
 		list = append(list, n)
 	}
 	return list
 }
 
-// goesOn waits until one of the processes has worked ten more times, and returns that process.
-// None of them may end.
+// goesOn waits until one of the processes has printed ten more progress lines, and returns that
+// process. It fails the test if any of them exits.
 func (w *world) goesOn(when string, processes ...*fleet.Process) (working *fleet.Process) {
 	w.t.Helper()
 	before := map[*fleet.Process]int{}

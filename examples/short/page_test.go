@@ -14,13 +14,13 @@ import (
 
 var write = flag.Bool("page.write", false, "write README.md anew")
 
-// systems are the folders, in the order of the page.
+// systems lists the examples' directories, in the order of README.md.
 var systems = []string{"state", "calls", "health", "anomalies", "registry", "transactions", "recovery"}
 
-// languages has the name of each program's file.
+// languages lists the file name of the program for each language.
 var languages = []struct{ name, file string }{{"go", "main.go"}, {"python", "main.py"}}
 
-// Claim: README.md has the programs as they are, each of at most 60 lines.
+// Claim: README.md contains the current text of each program, and no program exceeds 60 lines.
 func TestPage(t *testing.T) {
 	const file = "README.md"
 	page, err := os.ReadFile(file)
@@ -40,7 +40,7 @@ func TestPage(t *testing.T) {
 			if lines := strings.Count(string(text), "\n"); lines > 60 {
 				t.Errorf("%s/%s has %d lines", system, l.file, lines)
 			}
-			_, program, _ := strings.Cut(string(text), "\n\n") // after the licence
+			_, program, _ := strings.Cut(string(text), "\n\n") // skip the licence header
 			fmt.Fprintf(&want, "\n```%s\n%s```\n", l.name, program)
 		}
 	}

@@ -42,7 +42,7 @@ func TestState(t *testing.T) {
 	})
 }
 
-// Claim: the agent outlasts a minute of 503.
+// Claim: the agent survives a minute in which the model responds with 503.
 func TestCalls(t *testing.T) {
 	testutil.Long(t)
 	inEachLanguage(t, "calls", func(w *world) {
@@ -80,14 +80,14 @@ func (w *world) probe(h healthy, path string) int {
 	return resp.StatusCode
 }
 
-// Claim: a hang shows in the probes and the list, and another process takes over. A failing check
-// has the same effect.
+// Claim: the probes and the health list report a hung step, and another process takes over. A
+// failing check has the same effect.
 func TestHealth(t *testing.T) {
 	testutil.Long(t)
 	inEachLanguage(t, "health", func(w *world) {
 		first := w.startHealthy()
 		release := func() {}
-		for hangs := false; !hangs; { // on a starved machine a lost claim may end the request first
+		for hangs := false; !hangs; { // retry, because on a starved machine a lost claim may cancel the request before it hangs
 			w.goesOn("at first", first.Process)
 			over, end := w.hang()
 			release = end
@@ -118,7 +118,7 @@ func TestHealth_Outages(t *testing.T) {
 	})
 }
 
-// Claim: an outlier right after a restart is found.
+// Claim: an anomalous latency is detected even right after a restart.
 func TestAnomalies(t *testing.T) {
 	testutil.Long(t)
 	inEachLanguage(t, "anomalies", func(w *world) {
@@ -130,7 +130,7 @@ func TestAnomalies(t *testing.T) {
 		w.goesOn("after the kill", w.start())
 		slow := w.once(func(http.ResponseWriter, *http.Request) {
 			time.Sleep(4 * time.Second)
-			w.busy.Store(true) // a new detector must not get the time to learn
+			w.busy.Store(true) // block responses, so that a detector without saved history could not learn a baseline
 		})
 		<-slow.Done()
 		outlier := regexp.MustCompile(`latency_ms is ([4-9]|\d\d),?\d{3}`)
@@ -214,7 +214,9 @@ func TestRecovery(t *testing.T) {
 	inEachLanguage(t, "recovery", func(w *world) {
 		supervisor := w.run(nil, slices.Concat(
 			[]string{w.Hawser, "agent", "run", "short/recovery", "--restart", "on-failure", "--", "sh", "-c", `ulimit -d 400000; exec "$@"`, "sh"}, w.program))
-		// A starved machine may cost the claim, and the restart for that is no decision.
+		// survives causes a failure until the supervisor reports it. It retries because a starved
+		// machine may lose the claim first, and the supervisor reports no decision for that
+		// restart.
 		survives := func(failure string, cause func()) {
 			for isTold := false; !isTold; {
 				w.goesOn("before: "+failure, supervisor)
@@ -236,7 +238,7 @@ func TestRecovery(t *testing.T) {
 		survives("exhausted resources", func() {
 			w.once(func(to http.ResponseWriter, _ *http.Request) {
 				for piece, i := make([]byte, 1<<20), 0; i < 1000; i++ {
-					_, _ = to.Write(piece) // until the reader has died
+					_, _ = to.Write(piece) // fails once the reader has died
 				}
 			})
 		})

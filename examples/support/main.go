@@ -76,10 +76,10 @@ func answer(c *client.Client) agent.Step[conversations] {
 		e, err := read(c, m)
 		if err != nil {
 			fmt.Fprintf(os.Stderr, "support: message %d is not a valid question: %v\n", m.Number, err)
-			return nil // the save takes it out of the inbox
+			return nil // the save removes the invalid message from the inbox
 		}
 		said := t.State.By[e.Customer]
-		if len(said) == 0 { // an answer needs an inbox
+		if len(said) == 0 { // create the customer's agent, whose inbox receives the answer
 			if err := enter(ctx, c, customers+e.Customer); err != nil {
 				return err
 			}
@@ -141,7 +141,7 @@ func serve(ctx context.Context, c *client.Client) error {
 func enter(ctx context.Context, c *client.Client, name string) error {
 	_, err := c.Agent(name).Save(ctx, []byte("{}"), client.ExpectVersion(0))
 	if errors.Is(err, hawser.ErrConflict) || errors.Is(err, hawser.ErrFenced) {
-		return nil // it already exists
+		return nil // the agent already exists
 	}
 	return err
 }
@@ -169,7 +169,7 @@ func ask(ctx context.Context, c *client.Client, customer, question string) (e ex
 			return e, err
 		}
 		if e.Question == question {
-			break // other answers belong to questions whose asker did not wait
+			break // the answers skipped so far belong to earlier questions that timed out
 		}
 	}
 	return e, nil

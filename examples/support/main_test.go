@@ -22,10 +22,10 @@ import (
 
 const (
 	people    = 5
-	questions = 40 // of each
+	questions = 40 // questions per customer
 )
 
-// desks are the processes that serve, by name, and what the customers have got.
+// desks holds the serving processes by name, and the answers that the customers have received.
 type desks struct {
 	*fleet.Fleet
 
@@ -33,7 +33,7 @@ type desks struct {
 	c       *client.Client
 	program string
 	serving map[string]*fleet.Process
-	// answered gets when and by whom each question was answered.
+	// answered receives the time and the serving process of each answer.
 	answered chan arrival
 }
 
@@ -42,9 +42,9 @@ type arrival struct {
 	by string
 }
 
-// Claim: five customers ask forty questions each, while the process that answers is
-// killed twice and hands over once as planned; each question is answered once, in
-// order, and from the conversation before it.
+// Claim: each question is answered once, in order, and based on the preceding conversation. Method:
+// five customers ask forty questions each, while the serving process is killed twice and hands over
+// once.
 func TestSupport_GoesOnAfterKills(t *testing.T) {
 	testutil.Long(t)
 	f := fleet.Start(t, 3)
@@ -158,8 +158,7 @@ func (d *desks) output() string {
 
 func question(n int) string { return fmt.Sprintf("question %d", n) }
 
-// send sends the questions of a customer, one after the other, and waits for no
-// answer.
+// send sends a customer's questions in order, without waiting for answers.
 func (d *desks) send(ctx context.Context, customer string) {
 	sender := d.c.Sender()
 	for n := 1; n <= questions; n++ {
@@ -167,7 +166,7 @@ func (d *desks) send(ctx context.Context, customer string) {
 			d.t.Errorf("%s: %v", customer, err)
 			return
 		}
-		time.Sleep(100 * time.Millisecond) // as people do
+		time.Sleep(100 * time.Millisecond) // simulate a person's pace
 	}
 }
 

@@ -19,9 +19,9 @@ import (
 // to take over.
 const answerTimeout = 20 * time.Second
 
-// front accepts questions at POST /ask/CUSTOMER, with the question as the body. Any number of
-// processes may serve it, and a customer may use any of them. /health reports that this process
-// works, and /ready that it reaches the cluster.
+// front returns a handler that accepts questions at POST /ask/CUSTOMER, with the question as the
+// body. Any number of processes may serve it, and a customer may use any of them. /health reports
+// whether this process is alive, and /ready whether it can reach the cluster.
 func front(c *client.Client) http.Handler {
 	mux := http.NewServeMux()
 	mux.HandleFunc("POST /ask/{customer}", func(w http.ResponseWriter, r *http.Request) {

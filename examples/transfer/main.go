@@ -67,7 +67,7 @@ func serve(ctx context.Context, c *client.Client, accounts []string) error {
 }
 
 func serveOne(ctx context.Context, account *client.Agent) error {
-	own, err := account.Claim(ctx) // waits for its turn if another process serves it
+	own, err := account.Claim(ctx) // waits if another process owns the account
 	if err != nil {
 		return err
 	}

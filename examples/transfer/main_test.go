@@ -14,8 +14,7 @@ import (
 	"github.com/hawserdb/hawser/hawsertest"
 )
 
-// Claim: the example serves accounts and moves money between them, and not what
-// is not there.
+// Claim: the example moves money between accounts, and refuses a transfer that exceeds the balance.
 func TestTransfer_Moves(t *testing.T) {
 	cluster := hawsertest.StartCluster(t, 1)
 	t.Setenv("HAWSER_ENDPOINTS", cluster.Endpoint(0))
@@ -25,7 +24,7 @@ func TestTransfer_Moves(t *testing.T) {
 	var err error
 	for deadline := time.Now().Add(30 * time.Second); ; time.Sleep(10 * time.Millisecond) {
 		if err = run(t.Context(), []string{"move", "alice", "bob", "30"}); !errors.Is(err, hawser.ErrNotFound) || time.Now().After(deadline) {
-			break // else they are not there yet
+			break // an error means that the accounts are not being served yet
 		}
 	}
 	if err != nil {

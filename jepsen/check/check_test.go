@@ -218,7 +218,8 @@ func TestTimes(t *testing.T) {
 	}
 }
 
-// Claim: deleted versions must be missing, and a rollback repeats one value once.
+// Claim: the checker requires deleted versions to be absent, and lets each rollback repeat one
+// earlier value.
 func TestVersions_DeletesAndRollbacks(t *testing.T) {
 	anew := chain("", "", "y")
 	anew[0], anew[1], anew[2].Parent = Version{}, Version{}, 0
@@ -585,8 +586,8 @@ func TestHolds(t *testing.T) {
 	for name, tt := range map[string]struct {
 		ops  []history.Op
 		good bool
-		// watchers is the number of watchers, with IDs from -1 down. last defaults to a high
-		// revision.
+		// watchers is the number of watchers, whose IDs are -1, -2 and so on. last is the revision
+		// that all watchers have reached; it defaults to a high revision.
 		watchers int
 		last     uint64
 	}{

@@ -32,7 +32,8 @@ func TestFencing_HandedOver(t *testing.T) {
 	other := at(4, 4, grantTo("m", 3))
 	taken, back := at(3, 3, ended(-1, 1, handed)), at(7, 7, ended(-1, 3, "released"))
 	ours := at(2, 3, handOver("l"))
-	// The instance i reaches the front of the queue before, during or after the handover.
+	// turn returns a grant at the given second to instance i, which has reached the front of the
+	// queue. The cases place it before, during and after the handover.
 	turn := func(second int) history.Op {
 		op := at(second, second, grantTo("l", 3))
 		op.To = "i"

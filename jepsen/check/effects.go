@@ -188,8 +188,8 @@ func (j *journals) addSaved(node string, ops []history.Op, chains map[string]Cha
 	}
 }
 
-// onlyFrom reports whether the result in the journal can only have come from save: no other caller ran
-// the effect, and the agent is not a fork.
+// onlyFrom reports whether the effect's result in the journal can only have been recorded by the
+// operation save. That is the case if no other caller ran the effect, and the agent is not a fork.
 func (j *journals) onlyFrom(e *effect, save history.Op) bool {
 	_, isFork := j.forks[e.agent]
 	ran := 0
@@ -232,7 +232,7 @@ func (j *journals) check(e *effect) {
 	}
 }
 
-// serverReturned reports whether the server returned the result end for the effect's key.
+// serverReturned reports whether the payment server returned the given result for the effect's key.
 func (j *journals) serverReturned(e *effect, end string) bool {
 	asked := j.requests[j.key(e.agent, e.id)]
 	if end == FailedEnd {

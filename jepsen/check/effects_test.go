@@ -11,7 +11,8 @@ import (
 	"github.com/hawserdb/hawser/jepsen/history"
 )
 
-// of returns an operation that defaults to the effect "ask-1" of agent a.
+// of returns op with the given kind and times. Unless op names others, it refers to the effect
+// "ask-1" of agent a.
 func of(kind history.Kind, call, end int, op history.Op) history.Op {
 	agent := op.Agent
 	op.Kind = kind

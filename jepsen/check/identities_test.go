@@ -13,7 +13,7 @@ import (
 	"github.com/hawserdb/hawser/jepsen/history"
 )
 
-// by attributes op to the identity i and to node.
+// by marks op as a call that the identity "i" made to node.
 func by(node string, op history.Op) history.Op {
 	op.As, op.Node = "i", node
 	return op

@@ -17,8 +17,9 @@ const (
 	expired = "expired"
 	// lateEnd is the max delay between a lease's deadline and its observed end while the cluster is
 	// available. It allows for a leader that is starved of CPU time: such a leader may still serve,
-	// but does not count the time in which it is not scheduled. servesTime is the max gap between
-	// two responses of an available cluster.
+	// but does not count the time in which it is not scheduled.
+	//
+	// servesTime is the max gap between two responses of an available cluster.
 	lateEnd    = 6 * time.Second
 	servesTime = 300 * time.Millisecond
 )
@@ -69,21 +70,21 @@ type leases struct {
 	renewed map[string]history.Op
 	// opened is the send time of the first renewal of each lease.
 	opened map[string]time.Duration
-	// ends holds the first observation of each end, in log order.
+	// ends holds the first watch event for the end of each claim or lock, in log order.
 	ends    []history.Op
 	granted map[grant]history.Op
 	owned   map[grant]history.Op
 	terms   []term
 	// answers holds the times of responses that required a majority.
 	answers []time.Duration
-	over    time.Duration // the end of the history
+	over    time.Duration // the time at which the history ends
 }
 
 // term is a Raft term that clients observed.
 type term struct {
 	number uint64
-	// before is the send time of the last request answered in an earlier term. This term had not
-	// started by then.
+	// before is a time at which this term had not started yet: the send time of the last request
+	// that was answered in an earlier term.
 	before time.Duration
 	// first is the time of the first response with this term. seen is a time by which the term had
 	// certainly started. The term started at revision or earlier.

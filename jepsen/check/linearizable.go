@@ -54,7 +54,7 @@ func event(op history.Op) (porcupine.Operation, bool) {
 	}
 	end := int64(op.Return)
 	if op.Outcome == history.Unknown {
-		end = math.MaxInt64 // it may take effect at any time after its call
+		end = math.MaxInt64 // the operation may take effect at any time after its call
 	}
 	return porcupine.Operation{ClientId: op.Client, Input: op, Output: op, Call: int64(op.Call), Return: end}, true
 }
@@ -101,7 +101,7 @@ func (h head) step(op history.Op) (bool, head) {
 	case op.Conflict:
 		return !meets && op.Version == h.version, h
 	case op.Outcome == history.Unknown && !meets:
-		return true, h // it fails, and the response is lost
+		return true, h // the operation fails, and its response is lost
 	case op.Kind == history.Delete:
 		return meets, head{last: h.last + 1}
 	case op.Outcome == history.Unknown:

@@ -62,7 +62,7 @@ type slot struct {
 type message struct {
 	messageKey
 
-	// op is the send, or the save of an existing version that sent the message.
+	// op is the operation that sent the message: a send, or a save whose version exists.
 	op      history.Op
 	version bool
 	// number is the message's inbox position, and sent is the revision at which it was sent. Both
@@ -126,8 +126,8 @@ func (p *pipeline) setPosition(is messageKey, number uint64) {
 	}
 }
 
-// find returns the message that an operation (by) observed at the inbox position number. If that
-// message cannot exist, find adds a violation and returns nil.
+// find returns the message that the operation by observed at inbox position number. If that message
+// cannot exist, find adds a violation and returns nil.
 func (p *pipeline) find(is messageKey, number uint64, by history.Op) *message {
 	m := p.messages[is]
 	switch {

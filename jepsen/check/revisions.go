@@ -83,7 +83,7 @@ func Reads(ops []history.Op, final Final) Verdict {
 		}
 		chain := final[nodes[0]][op.Agent]
 		oldest, newest := headAt(chain, at)
-		// Only the numbers of deleted versions are known.
+		// Skip the read if it may have seen a deleted version, whose revision is unknown.
 		if gone[op.Agent].possible > 0 && oldest == 0 {
 			continue
 		}

@@ -209,7 +209,7 @@ func parentOf(chain Chain, i int, gone deleted) uint64 {
 	if chain[i-1] != (Version{}) || before > gone.possible {
 		return before
 	}
-	if _, ok := gone.removed[before]; ok && chain[i].Parent == before { // it was removed, not deleted
+	if _, ok := gone.removed[before]; ok && chain[i].Parent == before { // the parent was removed individually, and the agent was not deleted
 		return before
 	}
 	return 0

@@ -31,7 +31,7 @@ func Watches(watchers map[string][]Delivery, final Final) Verdict {
 	for agent, chain := range final[nodes[0]] {
 		for i, made := range chain {
 			if made == (Version{}) {
-				continue // it was deleted
+				continue // the version was deleted
 			}
 			stored = append(stored, Delivery{made.Revision, agent, uint64(i + 1)})
 		}

@@ -49,7 +49,7 @@ func (t Task) work(ctx context.Context, recorder *history.Recorder) error {
 		members.Go(func() {
 			conn, err := workload.Dial(ctx, recorder, t.Site, w, m.ID, m.Endpoints)
 			if err != nil {
-				return // the run is over; with valid addresses and files, Dial has no other way to fail
+				return // the run is over, which is the only reason for Dial to fail here
 			}
 			defer func() { _ = conn.Close() }()
 			w.Run(ctx, m.ID, conn, rand.New(rand.NewPCG(t.Seed, uint64(m.ID)+2)))

@@ -40,7 +40,7 @@ func TestClock_OfAChild(t *testing.T) {
 	}()
 	lines := bufio.NewScanner(out)
 	last := int64(0)
-	// differs waits until the child's clock differs from ours by want.
+	// differs waits until the child's clock differs from this process's clock by want.
 	differs := func(want time.Duration) {
 		t.Helper()
 		for deadline := time.Now().Add(30 * time.Second); lines.Scan(); {

@@ -152,7 +152,7 @@ func (v *undoLog) syncedDir(inode, upTo uint64) {
 func (v *undoLog) forget(kept string) {
 	_ = filepath.WalkDir(kept, func(path string, _ fs.DirEntry, err error) error {
 		if err != nil {
-			return nil //nolint:nilerr // then it has no inode
+			return nil //nolint:nilerr // a missing file has no inode to forget
 		}
 		if inode, err := inodeOf(path); err == nil {
 			delete(v.files, inode)
@@ -173,7 +173,7 @@ func (v *undoLog) lose(rng *rand.Rand) (undone int, err error) {
 	for _, inode := range sorted(v.files) {
 		path, ok := paths[inode]
 		if !ok {
-			continue // it was removed
+			continue // the file was removed
 		}
 		n, err := undoFile(path, v.files[inode], func(c change) bool { return c.promised || rng.Float64() < keep })
 		if undone += n; err != nil {
@@ -213,7 +213,7 @@ func (v *undoLog) loseSynced(patterns []string) (undone int, err error) {
 	for _, inode := range sorted(v.files) {
 		path, ok := paths[inode]
 		if !ok {
-			continue // it was removed
+			continue // the file was removed
 		}
 		name, err := filepath.Rel(v.root, path)
 		if err != nil {
@@ -305,7 +305,7 @@ func (v *undoLog) undoEntry(paths map[uint64]string, inode uint64, e entry) erro
 	case renamed:
 		toDir, ok := paths[e.toDir]
 		if !ok {
-			return nil // it was lost with its new directory
+			return nil // the entry was lost together with its new directory
 		}
 		target := filepath.Join(toDir, e.to)
 		if err := os.Rename(target, path); err != nil && !errors.Is(err, fs.ErrNotExist) {

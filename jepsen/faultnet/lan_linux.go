@@ -102,7 +102,7 @@ func openTUN(namespace, name string) (*os.File, error) {
 	}
 	done := make(chan opened, 1)
 	go func() {
-		runtime.LockOSThread() // and never unlocked: the thread ends with the goroutine
+		runtime.LockOSThread() // never unlocked, so the thread exits with the goroutine
 		file, err := tunHere(namespace, name)
 		done <- opened{file, err}
 	}()
@@ -137,7 +137,8 @@ func tunHere(namespace, name string) (*os.File, error) {
 	return os.NewFile(uintptr(fd), name), nil
 }
 
-// ip runs the ip command step, and saves the command undo for Close.
+// ip runs the ip program with the arguments in step. Close later runs it with the arguments in
+// undo.
 func (l *LAN) ip(step, undo string) error {
 	if out, err := exec.Command("ip", strings.Fields(step)...).CombinedOutput(); err != nil {
 		return fmt.Errorf("ip %s: %w: %s", step, err, strings.TrimSpace(string(out)))

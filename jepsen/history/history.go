@@ -172,7 +172,7 @@ type Op struct {
 	// Deposed is true if the claim had already been released, so the operation must be refused.
 	Deposed bool `json:"deposed,omitempty"`
 	// To is the instance that receives a claim or lock by grant or handover. Lease is the lease
-	// under which that instance was seen waiting.
+	// with which that instance was waiting.
 	To    string `json:"to,omitempty"`
 	Lease string `json:"lease,omitempty"`
 	// Sure is the last time at which the client was certain of its ownership, or 0 if it never was.
@@ -225,7 +225,7 @@ var writes = []Kind{Save, Rollback, Send, Fork, SaveAll, Cut, RollbackTo, Unarch
 // Recorder records operations. It is safe for concurrent use.
 type Recorder struct {
 	clock func() time.Duration
-	begin time.Duration // start of the run, on clock
+	begin time.Duration // the reading of clock at the start of the run
 
 	values atomic.Int64
 

@@ -28,8 +28,8 @@ const (
 	attemptTimeout = time.Second
 	// retryDelay is the delay between attempts.
 	retryDelay = 20 * time.Millisecond
-	// The client deliberately drops one in this many responses to writes that have an idempotency
-	// key.
+	// lossy sets how often the client deliberately drops the response to a write with an
+	// idempotency key: once per lossy responses.
 	lossy = 10
 )
 
@@ -99,7 +99,7 @@ func (p *problem) asError(r request) error {
 // do retries a request until it gets a final response or ctx is done. After
 // hawser.ErrOutcomeUnknown, the request may have been executed.
 func (c *Client) do(ctx context.Context, r request) (answer, error) {
-	var lost error // the error of an attempt that may have been executed
+	var lost error // the error of an earlier attempt that may have been executed
 	for attempt := r.sent + 1; ; attempt++ {
 		node := c.next.Load()
 		got, err := c.try(ctx, r, c.nodes[int(node)%len(c.nodes)], attempt)

@@ -21,7 +21,8 @@ func All() []Mutant {
 			By:     []string{"revisions follow real time", "linearizable"},
 			File:   "cluster/readindex/round.go",
 			Change: []string{"if err := x.poll(ctx, ready, hedgeAfter, confirmed); err != nil {", "if err := error(nil); confirmed == nil && err != nil {"},
-			// A partitioned leader steps down before another one is elected.
+			// Only a pause exposes this defect: a partitioned leader steps down before another
+			// leader is elected.
 			Faults: []string{"pause-leader"},
 		},
 		{

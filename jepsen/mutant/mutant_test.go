@@ -69,7 +69,8 @@ func sources(t *testing.T, pattern string) string {
 	return all.String()
 }
 
-// Claim: a changed function gets a twin and a switch, and new imports and declarations come along.
+// Claim: graft adds a mutated copy of each changed function, a switch that selects the copy, and
+// the imports and declarations that the copy needs.
 func TestGraft(t *testing.T) {
 	const sound = "package p\nimport \"os\"\nfunc (r *T) f(a int, _ bool, b ...int) int { return a }\nfunc g() {}\n"
 	const changed = "package p\nimport (\"os\"; \"time\")\nvar v int\nfunc (r *T) f(a int, _ bool, b ...int) int { return v }\nfunc g() {}\n"

@@ -194,7 +194,7 @@ type damagedNode struct {
 
 	rig          *testcluster.Cluster
 	node         int
-	running      bool // at the time of the corruption
+	running      bool // whether the node was running when its file was corrupted
 	markRepaired func()
 	renewals     int
 	outcome      string
@@ -287,7 +287,7 @@ func (p *damagedNode) read(ctx context.Context) error {
 			return err
 		}
 		_, err := conn.Agent(a.ID.Name).Restore(ctx)
-		if err != nil && !errors.Is(err, hawser.ErrNotFound) { // deleted in the meantime, which the checkers verify
+		if err != nil && !errors.Is(err, hawser.ErrNotFound) { // the agent may have been deleted in the meantime; the checkers verify deletes
 			return fmt.Errorf("restore %s: %w", a.ID.Name, err)
 		}
 	}

@@ -87,9 +87,9 @@ func slowSyncs(f *faultfs.Faults, on bool) {
 	}
 }
 
-// degradeDisks switches a fault on for the disks of nodes. The returned function heal switches the
-// fault off, and restarts the nodes that have exited. seen selects a counter of a disk, and the
-// returned function used reports on how many disks that counter has increased.
+// degradeDisks switches a fault on for the disks of nodes, and returns two functions. heal switches
+// the fault off, and restarts the nodes that have exited. used returns the number of disks on which
+// the counter selected by seen has increased.
 func degradeDisks(r *testcluster.Cluster, nodes []int, set diskSwitch, seen func(faultfs.Counts) uint64) (heal func(context.Context) error, used func() int) {
 	before := make([]uint64, len(nodes))
 	for k, i := range nodes {

@@ -72,7 +72,8 @@ func AllLasting() (all []Lasting) {
 	return append(all, linkFault("no-clients", true, cut, clientsOnly))
 }
 
-// title names a fault after the nodes outside the core.
+// title returns name with the suffix "-leader" if the fault affects the leader, and "-follower"
+// otherwise.
 func title(name string, leaderOutside bool) string {
 	if leaderOutside {
 		return name + "-leader"

@@ -57,7 +57,7 @@ type lyingDisk struct {
 	rig          *testcluster.Cluster
 	node         int
 	files        []string // patterns relative to the mount
-	undetectable bool     // the loss is undetectable
+	undetectable bool     // the node has no way to detect the loss
 	first        uint64   // the last log index when the false syncs started, or 0 if unknown
 	renewals     int
 	lost         int

@@ -127,7 +127,8 @@ func (n *Nemesis) runRound(ctx context.Context, count int) error {
 			n.recordEnd(i)
 		}
 	}
-	// A node that was paused or slow may exit only now.
+	// Revive nodes again, because a node that was paused or slow may have exited only after the
+	// healing.
 	errs = append(errs, n.Cluster.Revive())
 	for _, i := range there {
 		if i.Finish != nil && i.err == nil {

@@ -13,9 +13,9 @@ import (
 	"github.com/hawserdb/hawser/jepsen/testcluster"
 )
 
-// networkFault returns a fault that degrades some links. The parameter which selects the links.
-// Each link is a pair of sender and receiver, and the clients are on host r.Hosts(). If it selects
-// no links, its result what gives the reason.
+// networkFault returns a fault that degrades the links selected by the function which. Each link is
+// a pair of sender and receiver, and the clients are on host r.Hosts(). The function also returns a
+// description of the fault or, if it selects no links, the reason.
 func networkFault(name string, how faultnet.Quality, which func(ctx context.Context, r *testcluster.Cluster, rng *rand.Rand) (links [][2]int, what string)) Fault {
 	return Fault{Name: name, Network: true, Inject: func(ctx context.Context, r *testcluster.Cluster, rng *rand.Rand) (ActiveFault, error) {
 		links, what := which(ctx, r, rng)

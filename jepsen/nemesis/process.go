@@ -101,7 +101,7 @@ func rolling() Fault {
 		heal := func(ctx context.Context) error {
 			for _, i := range order {
 				if !r.Running(i) || r.Stuck(i) {
-					continue // another fault is affecting it
+					continue // another fault is affecting the node
 				}
 				if err := r.Process(i).Stop(ctx); err != nil {
 					return err
@@ -159,7 +159,7 @@ func starve(target chooser) Fault {
 		cycles := 0
 		heal := inBackground(ctx, func(ctx context.Context) error {
 			for async.Sleep(ctx, share) {
-				if !r.Running(i) { // another fault has stopped it
+				if !r.Running(i) { // another fault has stopped the node
 					continue
 				}
 				err := r.Pause(i) // pauses nest, so Resume does not end another fault's pause
@@ -210,7 +210,8 @@ func restart(r *testcluster.Cluster, nodes ...int) func(context.Context) error {
 	return func(context.Context) error { return startAgain(r, nodes) }
 }
 
-// onlyRestart is [notInjected] for a fault that has already killed nodes.
+// onlyRestart is like [notInjected], for a fault that has already killed nodes. Healing restarts
+// those nodes.
 func onlyRestart(r *testcluster.Cluster, why string, nodes ...int) (ActiveFault, error) {
 	active, err := notInjected("%s", why)
 	active.Heal = restart(r, nodes...)

@@ -108,6 +108,6 @@ func awaitCatchUp(ctx context.Context, r *testcluster.Cluster, i int) error {
 
 // lastIndex returns the last log index of node i, or 0 if the node has not opened its log.
 func lastIndex(ctx context.Context, r *testcluster.Cluster, i int) uint64 {
-	last, _ := r.Metric(ctx, i, "hawser_last_index") // 0 after an error
+	last, _ := r.Metric(ctx, i, "hawser_last_index") // returns 0 after an error
 	return uint64(last)
 }

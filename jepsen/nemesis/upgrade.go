@@ -33,7 +33,7 @@ func upgrade() Fault {
 		defer cancel()
 		for _, i := range first {
 			if r.Stuck(i) {
-				continue // another fault is affecting it; it upgrades later
+				continue // another fault is affecting the node, so it is upgraded later
 			}
 			if err := r.Switch(ctx, i, program); err != nil {
 				return ActiveFault{}, err

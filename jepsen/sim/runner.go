@@ -62,7 +62,8 @@ type runFunc func(context.Context, world.Plan) (outcome, error)
 // runner runs each plan in a process of its own.
 type runner struct {
 	dir, program string
-	// mutant is the name of the mutant to enable, if the program contains it.
+	// mutant is the name of the mutant to enable. The program must have been built with that
+	// mutant.
 	mutant string
 	// keepAll is true if the files of passing runs are kept too.
 	keepAll, profile bool

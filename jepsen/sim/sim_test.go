@@ -132,8 +132,9 @@ func TestParse_RefusesMistakes(t *testing.T) {
 	}
 }
 
-// Claim: a failure that needs two faults shrinks to those two, even if only every second run shows
-// it, and is not confused with another failure. Method: a fake world that fails by that rule.
+// Claim: if a failure needs two faults, shrinking finds exactly those two. That holds even if only
+// every second run fails, and if a different failure occurs too. Method: a fake simulation that
+// fails by this rule.
 func TestExplain_ShrinksToTheFewestFaults(t *testing.T) {
 	plan := ordered(t, "-seed 3 -drift 9 -duration 2m -workloads bank,locks").plan(0)
 	needed := []world.Fault{plan.Faults[2], plan.Faults[9]}

@@ -240,7 +240,7 @@ func (r *Cluster) stopSpare(ctx context.Context) error {
 	}
 	r.slots.change(i, func(p *slot) { p.empty = true })
 	if !r.slots.get(i).removed {
-		return r.Kill(i) // it never became a member
+		return r.Kill(i) // the node never became a member
 	}
 	select {
 	case <-r.Process(i).Done():

@@ -44,7 +44,7 @@ type slot struct {
 	risks int
 	// replaced is the directory with the previous node's files, or "".
 	replaced string
-	// began holds the disk's counters at the start of the process.
+	// began holds the values that the disk's counters had when the node's process started.
 	began faultfs.Counts
 	// stops counts the active pauses of the process. since is the start of the first active pause.
 	// stood is the longest time that the process has been paused.

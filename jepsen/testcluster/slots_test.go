@@ -48,7 +48,7 @@ func TestSlot_RefusesWith(t *testing.T) {
 	}{
 		{slot{}, 15, false},
 		{slot{damaged: 1}, 15, true},
-		{slot{damaged: 1}, 2, false}, // a panic is no refusal
+		{slot{damaged: 1}, 2, false}, // the exit code of a panic does not count as a refusal to run
 		{slot{damaged: 1}, 17, false},
 		{slot{removed: true}, 17, true},
 		{slot{removed: true}, 15, false},

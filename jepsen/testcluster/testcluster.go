@@ -258,7 +258,7 @@ func (r *Cluster) Explain(i int) error {
 	case panicked:
 	case code == 0 && p.AskedToStop(), code == -1 && p.AskedToEnd(), r.Refuses(i):
 		return nil
-	case code == halt.Hung.ExitCode() && r.slots.get(i).stood > hungAfter: // paused with a write in flight
+	case code == halt.Hung.ExitCode() && r.slots.get(i).stood > hungAfter: // the node was paused with a write in flight
 		return nil
 	case r.Disks != nil && explains(r.slots.get(i).began, r.Disks[i].Counts(), code):
 		return nil
@@ -274,8 +274,8 @@ const (
 	hungAfter = 9 * time.Second
 )
 
-// explains reports whether the disk faults between the two counts explain the exit code. A slow or
-// hung disk explains only the exit code for a hung disk.
+// explains reports whether the disk faults that occurred between the counter readings began and
+// ended explain the exit code. A slow or hung disk explains only the exit code for a hung disk.
 func explains(began, ended faultfs.Counts, code int) bool {
 	switch code {
 	case halt.Log.ExitCode(), halt.Stable.ExitCode(), halt.Engine.ExitCode():

@@ -138,7 +138,7 @@ func (a *Archives) export(ctx context.Context, id int, conn *client.Client, rng 
 	ctx, cancel := context.WithTimeout(ctx, archiveTimeout)
 	defer cancel()
 	namespace, prefix := conn.Namespace(), a.Name()
-	if rng.IntN(4) == 0 { // everything
+	if rng.IntN(4) == 0 { // archive all agents
 		namespace, prefix = "", ""
 	}
 	f, err := os.CreateTemp("", "hawser-jepsen-*.hawser")

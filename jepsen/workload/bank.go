@@ -167,7 +167,7 @@ func (b *Bank) transact(ctx context.Context, id int, conn *client.Client, txn cl
 	case received:
 		op.Reason = aborted
 	case errors.Is(err, hawser.ErrRequestExpired):
-		op.Outcome = history.Unknown // it finished earlier, or never started
+		op.Outcome = history.Unknown // the transaction finished earlier, or never started
 	case err == nil:
 		op.Numbers = make([]uint64, len(op.Agents))
 		for _, p := range info.Participants {

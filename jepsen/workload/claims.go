@@ -65,7 +65,7 @@ func (c *Claims) hold(ctx context.Context, id int, a *client.Agent, rng *rand.Ra
 		}
 		pause(ctx, rng, 50*time.Millisecond)
 	}
-	end()                     // before another client can own the agent
+	end()                     // record the end before another client can own the agent
 	err = release(ctx, claim) // on failure, the claim expires with its TTL
 	if err == nil && rng.IntN(3) == 0 {
 		overwrite(ctx, r, history.Op{Client: id, Agent: name, Epoch: epoch, Deposed: true}, a, client.WithFence(claim.Fence().Token))

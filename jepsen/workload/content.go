@@ -13,8 +13,8 @@ import (
 )
 
 // A value that starts with one of these prefixes requests incompressible content of a given size in
-// bytes. With newOf, the content differs completely from every other state. With sameOf, the
-// content is nearly identical to the agent's other states of that size.
+// bytes. Content for newOf differs completely from every other state. Content for sameOf is nearly
+// identical to the agent's other states of that size.
 const (
 	newOf  = "new"
 	sameOf = "same"

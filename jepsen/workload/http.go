@@ -158,7 +158,7 @@ func (c *Claims) holdHTTP(ctx context.Context, id int, claim *httpclient.Claim, 
 		save(ctx, c.recorder, saving, send)
 		pause(ctx, rng, 50*time.Millisecond)
 	}
-	end() // before another client can own the agent
+	end() // record the end before another client can own the agent
 	if err := release(ctx, claim); err == nil && rng.IntN(3) == 0 {
 		saving.Deposed = true
 		save(ctx, c.recorder, saving, send)

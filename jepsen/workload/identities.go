@@ -65,7 +65,7 @@ func (i *Identities) Run(ctx context.Context, id int, conn *client.Client, rng *
 		for range 1 + rng.IntN(2) { // some identities regain their permission
 			p.grantAndRevoke(ctx, rng)
 		}
-		_, _ = p.revokeRule(ctx), p.revokeTokens(ctx) // the numbers of rules and tokens are limited
+		_, _ = p.revokeRule(ctx), p.revokeTokens(ctx) // clean up, because the cluster limits the numbers of rules and tokens
 	}
 }
 
@@ -226,7 +226,7 @@ func (p *identity) read(ctx context.Context, op history.Op, a *client.Agent, opt
 func (p *identity) watch(ctx context.Context, node string) {
 	conn, err := p.dial(node)
 	if err != nil {
-		return // as in call
+		return // cannot happen with valid files and a valid address
 	}
 	defer func() { _ = conn.Close() }()
 	for ctx.Err() == nil {

@@ -51,7 +51,7 @@ func (l *Leases) hold(ctx context.Context, id int, a *client.Agent, rng *rand.Ra
 		overwrite(ctx, r, history.Op{Client: id, Agent: name, Epoch: epoch}, claim)
 		pause(ctx, rng, 400*time.Millisecond)
 	}
-	end()                   // before another client can own the agent
+	end()                   // record the end before another client can own the agent
 	_ = release(ctx, claim) // on failure, the claim expires with its TTL
 }
 

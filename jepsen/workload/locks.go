@@ -91,7 +91,7 @@ func keep(ctx context.Context, r *history.Recorder, id int, name string, lock *c
 		pause(ctx, rng, 50*time.Millisecond)
 		use()
 	}
-	end()                  // before another client can hold the lock
+	end()                  // record the end before another client can hold the lock
 	_ = release(ctx, lock) // on failure, the lock expires with its TTL
 }
 

@@ -104,7 +104,7 @@ func (p *Pools) hold(ctx context.Context, id int, claim *client.Claim, rng *rand
 		<-ctx.Done() // keep the claim until the lease ends
 		return
 	}
-	end() // before another client can own the agent
+	end() // record the end before another client can own the agent
 	_ = release(ctx, claim)
 }
 

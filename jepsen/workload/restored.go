@@ -34,7 +34,7 @@ func Restored(
 	var others []check.Restored
 	for _, agent := range slices.Sorted(maps.Keys(lists)) {
 		if len(lists[agent]) == 0 {
-			continue // it was deleted
+			continue // the agent was deleted
 		}
 		r.ask(ctx, agent, 0)
 		for i, made := range lists[agent][:len(lists[agent])-1] {
@@ -63,7 +63,7 @@ type restoring struct {
 	lists map[string]check.Chain
 
 	restored []check.Restored
-	bytes    int // read so far, excluding heads
+	bytes    int // bytes read so far, excluding head versions
 }
 
 // ask restores a version, or the head if number is 0.
@@ -84,9 +84,9 @@ func (r *restoring) ask(ctx context.Context, agent string, number uint64) {
 	}
 }
 
-// stateOf returns the value of a state in the form that list uses. For a fork, that may be a value
-// saved to its source. For unrecognized content it is the hash, which the client has already
-// verified.
+// stateOf returns the value that a restored state represents, in the same form as the values in
+// list. For a fork, the value may have been saved to the fork's source. For unrecognized content,
+// stateOf returns the hash, which the client has already verified.
 func stateOf(got client.Checkpoint, list check.Chain) string {
 	unknown := unknownContent(got.Version.SHA256)
 	if n := got.Version.Number; n <= uint64(len(list)) && list[n-1].Value == unknown {

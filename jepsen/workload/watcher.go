@@ -66,7 +66,7 @@ func (w *Watcher) take(b client.Batch) {
 	defer w.mu.Unlock()
 	w.cursor = b.Cursor
 	for _, e := range b.Events {
-		switch e.Kind { //nolint:exhaustive // the others are of no interest here
+		switch e.Kind { //nolint:exhaustive // other kinds of events are not checked
 		case hawser.EventVersionSaved:
 			w.delivered = append(w.delivered, check.Delivery{Revision: uint64(e.Revision), Agent: e.Name.Name, Number: e.Number})
 		case hawser.EventClaimGranted, hawser.EventLockGranted:

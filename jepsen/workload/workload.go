@@ -219,7 +219,7 @@ func outcome(err error) (history.Outcome, string) {
 func Final(ctx context.Context, node *client.Client, at hawser.Revision, ops []history.Op) (map[string]check.Chain, error) {
 	values := map[hawser.Hash]string{}
 	for _, op := range ops {
-		switch op.Kind { //nolint:exhaustive // the others save nothing
+		switch op.Kind { //nolint:exhaustive // other kinds of operations save no state
 		case history.Save:
 			values[sha256.Sum256(content(op.Agent, op.Value))] = op.Value
 		case history.SaveAll:

@@ -27,7 +27,7 @@ import (
 )
 
 const (
-	clients  = 3 // of each workload
+	clients  = 3 // clients per workload
 	duration = 4 * time.Second
 )
 

@@ -99,7 +99,7 @@ func (s Store) agent(id string) (*client.Agent, error) {
 	prefix := cmp.Or(s.Prefix, DefaultPrefix)
 	name := prefix + "/" + segment(id)
 	if len(name) > hawser.MaxAgentName {
-		name = fmt.Sprintf("%s/%%-%x", prefix, sha256.Sum256([]byte(id))) // no segment begins with "%-"
+		name = fmt.Sprintf("%s/%%-%x", prefix, sha256.Sum256([]byte(id))) // cannot collide, because no escaped id begins with "%-"
 	}
 	return s.Client.Agent(name), nil
 }
@@ -107,7 +107,7 @@ func (s Store) agent(id string) (*client.Agent, error) {
 // segment escapes a text so that it forms one segment of an agent's name.
 func segment(text string) string {
 	name := url.PathEscape(text)
-	if strings.Trim(text, ".") == "" { // "." and ".." are refused
+	if strings.Trim(text, ".") == "" { // the segments "." and ".." are invalid in a name
 		name = strings.ReplaceAll(name, ".", "%2E")
 	}
 	return name

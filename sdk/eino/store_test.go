@@ -42,7 +42,7 @@ func TestStore_KeepsCheckpoints(t *testing.T) {
 	}
 	for _, id := range ids {
 		want(id, "second of "+id, true)
-		for range 2 { // the second time there is nothing
+		for range 2 { // deleting a missing checkpoint succeeds too
 			if err := store.Delete(ctx, id); err != nil {
 				t.Errorf("Delete(%q): %v", id, err)
 			}
@@ -90,8 +90,8 @@ func TestStore_SavesDifferences(t *testing.T) {
 	}
 }
 
-// Claim: a forked checkpoint, also after an undelete, is read, changed and deleted without
-// touching the original.
+// Claim: reading, changing or deleting a forked checkpoint does not affect the original, even after
+// an undelete.
 func TestStore_ForkIsIndependent(t *testing.T) {
 	ctx := t.Context()
 	cluster := hawsertest.StartCluster(t, 1)
@@ -169,7 +169,7 @@ func TestExample_SecondProcessContinues(t *testing.T) {
 		t.Fatalf("%v: %s", err, out)
 	}
 	const asks, pays = "The model reads the ticket.\nRefund the customer? Run this again to approve.\n", "40 euros are on their way back.\n"
-	for i, want := range []string{asks, pays, asks} { // a third one has a new ticket
+	for i, want := range []string{asks, pays, asks} { // the third run starts a new ticket
 		cmd := exec.CommandContext(t.Context(), program)
 		cmd.Env = append(os.Environ(), "HAWSER_ENDPOINTS="+cluster.Endpoint(0))
 		cmd.Stderr = os.Stderr

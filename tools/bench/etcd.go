@@ -81,7 +81,7 @@ func serveEtcd(args []string) error {
 	cfg.ListenClientUrls, cfg.AdvertiseClientUrls = []url.URL{*clients}, []url.URL{*clients}
 	cfg.ListenPeerUrls, cfg.AdvertisePeerUrls = []url.URL{*peers}, []url.URL{*peers}
 	cfg.MaxRequestBytes = maxState
-	cfg.QuotaBackendBytes = 8 << 30 // the max that etcd recommends; histories would fill the default
+	cfg.QuotaBackendBytes = 8 << 30 // the max that etcd recommends; the history workloads would exceed the default
 	node, err := embed.StartEtcd(cfg)
 	if err != nil {
 		return err

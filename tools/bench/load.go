@@ -121,7 +121,7 @@ func (w workload) schedule(begin time.Time, duration time.Duration) func() (time
 		var end time.Time
 		return func() (time.Time, bool) {
 			now := time.Now()
-			once.Do(func() { end = now.Add(duration) }) // guarantees one call, however late its goroutine runs
+			once.Do(func() { end = now.Add(duration) }) // start the countdown at the first call, so that at least one call is made
 			return now, now.Before(end)
 		}
 	}

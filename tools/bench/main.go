@@ -41,7 +41,7 @@ type options struct {
 
 func run(ctx context.Context, args []string) error {
 	if len(args) > 0 {
-		if serve := peers[args[0]]; serve != nil { // a node of another system
+		if serve := peers[args[0]]; serve != nil { // run as a node of another system
 			return serve(args[1:])
 		}
 	}
@@ -57,7 +57,7 @@ func run(ctx context.Context, args []string) error {
 	flags.BoolVar(&o.fsyncs, "fsyncs", true, "run one extra round per system, in which strace counts fsyncs")
 	flags.IntVar(&o.rounds, "rounds", 3, "run each system `N` times, and report the median")
 	flags.DurationVar(&o.duration, "duration", 5*time.Second, "run each open-ended workload for this `TIME`")
-	if err := flags.Parse(args); errors.Is(err, flag.ErrHelp) { // it has been printed
+	if err := flags.Parse(args); errors.Is(err, flag.ErrHelp) { // package flag has printed the help
 		return nil
 	} else if err != nil {
 		return err

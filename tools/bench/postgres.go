@@ -61,7 +61,7 @@ type postgresStore struct {
 
 func startPostgres(ctx context.Context, o options, dir string) (store, error) {
 	initdb, err := exec.LookPath("initdb")
-	if err != nil { // Debian keeps it out of PATH
+	if err != nil { // Debian does not put initdb on PATH
 		found, _ := filepath.Glob("/usr/lib/postgresql/*/bin/initdb") // the pattern is valid
 		if len(found) == 0 {
 			return nil, fmt.Errorf("%w: install the package postgresql", errMissing)
@@ -174,7 +174,7 @@ func (s *postgresStore) insert(batch *pgx.Batch, agent string, state []byte) {
 }
 
 func (s *postgresStore) save(ctx context.Context, _ int, agent string, state []byte) error {
-	var batch pgx.Batch // one transaction, as LangGraph's pipeline
+	var batch pgx.Batch // use one transaction, as LangGraph's pipeline does
 	s.insert(&batch, agent, state)
 	return s.pool.SendBatch(ctx, &batch).Close()
 }

@@ -203,7 +203,7 @@ func (r *report) write(dir string) error {
 	)
 }
 
-// regenerate regenerates the page and the chart from the peers.json of an earlier run.
+// regenerate rewrites the page and the chart from the peers.json of an earlier run.
 func regenerate(dir string) error {
 	text, err := os.ReadFile(filepath.Join(dir, "peers.json"))
 	if err != nil {

@@ -14,7 +14,7 @@ import (
 // turn. It does not need root, because the nodes are children of this process. The zero value
 // traces nothing.
 type tracer struct {
-	strace string // the program
+	strace string // the path of the strace executable
 	dir    string // holds one output file per node
 }
 

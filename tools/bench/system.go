@@ -81,7 +81,7 @@ func (n nodeProcesses) end(ctx context.Context) {
 	defer cancel()
 	runClients(len(n), func(i int) {
 		if n[i].Stop(ctx) != nil {
-			_ = syscall.Kill(-n[i].PID(), syscall.SIGKILL) // fails if all have ended
+			_ = syscall.Kill(-n[i].PID(), syscall.SIGKILL) // fails if all processes have already exited
 		}
 	})
 }

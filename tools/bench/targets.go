@@ -14,7 +14,7 @@ import (
 // Hawser's result in that workload.
 type target struct {
 	work, beside string
-	// of is the measured quantity, and limit is its min or max.
+	// of is the measured quantity, and limit is the min or max that the target allows.
 	of    figure
 	limit float64
 }

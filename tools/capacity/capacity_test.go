@@ -44,7 +44,7 @@ func TestPage(t *testing.T) {
 func TestOverhead(t *testing.T) {
 	for _, part := range []struct {
 		path, name string
-		times      int // how often each byte is written
+		times      int // the number of times that each byte is written
 	}{
 		{"../../cluster/consensus/testdata/costs.txt", "entry of 1 KiB, bytes: ", 2}, // the log is first filled with zeros
 		{"../../fsm/testdata/costs.txt", "save of 1 KiB, bytes of the engine: ", 1},

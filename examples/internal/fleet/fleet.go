@@ -25,7 +25,7 @@ import (
 	"github.com/hawserdb/hawser/internal/proc/procfs"
 )
 
-// readyTime bounds the start of a cluster.
+// readyTime is the timeout for starting a cluster.
 const readyTime = 2 * time.Minute
 
 // endTime is the time that a program gets to exit at the end of a test.
@@ -34,9 +34,9 @@ const endTime = 5 * time.Second
 // Fleet is a running cluster. Call its methods only from the test's goroutine.
 type Fleet struct {
 	t testing.TB
-	// Hawser is the built program.
+	// Hawser is the path of the hawser executable.
 	Hawser string
-	// Endpoints are the clients' addresses, separated by commas.
+	// Endpoints lists the nodes' addresses for clients, separated by commas.
 	Endpoints string
 	// URLs are the nodes' HTTP addresses, separated by commas.
 	URLs string
@@ -125,13 +125,13 @@ func (f *Fleet) Run(env []string, program string, args ...string) *Process {
 	p := &Process{Cmd: exec.Command(program, args...), Done: done}
 	p.Cmd.Env, p.Cmd.Stdout, p.Cmd.Stderr = f.Env(env...), p, p
 	p.Cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true}
-	p.Cmd.WaitDelay = time.Second // its children may keep the output open
+	p.Cmd.WaitDelay = time.Second // the process's children may keep its output open
 	if err := p.Cmd.Start(); err != nil {
 		f.t.Fatal(err)
 	}
 	go func() {
 		defer close(done)
-		_ = p.Cmd.Wait() // usually killed
+		_ = p.Cmd.Wait() // ignore the error, because tests usually kill the process
 	}()
 	f.t.Cleanup(func() {
 		_ = p.Cmd.Process.Signal(os.Interrupt) // lets the process stop the children that it supervises
@@ -160,7 +160,7 @@ func (p *Process) Output() string {
 
 // Kill kills the process and its children with SIGKILL, and waits for its end.
 func (p *Process) Kill() {
-	_ = syscall.Kill(-p.Cmd.Process.Pid, syscall.SIGKILL) // it may be gone
+	_ = syscall.Kill(-p.Cmd.Process.Pid, syscall.SIGKILL) // the process may already have exited
 	<-p.Done
 }
 

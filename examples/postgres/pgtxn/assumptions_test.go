@@ -20,7 +20,7 @@ import (
 	"github.com/hawserdb/hawser/examples/postgres/internal/pgtest"
 )
 
-// connect returns a pool of the fixture's database with something else in its connection
+// connect returns a pool for the fixture's database, with old replaced by now in the connection
 // string.
 func (f *fixture) connect(t *testing.T, old, now string) *pgxpool.Pool {
 	t.Helper()
@@ -37,7 +37,7 @@ func (f *fixture) connect(t *testing.T, old, now string) *pgxpool.Pool {
 func TestCommit_NeedsTheRoleThatPrepared(t *testing.T) {
 	f := prepareDatabase(t)
 	f.exec(t, "CREATE ROLE wallet; GRANT ALL ON numbers, hawser_transactions TO wallet")
-	t.Cleanup(func() { // roles are the whole server's
+	t.Cleanup(func() { // roles are shared by all databases of the server
 		for _, sql := range []string{"DROP OWNED BY wallet", "DROP ROLE monday, tuesday, wallet"} {
 			if _, err := f.pool.Exec(context.Background(), sql); err != nil {
 				t.Error(err)

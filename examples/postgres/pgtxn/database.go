@@ -32,12 +32,12 @@ const (
 // pooler such as PgBouncer may send the next transaction over a connection that lacks them.
 const unnamed = pgx.QueryExecModeExec
 
-// setupLock keeps two processes from creating the table at once, which CREATE
-// TABLE IF NOT EXISTS does not.
+// setupLock is the key of an advisory lock that keeps two processes from creating the table at
+// once. CREATE TABLE IF NOT EXISTS alone is not safe against that race.
 const setupLock = 0x686177736572 // "hawser"
 
-// Setup creates the table hawser_transactions in the first schema of the search
-// path, unless it is there.
+// Setup creates the table hawser_transactions in the first schema of the search path, unless the
+// table exists.
 func Setup(ctx context.Context, pool *pgxpool.Pool) error {
 	err := pgx.BeginFunc(ctx, pool, func(tx pgx.Tx) error {
 		if _, err := tx.Exec(ctx, "SELECT pg_advisory_xact_lock($1)", unnamed, int64(setupLock)); err != nil {
@@ -89,7 +89,7 @@ func (d database) prepare(ctx context.Context, work Work, req client.TxnRequest)
 	if err != nil {
 		return nil, fmt.Errorf("pgtxn: connect: %w", err)
 	}
-	defer conn.Release() // closes a connection that is within a transaction
+	defer conn.Release() // Release closes the connection if a transaction is still open
 	tx, err := conn.Begin(ctx)
 	if err != nil {
 		return nil, fmt.Errorf("pgtxn: begin: %w", err)
@@ -97,7 +97,7 @@ func (d database) prepare(ctx context.Context, work Work, req client.TxnRequest)
 	if next, err = d.perform(ctx, tx, work, req); err != nil {
 		ending, cancel := context.WithTimeout(context.WithoutCancel(ctx), rollbackTimeout)
 		defer cancel()
-		_ = tx.Rollback(ending) // the connection is closed if it fails
+		_ = tx.Rollback(ending) // if the rollback fails, the connection is closed
 		return nil, err
 	}
 	tag, err := conn.Exec(ctx, "PREPARE TRANSACTION "+quote(req.Prepared))

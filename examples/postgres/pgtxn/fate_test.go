@@ -26,14 +26,14 @@ func stands(state hawser.TxnState, vote hawser.Vote, epoch uint64) hawser.TxnInf
 	}}
 }
 
-// Claim: a prepared transaction counts under the epoch that voted, is void under any other, and is
-// left alone while it may still count.
+// Claim: a prepared transaction follows the decision if its epoch is the one whose vote counted,
+// and is rolled back otherwise. It is left alone while its vote may still count.
 func TestFate(t *testing.T) {
 	const none, yes = hawser.VoteNone, hawser.VoteYes
 	for _, c := range []struct {
 		what  string
 		txn   hawser.TxnInfo
-		epoch uint64 // under which it is prepared; the owner has 5
+		epoch uint64 // the epoch of the prepared transaction; the owner's epoch is 5
 		want  fate
 	}{
 		{"being prepared", stands(hawser.TxnPending, none, 0), 5, pending},
@@ -56,8 +56,8 @@ func TestFate(t *testing.T) {
 	}
 }
 
-// Claim: the version that a transaction has made is found by the id and the epoch, and not
-// searched for among those that are older than the vote.
+// Claim: madeBy finds a transaction's version by transaction id and epoch, and stops searching at
+// versions that are older than the vote.
 func TestMadeBy(t *testing.T) {
 	versions := []hawser.Version{
 		{Number: 9, Epoch: 6},

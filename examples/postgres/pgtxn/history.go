@@ -15,9 +15,9 @@ import (
 // maxVersions limits the number of an agent's versions that are searched for a transaction.
 const maxVersions = 10_000
 
-// asking returns a function that looks up a transaction's state. The cluster may have forgotten the
-// transaction because it is old or an older build removed it. The function then finds it through
-// the version that it created.
+// asking returns a function that looks up a transaction's state. The cluster may have dropped the
+// transaction's record, because the record is old or an older build removed it. The function then
+// searches for the version that the transaction created.
 func asking(c *client.Client, o owner) func(context.Context, hawser.PreparedID) (hawser.TxnInfo, error) {
 	return func(ctx context.Context, id hawser.PreparedID) (hawser.TxnInfo, error) {
 		t, unknown := c.TxnOf(ctx, id)
@@ -26,7 +26,7 @@ func asking(c *client.Client, o owner) func(context.Context, hawser.PreparedID) 
 		}
 		made, err := madeBy(id, c.Agent(o.agent.Name).Versions(ctx, client.Limit(maxVersions)))
 		switch {
-		case errors.Is(err, hawser.ErrNotFound) || err == nil && made == 0: // without the agent, no vote counts
+		case errors.Is(err, hawser.ErrNotFound) || err == nil && made == 0: // if the agent does not exist, none of its votes counts
 			return t, unknown
 		case err != nil:
 			return t, err
@@ -46,7 +46,7 @@ func madeBy(id hawser.PreparedID, versions iter.Seq2[hawser.Version, error]) (ui
 		case v.Txn == id.Txn && v.Epoch == id.Epoch:
 			return v.Number, nil
 		case v.Epoch != 0 && v.Epoch < id.Epoch:
-			return 0, nil // all that follow are older than the vote
+			return 0, nil // all remaining versions are older than the vote
 		}
 	}
 	return 0, nil

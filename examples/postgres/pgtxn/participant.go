@@ -71,8 +71,8 @@ func (c *Config) complete() error {
 	return nil
 }
 
-// Participant takes part for one agent under one claim. Its methods may be called
-// from any goroutine.
+// Participant takes part in transactions on behalf of one agent, under one claim. It is safe for
+// concurrent use.
 type Participant struct {
 	database
 	cfg   Config
@@ -188,7 +188,7 @@ func (p *Participant) Commit(ctx context.Context, id hawser.TxnID, _ uint64) err
 // committed, and fails if it is undecided.
 func (p *Participant) Rollback(ctx context.Context, id hawser.TxnID) error { return p.end(ctx, id) }
 
-// end finishes a transaction that is decided.
+// end commits or rolls back a decided transaction.
 func (p *Participant) end(ctx context.Context, id hawser.TxnID) error {
 	if err := p.enter(ctx); err != nil {
 		return err
@@ -217,7 +217,7 @@ func (p *Participant) enter(ctx context.Context) error {
 
 func (p *Participant) leave() { <-p.turn }
 
-// made reports whether this owner prepares transactions under the name id.
+// made reports whether id belongs to this owner's agent and claim.
 func (o owner) made(id hawser.PreparedID) bool {
 	return id.Of(o.cluster, o.agent) && id.Generation == o.generation && id.Epoch == o.epoch
 }

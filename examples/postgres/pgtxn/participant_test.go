@@ -24,7 +24,7 @@ import (
 
 var (
 	server  *pgtest.Server
-	missing error // why there is no server
+	missing error // the reason that no server is available
 )
 
 func TestMain(m *testing.M) {
@@ -51,7 +51,7 @@ type fixture struct {
 	txns map[string]hawser.TxnInfo
 }
 
-// prepareDatabase makes a database for a test, in which t counts.
+// prepareDatabase creates a database for one test, with a table that holds a counter.
 func prepareDatabase(t *testing.T) *fixture {
 	t.Helper()
 	if missing != nil {
@@ -81,7 +81,7 @@ func prepareDatabase(t *testing.T) *fixture {
 	if err := f.check(t.Context()); err == nil {
 		t.Error("a database that was not set up passes the check")
 	}
-	for range 2 { // it is idempotent
+	for range 2 { // Setup must be idempotent
 		if err := Setup(t.Context(), pool); err != nil {
 			t.Fatal(err)
 		}
@@ -94,8 +94,8 @@ func prepareDatabase(t *testing.T) *fixture {
 	return f
 }
 
-// discard rolls back what a test leaves prepared: names are unique in the whole
-// server.
+// discard rolls back the prepared transactions that a test leaves behind, because their names must
+// be unique across the server.
 func discard(t *testing.T, pool *pgxpool.Pool) {
 	t.Helper()
 	rows, err := pool.Query(context.Background(), "SELECT format('ROLLBACK PREPARED %L', gid) FROM pg_prepared_xacts WHERE database = current_database()")
@@ -137,7 +137,7 @@ func (f *fixture) exec(t *testing.T, sql string) {
 	}
 }
 
-// wants compares the number and what is prepared.
+// wants checks that the counter is n, and that exactly the named transactions are prepared.
 func (f *fixture) wants(t *testing.T, n int, names ...string) {
 	t.Helper()
 	var got int
@@ -202,8 +202,8 @@ func TestParticipant_FinishesOnce(t *testing.T) {
 	}
 }
 
-// Claim: preparing again under the same name replaces what an attempt before has
-// prepared, unless the agent has voted.
+// Claim: preparing again under the same name replaces the earlier attempt, unless the agent has
+// already voted.
 func TestParticipant_PreparesAgain(t *testing.T) {
 	f := prepareDatabase(t)
 	req := f.pend("t")
@@ -255,7 +255,7 @@ func TestParticipant_PreparesNothingOfWhatFails(t *testing.T) {
 		t.Fatal(err)
 	}
 	f.wants(t, 0, self.name("t", self.epoch).String())
-	if _, err := before.Recover(t.Context()); err != nil { // the replaced owner leaves it alone
+	if _, err := before.Recover(t.Context()); err != nil { // the former owner must not touch the new owner's transaction
 		t.Fatal(err)
 	}
 	f.wants(t, 0, self.name("t", self.epoch).String())

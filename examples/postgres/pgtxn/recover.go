@@ -14,12 +14,12 @@ import (
 
 // Report lists the prepared transactions that were found for an agent, by outcome.
 type Report struct {
-	// Committed and RolledBack are finished.
+	// Committed and RolledBack list the transactions that recovery has finished.
 	Committed, RolledBack []hawser.PreparedID
-	// Pending are undecided, or belong to a newer owner.
+	// Pending lists the transactions that are undecided or belong to a newer owner.
 	Pending []hawser.PreparedID
-	// InDoubt belong to another generation of the cluster. An operator must determine their outcome
-	// and finish them by hand.
+	// InDoubt lists the transactions from another generation of the cluster. An operator must
+	// determine their outcome and finish them by hand.
 	InDoubt []hawser.PreparedID
 }
 
@@ -136,7 +136,7 @@ func (o owner) fate(id hawser.PreparedID, t hawser.TxnInfo) fate {
 	case me == nil || t.State == hawser.TxnAborted:
 		return toRollBack
 	case me.Vote == hawser.VoteYes && me.Epoch != id.Epoch:
-		return toRollBack // an agent votes once
+		return toRollBack // the agent voted under another epoch, and it votes only once
 	case t.State == hawser.TxnCommitted:
 		return toCommit
 	case me.Vote == hawser.VoteNone && id.Epoch < o.epoch:

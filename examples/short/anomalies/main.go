@@ -1,8 +1,8 @@
 // Copyright 2026 The Hawser Authors
 // SPDX-License-Identifier: Apache-2.0
 
-// Anomalies measures the model at $MODEL. "hawser agent anomalies" shows a slow answer, also right
-// after a restart.
+// Anomalies measures the latency of the model at $MODEL. "hawser agent anomalies" reports a slow
+// response, even right after a restart.
 package main
 
 import (

@@ -1,8 +1,8 @@
 // Copyright 2026 The Hawser Authors
 // SPDX-License-Identifier: Apache-2.0
 
-// Recovery reads pages from $MODEL and knows nothing of failures. Its supervisor distinguishes
-// crashes, hangs and lack of memory:
+// Recovery reads pages from $MODEL, and has no code to handle failures. Its supervisor
+// distinguishes crashes, hangs and lack of memory:
 //
 //	hawser agent run short/recovery --restart on-failure -- PROGRAM
 package main

@@ -1,8 +1,8 @@
 // Copyright 2026 The Hawser Authors
 // SPDX-License-Identifier: Apache-2.0
 
-// Transactions is a wallet with the argument "alice" or "bob". With "move" it moves money between
-// the two. No money is lost, whichever process or node dies.
+// Transactions runs a wallet if its argument is "alice" or "bob". With the argument "move", it
+// moves money between the two wallets. No money is lost, whichever process or node dies.
 package main
 
 import (
@@ -23,7 +23,7 @@ func main() {
 	if role != "move" {
 		cfg := agent.Config[int]{Name: "short/" + role, New: func() *int { return new(100) }, Participant: agent.Participant[int]{Prepare: vote}}
 		demo.Check(agent.Run(ctx, c, cfg, func(ctx context.Context, t *agent.Turn[int]) error {
-			_, err := t.Message(ctx) // a wallet only waits
+			_, err := t.Message(ctx) // a wallet has no work of its own; it votes during this wait
 			return err
 		}))
 		return
@@ -33,7 +33,7 @@ func main() {
 			{Agent: "short/alice", Payload: fmt.Append(nil, -amount)}, {Agent: "short/bob", Payload: fmt.Append(nil, amount)},
 		}})
 		if err != nil {
-			log.Print(err) // both wallets have changed, or none
+			log.Print(err) // either both wallets have changed, or neither
 			continue
 		}
 		moved, amount = moved+1, -amount

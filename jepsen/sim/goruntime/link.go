@@ -76,7 +76,7 @@ func Link(ctx context.Context, dir, main string, flags ...string) (program strin
 	if err != nil {
 		return "", err
 	}
-	_, archive, _ := strings.Cut(packages, "packagefile "+main+"=") // the last line
+	_, archive, _ := strings.Cut(packages, "packagefile "+main+"=") // the main package is on the last line
 	list, program := filepath.Join(dir, "importcfg"), filepath.Join(dir, "program")
 	program += strings.Repeat("_", max(0, pathBytes-len(program)))
 	if err := os.WriteFile(list, []byte(packages+"\npackagefile runtime="+changed+"\n"), 0o600); err != nil {

@@ -48,7 +48,7 @@ func (w *world) superviseClients(ctx context.Context) {
 					id += life * idStride
 					if conn, err := workload.Dial(living, w.recorder, site, load, id, know); err == nil { // an error means that the process has ended
 						load.Run(living, id, conn, rand.New(rand.NewPCG(w.Seed, uint64(id)+2)))
-						_ = conn.Close() // faults may make it fail
+						_ = conn.Close() // Close may fail because of faults
 					}
 				})
 			}

@@ -14,8 +14,8 @@ import (
 // to the goroutine group of a process.
 type clock struct {
 	mu sync.Mutex
-	// offset is how far the clock was ahead at the virtual time since. From then on, the clock
-	// gains drift seconds per second.
+	// At the virtual time since, the clock was ahead by offset. From then on, the clock gains drift
+	// seconds per second.
 	since  time.Time
 	offset time.Duration
 	drift  float64

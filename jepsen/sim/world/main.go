@@ -85,7 +85,7 @@ func Main(plan Plan, profile bool) {
 			result, err := run(t.Context(), plan)
 			exitOn(err)
 			results <- result
-			<-results // until the process ends
+			<-results // blocks until the process exits
 		})
 	}}}, nil, nil)
 }

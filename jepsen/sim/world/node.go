@@ -41,7 +41,7 @@ type node struct {
 	mu      sync.Mutex // guards all below
 	changed sync.Cond  // signaled when held decreases
 	disk    *simdisk.Disk
-	process *process // nil if none runs
+	process *process // nil if no process is running
 	// held counts the faults that keep the node down.
 	held int
 	// allowedExits lists the exit reasons that the active faults allow.
@@ -117,7 +117,7 @@ func (n *node) supervise(ctx context.Context) {
 		}
 		n.mu.Unlock()
 		if opened := p.opened.Load(); opened != nil {
-			go opened.Crash() //nolint:contextcheck // only frees its goroutines and memory
+			go opened.Crash() //nolint:contextcheck // the process is already dead; Crash only frees its goroutines and memory
 		}
 		if !hasEnded || err == nil {
 			continue
@@ -265,8 +265,8 @@ func (n *node) ended() <-chan struct{} {
 	return none
 }
 
-// endsWithin reports whether the channel ended is closed within the duration left. Time does not
-// count while the node is paused or its disk hangs.
+// endsWithin reports whether the channel ended is closed before the timeout left expires. The
+// timeout does not count time in which the node is paused or its disk hangs.
 func (n *node) endsWithin(ended <-chan struct{}, left time.Duration) bool {
 	const step = 100 * time.Millisecond
 	for left > 0 {

@@ -56,7 +56,7 @@ func (h *injection) power(ctx context.Context) {
 // pause stops a node's goroutines. Its sockets still accept connections and data, and its clocks
 // keep running.
 func (h *injection) pause(ctx context.Context) {
-	defer h.victims[0].allowExit(halt.Hung)() // a pending sync appears to hang
+	defer h.victims[0].allowExit(halt.Hung)() // during a pause, a pending sync looks like a hung disk
 	defer h.victims[0].pause()()
 	<-ctx.Done()
 }
@@ -65,7 +65,7 @@ func (h *injection) pause(ctx context.Context) {
 func (h *injection) stop(ctx context.Context) {
 	defer h.victims[0].hold()()
 	if opened := h.victims[0].running(); opened != nil {
-		go opened.Close(context.WithoutCancel(ctx)) //nolint:errcheck // other faults may make it fail
+		go opened.Close(context.WithoutCancel(ctx)) //nolint:errcheck // Close may fail because of other faults
 	}
 	<-ctx.Done()
 }
@@ -73,7 +73,7 @@ func (h *injection) stop(ctx context.Context) {
 func (h *injection) transfers(ctx context.Context) {
 	h.operate(func(c *client.Cluster) error {
 		for async.Sleep(ctx, 300*time.Millisecond) {
-			_ = c.TransferLeadership(ctx, "") // other faults may make it fail
+			_ = c.TransferLeadership(ctx, "") // the transfer may fail because of other faults
 		}
 		return nil
 	})
@@ -169,7 +169,7 @@ func (h *injection) flip(ctx context.Context) {
 	h.lose(ctx, func(n *node) {
 		defer n.allowExit(halt.Directory, halt.Log, halt.Stable, halt.Engine, halt.Damaged, halt.Level, halt.Diverged, halt.RolledBack)()
 		began := h.recorder.Now()
-		path, _ := n.currentDisk().Rot(func(path string) bool { return !strings.HasSuffix(path, "/lock") }) // it contains the process ID
+		path, _ := n.currentDisk().Rot(func(path string) bool { return !strings.HasSuffix(path, "/lock") }) // skip the lock file, whose process ID differs between runs
 		h.log.Warn("flipped a bit", "file", path)
 		if async.Sleep(ctx, between(h.rng, 0, 2*time.Second)) {
 			n.kill(simdisk.Kill)

@@ -67,7 +67,7 @@ func ParseFault(text string) (f Fault, err error) {
 // Workloads returns the names of the workloads that a world can run.
 func Workloads() (names []string) {
 	for _, w := range workload.All(nil, workload.Site{}) {
-		if w.Name() != workload.IdentitiesName { // it needs TLS and pauses
+		if w.Name() != workload.IdentitiesName { // the identities workload needs TLS and pauses
 			names = append(names, w.Name())
 		}
 	}

@@ -128,7 +128,7 @@ func (w *world) start(ctx context.Context) error {
 	fences := map[string]uint64{}
 	load := func(lock string) (uint64, error) { return fences[lock], nil }
 	store := func(lock string, fence uint64) error { fences[lock] = fence; return nil }
-	go fencedresource.Server(w.recorder, load, store).Serve(listener) //nolint:errcheck // until the process ends
+	go fencedresource.Server(w.recorder, load, store).Serve(listener) //nolint:errcheck // serves until the process exits
 
 	site := workload.Site{Resource: resourceAddr, Connect: w.connect}
 	w.trial = &runner.Runner{

@@ -29,7 +29,7 @@ server_round_robin = 1
 // error that matches ErrMissing if the program is not installed.
 func StartBouncer(ctx context.Context, behind *Server) (*Server, error) {
 	program, err := exec.LookPath("pgbouncer")
-	if err != nil { // only root has it on PATH
+	if err != nil { // pgbouncer is on PATH only for root
 		program = "/usr/sbin/pgbouncer"
 	}
 	if _, err := os.Stat(program); err != nil {
@@ -40,9 +40,9 @@ func StartBouncer(ctx context.Context, behind *Server) (*Server, error) {
 		return nil, err
 	}
 	file := filepath.Join(s.dir, "pgbouncer.ini")
-	err = os.WriteFile(file, fmt.Appendf(nil, bouncerConfig, behind.dir, s.dir), 0o644) //nolint:gosec // the server's user reads it
+	err = os.WriteFile(file, fmt.Appendf(nil, bouncerConfig, behind.dir, s.dir), 0o644) //nolint:gosec // the server's user must be able to read the file
 	if err == nil {
-		err = s.keep(as, "KILL", program, file) // it has nothing to lose
+		err = s.keep(as, "KILL", program, file) // PgBouncer stores no data, so SIGKILL is safe
 	}
 	if err != nil {
 		return nil, errors.Join(err, os.RemoveAll(s.dir))

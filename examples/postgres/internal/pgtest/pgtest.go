@@ -52,13 +52,13 @@ func Missing(t testing.TB, err error) {
 	t.Fatalf("%v; install the package postgresql, or set %s=1 to skip the tests that need it", err, skipVariable)
 }
 
-// keeper runs the server until its stdin ends: when the test closes it, or is
-// gone. It runs as the server's user.
+// keeper is a shell script that runs the server until the script's stdin closes, which also happens
+// if the test process dies. The script runs as the server's user.
 const keeper = `"$@" >&2 & server=$!; cat >/dev/null; kill -"$END" $server; wait $server; rm -rf "$PGDIR"`
 
-// keep starts a program that receives signal when this process ends.
+// keep starts a program, and arranges for it to receive the given signal when this process exits.
 func (s *Server) keep(as *syscall.SysProcAttr, signal string, program ...string) error {
-	s.cmd = exec.Command("/bin/sh", append([]string{"-c", keeper, "sh"}, program...)...) // ends with its stdin
+	s.cmd = exec.Command("/bin/sh", append([]string{"-c", keeper, "sh"}, program...)...) // the script exits when its stdin closes
 	s.cmd.Dir, s.cmd.SysProcAttr, s.cmd.Stderr = s.dir, as, s.log
 	s.cmd.Env = append(os.Environ(), "PGDIR="+s.dir, "END="+signal)
 	stdin, err := s.cmd.StdinPipe()
@@ -138,10 +138,10 @@ func (s *Server) await(ctx context.Context) error {
 	}
 }
 
-// Stop ends the server at once and removes everything.
+// Stop kills the server and removes its files.
 func (s *Server) Stop() error {
 	err := s.stdin.Close()
-	_ = s.cmd.Wait() // it was killed
+	_ = s.cmd.Wait() // the error only reports the kill
 	return errors.Join(err, os.RemoveAll(s.dir))
 }
 
@@ -158,9 +158,9 @@ func programs() (string, error) {
 	return filepath.Dir(slices.MaxFunc(found, func(a, b string) int { return version(a) - version(b) })), nil
 }
 
-// version is the 15 in /usr/lib/postgresql/15/bin/initdb.
+// version returns the major version in a path, such as 15 for /usr/lib/postgresql/15/bin/initdb.
 func version(path string) int {
-	n, _ := strconv.Atoi(filepath.Base(filepath.Dir(filepath.Dir(path)))) // 0 if it is none
+	n, _ := strconv.Atoi(filepath.Base(filepath.Dir(filepath.Dir(path)))) // 0 if the path has no version
 	return n
 }
 

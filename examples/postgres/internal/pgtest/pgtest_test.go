@@ -9,7 +9,7 @@ import (
 	"testing"
 )
 
-// verdict notes how a test ends.
+// verdict is a fake testing.TB that records whether a test was skipped or failed.
 type verdict struct {
 	testing.TB
 
@@ -23,7 +23,8 @@ func (v *verdict) Fatalf(format string, args ...any) {
 	panic(v)
 }
 
-// Claim: without PostgreSQL a test fails and says how to skip it, which it then does.
+// Claim: without PostgreSQL, a test fails with a message that names the variable for skipping it.
+// With that variable set, the test is skipped.
 func TestMissing_FailsUnlessAllowed(t *testing.T) {
 	end := func() (v *verdict) {
 		v = &verdict{}
