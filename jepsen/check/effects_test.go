@@ -72,7 +72,7 @@ func TestEffects(t *testing.T) {
 		"run again":                 {with(of(history.Run, 30, 31, history.Op{Key: "k", Value: "r"})), nil, "after its outcome was recorded"},
 		"run by two, retry":         {[]history.Op{retry(ran), retry(paid), retry(of(history.Run, 12, 14, history.Op{Key: "k", Value: "r"})), retry(paid), retry(of(history.Journal, 90, 91, history.Op{Key: "k", Value: "r", Number: 2}))}, nil, ""},
 		"run by two, ask":           {[]history.Op{ran, paid, open, paid, of(history.Journal, 90, 91, history.Op{Key: "k", Value: "r", Number: 2})}, nil, "requested 2 times"},
-		"not permitted":             {[]history.Op{retry(ran), retry(paid), retry(paid), retry(journal)}, nil, "2 requests, and 1 permissions"},
+		"not permitted":             {[]history.Op{retry(ran), retry(paid), retry(paid), retry(journal)}, nil, "2 requests were sent, but only 1 attempts"},
 		"another end":               {with(of(history.Run, 30, 31, history.Op{Value: "r2"})), nil, "two outcomes"},
 		"never given":               {[]history.Op{of(history.Run, 10, 13, history.Op{Key: "k", Value: "x"}), paid}, nil, "did not return this result"},
 		"replaced":                  {with(of(history.Finish, 30, 31, history.Op{Value: "forged"})), nil, "two outcomes"},

@@ -29,7 +29,7 @@ func TestSemaphores(t *testing.T) {
 		"a third that is not certain": {with(at(2, 7, own(3, 3))), ""},
 		"one that learns late":        {append(append([]history.Op{}, base[:4]...), at(0, 9, paused(3, own(1, 1))), base[5], at(4, 7, sure(7, own(3, 3)))), ""},
 		"seen in another order":       {with(at(5, 5, hold(history.Granted, -1, 4)), at(5, 5, own(4, 4)), at(6, 6, own(3, 3))), ""},
-		"a lock has one place":        {base[1:], "it has 1 places"},
+		"a lock has one place":        {base[1:], "exceed the capacity of 1"},
 		"a fence of two":              {with(at(4, 5, own(3, 2))), "two clients have the same"},
 		"the same fence again":        {with(at(5, 5, hold(history.Granted, -1, 3))), "did not increase"},
 		"held, never granted":         {with(at(7, 8, own(3, 4))), "no watcher"},

@@ -64,7 +64,7 @@ func TestMessages(t *testing.T) {
 		"lost":                   {instead(4, reading(history.Left, "a", 50, 2)), good, "is lost"},
 		"an emission is lost":    {with(), map[string]Chain{"a": a, "b": nil}, "message 0 to agent b is lost"},
 		"consumed twice":         {with(consuming("a", "v2", "x", 1)), map[string]Chain{"a": again, "b": b}, "is consumed by"},
-		"consumed, and left":     {instead(4, reading(history.Left, "a", 50, 1, "x", "y")), good, "consumed by \"v\", and left"},
+		"consumed, and left":     {instead(4, reading(history.Left, "a", 50, 1, "x", "y")), good, "consumed by \"v\" but still in the inbox"},
 		"consumed after it":      {instead(4, reading(history.Left, "a", 25, 1, "x", "y")), good, ""},
 		"delivered twice":        {instead(4, reading(history.Left, "a", 50, 2, "y", "y")), good, "one message twice"},
 		"emitted twice":          {instead(5, reading(history.Left, "b", 50, 2, "v")), good, "one message twice"},

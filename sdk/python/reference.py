@@ -18,7 +18,7 @@ HEAD = """\
 
 `make reference` writes this page from the docstrings of the package. Begin with [the guide](../../docs/python.md). The examples need `from hawserdb import *`, `hawser = Hawser()` and `agent = hawser.agent("writer")`.
 """  # noqa: E501
-# The modules in the order of the page: those of which the package exports something, and others.
+# The documented modules, in the order of the page.
 EXPORTED = (
     "client",
     "agent",
@@ -42,7 +42,7 @@ APART = {
     "testing": ("testing",),
     "dev": ("dev",),
 }
-BUILT = ("Hawser", "AsyncHawser", "CallPolicy")  # the classes that users make themselves
+BUILT = ("Hawser", "AsyncHawser", "CallPolicy")  # the classes that users construct directly
 
 SECTION = re.compile(r"(Args|Returns|Yields|Raises):\n(.*)", re.DOTALL)
 
@@ -50,7 +50,7 @@ Function = ast.FunctionDef | ast.AsyncFunctionDef
 
 
 def page() -> str:
-    """Return the reference."""
+    """Return the whole reference as Markdown."""
     names = exported()
     parts = [HEAD]
     for module in EXPORTED:
@@ -103,7 +103,7 @@ def of_function(node: Function) -> str:
 
 
 def is_marked(node: Function, decorator: str) -> bool:
-    """Report whether a function has a decorator."""
+    """Report whether a function has the given decorator."""
     return any(ast.unparse(found) == decorator for found in node.decorator_list)
 
 
@@ -120,7 +120,7 @@ def signature(node: Function) -> str:
 
 
 def attributes(node: ast.ClassDef | Function) -> Iterator[tuple[str, str]]:
-    """Yield the public fields of a class, or those that a function sets, with the string after each."""
+    """Yield the public fields of a class, or those that a function sets, each with its docstring."""
     for item, after in zip(node.body, [*node.body[1:], None], strict=True):
         if isinstance(item, ast.AnnAssign):
             name = ast.unparse(item.target).removeprefix("self.")
@@ -139,7 +139,7 @@ def about(node: ast.Module | ast.ClassDef | Function) -> str:
 
 
 def markdown(docstring: str) -> str:
-    """Return a docstring with a line for each paragraph, and its examples as programs."""
+    """Convert a docstring to Markdown, with one line per paragraph and its examples as code blocks."""
     parts = docstring.replace("``", "`").split("\n\n")
     return "\n\n".join(map(paragraph, parts))
 

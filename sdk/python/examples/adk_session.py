@@ -1,7 +1,7 @@
 # Copyright 2026 The Hawser Authors
 # SPDX-License-Identifier: Apache-2.0
 
-"""An agent of Google's ADK that remembers. Start it twice. It needs no key."""
+"""A Google ADK agent that keeps its session across restarts. Run it twice. It needs no API key."""
 
 import asyncio
 
@@ -14,7 +14,7 @@ from hawserdb.adk import HawserSessionService
 
 
 class Counter(BaseLlm):
-    """Stands in for a model: it counts the questions in the history."""
+    """A fake model that counts the questions in the history."""
 
     model: str = "counter"
 

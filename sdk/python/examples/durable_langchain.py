@@ -1,7 +1,7 @@
 # Copyright 2026 The Hawser Authors
 # SPDX-License-Identifier: Apache-2.0
 
-"""An agent of LangChain that pays for nothing twice. Kill it while it searches, and start it again. It needs no key."""
+"""A LangChain agent that repeats no finished call. Kill it while it searches, and start it again. It needs no API key."""
 
 import time
 
@@ -15,12 +15,12 @@ from hawserdb.langchain import HawserMiddleware
 
 
 class Scripted(BaseChatModel):
-    """Stands in for a model: it searches for two topics, then tells what was found."""
+    """A fake model that searches for two topics, and then reports the results."""
 
     _llm_type = "scripted"
 
     def bind_tools(self, tools, **_):
-        """Know the tools already."""
+        """Ignore the tools, because the script already names them."""
         return self
 
     def _generate(self, messages, *_, **__):

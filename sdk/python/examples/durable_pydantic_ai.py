@@ -1,7 +1,7 @@
 # Copyright 2026 The Hawser Authors
 # SPDX-License-Identifier: Apache-2.0
 
-"""An agent of Pydantic AI that pays for nothing twice. Kill it while it searches, and start it again. It needs no key."""
+"""A Pydantic AI agent that repeats no finished call. Kill it while it searches, and start it again. It needs no API key."""
 
 import time
 
@@ -13,7 +13,7 @@ from hawserdb.pydantic_ai import HawserDurability
 
 
 def answer(messages, info):
-    """Stand in for a model: search for two topics, then tell what was found."""
+    """Simulate a model: search for two topics, and then report the results."""
     print("the model is asked")
     found = [part.content for message in messages for part in message.parts if part.part_kind == "tool-return"]
     if not found:

@@ -20,7 +20,7 @@ def ask(state):
 
 
 def answer(state):
-    """Stand in for a chat model, which would take as long and cost more."""
+    """Simulate a chat model and its latency."""
     question = state["messages"][-1].content
     print("answering", question, flush=True)
     time.sleep(float(sys.argv[1]) if len(sys.argv) > 1 else 3)
@@ -28,7 +28,7 @@ def answer(state):
 
 
 def is_done(state):
-    """Go on until all is answered."""
+    """Continue until all questions are answered."""
     return END if len(state["messages"]) == 2 * len(QUESTIONS) else "ask"
 
 

@@ -1,7 +1,7 @@
 # Copyright 2026 The Hawser Authors
 # SPDX-License-Identifier: Apache-2.0
 
-"""An agent of the OpenAI Agents SDK that remembers. Start it twice. It needs no key."""
+"""An OpenAI Agents SDK agent that keeps its session across restarts. Run it twice. It needs no API key."""
 
 import asyncio
 
@@ -12,7 +12,7 @@ from hawserdb.openai import HawserSession
 
 
 class Counter(Model):
-    """Stands in for a model: it counts the questions in the history."""
+    """A fake model that counts the questions in the history."""
 
     async def get_response(self, system_instructions, input, *_, **__):  # noqa: A002
         """Answer the last question."""
@@ -22,7 +22,7 @@ class Counter(Model):
         return ModelResponse(output=[message], usage=Usage(), response_id=None)
 
     async def stream_response(self, *_, **__):
-        """Answer piece by piece, which this example does not need."""
+        """Stream a response. This example does not use streaming."""
         raise NotImplementedError
         yield
 

@@ -12,14 +12,14 @@ hawser = Hawser()  # $HAWSER_URL, or the node on this machine
 
 
 def search(topic):
-    """Ask the world outside."""
+    """Simulate a call to an external service."""
     print("searching", topic, flush=True)
     time.sleep(float(sys.argv[1]) if len(sys.argv) > 1 else 3)
     return f"facts about {topic}"
 
 
 def step(turn):
-    """Do one step. What it does to turn.state is saved when it returns; if it fails, it never was."""
+    """Do one step. Changes to turn.state are saved if the step returns, and discarded if it fails."""
     if not turn.state["todo"]:
         raise Done
     topic = turn.state["todo"].pop(0)

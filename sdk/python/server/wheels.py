@@ -33,7 +33,7 @@ License-File: LICENSE
 Project-URL: Source, https://github.com/hawserdb/hawser
 """
 
-# What pip calls the systems. The programs need no C library, so musl will do as well as glibc.
+# The platform tags of the wheels. The program needs no C library, so it runs with both musl and glibc.
 SYSTEMS = {
     ("linux", "amd64"): "manylinux_2_17_x86_64.manylinux2014_x86_64.musllinux_1_1_x86_64",
     ("linux", "arm64"): "manylinux_2_17_aarch64.manylinux2014_aarch64.musllinux_1_1_aarch64",
@@ -56,7 +56,7 @@ def build_wheel(wheel_directory: str, config_settings: object = None, metadata_d
 
 
 def build(folder: Path, tag: str, environment: dict[str, str]) -> str:
-    """Compile the program, write the wheel that brings it, and return its name."""
+    """Compile the program, write the wheel that contains it, and return the wheel's name."""
     go = os.environ.get("GO") or shutil.which("go")
     if not go:
         raise SystemExit("building hawserdb-server requires Go; see https://go.dev/dl")
@@ -83,7 +83,7 @@ def licenses(go: str, environment: dict[str, str]) -> dict[str, bytes]:
 
 
 def pack(folder: Path, tag: str, program: Path, licenses: dict[str, bytes]) -> str:
-    """Write a wheel, as packaging.python.org/en/latest/specifications/binary-distribution-format has it."""
+    """Write a wheel as specified in packaging.python.org/en/latest/specifications/binary-distribution-format."""
     version = release_version()
     info = f"{NAME}-{version}.dist-info"
     tags = "".join(f"Tag: py3-none-{one}\n" for one in tag.split("."))

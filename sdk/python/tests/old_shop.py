@@ -43,7 +43,7 @@ def call(key: str, result: Any) -> Any:
 @durable.workflow
 def order(run: durable.Run, day: Any) -> Any:
     packed = run.step("pack", lambda _: call("pack", Parcel(2)), (day, {1}))
-    run.step("pack", lambda _: call("pack", Parcel(2)), (day, {1}))  # commit bc06c10a gave it the first result
+    run.step("pack", lambda _: call("pack", Parcel(2)), (day, {1}))  # 0.1.0 returned the first step's result here
     paid = run.step("pay", lambda: call("pay", "receipt"), once=True)
     if run.ask("Ship it?", choices=["yes", "no"]) == "yes":
         return [day, paid, packed["weight"], run.step("ship", lambda: call("ship", Parcel(3)))["weight"]]

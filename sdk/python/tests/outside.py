@@ -42,7 +42,7 @@ class Outside:
                 if "result" in hawser.agent(f"runs/{run}").load()["steps"].get(step, {}):
                     outside.repeated.append(path)
                 outside.hook(path)
-                with contextlib.suppress(ConnectionError):  # who called was killed
+                with contextlib.suppress(ConnectionError):  # the caller was killed
                     self.send_response(200)
                     self.end_headers()
                     self.wfile.write(b"7")

@@ -41,7 +41,7 @@ class Relay:
         self.faults: list[Any] = []
         self.requests: list[dict[str, str]] = []
         self.delay = 0.0  # seconds for each request
-        self.lost = 0  # answers
+        self.lost = 0  # the number of dropped responses
         relay, target = self, urlsplit(node).netloc
 
         class Handler(http.server.BaseHTTPRequestHandler):
@@ -53,7 +53,7 @@ class Relay:
                 time.sleep(relay.delay)
                 if relay.faults[:1] != ["lose"] and self.is_abandoned():
                     self.close_connection = True
-                    return None  # or it would be executed while the test does something else
+                    return None  # otherwise the request could be executed during a later part of the test
                 fault = relay.faults.pop(0) if relay.faults else None
                 if callable(fault):
                     fault()

@@ -18,7 +18,7 @@ import textwrap
 from pathlib import Path
 
 RECORDINGS = Path(__file__).parents[3] / "internal/testutil/compat/testdata"
-# The public modules by the name of their list. A module offers its __all__, or else its own classes and functions.
+# The public modules, by recording file. A module's API is its __all__, or else its own classes and functions.
 MODULES = {
     "python.txt": ["", ".aio", ".dev", ".durable", ".testing"],
     "python-frameworks.txt": [".a2a", ".adk", ".claude", ".langchain", ".langgraph", ".openai", ".pydantic_ai"],
@@ -43,14 +43,14 @@ def offered(name):
 
 
 def missing(name):
-    """Return the released lines that the package lacks, each after its commit."""
+    """Return the released lines that the package lacks, each prefixed with its release's commit."""
     files, now = sorted(RECORDINGS.glob(f"*/{name}")), offered(name)
     assert files, f"no release has {name}"
     return [f"{file.parent.name}: {line}" for file in files for line in lacking(file.read_text().splitlines(), now)]
 
 
 def lacking(released, now):
-    """Return the released lines that do not hold. A function may need fewer arguments than it did."""
+    """Return the released lines that the current package does not satisfy. A function may need fewer arguments than it did."""
     needs = {path: set(names.split()) for path, found, names in (line.partition(" needs:") for line in now) if found}
 
     def holds(line):
@@ -78,7 +78,7 @@ def assigned(kind):
     """Return the attributes that the constructor of a class sets."""
     constructor = vars(kind).get("__init__")
     if not inspect.isfunction(constructor) or not constructor.__code__.co_filename.endswith(".py"):
-        return []  # a dataclass
+        return []  # a dataclass's constructor has no source
     nodes = ast.walk(ast.parse(textwrap.dedent(inspect.getsource(constructor))))
     stores = (node for node in nodes if isinstance(node, ast.Attribute) and isinstance(node.ctx, ast.Store))
     return [node.attr for node in stores if ast.unparse(node.value) == "self"]

@@ -16,7 +16,7 @@ def test_saves_on_top_of_what_it_loaded(hawser: testing.Server, agent: Agent) ->
     assert agent.save({"step": 1}, labels={"who": "ä, b=c", "empty": ""}, schema="s1").number == 1
     other = hawser.agent(agent.name)
     with pytest.raises(Conflict, match=r"load\(\)") as refused:
-        other.save({"step": 5})  # it has loaded nothing, so it can only create
+        other.save({"step": 5})  # this handle has loaded nothing, so it can only create the agent
     assert refused.value.head == 1
     assert refused.value.version is not None
     assert other.load() == {"step": 1}

@@ -74,7 +74,7 @@ def test_what_waits_can_be_cancelled(hawser: testing.Server, agent: Agent) -> No
                 with pytest.raises(asyncio.CancelledError):
                     await waiter
             await own.save(2)
-        async with client.agent(agent.name).claim(timeout=0):  # nobody is left in the queue
+        async with client.agent(agent.name).claim(timeout=0):  # the queue is empty
             pass
 
     run(hawser, main)
@@ -119,7 +119,7 @@ def test_runs_steps_on_the_loop(hawser: testing.Server, agent: Agent) -> None:
             if not losses:
                 losses.append(number)
                 turn.agent.sync.hold._lose("a test says so")
-                await asyncio.sleep(3600)  # it is cancelled, and done again
+                await asyncio.sleep(3600)  # the step is cancelled and repeated
             if number == 2:
                 await turn.save()
                 raise Done

@@ -112,7 +112,7 @@ def test_repeats_only_what_may_happen_twice(clock: Clock) -> None:
 @pytest.mark.parametrize("error", [answer(401), NotDone(), TypeError(), Done(), like("Mine", transient=False)])
 def test_permanent_errors_come_as_they_are(clock: Clock, error: Exception) -> None:
     call, _ = scripted(CallPolicy("model", idempotent=True), *[error] * 6)
-    for _ in range(6):  # and open no breaker
+    for _ in range(6):  # these errors do not open the breaker
         with pytest.raises(type(error)):
             call()
     assert not clock.slept
@@ -161,7 +161,7 @@ def test_coroutines_keep_to_the_limits_and_are_cancelled() -> None:
         assert max(most) == 2
         with pytest.raises(CallFailed, match="no response"):
             await CallPolicy("model", timeout=0.01)(ask)(0, 600)
-        for number in (1, 2):  # a cancelled call gives its place back
+        for number in (1, 2):  # a cancelled call releases its slot
             with pytest.raises(asyncio.TimeoutError):
                 await asyncio.wait_for(limited(number, 600), 0.01)
         assert await limited(7, 0.01) == 7

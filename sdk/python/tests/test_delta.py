@@ -23,7 +23,7 @@ def changed(**changes: object) -> bytes:
     return json.dumps({**json.loads(BASE), **changes}).encode()
 
 
-# What a node makes of each, and at most how many bytes are sent.
+# Each case gives the state that a node must produce, and the max number of bytes sent.
 CASES = {
     "the same": (BASE, BASE, 20),
     "appended": (BASE, changed(step=22, messages=[*MESSAGES, {"n": 200, "text": "new"}]), 80),
@@ -92,7 +92,7 @@ def test_a_save_sends_another_machine_what_differs(hawser: testing.Server, agent
             mine.save(state)
         first, _, *deltas = relay.requests
         assert int(first["Content-Length"]) > 100000
-        assert [d["Content-Type"] for d in deltas] == [CONTENT_TYPE] * 4  # one was repeated
+        assert [d["Content-Type"] for d in deltas] == [CONTENT_TYPE] * 4  # one request was retried
         assert all(int(d["Content-Length"]) < 100 for d in deltas)
     assert agent.load() == state
     assert [v.content_type for v in agent.versions()] == ["application/json"] * 4

@@ -36,7 +36,7 @@ def questions(hawser: testing.Server, run: str) -> list[str]:
 def test_repeats_no_recorded_step_when_killed(hawser: testing.Server, outside: Outside) -> None:
     """Kill the worker that made the last call, at a random moment. HAWSER_KILLS sets the number of kills."""
     kills = int(os.environ.get("HAWSER_KILLS", "4"))
-    outside.hook = lambda _: time.sleep(random.uniform(0, 0.02))  # so that it is killed in calls, too
+    outside.hook = lambda _: time.sleep(random.uniform(0, 0.02))  # so that some kills hit a call in flight
     runs: dict[str, WorkflowFunction] = {}
     work = ("work", "orders", "--threads", "4", "--ttl", "1")
     workers = {worker.pid: worker for worker in (command(*work), command(*work))}
@@ -48,7 +48,7 @@ def test_repeats_no_recorded_step_when_killed(hawser: testing.Server, outside: O
                 runs[run] = workflow
             target = outside.calls.total() + random.randint(1, 25)
             until(lambda target=target: outside.calls.total() >= target and outside.caller in workers)
-            time.sleep(random.uniform(0, 0.03))  # a moment of a run, not a wait for something
+            time.sleep(random.uniform(0, 0.03))  # picks a random point of the run; waits for nothing
             with workers.pop(outside.caller) as killed:
                 killed.kill()
             worker = command(*work)
@@ -163,7 +163,7 @@ def test_a_failed_run_is_tried_again(hawser: testing.Server) -> None:
     def call() -> str:
         if errors:
             raise errors.pop(0)
-        return "x" * (300 << 10)  # more than an effect holds
+        return "x" * (300 << 10)  # larger than the max result of an effect
 
     @durable.workflow
     def unlucky(run: durable.Run) -> int:
@@ -209,7 +209,7 @@ def test_steps_run_beside_each_other(hawser: testing.Server) -> None:
     with working(hawser, pair):
         pair.start("pair", hawser=hawser)
         until(lambda: status(hawser, "pair") == "waiting")
-        durable.answer("pair", "three", hawser=hawser)  # which waits for the steps
+        durable.answer("pair", "three", hawser=hawser)  # the answer waits until the steps finish
         assert sorted(made) == ["0", "1"]
         assert pair.result("pair", hawser=hawser) == [0, 1, "three"]
     assert sorted(made) == ["0", "1"]
@@ -257,7 +257,7 @@ def test_the_guide_runs(hawser: testing.Server, monkeypatch: pytest.MonkeyPatch,
             run(reply)
             until(lambda: "result" in mine.load() and not mine.show().owner)
             told = list(map(run, steering[:-1]))
-            orders.chain.start("order-18", 1)  # which this worker does not know
+            orders.chain.start("order-18", 1)  # this worker does not know that workflow
             run(steering[-1])
         finally:
             worker.kill()

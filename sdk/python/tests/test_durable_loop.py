@@ -34,7 +34,7 @@ def test_a_client_that_is_bound_to_a_loop_serves_all_runs(db):
             (await requests.get()).set_result("answer")
 
     async def ask():
-        tasks.extend([] if tasks else [asyncio.ensure_future(serve())])  # as a pool that opens on first use
+        tasks.extend([] if tasks else [asyncio.ensure_future(serve())])  # imitates a pool that opens on first use
         requests.put_nowait(answer := asyncio.get_running_loop().create_future())
         return await answer
 

@@ -235,7 +235,7 @@ def test_arguments_may_have_names(db: Hawser) -> None:
 
     order.start("a", number=17, due=NOON)
     assert order.run("a", 17, due=NOON) == [17, "", NOON]
-    with pytest.raises(Invalid, match="another run"):
+    with pytest.raises(Invalid, match="a different run"):
         order.start("a", 17, due=NOON + DAY)
     with pytest.raises(TypeError):
         order.start("b", 17, due=NOON, gift=True)
@@ -302,7 +302,7 @@ def test_labels_name_the_running_step_and_the_question(db: Hawser) -> None:
 
 def test_a_worker_holds_a_lock_for_each_workflow(db: Hawser) -> None:
     name = lock_of("shop/main:ü b%")
-    assert name == "runs/workflows/shop%2Fmain:%C3%BC%20b%"  # as the nodes compute it
+    assert name == "runs/workflows/shop%2Fmain:%C3%BC%20b%"  # must match the name that the nodes compute
     presence = Presence(db, ["shop/main:ü b%"])
 
     def holders() -> int:

@@ -101,7 +101,7 @@ def parallel(hawser: testing.Server) -> Bench:
 
 
 def test_again_repeats_only_the_step_that_ended_the_run(bench: Bench) -> None:
-    """The second error has the first one as its context, and a handler that the next attempt does not need."""
+    """The second error is raised in the first error's handler, which the next attempt does not reach."""
     seen = []
 
     async def order(run: Any) -> Any:
@@ -173,7 +173,7 @@ def test_retries_end(bench: Bench, error: Exception, retries: int | None, calls:
 
 def test_attempts_are_counted_across_executions(bench: Bench) -> None:
     def fail() -> None:
-        bench.execution.closed.set_result(None)  # as a worker that is stopped
+        bench.execution.closed.set_result(None)  # simulates a worker that is stopped
         raise ConnectionError
 
     async def order(run: Any) -> Any:
@@ -265,9 +265,9 @@ def test_a_receipt_outlasts_an_owner_that_saves_nothing(parallel: Bench, caplog:
 
     def pay() -> str:
         claim = bench.execution.journal.claim
-        with claim._lock:  # this process stands still
+        with claim._lock:  # simulates a pause of this process
             claim.own.hold.release()
-            claim.own.hold.ttl = 2  # for which it waits at a time
+            claim.own.hold.ttl = 2  # the TTL also limits each wait
             other.start()
             until(lambda: bench.agent.show().owner)
         return "receipt"
@@ -283,7 +283,7 @@ def test_a_receipt_outlasts_an_owner_that_saves_nothing(parallel: Bench, caplog:
 def test_a_receipt_does_not_overwrite_another_owner(bench: Bench) -> None:
     def pay() -> str:
         claim = bench.execution.journal.claim
-        with claim._lock:  # this process stands still
+        with claim._lock:  # simulates a pause of this process
             claim.own.hold.release()
             assert bench.go(order) == "second"
         return "first"
@@ -324,7 +324,7 @@ def test_keys_and_questions_count_up(bench: Bench) -> None:
     bench.answer("no")
     assert bench.go(export) == "Good? #2"
     bench.answer("yes")
-    with pytest.raises(Invalid, match="two steps 'pay'"):
+    with pytest.raises(Invalid, match="two steps with the key 'pay'"):
         bench.go(export)
     assert list(bench.agent.load()["steps"]) == ["status", "status #2", "pay"]
     assert len(bench.calls) == 2
@@ -472,7 +472,7 @@ def test_an_error_that_refuses_inspection_is_recorded(bench: Bench) -> None:
     async def order(run: Any) -> Any:
         with contextlib.suppress(Answer):
             await run.step("pay", bench.call("pay", Answer({})))
-        return await run.ask("The run has failed to pay. Go on?")  # no question of Hawser, although it begins like one
+        return await run.ask("The run has failed to pay. Go on?")  # the user's own question, although it begins like Hawser's
 
     bench.go(order)
     bench.answer("yes")
@@ -481,7 +481,7 @@ def test_an_error_that_refuses_inspection_is_recorded(bench: Bench) -> None:
 
 @pytest.mark.parametrize("wrong", [{"timeout": datetime.timedelta(1)}, {"timeout": 0}, {"retries": "3"}, {"pause": None}], ids=str)
 def test_a_wrong_policy_is_named(wrong: dict[str, Any]) -> None:
-    with pytest.raises(Invalid, match=f"{next(iter(wrong))} must be a number"):
+    with pytest.raises(Invalid, match=f"{next(iter(wrong))} must be a (non-negative|positive) number"):
         Policy(**wrong)
 
 
@@ -556,7 +556,7 @@ def test_two_programs_called_main(own_place: Any, tmp_path: pathlib.Path) -> Non
             until(lambda: own_place.agent("runs/shipping").load().get("result") == "shipping")
         finally:
             worker.kill()
-    assert own_place.agent("runs/billing").show().head == 1  # the worker has seen it first
+    assert own_place.agent("runs/billing").show().head == 1  # the worker has already seen the run
 
 
 def test_a_run_that_kills_its_worker_is_set_aside_alone(own_place: Any, tmp_path: pathlib.Path) -> None:

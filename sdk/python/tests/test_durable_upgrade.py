@@ -32,7 +32,7 @@ CASES: dict[str, tuple[list[tuple[str, Any]], list[str], Any]] = {
     "decimal": ([("The run has failed", "again")], ["price"], "9.90"),
     "loop": ([], ["status"], "done"),
     "comment": ([], ["ropes"], ["ropes", "knots"]),
-    # Its error was not recorded, so nobody may charge the old card again unasked.
+    # The step's error was not recorded, so charging the old card again needs a person's answer.
     "caught": ([SHIP, ("The program has changed", "continue")], ["old card"], ["old", "yes"]),
 }
 RUNS = json.loads(old_shop.RUNS.read_text())
@@ -63,7 +63,7 @@ def test_an_old_run_goes_on(old: Any, run: str) -> None:
             durable.answer(run, answer, question=question, hawser=old)
         until(lambda: "result" in agent.load())
     assert (agent.load()["result"], old_shop.calls) == (result, calls)
-    assert agent.show().version.labels["workflow"] == RUNS[f"runs/{run}"]["labels"]["workflow"]  # for workers of commit bc06c10a
+    assert agent.show().version.labels["workflow"] == RUNS[f"runs/{run}"]["labels"]["workflow"]  # workers of 0.1.0 need this label
 
 
 def test_an_old_run_can_be_started_again(old: Any) -> None:

@@ -142,7 +142,7 @@ def test_the_backlog_keeps_priorities_and_limits() -> None:
         backlog.add(name, {"b": bulk, "o": other, "u": urgent}[name[0]])
     assert [backlog.take()[0] for _ in range(6)] == ["u1", "u2", "b1", "o1", "b2", "o2"]  # type: ignore[index]
     assert [backlog.is_blocking_others(name) for name in ("b1", "o1")] == [True, False]
-    backlog.add("o1", other)  # found again while a thread has it
+    backlog.add("o1", other)  # the run is listed again while a thread executes it
     for name in ("u1", "o1"):
         backlog.finish(name, again=False)
     assert backlog.take()[0] == "o1"  # type: ignore[index]

@@ -58,7 +58,7 @@ def test_the_limit_follows_the_habit(monkeypatch: pytest.MonkeyPatch) -> None:
 
     pulse.own(1, 0)
     assert [step(1), step(1), step(1, is_retry=True), step(30), step(1)] == [600, 20, 60, 20, 120]
-    pulse.own(3, 1)  # the step may be one that was taken from another process
+    pulse.own(3, 1)  # the step may have been taken over from another process
     assert [step(1), step(1), step(1), step(1)] == [1200, 1200, 1200, 120]
     with pulse.stepping(is_retry=False):
         with pulse.waiting():
@@ -66,7 +66,7 @@ def test_the_limit_follows_the_habit(monkeypatch: pytest.MonkeyPatch) -> None:
             clock[0] += 1000
         pulse.progress(300)
         assert limit() == 300
-    pulse.is_owner = lambda: False  # a hang that ends after the takeover is no habit
+    pulse.is_owner = lambda: False  # a hang that ends after the takeover must not raise the threshold
     assert [step(1000), step(1)] == [120, 120]
     for epoch in (5, 7, 9):  # a step that saves in its middle, and then loses the agent each time
         pulse.own(epoch, epoch - 1)
@@ -217,7 +217,7 @@ def block() -> None:
 def test_the_renewer_reports_the_hang_of_a_blocked_interpreter(hawser: testing.Server, agent: Agent) -> None:
     with subprocess.Popen([sys.executable, __file__, hawser.url, agent.name], stdin=subprocess.PIPE) as program:
         try:
-            until(lambda: owner(agent).get("problem", "").endswith("s and seems to hang"))  # the words for supervisors
+            until(lambda: owner(agent).get("problem", "").endswith("s and seems to hang"))  # supervisors match this text
         finally:
             program.kill()
 

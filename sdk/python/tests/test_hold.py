@@ -35,12 +35,12 @@ def test_one_owner_at_a_time(hawser: testing.Server, agent: Agent) -> None:
     assert order[::2] == order[1::2]
     assert agent.load() == 8
     with pytest.raises(Fenced, match=r"agent\.claim"):
-        agent.save(9)  # an agent that was claimed takes no other writes
+        agent.save(9)  # a claimed agent rejects writes without the claim
 
 
 def test_does_not_wait_longer_than_it_may(hawser: testing.Server, agent: Agent) -> None:
     with agent.claim() as own:
-        own.save(1)  # on top of what the owner before has saved, without a load
+        own.save(1)  # saves on top of the previous owner's version, without a load
         for timeout in (0, 0.1):
             with pytest.raises(Busy), hawser.agent(agent.name).claim(timeout=timeout):
                 pass
@@ -67,7 +67,7 @@ def test_one_loss_leaves_the_others(hawser: testing.Server) -> None:
         with client.lock("lost", ttl=2) as lost, client.lock("kept", ttl=2) as kept:
             lost._lose("a test says so")
             granted = hold.now()
-            until(lambda: hold.now() > granted + 2.5)  # only renewals keep it for so long
+            until(lambda: hold.now() > granted + 2.5)  # the claim lasts this long only if it is renewed
             kept.check()
 
 
@@ -79,7 +79,7 @@ def test_writes_nothing_when_cut_off(hawser: testing.Server, agent: Agent) -> No
             own.save(1)
             relay.faults = ["page"] * 10_000
             with agent.claim(ttl=2) as successor:
-                assert lost.is_set()  # before anybody else is given the agent
+                assert lost.is_set()  # before another process gets the agent
                 successor.save(2)
             relay.faults = []
             with pytest.raises(OwnershipLost, match="no renewal was confirmed"):
@@ -95,7 +95,7 @@ def test_counts_the_time_that_the_machine_sleeps(agent: Agent, monkeypatch: pyte
         with pytest.raises(OwnershipLost):
             own.save(2)
         monkeypatch.undo()
-        with pytest.raises(OwnershipLost):  # also when the clock is right again
+        with pytest.raises(OwnershipLost):  # the claim stays lost after the clock is corrected
             own.save(2)
 
 
@@ -141,8 +141,8 @@ def test_a_fork_does_not_own_what_its_parent_owns(hawser: testing.Server, agent:
             try:
                 with pytest.raises(OwnershipLost, match="forked"):
                     own.save("child")
-                with hawser.lock(f"{agent.name}/child"):  # it can own something itself
-                    own.hold.release()  # which does not take the agent from the parent
+                with hawser.lock(f"{agent.name}/child"):  # the child can take its own locks
+                    own.hold.release()  # must not release the parent's claim
                     os._exit(0)
             finally:
                 os._exit(1)

@@ -42,7 +42,7 @@ def test_goes_on_after_a_save_of_unknown_outcome(hawser: testing.Server, agent: 
             mine.save(4)
         relay.heal(lost=1)
         agent.load()
-        agent.save(4)  # the same content, by somebody else
+        agent.save(4)  # the same content from another writer
         agent._db = other = Hawser(hawser.url)
         with other:
             assert agent.save(5).number == 5
@@ -63,7 +63,7 @@ def test_a_lost_save_is_not_taken_for_one_with_another_schema(hawser: testing.Se
 
 
 def test_an_owner_creates_an_agent_again_though_an_answer_is_lost(hawser: testing.Server, agent: Agent) -> None:
-    for i in range(70):  # a repeat is recognised by the records of the newest 64
+    for i in range(70):  # a node recognizes a retry only among the newest 64 versions
         agent.save(i)
     agent.delete()
     with Relay(hawser.url) as relay, Hawser(relay.url) as client, client.agent(agent.name).claim(ttl=600) as own:

@@ -61,7 +61,7 @@ def test_wheels_are_the_whole_set_up(python: pathlib.Path, tmp_path: pathlib.Pat
             assert all(entry.external_attr >> 16 & stat.S_IROTH for entry in archive.infolist())
     run(*PIP, "--python", python, "install", "--no-index", "--find-links", tmp_path, "hawserdb[server]")
     assert run(python.with_name("hawser"), "version").startswith(f"hawser {__version__} ")
-    start = tmp_path / "start"  # it is given the arguments of the program itself
+    start = tmp_path / "start"  # the script receives the program's own arguments
     start.write_text(f'#!/bin/sh\nunset HAWSER_BINARY PYTHONPATH\nPATH=/nowhere\nshift\nexec {python} -m hawserdb.dev "$@"\n')
     start.chmod(0o755)
     monkeypatch.setenv("HAWSER_BINARY", str(start))

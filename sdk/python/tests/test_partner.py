@@ -45,7 +45,7 @@ def test_a_step_waits_for_an_agent_that_has_not_started(hawser: testing.Server, 
         try:
             return await async_step(turn) if turn.state == 1 else Done
         except asyncio.TimeoutError as error:
-            raise TimeoutError from error  # another class before Python 3.11
+            raise TimeoutError from error  # asyncio.TimeoutError is a different class before Python 3.11
 
     def run() -> Any:
         if how == "async":

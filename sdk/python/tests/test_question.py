@@ -138,7 +138,7 @@ def test_coroutines_ask(hawser: testing.Server, agent: Agent) -> None:
 
     async def run() -> None:
         async with AsyncHawser(hawser.url) as client:
-            await client.agent(agent.name).save(0)  # nobody can ask an agent that there is not
+            await client.agent(agent.name).save(0)  # only an existing agent can be asked
             asker = client.run(agent.name + "/asker", ask, start=[])
             found, answer_to_program, _ = await asyncio.gather(
                 asker, client.ask(agent.name, 2), client.run(agent.name, answer, start=0)

@@ -42,7 +42,7 @@ def test_lists_who_is_registered(hawser: testing.Server, agent: Agent) -> None:
         with hawser.agent(agent.name + "/stranger").claim() as own:
             own.save({"address": "no instance"})
             assert [(i.name, i.labels) for i in service.instances()] == [("a/b:c (1)", {"zone": "x"})]
-        assert hawser.agent(agent.name + "/a%2Fb:c%20%281%29").load()["address"] == "a/b:c (1):80"  # as Go names it
+        assert hawser.agent(agent.name + "/a%2Fb:c%20%281%29").load()["address"] == "a/b:c (1):80"  # as in Go
     until(lambda: not service.instances())
     with pytest.raises(CallFailed, match="no registered instance") as failed:
         service.call(print)
@@ -64,9 +64,9 @@ def test_a_key_stays_with_its_instance_until_that_fails(hawser: testing.Server, 
 
     with instances(hawser, agent.name, a={}, b={}, c={}):
         service = hawser.service(agent.name)
-        assert "".join(service.call(lambda i: i.name, key=str(key)) for key in range(12)) == KEYS  # as in Go
+        assert "".join(service.call(lambda i: i.name, key=str(key)) for key in range(12)) == KEYS  # same as Go
         key = str(KEYS.index("b"))
-        with pytest.raises(CallFailed):  # it may have happened
+        with pytest.raises(CallFailed):  # the call may have been executed, so it is not retried
             service.call(ask, key=key)
         assert asked == ["b"]
         other = hawser.service(agent.name, idempotent=True, attempts=1).call(ask, key=key)

@@ -159,7 +159,7 @@ hold(replace)
 
 def test_a_blocked_process_keeps_what_it_owns(hawser: testing.Server, start: Start, nobody: str) -> None:
     many = start("keep/many", MANY, NOBODY=nobody)
-    [renewer] = many.renewers()  # for all holds and clients
+    [renewer] = many.renewers()  # one renewer serves all holds and clients
     assert b"hwt_secret" not in Path(f"/proc/{renewer}/cmdline").read_bytes()
     pool = start("keep/child", "multiprocessing.get_context('fork').Process(target=hold).start()")
     others = {
@@ -279,7 +279,7 @@ def test_a_process_that_does_not_work_loses_what_it_owns(hawser: testing.Server,
     }
     for name, program in programs.items():
         with hawser.lock(f"lose/{name}", timeout=120):
-            if name in reasons:  # its first look after the block must say so
+            if name in reasons:  # the first check after the block must report the reason
                 program.send_signal(signal.SIGCONT)
                 assert reasons[name] in program.wake()
     until(lambda: not runs(orphan))
@@ -356,7 +356,7 @@ def test_the_renewer_proves_who_calls_and_reports(start: Start, tmp_path: Path) 
             until(lambda: seen.count(("Bearer hwt_one", (7, False))) > 1)
             (tmp_path / "token").write_text("hwt_two")
             until(lambda: ("Bearer hwt_two", (7, False)) in seen)
-            until(lambda: len(os.listdir(f"/proc/{program.renewers()[0]}/task")) == 1)  # noqa: PTH208  # it has the answer
+            until(lambda: len(os.listdir(f"/proc/{program.renewers()[0]}/task")) == 1)  # noqa: PTH208  # the renewer has received the response
             assert "the cluster ended the lease" in program.wake()
         finally:
             node.shutdown()

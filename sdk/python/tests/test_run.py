@@ -99,7 +99,7 @@ def survive(hawser: testing.Server, faults: int, log: pathlib.Path) -> None:
     log.touch()
     command = ("-c", CREW, agent.name, log, steps)
     crew = [start(hawser, *command) for _ in range(2)]
-    thawed: list[tuple[int, int]] = []  # processes, and how long the log was when they went on
+    thawed: list[tuple[int, int]] = []  # each process, with the length of the log when it resumed
 
     def lines() -> list[str]:
         return log.read_text().splitlines()
@@ -111,7 +111,7 @@ def survive(hawser: testing.Server, faults: int, log: pathlib.Path) -> None:
             if fault == leader_dies:
                 hawser.kill_leader()
             until(lambda before=before: len(lines()) > before)
-            time.sleep(random.uniform(0, 0.05))  # a moment of a step, not a wait for something
+            time.sleep(random.uniform(0, 0.05))  # picks a random point of a step; waits for nothing
             working = int(lines()[-1].split()[2])
             [i] = [i for i, process in enumerate(crew) if process.pid == working]
             if fault % 2:
@@ -139,7 +139,7 @@ def survive(hawser: testing.Server, faults: int, log: pathlib.Path) -> None:
         if kind == "result":
             known.add(number)
         elif number in known and late:
-            thawed.remove(late[0])  # it was frozen in the moment before the call, which nobody can take back
+            thawed.remove(late[0])  # the process was frozen just before the call, so the late call is unavoidable
         else:
             assert number not in known, f"call {number} was made again after its result was known"
             calls += 1
@@ -166,7 +166,7 @@ def test_goes_on_while_the_leader_dies() -> None:
     with testing.server(nodes=3) as cluster:
         assert cluster.run("x", step, start=[]) == list(range(150))
         assert cluster.agent("x").show().head == 151
-    assert len(calls) <= 151  # again only if the claim was lost in the middle of one
+    assert len(calls) <= 151  # a call is repeated only if the claim was lost during it
 
 
 def test_a_failed_step_never_was(hawser: testing.Server, agent: Agent) -> None:
@@ -232,7 +232,7 @@ def test_goes_on_elsewhere_when_the_claim_is_lost(hawser: testing.Server, agent:
         if len(owners) == 1:
             turn.save()
             turn.state.append(100)
-            turn.agent.hold.release()  # as if somebody had taken it away
+            turn.agent.hold.release()  # simulates the loss of the claim
             turn.check()
         raise Done
 
@@ -421,7 +421,7 @@ def test_a_long_error_fits_into_the_report_of_health(hawser: testing.Server, age
 @pytest.mark.parametrize("is_lost_first", [False, True])
 def test_ends_when_its_cluster_is_replaced(hawser: testing.Server, agent: Agent, is_lost_first: bool) -> None:
     """The process notices the new cluster at a save, or at the claim after it has lost the agent."""
-    time.sleep(1)  # a generation is the second in which its cluster was made
+    time.sleep(1)  # a cluster's generation is its creation time in whole seconds
     with testing.server() as new, Hawser(hawser.url) as db:
 
         def step(turn: Turn[int]) -> None:

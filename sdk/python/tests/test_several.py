@@ -142,7 +142,7 @@ def test_a_refused_message_does_not_hold_up_the_next(hawser: testing.Server, age
         with pytest.raises(NotFound):
             client.agent(agent.name + "/nobody").send("lost")
         client.agent(agent.name).send("kept")
-    client._sender._session = "ab" * 16  # which the cluster does not know, like one that nobody has used for a day
+    client._sender._session = "ab" * 16  # unknown to the cluster, like a session that has been idle for a day
     client.agent(agent.name).send("later")
     assert [message.json() for message in agent._inbox(0, 0)] == ["kept", "kept", "later"]
 
@@ -179,7 +179,7 @@ def test_states_are_asked_for_again_when_a_node_stops_between_them() -> None:
 def test_loads_a_history_by_differences(agent: Agent, monkeypatch: pytest.MonkeyPatch) -> None:
     """A batch load equals single reads, even after intermediate versions were removed. A bad delta causes a full read."""
     states, log = {}, b"".join(b"%d " % (i * i) for i in range(2000))
-    for number in range(1, 81):  # more than one chain of differences
+    for number in range(1, 81):  # more than one delta chain
         log += b"and %d " % number
         states[number] = b"%d: " % number + log
         agent.save(states[number])

@@ -102,7 +102,7 @@ def test_dataclasses_come_back_by_their_hints() -> None:
     state = Research(["a"], {"x": Note("n", now), "y": Note("m")}, (1, 2.5), Kind.ROPE, now.date(), uuid.UUID(int=7), "text")
     assert decode(*encode(state), Research) == state
     data, kind = encode({"todo": []})
-    with pytest.raises(Invalid, match="no Research"):
+    with pytest.raises(Invalid, match="not a valid Research"):
         decode(data, kind, Research)
 
 
@@ -111,7 +111,7 @@ def test_pydantic_models_come_back() -> None:
     assert decode(*encode(state), Model) == state
     assert decode(*encode({"m": state})) == {"m": {"day": "2026-12-20", "inner": {"a": [1]}}}
     data, kind = encode({"day": "no"})
-    with pytest.raises(Invalid, match="no Model"):
+    with pytest.raises(Invalid, match="not a valid Model"):
         decode(data, kind, Model)
 
 

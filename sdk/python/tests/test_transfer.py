@@ -18,7 +18,7 @@ import pytest
 from hawserdb import Hawser, HawserError, testing
 from hawserdb._http import Answer
 
-TIMEOUT = 4.0  # the node has half of it to answer a question, also on a busy machine
+TIMEOUT = 4.0  # the node gets half of this time to answer a progress query, even on a busy machine
 
 
 @contextlib.contextmanager

@@ -21,7 +21,7 @@ from wait import until
 from hawserdb import Aborted, Agent, AsyncHawser, AsyncTurn, Done, Hawser, Invalid, NotFound, Turn, TxnRequest, VoteNo, testing
 from hawserdb.transient import is_transient
 
-LONG = 120  # seconds for what must not run out on a busy machine
+LONG = 120  # seconds; a timeout that must not expire on a busy machine
 
 
 def pay(state: Any, request: TxnRequest) -> None:
@@ -83,7 +83,7 @@ def test_a_partner_that_is_away_is_transient(hawser: testing.Server, agent: Agen
     with pytest.raises(NotFound) as absent:
         hawser.transact({agent.name: 1}, timeout=LONG)
     agent.save({})
-    with pytest.raises(Exception, match=r"prepare=|may have committed") as silent:  # the second on a starved machine
+    with pytest.raises(Exception, match=r"prepare=|may have committed") as silent:  # the second message occurs on a starved machine
         hawser.transact({agent.name: 1}, timeout=0.5)
     assert is_transient(absent.value)
     assert is_transient(silent.value)
@@ -121,7 +121,7 @@ def test_transactions_come_between_busy_steps(hawser: testing.Server, agent: Age
     steps = []
 
     def step(turn: Turn[Any]) -> None:
-        if turn.agent.receive(timeout=0):  # which lets no transaction in
+        if turn.agent.receive(timeout=0):  # receive does not let a transaction run
             raise Done
         turn.state["credits"] += 1000
         steps.append(1)
@@ -267,7 +267,7 @@ def test_asyncio(hawser: testing.Server, agent: Agent) -> None:
 def test_mistakes_are_named(hawser: testing.Server, agent: Agent) -> None:
     with pytest.raises(Invalid, match="prepare="):
         hawser.run(agent.name, lambda turn: turn.wait(), start={})
-    mixed_up: dict[str, Any] = {"start": {}, "check": {"disk": print}}  # instead of checks=
+    mixed_up: dict[str, Any] = {"start": {}, "check": {"disk": print}}  # check= by mistake, instead of checks=
     with pytest.raises(TypeError, match="check= must be a single function"):
         hawser.run(agent.name, lambda _: Done, **mixed_up)
     with wallet(hawser, agent.name, prepare=lambda *_: True), pytest.raises(Aborted, match="TypeError"):

@@ -6,7 +6,7 @@
 """Runs one graph turn by turn with the checkpointers for Hawser, PostgreSQL and SQLite, and compares time and space.
 Then it copies the threads of the others.
 
-Each turn is done with one after the other, so that whatever else the machine does meets them all.
+The checkpointers alternate in each turn, so that other load on the machine affects all equally.
 
 With "quick" after the number of turns it takes a minute, and measures only the median turn and the list.
 """
@@ -121,9 +121,9 @@ def once(work: Callable[..., Any], *args: Any) -> float:
 
 
 def quick(turns: int, measured: int = 30) -> None:
-    """Print the two figures of a thread with so many turns, and what bounds them.
+    """Print the median turn time and the list time of a thread with ``turns`` turns, and their bounds.
 
-    It runs the turns around the middle, where the median is, and the last ones. The messages of the others come as input.
+    It runs the turns around the middle, where the median is, and the last ones. The skipped turns are passed as input.
     """
     with (
         tempfile.TemporaryDirectory() as folder,

@@ -1,7 +1,7 @@
 # Copyright 2026 The Hawser Authors
 # SPDX-License-Identifier: Apache-2.0
 
-"""Copies agents behind an adapter's back, as an operator does."""
+"""Copies agents without going through an adapter, as an operator does."""
 
 from __future__ import annotations
 

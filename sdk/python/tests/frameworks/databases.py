@@ -18,7 +18,7 @@ def postgres(folder: str) -> Iterator[str]:
     programs = max(pathlib.Path("/usr/lib/postgresql").glob("*/bin"), default=None)
     assert programs, "install PostgreSQL, or set HAWSER_SKIP_POSTGRES=1"
     data, user = f"{folder}/postgres", []
-    if os.getuid() == 0:  # it refuses to run as root
+    if os.getuid() == 0:  # PostgreSQL refuses to run as root
         subprocess.run(["chown", "postgres", folder], check=True)
         user = ["runuser", "-u", "postgres", "--"]
     options = ["--username=bench", "--auth=trust", "--no-locale", "--encoding=UTF8", "--no-sync"]

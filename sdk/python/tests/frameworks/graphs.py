@@ -15,7 +15,7 @@ from langgraph.types import Command, Send, interrupt
 
 
 def extend(items: list[str], updates: list[list[str]]) -> list[str]:
-    """Reduce a delta channel."""
+    """Act as the reducer of a delta channel."""
     return [*items, *(item for update in updates for item in update)]
 
 

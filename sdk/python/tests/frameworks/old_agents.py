@@ -24,7 +24,7 @@ from hawserdb.langchain import HawserMiddleware
 from hawserdb.openai import run_agent
 from hawserdb.pydantic_ai import HawserDurability
 
-made: list[str] = []  # the calls that commit bc06c10a has recorded
+made: list[str] = []  # the calls that this process has executed
 
 
 def look() -> str:

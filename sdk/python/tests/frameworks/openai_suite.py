@@ -17,7 +17,7 @@ import pytest
 from hawserdb import Hawser
 from hawserdb.openai import HawserSession
 
-# A test that matches opens SQLite itself, looks at private parts of SQLiteSession, or uses a session after close().
+# Matches tests that open SQLite directly, use private parts of SQLiteSession, or use a session after close().
 OF_SQLITE = re.compile(r"sqlite3|session\w*\._(lock|conn|shared)|test_sqlite_session_closed_")
 HAWSER = Hawser()
 

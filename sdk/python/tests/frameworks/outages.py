@@ -24,7 +24,7 @@ class Outages:
     def __init__(self, cluster: testing.Server) -> None:
         self.kills = 0
         self._cluster = cluster
-        self._started: dict[int, subprocess.Popen[bytes]] = {}  # by the place of the node
+        self._started: dict[int, subprocess.Popen[bytes]] = {}  # by node index
         self._stopped = threading.Event()
         self._thread = threading.Thread(target=self._run)
 
@@ -59,7 +59,7 @@ class Outages:
         if node in self._started:
             self._started[node].communicate()
         silent = {"stdout": subprocess.DEVNULL, "stderr": subprocess.DEVNULL}
-        self._started[node] = subprocess.Popen(command, stdin=subprocess.PIPE, **silent)  # it would end with its input
+        self._started[node] = subprocess.Popen(command, stdin=subprocess.PIPE, **silent)  # the node exits if its stdin closes
         self._cluster.pids[node] = self._started[node].pid
         self.kills += 1
 

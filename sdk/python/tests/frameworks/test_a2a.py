@@ -92,7 +92,7 @@ def test_tells_what_the_store_in_memory_tells(hawser: testing.Server) -> None:
                 {"status_timestamp_after": {"seconds": 2}},
             ):
                 assert await pages(mine, caller, **params) == await pages(reference, caller, **params)
-        assert not (await mine.list(ListTasksRequest(page_token="-1 "), CALLERS[0])).tasks  # a token of commit bc06c10a
+        assert not (await mine.list(ListTasksRequest(page_token="-1 "), CALLERS[0])).tasks  # a page token in the format of 0.1.0
         with pytest.raises(InvalidParamsError):
             await mine.list(ListTasksRequest(page_token="?"), CALLERS[0])
 
@@ -116,7 +116,7 @@ def test_no_server_overwrites_another(hawser: testing.Server, kind: Any, state: 
         await one.save_task_event(in_state("WORKING"))
         await two.save_task_event(TaskStatusUpdateEvent(task_id="t", context_id="c", status=in_state(state).status))
         if state != "INPUT_REQUIRED" or kind is HawserVersionedTaskStore:
-            await stores[0].get("t", CALLERS[0])  # for a client, while the manager keeps its old copy
+            await stores[0].get("t", CALLERS[0])  # a read for a client; the manager keeps its old copy
         with pytest.raises(ConcurrentTaskModificationError):
             await one.save_task_event(TaskArtifactUpdateEvent(task_id="t", context_id="c", artifact=Artifact(artifact_id="a")))
         one.invalidate()
@@ -150,7 +150,7 @@ def test_keeps_the_contract_of_versions(hawser: testing.Server) -> None:
         assert [await save(one, "WORKING", third), await one.get("t", CALLERS[0]), await one.get("", CALLERS[0])] == [None] * 3
         assert await save(one, "WORKING", TaskVersion.MISSING)
         assert await save(one, "WORKING", first) is None
-        hawser.agent("versions/%/old").save({"id": "old"})  # as commit bc06c10a saves a task
+        hawser.agent("versions/%/old").save({"id": "old"})  # a task in the format of 0.1.0
         stored = await one.get("old", CALLERS[0])
         assert stored
         assert await save(one, "WORKING", stored.version, "old")

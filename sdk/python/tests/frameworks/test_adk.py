@@ -341,7 +341,7 @@ def test_keeps_any_id_and_any_value(hawser: testing.Server, user: str) -> None:
         assert found
         assert found.events[0].content == odd.content
         assert found.events[0].avg_logprobs == -math.inf
-        assert found.state == {**state, "score": None, "first": None}  # as ADK writes a state
+        assert found.state == {**state, "score": None, "first": None}  # ADK serializes a state this way
         assert await two.get_user_state(app_name="a", user_id=user) == {"best": 1}
         [listed] = (await two.list_sessions(app_name="a", user_id=user)).sessions
         assert (listed.user_id, listed.id, listed.state["user:best"]) == (user, session.id, 1)

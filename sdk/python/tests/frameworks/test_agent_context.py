@@ -307,7 +307,7 @@ def test_openai_handoffs_agents_as_tools_and_custom_tools(hawser, is_streamed):
     note = {"type": "custom_tool_call", "call_id": "n", "name": "note", "input": "note"}
     answers = [[function_call("clerk", {"input": "go"}, call_id="c")], [assistant_message("done")]]
 
-    model = ScriptedModel(answers if is_streamed else [[ResponseCustomToolCall(**note)], *answers])  # it cannot stream that call
+    model = ScriptedModel(answers if is_streamed else [[ResponseCustomToolCall(**note)], *answers])  # this call cannot be streamed
     manager = agents.Agent(name="manager", model=model, tools=[custom, openai_agent([[discount], [charge]]).as_tool("clerk", "")])
     model = ScriptedModel([[function_call("transfer_to_manager", {}, call_id="t")]])
     boss = agents.Agent(name="boss", model=model, handoffs=[agents.handoff(manager, on_handoff=handed_over)])

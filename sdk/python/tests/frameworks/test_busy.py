@@ -64,7 +64,7 @@ def with_retries(url: str, timeout: float) -> None:
 
 
 def with_httpx(url: str, timeout: float) -> None:
-    httpx.post(url, timeout=timeout, verify=False).raise_for_status()  # plain HTTP: no time for loading certificates
+    httpx.post(url, timeout=timeout, verify=False).raise_for_status()  # plain HTTP, so skip the slow loading of certificates
 
 
 def with_openai(url: str, timeout: float) -> None:
@@ -80,4 +80,4 @@ def test_only_a_busy_service_is_transient(service: str, nobody: str, call) -> No
             call(url, 0.1 if url.endswith("hang") else 120)
         assert is_transient(failed.value) == (url in passing), f"{url}: {failed.value!r}"
         with contextlib.suppress(AttributeError):
-            failed.value.close()  # of urllib
+            failed.value.close()  # urllib's error holds an open response

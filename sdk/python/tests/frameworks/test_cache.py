@@ -41,7 +41,7 @@ def test_remembers_what_was_used_last(monkeypatch: pytest.MonkeyPatch) -> None:
     used = things["a"]
     for name in ("b", "c", "d"):
         _ = things[name]
-    assert things["a"] is used  # there is never a second one for an agent
+    assert things["a"] is used  # an agent never has two cache entries
     del used
     _ = things["a long name"]
     gc.collect()

@@ -31,7 +31,7 @@ def check_official_suite(hawser: testing.Server) -> None:
         return stores[-1]
 
     asyncio.run(run_session_store_conformance(make))
-    assert len(stores) - 1 == 14  # the first is only asked which methods it has
+    assert len(stores) - 1 == 14  # the suite uses the first store only to detect its methods
 
 
 def test_passes_the_official_suite(hawser: testing.Server) -> None:

@@ -25,7 +25,7 @@ from hawserdb.durable.journal import DIED
 
 EXAMPLES = pathlib.Path(__file__).parents[2] / "examples"
 FRAMEWORKS = ["researcher", "researcher_pydantic_ai", "researcher_langchain"]
-CALLS = 6  # three answers of the model, two searches, and what a person has to allow
+CALLS = 6  # three model responses, two searches, and the tool call that needs approval
 
 
 def work(framework: str, environment: dict[str, str], run: str) -> None:
@@ -44,7 +44,7 @@ def test_repeats_nothing_that_was_recorded(
     New runs start until the number of kills is reached. All started runs are finished.
     """
     monkeypatch.setenv("PYTHONPATH", os.pathsep.join(sys.path))
-    context = multiprocessing.get_context("forkserver")  # which imports the frameworks once
+    context = multiprocessing.get_context("forkserver")  # the fork server imports the frameworks only once
     context.set_forkserver_preload(FRAMEWORKS)
     environment = {name: os.environ[name] for name in ("HAWSER_URL", "TEST_SERVER")}
     processes: dict[str, Any] = {}

@@ -189,7 +189,7 @@ def test_one_of_two_runs_at_once_goes_on(
     assert graph.get_state(config()).values == {"n": 3}
     assert graph.invoke({"n": 3}, config()) == {"n": 6}
     past = [state for state in graph.get_state_history(config()) if state.values == {"n": 4}]
-    assert graph.invoke(None, past[0].config) == {"n": 6}  # a fork on purpose
+    assert graph.invoke(None, past[0].config) == {"n": 6}  # a deliberate fork
     changed = graph.update_state(graph.get_state(config()).config, {"n": 7})
     assert graph.invoke(None, changed) == {"n": 9}
 
@@ -216,15 +216,15 @@ def test_the_next_worker_waits_for_the_owner(saver: HawserSaver, hawser: testing
     assert order == ["first", "second"]
     first = list(saver.list(config()))[-1].config
     with saver.own("thread"):
-        saver.put_writes(first, [("n", "late")], "task")  # so the newest version is one that goes
-    saver.prune(["thread"])  # nobody owns it now
+        saver.put_writes(first, [("n", "late")], "task")  # so pruning removes the newest version
+    saver.prune(["thread"])  # the thread has no owner now
     assert len(list(saver.list(config()))) == 1
     saver.delete_thread("thread")
     assert saver.get_tuple(config()) is None
 
 
 def test_a_lost_owner_writes_nothing(saver: HawserSaver, hawser: testing.Server) -> None:
-    """An owner is declared dead in the middle of its run, which then ends. The next one continues."""
+    """An owner loses its claim in the middle of a run, which then fails. The next owner continues the thread."""
 
     def lose() -> None:
         hawser._transport.call("DELETE", f"leases/{own.hold.lease}")
@@ -268,7 +268,7 @@ def test_tells_what_the_saver_in_memory_tells(saver: HawserSaver, durability: st
 
 
 def test_the_example_survives_kill_9(hawser: testing.Server) -> None:
-    """Kill the process that answers the second question: the one that waits answers that again, and the third."""
+    """Kill the active process during the second question. The standby then answers the second and third questions."""
     command = [sys.executable, "-u", EXAMPLE, "0.5"]
     environment = {**os.environ, "HAWSER_URL": hawser.url}
     first = subprocess.Popen(command, env=environment, stdout=subprocess.PIPE, text=True)
@@ -288,7 +288,7 @@ def test_the_example_survives_kill_9(hawser: testing.Server) -> None:
 def test_goes_on_when_retention_has_removed_the_newest_checkpoint(
     saver: HawserSaver, hawser: testing.Server, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    """Crash after a late write to the first of three checkpoints, and remove the third: the second is the newest."""
+    """Make a late write to the first of three checkpoints, crash, and remove the third. The second is then the newest."""
     first = put(saver, config(), 1)
     put(saver, put(saver, first, 2), 3)
     monkeypatch.setattr(CheckpointLog, "_resave_newest", lambda _: None)

@@ -65,7 +65,7 @@ def opened(address: str) -> Iterator[BaseCheckpointSaver[Any]]:
 
 @pytest.fixture
 def target(hawser: testing.Server, monkeypatch: pytest.MonkeyPatch) -> HawserSaver:
-    """A saver without threads, which is that of the command too."""
+    """An empty saver, which the command also uses as its target."""
     saver = HawserSaver(hawser, prefix=f"copies-{next(numbers)}")
     monkeypatch.setattr(__main__, "HawserSaver", lambda: saver)
     return saver
@@ -208,7 +208,7 @@ def test_verify_names_what_differs(address: str, target: HawserSaver) -> None:
         agent.remove(2, 3)
         target.delete_thread("thread-2")
         assert sorted(verify_threads(source, target).problems) == [
-            "thread 'thread-0', checkpoint 0004: another writes",
+            "thread 'thread-0', checkpoint 0004: different writes",
             "thread 'thread-1': 2 checkpoints are missing, starting with 0001",
             "thread 'thread-2': 5 checkpoints are missing, starting with 0000",
         ]
@@ -233,11 +233,11 @@ def test_a_thread_that_went_on_in_both_is_left(address: str, target: HawserSaver
             assert copy_threads(source, target, threads=none).threads == verify_threads(source, target, threads=none).threads == 0
         copy_threads(source, target)
         crew(target).invoke(Command(resume="here"), where("mine"))
-        assert copy_threads(source, target).problems == []  # nothing to take
+        assert copy_threads(source, target).problems == []  # nothing to copy
         for thread in ("mine", "other"):
             crew(source).invoke(Command(resume="there"), where(thread))
         problems = copy_threads(source, target, threads=["mine"]).problems
-        assert len(problems) == 2  # the subgraph has one of its own
+        assert len(problems) == 2  # the subgraph reports a separate problem
         assert all("the thread has changed in both Hawser and the source" in problem for problem in problems)
         assert copy_threads(source, target, threads=["other"]).problems == []
     assert crew(target).get_state(where("mine")).values["answer"] == "here"

@@ -23,7 +23,7 @@ SERDE = EncryptedSerializer.from_pycryptodome_aes(key=b"0123456789abcdef")
 def test_an_encrypted_thread_tells_the_same(hawser: testing.Server) -> None:
     saver = HawserSaver(hawser, prefix="secret", serde=SERDE)
     assert story(saver, "async") == story(InMemorySaver(), "async")
-    graph = crew(HawserSaver(hawser, prefix="secret", serde=SERDE))  # which remembers nothing
+    graph = crew(HawserSaver(hawser, prefix="secret", serde=SERDE))  # a new saver, with an empty cache
     assert graph.get_state({"configurable": {"thread_id": "story"}}).values["messages"][0] == "turn 0"
     for agent in hawser.agents("secret"):
         assert b"turn 0" not in hawser.agent(agent.name).load(as_=bytes)
@@ -36,7 +36,7 @@ def test_an_encrypted_thread_grows_by_what_is_new(hawser: testing.Server) -> Non
         builder = StateGraph(State)
         builder.add_node("answer", lambda _: {"messages": [random.randbytes(250).hex()]})
         builder.add_edge(START, "answer")
-        for _ in range(25):  # each time another process
+        for _ in range(25):  # a new saver each time simulates another process
             graph = builder.compile(checkpointer=HawserSaver(hawser, prefix=prefix, **more))
             graph.invoke({"messages": [random.randbytes(250).hex()]}, {"configurable": {"thread_id": "t"}})
         return hawser.agent(f"{prefix}/t").show().stored_size

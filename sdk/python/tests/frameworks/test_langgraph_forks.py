@@ -138,7 +138,7 @@ def test_an_answer_resumes_the_copy(hawser, prefix):
 
 
 def test_thread_id_in_metadata(hawser, prefix):
-    """LangGraph's Agent Server puts the id there."""
+    """LangGraph's Agent Server puts the thread id in the metadata."""
     saver = HawserSaver(hawser, prefix=prefix)
     echo(saver).invoke({"messages": ["first"]}, at("real"))
     last = saver.get_tuple(at("real"))

@@ -31,7 +31,7 @@ def test_the_guide_runs(hawser: testing.Server, monkeypatch: pytest.MonkeyPatch)
     blocks = re.findall(r"```python\n(.*?)```", GUIDE.read_text(), re.DOTALL)
     assert len(blocks) > 4
     for block in blocks:
-        if "saver.answered()" not in block:  # which waits for people
+        if "saver.answered()" not in block:  # that block waits for a person's answer
             exec(compile(block, GUIDE.name, "exec"), names)
     assert names["store"].stop_ttl_sweeper()
     state = names["graph"].get_state({"configurable": {"thread_id": "thread-1"}})

@@ -128,7 +128,7 @@ def test_labels_tell_nothing_of_encrypted_metadata(saver: HawserSaver) -> None:
 
 
 def test_a_large_thread_gets_the_time_that_it_needs(saver: HawserSaver, monkeypatch: pytest.MonkeyPatch) -> None:
-    """A node needs seconds for a state of 40 MB, however short the request is. Here the scale is a thousandth."""
+    """A node needs seconds to load a state of 40 MB, so the timeout must grow. The test scales sizes down by 1,000."""
     echo(saver).invoke({"messages": ["x" * 40_000]}, at())
     call = saver.hawser.call
 
@@ -159,7 +159,7 @@ def test_a_space_at_the_end_of_a_name_becomes_an_escape_unless_the_agent_exists(
     names = ["langgraph-store/Anna%20", "langgraph/Anna /node", "langgraph/Anna%20", "sessions/Anna%20"]
     assert sorted(agent.name for agent in first.agents()) == names
     copies = [name.replace("%20", " ") if is_old else name for name in names]
-    for name, copy in zip(names, copies, strict=True):  # nodes take any name from an archive
+    for name, copy in zip(names, copies, strict=True):  # a node accepts any name from an archive
         labels = {**first.agent(name).show().version.labels, "hawser.archive": "old"}
         db.agent(copy).save(first.agent(name).load(as_=bytes), labels=labels)
     assert use(db) == [2, 1, 1]

@@ -51,7 +51,7 @@ def test_unpacks_what_somebody_looks_at(hawser: testing.Server, monkeypatch: pyt
     monkeypatch.setattr(JsonPlusSerializer, "loads_typed", counted)
     found = list(HawserSaver(hawser, prefix="list").list(where))
     assert [one.metadata["step"] for one in found] == list(range(13, -2, -1))
-    assert max(sizes) < 2 * len(said)  # only what single steps wrote
+    assert max(sizes) < 2 * len(said)  # each version holds only the writes of one step
     assert found[0].checkpoint["channel_values"]["messages"] == result["messages"]
     assert max(sizes) > 5 * len(said)
 
@@ -118,7 +118,7 @@ def test_a_listed_checkpoint_is_a_tuple_like_others() -> None:
 
 
 def test_continues_a_thread_of_typescript(hawser: testing.Server) -> None:
-    """Continue what LangGraph.js 1.7 has written, whose versions are numbers."""
+    """Continue a thread written by LangGraph.js 1.7, whose channel versions are numbers."""
     state = pathlib.Path(__file__).with_name("thread_of_typescript.state").read_bytes().rstrip()
     hawser.agent("list/rec").save(state, labels={"checkpoint": "1f1fc991-10e4-6620-8001-885d692919ba", "step": "1"})
     saver, where = HawserSaver(hawser, prefix="list"), {"configurable": {"thread_id": "rec"}}

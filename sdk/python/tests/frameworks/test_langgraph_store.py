@@ -214,7 +214,7 @@ def test_the_sweeper_refuses_what_is_no_interval(store: HawserStore, minutes: An
 def test_expired_items_are_not_shown_and_few_reads_save(store: HawserStore, monkeypatch: pytest.MonkeyPatch) -> None:
     clock = [1e9]
     monkeypatch.setattr(_namespace, "time", lambda: clock[0])
-    long = ("订单" * 40,)  # only labels spell it, and each save has to keep them
+    long = ("订单" * 40,)  # this long name is stored only in labels, which each save must keep
     store.put(long, "read", {}, ttl=10)
     store.put(long, "left", {}, ttl=10)
     store.put(("short",), "left", {}, ttl=10)

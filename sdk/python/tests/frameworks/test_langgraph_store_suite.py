@@ -78,7 +78,7 @@ def load(package: str, name: str) -> dict[str, Any]:
     with pytest.MonkeyPatch.context() as patch:
         for module, stand_in in modules.items():
             patch.setitem(sys.modules, module, stand_in)
-        patch.setattr(pytest, "mark", pytest.MarkGenerator(_ispytest=True))  # which takes the marks of their plugins
+        patch.setattr(pytest, "mark", pytest.MarkGenerator(_ispytest=True))  # accepts the marks of LangGraph's plugins
         exec(compile(file.read_text(), file, "exec"), suite)
     return suite
 

@@ -51,7 +51,7 @@ def test_keeps_the_contract(hawser: testing.Server) -> None:
     short = HawserSession("user/7 ..", hawser, session_settings=SessionSettings(limit=0))
     assert asyncio.run(short.get_items()) == []
     assert asyncio.run(short.get_items(1)) == items(4)
-    OpenAIResponsesCompactionSession("compacted", session)  # which takes no session that lacks something
+    OpenAIResponsesCompactionSession("compacted", session)  # rejects a session with missing methods
 
 
 def test_loses_nothing_of_two_processes(hawser: testing.Server) -> None:
@@ -99,7 +99,7 @@ def test_two_processes_begin_a_session_during_an_outage(hawser: testing.Server) 
         asyncio.run(one.add_items(items(2)))
         assert asyncio.run(two.get_items()) == items(1, 2)
         assert relay.faults == []
-        assert relay.requests[1]["Content-Length"] == "0"  # if it comes after a delete, the session stays empty
+        assert relay.requests[1]["Content-Length"] == "0"  # so a retry that arrives after a delete leaves the session empty
 
 
 def test_takes_only_a_client() -> None:

@@ -49,7 +49,7 @@ def _no_tracing() -> None:
 
 
 def test_the_guide_runs(hawser: testing.Server, monkeypatch: pytest.MonkeyPatch) -> None:
-    """Run the program of the guide with a model that needs no key. The second time it is not asked."""
+    """Run the program of the guide with a model that needs no key. The second run does not call the model."""
     monkeypatch.setenv("HAWSER_URL", hawser.url)
     monkeypatch.setenv("HAWSER_NAMESPACE", "guide")
     [program] = [found for found in re.findall(r"```python\n(.*?)```", GUIDE.read_text(), re.DOTALL) if "run_agent" in found]
@@ -140,7 +140,7 @@ def workflow_of(agent: Agent[Any], **more: Any) -> Any:
 
 @pytest.mark.parametrize(("answer", "streams"), [("yes", False), ("yes", True), ("no", False)])
 def test_an_agent_that_is_a_tool_asks(hawser: testing.Server, answer: str, streams: bool) -> None:
-    """The payment is two agents deep. What the inner agent did before it is not repeated."""
+    """The payment is a tool of a nested agent. That agent's earlier calls are not repeated."""
     made: list[str] = []
 
     @function_tool

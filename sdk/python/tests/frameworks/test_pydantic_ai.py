@@ -84,7 +84,7 @@ def test_keeps_what_tools_tell(hawser: testing.Server) -> None:
 
         @agent.tool_plain
         async def choose() -> str:
-            for _ in range(3000):  # until the others are done; else the test fails by what they did
+            for _ in range(3000):  # wait for the other tools; on timeout, the later assertions fail
                 if len(made) >= 4:
                     break
                 await asyncio.sleep(0.01)
@@ -236,7 +236,7 @@ def test_summaries_and_queued_context_are_recorded(hawser: testing.Server, kind:
 
 
 def test_an_agent_has_the_capability(hawser: testing.Server) -> None:
-    """It runs outside of a workflow, twice at once within, and streamed. A fallback does not wait for retries."""
+    """The agent runs outside a workflow, twice in parallel inside one, and streamed. A fallback does not wait for retries."""
     made: list[str] = []
 
     def away(messages: list[ModelMessage], info: AgentInfo) -> ModelResponse:

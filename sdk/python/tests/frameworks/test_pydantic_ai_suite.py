@@ -67,5 +67,5 @@ class TestSuite(DurableEngineSuite):
 
 
 def test_the_suite_is_whole() -> None:
-    assert len(TestSuite.cases) + len(TestSuite.scenarios) + 1 == 14  # one test is no case and no scenario
-    assert not HawserDurability.engine_spec.steps_identified_by_start_order  # which would skip that test
+    assert len(TestSuite.cases) + len(TestSuite.scenarios) + 1 == 14  # one test is neither a case nor a scenario
+    assert not HawserDurability.engine_spec.steps_identified_by_start_order  # otherwise the suite would skip that test

@@ -22,7 +22,7 @@ EXAMPLE = pathlib.Path(__file__).parents[2] / "examples/refunds"
 
 
 class Reader:
-    """Types the README's commands."""
+    """Runs the README's commands as a reader would."""
 
     def __init__(self, url, logs):
         text = (EXAMPLE / "README.md").read_text()

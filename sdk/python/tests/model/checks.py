@@ -45,7 +45,7 @@ def check_run(run: str, program: list[Node], final: dict[str, str], histories: d
                 check_attempts(history, final[key])
                 check_no_result_is_lost(history, final[key], owners)
                 check_path(key, histories)
-            elif history.calls:  # the competitors of a race, and the step before a sleep
+            elif history.calls:  # steps without a listed outcome: a race's competitors, and the step before a sleep
                 assert key.split()[0] in final, "a step was called that the result lacks"
                 assert history.node["kind"] != "step", "a step was called that the result lacks"
         except AssertionError as error:
@@ -118,7 +118,7 @@ def check_failures(run: str, records: dict[str, dict[str, Any]], histories: dict
 
 
 def check_no_result_is_lost(history: History, final: str, owners: Owners) -> None:
-    """Check that no successful call was repeated or left to a person without need. SIGTERM is no excuse."""
+    """Check that no successful call was needlessly repeated or left to a person, even after SIGTERM."""
     if history.node.get("policy", {}).get("timeout"):  # on a busy machine any attempt may time out
         return
     lost: list[tuple[Call, Call | None]] = [(call, None) for call in history.doubts]

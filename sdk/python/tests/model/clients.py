@@ -33,7 +33,7 @@ class Pool:
 
     def __init__(self) -> None:
         self.idle: list[tuple[asyncio.StreamReader, asyncio.StreamWriter]] = []
-        self.in_flight: dict[threading.Event, str] = {}  # the end of each request, and its run
+        self.in_flight: dict[threading.Event, str] = {}  # maps each request's completion event to its run
 
     async def send(self, message: dict[str, Any]) -> Any:
         """Send a message on an idle connection if there is one, and return the response."""

@@ -21,7 +21,7 @@ from world import World
 from hawserdb import Hawser, HawserError, durable
 from hawserdb.calls import in_thread
 
-NUMBER = "Number for "  # begins the questions of the programs
+NUMBER = "Number for "  # the prefix of the programs' questions
 
 
 class SlowAnswer:

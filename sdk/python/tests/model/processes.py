@@ -24,7 +24,7 @@ WORKER = [sys.executable, "-X", "faulthandler", "-m", "hawserdb.durable"]
 class Processes:
     def __init__(self, folder: pathlib.Path, world: int) -> None:
         self.folder, self.running, self.killed = folder, dict[str, subprocess.Popen[bytes]](), set[int]()
-        self.stopped = set[int]()  # by SIGTERM
+        self.stopped = set[int]()  # the processes that were stopped by SIGTERM
         self.exits: dict[int, float] = {}  # the time at which each process was found to have exited
         self.code = {"w1": "old", "w2": "new", "w3": "old"}  # w3 changes its code at each restart
         base = testing._free_base(len(NODES))

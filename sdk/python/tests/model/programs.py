@@ -29,7 +29,7 @@ from collections.abc import Iterator
 from typing import Any
 
 SECRET = "sk-live-4f9a8b7c6d5e4f3a2b1c"
-TIMEOUT = 0.5  # seconds, for steps that have one
+TIMEOUT = 0.5  # seconds, for steps with a timeout
 SHORT_SLEEP, LONG_SLEEP = 0.4, 1.5  # seconds; only the old code has the short sleep
 
 Node = dict[str, Any]
