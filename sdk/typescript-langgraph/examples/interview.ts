@@ -10,7 +10,7 @@ const graph = new StateGraph(MessagesAnnotation)
   .addNode("ask", ({ messages }) => ({ messages: [new HumanMessage(questions[messages.length / 2] ?? "")] }))
   .addNode("answer", async ({ messages }) => {
     const question = messages.at(-1)?.text;
-    console.log("answering", question); // a chat model would take as long and cost more
+    console.log("answering", question); // simulates the latency of a chat model
     await new Promise((resolve) => setTimeout(resolve, pause));
     return { messages: [new AIMessage(`You asked: ${question}`)] };
   })

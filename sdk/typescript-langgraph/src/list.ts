@@ -72,7 +72,7 @@ export async function* merge(lists: AsyncGenerator<Found, undefined>[]): AsyncGe
  * meanwhile.
  */
 export async function unpacked(hawser: Hawser, wanted: Found[]): Promise<(Unpacked & { agent: string })[]> {
-  const oldestFirst = wanted.toSorted((a, b) => a.version - b.version); // each is sent as a delta against the previous one
+  const oldestFirst = wanted.toSorted((a, b) => a.version - b.version); // oldest first, so that the node can send each version as a delta against the previous one
   const states = await hawser.loadAll(oldestFirst.map(({ agent, version }) => ({ agent: agent.name, version })));
   return wanted.flatMap((one) => {
     const state = states[oldestFirst.indexOf(one)] as Uint8Array | undefined;

@@ -45,6 +45,6 @@ function textOf(value: unknown): string {
   try {
     return JSON.stringify(value) ?? "";
   } catch {
-    return ""; // such as a bigint, or a value that contains itself
+    return ""; // the value cannot be serialized, as with a bigint or a circular reference
   }
 }

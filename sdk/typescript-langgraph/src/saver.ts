@@ -35,7 +35,7 @@ import { load, readerOf, seal } from "./values.js";
 // The config key that records whether a run started at the newest checkpoint, rather than at an
 // explicitly chosen checkpoint. The key is missing if the thread had no checkpoint.
 const followsKey = "__hawser_follows";
-const replaysKey = "__pregel_replay_state"; // in the config of a subgraph whose thread continues from an old checkpoint
+const replaysKey = "__pregel_replay_state"; // a key in the config of a subgraph whose thread continues from an old checkpoint
 
 /**
  * Thrown if another run is working on the thread, or has advanced it since this run read it.
@@ -208,7 +208,7 @@ export class HawserSaver extends BaseCheckpointSaver {
     const place = locationOf(config);
     const parent = getCheckpointId(config);
     const { channel_values: values, ...rest } = checkpoint;
-    const isCopy = metadata.source === "fork"; // a copy of a checkpoint other than its parent
+    const isCopy = metadata.source === "fork"; // a fork copies a checkpoint that is not its parent
     const follows = !isCopy && !config.configurable?.[replaysKey] && (config.configurable?.[followsKey] ?? true);
     const runId = config.metadata?.run_id ?? config.configurable?.run_id;
     const dumped = [this.#dump(rest), this.#dump(metadata)] as const; // channel names and versions are not secret

@@ -23,7 +23,7 @@ import { maxConflicts } from "./limits.js";
 
 const batch = 100; // namespaces that are read together
 const maxLength = 512; // bytes of an agent's name
-const maxStem = 400; // bytes of a name before a hash
+const maxStem = 400; // max bytes of a name before its hash
 const hashed = "%-"; // prefix of a hashed last segment; segmentOf never produces it
 const pathLabels = Array.from({ length: 8 }, (_, i) => `namespace-${i}`); // these labels store a hashed namespace
 const warned = new Set<string>();
@@ -240,7 +240,7 @@ function namespaceOf(path: string): string[] {
   return path ? path.split("/").map(textOfSegment) : [];
 }
 
-let last = 0; // microseconds
+let last = 0; // the last timestamp returned, in microseconds
 
 /**
  * Returns the current time in Python's format. The result strictly increases within this process.

@@ -157,7 +157,7 @@ export class ThreadLog extends Remembered {
       this.size = state.length;
       this.#records.clear();
       this.#remember(found.record);
-      this.#isKnown = false; // in case the next call fails
+      this.#isKnown = false; // mark the cache as stale, in case the next call fails
       await this.#checkNewest();
     } catch (error) {
       if (!hasCode(error, "not_found")) throw error;

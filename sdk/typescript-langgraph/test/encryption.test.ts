@@ -92,7 +92,7 @@ it("encrypts threads that grow by what is new", async () => {
   const config = { configurable: { thread_id: "t" } };
   const grow = async (prefix: string, options = {}) => {
     for (let turn = 0; turn < 25; turn++) {
-      const graph = builder.compile({ checkpointer: new HawserSaver({ hawser, prefix, ...options }) }); // as in another process
+      const graph = builder.compile({ checkpointer: new HawserSaver({ hawser, prefix, ...options }) }); // a new saver simulates another process
       expect((await graph.invoke({ log: [randomBytes(250).toString("hex")] }, config)).log).toHaveLength(2 * turn + 2);
     }
     const agent = hawser.agent(`${prefix}/t`);

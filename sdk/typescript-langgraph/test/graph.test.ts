@@ -1,7 +1,7 @@
 // Copyright 2026 The Hawser Authors
 // SPDX-License-Identifier: Apache-2.0
 
-// Real graphs, and what LangGraph's own tests leave out.
+// Tests with real graphs, and of behavior that LangGraph's own tests do not cover.
 
 import { EventEmitter, once } from "node:events";
 import { Annotation, Command, DeltaChannel, interrupt, MessagesAnnotation, START, StateGraph } from "@langchain/langgraph";
@@ -34,7 +34,7 @@ function pair(options: HawserSaverOptions = {}): [HawserSaver, HawserSaver] {
   return [saver(), saver()];
 }
 
-/** Returns a graph of two nodes. `work` is part of the first one. */
+/** Returns a graph of two nodes. The first node calls `work`. */
 function chain(checkpointer: HawserSaver, work: (log: string[]) => unknown = () => {}) {
   return new StateGraph(State)
     .addNode("a", async ({ log }) => {

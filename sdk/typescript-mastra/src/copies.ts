@@ -50,7 +50,10 @@ export function documentOf(id: string): string | undefined {
   return document && textOfSegment(document);
 }
 
-/** `owner` is "thread:" or "resource:", followed by the id. */
+/**
+ * Rewrites the ids in an observation record for its new owner. `owner` is "thread:" or "resource:",
+ * followed by the id.
+ */
 function adoptObservations(record: ObservationalMemoryRecord, owner: string): ObservationalMemoryRecord {
   const id = owner.slice(owner.indexOf(":") + 1);
   const copy = { ...record, id: copyId(owner, record.id) };

@@ -101,7 +101,7 @@ export class HawserMemory extends Observations {
     const newThreadId = args.newThreadId || crypto.randomUUID();
     const source = await this.#load([sourceThreadId]);
     const copy = await over(source).copyThread({ ...args, newThreadId });
-    await over(source).deleteThread({ threadId: sourceThreadId }); // only the copy is left
+    await over(source).deleteThread({ threadId: sourceThreadId }); // remove the source from this in-memory database, so that only the copy remains
     return this.#change(newThreadId, async (_, db) => {
       if (db.threads.size > 0) throw new Error(`Thread with id ${newThreadId} already exists`);
       db.threads.set(newThreadId, copy.thread);

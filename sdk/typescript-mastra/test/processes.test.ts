@@ -1,7 +1,7 @@
 // Copyright 2026 The Hawser Authors
 // SPDX-License-Identifier: Apache-2.0
 
-// Mastra itself, in worker processes, against the cluster in $HAWSER_URL.
+// Runs Mastra in worker processes, against the cluster in $HAWSER_URL.
 
 import assert from "node:assert/strict";
 import { execFileSync, spawn } from "node:child_process";

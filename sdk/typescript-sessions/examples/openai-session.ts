@@ -5,7 +5,7 @@ import { assistantMessage, modelResponder, ScriptedModel } from "@openai/agents/
 
 setTracingDisabled(true);
 
-// Stands in for a model: it counts the questions in the history.
+// A fake model that counts the questions in the history.
 const model = new ScriptedModel([
   modelResponder(({ request }) => {
     const history = typeof request.input === "string" ? [] : request.input;

@@ -163,7 +163,7 @@ class Transcript extends Lines {
           lines.map((line) => JSON.parse(line)),
         );
       }
-      this.#of = undefined; // in case an entry has no JSON form
+      this.#of = undefined; // invalidate the cache, in case an entry cannot be serialized
       const added = this.#take(key, entries);
       this.#of = added.length > 0 ? [...lines, ...added.map((entry) => JSON.stringify(entry))] : lines;
       return added.length > 0 ? this.#of : undefined;

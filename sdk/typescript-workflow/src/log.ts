@@ -113,7 +113,7 @@ export class Log {
     const step = (fields: Partial<Step>) => void this.steps.set(id, { ...before, ...fields, updatedAt: now } as Step);
     if (id && creations.includes(event.eventType)) this.created.add(id);
     if (event.resumeId) this.resumes.set(event.resumeId, event.eventId);
-    // biome-ignore format: a table
+    // biome-ignore format: the cases are aligned as a table
     switch (event.eventType) {
       case "run_created": {
         const { allowReservedAttributes: _, attributes = {}, ...fields } = event.eventData;

@@ -128,7 +128,7 @@ export function createStorage(hawser: Hawser, prefix: string): Storage {
     const { result, freed } = await runOf(runId).append(runId, request, params, conflictingRun);
     const release = ({ token, hookId }: Hook) =>
       tokens.change(token, (holders) => holders.filter((holder) => holder.runId !== runId || holder.hookId !== hookId));
-    await Promise.allSettled(freed.map(release)); // a token counts as free even if this fails
+    await Promise.allSettled(freed.map(release)); // the token counts as free even if its release fails
     return result;
   }
 
@@ -176,7 +176,9 @@ export function createStorage(hawser: Hawser, prefix: string): Storage {
       get: async (runId: string, id: string, params?: Params) =>
         shown((await withLog(runId, (log) => log.steps.get(id))) ?? missing(`step "${id}" of run "${runId}"`), params),
       async list(params: Params & { runId: string }) {
-        const found = await withLog(params.runId, (log) => page([...log.steps.values()], (step) => step.stepId, params.pagination));
+        const found = await withLog(params.runId, (log) =>
+          page([...log.steps.values()], (step) => step.stepId, params.pagination),
+        );
         return { ...found, data: found.data.map((step) => shown(step, params)) };
       },
     },

@@ -12,7 +12,10 @@ import { nameOf, Rows } from "hawserdb/records";
 
 type Page = (Uint8Array | null)[];
 
-/** A full page never changes, and the next chunk begins the next page. */
+/**
+ * Reports whether a page is full. A full page never changes, and the next chunk begins the next
+ * page.
+ */
 const isFull = (page: Page) =>
   page.at(-1) !== null && page.reduce((size, chunk) => size + 16 + (chunk?.length ?? 0), 0) >= 32 << 10;
 

@@ -31,7 +31,7 @@ export interface Done {
 }
 
 /** The value that a step returns to finish the agent. */
-export const done: Done = { done: true }; // a unique symbol would lose its type in async functions
+export const done: Done = { done: true }; // not a unique symbol, which would lose its type in async functions
 
 /** One step of an agent: it changes `turn.state`, and returns `done` after the last one. */
 // biome-ignore lint/suspicious/noConfusingVoidType: a step that returns nothing is followed by another one
@@ -442,7 +442,7 @@ export class Runner<S> {
     for (;;) {
       await this.#betweenSteps(own, async () => {});
       this.#options.signal?.throwIfAborted();
-      let firstSave: Promise<void> | undefined; // shared by all questions of the step
+      let firstSave: Promise<void> | undefined; // the save of the first version, shared by all questions of the step
       const found = () => (firstSave ??= this.#ensureVersion(own));
       const turn = new Turn(own, this.#state(), (turn) => this.#save(own, turn), this.#options.stepLimit, found);
       turn.voter = this.#voter;

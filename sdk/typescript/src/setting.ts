@@ -66,7 +66,7 @@ function exists(path: string): boolean {
 export function setting(name: string): string | undefined {
   const value = variable(name) ?? "";
   let trimmed = value.trim(); // trim also removes a byte order mark
-  if (!/["']\s+[#;]/.test(trimmed)) trimmed = unquote(trimmed); // else the last quote is part of a comment
+  if (!/["']\s+[#;]/.test(trimmed)) trimmed = unquote(trimmed); // otherwise the last quote is part of a comment
   return (trimmed !== value && !secretForm.test(value) && exists(value) ? value : trimmed) || undefined;
 }
 

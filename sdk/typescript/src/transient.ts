@@ -11,7 +11,7 @@ export const notExecuted = [408, 425, 429];
 // The names of transient errors. Google's SDK and many fetch calls report a timeout as an
 // AbortError. The last two names come from the OpenAI and Anthropic SDKs.
 const names = ["TimeoutError", "AbortError", "APIConnectionError", "APIConnectionTimeoutError"];
-const codes = ["ECONNABORTED", "ERR_NETWORK", "ConnectionRefused", "ConnectionClosed", "FailedToOpenSocket"]; // axios, Bun
+const codes = ["ECONNABORTED", "ERR_NETWORK", "ConnectionRefused", "ConnectionClosed", "FailedToOpenSocket"]; // error codes of axios and Bun
 const http2 = /^ERR_HTTP2_(STREAM_ERROR|STREAM_CANCEL|SESSION_ERROR|GOAWAY_SESSION)$/;
 const grpc = [4, 8, 10, 14]; // DEADLINE_EXCEEDED, RESOURCE_EXHAUSTED, ABORTED, UNAVAILABLE
 // The codes and types that model APIs put into an error body. An error inside a stream has no other status.
@@ -29,7 +29,7 @@ const throttled = /ThrottlingException|credit balance is too low|billing_error/;
 const inText = /\b(?:HTTP(?: error)?|status(?: code)?)\W{1,3}([45]\d\d)\b/i; // fetch does not throw for a status, so programs put the status in their own message
 const phrases =
   /service unavailable|too many requests|bad gateway|gateway time-?out|rate limit (exceeded|reached)|(is|are|currently|server|model|service) overloaded/i;
-const cutShort = /^(error sending request|error reading a body|stream has been aborted)/; // Deno, axios
+const cutShort = /^(error sending request|error reading a body|stream has been aborted)/; // error messages of Deno and axios
 const retryDelay = /retryDelay\W{1,12}?(-?[\d.]+)s/; // Google's RetryInfo
 const maxCauses = 20;
 const maxText = 20_000; // characters of an error message that are searched
@@ -70,7 +70,8 @@ export function verdict(error: unknown): boolean | undefined {
     if (cause instanceof HawserError) return cause.retry !== "never" || isAbsent(cause);
     const status = statusOf(cause);
     if (status === 413) return false; // the cause may be the same response with the status 429
-    // The value "false" is ignored: it does not mean that an outage is permanent.
+    // Only the header value "true" counts. The value "false" does not mean that an outage is
+    // permanent.
     if (isBusy(status) || header(headersOf(cause), "x-should-retry") === "true" || isBroken(cause)) return true;
     if (cause instanceof AggregateError && cause.errors.length > 0) return cause.errors.some(isTransient); // Promise.any throws an AggregateError
     if (status >= 400 || isGrpc(cause)) found = false;

@@ -306,7 +306,7 @@ export class Voter {
       await this.#cast("PUT", txn, { ...headers, ...labelHeader({ [lastSave]: String(own.lastSave) }) }, data);
     } catch (error) {
       if (!hasCode(error, "invalid")) throw error;
-      await this.#cast("PUT", txn, headers, data); // a node of an earlier release rejects the label
+      await this.#cast("PUT", txn, headers, data); // retry without the label, which a node of an earlier release rejects
     }
   }
 
@@ -383,7 +383,7 @@ function patch(old: unknown, next: unknown): unknown {
   for (const key of Object.keys(old)) if (!Object.hasOwn(next, key)) delete old[key];
   for (const [key, item] of Object.entries(next)) {
     const value = Object.hasOwn(old, key) ? patch(old[key], item) : item;
-    Object.defineProperty(old, key, { value, enumerable: true, writable: true, configurable: true }); // also for "__proto__"
+    Object.defineProperty(old, key, { value, enumerable: true, writable: true, configurable: true }); // unlike an assignment, this works for "__proto__" too
   }
   return old;
 }

@@ -1,7 +1,8 @@
 // Copyright 2026 The Hawser Authors
 // SPDX-License-Identifier: Apache-2.0
 
-// Copies agents behind an adapter's back, as an operator does. The tests of the adapters' packages import this file.
+// Copies agents without going through an adapter, as an operator does. The tests of the adapters'
+// packages import this file.
 
 import assert from "node:assert/strict";
 import { execFile } from "node:child_process";

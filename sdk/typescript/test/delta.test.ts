@@ -70,7 +70,7 @@ test("a node makes the state of any delta", async () => {
 test("a save sends another machine what differs", async () => {
   await using relay = await relayTo(hawser.url);
   const client = new Hawser({ url: relay.url });
-  assert.ok(!client.sendsDeltas); // the node is local
+  assert.ok(!client.sendsDeltas); // deltas are off by default for a local node
   client.sendsDeltas = true;
   const log = [randomBytes(50_000).toString("hex")];
   await client.agent("far").save({ log });
@@ -88,7 +88,7 @@ test("a save sends another machine what differs", async () => {
   assert.deepEqual(await hawser.agent("far").load(), { log });
   assert.equal((await agent.show()).version?.content_type, "application/json");
 
-  // A reader may change the bytes that it got.
+  // A caller may modify the bytes that `load` returned without corrupting the next delta.
   await agent.save(new Uint8Array(100_000));
   const data = await agent.load<Uint8Array>();
   data.fill(1, 5, 9);

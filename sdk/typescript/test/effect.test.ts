@@ -11,7 +11,7 @@ import { relayTo, until } from "./relay.js";
 
 const hawser = await startServer();
 after(() => hawser.stop());
-/** Another process, as far as the cluster sees. */
+/** A second client, which the cluster sees as another process. */
 const other = new Hawser(hawser.url);
 const never = (): never => assert.fail("a second call");
 const retry = { onUnknown: "retry" } as const;

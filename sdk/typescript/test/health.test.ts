@@ -49,7 +49,7 @@ test("the limit of a silence follows the habit, and is patient where a takeover 
     pulse.isOwner = () => false; // a hang that ends after the takeover does not raise the limit
   });
   assert.equal(await step(1), 120);
-  for (const epoch of [5, 7, 9]) pulse.own(epoch, epoch - 1); // a step that saves in its middle, and then loses the agent each time
+  for (const epoch of [5, 7, 9]) pulse.own(epoch, epoch - 1); // simulates a step that saves halfway, and then loses the agent each time
   assert.equal(await step(1), 2400);
 });
 

@@ -11,7 +11,7 @@ import { Hawser } from "../src/index.js";
 import { type Server, startServer } from "../src/testing.js";
 
 const agents = Number(process.env.HAWSER_KILLS || 4);
-const together = 8; // agents of one cluster
+const together = 8; // the number of agents that share one cluster
 const program = fileURLToPath(new URL("../examples/researcher.js", import.meta.url));
 const topics = ["ropes", "knots", "anchors", "chains"];
 const chance = (below: number) => Math.floor(Math.random() * below);
@@ -39,7 +39,7 @@ async function survive(hawser: Server, namespace: string, onLine: () => void): P
   });
   assert.deepEqual(await second.exit, [0, null]);
 
-  // No finished effect ran again: not after its end was seen, and never without the journal.
+  // Check that no effect ran again after it finished, and that the journal recorded every attempt.
   const client = new Hawser({ url: hawser.url, namespace });
   const agent = client.agent("crew/researcher");
   let searches = 0;

@@ -1,7 +1,7 @@
 // Copyright 2026 The Hawser Authors
 // SPDX-License-Identifier: Apache-2.0
 
-// What operators do from a program.
+// Tests the administrative methods of the client.
 
 import assert from "node:assert/strict";
 import { after, test } from "node:test";
@@ -11,7 +11,8 @@ import { until } from "./relay.js";
 
 const hawser = await startServer();
 after(() => hawser.stop());
-// A node raises its feature level a moment after its start. Only this limit needs the newest one.
+// Sets a limit, which needs the newest feature level. A node reaches that level shortly after its
+// start.
 const limit = (saves: number) =>
   hawser.call("PUT", "limits", { query: { namespace: "limited" }, body: JSON.stringify({ saves }) });
 await until(() => limit(1).then(Boolean, () => false));

@@ -36,7 +36,7 @@ for (await sleep(period); isRunning(); await sleep(period)) {
   const [hawser, ...flags] = readFileSync(`/proc/${pids[node]}/cmdline`, "utf8").split("\0").slice(0, -1);
   process.kill(pids[node] as number, "SIGKILL");
   kills++;
-  await sleep(500); // until its ports and its folder are free
+  await sleep(500); // wait until the killed node's ports and directory are free
   const again = spawn(hawser as string, flags, { stdio: ["pipe", "ignore", "ignore"] }); // the node exits when its stdin closes
   restarted.set(node, again);
   pids[node] = again.pid as number;

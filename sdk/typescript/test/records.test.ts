@@ -21,7 +21,7 @@ after(async () => {
   await hawser.stop();
 });
 
-const ttl = 600_000; // no lock ends because the machine is busy
+const ttl = 600_000; // long enough that no lock expires on a busy machine
 
 /** Works on a queue until the end of the tests. */
 function worker<T>(

@@ -30,7 +30,7 @@ test("one registry and one transaction with Python", async (t: TestContext) => {
   assert.equal(await search.call(async ({ address }) => (await fetch(`http://${address}`)).json()), server?.pid);
 
   const step = async (turn: Turn<number>) => {
-    if (turn.state === 100) await turn.transact({ "short/alice": -30, "short/bob": 30 }); // repeated until bob is there
+    if (turn.state === 100) await turn.transact({ "short/alice": -30, "short/bob": 30 }); // the step is retried until bob has started
     return done;
   };
   const options = { start: 100, prepare: (n: number, request: { json(): unknown }) => n + Number(request.json()) };

@@ -100,7 +100,7 @@ test("parse gets the recorded form of a result, in the first call and in a repla
     /was executed.*no receipt/,
   );
 
-  // The compiler checks the rest.
+  // The compiler checks the following type assertions.
   true satisfies Equal<Recorded<{ receipts: Receipt[]; tags: Set<Date> }>, { receipts: { at: string }[]; tags: Set<string> }>;
   true satisfies Equal<IfChanged<{ list: Receipt[] }> | IfChanged<Date | undefined>, []>;
   true satisfies Equal<IfChanged<Tree> | IfChanged<Map<string, Uint8Array>> | IfChanged<void>, [never]>;
