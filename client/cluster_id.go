@@ -287,10 +287,8 @@ func (c *conn) checkCluster(e *endpoint, h *hawserv1.Header) error {
 }
 
 func wrongClusterError(address string, theirs, own wire.ClusterID) error {
-	return &hawser.Error{
-		Code: hawser.CodeWrongCluster, Op: "endpoint", Key: address,
-		Msg: fmt.Sprintf("it belongs to cluster %s, this client to cluster %s; take it out of the endpoints, or start the program again if it is to work with that cluster", theirs, own),
-	}
+	return hawser.Errorf(hawser.CodeWrongCluster, "endpoint", address,
+		"it belongs to cluster %s, this client to cluster %s; take it out of the endpoints, or start the program again if it is to work with that cluster", theirs, own)
 }
 
 // cluster returns the client's cluster id, or zero while it is unknown.

@@ -6,7 +6,6 @@ package client
 import (
 	"context"
 	"errors"
-	"fmt"
 	"slices"
 	"strings"
 	"time"
@@ -61,12 +60,10 @@ func (cl *call) unconfirmedError(d *unconfirmedCluster) error {
 		others = append(others, "of other clusters: "+strings.Join(d.foreign, ", "))
 	}
 	cl.unconfirmed = true
-	cl.last = &hawser.Error{
-		Code: hawser.CodeUnavailable, Op: cl.op, Key: cl.key,
-		Msg: fmt.Sprintf("only %d of %d endpoints are known to belong to cluster %s, which may be the wrong one: nothing new is made there, and what is missing there may exist elsewhere (%s); "+
+	cl.last = hawser.Errorf(hawser.CodeUnavailable, cl.op, cl.key,
+		"only %d of %d endpoints are known to belong to cluster %s, which may be the wrong one: nothing new is made there, and what is missing there may exist elsewhere (%s); "+
 			"wait for the others, take addresses that are gone out of the endpoints, or name the cluster (Config.Cluster, --cluster)",
-			d.votes, d.endpoints, d.cluster, strings.Join(others, "; ")),
-	}
+		d.votes, d.endpoints, d.cluster, strings.Join(others, "; "))
 	return cl.last
 }
 

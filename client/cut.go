@@ -48,9 +48,9 @@ func (c *Client) EnsureCut(ctx context.Context, name string, opts ...CutOption) 
 	}
 	switch {
 	case o.byPrefix == (len(o.agents) > 0):
-		return cut, false, cutError(hawser.CodeInvalid, "cut", id, "needs agents or a prefix, and not both")
+		return cut, false, hawser.Errorf(hawser.CodeInvalid, "cut", id.String(), "needs agents or a prefix, and not both")
 	case len(req.GetAgents()) > hawser.MaxCutAgents:
-		return cut, false, cutError(hawser.CodeTooLarge, "cut", id, "%d agents, %d are possible", len(req.GetAgents()), hawser.MaxCutAgents)
+		return cut, false, hawser.Errorf(hawser.CodeTooLarge, "cut", id.String(), "%d agents, %d are possible", len(req.GetAgents()), hawser.MaxCutAgents)
 	}
 	cl := c.change("cut", id.String())
 	cl.risk.creates = true
@@ -68,10 +68,6 @@ func (c *Client) cutName(name string) (hawser.AgentID, error) {
 		err = fmt.Errorf("cut: %w", err)
 	}
 	return id, err
-}
-
-func cutError(code hawser.Code, op string, name hawser.AgentID, format string, args ...any) error {
-	return &hawser.Error{Code: code, Op: op, Key: name.String(), Msg: fmt.Sprintf(format, args...)}
 }
 
 // Cuts lists the cuts of the namespace by name, without their agents. The iteration stops at the
@@ -143,7 +139,7 @@ func (c *Client) RollbackTo(ctx context.Context, name string, opts ...RollbackOp
 func (c *Client) rollbackID(ctx context.Context, name hawser.AgentID, o *rollbackOptions) (id hawser.RequestID, repeat bool, err error) {
 	if o.id != nil {
 		if o.id.Kind != hawser.RequestCutRollback || o.id.Agent != name || o.id.Expect == nil {
-			return id, false, cutError(hawser.CodeInvalid, "rollback", name, "the request id is of a %s of %q", o.id.Kind, o.id.Agent)
+			return id, false, hawser.Errorf(hawser.CodeInvalid, "rollback", name.String(), "the request id is of a %s of %q", o.id.Kind, o.id.Agent)
 		}
 		return *o.id, true, nil
 	}

@@ -7,7 +7,6 @@ import (
 	"cmp"
 	"context"
 	"errors"
-	"fmt"
 	"maps"
 	"slices"
 	"sync"
@@ -156,9 +155,7 @@ type lease struct {
 // dedicated to that resource. Otherwise many holds may share the lease.
 func (c *Client) openLease(ctx context.Context, ttl time.Duration, of *hawser.Resource) (*lease, error) {
 	if ttl < hawser.MinTTL || ttl > hawser.MaxTTL {
-		return nil, &hawser.Error{
-			Code: hawser.CodeInvalid, Op: "open lease", Msg: fmt.Sprintf("a time to live of %s; %s to %s are possible", ttl, hawser.MinTTL, hawser.MaxTTL),
-		}
+		return nil, hawser.Errorf(hawser.CodeInvalid, "open lease", "", "a time to live of %s; %s to %s are possible", ttl, hawser.MinTTL, hawser.MaxTTL)
 	}
 	l := &lease{client: c, id: hawser.NewLeaseID(), ttl: ttl}
 	l.ctx, l.cancel = context.WithCancelCause(context.Background())

@@ -65,7 +65,7 @@ func (c *Client) Heads(ctx context.Context, agents []hawser.AgentID, opts ...Rea
 		return nil, 0, err
 	}
 	if len(resp.GetVersions()) != len(agents) {
-		return nil, 0, &hawser.Error{Code: hawser.CodeInternal, Op: "heads", Msg: fmt.Sprintf("the node answered for %d agents of %d", len(resp.GetVersions()), len(agents))}
+		return nil, 0, hawser.Errorf(hawser.CodeInternal, "heads", "", "the node answered for %d agents of %d", len(resp.GetVersions()), len(agents))
 	}
 	return resp.GetVersions(), hawser.Revision(resp.GetHeader().GetRevision()), nil
 }

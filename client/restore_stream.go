@@ -6,7 +6,6 @@ package client
 import (
 	"bytes"
 	"errors"
-	"fmt"
 	"io"
 
 	"google.golang.org/grpc"
@@ -181,7 +180,7 @@ func (in *restoreReceiver) part(part []byte) {
 
 func (in *restoreReceiver) failf(format string, args ...any) {
 	if in.err == nil {
-		in.err = &hawser.Error{Code: hawser.CodeCorrupt, Op: "restore", Msg: fmt.Sprintf(format, args...)}
+		in.err = hawser.Errorf(hawser.CodeCorrupt, "restore", "", format, args...)
 	}
 }
 

@@ -101,7 +101,7 @@ type jointPart struct {
 
 func (c *Client) newJointSave(saves []Saving) (*jointSave, error) {
 	refuse := func(format string, args ...any) (*jointSave, error) {
-		return nil, &hawser.Error{Code: hawser.CodeInvalid, Op: "save all", Msg: fmt.Sprintf(format, args...)}
+		return nil, hawser.Errorf(hawser.CodeInvalid, "save all", "", format, args...)
 	}
 	if n := len(saves); n == 0 || n > hawser.MaxSaves {
 		return refuse("%d agents, 1 to %d are possible", n, hawser.MaxSaves)
@@ -234,10 +234,8 @@ func (j *jointSave) prepare(req *hawserv1.SaveAllRequest) (size int, err error) 
 		req.Saves = append(req.Saves, p.req)
 	}
 	if size > hawser.MaxSavesSize {
-		return size, &hawser.Error{
-			Code: hawser.CodeTooLarge, Op: "save all",
-			Msg: fmt.Sprintf("the states have %d bytes as they are sent, the limit is %d; use a transaction", size, hawser.MaxSavesSize),
-		}
+		return size, hawser.Errorf(hawser.CodeTooLarge, "save all", "",
+			"the states have %d bytes as they are sent, the limit is %d; use a transaction", size, hawser.MaxSavesSize)
 	}
 	return size, nil
 }

@@ -7,7 +7,6 @@ import (
 	"cmp"
 	"context"
 	"errors"
-	"fmt"
 	"iter"
 	"math/rand/v2"
 	"strings"
@@ -130,7 +129,7 @@ func (c *Client) newInitiator(ctx context.Context, t Txn) (*initiator, error) {
 		x.id = hawser.NewTxnID(c.cfg.Namespace)
 	}
 	refuse := func(code hawser.Code, format string, args ...any) (*initiator, error) {
-		return nil, &hawser.Error{Code: code, Op: "begin transaction", Key: x.id.String(), Msg: fmt.Sprintf(format, args...)}
+		return nil, hawser.Errorf(code, "begin transaction", x.id.String(), format, args...)
 	}
 	if err := x.id.Check(); err != nil {
 		return nil, err

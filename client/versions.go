@@ -5,7 +5,6 @@ package client
 
 import (
 	"context"
-	"fmt"
 
 	"github.com/hawserdb/hawser"
 	hawserv1 "github.com/hawserdb/hawser/api/hawser/v1"
@@ -76,10 +75,8 @@ func checkCreated(id hawser.RequestID, v hawser.Version) error {
 	if v.Agent == id.Agent && v.Number != 0 {
 		return nil
 	}
-	return &hawser.UnknownOutcomeError{RequestID: id, Err: &hawser.Error{
-		Code: hawser.CodeCorrupt, Op: id.Kind.String(), Key: id.Agent.String(),
-		Msg: fmt.Sprintf("the node answered with version %d of %q", v.Number, v.Agent),
-	}}
+	return &hawser.UnknownOutcomeError{RequestID: id, Err: hawser.Errorf(hawser.CodeCorrupt, id.Kind.String(), id.Agent.String(),
+		"the node answered with version %d of %q", v.Number, v.Agent)}
 }
 
 // Fork creates an agent in the same namespace, and returns its first version. That version has the
@@ -177,9 +174,7 @@ func (a *Agent) RemoveVersions(ctx context.Context, versions ...uint64) error {
 		return a.err
 	}
 	if len(versions) == 0 || len(versions) > hawser.MaxRemoved {
-		return &hawser.Error{
-			Code: hawser.CodeInvalid, Op: "remove", Key: a.id.String(), Msg: fmt.Sprintf("names %d versions; name 1 to %d", len(versions), hawser.MaxRemoved),
-		}
+		return hawser.Errorf(hawser.CodeInvalid, "remove", a.id.String(), "names %d versions; name 1 to %d", len(versions), hawser.MaxRemoved)
 	}
 	for _, number := range versions {
 		if err := checkNumber("remove", a.id, number); err != nil {

@@ -5,7 +5,6 @@ package snapshot
 
 import (
 	"encoding/binary"
-	"fmt"
 	"hash/crc32"
 	"io"
 	"time"
@@ -106,10 +105,8 @@ func readHeader(r io.ReaderAt, size int64) (Header, int64, error) {
 }
 
 func newerFormat(format uint16) error {
-	return &hawser.Error{
-		Code: hawser.CodeUnimplemented, Op: "archive",
-		Msg: fmt.Sprintf("it has format %d, this program knows formats up to %d; use a newer hawser", format, accessFormat),
-	}
+	return hawser.Errorf(hawser.CodeUnimplemented, "archive", "",
+		"it has format %d, this program knows formats up to %d; use a newer hawser", format, accessFormat)
 }
 
 // parseHeader decodes the header that b holds in full.

@@ -195,5 +195,5 @@ func (t itemType) String() string {
 }
 
 func corruptItem(format string, args ...any) error {
-	return &hawser.Error{Code: hawser.CodeCorrupt, Op: "archive item", Msg: fmt.Sprintf(format, args...)}
+	return hawser.Errorf(hawser.CodeCorrupt, "archive item", "", format, args...)
 }

@@ -135,7 +135,7 @@ func (s *sectionChecker) addVersion(v *Version) error {
 	case v.Number <= s.agent.Floor || v.Number > s.agent.Live || s.version != nil && v.Number <= s.version.Number:
 		return corruptItem("version %d of %s is not the next one", v.Number, s.agent.ID)
 	case v.Size > hawser.MaxStateSize:
-		return &hawser.Error{Code: hawser.CodeTooLarge, Op: "archive item", Msg: fmt.Sprintf("version %d has %d bytes", v.Number, v.Size)}
+		return hawser.Errorf(hawser.CodeTooLarge, "archive item", "", "version %d has %d bytes", v.Number, v.Size)
 	}
 	if err := s.endSegment(); err != nil {
 		return err

@@ -65,7 +65,7 @@ func (r *Report) Err() error {
 	if r.First != nil && !r.First.Agent.IsZero() {
 		where = fmt.Sprintf(" (of agent %q)", r.First.Agent.String())
 	}
-	e := &hawser.Error{Code: hawser.CodeCorrupt, Op: "archive", Msg: fmt.Sprintf("faults: %d, versions that cannot be restored: %d", r.Faults, r.BadVersions)}
+	e := hawser.Errorf(hawser.CodeCorrupt, "archive", "", "faults: %d, versions that cannot be restored: %d", r.Faults, r.BadVersions)
 	if r.First != nil {
 		first := r.First.Err
 		if inner, ok := first.(*hawser.Error); ok && inner.Op == e.Op && inner.Err != nil { //nolint:errorlint // a wrapped error must keep its wrapper

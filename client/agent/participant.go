@@ -7,7 +7,6 @@ import (
 	"bytes"
 	"context"
 	"errors"
-	"fmt"
 	"time"
 
 	"github.com/hawserdb/hawser"
@@ -187,7 +186,7 @@ func (t *ownership[S]) checkHead(id hawser.TxnID, version uint64) error {
 	if version <= t.claim.Agent().Head() {
 		return nil
 	}
-	err := &hawser.Error{Code: hawser.CodeConflict, Op: "participate", Key: id.String(), Msg: fmt.Sprintf("the agent has version %d, which is to be restored first", version)}
+	err := hawser.Errorf(hawser.CodeConflict, "participate", id.String(), "the agent has version %d, which is to be restored first", version)
 	t.quit(err)
 	return err
 }

@@ -170,14 +170,12 @@ func (c *Config[S]) withDefaults() error {
 	c.TTL = cmp.Or(c.TTL, hawser.DefaultTTL)
 	c.Grace = cmp.Or(c.Grace, defaultGrace)
 	if c.Every < 0 || c.Interval < 0 || c.Grace < 0 {
-		return &hawser.Error{
-			Code: hawser.CodeInvalid, Op: "run", Key: c.Name,
-			Msg: fmt.Sprintf("every %d steps, interval %v and grace %v must not be negative", c.Every, c.Interval, c.Grace),
-		}
+		return hawser.Errorf(hawser.CodeInvalid, "run", c.Name,
+			"every %d steps, interval %v and grace %v must not be negative", c.Every, c.Interval, c.Grace)
 	}
 	for i, m := range c.Migrations {
 		if m.Migrate == nil || m.From == m.To {
-			return &hawser.Error{Code: hawser.CodeInvalid, Op: "run", Key: c.Name, Msg: fmt.Sprintf("migration %d, from schema %q to %q, leads nowhere", i, m.From, m.To)}
+			return hawser.Errorf(hawser.CodeInvalid, "run", c.Name, "migration %d, from schema %q to %q, leads nowhere", i, m.From, m.To)
 		}
 	}
 	return nil

@@ -165,14 +165,14 @@ func (d *Detector) ObserveMap(at time.Time, values map[string]float64) (Verdict,
 			cfg.Metrics = append(cfg.Metrics, name)
 		}
 		if notFinite(values[name]) {
-			return Verdict{}, invalid("observe", "metric %q is %v", name, values[name])
+			return Verdict{}, hawser.Errorf(hawser.CodeInvalid, "observe", "", "metric %q is %v", name, values[name])
 		}
 	}
 	switch bad := cfg.badNames(); {
 	case bad != "":
-		return Verdict{}, invalid("observe", "%s", bad)
+		return Verdict{}, hawser.Errorf(hawser.CodeInvalid, "observe", "", "%s", bad)
 	case len(values) == 0:
-		return Verdict{}, invalid("observe", "there is no value")
+		return Verdict{}, hawser.Errorf(hawser.CodeInvalid, "observe", "", "there is no value")
 	}
 	vector := make([]float64, len(cfg.Metrics))
 	for i, name := range cfg.Metrics {
@@ -211,17 +211,13 @@ func errClosed() error {
 	return &hawser.Error{Code: hawser.CodeCanceled, Op: "anomaly detector", Msg: "is closed"}
 }
 
-func invalid(op, format string, args ...any) error {
-	return &hawser.Error{Code: hawser.CodeInvalid, Op: op, Msg: fmt.Sprintf(format, args...)}
-}
-
 // checkLocked returns an error if a vector cannot be scored.
 func (d *Detector) checkLocked(values []float64) error {
 	if len(values) != len(d.cfg.Metrics) || len(values) == 0 {
-		return invalid("observe", "a vector has %d values for %d metrics", len(values), len(d.cfg.Metrics))
+		return hawser.Errorf(hawser.CodeInvalid, "observe", "", "a vector has %d values for %d metrics", len(values), len(d.cfg.Metrics))
 	}
 	if i := slices.IndexFunc(values, notFinite); i >= 0 {
-		return invalid("observe", "metric %q is %v", d.cfg.Metrics[i], values[i])
+		return hawser.Errorf(hawser.CodeInvalid, "observe", "", "metric %q is %v", d.cfg.Metrics[i], values[i])
 	}
 	return nil
 }
@@ -282,12 +278,12 @@ func (d *Detector) Vector(values map[string]float64) ([]float64, error) {
 	for i, name := range metrics {
 		v, ok := values[name]
 		if !ok {
-			return nil, invalid("vector", "metric %q has no value", name)
+			return nil, hawser.Errorf(hawser.CodeInvalid, "vector", "", "metric %q has no value", name)
 		}
 		vector[i] = v
 	}
 	if len(values) != len(vector) {
-		return nil, invalid("vector", "%d values for the metrics %q", len(values), metrics)
+		return nil, hawser.Errorf(hawser.CodeInvalid, "vector", "", "%d values for the metrics %q", len(values), metrics)
 	}
 	return vector, nil
 }

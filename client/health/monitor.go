@@ -47,7 +47,7 @@ func (c Check) withDefaults() (Check, error) {
 }
 
 func invalid(format string, args ...any) error {
-	return &hawser.Error{Code: hawser.CodeInvalid, Op: "health monitor", Msg: fmt.Sprintf(format, args...)}
+	return hawser.Errorf(hawser.CodeInvalid, "health monitor", "", format, args...)
 }
 
 // Monitor runs checks. It is safe for concurrent use.

@@ -7,7 +7,6 @@ import (
 	"cmp"
 	"context"
 	"encoding/json"
-	"fmt"
 	"slices"
 	"strconv"
 	"strings"
@@ -164,7 +163,7 @@ func (k *Kubernetes) shed(ctx context.Context, crowded bool) error {
 	}
 	name := agentContainer{k.Container, k.Deployment}.choose(d.Spec.Template.Metadata.Annotations, names)
 	if name == "" {
-		return &hawser.Error{Code: hawser.CodeNotFound, Op: "shed", Key: k.Namespace + "/" + k.Deployment, Msg: fmt.Sprintf("it has no container %q", k.Container)}
+		return hawser.Errorf(hawser.CodeNotFound, "shed", k.Namespace+"/"+k.Deployment, "it has no container %q", k.Container)
 	}
 	env := []map[string]any{{"name": EnvShed, "value": strconv.Itoa(sheds[name] + 1)}}
 	containers := []map[string]any{{"name": name, "env": env}}

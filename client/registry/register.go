@@ -8,7 +8,6 @@ import (
 	"context"
 	"encoding/json"
 	"errors"
-	"fmt"
 	"log/slog"
 	"math"
 	"net/url"
@@ -127,10 +126,8 @@ func (r *Registration) encode() ([]byte, error) {
 		return nil, err
 	}
 	if r.Address == "" || len(r.Address) > maxAddress || size > maxLabels {
-		return nil, &hawser.Error{
-			Code: hawser.CodeInvalid, Op: "register", Key: r.Service,
-			Msg: fmt.Sprintf("it needs an address of at most %d bytes, and labels of at most %d", maxAddress, maxLabels),
-		}
+		return nil, hawser.Errorf(hawser.CodeInvalid, "register", r.Service,
+			"it needs an address of at most %d bytes, and labels of at most %d", maxAddress, maxLabels)
 	}
 	return json.Marshal(record{r.Address, r.Labels, shed.Level()})
 }

@@ -5,7 +5,6 @@ package delta
 
 import (
 	"encoding/binary"
-	"fmt"
 	"hash/crc32"
 
 	"github.com/hawserdb/hawser"
@@ -95,13 +94,13 @@ func (h header) checkSizes(baseSize, limit int64) error {
 		return corrupt("is for a base of %d bytes, this one has %d", h.BaseSize, baseSize)
 	}
 	if h.Size > limit {
-		return &hawser.Error{Code: hawser.CodeTooLarge, Op: "delta", Msg: fmt.Sprintf("makes %d bytes, the limit is %d", h.Size, limit)}
+		return hawser.Errorf(hawser.CodeTooLarge, "delta", "", "makes %d bytes, the limit is %d", h.Size, limit)
 	}
 	return nil
 }
 
 func corrupt(format string, args ...any) error {
-	return &hawser.Error{Code: hawser.CodeCorrupt, Op: "delta", Msg: fmt.Sprintf(format, args...)}
+	return hawser.Errorf(hawser.CodeCorrupt, "delta", "", format, args...)
 }
 
 func corruptLiterals(err error) error {

@@ -139,13 +139,13 @@ func (c Content) checkDeclared(limit int64) error {
 	case c.Kind == Delta && c.Encoding != Raw:
 		return corrupt("a delta packs its literals itself, %s is not for it", c.Encoding)
 	case c.Size > uint64(max(limit, 0)):
-		return &hawser.Error{Code: hawser.CodeTooLarge, Op: "content", Msg: fmt.Sprintf("%d bytes, the limit is %d", c.Size, limit)}
+		return hawser.Errorf(hawser.CodeTooLarge, "content", "", "%d bytes, the limit is %d", c.Size, limit)
 	}
 	return nil
 }
 
 func corrupt(format string, args ...any) error {
-	return &hawser.Error{Code: hawser.CodeCorrupt, Op: "content", Msg: fmt.Sprintf(format, args...)}
+	return hawser.Errorf(hawser.CodeCorrupt, "content", "", format, args...)
 }
 
 // storedFormat is the first byte of the stored form.
