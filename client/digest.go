@@ -7,7 +7,6 @@ import (
 	"bytes"
 	"crypto/sha256"
 	"hash"
-	"hash/crc32"
 	"slices"
 
 	"github.com/hawserdb/hawser"
@@ -49,7 +48,7 @@ func digest(state []byte, base *cachedState) (hawser.Hash, uint32, *marks) {
 	}
 	for piece := range slices.Chunk(state[at:], markInterval) {
 		h.Write(piece)
-		if crc = crc32.Update(crc, castagnoli, piece); len(piece) == markInterval {
+		if crc = record.UpdateChecksum(crc, piece); len(piece) == markInterval {
 			found = append(found, mark{clone(h), crc})
 		}
 	}

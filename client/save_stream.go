@@ -6,7 +6,6 @@ package client
 import (
 	"context"
 	"errors"
-	"hash/crc32"
 	"io"
 	"slices"
 
@@ -16,8 +15,6 @@ import (
 	"github.com/hawserdb/hawser/internal/codec/record"
 	"github.com/hawserdb/hawser/internal/rpc/wire"
 )
-
-var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 
 // partsStream sends a save in parts.
 type partsStream struct {
@@ -73,7 +70,7 @@ func (p *partsStream) sendAll(req *hawserv1.SaveRequest, state []byte) error {
 
 func (p *partsStream) part(part []byte) error {
 	p.parts++
-	p.crc = crc32.Update(p.crc, castagnoli, part)
+	p.crc = record.UpdateChecksum(p.crc, part)
 	return p.send(&hawserv1.SavePartsRequest{Message: &hawserv1.SavePartsRequest_Part{Part: part}})
 }
 

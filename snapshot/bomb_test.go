@@ -8,7 +8,6 @@ import (
 	"encoding/binary"
 	"errors"
 	"fmt"
-	"hash/crc32"
 	"math"
 	"slices"
 	"strings"
@@ -218,7 +217,7 @@ func TestHostile_TrailerOffsets(t *testing.T) {
 			}
 			binary.BigEndian.PutUint64(place, uint64(offset))
 			sum := len(b) - len(endMagic) - 4
-			binary.BigEndian.PutUint32(b[sum:], crc32.Checksum(b[body:sum], castagnoli))
+			binary.BigEndian.PutUint32(b[sum:], record.Checksum(b[body:sum]))
 			if err := openAndVerify(t, b); !errors.Is(err, hawser.ErrCorrupt) || !strings.Contains(err.Error(), "offset") {
 				t.Errorf("field %d is %d: %v", field, offset, err)
 			}

@@ -6,10 +6,10 @@ package snapshot
 import (
 	"encoding/binary"
 	"fmt"
-	"hash/crc32"
 	"io"
 
 	"github.com/hawserdb/hawser"
+	"github.com/hawserdb/hawser/internal/codec/record"
 	"github.com/hawserdb/hawser/internal/codec/zframe"
 )
 
@@ -34,8 +34,6 @@ const (
 	// minFrame is the shortest frame: a header and one byte.
 	minFrame = frameHeader + 1
 )
-
-var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 
 // appendFrame appends a frame that holds payload (1 to maxFrame bytes) and will be written at
 // offset.
@@ -73,9 +71,9 @@ func setFrameOffset(packed []byte, offset int64) {
 func frameChecksum(head []byte, offset int64, stored []byte) uint32 {
 	var place [8]byte
 	binary.BigEndian.PutUint64(place[:], uint64(offset))
-	sum := crc32.Update(0, castagnoli, place[:])
-	sum = crc32.Update(sum, castagnoli, head[:12])
-	return crc32.Update(sum, castagnoli, stored)
+	sum := record.UpdateChecksum(0, place[:])
+	sum = record.UpdateChecksum(sum, head[:12])
+	return record.UpdateChecksum(sum, stored)
 }
 
 // frameInfo is a frame's header.

@@ -5,11 +5,11 @@ package snapshot
 
 import (
 	"encoding/binary"
-	"hash/crc32"
 	"io"
 	"time"
 
 	"github.com/hawserdb/hawser"
+	"github.com/hawserdb/hawser/internal/codec/record"
 )
 
 // Format is the number of the first archive format. An archive has format 2 if its [Header] has
@@ -75,7 +75,7 @@ func encodeHeader(h Header) []byte {
 	dst = appendUvarints(dst, uint64(h.Generation), uint64(h.Revision), uint64(h.CreatedAt.UnixNano()))
 	dst = appendString(appendString(dst, h.Namespace), h.Prefix)
 	binary.BigEndian.PutUint32(dst[12:], uint32(len(dst)+4))
-	return binary.BigEndian.AppendUint32(dst, crc32.Checksum(dst, castagnoli))
+	return binary.BigEndian.AppendUint32(dst, record.Checksum(dst))
 }
 
 // readHeader reads the header of a file of size bytes and returns its length.
@@ -112,7 +112,7 @@ func newerFormat(format uint16) error {
 // parseHeader decodes the header that b holds in full.
 func parseHeader(b []byte) (Header, error) {
 	body, sum := b[:len(b)-4], binary.BigEndian.Uint32(b[len(b)-4:])
-	if got := crc32.Checksum(body, castagnoli); got != sum {
+	if got := record.Checksum(body); got != sum {
 		return Header{}, corruptAt(0, "the header has checksum %08x, expected %08x", got, sum)
 	}
 	if flags := binary.BigEndian.Uint16(b[10:]); flags != 0 {
@@ -165,7 +165,7 @@ func appendTrailer(dst []byte, t trailer) []byte {
 		dst = binary.BigEndian.AppendUint64(dst, uint64(v))
 	}
 	dst = append(dst, t.sha[:]...)
-	dst = binary.BigEndian.AppendUint32(dst, crc32.Checksum(dst[begin:], castagnoli))
+	dst = binary.BigEndian.AppendUint32(dst, record.Checksum(dst[begin:]))
 	return append(dst, endMagic...)
 }
 
@@ -193,7 +193,7 @@ func parseTrailer(b []byte, header, size int64) (trailer, error) {
 	if string(rest[4:]) != endMagic {
 		return trailer{}, errTruncated(size)
 	}
-	if got, sum := crc32.Checksum(body, castagnoli), binary.BigEndian.Uint32(rest); got != sum {
+	if got, sum := record.Checksum(body), binary.BigEndian.Uint32(rest); got != sum {
 		return trailer{}, corruptAt(at, "the trailer has checksum %08x, expected %08x", got, sum)
 	}
 	t := trailer{format: binary.BigEndian.Uint16(body)}

@@ -7,7 +7,6 @@ import (
 	"bytes"
 	"encoding/binary"
 	"errors"
-	"hash/crc32"
 	"runtime"
 	"strings"
 	"testing"
@@ -377,7 +376,7 @@ func TestHostile_OtherFormats(t *testing.T) {
 	newer := bytes.Clone(file)
 	newer[9] = 4
 	n := binary.BigEndian.Uint32(newer[12:])
-	binary.BigEndian.PutUint32(newer[n-4:], crc32.Checksum(newer[:n-4], castagnoli))
+	binary.BigEndian.PutUint32(newer[n-4:], record.Checksum(newer[:n-4]))
 	_, err := Open(bytes.NewReader(newer), int64(len(newer)))
 	if !errors.Is(err, hawser.ErrUnimplemented) || !strings.Contains(err.Error(), "format 4") {
 		t.Error(err)

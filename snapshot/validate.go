@@ -6,7 +6,6 @@ package snapshot
 import (
 	"errors"
 	"fmt"
-	"hash/crc32"
 
 	"github.com/hawserdb/hawser"
 	"github.com/hawserdb/hawser/internal/auth"
@@ -97,7 +96,7 @@ func (s *sectionChecker) addPart(p *Part) error {
 	}
 	s.parts++
 	s.bytes += int64(len(p.Data))
-	s.crc = crc32.Update(s.crc, castagnoli, p.Data)
+	s.crc = record.UpdateChecksum(s.crc, p.Data)
 	return nil
 }
 

@@ -100,6 +100,9 @@ func partCount(n int64) uint32 { return uint32((n + PartSize - 1) / PartSize) }
 // Checksum returns the CRC-32C of data, as stored in [Content].
 func Checksum(data []byte) uint32 { return crc32.Checksum(data, castagnoli) }
 
+// UpdateChecksum extends sum, the CRC-32C of some bytes, with the data that follows them.
+func UpdateChecksum(sum uint32, data []byte) uint32 { return crc32.Update(sum, castagnoli, data) }
+
 var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 
 // Check validates c without decompressing it: the kind, the encoding, a plausible size of at most

@@ -4,8 +4,6 @@
 package record
 
 import (
-	"hash/crc32"
-
 	"github.com/hawserdb/hawser/internal/codec/zframe"
 )
 
@@ -93,6 +91,6 @@ func (w *partWriter) emitAll(data []byte) error {
 
 func (w *partWriter) emitPart(part []byte) error {
 	w.parts++
-	w.crc = crc32.Update(w.crc, castagnoli, part)
+	w.crc = UpdateChecksum(w.crc, part)
 	return w.emit(part)
 }

@@ -6,7 +6,6 @@ package record
 import (
 	"crypto/sha256"
 	"hash"
-	"hash/crc32"
 	"io"
 
 	"github.com/hawserdb/hawser"
@@ -56,7 +55,7 @@ func (v *Verifier) Write(p []byte) (int, error) {
 		return 0, v.err
 	}
 	v.written += uint64(len(p))
-	v.crc = crc32.Update(v.crc, castagnoli, p)
+	v.crc = UpdateChecksum(v.crc, p)
 	switch {
 	case v.written > maxData(v.content):
 		v.err = corrupt("has more than %d bytes, which %d cannot need", maxData(v.content), v.content.Size)
