@@ -126,7 +126,7 @@ func (a *Access) createToken(ctx context.Context, identity string, ttl time.Dura
 func (a *Access) RevokeToken(ctx context.Context, id string) error {
 	raw, err := hex.DecodeString(id)
 	if err != nil || len(raw) != 8 {
-		return &hawser.Error{Code: hawser.CodeInvalid, Op: "revoke token", Key: id, Msg: "an id has 16 hex digits"}
+		return &hawser.Error{Code: hawser.CodeInvalid, Op: "revoke token", Key: id, Msg: "a token ID must have 16 hex digits"}
 	}
 	return a.revoke(ctx, id, &hawserv1.RevokeTokensRequest{Id: raw})
 }
@@ -140,7 +140,7 @@ func (a *Access) RevokeTokens(ctx context.Context, identity string) error {
 func (a *Access) revoke(ctx context.Context, key string, req *hawserv1.RevokeTokensRequest) error {
 	resp, err := a.change("revoke token", key).RevokeTokens(ctx, req)
 	if err == nil && resp.GetRevoked() == 0 {
-		err = &hawser.Error{Code: hawser.CodeNotFound, Op: "revoke token", Key: key, Msg: "there is no such token, or not any more"}
+		err = &hawser.Error{Code: hawser.CodeNotFound, Op: "revoke token", Key: key, Msg: "the token does not exist or was already revoked"}
 	}
 	return err
 }
@@ -161,7 +161,7 @@ func (a *Access) Grant(ctx context.Context, rule AccessRule) error {
 func (a *Access) Revoke(ctx context.Context, rule AccessRule) error {
 	had, err := a.setRule(ctx, "revoke", rule, auth.None)
 	if err == nil && !had {
-		err = &hawser.Error{Code: hawser.CodeNotFound, Op: "revoke", Key: rule.Identity, Msg: "it has no rule for exactly these agents"}
+		err = &hawser.Error{Code: hawser.CodeNotFound, Op: "revoke", Key: rule.Identity, Msg: "the identity has no rule with exactly this namespace and prefix"}
 	}
 	return err
 }

@@ -235,7 +235,7 @@ func saveJSON(
 ) (hawser.Version, error) {
 	state, err := json.Marshal(value)
 	if err != nil {
-		return hawser.Version{}, &hawser.Error{Code: hawser.CodeInvalid, Op: "save", Key: agent.String(), Msg: "the value has no JSON form", Err: err}
+		return hawser.Version{}, &hawser.Error{Code: hawser.CodeInvalid, Op: "save", Key: agent.String(), Msg: "cannot encode the value as JSON", Err: err}
 	}
 	return save(ctx, state, append([]SaveOption{ContentType(jsonContentType)}, opts...)...)
 }
@@ -262,7 +262,7 @@ func (c Checkpoint) DecodeJSON(value any) error {
 	if err := json.Unmarshal(c.State, value); err != nil {
 		return &hawser.Error{
 			Code: hawser.CodeInvalid, Op: "restore", Key: c.Version.Agent.String(),
-			Msg: "the state is not JSON of the wanted type; Restore returns it as it is", Err: err,
+			Msg: "cannot decode the state as JSON into the given type; use Restore to get the raw bytes", Err: err,
 		}
 	}
 	return nil

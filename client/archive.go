@@ -88,7 +88,7 @@ func (c *Client) export(ctx context.Context, req *hawserv1.ExportRequest, start 
 		complete = m.GetComplete()
 	}
 	if !complete {
-		return &hawser.Error{Code: hawser.CodeUnavailable, Op: "export", Key: key, Msg: "the node stopped before the end"}
+		return &hawser.Error{Code: hawser.CodeUnavailable, Op: "export", Key: key, Msg: "the node ended the stream before the archive was complete"}
 	}
 	return nil
 }
@@ -157,14 +157,14 @@ func (c *Client) Import(ctx context.Context, start ImportStart, items iter.Seq2[
 	case broken != nil && ended && classify(broken, true).executed:
 		return Imported{}, &hawser.Error{
 			Code: hawser.CodeOutcomeUnknown, Op: "import",
-			Msg: "it may be complete; repeat it with the same archive to find out", Err: joinCause(ctx.Err(), wire.FromStatus(broken)),
+			Msg: "the import may have completed; retry with the same archive to find out", Err: joinCause(ctx.Err(), wire.FromStatus(broken)),
 		}
 	case errors.Is(wire.FromStatus(broken), hawser.ErrRefused):
 		return Imported{}, wire.FromStatus(broken) // a retry would be rejected too
 	case broken != nil:
 		return Imported{}, &hawser.Error{
 			Code: hawser.CodeOf(wire.FromStatus(broken)), Op: "import",
-			Msg: "it is not complete; repeat it with the same archive", Err: joinCause(ctx.Err(), wire.FromStatus(broken)),
+			Msg: "the import is incomplete; retry with the same archive", Err: joinCause(ctx.Err(), wire.FromStatus(broken)),
 		}
 	}
 	return Imported{Agents: resp.GetAgents(), Versions: resp.GetVersions()}, nil
@@ -238,7 +238,7 @@ func (i *importStream) send(m *hawserv1.ImportRequest) error {
 	err := i.stream.Send(m)
 	if errors.Is(err, io.EOF) {
 		if _, err = i.stream.CloseAndRecv(); err == nil {
-			err = errors.New("the node answered before the end of the archive")
+			err = errors.New("the node responded before the whole archive was sent")
 		}
 	}
 	return err

@@ -122,7 +122,7 @@ func (cl *call) explainUnsent(req any, err error) error {
 	if m, ok := req.(proto.Message); ok && status.Code(err) == codes.Internal {
 		if _, why := proto.Marshal(m); why != nil {
 			return wire.ToStatus(&hawser.Error{
-				Code: hawser.CodeInvalid, Op: cl.op, Key: strings.ToValidUTF8(cl.key, "?"), Msg: "a label or another text is not UTF-8; write it as UTF-8",
+				Code: hawser.CodeInvalid, Op: cl.op, Key: strings.ToValidUTF8(cl.key, "?"), Msg: "a label or another string is not valid UTF-8; encode it as UTF-8",
 			}, wire.Leader{})
 		}
 	}

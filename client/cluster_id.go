@@ -62,7 +62,7 @@ func (c *conn) discoverCluster(ctx context.Context, round int, noWait bool) erro
 	case 2*votes < len(endpoints) && !noWait && time.Since(c.discoverStart) < discoveryTimeout:
 		return wire.ToStatus(&hawser.Error{
 			Code: hawser.CodeUnavailable, Op: "first contact",
-			Msg: fmt.Sprintf("%d of %d endpoints answer for a cluster", votes, len(endpoints)), Err: wire.FromStatus(b.lastErr),
+			Msg: fmt.Sprintf("only %d of %d endpoints reported a cluster ID", votes, len(endpoints)), Err: wire.FromStatus(b.lastErr),
 		}, wire.Leader{})
 	}
 	d := b.unconfirmed(first, votes)
@@ -73,7 +73,7 @@ func (c *conn) discoverCluster(ctx context.Context, round int, noWait bool) erro
 		_ = c.checkCluster(a.endpoint, a.header) // logs the endpoints of other clusters
 	}
 	if d != nil {
-		c.cfg.Logger.Warn("few endpoints answer; until more do, or Config.Cluster names the cluster, the client makes nothing new in theirs",
+		c.cfg.Logger.Warn("too few endpoints respond to confirm the cluster; the client creates nothing until more respond or Config.Cluster is set",
 			"cluster", first.String(), "answer", votes, "endpoints", len(endpoints), "silent", d.silent)
 		c.spawn(c.confirmCluster)
 	}
@@ -227,7 +227,7 @@ func (b *clusterPoll) tieError() error {
 	slices.Sort(belong)
 	return &hawser.Error{
 		Code: hawser.CodeWrongCluster, Op: "first contact",
-		Msg: "the endpoints belong to different clusters, " + strings.Join(belong, ", ") + "; take those of the other cluster out",
+		Msg: "the endpoints belong to different clusters: " + strings.Join(belong, ", ") + "; remove the endpoints of the wrong cluster",
 	}
 }
 
@@ -257,7 +257,7 @@ func (c *conn) verifyEndpoint(ctx context.Context, e *endpoint) error {
 	case len(resp.GetHeader().GetClusterId()) == 0,
 		wire.ClusterFromProto(resp.GetHeader().GetClusterId()).IsZero() && !c.router.cluster().IsZero():
 		return wire.ToStatus(&hawser.Error{
-			Code: hawser.CodeUnavailable, Op: "endpoint", Key: e.address, Msg: cmp.Or(resp.GetReason(), "it does not know its cluster yet"),
+			Code: hawser.CodeUnavailable, Op: "endpoint", Key: e.address, Msg: cmp.Or(resp.GetReason(), "the node has not joined a cluster yet"),
 		}, wire.Leader{})
 	}
 	return c.checkCluster(e, resp.GetHeader())
@@ -281,14 +281,14 @@ func (c *conn) checkCluster(e *endpoint, h *hawserv1.Header) error {
 	}
 	err := wrongClusterError(e.address, wire.ClusterFromProto(h.GetClusterId()), own)
 	if isNew {
-		c.cfg.Logger.Error("an endpoint belongs to another cluster and is not used", "endpoint", e.address, "error", err)
+		c.cfg.Logger.Error("ignoring an endpoint that belongs to another cluster", "endpoint", e.address, "error", err)
 	}
 	return wire.ToStatus(err, wire.Leader{})
 }
 
 func wrongClusterError(address string, theirs, own wire.ClusterID) error {
 	return hawser.Errorf(hawser.CodeWrongCluster, "endpoint", address,
-		"it belongs to cluster %s, this client to cluster %s; take it out of the endpoints, or start the program again if it is to work with that cluster", theirs, own)
+		"the endpoint belongs to cluster %s, but this client uses cluster %s; remove the endpoint, or restart the program to use the endpoint's cluster", theirs, own)
 }
 
 // cluster returns the client's cluster id, or zero while it is unknown.

@@ -77,7 +77,7 @@ func TestIdentity_AddressIsReassigned(t *testing.T) {
 		var err error
 		took := elapsed(func() { _, err = a.Save(t.Context(), []byte("y")) })
 		wantError(t, err, hawser.ErrWrongCluster)
-		if took > time.Second || other.MaxExecutions() > 0 || !strings.Contains(err.Error(), "start the program again") {
+		if took > time.Second || other.MaxExecutions() > 0 || !strings.Contains(err.Error(), "restart the program") {
 			t.Errorf("after %v: %v", took, err)
 		}
 		for _, err := range c.Watch(t.Context()) {

@@ -54,15 +54,15 @@ func (c *conn) unconfirmedFor(ctx context.Context) *unconfirmedCluster {
 func (cl *call) unconfirmedError(d *unconfirmedCluster) error {
 	var others []string
 	if len(d.silent) > 0 {
-		others = append(others, "no answer: "+strings.Join(d.silent, ", "))
+		others = append(others, "no response: "+strings.Join(d.silent, ", "))
 	}
 	if len(d.foreign) > 0 {
-		others = append(others, "of other clusters: "+strings.Join(d.foreign, ", "))
+		others = append(others, "in other clusters: "+strings.Join(d.foreign, ", "))
 	}
 	cl.unconfirmed = true
 	cl.last = hawser.Errorf(hawser.CodeUnavailable, cl.op, cl.key,
-		"only %d of %d endpoints are known to belong to cluster %s, which may be the wrong one: nothing new is made there, and what is missing there may exist elsewhere (%s); "+
-			"wait for the others, take addresses that are gone out of the endpoints, or name the cluster (Config.Cluster, --cluster)",
+		"only %d of %d endpoints are known to belong to cluster %s, which may be the wrong cluster: the client creates nothing there, and data that is missing there may exist elsewhere (%s); "+
+			"wait for the other endpoints, remove obsolete endpoints, or specify the cluster (Config.Cluster, --cluster)",
 		d.votes, d.endpoints, d.cluster, strings.Join(others, "; "))
 	return cl.last
 }
@@ -138,7 +138,7 @@ func (c *conn) updateConfirmation(b *clusterPoll) {
 	before, own := c.router.unconfirmed.Load(), c.router.cluster()
 	first, votes, second := b.count()
 	if first != own && votes > second && votes > before.votes {
-		c.cfg.Logger.Warn("more endpoints belong to another cluster; the client goes over to it, and gives up what it holds",
+		c.cfg.Logger.Warn("more endpoints belong to another cluster; switching to that cluster and giving up all leases",
 			"from", own.String(), "cluster", first.String(), "answer", votes, "endpoints", b.asked)
 		own = first
 		c.switchCluster(first, b)
@@ -146,7 +146,7 @@ func (c *conn) updateConfirmation(b *clusterPoll) {
 		c.router.unconfirmed.Store(b.unconfirmed(own, max(before.votes, b.votes(own))))
 	}
 	if c.router.unconfirmed.Load() == nil {
-		c.cfg.Logger.Info("the client is sure of its cluster", "cluster", own.String(), "endpoints", b.asked)
+		c.cfg.Logger.Info("cluster confirmed", "cluster", own.String(), "endpoints", b.asked)
 	}
 }
 
@@ -164,7 +164,7 @@ func (c *conn) switchCluster(to wire.ClusterID, b *clusterPoll) {
 	for _, e := range left {
 		e.close()
 	}
-	c.onSwitch("the client has gone over to cluster " + to.String() + ", to which more of its endpoints belong")
+	c.onSwitch("the client switched to cluster " + to.String() + ", which has more of its endpoints")
 }
 
 // resetEndpointsLocked replaces the endpoints in use with new endpoints, and forgets the addresses

@@ -68,7 +68,7 @@ func TestUnconfirmedCluster_CreatesNothing(t *testing.T) {
 					_, err := planner.Restore(t.Context())
 					wantError(t, err, hawser.ErrUnavailable)
 					_, err = planner.Restore(t.Context())
-					if wantError(t, err, hawser.ErrUnavailable); !strings.Contains(err.Error(), "of other clusters: node1.test:7420") {
+					if wantError(t, err, hawser.ErrUnavailable); !strings.Contains(err.Error(), "in other clusters: node1.test:7420") {
 						t.Errorf("the error does not say which address is of another cluster: %v", err)
 					}
 					return

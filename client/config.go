@@ -155,10 +155,10 @@ func (cfg Config) Validate() error {
 		}
 	}
 	if cfg.RequestTimeout < 0 {
-		errs = append(errs, configError("RequestTimeout", "is negative"))
+		errs = append(errs, configError("RequestTimeout", "must not be negative"))
 	}
 	if len(cfg.Instance) > hawser.MaxInstance {
-		errs = append(errs, configError("Instance", fmt.Sprintf("is longer than %d bytes", hawser.MaxInstance)))
+		errs = append(errs, configError("Instance", fmt.Sprintf("must be at most %d bytes", hawser.MaxInstance)))
 	}
 	return errors.Join(errs...)
 }
@@ -176,7 +176,7 @@ func checkEndpoint(endpoint string) error {
 	case err != nil:
 		return fmt.Errorf("%q is not host:port: %w", endpoint, err)
 	case strings.ContainsAny(endpoint, "\"'"):
-		return fmt.Errorf("%s has quotes in it; remove them (docker --env-file, for example, keeps quotes in a variable)", endpoint)
+		return fmt.Errorf("%s contains quotes; remove them (docker --env-file, for example, keeps quotes in a variable)", endpoint)
 	case host == "" || port == "" || strings.ContainsAny(endpoint, " \t\r\n/"):
 		return fmt.Errorf("%q is not host:port", endpoint)
 	}
@@ -238,7 +238,7 @@ func configFrom(getenv func(string) string) (Config, error) {
 	cfg.trusted = cfg.TLS
 	if text := config.Text(getenv("HAWSER_TIMEOUT")); text != "" {
 		if cfg.RequestTimeout, err = time.ParseDuration(text); err != nil || cfg.RequestTimeout <= 0 {
-			return Config{}, variableError("HAWSER_TIMEOUT", fmt.Errorf("%q is no duration such as 10s", text))
+			return Config{}, variableError("HAWSER_TIMEOUT", fmt.Errorf("%q is not a duration such as 10s", text))
 		}
 	}
 	if cfg.Fence, err = fenceFrom(getenv); err != nil {
@@ -255,7 +255,7 @@ func fenceFrom(getenv func(string) string) (hawser.Fence, error) {
 	}
 	token, err := strconv.ParseUint(text, 10, 64)
 	if err != nil {
-		return hawser.Fence{}, variableError("HAWSER_FENCE", fmt.Errorf("%q is no fence", text))
+		return hawser.Fence{}, variableError("HAWSER_FENCE", fmt.Errorf("%q is not a valid fence", text))
 	}
 	return hawser.Fence{Resource: hawser.ResourceClaim.String() + ":" + agent, Token: token}, nil
 }

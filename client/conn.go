@@ -72,7 +72,7 @@ func (c *conn) background(f func(context.Context) error) {
 		ctx, cancel := context.WithTimeout(context.WithoutCancel(c.ctx), endTimeout)
 		defer cancel()
 		if err := f(ctx); err != nil {
-			c.cfg.Logger.Debug("a lease or a session was not ended; it expires", "error", err)
+			c.cfg.Logger.Debug("failed to end a lease or session; it will expire", "error", err)
 		}
 	})
 }

@@ -23,10 +23,10 @@ import (
 // readFiles validates the credential files, so that problems appear before the first call.
 func (cfg Config) readFiles() error {
 	if (cfg.Files.Certificate == "") != (cfg.Files.Key == "") {
-		return configError("Files", "a certificate and its key are given together; a file that holds both is given twice")
+		return configError("Files", "a certificate and its key must be set together; if one file contains both, set both to that file")
 	}
 	if cfg.TLS == nil && cfg.Files.CA == "" && cfg.Files.Certificate != "" {
-		return configError("Files", "a certificate of the client needs TLS: name the authority of the nodes in CA (HAWSER_TLS_CA, --tls-ca)")
+		return configError("Files", "a client certificate requires TLS: set the nodes' CA certificate in CA (HAWSER_TLS_CA, --tls-ca)")
 	}
 	if _, err := cfg.tlsConfig(); err != nil {
 		return configError("Files", err.Error())
@@ -99,7 +99,7 @@ func (r reloadingCredentials) ClientHandshake(ctx context.Context, authority str
 
 // ServerHandshake implements credentials.TransportCredentials.
 func (reloadingCredentials) ServerHandshake(net.Conn) (net.Conn, credentials.AuthInfo, error) {
-	return nil, nil, errors.New("these are credentials of a client")
+	return nil, nil, errors.New("client credentials cannot be used by a server")
 }
 
 // Info implements credentials.TransportCredentials.
@@ -153,7 +153,7 @@ func readToken(file string) (string, error) {
 		return "", fmt.Errorf("%s %w", file, err)
 	}
 	if token == "" || len(text) > maxToken {
-		return "", fmt.Errorf("%s does not hold one token alone: it is empty, or larger than 16 KiB", file)
+		return "", fmt.Errorf("%s must contain exactly one token, but is empty or larger than 16 KiB", file)
 	}
 	return token, nil
 }

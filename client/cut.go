@@ -48,9 +48,9 @@ func (c *Client) EnsureCut(ctx context.Context, name string, opts ...CutOption) 
 	}
 	switch {
 	case o.byPrefix == (len(o.agents) > 0):
-		return cut, false, hawser.Errorf(hawser.CodeInvalid, "cut", id.String(), "needs agents or a prefix, and not both")
+		return cut, false, hawser.Errorf(hawser.CodeInvalid, "cut", id.String(), "specify either agents or a prefix")
 	case len(req.GetAgents()) > hawser.MaxCutAgents:
-		return cut, false, hawser.Errorf(hawser.CodeTooLarge, "cut", id.String(), "%d agents, %d are possible", len(req.GetAgents()), hawser.MaxCutAgents)
+		return cut, false, hawser.Errorf(hawser.CodeTooLarge, "cut", id.String(), "%d agents exceed the limit of %d", len(req.GetAgents()), hawser.MaxCutAgents)
 	}
 	cl := c.change("cut", id.String())
 	cl.risk.creates = true
@@ -139,7 +139,7 @@ func (c *Client) RollbackTo(ctx context.Context, name string, opts ...RollbackOp
 func (c *Client) rollbackID(ctx context.Context, name hawser.AgentID, o *rollbackOptions) (id hawser.RequestID, repeat bool, err error) {
 	if o.id != nil {
 		if o.id.Kind != hawser.RequestCutRollback || o.id.Agent != name || o.id.Expect == nil {
-			return id, false, hawser.Errorf(hawser.CodeInvalid, "rollback", name.String(), "the request id is of a %s of %q", o.id.Kind, o.id.Agent)
+			return id, false, hawser.Errorf(hawser.CodeInvalid, "rollback", name.String(), "the request ID belongs to a %s of %q", o.id.Kind, o.id.Agent)
 		}
 		return *o.id, true, nil
 	}

@@ -94,7 +94,7 @@ func (a *Agent) newDeleteID(ctx context.Context, o *writeOptions) (hawser.Reques
 		case err != nil:
 			return id, err
 		default:
-			return id, &hawser.Error{Code: hawser.CodeNotFound, Op: "delete", Key: a.id.String(), Msg: "the agent was deleted before"}
+			return id, &hawser.Error{Code: hawser.CodeNotFound, Op: "delete", Key: a.id.String(), Msg: "the agent is already deleted"}
 		}
 	}
 	return id, nil

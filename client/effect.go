@@ -138,7 +138,7 @@ func (a *Agent) Effect(
 		return nil, err
 	}
 	if err := r.record(ctx, a, &hawserv1.EffectEnd{Id: id, Result: slices.Clone(result)}, o); err != nil {
-		return result, fmt.Errorf("effect %q has run, and its result is not recorded: %w", id, err)
+		return result, fmt.Errorf("effect %q ran, but its result was not recorded: %w", id, err)
 	}
 	return result, nil
 }
@@ -238,7 +238,7 @@ func (a *Agent) finishInPieces(ctx context.Context, req *hawserv1.FinishEffectRe
 	if len(result) > hawser.MaxLongEffectResult {
 		return e, &hawser.Error{
 			Code: hawser.CodeTooLarge, Op: "finish effect", Key: a.id.String() + " " + id,
-			Msg: fmt.Sprintf("a result of %d bytes, the limit is %d; keep it elsewhere and record where", len(result), hawser.MaxLongEffectResult),
+			Msg: fmt.Sprintf("the result has %d bytes, the limit is %d; store the result elsewhere and record its location", len(result), hawser.MaxLongEffectResult),
 		}
 	}
 	digest := sha256.Sum256(result)

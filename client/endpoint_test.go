@@ -100,7 +100,7 @@ func TestRouter_AddressesOfOneName(t *testing.T) {
 // An endpoint that contains quotes, as from an unprocessed HAWSER_ENDPOINTS, gets an error that
 // names the quotes.
 func TestConfig_EndpointWithQuotes(t *testing.T) {
-	for endpoint, want := range map[string]string{`"n1:7420`: "has quotes in it", `'n1:7420'`: "has quotes in it", "n1": "missing port"} {
+	for endpoint, want := range map[string]string{`"n1:7420`: "contains quotes", `'n1:7420'`: "contains quotes", "n1": "missing port"} {
 		if err := (Config{Endpoints: []string{endpoint}}).Validate(); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("%s: %v", endpoint, err)
 		}

@@ -121,7 +121,7 @@ func (c *Client) leaseFor(ctx context.Context, name hawser.Resource, o holdOptio
 	}
 	l := o.under.lease
 	if l.client.shared != c.shared {
-		return nil, &hawser.Error{Code: hawser.CodeInvalid, Op: "acquire", Key: l.id.String(), Msg: "the lease is another client's"}
+		return nil, &hawser.Error{Code: hawser.CodeInvalid, Op: "acquire", Key: l.id.String(), Msg: "the lease belongs to another client"}
 	}
 	if !l.live() {
 		return nil, context.Cause(l.ctx) //nolint:contextcheck // the cause comes from the lease's context
@@ -131,7 +131,7 @@ func (c *Client) leaseFor(ctx context.Context, name hawser.Resource, o holdOptio
 
 // abandon releases, in the background, a resource that was or may have been acquired.
 func (h *hold) abandon() {
-	h.lose("it was given up")
+	h.lose("the acquisition was abandoned")
 	if h.lease.holds == nil {
 		h.lease.client.background(h.lease.end)
 		return
@@ -335,7 +335,7 @@ func (c *Client) Lock(ctx context.Context, name string, opts ...HoldOption) (*Lo
 	}
 	if _, ends := ctx.Deadline(); !ends {
 		defer time.AfterFunc(lockLogDelay, func() {
-			c.cfg.Logger.InfoContext(ctx, `waiting for a lock without a deadline; "hawser lock list" names its holders`, "lock", id.String())
+			c.cfg.Logger.InfoContext(ctx, `waiting for a lock without a deadline; "hawser lock list" shows its holders`, "lock", id.String())
 		}).Stop()
 	}
 	h, err := c.acquire(ctx, hawser.Resource{Kind: hawser.ResourceLock, Name: id}, holdOptionsOf(opts))

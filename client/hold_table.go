@@ -70,7 +70,7 @@ func (t *holdTable) add(ctx context.Context, h *hold, noWait bool) error {
 		case other == nil:
 			return nil
 		case noWait:
-			return &hawser.Error{Code: hawser.CodeBusy, Op: "acquire", Key: h.resource.String(), Msg: "the lease holds it, or waits for it"}
+			return &hawser.Error{Code: hawser.CodeBusy, Op: "acquire", Key: h.resource.String(), Msg: "the lease already holds or waits for this resource"}
 		}
 		select {
 		case <-other.gone:
@@ -142,7 +142,7 @@ func (t *holdTable) adopt(name hawser.Resource, grant *hawserv1.AcquireResponse)
 // release releases a hold. If that fails, it retries in the background for as long as the lease
 // lasts.
 func (t *holdTable) release(ctx context.Context, h *hold) error {
-	h.lose("it was released")
+	h.lose("the claim or lock was released")
 	h.mu.Lock()
 	h.ack = false
 	h.mu.Unlock()

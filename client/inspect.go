@@ -238,7 +238,7 @@ func (c *Client) Verify(ctx context.Context, prefix string, opts ...ReadOption) 
 			}
 		}
 		if !complete {
-			yield(Verification{}, &hawser.Error{Code: hawser.CodeUnavailable, Op: "verify", Key: prefix, Msg: "the node stopped before the end"})
+			yield(Verification{}, &hawser.Error{Code: hawser.CodeUnavailable, Op: "verify", Key: prefix, Msg: "the node ended the stream before verification was complete"})
 		}
 	}
 }

@@ -136,7 +136,7 @@ func (r *keepAlive) run() {
 			n := min(maxRenewed, len(leases))
 			again, err := s.renew(r.client.ctx, leases[:n])
 			if err != nil {
-				r.client.cfg.Logger.Debug("leases were not renewed", "error", err)
+				r.client.cfg.Logger.Debug("failed to renew leases", "error", err)
 				for _, l := range leases {
 					l.recordAuthError(err)
 				}

@@ -81,7 +81,7 @@ const maxHolds = 10_000
 // more than n claims.
 func (l *Lease) ClaimAny(ctx context.Context, prefix string, n int) (claims []*Claim, agents int, err error) {
 	if n < 0 {
-		return nil, 0, &hawser.Error{Code: hawser.CodeInvalid, Op: "claim any", Key: prefix, Msg: "a negative number of agents"}
+		return nil, 0, &hawser.Error{Code: hawser.CodeInvalid, Op: "claim any", Key: prefix, Msg: "the number of agents must not be negative"}
 	}
 	if !l.lease.live() {
 		return nil, 0, l.Err()
@@ -155,7 +155,7 @@ type lease struct {
 // dedicated to that resource. Otherwise many holds may share the lease.
 func (c *Client) openLease(ctx context.Context, ttl time.Duration, of *hawser.Resource) (*lease, error) {
 	if ttl < hawser.MinTTL || ttl > hawser.MaxTTL {
-		return nil, hawser.Errorf(hawser.CodeInvalid, "open lease", "", "a time to live of %s; %s to %s are possible", ttl, hawser.MinTTL, hawser.MaxTTL)
+		return nil, hawser.Errorf(hawser.CodeInvalid, "open lease", "", "the TTL is %s, but must be between %s and %s", ttl, hawser.MinTTL, hawser.MaxTTL)
 	}
 	l := &lease{client: c, id: hawser.NewLeaseID(), ttl: ttl}
 	l.ctx, l.cancel = context.WithCancelCause(context.Background())
@@ -343,7 +343,7 @@ func (l *lease) release(ctx context.Context) error {
 	l.mu.Lock()
 	if l.ctx.Err() == nil {
 		l.timer.Stop()
-		l.cancel(&hawser.Error{Code: hawser.CodeOwnershipLost, Op: "lease", Key: l.id.String(), Msg: "it was released"})
+		l.cancel(&hawser.Error{Code: hawser.CodeOwnershipLost, Op: "lease", Key: l.id.String(), Msg: "the lease was released"})
 	}
 	l.ack = false
 	l.mu.Unlock()

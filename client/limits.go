@@ -64,7 +64,7 @@ func (c *Cluster) setLimits(ctx context.Context, r *hawserv1.SetLimitsRequest) e
 	}
 	return &hawser.Error{
 		Code: hawser.CodeUnimplemented, Op: "set limits", Key: r.GetIdentity() + r.GetNamespace(),
-		Msg: "the cluster has taken all limits except the limit on saves; upgrade its nodes",
+		Msg: "the cluster applied all limits except the limit on saves; upgrade its nodes",
 	}
 }
 

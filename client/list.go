@@ -65,7 +65,7 @@ func (c *Client) Heads(ctx context.Context, agents []hawser.AgentID, opts ...Rea
 		return nil, 0, err
 	}
 	if len(resp.GetVersions()) != len(agents) {
-		return nil, 0, hawser.Errorf(hawser.CodeInternal, "heads", "", "the node answered for %d agents of %d", len(resp.GetVersions()), len(agents))
+		return nil, 0, hawser.Errorf(hawser.CodeInternal, "heads", "", "the node returned %d results for %d agents", len(resp.GetVersions()), len(agents))
 	}
 	return resp.GetVersions(), hawser.Revision(resp.GetHeader().GetRevision()), nil
 }
@@ -173,7 +173,7 @@ func list[T any](o readOptions, fetch page[T]) iter.Seq2[T, error] {
 				return
 			}
 			if next == token {
-				yield(none, &hawser.Error{Code: hawser.CodeInternal, Op: "list", Msg: "the node's pages do not advance"})
+				yield(none, &hawser.Error{Code: hawser.CodeInternal, Op: "list", Msg: "the node returned the same page token twice"})
 				return
 			}
 			token = next

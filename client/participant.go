@@ -95,7 +95,7 @@ func (a *Agent) participate(ctx context.Context, p Participant, fence uint64) er
 		return a.err
 	}
 	if p.Prepare == nil {
-		return &hawser.Error{Code: hawser.CodeInvalid, Op: "participate", Key: a.id.String(), Msg: "it needs a Prepare"}
+		return &hawser.Error{Code: hawser.CodeInvalid, Op: "participate", Key: a.id.String(), Msg: "a Prepare function is required"}
 	}
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
@@ -320,7 +320,7 @@ func (w *participantRunner) rollbackIfAborted(ctx context.Context, id hawser.Txn
 			aborted = true
 			return nil
 		case err == nil && t.State == hawser.TxnPending && !w.hasVoted(t):
-			return &hawser.Error{Code: hawser.CodeUnavailable, Op: "settle", Key: id.String(), Msg: "it is not decided"}
+			return &hawser.Error{Code: hawser.CodeUnavailable, Op: "settle", Key: id.String(), Msg: "the transaction is not decided yet"}
 		}
 		return err
 	})
@@ -364,7 +364,7 @@ func (w *participantRunner) logFailure(id hawser.TxnID, failures int, err error)
 	if failures&(failures-1) != 0 {
 		return
 	}
-	w.agent.client.cfg.Logger.Warn("participant failed and is called again; its agent's transactions wait",
+	w.agent.client.cfg.Logger.Warn("participant failed and will be retried; the agent's transactions are blocked until it succeeds",
 		"agent", w.agent.id.String(), "txn", id.ID, "failures", failures, "error", err)
 }
 

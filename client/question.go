@@ -140,7 +140,7 @@ func (q *Questions) message(agent string, payload []byte, opts []MessageOption) 
 		err = wire.CheckMessage("send", to, o.labels, payload)
 	}
 	if err == nil && to == q.claim.agent.id {
-		err = &hawser.Error{Code: hawser.CodeInvalid, Op: "ask", Key: to.String(), Msg: "an agent that asks itself would wait for ever"}
+		err = &hawser.Error{Code: hawser.CodeInvalid, Op: "ask", Key: to.String(), Msg: "an agent cannot ask itself, because it would wait forever"}
 	}
 	return &outgoingMessage{
 		to: to, labels: o.labels, payload: payload, from: q.claim.agent.id.Name, fence: q.claim.grant.GetToken(),
@@ -334,10 +334,10 @@ func (e notRunningError) Unwrap() error { return e.error }
 // returns nil if it cannot determine the agent's state.
 func (c *Client) checkRecipient(ctx context.Context, to hawser.AgentID) error {
 	a := c.Agent(to.Name)
-	why := "there is no such agent, and nobody runs it"
+	why := "the agent does not exist, and no process runs it"
 	head, err := a.ShowVersion(ctx, 0)
 	if err == nil {
-		why = "the agent is done, and nobody runs it"
+		why = "the agent has finished, and no process runs it"
 	}
 	if err == nil && !Finished(head) || err != nil && !errors.Is(err, hawser.ErrNotFound) {
 		return nil // the check is repeated later
@@ -354,7 +354,7 @@ func unanswered(ctx context.Context, to hawser.AgentID, err error) error {
 	cause := context.Cause(ctx)
 	switch {
 	case errors.Is(cause, context.DeadlineExceeded):
-		return &hawser.Error{Code: hawser.CodeDeadline, Op: "ask", Key: to.String(), Msg: "it has not answered in time", Err: cause}
+		return &hawser.Error{Code: hawser.CodeDeadline, Op: "ask", Key: to.String(), Msg: "the agent did not answer in time", Err: cause}
 	case cause != nil:
 		return fmt.Errorf("ask %q: %w", to, cause)
 	case errors.Is(err, hawser.ErrNotFound):

@@ -188,17 +188,17 @@ func (a *Agent) verify(in *restoreReceiver, o readOptions, base *cachedState) (s
 		return &hawser.Error{Code: hawser.CodeCorrupt, Op: "restore", Key: fmt.Sprintf("%s@%d", a.id, v.Number), Msg: msg, Err: err}
 	}
 	if v.Agent != a.id || v.Number == 0 || o.version != 0 && v.Number != o.version {
-		return nil, nil, corrupt(fmt.Sprintf("the node answered with version %d of %q", v.Number, v.Agent), nil)
+		return nil, nil, corrupt(fmt.Sprintf("the node unexpectedly returned version %d of %q", v.Number, v.Agent), nil)
 	}
 	if o.isDelta && in.based && base == o.base {
 		if difference, err = in.joinDeltas(o.baseSize); err != nil {
-			return nil, nil, corrupt("what the node sent as differences", err)
+			return nil, nil, corrupt("the node sent invalid deltas", err)
 		}
 		return nil, difference, nil
 	}
 	state, err = in.state(base)
 	if err != nil {
-		return nil, nil, corrupt("the content that the node sent cannot be unpacked", err)
+		return nil, nil, corrupt("cannot decode the content that the node sent", err)
 	}
 	if in.based && len(in.chain) == 0 && base.matchesHash(state, v.SHA256) {
 		return state, nil, nil
@@ -229,7 +229,7 @@ func (a *Agent) fetchFromOtherNodes(ctx context.Context, o readOptions, t *attem
 	for _, e := range c.others(ctx, asked) {
 		next := attemptOrder{tried: []*endpoint{asked}, hint: e}
 		if cp, at, err = a.fetch(ctx, o, nil, &next); err == nil {
-			c.cfg.Logger.Warn("a node's copy of a version is damaged; another node's is sound",
+			c.cfg.Logger.Warn("a node's copy of a version is damaged; using an intact copy from another node",
 				"agent", a.id.String(), "version", cp.Version.Number, "damaged", asked.address, "sound", next.last().address, "error", damage)
 			return cp, at, nil
 		}

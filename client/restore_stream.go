@@ -129,7 +129,7 @@ func (in *restoreReceiver) add(m *hawserv1.RestoreResponse) {
 	}
 	for _, e := range m.GetEffects() {
 		if len(in.effects) == maxIncomingEffects {
-			in.failf("more than %d effects", maxIncomingEffects)
+			in.failf("the node sent more than %d effects", maxIncomingEffects)
 			return
 		}
 		in.effects = append(in.effects, wire.EffectFromProto(e))
@@ -140,10 +140,10 @@ func (in *restoreReceiver) add(m *hawserv1.RestoreResponse) {
 func (in *restoreReceiver) content(kind record.Kind, p *hawserv1.Payload, maxParts uint32) {
 	switch {
 	case in.left > 0:
-		in.failf("a %s begins before the content before it ends", kind)
+		in.failf("a %s begins before the previous content is complete", kind)
 		return
 	case len(in.chain) == record.MaxChain || p.GetParts() > maxParts || p.GetParts() > 0 && len(p.GetData()) > 0:
-		in.failf("a %s of %d parts after %d contents", kind, p.GetParts(), len(in.chain))
+		in.failf("unexpected %s of %d parts after %d contents", kind, p.GetParts(), len(in.chain))
 		return
 	}
 	c, err := wire.ContentFromProto(p, kind == record.Delta)
@@ -161,7 +161,7 @@ func (in *restoreReceiver) content(kind record.Kind, p *hawserv1.Payload, maxPar
 // part appends the next part to the newest content that has parts.
 func (in *restoreReceiver) part(part []byte) {
 	if in.left == 0 || len(part) > record.PartSize || in.left > 1 && len(part) < record.PartSize {
-		in.failf("a part of %d bytes where %d parts are expected", len(part), in.left)
+		in.failf("unexpected part of %d bytes with %d parts remaining", len(part), in.left)
 		return
 	}
 	in.left--
@@ -191,7 +191,7 @@ func (in *restoreReceiver) state(base *cachedState) ([]byte, error) {
 		return record.Materialise(in.chain, hawser.MaxStateSize)
 	}
 	if base == nil {
-		return nil, &hawser.Error{Code: hawser.CodeCorrupt, Op: "restore", Msg: "the node sent no keyframe, and was named no base"}
+		return nil, &hawser.Error{Code: hawser.CodeCorrupt, Op: "restore", Msg: "the node sent no keyframe, although the request named no base version"}
 	}
 	if len(in.chain) == 0 {
 		return bytes.Clone(base.state), nil
@@ -214,7 +214,7 @@ func (in *restoreReceiver) joinDeltas(base int64) ([]byte, error) {
 	}
 	joined, ok, err := delta.Join(base, deltas, hawser.MaxStateSize)
 	if err == nil && !ok {
-		err = errors.New("they change too much to be one")
+		err = errors.New("the deltas are too large to be combined")
 	}
 	return joined, err
 }

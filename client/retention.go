@@ -46,7 +46,7 @@ type EffectiveRetention struct {
 // the call should be repeated.
 func (c *Client) SetRetention(ctx context.Context, prefix string, rules hawser.Retention, opts ...RetentionOption) (Pruning, error) {
 	if rules.KeepWithin < 0 {
-		return Pruning{}, &hawser.Error{Code: hawser.CodeInvalid, Op: "set retention", Key: prefix, Msg: "KeepWithin is negative"}
+		return Pruning{}, &hawser.Error{Code: hawser.CodeInvalid, Op: "set retention", Key: prefix, Msg: "KeepWithin must not be negative"}
 	}
 	return c.setRetention(ctx, "set retention", prefix, wire.RulesToProto(rules), opts)
 }

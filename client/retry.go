@@ -311,7 +311,7 @@ func (cl *call) result(ctx context.Context) error {
 	msg := fmt.Sprintf("not executed in %d attempts", cl.attempts)
 	if foreign, _ := cl.conn.router.foreignEndpoints(); len(foreign) > 0 {
 		code = hawser.CodeUnavailable // the other endpoints do not respond
-		msg += "; not asked, because they belong to another cluster: " + strings.Join(foreign, ", ")
+		msg += "; skipped endpoints of another cluster: " + strings.Join(foreign, ", ")
 	} else if !cl.responded && code == hawser.CodeUnavailable {
 		msg = "no node answers; is the cluster running? The call was " + msg
 	}
@@ -333,11 +333,11 @@ func (cl *call) unknown(cause error) error {
 	if cl.kind == deduplicated {
 		return &hawser.UnknownOutcomeError{RequestID: cl.id, Err: cause}
 	}
-	advice := "look at the members before you repeat it"
+	advice := "check the member list before you retry"
 	if cl.kind == idempotent {
-		advice = "to repeat it does no harm"
+		advice = "it is safe to retry"
 	}
-	return &hawser.Error{Code: hawser.CodeOutcomeUnknown, Op: cl.op, Key: cl.key, Msg: "it may have been executed; " + advice, Err: cause}
+	return &hawser.Error{Code: hawser.CodeOutcomeUnknown, Op: cl.op, Key: cl.key, Msg: "the call may have been executed; " + advice, Err: cause}
 }
 
 // errorClass is the classification of one attempt's error.

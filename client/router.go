@@ -20,7 +20,7 @@ import (
 // ones.
 const maxHinted = 8
 
-var errClosed error = &hawser.Error{Code: hawser.CodeCanceled, Op: "client", Msg: "is closed"}
+var errClosed error = &hawser.Error{Code: hawser.CodeCanceled, Op: "client", Msg: "the client is closed"}
 
 // router chooses the endpoint of each attempt. It prefers the leader if that is known and
 // connected, and tries recently failed endpoints last.

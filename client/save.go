@@ -112,7 +112,7 @@ func (o *writeOptions) checkID(kind hawser.RequestKind, agent hawser.AgentID) er
 	}
 	return &hawser.Error{
 		Code: hawser.CodeInvalid, Op: kind.String(), Key: agent.String(),
-		Msg: fmt.Sprintf("the request id is of a %s of %q", o.id.Kind, o.id.Agent),
+		Msg: fmt.Sprintf("the request ID belongs to a %s of %q", o.id.Kind, o.id.Agent),
 	}
 }
 
@@ -197,7 +197,7 @@ func checkSaved(out *outgoingState, agent hawser.AgentID, id hawser.RequestID, v
 	}
 	return &hawser.UnknownOutcomeError{RequestID: id, Err: &hawser.Error{
 		Code: hawser.CodeCorrupt, Op: "save", Key: agent.String(),
-		Msg: fmt.Sprintf("the node answered with version %d of %q with SHA-256 %s, sent was %s", v.Number, v.Agent, v.SHA256, out.hash),
+		Msg: fmt.Sprintf("the node returned version %d of %q with SHA-256 %s, but the client sent %s", v.Number, v.Agent, v.SHA256, out.hash),
 	}}
 }
 

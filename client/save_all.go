@@ -104,12 +104,12 @@ func (c *Client) newJointSave(saves []Saving) (*jointSave, error) {
 		return nil, hawser.Errorf(hawser.CodeInvalid, "save all", "", format, args...)
 	}
 	if n := len(saves); n == 0 || n > hawser.MaxSaves {
-		return refuse("%d agents, 1 to %d are possible", n, hawser.MaxSaves)
+		return refuse("got %d agents, expected 1 to %d", n, hawser.MaxSaves)
 	}
 	j, agents, named := &jointSave{client: c}, map[hawser.AgentID]bool{}, 0
 	for _, s := range saves {
 		if s.target == nil {
-			return refuse("a save of nothing; make it with SaveOf")
+			return refuse("a save is the zero value; create it with SaveOf")
 		}
 		a, fence, err := s.target.saver()
 		if err != nil {
@@ -127,9 +127,9 @@ func (c *Client) newJointSave(saves []Saving) (*jointSave, error) {
 		}
 		switch {
 		case a.client != c:
-			return refuse("the handle of agent %q is of another client", a.id)
+			return refuse("the handle of agent %q belongs to another client", a.id)
 		case agents[a.id]:
-			return refuse("agent %q is saved twice", a.id)
+			return refuse("agent %q appears twice", a.id)
 		}
 		if p.o.id != nil {
 			named++
@@ -142,7 +142,7 @@ func (c *Client) newJointSave(saves []Saving) (*jointSave, error) {
 		j.parts = append(j.parts, p)
 	}
 	if j.repeat = named > 0; named > 0 && named < len(j.parts) {
-		return refuse("%d of %d saves have a request id; give a request id to every save or to none", named, len(j.parts))
+		return refuse("%d of %d saves have a request ID; give a request ID to every save or to none", named, len(j.parts))
 	}
 	return j, nil
 }
@@ -235,7 +235,7 @@ func (j *jointSave) prepare(req *hawserv1.SaveAllRequest) (size int, err error) 
 	}
 	if size > hawser.MaxSavesSize {
 		return size, hawser.Errorf(hawser.CodeTooLarge, "save all", "",
-			"the states have %d bytes as they are sent, the limit is %d; use a transaction", size, hawser.MaxSavesSize)
+			"the encoded states have %d bytes, the limit is %d; use a transaction", size, hawser.MaxSavesSize)
 	}
 	return size, nil
 }

@@ -85,7 +85,7 @@ func (p *partsStream) send(m *hawserv1.SavePartsRequest) error {
 			if early.GetRepeated() {
 				p.early = early
 			}
-			err = errors.New("the node answered before the end of the request")
+			err = errors.New("the node responded before the whole request was sent")
 		}
 	}
 	if err == nil {

@@ -168,7 +168,7 @@ func (s *Sender) openSession(ctx context.Context) error {
 		case openings < maxSessionOpens && (errors.Is(err, hawser.ErrRequestExpired) || errors.Is(err, hawser.ErrWrongGeneration)):
 			continue // the client's clock estimate or generation was stale
 		case errors.Is(err, hawser.ErrOutcomeUnknown): // only the session's outcome; no message was sent
-			return &hawser.Error{Code: hawser.CodeUnavailable, Op: "send", Key: session.String(), Msg: "nothing was sent: no session could be opened", Err: errors.New(err.Error())}
+			return &hawser.Error{Code: hawser.CodeUnavailable, Op: "send", Key: session.String(), Msg: "nothing was sent: failed to open a session", Err: errors.New(err.Error())}
 		}
 		return err
 	}

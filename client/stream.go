@@ -90,7 +90,7 @@ func follow[Q, M any, P message[M]](ctx context.Context, cl *call, open opener[Q
 		if err == nil && broken != nil {
 			err = &hawser.Error{
 				Code: hawser.CodeOf(wire.FromStatus(broken)), Op: cl.op, Key: cl.key,
-				Msg: "the answer broke off", Err: joinCause(ctx.Err(), wire.FromStatus(broken)),
+				Msg: "the response was interrupted", Err: joinCause(ctx.Err(), wire.FromStatus(broken)),
 			}
 		}
 		if err != nil && !left {
@@ -106,7 +106,7 @@ func sleepJitter(ctx context.Context) { async.Sleep(ctx, rand.N(firstBackoff)) }
 // endOf converts io.EOF before a stream's first message into an Unavailable error.
 func endOf(err error) error {
 	if errors.Is(err, io.EOF) {
-		return status.Error(codes.Unavailable, "the node sent nothing")
+		return status.Error(codes.Unavailable, "the node sent no response")
 	}
 	return err
 }

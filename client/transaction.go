@@ -136,9 +136,9 @@ func (c *Client) newInitiator(ctx context.Context, t Txn) (*initiator, error) {
 	}
 	switch n := len(t.Participants); {
 	case n == 0 || n > hawser.MaxParticipants:
-		return refuse(hawser.CodeInvalid, "%d participants, 1 to %d are possible", n, hawser.MaxParticipants)
+		return refuse(hawser.CodeInvalid, "got %d participants, expected 1 to %d", n, hawser.MaxParticipants)
 	case t.Timeout < 0 || t.Timeout > hawser.MaxTxnTimeout:
-		return refuse(hawser.CodeInvalid, "a timeout of %s, at most %s are possible", t.Timeout, hawser.MaxTxnTimeout)
+		return refuse(hawser.CodeInvalid, "the timeout is %s, but must be between 0 and %s", t.Timeout, hawser.MaxTxnTimeout)
 	}
 	x.request = &hawserv1.TransactRequest{Id: wire.TxnIDToProto(x.id), Manual: t.Decide != nil}
 	size := 0
@@ -152,7 +152,7 @@ func (c *Client) newInitiator(ctx context.Context, t Txn) (*initiator, error) {
 		x.request.Participants = append(x.request.Participants, &hawserv1.TransactionTask{Agent: wire.AgentToProto(agent), Payload: task.Payload})
 	}
 	if size > hawser.MaxTxnPayload {
-		return refuse(hawser.CodeTooLarge, "its payloads have %d bytes, %d are possible", size, hawser.MaxTxnPayload)
+		return refuse(hawser.CodeTooLarge, "the payloads have %d bytes, the limit is %d", size, hawser.MaxTxnPayload)
 	}
 	if x.deadlineFixed = !t.Deadline.IsZero(); x.deadlineFixed {
 		x.setDeadline(t.Deadline)

@@ -46,7 +46,7 @@ func checkNumber(op string, agent hawser.AgentID, number uint64) error {
 	if number != 0 {
 		return nil
 	}
-	return &hawser.Error{Code: hawser.CodeInvalid, Op: op, Key: agent.String(), Msg: "needs the number of a version; they count from 1"}
+	return &hawser.Error{Code: hawser.CodeInvalid, Op: op, Key: agent.String(), Msg: "a version number is required; numbers start at 1"}
 }
 
 func (a *Agent) sendRollback(ctx context.Context, number uint64, o *writeOptions, id hawser.RequestID, repeat bool) (hawser.Version, error) {
@@ -76,7 +76,7 @@ func checkCreated(id hawser.RequestID, v hawser.Version) error {
 		return nil
 	}
 	return &hawser.UnknownOutcomeError{RequestID: id, Err: hawser.Errorf(hawser.CodeCorrupt, id.Kind.String(), id.Agent.String(),
-		"the node answered with version %d of %q", v.Number, v.Agent)}
+		"the node unexpectedly returned version %d of %q", v.Number, v.Agent)}
 }
 
 // Fork creates an agent in the same namespace, and returns its first version. That version has the
@@ -174,7 +174,7 @@ func (a *Agent) RemoveVersions(ctx context.Context, versions ...uint64) error {
 		return a.err
 	}
 	if len(versions) == 0 || len(versions) > hawser.MaxRemoved {
-		return hawser.Errorf(hawser.CodeInvalid, "remove", a.id.String(), "names %d versions; name 1 to %d", len(versions), hawser.MaxRemoved)
+		return hawser.Errorf(hawser.CodeInvalid, "remove", a.id.String(), "got %d versions, expected 1 to %d", len(versions), hawser.MaxRemoved)
 	}
 	for _, number := range versions {
 		if err := checkNumber("remove", a.id, number); err != nil {

@@ -71,7 +71,7 @@ func (a *Agent) voteID(o *saveOptions) (id hawser.RequestID, repeat bool, err er
 		}
 	}
 	if id.Expect == nil {
-		return id, false, &hawser.Error{Code: hawser.CodeInvalid, Op: "vote", Key: a.id.String(), Msg: "it needs the number of the version on which the state is based"}
+		return id, false, &hawser.Error{Code: hawser.CodeInvalid, Op: "vote", Key: a.id.String(), Msg: "the number of the version on which the state is based is required"}
 	}
 	o.condition, o.expect = conditionVersion, *id.Expect
 	return id, repeat, nil

@@ -239,7 +239,7 @@ type Outcome struct {
 // *hawser.UnknownOutcomeError. It does not execute the write.
 func (c *Client) Outcome(ctx context.Context, id hawser.RequestID) (Outcome, error) {
 	if id.Kind < hawser.RequestSave || id.Kind > hawser.RequestFork || id.Agent.IsZero() {
-		return Outcome{}, &hawser.Error{Code: hawser.CodeInvalid, Op: "outcome", Msg: "the request id is of no kind that this client knows"}
+		return Outcome{}, &hawser.Error{Code: hawser.CodeInvalid, Op: "outcome", Msg: "the request ID has an unknown kind"}
 	}
 	return c.outcome(ctx, id)
 }
@@ -277,6 +277,6 @@ func (c *Client) outcome(ctx context.Context, id hawser.RequestID) (Outcome, err
 func unknownAnswer(op string, agent hawser.AgentID) error {
 	return &hawser.Error{
 		Code: hawser.CodeInternal, Op: op, Key: agent.String(),
-		Msg: "the node's answer is not one that this client knows; use a newer client",
+		Msg: "unrecognized response from the node; upgrade the client",
 	}
 }

@@ -58,8 +58,8 @@ func TestRoutes_RefuseEmptyAndAmbiguousBodies(t *testing.T) {
 			}
 		}
 		for body, want := range map[string]string{
-			"{" + key + "}}": "more after", "{" + key + "}]": "more after", "{" + key + "," + key + "}": "twice",
-			"\ufeff{" + key + "," + strings.Replace(strings.ToUpper(key), "NULL", "null", 1) + "}": "twice", "{\"J\xf6rg\":1}": "not UTF-8",
+			"{" + key + "}}": "data after the value", "{" + key + "}]": "data after the value", "{" + key + "," + key + "}": "duplicate key",
+			"\ufeff{" + key + "," + strings.Replace(strings.ToUpper(key), "NULL", "null", 1) + "}": "duplicate key", "{\"J\xf6rg\":1}": "not UTF-8",
 		} {
 			if err := decodeFor(t, r, "", body); err == nil || !strings.Contains(err.Error(), want) {
 				t.Errorf("%s with the body %q: %v, want %q", name, body, err, want)

@@ -27,7 +27,7 @@ func TestInput_AbsentSettingsAndGarbledNames(t *testing.T) {
 			{"PUT", "/v1/retention", "{}", "no field is set"},
 			{"POST", "/v1/pin/a", `{"version":1}`, "is missing"},
 			{"POST", "/v1/save-all", "{\"agent\":\"a\"}\n", "is missing"},
-			{"POST", "/v1/save-all", "{\"agent\":\"a\",\"size\":1}}\nx", "more after"},
+			{"POST", "/v1/save-all", "{\"agent\":\"a\",\"size\":1}}\nx", "data after the value"},
 			{"POST", "/v1/save-all", "{\"agent\":\"J\xf6rg\",\"size\":1}\nx", "not UTF-8"},
 			{"POST", "/v1/save-all", "{\"agent\":\"J\\udcf6rg\",\"size\":1}\nx", "surrogate"},
 			{"PUT", "/v1/state/J%F6rg", "x", "not UTF-8"},

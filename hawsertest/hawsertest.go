@@ -162,7 +162,7 @@ func (c *Cluster) Leader() int {
 				return nil
 			}
 		}
-		return fmt.Errorf("no node leads")
+		return fmt.Errorf("no leader")
 	})
 	return leader
 }
@@ -260,7 +260,7 @@ func (c *Cluster) Eventually(what string, check func() error) {
 			return
 		}
 		if time.Since(began) > readyTimeout {
-			c.t.Fatalf("hawsertest: %s: not within %v: %v", what, readyTimeout, err)
+			c.t.Fatalf("hawsertest: %s: timed out after %v: %v", what, readyTimeout, err)
 		}
 		time.Sleep(min(10*time.Millisecond+time.Since(began)/10, 250*time.Millisecond)) // a long wait needs fewer checks
 	}

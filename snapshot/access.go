@@ -116,7 +116,7 @@ func (a *Archive) Access() (found Access, err error) {
 // addAccess counts an access item. It fails if header h does not allow such items.
 func (s *Summary) addAccess(h Header, item Item) error {
 	if !h.Access {
-		return corruptItem("a %s is in archives of format %d only", item.itemType(), accessFormat)
+		return corruptItem("a %s item requires archive format %d", item.itemType(), accessFormat)
 	}
 	switch item.(type) {
 	case *Token:

@@ -30,7 +30,7 @@ type Archive struct {
 func Open(r io.ReaderAt, size int64) (*Archive, error) {
 	a := &Archive{r: r}
 	if size > maxOffset {
-		return nil, corruptAt(0, "the file has %d bytes, the most is %d", size, int64(maxOffset))
+		return nil, corruptAt(0, "the file has %d bytes, the limit is %d", size, int64(maxOffset))
 	}
 	var err error
 	if a.header, a.begin, err = readHeader(r, size); err != nil {
@@ -40,7 +40,7 @@ func Open(r io.ReaderAt, size int64) (*Archive, error) {
 		return nil, err
 	}
 	if a.trailer.format != a.header.format() {
-		return nil, corruptAt(size-int64(trailerSize), "the trailer is of another format than the header")
+		return nil, corruptAt(size-int64(trailerSize), "the trailer and the header have different formats")
 	}
 	end := size - int64(trailerSize)
 	payload, next, err := readFrame(r, frameSummary, a.trailer.summary, end)
@@ -48,14 +48,14 @@ func Open(r io.ReaderAt, size int64) (*Archive, error) {
 		return nil, err
 	}
 	if next != end {
-		return nil, corruptAt(next, "bytes between the summary and the trailer")
+		return nil, corruptAt(next, "unexpected bytes between the summary and the trailer")
 	}
 	if a.summary, err = parseSummary(payload, a.trailer.summary); err != nil {
 		return nil, err
 	}
 	a.header.Continues = a.summary.continues
 	if a.work = a.trailer.summary - a.summary.WorkBytes; a.work < a.trailer.index || a.summary.WorkBytes > 0 && !a.header.Work {
-		return nil, corruptAt(a.trailer.summary, "the summary says that there is more work than can be")
+		return nil, corruptAt(a.trailer.summary, "the size of the work items in the summary is out of range")
 	}
 	index := a.trailer
 	index.summary = a.work
@@ -149,7 +149,7 @@ func (a *Archive) block(i int) ([]Entry, error) {
 		return nil, err
 	}
 	if next != b.offset+b.length {
-		return nil, corruptAt(b.offset, "a block of the table is not as long as the index says")
+		return nil, corruptAt(b.offset, "the length of a table block does not match the index")
 	}
 	return parseTable(payload, b, end, a.trailer.agents, after)
 }
@@ -167,7 +167,7 @@ func (a *Archive) Agent(id hawser.AgentID) (Entry, error) {
 		}
 		break // only the first entry can match
 	}
-	return Entry{}, &hawser.Error{Code: hawser.CodeNotFound, Op: "agent", Key: id.String(), Msg: "it is not in this archive"}
+	return Entry{}, &hawser.Error{Code: hawser.CodeNotFound, Op: "agent", Key: id.String(), Msg: "the agent is not in this archive"}
 }
 
 const (

@@ -83,7 +83,7 @@ func TestTable_LongNames(t *testing.T) {
 		namespace, name := strings.Repeat("n", maxName), fmt.Sprint(10_000+i)
 		items = append(items, &Agent{ID: hawser.AgentID{Namespace: namespace, Name: name}, Head: 1, Floor: 1})
 	}
-	if r := verify(t, open(t, pack(t, items))); r.Deleted != 3000 || len(r.Bad) != 3000 || !strings.Contains(r.Err().Error(), "no cluster takes it") {
+	if r := verify(t, open(t, pack(t, items))); r.Deleted != 3000 || len(r.Bad) != 3000 || !strings.Contains(r.Err().Error(), "a cluster would reject this item") {
 		t.Errorf("%d agents, %d bad: %.300v", r.Deleted, len(r.Bad), r.Err())
 	}
 }
@@ -122,7 +122,7 @@ func TestHostile_ManySegments(t *testing.T) {
 		t.Fatal(err)
 	}
 	err = w.Append(&Content{Segment: 1, Content: record.EncodeKeyframe([]byte("x"))})
-	if !errors.Is(err, hawser.ErrCorrupt) || !strings.Contains(err.Error(), "no reader takes") {
+	if !errors.Is(err, hawser.ErrCorrupt) || !strings.Contains(err.Error(), "readers would reject") {
 		t.Error(err)
 	}
 }

@@ -86,7 +86,7 @@ func (s *dependencyTracker) end(section span) ([]span, error) {
 	slices.SortFunc(needs, func(a, b span) int { return cmp.Compare(a.offset, b.offset) })
 	needs = slices.Compact(needs)
 	if len(needs) > maxNeeds {
-		return nil, corruptItem("an agent shares contents with %d others, the most is %d", len(needs), maxNeeds)
+		return nil, corruptItem("an agent shares contents with %d other agents, the limit is %d", len(needs), maxNeeds)
 	}
 	return needs, nil
 }
@@ -106,7 +106,7 @@ func (s *dependencyTracker) resolve(needs []span, segment uint64, position uint3
 			}
 		}
 		if len(holders) == 0 || next <= position {
-			return nil, corruptItem("content %d of segment %d is needed, but no agent brought it", position, segment)
+			return nil, corruptItem("content %d of segment %d is referenced, but no earlier agent contains it", position, segment)
 		}
 		segment, position = holders[0].parent, holders[0].parentPosition
 	}

@@ -94,15 +94,15 @@ func parseFrameHeader(head []byte, offset, end int64) (frameInfo, error) {
 	stored, unpacked := binary.BigEndian.Uint32(head[4:]), binary.BigEndian.Uint32(head[8:])
 	switch {
 	case h.encoding != rawFrame && h.encoding != zstdFrame:
-		return h, corruptAt(offset, "a frame of an unknown encoding")
+		return h, corruptAt(offset, "a frame has an unknown encoding")
 	case head[2] != 0 || head[3] != 0:
-		return h, corruptAt(offset, "a frame with unknown flags")
+		return h, corruptAt(offset, "a frame has unknown flags")
 	case unpacked == 0 || unpacked > maxFrame:
-		return h, corruptAt(offset, "a frame of %d bytes, the most is %d", unpacked, maxFrame)
+		return h, corruptAt(offset, "a frame has %d bytes, the limit is %d", unpacked, maxFrame)
 	case h.encoding == rawFrame && stored != unpacked, h.encoding == zstdFrame && stored >= unpacked, stored == 0:
-		return h, corruptAt(offset, "a frame of %d bytes says that it holds %d", stored, unpacked)
+		return h, corruptAt(offset, "a frame of %d bytes declares an impossible uncompressed size of %d", stored, unpacked)
 	case frameHeader+int64(stored) > end:
-		return h, corruptAt(offset, "a frame of %d bytes, but only %d are left for it", frameHeader+int64(stored), end)
+		return h, corruptAt(offset, "a frame has %d bytes, but only %d remain", frameHeader+int64(stored), end)
 	}
 	h.stored, h.unpacked = int(stored), int(unpacked)
 	return h, nil
@@ -121,7 +121,7 @@ func (h frameInfo) open(head []byte, offset int64, stored []byte) ([]byte, error
 	}
 	out := make([]byte, h.unpacked)
 	if err := zframe.Unpack(out, stored); err != nil {
-		return nil, corruptAt(offset, "a frame: %w", err)
+		return nil, corruptAt(offset, "invalid frame: %w", err)
 	}
 	return out, nil
 }
@@ -135,7 +135,7 @@ func readFrame(r io.ReaderAt, kind frameKind, offset, end int64) (payload []byte
 	}
 	next = offset + h.length()
 	if h.kind != kind {
-		return nil, next, corruptAt(offset, "a %s where a %s should be", h.kind, kind)
+		return nil, next, corruptAt(offset, "unexpected %s, expected the %s", h.kind, kind)
 	}
 	stored := make([]byte, h.stored)
 	if err := readAt(r, stored, offset+frameHeader); err != nil {
@@ -147,7 +147,7 @@ func readFrame(r io.ReaderAt, kind frameKind, offset, end int64) (payload []byte
 
 func readFrameHeader(r io.ReaderAt, offset, end int64) (frameInfo, []byte, error) {
 	if end-offset < minFrame {
-		return frameInfo{}, nil, corruptAt(offset, "only %d bytes are left for a frame", end-offset)
+		return frameInfo{}, nil, corruptAt(offset, "only %d bytes remain for a frame", end-offset)
 	}
 	head := make([]byte, frameHeader)
 	if err := readAt(r, head, offset); err != nil {
@@ -173,19 +173,19 @@ func readAt(r io.ReaderAt, b []byte, offset int64) error {
 func (k frameKind) String() string {
 	switch k {
 	case frameCluster:
-		return "frame of the cluster"
+		return "cluster frame"
 	case frameAgent:
-		return "frame of an agent"
+		return "agent frame"
 	case frameTable:
-		return "frame of the table"
+		return "table frame"
 	case frameIndex:
-		return "frame of the index"
+		return "index frame"
 	case frameSummary:
 		return "summary"
 	case frameWork:
-		return "frame of the agents' work"
+		return "work frame"
 	}
-	return fmt.Sprintf("frame of the unknown kind %d", uint8(k))
+	return fmt.Sprintf("frame of unknown kind %d", uint8(k))
 }
 
 // corruptAt returns a corruption error that includes a file offset.

@@ -88,17 +88,17 @@ func readHeader(r io.ReaderAt, size int64) (Header, int64, error) {
 		return Header{}, 0, corruptAt(0, "the file is empty")
 	}
 	if len(b) < len(magic) || string(b[:len(magic)]) != magic {
-		return Header{}, 0, corruptAt(0, "this is not an archive of Hawser: it does not begin with the right 8 bytes")
+		return Header{}, 0, corruptAt(0, "not a Hawser archive: the first 8 bytes are not the archive signature")
 	}
 	if len(b) < minHeader {
-		return Header{}, 0, corruptAt(int64(len(b)), "the file ends within its header")
+		return Header{}, 0, corruptAt(int64(len(b)), "the file is truncated within its header")
 	}
 	if format := binary.BigEndian.Uint16(b[8:]); format < Format || format > accessFormat {
 		return Header{}, 0, newerFormat(format)
 	}
 	length := binary.BigEndian.Uint32(b[12:])
 	if length < minHeader+4 || int64(length) > int64(len(b)) {
-		return Header{}, 0, corruptAt(12, "the header cannot be %d bytes long", length)
+		return Header{}, 0, corruptAt(12, "invalid header length %d", length)
 	}
 	h, err := parseHeader(b[:length])
 	return h, int64(length), err
@@ -106,7 +106,7 @@ func readHeader(r io.ReaderAt, size int64) (Header, int64, error) {
 
 func newerFormat(format uint16) error {
 	return hawser.Errorf(hawser.CodeUnimplemented, "archive", "",
-		"it has format %d, this program knows formats up to %d; use a newer hawser", format, accessFormat)
+		"the archive has format %d, but this program supports formats up to %d; use a newer hawser", format, accessFormat)
 }
 
 // parseHeader decodes the header that b holds in full.
@@ -127,12 +127,12 @@ func parseHeader(b []byte) (Header, error) {
 	f.Int63(&created)
 	h.CreatedAt = time.Unix(0, created).UTC()
 	f.String(&h.Namespace, &h.Prefix)
-	f.check(h.Namespace == "" || validName(h.Namespace), "its namespace is not valid")
-	f.check(h.Prefix == "" || h.Namespace != "" && validName(h.Prefix), "its prefix is not valid")
-	f.check(h.Whole() || !h.Access, "only an archive of all namespaces holds tokens and rules")
-	f.check(f.atEnd(), "bytes follow it")
+	f.check(h.Namespace == "" || validName(h.Namespace), "invalid namespace")
+	f.check(h.Prefix == "" || h.Namespace != "" && validName(h.Prefix), "invalid prefix")
+	f.check(h.Whole() || !h.Access, "only an archive of all namespaces can contain tokens and rules")
+	f.check(f.atEnd(), "trailing bytes")
 	if f.Bad() {
-		return Header{}, corruptAt(minHeader, "the header: %s", f.failure())
+		return Header{}, corruptAt(minHeader, "invalid header: %s", f.failure())
 	}
 	return h, nil
 }
@@ -184,7 +184,7 @@ func readTrailer(r io.ReaderAt, header, size int64) (trailer, error) {
 }
 
 func errTruncated(size int64) error {
-	return corruptAt(size, "the file ends without a trailer: it was cut short, or is still being written")
+	return corruptAt(size, "the file has no trailer: it was truncated, or is still being written")
 }
 
 func parseTrailer(b []byte, header, size int64) (trailer, error) {
@@ -198,7 +198,7 @@ func parseTrailer(b []byte, header, size int64) (trailer, error) {
 	}
 	t := trailer{format: binary.BigEndian.Uint16(body)}
 	if t.format < Format || t.format > accessFormat || binary.BigEndian.Uint16(body[2:]) != 0 {
-		return trailer{}, corruptAt(at, "the trailer is of an unknown format")
+		return trailer{}, corruptAt(at, "the trailer has an unknown format")
 	}
 	for i, field := range []*int64{&t.agents, &t.table, &t.index, &t.summary, &t.size} {
 		*field = int64(binary.BigEndian.Uint64(body[4+8*i:]))
@@ -206,7 +206,7 @@ func parseTrailer(b []byte, header, size int64) (trailer, error) {
 	copy(t.sha[:], body[4+5*8:])
 	switch {
 	case t.size != size:
-		return trailer{}, corruptAt(at, "the file has %d bytes, but should have %d", size, t.size)
+		return trailer{}, corruptAt(at, "the file has %d bytes, expected %d", size, t.size)
 	case t.agents < header || t.table < t.agents || t.index < t.table || t.summary < t.index || t.summary >= at:
 		return trailer{}, corruptAt(at, "the offsets in the trailer are not in order")
 	}

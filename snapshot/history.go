@@ -48,7 +48,7 @@ const (
 	// needs. A segment counts as segmentWeight contents.
 	maxContents    = 1 << 25
 	segmentWeight  = 8
-	tooManyInIndex = "more than %d contents, of which a segment counts as %d,"
+	tooManyInIndex = "more than %d contents (each segment counts as %d)"
 )
 
 // History reads the agent's section and the sections that it shares contents with. If a section is
@@ -88,7 +88,7 @@ func (a *Archive) history(e Entry, c *cache, damaged func(offset int64, err erro
 		}
 		h.runs = append(h.runs, runs...)
 		if total += contentsIn(runs); total > maxContents {
-			damaged(e.offset, corruptAt(e.offset, "the agent needs "+tooManyInIndex+" of others", maxContents, segmentWeight))
+			damaged(e.offset, corruptAt(e.offset, "the agent needs "+tooManyInIndex+" from other agents", maxContents, segmentWeight))
 			break
 		}
 	}
@@ -252,7 +252,7 @@ func (h *History) path(segment uint64, position uint32) ([]chainLink, error) {
 			segment, position = r.parent, r.parentPosition
 		}
 	}
-	return nil, corruptItem("content %d of segment %d is not within %d of a keyframe", position, segment, record.MaxChain)
+	return nil, corruptItem("content %d of segment %d is more than %d deltas from a keyframe", position, segment, record.MaxChain)
 }
 
 // Agent returns the agent's item, or the zero value if the item is damaged.
@@ -304,9 +304,9 @@ func (h *History) Version(number uint64) (*Version, error) {
 		}
 	}
 	if h.damage != nil {
-		return nil, fmt.Errorf("version %d is not in what is left: %w", number, h.damage)
+		return nil, fmt.Errorf("version %d is not in the readable part of the archive: %w", number, h.damage)
 	}
 	return nil, &hawser.Error{
-		Code: hawser.CodeNotFound, Op: "version", Key: hawser.VersionRef{Agent: h.entry.ID, Number: number}.String(), Msg: "it is not in this archive",
+		Code: hawser.CodeNotFound, Op: "version", Key: hawser.VersionRef{Agent: h.entry.ID, Number: number}.String(), Msg: "the version is not in this archive",
 	}
 }

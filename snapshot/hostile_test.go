@@ -294,7 +294,7 @@ func TestHostile_Names(t *testing.T) {
 		s := f.section(agent)
 		f.table(encodeTable([]Entry{{ID: agent.ID, Head: 1, offset: s.offset, length: s.length}}), key(agent.ID), 1, s.length)
 		err := openAndVerify(t, f.end(Summary{Deleted: 1, StoredBytes: s.length}))
-		if good != strings.Contains(err.Error(), "no cluster takes it") || !strings.Contains(err.Error(), "name") {
+		if good != strings.Contains(err.Error(), "a cluster would reject this item") || !strings.Contains(err.Error(), "name") {
 			t.Errorf("%.20q: %v", name, err)
 		}
 	}
@@ -324,7 +324,7 @@ func TestHostile_Cycles(t *testing.T) {
 		{segment: 1, parent: 2, parentPosition: 1, first: 1, from: 1, contents: []itemPos{1}},
 		{segment: 2, parent: 1, parentPosition: 1, first: 1, from: 1, contents: []itemPos{1}},
 	}}
-	if _, err := h.path(1, 1); !errors.Is(err, hawser.ErrCorrupt) || !strings.Contains(err.Error(), "not within 65") {
+	if _, err := h.path(1, 1); !errors.Is(err, hawser.ErrCorrupt) || !strings.Contains(err.Error(), "more than 65 deltas") {
 		t.Error(err)
 	}
 }
@@ -370,7 +370,7 @@ func allocates(f func()) uint64 {
 func TestHostile_OtherFormats(t *testing.T) {
 	file := small(t)
 	zip := "PK\x03\x04 and so on, a zip file"
-	if _, err := Open(strings.NewReader(zip), int64(len(zip))); !errors.Is(err, hawser.ErrCorrupt) || !strings.Contains(err.Error(), "not an archive") {
+	if _, err := Open(strings.NewReader(zip), int64(len(zip))); !errors.Is(err, hawser.ErrCorrupt) || !strings.Contains(err.Error(), "not a Hawser archive") {
 		t.Error(err)
 	}
 	newer := bytes.Clone(file)

@@ -63,12 +63,12 @@ func (x *indexReader) frame(payload []byte, at int64) error {
 		f.Uint(&b.agents)
 		f.Int63(&sections)
 		_, ok := splitKey(b.first)
-		f.check(ok, "a name is not valid")
-		f.check(b.first > x.next.first, "its names are not in order")
-		f.check(b.length >= minFrame && b.length <= x.t.index-b.offset, "a block is not within the table")
-		f.check(sections <= x.t.table-b.sections && b.agents > 0 && b.agents <= uint64(sections)/minFrame, "sections are not before the table")
+		f.check(ok, "invalid agent name")
+		f.check(b.first > x.next.first, "agent names are not sorted")
+		f.check(b.length >= minFrame && b.length <= x.t.index-b.offset, "a block is outside the table")
+		f.check(sections <= x.t.table-b.sections && b.agents > 0 && b.agents <= uint64(sections)/minFrame, "a block's sections do not fit before the table")
 		if f.Bad() {
-			return corruptAt(at, "the index: %s", f.failure())
+			return corruptAt(at, "invalid index: %s", f.failure())
 		}
 		x.blocks = append(x.blocks, b)
 		x.next = block{first: b.first, offset: b.offset + b.length, sections: b.sections + sections}
@@ -98,25 +98,25 @@ func encodeTable(entries []Entry) []byte {
 func parseTable(payload []byte, b block, sections, first int64, after string) ([]Entry, error) {
 	f := decoder(payload)
 	n := f.Count(6)
-	f.check(uint64(n) == b.agents, "the index says another number of agents")
+	f.check(uint64(n) == b.agents, "the number of agents does not match the index")
 	entries := make([]Entry, 0, n)
 	before, newest, at, names := "", int64(0), b.sections, 0
 	for i := 0; i < n && !f.Bad(); i++ {
 		e, k := f.entry(before, newest, at, first)
 		names += len(k)
-		f.check(names <= maxBlockKeys, "its names are too long")
-		f.check(i > 0 || k == b.first, "the index says another first agent")
-		f.check(e.length >= minFrame && e.length <= sections-at, "a section is not where the index says")
+		f.check(names <= maxBlockKeys, "agent names are too long")
+		f.check(i > 0 || k == b.first, "the first agent does not match the index")
+		f.check(e.length >= minFrame && e.length <= sections-at, "a section is outside the range given in the index")
 		entries, before, at = append(entries, e), k, at+e.length
 		if e.Versions > 0 {
 			newest = millis(e.Newest)
 		}
 	}
-	f.check(f.atEnd(), "bytes follow its entries")
-	f.check(at == sections, "its sections do not end where the index says")
-	f.check(after == "" || before < after, "the next block does not continue it")
+	f.check(f.atEnd(), "trailing bytes after the entries")
+	f.check(at == sections, "the end of the sections does not match the index")
+	f.check(after == "" || before < after, "the last agent does not sort before the next block")
 	if f.Bad() {
-		return nil, corruptAt(b.offset, "the table: %s", f.failure())
+		return nil, corruptAt(b.offset, "invalid table: %s", f.failure())
 	}
 	return entries, nil
 }

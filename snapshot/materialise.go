@@ -71,12 +71,12 @@ func (h *History) apply(at cachedState, s chainLink) ([]byte, error) {
 	}
 	if c.Kind == record.Keyframe {
 		if at.segment != 0 {
-			return nil, corruptItem("a keyframe within a chain")
+			return nil, corruptItem("unexpected keyframe within a chain")
 		}
 		return c.Decode(hawser.MaxStateSize)
 	}
 	if at.segment == 0 {
-		return nil, corruptItem("a chain that does not start with a keyframe")
+		return nil, corruptItem("a chain does not start with a keyframe")
 	}
 	ops, err := c.Decode(math.MaxInt64)
 	if err != nil {
@@ -100,10 +100,10 @@ func (h *History) load(s chainLink) (record.Content, error) {
 	}
 	c, ok := item.(*Content)
 	if !ok || c.Segment != s.segment || c.Position != s.position {
-		return record.Content{}, corruptItem("it is not where it was")
+		return record.Content{}, corruptItem("the content is no longer at its indexed position")
 	}
 	if c.Parts > maxStateParts {
-		return record.Content{}, corruptItem("it has %d parts, the most is %d", c.Parts, maxStateParts)
+		return record.Content{}, corruptItem("the content has %d parts, the limit is %d", c.Parts, maxStateParts)
 	}
 	for i := range c.Parts {
 		item, _, err := scan.nextItem()

@@ -64,7 +64,7 @@ func (s *scanner) nextEncoded() ([]byte, itemPos, error) {
 	n, k := binary.Uvarint(s.payload[s.at:])
 	if k <= 0 || n == 0 || n > uint64(len(s.payload)-s.at-k) {
 		s.at = len(s.payload)
-		return nil, p, corruptAt(s.frame, "the frame's items do not fit into it")
+		return nil, p, corruptAt(s.frame, "an item extends past the end of its frame")
 	}
 	from := s.at + k
 	s.at = from + int(n)

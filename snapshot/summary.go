@@ -96,7 +96,7 @@ func parseSummary(b []byte, offset int64) (Summary, error) {
 		if tag == 0 {
 			break
 		}
-		f.check(tag > last, "its numbers are not in order")
+		f.check(tag > last, "tags are not sorted")
 		last = tag
 		switch tag {
 		case tagContentBytes:
@@ -118,9 +118,9 @@ func parseSummary(b []byte, offset int64) (Summary, error) {
 			}
 		}
 	}
-	f.check(f.uvarint() == 0 && f.atEnd(), "bytes follow it")
+	f.check(f.uvarint() == 0 && f.atEnd(), "trailing bytes")
 	if f.Bad() {
-		return Summary{}, corruptAt(offset, "the summary: %s", f.failure())
+		return Summary{}, corruptAt(offset, "invalid summary: %s", f.failure())
 	}
 	return s, nil
 }

@@ -92,21 +92,21 @@ func (f *fields) entry(before string, newest, offset, first int64) (e Entry, k s
 	shared := f.smallNumber(maxKey)
 	f.String(&suffix)
 	if shared > len(before) {
-		f.check(false, "a name is longer than the one that it continues")
+		f.check(false, "the shared prefix of a name is longer than the previous name")
 		return e, ""
 	}
 	k = before[:shared] + suffix
 	var ok bool
 	e.ID, ok = splitKey(k)
-	f.check(ok, "a name is not valid")
-	f.check(k > before, "its names are not in order")
+	f.check(ok, "invalid agent name")
+	f.check(k > before, "agent names are not sorted")
 	e.offset = offset
 	f.Int63(&e.length)
 	e.Head = f.uvarint()
 	below := f.uvarint()
-	f.check(e.Head > 0 && below <= e.Head, "the numbers of an agent are not in order")
+	f.check(e.Head > 0 && below <= e.Head, "an agent has inconsistent version numbers")
 	e.Live, e.Versions = e.Head-below, f.uvarint()
-	f.check((e.Live == 0) == (e.Versions == 0) && e.Versions <= e.Live, "an agent cannot have so many versions")
+	f.check((e.Live == 0) == (e.Versions == 0) && e.Versions <= e.Live, "an agent has an impossible number of versions")
 	if e.Versions > 0 {
 		f.Int63(&e.ContentBytes)
 		at := newest + f.varint()
@@ -126,7 +126,7 @@ const maxExtensions = 64
 func (f *fields) needs(offset, first int64) []span {
 	n := f.smallNumber(maxNeeds)
 	if n == 0 || n > len(f.Buffer())/2 {
-		f.check(n == 0, "it is cut short")
+		f.check(n == 0, "the list of dependencies is truncated")
 		return nil
 	}
 	spans := make([]span, n)
@@ -135,7 +135,7 @@ func (f *fields) needs(offset, first int64) []span {
 		var back, length int64
 		f.Int63(&back, &length)
 		at := offset - back
-		f.check(back > 0 && at >= end && length >= minFrame && length <= back, "what an agent needs is not before it")
+		f.check(back > 0 && at >= end && length >= minFrame && length <= back, "an agent depends on a section that does not precede it")
 		spans[i], end = span{at, length}, at+length
 	}
 	return spans
@@ -162,7 +162,7 @@ func (f *fields) smallNumber(limit uint32) int {
 // timeFromMillis converts Unix milliseconds to a time, and fails if they are out of range.
 func (f *fields) timeFromMillis(millis int64) time.Time {
 	if millis < 0 || millis > maxMillis {
-		f.check(false, "it holds an absurd time")
+		f.check(false, "a time is out of range")
 		return time.Time{}
 	}
 	return time.UnixMilli(millis).UTC()
@@ -218,7 +218,7 @@ func (t *tableWriter) flush() {
 func (t *tableWriter) end() ([][]byte, error) {
 	t.flush()
 	if t.indexed > maxIndex {
-		return nil, corruptItem("an index of %d bytes, the most is %d: there are too many agents for one archive", t.indexed, maxIndex)
+		return nil, corruptItem("the index has %d bytes, the limit is %d: too many agents for one archive", t.indexed, maxIndex)
 	}
 	return t.index, nil
 }

@@ -37,7 +37,7 @@ func (s *sectionChecker) add(item Item) error {
 	switch item := item.(type) {
 	case *Agent:
 		if s.agent != nil {
-			return corruptItem("a second agent, %s, where the items of %s are", item.ID, s.agent.ID)
+			return corruptItem("unexpected agent %s among the items of %s", item.ID, s.agent.ID)
 		}
 		s.agent = item
 		return nil
@@ -48,7 +48,7 @@ func (s *sectionChecker) add(item Item) error {
 	case *Version:
 		return s.addVersion(item)
 	}
-	return corruptItem("a %s among the items of an agent", item.itemType())
+	return corruptItem("unexpected %s among the items of an agent", item.itemType())
 }
 
 func (s *sectionChecker) addSegment(g *Segment) error {
@@ -72,9 +72,9 @@ func (s *sectionChecker) addContent(c *Content) error {
 		return corruptItem("content %d of segment %d does not follow its segment", c.Position, c.Segment)
 	case s.content != nil && c.Position != s.content.Position+1, s.content == nil && c.Position < g.First,
 		s.content == nil && c.Position > g.First && !g.Shared:
-		return corruptItem("content %d of segment %d is not the next one", c.Position, c.Segment)
+		return corruptItem("content %d of segment %d is out of order", c.Position, c.Segment)
 	case (c.Kind == record.Keyframe) != (c.Position == g.First && g.Parent == 0):
-		return corruptItem("content %d of segment %d is a %s there", c.Position, c.Segment, c.Kind)
+		return corruptItem("content %d of segment %d must not be a %s at that position", c.Position, c.Segment, c.Kind)
 	}
 	if c.Parts == 0 {
 		if err := c.Check(hawser.MaxStateSize); err != nil {
@@ -113,9 +113,9 @@ func (s *sectionChecker) endContent() error {
 	case s.crc != c.CRC32C:
 		return corruptItem("the parts of %s have checksum %08x, expected %08x", where, s.crc, c.CRC32C)
 	case c.Encoding == record.Raw && c.Size != uint64(s.bytes):
-		return corruptItem("the parts of %s have %d bytes, but it has %d", where, s.bytes, c.Size)
+		return corruptItem("the parts of %s have %d bytes, expected %d", where, s.bytes, c.Size)
 	case c.Size > hawser.MaxStateSize:
-		return &hawser.Error{Code: hawser.CodeTooLarge, Op: "archive item", Msg: where + " is longer than a state can be"}
+		return &hawser.Error{Code: hawser.CodeTooLarge, Op: "archive item", Msg: where + " exceeds the maximum state size"}
 	}
 	return nil
 }
@@ -130,11 +130,11 @@ func (s *sectionChecker) endSegment() error {
 func (s *sectionChecker) addVersion(v *Version) error {
 	switch {
 	case s.agent == nil:
-		return corruptItem("version %d is of no agent", v.Number)
+		return corruptItem("version %d belongs to no agent", v.Number)
 	case v.Number <= s.agent.Floor || v.Number > s.agent.Live || s.version != nil && v.Number <= s.version.Number:
-		return corruptItem("version %d of %s is not the next one", v.Number, s.agent.ID)
+		return corruptItem("version %d of %s is out of order", v.Number, s.agent.ID)
 	case v.Size > hawser.MaxStateSize:
-		return hawser.Errorf(hawser.CodeTooLarge, "archive item", "", "version %d has %d bytes", v.Number, v.Size)
+		return hawser.Errorf(hawser.CodeTooLarge, "archive item", "", "version %d has %d bytes, which exceeds the maximum state size", v.Number, v.Size)
 	}
 	if err := s.endSegment(); err != nil {
 		return err
@@ -155,7 +155,7 @@ func (s *sectionChecker) end() error {
 	case s.versions != s.agent.Versions:
 		return corruptItem("%s has %d of %d versions", s.agent.ID, s.versions, s.agent.Versions)
 	case s.version != nil && s.version.Number != s.agent.Live:
-		return corruptItem("the head of %s is version %d, but the last one is %d", s.agent.ID, s.agent.Live, s.version.Number)
+		return corruptItem("the head of %s is version %d, but its last version is %d", s.agent.ID, s.agent.Live, s.version.Number)
 	}
 	return s.endSegment()
 }
@@ -185,7 +185,7 @@ func (o *orderChecker) add(item Item) error {
 	}
 	t := item.itemType()
 	if t < o.stage || t == o.stage && k <= o.last {
-		return corruptItem("a %s, %q, comes too late", t, k)
+		return corruptItem("%s %q is out of order", t, k)
 	}
 	o.stage, o.last = t, k
 	return nil
@@ -262,7 +262,7 @@ func badName(err error) error {
 	if err == nil {
 		return nil
 	}
-	return corruptItem("no cluster takes it: %v", err)
+	return corruptItem("a cluster would reject this item: %v", err)
 }
 
 func checkAgent(id hawser.AgentID) error {

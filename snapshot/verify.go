@@ -71,7 +71,7 @@ func (r *Report) Err() error {
 		if inner, ok := first.(*hawser.Error); ok && inner.Op == e.Op && inner.Err != nil { //nolint:errorlint // a wrapped error must keep its wrapper
 			first = inner.Err // avoid repeating "archive: corrupt"
 		}
-		e.Err = fmt.Errorf("the first one%s: %w", where, first)
+		e.Err = fmt.Errorf("first fault%s: %w", where, first)
 	}
 	return e
 }
@@ -147,7 +147,7 @@ func (v *verifier) clusterItem(o *orderChecker, item Item) error {
 			return err
 		}
 	default:
-		return corruptItem("a %s before the first agent", item.itemType())
+		return corruptItem("unexpected %s before the first agent", item.itemType())
 	}
 	if err := o.add(item); err != nil {
 		return err
@@ -165,7 +165,7 @@ func (v *verifier) work() error {
 		}
 		if err == nil {
 			if err = CheckNames(item); item.itemType() < typeInbox || item.itemType().isAccess() {
-				err = corruptItem("a %s among the work of agents", item.itemType())
+				err = corruptItem("unexpected %s among the work items", item.itemType())
 			}
 			v.counted.addWork(item)
 		}
@@ -187,7 +187,7 @@ func (v *verifier) block(b block, err error) error {
 		return err
 	}
 	v.damaged(b.offset, hawser.AgentID{}, err)
-	v.bad(hawser.AgentID{}, 0, 1, fmt.Errorf("%d agents are in a block of the table that is damaged: %w", b.agents, err))
+	v.bad(hawser.AgentID{}, 0, 1, fmt.Errorf("%d agents are in a damaged table block: %w", b.agents, err))
 	return nil
 }
 
@@ -307,7 +307,7 @@ func (v *verifier) compareEntry(e, got Entry, agent *Agent) {
 		e.ContentBytes == got.ContentBytes && e.Fingerprint == got.Fingerprint &&
 		millis(e.Oldest) == millis(got.Oldest) && millis(e.Newest) == millis(got.Newest)
 	if !same {
-		v.damaged(e.offset, e.ID, corruptAt(e.offset, "the table says something else of the agent than its items do"))
+		v.damaged(e.offset, e.ID, corruptAt(e.offset, "the agent's table entry does not match its items"))
 	}
 }
 
@@ -325,9 +325,9 @@ func (v *verifier) compareSummary() {
 		counted.Transactions = stated.Transactions
 	}
 	if stated != counted {
-		v.damaged(v.shared.archive.trailer.summary, hawser.AgentID{}, corruptAt(v.shared.archive.trailer.summary, "the summary counts something else than there is"))
+		v.damaged(v.shared.archive.trailer.summary, hawser.AgentID{}, corruptAt(v.shared.archive.trailer.summary, "the counts in the summary do not match the archive"))
 	}
 	if !v.report.SHA256 {
-		v.damaged(0, hawser.AgentID{}, corruptAt(0, "the file does not have the SHA-256 that its trailer states"))
+		v.damaged(0, hawser.AgentID{}, corruptAt(0, "the SHA-256 of the file does not match its trailer"))
 	}
 }

@@ -101,7 +101,7 @@ func (r *remover) raiseFloorAbove(e Entry) error {
 	}
 	agent, ok := item.(*Agent)
 	if !ok {
-		return inFrame(p, corruptItem("a section begins with a %s", item.itemType()))
+		return inFrame(p, corruptItem("a section begins with an unexpected %s", item.itemType()))
 	}
 	r.raise(Floor{agent.ID.Namespace, agent.Head, agent.Epoch})
 	return nil

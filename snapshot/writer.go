@@ -46,7 +46,7 @@ func NewWriter(w io.Writer, h Header) (*Writer, error) {
 	x.summary.continues = h.Continues
 	b := encodeHeader(h)
 	if _, err := parseHeader(b); err != nil || len(b) > maxHeader || h.Access && !h.Work {
-		return nil, &hawser.Error{Code: hawser.CodeInvalid, Op: "archive", Msg: "its header cannot be written", Err: err}
+		return nil, &hawser.Error{Code: hawser.CodeInvalid, Op: "archive", Msg: "invalid header", Err: err}
 	}
 	if err := x.write(b); err != nil {
 		return nil, err
@@ -64,7 +64,7 @@ func (w *Writer) Append(item Item) error {
 // AppendEncoded is like Append for an encoded item.
 func (w *Writer) AppendEncoded(encoded []byte) error {
 	if w.closed && w.err == nil {
-		w.err = errors.New("archive: it is closed")
+		w.err = errors.New("archive: the writer is closed")
 	}
 	if w.err == nil {
 		w.err = w.append(encoded)
@@ -80,7 +80,7 @@ func (w *Writer) append(encoded []byte) error {
 	if IsWork(encoded) {
 		err = w.beginWork(item)
 	} else if w.work > 0 {
-		err = corruptItem("a %s comes after the work of agents", item.itemType())
+		err = corruptItem("unexpected %s after the work items", item.itemType())
 	}
 	if err != nil {
 		return err
@@ -123,7 +123,7 @@ func (w *Writer) record(item Item) error {
 		return nil
 	}
 	if w.section == nil {
-		return corruptItem("a %s before the first agent", item.itemType())
+		return corruptItem("unexpected %s before the first agent", item.itemType())
 	}
 	if err := w.section.add(item); err != nil {
 		return err
@@ -152,7 +152,7 @@ func (w *Writer) record(item Item) error {
 // index adds n to the section's index weight, and fails if readers would reject the section.
 func (w *Writer) index(n int) error {
 	if w.indexed += n; w.indexed > maxContents {
-		return corruptItem("%s has "+tooManyInIndex+" which no reader takes", w.entry.ID, maxContents, segmentWeight)
+		return corruptItem("%s has "+tooManyInIndex+", which readers would reject", w.entry.ID, maxContents, segmentWeight)
 	}
 	return nil
 }
@@ -242,7 +242,7 @@ func (w *Writer) Close() error {
 // beginWork finishes the agents' part of the file when the first work item arrives.
 func (w *Writer) beginWork(item Item) error {
 	if !w.header.Work {
-		return corruptItem("a %s is in archives of format %d only", item.itemType(), workFormat)
+		return corruptItem("a %s item requires archive format %d", item.itemType(), workFormat)
 	}
 	if w.work > 0 {
 		return nil

@@ -149,5 +149,5 @@ func Answer(ctx context.Context, c *client.Client, name string, number uint64, p
 			client.Labels(cp.Version.Labels), client.ContentType(cp.Version.ContentType), client.Schema(cp.Version.Schema))
 		return err
 	}
-	return hawser.Errorf(hawser.CodeNotFound, "answer", name, "message %d is not there any more, or is no question", number)
+	return hawser.Errorf(hawser.CodeNotFound, "answer", name, "message %d is not in the inbox or is not a question", number)
 }

@@ -44,7 +44,7 @@ type SchemaError struct {
 
 // Error implements error.
 func (e *SchemaError) Error() string {
-	return fmt.Sprintf("agent %q: version %d has schema %q, and no migration leads from it to %q; run the build that wrote it, or register one",
+	return fmt.Sprintf("agent %q: version %d has schema %q, and there is no migration to schema %q; register a migration, or run the build that wrote the version",
 		e.Agent, e.Version, e.Schema, e.Want)
 }
 

@@ -323,7 +323,7 @@ func HealthHandler() http.Handler {
 	mux.HandleFunc("GET /ready", func(w http.ResponseWriter, r *http.Request) {
 		active := r.URL.Query()["active"]
 		if len(active) > 0 && !slices.Equal(active, []string{"only"}) {
-			http.Error(w, `the parameter "active" can be "only"`, http.StatusBadRequest)
+			http.Error(w, `the parameter "active" must be "only" or absent`, http.StatusBadRequest)
 			return
 		}
 		list := Running()

@@ -186,7 +186,7 @@ func (t *ownership[S]) checkHead(id hawser.TxnID, version uint64) error {
 	if version <= t.claim.Agent().Head() {
 		return nil
 	}
-	err := hawser.Errorf(hawser.CodeConflict, "participate", id.String(), "the agent has version %d, which is to be restored first", version)
+	err := hawser.Errorf(hawser.CodeConflict, "participate", id.String(), "the agent has a newer version, %d, which must be restored first", version)
 	t.quit(err)
 	return err
 }

@@ -77,7 +77,7 @@ const (
 // Each member needs a distinct instance name (client.Config.Instance).
 func RunPool[S any](ctx context.Context, c *client.Client, p Pool[S]) error {
 	if p.New == nil || p.Prefix == "" || p.Max < 0 {
-		return &hawser.Error{Code: hawser.CodeInvalid, Op: "run pool", Key: p.Prefix, Msg: "it needs a prefix, New, and a Max that is not negative"}
+		return &hawser.Error{Code: hawser.CodeInvalid, Op: "run pool", Key: p.Prefix, Msg: "Prefix and New are required, and Max must not be negative"}
 	}
 	p.TTL = cmp.Or(p.TTL, hawser.DefaultTTL)
 	if p.Logger == nil {
@@ -94,7 +94,7 @@ func RunPool[S any](ctx context.Context, c *client.Client, p Pool[S]) error {
 		case replaced.isFinal(err):
 			return fmt.Errorf("pool %q: %s: %w", p.Prefix, replacedText, err)
 		case err != nil:
-			f.Logger.Warn("pool: this process runs none of its agents", "prefix", f.Prefix, "error", err)
+			f.Logger.Warn("pool: this process cannot run any agents", "prefix", f.Prefix, "error", err)
 			async.Sleep(ctx, firstRetry)
 		}
 	}
@@ -245,7 +245,7 @@ func (f *poolRunner[S]) supervise(ctx context.Context, m *pooledAgent) {
 		if time.Since(began) > maxRetry {
 			failures = 0
 		}
-		f.Logger.Warn("pool: an agent has failed", "agent", name, "failures", failures, "error", err)
+		f.Logger.Warn("pool: agent failed", "agent", name, "failures", failures, "error", err)
 		if f.OnError != nil {
 			f.OnError(name, err)
 		}
@@ -271,7 +271,7 @@ func (f *poolRunner[S]) runOne(ctx context.Context, name string, claim *client.C
 	cfg, step := f.New(name)
 	cfg.Name, cfg.TTL = name, f.TTL
 	if step == nil {
-		return fmt.Errorf("agent %q: the pool's New has no step for it", name)
+		return fmt.Errorf("agent %q: Pool.New returned a nil step", name)
 	}
 	select {
 	case f.starting <- struct{}{}:

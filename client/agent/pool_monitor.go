@@ -52,7 +52,7 @@ func (w *poolMonitor[S]) run(ctx context.Context) error {
 			if isPermanent(err) {
 				return err
 			}
-			w.Logger.Warn("pool: its members or agents cannot be looked at; what runs goes on", "prefix", w.Prefix, "error", err)
+			w.Logger.Warn("pool: failed to list members or agents; running agents continue", "prefix", w.Prefix, "error", err)
 		}
 		timer := time.NewTimer(w.pause)
 		select {
@@ -79,7 +79,7 @@ func (w *poolMonitor[S]) join(ctx context.Context) {
 		}
 		if err != nil {
 			if ctx.Err() == nil && w.lease.Err() == nil {
-				w.Logger.Warn("pool: this process cannot be a member", "prefix", w.Prefix, "error", err)
+				w.Logger.Warn("pool: failed to join", "prefix", w.Prefix, "error", err)
 			}
 			async.Sleep(ctx, firstRetry)
 			continue

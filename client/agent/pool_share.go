@@ -78,7 +78,7 @@ func (f *poolRunner[S]) shedLoad(ctx context.Context, lease *client.Lease) error
 	part := shares(agents, append(members, poolMember{instance: me, limit: f.Max}))[me]
 	f.soft = f.Max == 0
 	f.Max, f.level = max(1, part>>f.level), 0
-	f.Logger.Warn("pool: this process was told to do less", "prefix", f.Prefix, "agents", f.Max)
+	f.Logger.Warn("pool: shedding load as requested by the supervisor", "prefix", f.Prefix, "agents", f.Max)
 	return nil
 }
 

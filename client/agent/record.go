@@ -65,7 +65,7 @@ type QuarantinedError struct {
 
 // Error implements error.
 func (e *QuarantinedError) Error() string {
-	return fmt.Sprintf("agent %q is in quarantine since %s: %s; look at %s, and end it with %s",
+	return fmt.Sprintf("agent %q has been quarantined since %s: %s; see %s, and lift the quarantine with %s",
 		e.Agent, e.Record.Last.At.UTC().Format(time.RFC3339), e.Record.Reason,
 		hawser.Suggest("hawser agent events", []string{e.Agent}).InText(), hawser.Suggest("hawser agent unquarantine", []string{e.Agent}).InText())
 }
@@ -214,7 +214,7 @@ func Release(ctx context.Context, c *client.Client, name, by, reason string) err
 func Unquarantine(ctx context.Context, c *client.Client, name, by, reason string) error {
 	return changeRecord(ctx, c, name, func(before Record) (Record, error) {
 		if !before.Quarantined {
-			return before, &hawser.Error{Code: hawser.CodeRefused, Op: "unquarantine", Key: name, Msg: "it is not in quarantine"}
+			return before, &hawser.Error{Code: hawser.CodeRefused, Op: "unquarantine", Key: name, Msg: "the agent is not quarantined"}
 		}
 		return Record{Reason: reason, Last: Decision{At: time.Now(), By: by, Action: "release"}}, nil
 	})

@@ -117,7 +117,7 @@ func (r *runner[S]) recordBadVersion(ctx context.Context, e Event) {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), noteTimeout)
 	defer cancel()
 	if err := r.client.Agent(r.cfg.Name).Note(ctx, hawser.EventRuntimeStateBad, e.Version, e.Err.Error()); err != nil {
-		r.cfg.Logger.Warn("agent: that a version is bad was not recorded", "agent", r.cfg.Name, "version", e.Version, "error", err)
+		r.cfg.Logger.Warn("agent: failed to record a bad version", "agent", r.cfg.Name, "version", e.Version, "error", err)
 	}
 }
 
@@ -140,7 +140,7 @@ func (r *runner[S]) learn(ctx context.Context) (stop func()) {
 	}
 	usual, err := r.client.Agent(r.cfg.Name).UsualMetrics(ctx)
 	if err != nil && ctx.Err() == nil {
-		r.cfg.Logger.Warn("agent: its earlier metrics cannot be read; the detector goes on without them", "agent", r.cfg.Name, "error", err)
+		r.cfg.Logger.Warn("agent: failed to read earlier metrics; the anomaly detector starts without them", "agent", r.cfg.Name, "error", err)
 	}
 	r.cfg.Anomalies.Learn(usual)
 	sending, cancel := context.WithCancel(context.WithoutCancel(ctx))

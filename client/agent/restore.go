@@ -84,7 +84,7 @@ func (r *runner[S]) walkBack(ctx context.Context, claim *client.Claim, bad error
 	}
 	return restored[S]{}, &hawser.Error{
 		Code: hawser.CodeCorrupt, Op: "restore", Key: r.cfg.Name,
-		Msg: "it has versions and none of them is good; nothing was written", Err: bad,
+		Msg: "none of the agent's versions is valid; nothing was written", Err: bad,
 	}
 }
 
@@ -100,14 +100,14 @@ func (r *runner[S]) reportBad(ctx context.Context, version uint64, err error) {
 func (r *runner[S]) rollBack(ctx context.Context, claim *client.Claim, good, newest uint64) (restored[S], error) {
 	// The pin only keeps the version for inspection, so a failure must not stop the agent.
 	if _, err := claim.Agent().Pin(ctx, newest); err != nil {
-		r.cfg.Logger.Warn("agent: the bad version could not be pinned", "agent", r.cfg.Name, "version", newest, "error", err)
+		r.cfg.Logger.Warn("agent: failed to pin the bad version", "agent", r.cfg.Name, "version", newest, "error", err)
 	}
 	// Expect the bad version explicitly, because the handle may not have seen it.
 	v, err := claim.Rollback(ctx, good, client.ExpectVersion(newest))
 	if err != nil {
 		return restored[S]{}, fmt.Errorf("roll back from version %d to %d: %w", newest, good, err)
 	}
-	r.emit(Event{Kind: RolledBack, Version: v.Number, Err: fmt.Errorf("version %d is bad, %d is the newest that is good", newest, good)})
+	r.emit(Event{Kind: RolledBack, Version: v.Number, Err: fmt.Errorf("version %d is bad; the newest valid version is %d", newest, good)})
 	cp, err := claim.Restore(ctx, client.WithoutMessages())
 	if err != nil {
 		return restored[S]{}, err

@@ -171,11 +171,11 @@ func (c *Config[S]) withDefaults() error {
 	c.Grace = cmp.Or(c.Grace, defaultGrace)
 	if c.Every < 0 || c.Interval < 0 || c.Grace < 0 {
 		return hawser.Errorf(hawser.CodeInvalid, "run", c.Name,
-			"every %d steps, interval %v and grace %v must not be negative", c.Every, c.Interval, c.Grace)
+			"Every (%d), Interval (%v) and Grace (%v) must not be negative", c.Every, c.Interval, c.Grace)
 	}
 	for i, m := range c.Migrations {
 		if m.Migrate == nil || m.From == m.To {
-			return hawser.Errorf(hawser.CodeInvalid, "run", c.Name, "migration %d, from schema %q to %q, leads nowhere", i, m.From, m.To)
+			return hawser.Errorf(hawser.CodeInvalid, "run", c.Name, "migration %d, from schema %q to %q, needs a Migrate function and two different schemas", i, m.From, m.To)
 		}
 	}
 	return nil
@@ -203,7 +203,7 @@ func Run[S any](ctx context.Context, c *client.Client, cfg Config[S], step Step[
 func run[S any](ctx context.Context, r *runner[S]) (err error) {
 	cfg, claim := r.cfg, r.claim
 	if r.step == nil {
-		return &hawser.Error{Code: hawser.CodeInvalid, Op: "run", Key: cfg.Name, Msg: "it needs a step"}
+		return &hawser.Error{Code: hawser.CodeInvalid, Op: "run", Key: cfg.Name, Msg: "a step function is required"}
 	}
 	if err := cfg.withDefaults(); err != nil {
 		return err
@@ -232,7 +232,7 @@ func run[S any](ctx context.Context, r *runner[S]) (err error) {
 		case !transient.Lost(err) && !transient.Is(err):
 			return err
 		case ctx.Err() != nil:
-			return fmt.Errorf("agent %q: stopped, and what it did last is not saved: %w", cfg.Name, err)
+			return fmt.Errorf("agent %q: stopped before its latest steps were saved: %w", cfg.Name, err)
 		case replaced.isFinal(err):
 			return fmt.Errorf("agent %q: %s: %w", cfg.Name, replacedText, err)
 		}

@@ -63,11 +63,11 @@ func (c Config) withDefaults() (Config, error) {
 	switch {
 	case bad != "":
 	case c.Window < 2 || c.Window > MaxWindow || c.MinTrain < 2 || c.MinTrain > c.Window || c.Every < 0:
-		bad = fmt.Sprintf("a window of %d, from %d on, anew every %d makes no sense; it may have 2 to %d vectors", c.Window, c.MinTrain, c.Every, MaxWindow)
+		bad = fmt.Sprintf("invalid Window (%d), MinTrain (%d) or Every (%d): Window must be 2 to %d, MinTrain must be 2 to Window, and Every must not be negative", c.Window, c.MinTrain, c.Every, MaxWindow)
 	case c.Trees < 1 || c.Trees > maxTrees || c.Subsample < 2 || c.Subsample > maxSubsample:
-		bad = fmt.Sprintf("%d trees of %d vectors: there may be 1 to %d, of 2 to %d", c.Trees, c.Subsample, maxTrees, maxSubsample)
+		bad = fmt.Sprintf("invalid Trees (%d) or Subsample (%d): Trees must be 1 to %d, and Subsample 2 to %d", c.Trees, c.Subsample, maxTrees, maxSubsample)
 	case !(c.Contamination > 0 && c.Contamination < 0.5):
-		bad = fmt.Sprintf("a contamination of %v must lie between 0 and 0.5", c.Contamination)
+		bad = fmt.Sprintf("Contamination is %v; it must be between 0 and 0.5", c.Contamination)
 	}
 	if bad != "" {
 		return c, &hawser.Error{Code: hawser.CodeInvalid, Op: "anomaly detector", Msg: bad}
@@ -80,11 +80,11 @@ func (c Config) badNames() string {
 	names := slices.Sorted(slices.Values(c.Metrics))
 	switch {
 	case len(names) > MaxMetrics:
-		return fmt.Sprintf("%d metrics are named, there may be %d", len(names), MaxMetrics)
+		return fmt.Sprintf("%d metrics exceed the limit of %d", len(names), MaxMetrics)
 	case len(names) > 0 && names[0] == "":
-		return "a metric has no name"
+		return "a metric name is empty"
 	case len(slices.Compact(names)) < len(c.Metrics):
-		return fmt.Sprintf("metrics %q: each name may stand for one", c.Metrics)
+		return fmt.Sprintf("metrics %q contain a duplicate name", c.Metrics)
 	}
 	return ""
 }
@@ -172,7 +172,7 @@ func (d *Detector) ObserveMap(at time.Time, values map[string]float64) (Verdict,
 	case bad != "":
 		return Verdict{}, hawser.Errorf(hawser.CodeInvalid, "observe", "", "%s", bad)
 	case len(values) == 0:
-		return Verdict{}, hawser.Errorf(hawser.CodeInvalid, "observe", "", "there is no value")
+		return Verdict{}, hawser.Errorf(hawser.CodeInvalid, "observe", "", "no values were given")
 	}
 	vector := make([]float64, len(cfg.Metrics))
 	for i, name := range cfg.Metrics {
@@ -208,7 +208,7 @@ func (d *Detector) addLocked(at time.Time, vector []float64) (Verdict, error) {
 }
 
 func errClosed() error {
-	return &hawser.Error{Code: hawser.CodeCanceled, Op: "anomaly detector", Msg: "is closed"}
+	return &hawser.Error{Code: hawser.CodeCanceled, Op: "anomaly detector", Msg: "the detector is closed"}
 }
 
 // checkLocked returns an error if a vector cannot be scored.
@@ -283,7 +283,7 @@ func (d *Detector) Vector(values map[string]float64) ([]float64, error) {
 		vector[i] = v
 	}
 	if len(values) != len(vector) {
-		return nil, hawser.Errorf(hawser.CodeInvalid, "vector", "", "%d values for the metrics %q", len(values), metrics)
+		return nil, hawser.Errorf(hawser.CodeInvalid, "vector", "", "got %d values for the metrics %q", len(values), metrics)
 	}
 	return vector, nil
 }

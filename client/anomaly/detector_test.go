@@ -291,7 +291,7 @@ func TestDetector_ObserveMap(t *testing.T) {
 		many[fmt.Sprint(i)] = 1
 	}
 	for says, bad := range map[string]map[string]float64{
-		"no value": nil, "no name": {"": 1}, `"x" is NaN`: {"x": math.NaN()}, "68 metrics": many,
+		"no value": nil, "name is empty": {"": 1}, `"x" is NaN`: {"x": math.NaN()}, "68 metrics": many,
 	} {
 		if _, err := d.ObserveMap(epoch, bad); !errors.Is(err, hawser.ErrInvalid) || !strings.Contains(err.Error(), says) {
 			t.Errorf("%v, want %q", err, says)
@@ -421,7 +421,7 @@ func TestNew_Refuses(t *testing.T) {
 		many[i] = fmt.Sprint(i)
 	}
 	for name, cfg := range map[string]anomaly.Config{
-		"too many": {Metrics: many}, "no name": {Metrics: []string{"a", ""}}, "twice": {Metrics: []string{"a", "b", "a"}},
+		"too many": {Metrics: many}, "name is empty": {Metrics: []string{"a", ""}}, "twice": {Metrics: []string{"a", "b", "a"}},
 		"window": {Metrics: names, Window: anomaly.MaxWindow + 1}, "small window": {Metrics: names, Window: 50}, "train": {Metrics: names, MinTrain: 1},
 		"every": {Metrics: names, Every: -1}, "trees": {Metrics: names, Trees: 1001}, "no trees": {Metrics: names, Trees: -1},
 		"subsample": {Metrics: names, Subsample: 1}, "large subsample": {Metrics: names, Subsample: 1025},

@@ -49,7 +49,7 @@ func (d *Detector) Keep(learned *[]byte) error {
 func (d *Detector) resumeLocked(learned []byte) error {
 	metrics, vectors, err := decode(learned)
 	if err != nil {
-		return &hawser.Error{Code: hawser.CodeCorrupt, Op: "anomaly detector", Msg: "what it has learned before cannot be read: " + err.Error()}
+		return &hawser.Error{Code: hawser.CodeCorrupt, Op: "anomaly detector", Msg: "cannot read the saved training data: " + err.Error()}
 	}
 	isFirst := d.begun == 0
 	if d.learnLocked(metrics, vectors); isFirst {
@@ -163,23 +163,23 @@ func encode(metrics []string, vectors []float64) []byte {
 func decode(data []byte) (metrics []string, vectors []float64, err error) {
 	rest, ok := bytes.CutPrefix(data, []byte(magic))
 	if !ok {
-		return nil, nil, fmt.Errorf("it does not begin with %q", magic)
+		return nil, nil, fmt.Errorf("the data does not begin with %q", magic)
 	}
 	if len(rest) < 4 || crc32.Checksum(data[:len(data)-4], castagnoli) != binary.LittleEndian.Uint32(data[len(data)-4:]) {
-		return nil, nil, fmt.Errorf("the checksum of its %d bytes is wrong", len(data))
+		return nil, nil, fmt.Errorf("checksum mismatch in %d bytes", len(data))
 	}
 	rest = rest[:len(rest)-4]
 	count, rest, ok := uvarint(rest, MaxMetrics)
 	for range count {
 		var length uint64
 		if length, rest, ok = uvarint(rest, uint64(len(rest))); !ok || length > uint64(len(rest)) {
-			return nil, nil, fmt.Errorf("it ends within the names of its %d metrics", count)
+			return nil, nil, fmt.Errorf("the data is truncated within the names of its %d metrics", count)
 		}
 		metrics, rest = append(metrics, string(rest[:length])), rest[length:]
 	}
 	width := len(metrics)
 	if bad := (Config{Metrics: metrics}).badNames(); !ok || width == 0 || bad != "" || len(rest)%(8*width) != 0 || len(rest)/(8*width) > MaxWindow {
-		return nil, nil, fmt.Errorf("%d bytes are no vectors of the metrics %.200q", len(rest), metrics)
+		return nil, nil, fmt.Errorf("%d bytes are not a whole number of vectors of the metrics %.200q", len(rest), metrics)
 	}
 	vectors = make([]float64, len(rest)/8)
 	for i := range vectors {

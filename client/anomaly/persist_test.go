@@ -71,8 +71,8 @@ func TestKeep_Damaged(t *testing.T) {
 	flipped[len(flipped)/2] ^= 1
 	infinite := encode([]string{"a"}, []float64{1, math.Inf(1)})
 	for says, bad := range map[string][]byte{
-		"checksum": flipped, "does not begin with": []byte("hawser anomaly 2\n..."), "of its 100 bytes": good[:100], `metric "a" is +Inf`: infinite,
-		"are no vectors": encode([]string{"a", "a"}, nil), "16 bytes are no vectors": encode([]string{"a", "b", "c"}, []float64{1, 2}),
+		"checksum": flipped, "does not begin with": []byte("hawser anomaly 2\n..."), "mismatch in 100 bytes": good[:100], `metric "a" is +Inf`: infinite,
+		"are not a whole number of vectors": encode([]string{"a", "a"}, nil), "16 bytes are not a whole number of vectors": encode([]string{"a", "b", "c"}, []float64{1, 2}),
 	} {
 		d := newDetector(t, Config{})
 		learned := slices.Clone(bad)

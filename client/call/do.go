@@ -85,11 +85,11 @@ func DoOr[T any](
 type retryError time.Duration
 
 // Error implements error.
-func (a retryError) Error() string { return fmt.Sprintf("again after %v", time.Duration(a)) }
+func (a retryError) Error() string { return fmt.Sprintf("retry after %v", time.Duration(a)) }
 
 // errOther signals to failsafe-go's hedge policy that another attempt of the round is still in
 // flight and will decide the result.
-var errOther = errors.New("another attempt is under way")
+var errOther = errors.New("another attempt is in progress")
 
 func newRetries() failsafe.Policy[any] {
 	return retrypolicy.NewBuilder[any]().HandleErrorTypes(retryError(0)).WithMaxRetries(-1).

@@ -20,11 +20,11 @@ var (
 	// ErrOpen means that the target has failed too often and is temporarily not called.
 	ErrOpen = errors.New("the circuit breaker is open")
 	// ErrFull means that too many calls are in flight, to this target or to all targets.
-	ErrFull = errors.New("too many calls are under way")
+	ErrFull = errors.New("too many concurrent calls")
 	// ErrRate means that the target's rate limit is reached.
 	ErrRate = errors.New("the rate limit is reached")
 	// ErrBudget means that too many recent attempts were retries.
-	ErrBudget = errors.New("the retry budget is used up")
+	ErrBudget = errors.New("retry budget exhausted")
 )
 
 // ErrTimeout is the error of an attempt that took longer than Config.Timeout.

@@ -54,7 +54,7 @@ type transport struct {
 type responseError struct{ status string }
 
 // Error implements error.
-func (a *responseError) Error() string { return "it answered " + a.status }
+func (a *responseError) Error() string { return "the server responded with " + a.status }
 
 // Transient reports that the target may recover.
 func (*responseError) Transient() bool { return true }
@@ -119,7 +119,7 @@ func requestForAttempt(req *http.Request, sent bool) (*http.Request, error) {
 	}
 	body, err := req.GetBody()
 	if err != nil {
-		return nil, Permanent(fmt.Errorf("its body cannot be sent again: %w", err))
+		return nil, Permanent(fmt.Errorf("cannot resend the request body: %w", err))
 	}
 	r := *req
 	r.Body = body

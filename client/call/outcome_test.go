@@ -53,7 +53,7 @@ func TestError(t *testing.T) {
 		},
 		"no budget": {
 			change: func(c *call.Config) { c.RetryShare = -1 },
-			f:      transient, want: call.Error{Attempts: 1, Reason: call.ErrBudget, Err: errBroken}, text: `call "model", attempt 1: the retry budget is used up: broken`,
+			f:      transient, want: call.Error{Attempts: 1, Reason: call.ErrBudget, Err: errBroken}, text: `call "model", attempt 1: retry budget exhausted: broken`,
 		},
 		"the rate": {
 			change: func(c *call.Config) {
@@ -88,7 +88,7 @@ func TestError(t *testing.T) {
 			f: func(context.Context) (int, error) {
 				return 0, call.Permanent(&call.Error{Target: "other", Reason: call.ErrFull})
 			},
-			want: call.Error{Attempts: 1, Err: call.ErrFull}, text: `call "model", attempt 1: call "other": too many calls are under way`,
+			want: call.Error{Attempts: 1, Err: call.ErrFull}, text: `call "model", attempt 1: call "other": too many concurrent calls`,
 		},
 	} {
 		t.Run(name, func(t *testing.T) {

@@ -208,7 +208,7 @@ func (b *Board) failed(ctx context.Context, err error) {
 	if ctx.Err() != nil {
 		return
 	}
-	b.logger.Warn("call: the state of breakers is not shared at the moment", "agent", b.agent.ID().Name, "error", err)
+	b.logger.Warn("call: failed to share the state of circuit breakers", "agent", b.agent.ID().Name, "error", err)
 	select {
 	case <-time.After(boardPause):
 	case <-ctx.Done():

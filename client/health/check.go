@@ -47,7 +47,7 @@ func Goroutines(limit int) func(context.Context) error {
 		n := runtime.NumGoroutine()
 		Measured(ctx, "goroutines", float64(n))
 		if n > limit {
-			return fmt.Errorf("%d goroutines, more than %d", n, limit)
+			return fmt.Errorf("%d goroutines exceed the limit of %d", n, limit)
 		}
 		return nil
 	}
@@ -71,7 +71,7 @@ func HTTP(client *http.Client, address string, status int) func(context.Context)
 	return func(ctx context.Context) error {
 		request, err := http.NewRequestWithContext(ctx, http.MethodGet, address, http.NoBody)
 		if err != nil {
-			return errors.New("the address is not valid")
+			return errors.New("invalid URL")
 		}
 		request.Close = true
 		answer, err := client.Do(request)
@@ -115,7 +115,7 @@ func Memory(limit uint64) func(context.Context) error {
 		held := held()
 		Measured(ctx, "bytes", float64(held))
 		if held > limit {
-			return fmt.Errorf("%d MiB are held, more than %d MiB", held>>20, limit>>20)
+			return fmt.Errorf("%d MiB in use exceed the limit of %d MiB", held>>20, limit>>20)
 		}
 		return nil
 	}
@@ -149,7 +149,7 @@ func MemoryShare(share float64) func(context.Context) error {
 func memoryShare(share float64, root string) func(context.Context) error {
 	return func(ctx context.Context) error {
 		if !(share > 0 && share <= 1) {
-			return fmt.Errorf("a share of %v must lie above 0 and be at most 1", share)
+			return fmt.Errorf("the share is %v, but must be above 0 and at most 1", share)
 		}
 		m := procfs.Files(root).GroupOf("self").Memory()
 		of, taken, limit := "container's", m.Used, m.Limit
@@ -162,7 +162,7 @@ func memoryShare(share float64, root string) func(context.Context) error {
 		}
 		Measured(ctx, "share", float64(taken)/float64(limit))
 		if float64(taken) > share*float64(limit) {
-			return fmt.Errorf("%d of the %s %d MiB are taken, more than %g %%", taken>>20, of, limit>>20, 100*share)
+			return fmt.Errorf("%d of the %s %d MiB are in use, more than %g %%", taken>>20, of, limit>>20, 100*share)
 		}
 		return nil
 	}

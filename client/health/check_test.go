@@ -26,14 +26,14 @@ func TestMemoryShare(t *testing.T) {
 	}{
 		"version 2": {map[string]string{
 			"proc/self/cgroup": "0::/\n", "sys/fs/cgroup/memory.max": "104857600\n", "sys/fs/cgroup/memory.current": "94371840\n",
-		}, 0.8, "90 of the container's 100 MiB are taken, more than 80 %"},
+		}, 0.8, "90 of the container's 100 MiB are in use, more than 80 %"},
 		"as much as it may": {map[string]string{
 			"proc/self/cgroup": "0::/\n", "sys/fs/cgroup/memory.max": "104857600\n", "sys/fs/cgroup/memory.current": "94371840\n",
 		}, 0.9, ""},
 		"cached files": {map[string]string{
 			"proc/self/cgroup": "0::/\n", "sys/fs/cgroup/memory.max": "104857600\n", "sys/fs/cgroup/memory.current": "94371840\n",
 			"sys/fs/cgroup/memory.stat": "anon 1\nactive_file 10485760\ninactive_file 10485760\nslab_reclaimable 10485760\n",
-		}, 0.55, "60 of the container's 100 MiB are taken, more than 55"},
+		}, 0.55, "60 of the container's 100 MiB are in use, more than 55"},
 		"the limit of a service above it": {map[string]string{
 			"proc/self/cgroup": "0::/system.slice/a.service/worker\n",
 			"sys/fs/cgroup/system.slice/a.service/worker/memory.max": "max\n",
@@ -53,8 +53,8 @@ func TestMemoryShare(t *testing.T) {
 		"no cgroups":       {nil, 0.0001, "of the machine's 1024 MiB"},
 		"nothing is known": {map[string]string{"proc/meminfo": "gibberish"}, 0.0001, ""},
 		"a wrong group":    {map[string]string{"proc/self/cgroup": "0::/../../..\n::::\n\n"}, 0.0001, "of the machine's 1024 MiB"},
-		"a percentage":     {nil, 90, "a share of 90 must lie above 0"},
-		"no share":         {nil, 0, "a share of 0 must lie above 0"},
+		"a percentage":     {nil, 90, "the share is 90, but must be above 0"},
+		"no share":         {nil, 0, "the share is 0, but must be above 0"},
 	} {
 		root := t.TempDir()
 		files := map[string]string{"proc/meminfo": machine}

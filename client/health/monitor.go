@@ -41,7 +41,7 @@ func (c Check) withDefaults() (Check, error) {
 	c.Timeout = cmp.Or(c.Timeout, 10*time.Second)
 	c.Limits.Window = cmp.Or(c.Limits.Window, windowIntervals*c.Interval)
 	if c.Name == "" || c.Name == progressName || c.Run == nil || c.Interval < 0 || c.Timeout < 0 || c.Limits.Progress != 0 {
-		return c, invalid("check %q: it needs a name other than %q, something to run, times that are not negative, and no limit for progress", c.Name, progressName)
+		return c, invalid("check %q: a check needs a name other than %q and a Run function; its durations must not be negative, and it must not set a progress limit", c.Name, progressName)
 	}
 	return c, nil
 }
@@ -72,7 +72,7 @@ type Monitor struct {
 // call Close. Errors match hawser.ErrInvalid.
 func Start(cfg Config) (*Monitor, error) {
 	if cfg.Progress < 0 {
-		return nil, invalid("a limit of %v for progress", cfg.Progress)
+		return nil, invalid("Progress is %v, but must not be negative", cfg.Progress)
 	}
 	ctx, cancel := context.WithCancel(context.Background())
 	m := &Monitor{ended: ctx.Done(), stop: cancel}
@@ -101,7 +101,7 @@ func (m *Monitor) Add(checks ...Check) error {
 		return errClosed()
 	}
 	if n := len(m.runners) + len(checks); n > maxChecks {
-		return invalid("%d checks, %d are possible", n, maxChecks)
+		return invalid("%d checks exceed the limit of %d", n, maxChecks)
 	}
 	all := slices.Clone(m.runners)
 	for _, check := range checks {
@@ -111,7 +111,7 @@ func (m *Monitor) Add(checks ...Check) error {
 			return err
 		}
 		if slices.ContainsFunc(all, func(w *checkRunner) bool { return w.Name == check.Name }) {
-			return invalid("two checks are called %q", check.Name)
+			return invalid("duplicate check name %q", check.Name)
 		}
 		judge, err := NewJudge(check.Limits)
 		if err != nil {
@@ -136,7 +136,7 @@ func (m *Monitor) isClosed() bool {
 }
 
 func errClosed() error {
-	return &hawser.Error{Code: hawser.CodeCanceled, Op: "health monitor", Msg: "is closed"}
+	return &hawser.Error{Code: hawser.CodeCanceled, Op: "health monitor", Msg: "the monitor is closed"}
 }
 
 // CheckNow runs the named checks at once, or all checks if names is empty. It waits for them and
@@ -173,7 +173,7 @@ func (m *Monitor) named(names []string) ([]*checkRunner, error) {
 	for _, name := range names {
 		i := slices.IndexFunc(m.runners, func(w *checkRunner) bool { return w.Name == name })
 		if i < 0 {
-			return nil, invalid("no check is called %q", name)
+			return nil, invalid("unknown check %q", name)
 		}
 		found = append(found, m.runners[i])
 	}
@@ -241,5 +241,5 @@ func (m *Monitor) left() error {
 	if names == nil {
 		return nil
 	}
-	return &hawser.Error{Code: hawser.CodeDeadline, Op: "close health monitor", Key: strings.Join(names, ", "), Msg: "still runs, and does not heed its context"}
+	return &hawser.Error{Code: hawser.CodeDeadline, Op: "close health monitor", Key: strings.Join(names, ", "), Msg: "the check is still running and ignores its context"}
 }

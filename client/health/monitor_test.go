@@ -118,7 +118,7 @@ func TestMonitor_Hangs(t *testing.T) {
 			failures int
 		}{{3 * time.Second, 0}, {5 * time.Second, 1}, {15 * time.Second, 2}, {25 * time.Second, 3}, {35 * time.Second, 4}} {
 			time.Sleep(c.at - time.Since(begin))
-			if v := m.Report().Checks[0]; v.Failures != c.failures || v.Failing != (c.failures >= 3) || v.Last != nil && v.Last.Problem != "has not returned within 4s" {
+			if v := m.Report().Checks[0]; v.Failures != c.failures || v.Failing != (c.failures >= 3) || v.Last != nil && v.Last.Problem != "did not return within 4s" {
 				t.Errorf("after %v: %+v, want %d failures", c.at, v, c.failures)
 			}
 		}
@@ -191,7 +191,7 @@ func TestMonitor_Problems(t *testing.T) {
 		}})
 		time.Sleep(7 * time.Second)
 		want := map[string]string{
-			"obeys": "has not returned within 1s", "panics": "panic: no such tool", "silent": "failed", "talks": strings.Repeat("é", 256), "slow": "took 6s, more than 5s",
+			"obeys": "did not return within 1s", "panics": "panic: no such tool", "silent": "failed", "talks": strings.Repeat("é", 256), "slow": "took 6s, more than 5s",
 		}
 		for _, c := range m.Report().Checks {
 			if c.Last == nil || c.Last.Problem != want[c.Name] || c.Passed {
@@ -380,9 +380,9 @@ func TestResources(t *testing.T) {
 		says string
 	}{
 		"enough memory":     {health.Memory(1 << 40), ""},
-		"too little memory": {health.Memory(64 << 20), "MiB are held, more than 64 MiB"},
+		"too little memory": {health.Memory(64 << 20), "MiB in use exceed the limit of 64 MiB"},
 		"few goroutines":    {health.Goroutines(100_000), ""},
-		"many goroutines":   {health.Goroutines(1), "goroutines, more than 1"},
+		"many goroutines":   {health.Goroutines(1), "goroutines exceed the limit of 1"},
 	} {
 		if err := c.run(t.Context()); (err == nil) != (c.says == "") || err != nil && !strings.Contains(err.Error(), c.says) {
 			t.Errorf("%s: %v", name, err)

@@ -133,7 +133,7 @@ func (w *checkRunner) runOnce(ctx context.Context) {
 	r := Result{At: now, Took: now.Sub(w.run.began)}
 	switch {
 	case r.Took >= w.Timeout || !w.run.over():
-		r.Problem = fmt.Sprintf("has not returned within %v", w.Timeout)
+		r.Problem = fmt.Sprintf("did not return within %v", w.Timeout)
 	case w.run.err != nil:
 		r.Problem = bounded(w.run.err.Error())
 	}

@@ -47,7 +47,7 @@ type busyError struct{ until time.Time }
 
 // Error implements error.
 func (e busyError) Error() string {
-	return "it has asked for no request before " + e.until.UTC().Format(time.RFC3339)
+	return "the API server asked to pause requests until " + e.until.UTC().Format(time.RFC3339)
 }
 
 // Transient reports that a later request may succeed.
@@ -171,7 +171,7 @@ func (a *apiClient) sendOnce(ctx context.Context, r request, read func(io.Reader
 	if a.token != nil {
 		token, err := a.token()
 		if err != nil {
-			return fmt.Errorf("token of the API server: %w", err)
+			return fmt.Errorf("read the token for the API server: %w", err)
 		}
 		req.Header.Set("Authorization", "Bearer "+strings.TrimSpace(token))
 	}

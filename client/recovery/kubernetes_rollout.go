@@ -51,7 +51,7 @@ func (k *Kubernetes) undo(ctx context.Context) error {
 	}
 	older := buildBefore(list.Items)
 	if older == nil {
-		return &hawser.Error{Code: hawser.CodeRefused, Op: "redeploy", Key: k.Namespace + "/" + k.Deployment, Msg: "it has no build before this one"}
+		return &hawser.Error{Code: hawser.CodeRefused, Op: "redeploy", Key: k.Namespace + "/" + k.Deployment, Msg: "the Deployment has no previous revision"}
 	}
 	template := older.Spec.Template
 	if metadata, ok := template["metadata"].(map[string]any); ok {
@@ -163,7 +163,7 @@ func (k *Kubernetes) shed(ctx context.Context, crowded bool) error {
 	}
 	name := agentContainer{k.Container, k.Deployment}.choose(d.Spec.Template.Metadata.Annotations, names)
 	if name == "" {
-		return hawser.Errorf(hawser.CodeNotFound, "shed", k.Namespace+"/"+k.Deployment, "it has no container %q", k.Container)
+		return hawser.Errorf(hawser.CodeNotFound, "shed", k.Namespace+"/"+k.Deployment, "the Deployment has no container %q", k.Container)
 	}
 	env := []map[string]any{{"name": EnvShed, "value": strconv.Itoa(sheds[name] + 1)}}
 	containers := []map[string]any{{"name": name, "env": env}}

@@ -319,7 +319,7 @@ type eventLimitReader struct {
 // Read implements io.Reader.
 func (a *eventLimitReader) Read(b []byte) (int, error) {
 	if a.left <= 0 {
-		return 0, errors.New("an event of more than " + strconv.Itoa(maxAPI) + " bytes")
+		return 0, errors.New("a watch event is larger than " + strconv.Itoa(maxAPI) + " bytes")
 	}
 	n, err := a.from.Read(b[:min(len(b), a.left)])
 	a.left -= n

@@ -102,7 +102,7 @@ type Child struct {
 // machine.
 func StartProcess(ctx context.Context, p Process) (*Child, error) {
 	if p.Agent == "" || p.Client == nil || len(p.Builds) == 0 || len(p.Builds[0].Command) == 0 {
-		return nil, &hawser.Error{Code: hawser.CodeInvalid, Op: "start process", Key: p.Agent, Msg: "it needs an agent, a client, and a build with a command"}
+		return nil, &hawser.Error{Code: hawser.CodeInvalid, Op: "start process", Key: p.Agent, Msg: "Agent, Client and a build with a command are required"}
 	}
 	p.Grace = cmp.Or(p.Grace, 5*time.Second)
 	p.ReadyAfter = cmp.Or(p.ReadyAfter, 5*time.Second)

@@ -50,7 +50,7 @@ func (r *Refused) RollBack(ctx context.Context, a *client.Agent, opts ...client.
 		return err
 	}
 	return &hawser.Error{
-		Code: hawser.CodeCorrupt, Op: "roll back", Key: a.ID().String(), Msg: "it has no version that can be read and that its program has not refused",
+		Code: hawser.CodeCorrupt, Op: "roll back", Key: a.ID().String(), Msg: "every version of the agent is unreadable or was rejected by its program",
 	}
 }
 

@@ -57,7 +57,7 @@ const (
 
 func (c *Config) withDefaults() error {
 	if c.Agent == "" || c.Client == nil || c.Subject == nil {
-		return &hawser.Error{Code: hawser.CodeInvalid, Op: "supervise", Key: c.Agent, Msg: "it needs an agent, a client and a subject"}
+		return &hawser.Error{Code: hawser.CodeInvalid, Op: "supervise", Key: c.Agent, Msg: "Agent, Client and Subject are required"}
 	}
 	set := func(d *time.Duration, value time.Duration) {
 		if *d == 0 {
@@ -96,7 +96,7 @@ func Supervise(ctx context.Context, cfg Config) error {
 		switch {
 		case err != nil:
 			if s.mayWarn() {
-				s.Logger.Warn("recovery: the agent cannot be observed", "agent", s.Agent, "error", err)
+				s.Logger.Warn("recovery: failed to observe the agent", "agent", s.Agent, "error", err)
 			}
 			async.Sleep(ctx, observeRetryDelay)
 			continue
@@ -149,7 +149,7 @@ func (s *supervisor) finish(ctx context.Context) error {
 			break
 		}
 		if s.mayWarn() {
-			s.Logger.Warn("recovery: the agent is done, and may be started again", "agent", s.Agent, "error", err)
+			s.Logger.Warn("recovery: failed to stop the finished agent; it may be restarted", "agent", s.Agent, "error", err)
 		}
 		async.Sleep(ctx, s.Pause)
 	}
@@ -347,7 +347,7 @@ func (s *supervisor) report(ctx context.Context, d agent.Decision, reason string
 	}
 	r, err := s.record(ctx, d, reason)
 	if err != nil {
-		s.Logger.Warn("recovery: the decision is not recorded", "agent", s.Agent, "error", err)
+		s.Logger.Warn("recovery: failed to record the decision", "agent", s.Agent, "error", err)
 	}
 	return r, err
 }

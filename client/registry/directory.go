@@ -147,7 +147,7 @@ func (d *Directory) refreshLoop(ctx context.Context) {
 		}
 		err := d.refresh(ctx)
 		if err != nil && ctx.Err() == nil && !failed {
-			d.log.Warn("registry: the instances cannot be listed; the last that were known stay", "service", d.service, "error", err)
+			d.log.Warn("registry: failed to list instances; using the last known list", "service", d.service, "error", err)
 		}
 		failed = err != nil
 	}
@@ -254,7 +254,7 @@ func (d *Directory) locateOne(ctx context.Context, i *Instance) error {
 	case errors.Is(err, hawser.ErrNotFound):
 		return nil
 	case errors.Is(err, hawser.ErrCorrupt), errors.Is(err, hawser.ErrVersionGone):
-		d.log.Debug("registry: a record cannot be read", "service", d.service, "instance", i.Name, "error", err)
+		d.log.Debug("registry: failed to read a record", "service", d.service, "instance", i.Name, "error", err)
 		return nil
 	case err != nil:
 		return err
@@ -264,7 +264,7 @@ func (d *Directory) locateOne(ctx context.Context, i *Instance) error {
 	}
 	var r record
 	if err := json.Unmarshal(cp.State, &r); err != nil || cp.Version.Schema != schema {
-		d.log.Debug("registry: a record is of another kind", "service", d.service, "instance", i.Name, "error", err)
+		d.log.Debug("registry: failed to decode a record", "service", d.service, "instance", i.Name, "error", err)
 		return nil
 	}
 	i.Address, i.Labels, i.Shed = r.Address, r.Labels, min(max(r.Shed, 0), shed.MaxLevel)

@@ -218,7 +218,7 @@ func try[T any](ctx context.Context, d *Directory, i Instance, timeout time.Dura
 	defer d.end(i.Name)
 	var slow error
 	if timeout > 0 {
-		slow = fmt.Errorf("instance %q has not answered within %v", i.Name, timeout)
+		slow = fmt.Errorf("instance %q did not respond within %v", i.Name, timeout)
 		var cancel context.CancelFunc
 		ctx, cancel = context.WithTimeoutCause(ctx, timeout, slow)
 		defer cancel()

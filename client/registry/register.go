@@ -95,7 +95,7 @@ func Register(ctx context.Context, c *client.Client, r Registration) error {
 		if !transient.Lost(err) && !transient.Is(err) {
 			return withServiceGrant(err, c.Instance())
 		}
-		r.Logger.Warn("registry: this instance is not registered; it tries again", "service", r.Service, "instance", c.Instance(), "error", err)
+		r.Logger.Warn("registry: failed to register this instance; retrying", "service", r.Service, "instance", c.Instance(), "error", err)
 		async.Sleep(ctx, retryPause)
 	}
 	return nil
@@ -127,7 +127,7 @@ func (r *Registration) encode() ([]byte, error) {
 	}
 	if r.Address == "" || len(r.Address) > maxAddress || size > maxLabels {
 		return nil, hawser.Errorf(hawser.CodeInvalid, "register", r.Service,
-			"it needs an address of at most %d bytes, and labels of at most %d", maxAddress, maxLabels)
+			"an address of at most %d bytes is required, and the labels must total at most %d bytes", maxAddress, maxLabels)
 	}
 	return json.Marshal(record{r.Address, r.Labels, shed.Level()})
 }
@@ -178,7 +178,7 @@ func (r *Registration) serve(ctx context.Context, c *client.Client, state []byte
 // the method logs a warning.
 func (r *Registration) claim(ctx context.Context, c *client.Client, reporter *client.Reporter) (*client.Claim, error) {
 	late := time.AfterFunc(r.TTL+lateAfter, func() {
-		r.Logger.Warn("registry: this instance waits to be registered; does another one have its name?", "service", r.Service, "instance", c.Instance())
+		r.Logger.Warn("registry: waiting to register this instance; another instance may have the same name", "service", r.Service, "instance", c.Instance())
 	})
 	defer late.Stop()
 	return c.Agent(agentOf(r.Service, c.Instance())).Claim(ctx, client.TTL(r.TTL), client.Reports(reporter))

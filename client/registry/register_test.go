@@ -190,7 +190,7 @@ func TestRegister_LogsNameConflict(t *testing.T) {
 		})
 		eventually(t, "the first is there", func() bool { return len(names(d)) == 1 })
 	}
-	const told = "does another one have its name?"
+	const told = "another instance may have the same name"
 	eventually(t, "the second one says so", func() bool { return logs[1].has(told) })
 	if instances, _ := d.Instances(); logs[0].has(told) || len(instances) != 1 || instances[0].Address != "0" {
 		t.Errorf("%+v; the first one says it too: %v", instances, logs[0].has(told))

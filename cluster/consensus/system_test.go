@@ -47,7 +47,7 @@ func checkSystem(t *testing.T, err error, errno syscall.Errno) {
 	if !ok || he.Reason == halt.Damaged || !errors.Is(err, errno) {
 		t.Fatalf("want a reason to stop because of %q that is no damage, got: %v", errno, err)
 	}
-	if !strings.Contains(err.Error(), "then start the node again") {
+	if !strings.Contains(err.Error(), "then restart the node") {
 		t.Errorf("no advice: %v", err)
 	}
 }

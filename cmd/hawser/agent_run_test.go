@@ -320,7 +320,7 @@ func TestHolding_Quarantine(t *testing.T) {
 		t.Helper()
 		return f.want(t, code, "", slices.Concat([]string{"agent", "run", "a"}, flags, []string{"--", "sh", "-c", `echo "$HAWSER_FENCE" >> ` + file + `; exit 3`})...)
 	}
-	if got := run(77, "--restart", "on-failure", "--attempts", "2"); !strings.Contains(got.stderr, `end it with "hawser agent unquarantine a"`) {
+	if got := run(77, "--restart", "on-failure", "--attempts", "2"); !strings.Contains(got.stderr, `lift the quarantine with "hawser agent unquarantine a"`) {
 		t.Errorf("told: %s", got.stderr)
 	}
 	fencesOf(t, file, 3)

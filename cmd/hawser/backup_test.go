@@ -105,13 +105,13 @@ func TestBackup_Refused(t *testing.T) {
 	missing := filepath.Join(t.TempDir(), "missing")
 	server := []string{"server", "--check", "--name", "n1", "--bootstrap-expect", "1", "--data-dir", filepath.Join(t.TempDir(), "d"), "--backup-to"}
 	for words, args := range map[string][]string{
-		"--backup-to is required":                                  {"backup", "list"},
-		"no such file or directory":                                {"backup", "list", "--backup-to", missing},
-		"--backup-to " + missing + ": list archives":               append(server, missing),
-		"--backup-every 0s: must be at least":                      append(server, t.TempDir(), "--backup-every", "0s"),
-		"--backup-keep 1h0m0s: is less than":                       append(server, t.TempDir(), "--backup-keep", "1h"),
-		"--backup-to: an address of a bucket holds no credentials": {"backup", "list", "--backup-to", "s3://id:secret@backups"},
-		`--backup-keep "soon": must be a duration`:                 append(server, t.TempDir(), "--backup-keep", "soon"),
+		"--backup-to is required":                                      {"backup", "list"},
+		"no such file or directory":                                    {"backup", "list", "--backup-to", missing},
+		"--backup-to " + missing + ": list archives":                   append(server, missing),
+		"--backup-every 0s: must be at least":                          append(server, t.TempDir(), "--backup-every", "0s"),
+		"--backup-keep 1h0m0s: is less than":                           append(server, t.TempDir(), "--backup-keep", "1h"),
+		"--backup-to: the bucket address must not contain credentials": {"backup", "list", "--backup-to", "s3://id:secret@backups"},
+		`--backup-keep "soon": must be a duration`:                     append(server, t.TempDir(), "--backup-keep", "soon"),
 	} {
 		if got := command(t, nil, args...); got.code == cmdutil.ExitOK || !strings.Contains(got.stderr, words) {
 			t.Errorf("%v: code %d, %q lacks %q", args, got.code, got.stderr, words)

@@ -42,7 +42,7 @@ func TestClientConfig_RefusesAtOnce(t *testing.T) {
 	}{
 		{"--endpoints 127.0.0.1:7420,127.0.0.1:999999", "port from 1 to 65535", cmdutil.ExitUsage},
 		{"--endpoints 127.0.0.1:0", "port from 1 to 65535", cmdutil.ExitUsage},
-		{"--tls-ca " + large, "no list of certificates", cmdutil.ExitFailure},
+		{"--tls-ca " + large, "too large for a certificate file", cmdutil.ExitFailure},
 	} {
 		got := command(t, nil, append(strings.Fields("state show a --timeout 1h"), strings.Fields(test.words)...)...)
 		if got.code != test.code || !strings.Contains(got.stderr, test.text) {

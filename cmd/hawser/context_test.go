@@ -56,7 +56,7 @@ func TestContext_Commands(t *testing.T) {
 		}
 	}
 	asks(askedOne, "--context", "prod")
-	want(cmdutil.ExitUsage, "none of that name", "state", "versions", "a", "--context", "no")
+	want(cmdutil.ExitUsage, `context "no" not found in`, "state", "versions", "a", "--context", "no")
 	want(cmdutil.ExitOK, "", "context", "use", "prod")
 	want(cmdutil.ExitUsage, "available contexts: lab, prod", "context", "use", "no")
 	asks(askedOne)

@@ -43,7 +43,7 @@ func TestProcesses_MessageAsk(t *testing.T) {
 	if got := f.want(t, cmdutil.ExitOK, "why?", "message", "ask", "researcher-7"); got.stdout != "re: why?" {
 		t.Errorf("answered %q", got.stdout)
 	}
-	if got := f.want(t, cmdutil.ExitUnavailable, "hush", "message", "ask", "researcher-7", "--wait", "500ms"); !strings.Contains(got.stderr, "not answered in time") {
+	if got := f.want(t, cmdutil.ExitUnavailable, "hush", "message", "ask", "researcher-7", "--wait", "500ms"); !strings.Contains(got.stderr, "did not answer in time") {
 		t.Errorf("said %q", got.stderr)
 	}
 	f.want(t, cmdutil.ExitNotFound, "why?", "message", "ask", "nobody")

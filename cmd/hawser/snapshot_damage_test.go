@@ -135,7 +135,7 @@ func TestSnapshot_HostileNames(t *testing.T) {
 			t.Errorf("%q", got.stdout)
 		}
 	}
-	want(t, cmdutil.ExitFailure, "no cluster takes it", "snapshot", "verify", path)
+	want(t, cmdutil.ExitFailure, "a cluster would reject this item", "snapshot", "verify", path)
 }
 
 // Claim: if an archive is undamaged but violates the cluster's rules, verify fails. A restore

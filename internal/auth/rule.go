@@ -82,10 +82,10 @@ func NewRule(identity string, role Role, namespace, prefix string) (Rule, error)
 			return Rule{}, err
 		}
 	} else if prefix != "" {
-		return Rule{}, invalid("prefix", prefix, "needs a namespace")
+		return Rule{}, invalid("prefix", prefix, "requires a namespace")
 	}
 	if role == Admin && namespace != "" {
-		return Rule{}, invalid("role", "admin", "applies to the whole cluster: name no namespace, or grant operate")
+		return Rule{}, invalid("role", "admin", "applies to the whole cluster: omit the namespace, or grant operate")
 	}
 	prefix, err := hawser.NewPrefix(prefix)
 	if err != nil {
@@ -152,11 +152,11 @@ func CheckIdentity(name string) error {
 	case len(name) > MaxIdentity:
 		return invalid("identity", strings.ToValidUTF8(name[:MaxIdentity/2], "?")+"...", "is longer than 128 bytes")
 	case !utf8.ValidString(name):
-		return invalid("identity", strings.ToValidUTF8(name, "?"), "is not UTF-8")
+		return invalid("identity", strings.ToValidUTF8(name, "?"), "is not valid UTF-8")
 	}
 	for _, r := range name {
 		if r <= ' ' || r >= 0x7f {
-			return invalid("identity", name, "may hold only letters, digits and punctuation of ASCII")
+			return invalid("identity", name, "must contain only ASCII letters, digits and punctuation")
 		}
 	}
 	return nil

@@ -17,7 +17,7 @@ import (
 // if there is one. On error it discards the partial file.
 func Write(ctx context.Context, p Place, name string, secrets encryption.Secrets, fill func(io.Writer) error) error {
 	if _, ok := NewFile(name, 0); !ok {
-		return fmt.Errorf("%q is not the name of an archive", name)
+		return fmt.Errorf("%q is not a valid archive name", name)
 	}
 	up, err := p.Create(ctx, name)
 	if err != nil {
@@ -53,7 +53,7 @@ type sequentialWriter struct {
 // WriteAt implements io.WriterAt.
 func (s *sequentialWriter) WriteAt(p []byte, off int64) (int, error) {
 	if off != s.at {
-		return 0, fmt.Errorf("an archive is written at %d, not at %d", off, s.at)
+		return 0, fmt.Errorf("non-sequential write to an archive at offset %d, expected %d", off, s.at)
 	}
 	n, err := s.out.Write(p)
 	s.at += int64(n)

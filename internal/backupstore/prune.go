@@ -75,7 +75,7 @@ func (p Prune) spare(files []File, thorough bool) (int, error) {
 	var faults []error
 	for i, f := range files {
 		if i == maxChecked {
-			return 0, fmt.Errorf("no old archive is removed, because fewer than %d of the newest %d are good: %w", MinKept, maxChecked, faults[0])
+			return 0, fmt.Errorf("old archives were not removed, because fewer than %d of the newest %d are valid: %w", MinKept, maxChecked, faults[0])
 		}
 		if err := p.Check(f, thorough); err != nil {
 			faults = append(faults, err)

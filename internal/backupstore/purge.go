@@ -82,7 +82,7 @@ func (p Purge) In(ctx context.Context, place Place, f File) (_ File, err error) 
 		if hawser.CodeOf(err) == hawser.CodeCorrupt {
 			err = errors.Join(err, place.Remove(ctx, next))
 		}
-		return f, fmt.Errorf("%s cannot be written anew without the agents that were purged: %w", f.Name, err)
+		return f, fmt.Errorf("cannot rewrite %s without the purged agents: %w", f.Name, err)
 	}
 	// Another node doing the same work may have removed f and reused its name for a different
 	// archive.
@@ -122,7 +122,7 @@ func (p Purge) next(ctx context.Context, place Place, f File, of snapshot.Header
 		}
 	}
 	if free.Name == "" {
-		err = fmt.Errorf("%s still has agents that were purged: there are archives of the seconds before and after it, so that a new one can have no name", f.Name)
+		err = fmt.Errorf("%s still contains purged agents: no name is free for the rewritten archive, because archives exist for the seconds before and after it", f.Name)
 	}
 	return free, false, err
 }

@@ -46,7 +46,7 @@ func UTF8(text []byte) ([]byte, error) {
 	plain := PlainText(text)
 	isWide := len(text) >= 2 && text[0]^text[1] == 1 && text[0] >= 0xfe
 	if isWide && (len(text)%2 != 0 || bytes.ContainsRune(plain, utf8.RuneError)) {
-		return nil, errors.New("the text is damaged UTF-16; write it as UTF-8")
+		return nil, errors.New("the text is invalid UTF-16; write it as UTF-8")
 	}
 	if utf8.Valid(plain) && bytes.IndexByte(plain, 0) < 0 {
 		return plain, nil

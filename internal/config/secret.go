@@ -60,10 +60,10 @@ var bearerPrefix = regexp.MustCompile(`(?i)^(authorization:\s*)?bearer\s`)
 func Token(text string) (string, error) {
 	token := Clean(text)
 	if bearerPrefix.MatchString(token) {
-		return "", errors.New(`does not hold one token alone: remove "Bearer" and everything before it`)
+		return "", errors.New(`must contain only the token: remove "Bearer" and everything before it`)
 	}
 	if !tokenForm.MatchString(token) {
-		return "", errors.New("does not hold one token alone: it contains spaces, several lines, a stray quote or characters outside ASCII")
+		return "", errors.New("must contain only the token, but has spaces, several lines, a stray quote or non-ASCII characters")
 	}
 	return token, nil
 }

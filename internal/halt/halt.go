@@ -57,8 +57,8 @@ const (
 )
 
 var names = map[Reason]string{
-	Directory: "data directory unusable", Log: "log failed", Stable: "term and vote failed", Engine: "engine failed",
-	Hung: "storage hangs", Damaged: "data damaged", Level: "binary too old", Removed: "removed from the cluster", Entry: "log entry makes no sense", Diverged: "state differs from the other replicas",
+	Directory: "data directory unusable", Log: "log failed", Stable: "cannot store term and vote", Engine: "engine failed",
+	Hung: "storage hangs", Damaged: "data damaged", Level: "binary too old", Removed: "removed from the cluster", Entry: "invalid log entry", Diverged: "state differs from the other replicas",
 	RolledBack: "data directory is an old copy", Contradicted: "the cluster has lost what this node has",
 	Superseded: "the cluster was recovered without this node",
 }
@@ -155,15 +155,15 @@ func Opening(err error, reason Reason) Reason {
 func advice(err error) string {
 	switch {
 	case errors.Is(err, fs.ErrPermission):
-		return "give the directory and every file in it to the user that runs the node, then start the node again"
+		return "make the user that runs the node the owner of the directory and all its files, then restart the node"
 	case Full(err):
-		return "free space on the disk or raise its quota, then start the node again"
+		return "free disk space or raise the disk quota, then restart the node"
 	case errors.Is(err, syscall.EROFS):
-		return "the file system is read-only: look for the cause in the kernel's log, mount it writable, then start the node again"
+		return "the file system is read-only: check the kernel log for the cause, remount it read-write, then restart the node"
 	case errors.Is(err, syscall.EMFILE), errors.Is(err, syscall.ENFILE):
-		return "raise the limit of open files, then start the node again"
+		return "raise the limit on open files, then restart the node"
 	case errors.Is(err, syscall.EIO):
-		return "check the disk and the kernel's log, then start the node again; replace the node if the disk fails for good"
+		return "check the disk and the kernel log, then restart the node; replace the node if the disk has failed permanently"
 	}
 	return ""
 }

@@ -24,9 +24,9 @@ func TestOpening(t *testing.T) {
 		want   halt.Reason
 		advice string
 	}{
-		{syscall.ENOSPC, halt.Log, "free space"},
-		{syscall.EDQUOT, halt.Log, "free space"},
-		{&fs.PathError{Op: "open", Path: "f", Err: syscall.EACCES}, halt.Directory, "give the directory"},
+		{syscall.ENOSPC, halt.Log, "free disk space"},
+		{syscall.EDQUOT, halt.Log, "free disk space"},
+		{&fs.PathError{Op: "open", Path: "f", Err: syscall.EACCES}, halt.Directory, "the owner of the directory"},
 		{syscall.EROFS, halt.Directory, "read-only"},
 		{syscall.EMFILE, halt.Log, "open files"},
 		{syscall.EIO, halt.Log, "check the disk"},

@@ -173,7 +173,7 @@ func LoadTrace(dir string) iter.Seq2[[]byte, error] {
 			}
 		}
 		if !found {
-			yield(nil, fmt.Errorf("load trace: %s holds no states (0001.json and so on)", dir))
+			yield(nil, fmt.Errorf("load trace: %s contains no state files (0001.json and so on)", dir))
 		}
 	}
 }

@@ -43,7 +43,7 @@ func usesPathStyle(endpoint *url.URL, chosen string) (bool, error) {
 	if chosen != "" {
 		pathStyle, err := strconv.ParseBool(chosen)
 		if err != nil {
-			return false, errors.New("path-style in the address of a bucket is true or false")
+			return false, errors.New("path-style in the bucket address must be true or false")
 		}
 		return pathStyle, nil
 	}
@@ -59,18 +59,18 @@ func parseAddress(text string, getenv func(string) string) (address, error) {
 	variable := func(name string) string { return cleanKey(getenv(name)) }
 	u, err := url.Parse(strings.TrimSpace(text))
 	if err != nil || u.Scheme+"://" != Scheme || u.Host == "" {
-		return address{}, errors.New("an address of a bucket is s3://BUCKET/PREFIX")
+		return address{}, errors.New("the bucket address must have the form s3://BUCKET/PREFIX")
 	}
 	if u.User != nil {
-		return address{}, errors.New("an address of a bucket holds no credentials: put them into a file, and name that by ?credentials=FILE")
+		return address{}, errors.New("the bucket address must not contain credentials: put them in a file, and add ?credentials=FILE")
 	}
 	query, err := url.ParseQuery(u.RawQuery)
 	if err != nil {
-		return address{}, errors.New("the part after the ? of the bucket's address cannot be read")
+		return address{}, errors.New("the bucket address has an invalid query string")
 	}
 	for name, values := range query {
 		if !slices.Contains([]string{"endpoint", "region", "credentials", "path-style"}, name) || len(values) != 1 {
-			return address{}, errors.New("an address of a bucket takes endpoint, region, credentials and path-style after its ?, each once")
+			return address{}, errors.New("the bucket address accepts only the parameters endpoint, region, credentials and path-style, each at most once")
 		}
 	}
 	a := address{
@@ -83,7 +83,7 @@ func parseAddress(text string, getenv func(string) string) (address, error) {
 	}
 	e, err := url.Parse(a.endpoint)
 	if a.endpoint != "" && (err != nil || e.Host == "" || e.Scheme != "http" && e.Scheme != "https" || e.User != nil) {
-		return address{}, errors.New("the endpoint of a bucket is a URL such as https://storage.example.com:9000, without credentials")
+		return address{}, errors.New("the bucket endpoint must be a URL such as https://storage.example.com:9000, without credentials")
 	}
 	if a.pathStyle, err = usesPathStyle(e, query.Get("path-style")); err != nil {
 		return address{}, err

@@ -145,7 +145,7 @@ func (b *Bucket) abort(ctx context.Context, name, upload string) error {
 	if isGone(err) {
 		return nil
 	}
-	return b.wrapError("remove the unfinished "+name, err)
+	return b.wrapError("remove the incomplete upload "+name, err)
 }
 
 // codeOf returns the service's error code in err, or "" if there is none.

@@ -50,7 +50,7 @@ func (s keySource) read() (keys, error) {
 	}
 	f, err := os.Open(config.ExpandHome(s.file))
 	if err != nil {
-		return keys{}, fmt.Errorf("no credentials for the bucket: neither AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY are set, nor is there a file: %w", err)
+		return keys{}, fmt.Errorf("no credentials for the bucket: set AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, or provide a credentials file: %w", err)
 	}
 	defer func() { _ = f.Close() }()
 	text, err := io.ReadAll(io.LimitReader(f, maxCredentialsFile+1))
@@ -58,11 +58,11 @@ func (s keySource) read() (keys, error) {
 		return keys{}, fmt.Errorf("credentials file: %w", err)
 	}
 	if len(text) > maxCredentialsFile {
-		return keys{}, fmt.Errorf("credentials file %s: is larger than %d bytes", s.file, maxCredentialsFile)
+		return keys{}, fmt.Errorf("credentials file %s is larger than %d bytes", s.file, maxCredentialsFile)
 	}
 	found := parseCredentials(text, s.profile)
 	if found.id == "" || found.secret == "" {
-		return keys{}, fmt.Errorf("credentials file %s: has no aws_access_key_id and aws_secret_access_key in the section [%s]", s.file, s.profile)
+		return keys{}, fmt.Errorf("credentials file %s: section [%s] must set aws_access_key_id and aws_secret_access_key", s.file, s.profile)
 	}
 	return found, found.check()
 }
@@ -106,7 +106,7 @@ func cleanKey(text string) string {
 // check returns an error if a key cannot be part of a request.
 func (k keys) check() error {
 	if strings.ContainsFunc(k.id+k.secret+k.session, unicode.IsControl) {
-		return errors.New("a key of the bucket contains several lines or a control character; give each key alone")
+		return errors.New("an access key for the bucket contains a line break or a control character; provide only the key")
 	}
 	return nil
 }

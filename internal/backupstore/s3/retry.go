@@ -32,7 +32,7 @@ func (r retryer) RetryDelay(attempt int, cause error) (time.Duration, error) {
 		requested, _ = retryafter.Parse(e.Response.Header, time.Now())
 	}
 	if requested >= callTimeout {
-		return 0, fmt.Errorf("the storage asks to retry after %v: %w", requested.Round(time.Second), cause)
+		return 0, fmt.Errorf("the storage service asked to retry after %v: %w", requested.Round(time.Second), cause)
 	}
 	delay, err := r.Standard.RetryDelay(attempt, cause)
 	return max(delay, requested), err

@@ -72,7 +72,7 @@ func (u *upload) Write(p []byte) (int, error) {
 
 func (u *upload) send() error {
 	if len(u.parts) == maxParts {
-		return u.bucket.wrapError("write "+u.name, fmt.Errorf("it is longer than %d GiB, the most that a bucket takes; use a directory", int64(maxParts)*partSize>>30))
+		return u.bucket.wrapError("write "+u.name, fmt.Errorf("the archive exceeds the limit of %d GiB for buckets; use a directory", int64(maxParts)*partSize>>30))
 	}
 	number := int32(len(u.parts) + 1) //nolint:gosec // at most maxParts
 	// Object Lock requires a checksum, and MD5 is the only one that all services support.
@@ -126,7 +126,7 @@ func (b *Bucket) unfinished(ctx context.Context) ([]backupstore.File, error) {
 		files, err = b.uploads(ctx, "") // MinIO treats the prefix as a whole key and finds nothing
 	}
 	if err != nil {
-		return nil, b.wrapError("list unfinished archives", err)
+		return nil, b.wrapError("list incomplete uploads", err)
 	}
 	var open []backupstore.File
 	for _, f := range files {
@@ -179,7 +179,7 @@ func (b *Bucket) measure(ctx context.Context, f *backupstore.File) error {
 	for parts.HasMorePages() {
 		page, err := withTimeout(ctx, callTimeout, func(ctx context.Context) (*s3.ListPartsOutput, error) { return parts.NextPage(ctx) })
 		if err != nil {
-			return b.wrapError("list parts of "+f.Name+", which needs the right s3:ListMultipartUploadParts", err)
+			return b.wrapError("list parts of "+f.Name+", which requires the permission s3:ListMultipartUploadParts", err)
 		}
 		for _, part := range page.Parts {
 			f.Size += aws.ToInt64(part.Size)

@@ -308,7 +308,7 @@ func TestApply_BitFlips(t *testing.T) {
 // Errors name the operation and the problem.
 func TestErrors_NameTheProblem(t *testing.T) {
 	_, err := Apply([]byte("0123456789"), built(9, 3, []byte{0, 0, 3}, ""), 100)
-	if want := "delta: corrupt: is for a base of 9 bytes, this one has 10"; err == nil || !strings.HasPrefix(err.Error(), want) {
+	if want := "delta: corrupt: expected a base of 9 bytes, got 10"; err == nil || !strings.HasPrefix(err.Error(), want) {
 		t.Errorf("%v, want %s", err, want)
 	}
 }

@@ -59,7 +59,7 @@ func (h header) appendHead(dst []byte, format byte) []byte {
 
 func parse(delta []byte) (header, error) {
 	if len(delta) == 0 {
-		return header{}, corrupt("is empty")
+		return header{}, corrupt("the delta is empty")
 	}
 	var h header
 	switch delta[0] {
@@ -67,23 +67,23 @@ func parse(delta []byte) (header, error) {
 	case formatZstd:
 		h.zstd = true
 	default:
-		return header{}, corrupt("has format %#x, this program knows %#x and %#x", delta[0], formatRaw, formatZstd)
+		return header{}, corrupt("unknown format %#x, expected %#x or %#x", delta[0], formatRaw, formatZstd)
 	}
 	r := reader{b: delta[1:]}
 	h.BaseSize, h.Size, h.literals = r.length(), r.length(), r.length()
 	ops := r.length()
 	if r.bad || len(r.b) < 4 || ops > int64(len(r.b)-4) {
-		return header{}, corrupt("has a malformed header or is cut")
+		return header{}, corrupt("the header is malformed or truncated")
 	}
 	h.crc = binary.BigEndian.Uint32(r.b)
 	h.ops, h.packed = r.b[4:4+ops], r.b[4+ops:]
 	switch {
 	case h.literals > h.Size:
-		return header{}, corrupt("inserts %d bytes into %d", h.literals, h.Size)
+		return header{}, corrupt("%d bytes of literals exceed the target size of %d", h.literals, h.Size)
 	case !h.zstd && h.literals != int64(len(h.packed)):
-		return header{}, corrupt("has %d bytes of literals, but %d are declared", len(h.packed), h.literals)
+		return header{}, corrupt("got %d bytes of literals, expected %d", len(h.packed), h.literals)
 	case h.zstd && uint64(h.literals) > zframe.MaxUnpacked(uint64(len(h.packed))):
-		return header{}, corrupt("has %d bytes of zstd, which cannot hold the %d declared", len(h.packed), h.literals)
+		return header{}, corrupt("%d bytes of zstd cannot expand to the declared %d bytes", len(h.packed), h.literals)
 	}
 	return h, nil
 }
@@ -91,10 +91,10 @@ func parse(delta []byte) (header, error) {
 // checkSizes rejects a delta whose base size differs from baseSize or whose target exceeds limit.
 func (h header) checkSizes(baseSize, limit int64) error {
 	if h.BaseSize != baseSize {
-		return corrupt("is for a base of %d bytes, this one has %d", h.BaseSize, baseSize)
+		return corrupt("expected a base of %d bytes, got %d", h.BaseSize, baseSize)
 	}
 	if h.Size > limit {
-		return hawser.Errorf(hawser.CodeTooLarge, "delta", "", "makes %d bytes, the limit is %d", h.Size, limit)
+		return hawser.Errorf(hawser.CodeTooLarge, "delta", "", "the target has %d bytes, the limit is %d", h.Size, limit)
 	}
 	return nil
 }
@@ -104,5 +104,5 @@ func corrupt(format string, args ...any) error {
 }
 
 func corruptLiterals(err error) error {
-	return &hawser.Error{Code: hawser.CodeCorrupt, Op: "delta", Msg: "its literals", Err: err}
+	return &hawser.Error{Code: hawser.CodeCorrupt, Op: "delta", Msg: "invalid literals", Err: err}
 }

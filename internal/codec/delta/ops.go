@@ -86,7 +86,7 @@ func (r *opReader) read() (op, bool) {
 
 func (r *opReader) finish() error {
 	if r.bad || r.left != 0 || r.literals != 0 || len(r.b) != 0 {
-		return corrupt("has an operation that leads out of the base or the target, or does not end with it")
+		return corrupt("an operation is outside the base or the target, or the operations do not end with the target")
 	}
 	return nil
 }

@@ -49,7 +49,7 @@ func (c Chain) Add(delta int64) Chain {
 // hawser.ErrTooLarge, or hawser.ErrInternal if parts are not loaded.
 func Materialise(chain []Content, limit int64) ([]byte, error) {
 	if len(chain) == 0 || len(chain) > MaxChain || chain[0].Kind != Keyframe {
-		return nil, corrupt("a chain of %d does not start with a keyframe or is too long", len(chain))
+		return nil, corrupt("a chain of %d contents does not start with a keyframe or is too long", len(chain))
 	}
 	state, err := chain[0].Decode(limit)
 	if err != nil {
@@ -61,7 +61,7 @@ func Materialise(chain []Content, limit int64) ([]byte, error) {
 	ours := chain[0].Encoding != Raw
 	for i, c := range chain[1:] {
 		if c.Kind != Delta {
-			return nil, corrupt("a %s within a chain", c.Kind)
+			return nil, corrupt("unexpected %s within a chain", c.Kind)
 		}
 		next, err := c.applyTo(spare, state, limit)
 		if err != nil {
@@ -79,7 +79,7 @@ func Materialise(chain []Content, limit int64) ([]byte, error) {
 // It returns the same errors as [Materialise].
 func (c Content) Apply(spare, base []byte, limit int64) ([]byte, error) {
 	if c.Kind != Delta {
-		return nil, corrupt("a %s within a chain", c.Kind)
+		return nil, corrupt("unexpected %s within a chain", c.Kind)
 	}
 	return c.applyTo(spare, base, limit)
 }

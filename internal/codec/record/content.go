@@ -116,15 +116,15 @@ func (c Content) Check(limit int64) error {
 	n := uint64(len(c.Data))
 	switch {
 	case c.Parts > 0 && c.Data == nil:
-		return &hawser.Error{Code: hawser.CodeInternal, Op: "content", Msg: "its parts are not loaded"}
+		return &hawser.Error{Code: hawser.CodeInternal, Op: "content", Msg: "the parts are not loaded"}
 	case c.Parts > 0 && c.Parts != partCount(int64(n)):
-		return corrupt("%d bytes are not %d parts", n, c.Parts)
+		return corrupt("%d bytes do not match a count of %d parts", n, c.Parts)
 	case c.Encoding == Raw && c.Size != n:
-		return corrupt("%d bytes, but %d are declared", n, c.Size)
+		return corrupt("got %d bytes, expected %d", n, c.Size)
 	case c.Encoding == Zstd && c.Size > zframe.MaxUnpacked(n):
-		return corrupt("%d bytes of zstd cannot hold the %d declared", n, c.Size)
+		return corrupt("%d bytes of zstd cannot expand to the declared %d bytes", n, c.Size)
 	case n > maxData(c):
-		return corrupt("%d bytes of zstd hold only %d", n, c.Size)
+		return corrupt("%d bytes of zstd are too many for a content of %d bytes", n, c.Size)
 	}
 	if got := Checksum(c.Data); got != c.CRC32C {
 		return corrupt("checksum is %08x, expected %08x", got, c.CRC32C)
@@ -140,9 +140,9 @@ func (c Content) checkDeclared(limit int64) error {
 	case c.Encoding != Raw && c.Encoding != Zstd:
 		return corrupt("%s is unknown", c.Encoding)
 	case c.Kind == Delta && c.Encoding != Raw:
-		return corrupt("a delta packs its literals itself, %s is not for it", c.Encoding)
+		return corrupt("a delta compresses its own literals and cannot use the encoding %s", c.Encoding)
 	case c.Size > uint64(max(limit, 0)):
-		return hawser.Errorf(hawser.CodeTooLarge, "content", "", "%d bytes, the limit is %d", c.Size, limit)
+		return hawser.Errorf(hawser.CodeTooLarge, "content", "", "the content has %d bytes, the limit is %d", c.Size, limit)
 	}
 	return nil
 }
@@ -176,10 +176,10 @@ func AppendContent(dst []byte, c Content) []byte {
 // [Content.Check] and [Content.Decode] validate the data. Errors match hawser.ErrCorrupt.
 func ParseContent(b []byte) (Content, error) {
 	if len(b) < 9 {
-		return Content{}, corrupt("stored form is %d bytes long", len(b))
+		return Content{}, corrupt("the stored form is truncated at %d bytes", len(b))
 	}
 	if b[0] != storedFormat {
-		return Content{}, corrupt("stored in format %d, this program knows %d", b[0], storedFormat)
+		return Content{}, corrupt("unknown stored format %d, expected %d", b[0], storedFormat)
 	}
 	c := Content{Kind: Kind(b[1]), Encoding: Encoding(b[2]), CRC32C: binary.BigEndian.Uint32(b[3:])}
 	size, rest, ok := cutUvarint(b[7:])
@@ -188,7 +188,7 @@ func ParseContent(b []byte) (Content, error) {
 	case !ok || !ok2 || parts > math.MaxUint32:
 		return Content{}, corrupt("stored size or number of parts is malformed")
 	case parts > 0 && len(rest) != len(c.Upload):
-		return Content{}, corrupt("%d bytes stand for its parts, not %d", len(rest), len(c.Upload))
+		return Content{}, corrupt("the upload ID has %d bytes, expected %d", len(rest), len(c.Upload))
 	}
 	c.Size, c.Parts = size, uint32(parts)
 	if parts > 0 {

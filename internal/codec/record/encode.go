@@ -107,7 +107,7 @@ func EncodeDelta(base, target []byte) (Content, bool) {
 func Difference(base, target []byte) (Content, error) {
 	d := delta.Encode(base, target)
 	if !delta.Produces(base, d, target) {
-		return Content{}, fmt.Errorf("a delta of %d bytes does not give the state back: %w", len(d), hawser.ErrInternal)
+		return Content{}, fmt.Errorf("a delta of %d bytes does not reproduce the state: %w", len(d), hawser.ErrInternal)
 	}
 	return Content{Kind: Delta, Encoding: Raw, Size: uint64(len(d)), CRC32C: Checksum(d), Data: d}, nil
 }
@@ -150,7 +150,7 @@ func Verify(c Content, sha hawser.Hash, limit int64) error {
 // errors as Decode. A read error is either returned as is or wrapped as corruption.
 func (c Content) DecodeFrom(r io.Reader, spare []byte, limit int64) ([]byte, error) {
 	if c.Kind != Keyframe {
-		return nil, corrupt("a %s is no state", c.Kind)
+		return nil, corrupt("a %s is not a complete state", c.Kind)
 	}
 	if err := c.checkDeclared(limit); err != nil {
 		return nil, err
@@ -165,7 +165,7 @@ func (c Content) DecodeFrom(r io.Reader, spare []byte, limit int64) ([]byte, err
 	if c.Encoding == Raw {
 		_, err = io.CopyN(out, data, int64(c.Size))
 		if errors.Is(err, io.EOF) {
-			err = corrupt("%d bytes, but %d are declared", out.Len(), c.Size)
+			err = corrupt("got %d bytes, expected %d", out.Len(), c.Size)
 		}
 	} else if err = zframe.UnpackTo(out, data, c.Size); err != nil {
 		err = corruptFrame(err)

@@ -58,7 +58,7 @@ func (v *Verifier) Write(p []byte) (int, error) {
 	v.crc = UpdateChecksum(v.crc, p)
 	switch {
 	case v.written > maxData(v.content):
-		v.err = corrupt("has more than %d bytes, which %d cannot need", maxData(v.content), v.content.Size)
+		v.err = corrupt("the data exceeds %d bytes, the maximum for a content of %d bytes", maxData(v.content), v.content.Size)
 	case v.packed == nil:
 		v.state.Write(p) // never fails
 	default:
@@ -81,7 +81,7 @@ func (v *Verifier) Finish(crc uint32, sha hawser.Hash) error {
 	case err != nil:
 		v.err = corruptFrame(err)
 	case v.packed == nil && v.written != v.content.Size:
-		v.err = corrupt("%d bytes, but %d are declared", v.written, v.content.Size)
+		v.err = corrupt("got %d bytes, expected %d", v.written, v.content.Size)
 	case v.crc != crc:
 		v.err = corrupt("checksum is %08x, expected %08x", v.crc, crc)
 	case got != sha:
@@ -93,7 +93,7 @@ func (v *Verifier) Finish(crc uint32, sha hawser.Hash) error {
 // Close abandons the verification. It is safe to call after Finish or Close.
 func (v *Verifier) Close() {
 	if v.err == nil {
-		v.err = &hawser.Error{Code: hawser.CodeInternal, Op: "content", Msg: "its verifier is closed"}
+		v.err = &hawser.Error{Code: hawser.CodeInternal, Op: "content", Msg: "the verifier is closed"}
 	}
 	_ = v.stop(io.ErrUnexpectedEOF) // the result is not needed
 }

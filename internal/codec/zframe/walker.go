@@ -70,7 +70,7 @@ func (w *Walker) Finish() error {
 	switch {
 	case w.err != nil:
 	case !w.last || w.skip > 0 || w.trailer > 0:
-		w.err = errors.New("ends within the frame")
+		w.err = errors.New("truncated zstd frame")
 	}
 	return w.err
 }
@@ -86,7 +86,7 @@ func (w *Walker) step(p []byte) int {
 		w.skip, w.trailer = w.trailer, 0
 		return 0
 	case w.last:
-		w.err = errors.New("bytes follow the frame")
+		w.err = errors.New("trailing bytes after the zstd frame")
 		return 0
 	case !w.opened:
 		return w.frameHeader(p)
@@ -128,7 +128,7 @@ func headerLen(b []byte) int {
 func (w *Walker) open() error {
 	var h zstd.Header
 	if err := h.Decode(w.head); err != nil {
-		return fmt.Errorf("has no zstd header: %w", err)
+		return fmt.Errorf("invalid zstd header: %w", err)
 	}
 	window := h.WindowSize
 	if h.SingleSegment {
@@ -138,7 +138,7 @@ func (w *Walker) open() error {
 	case h.Skippable, h.DictionaryID != 0, !h.HasFCS, h.FrameContentSize != w.size:
 		return fmt.Errorf("the zstd header does not declare %d bytes in one plain frame", w.size)
 	case window > MaxWindow:
-		return fmt.Errorf("needs a window of %d bytes, the limit is %d", window, MaxWindow)
+		return fmt.Errorf("the zstd window has %d bytes, the limit is %d", window, MaxWindow)
 	}
 	w.opened = true
 	if h.HasCheckSum {

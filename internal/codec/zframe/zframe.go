@@ -98,9 +98,9 @@ func Unpack(out, data []byte) error {
 	got, err := d.DecodeAll(data, out[:0:len(out)])
 	switch {
 	case err != nil:
-		return fmt.Errorf("is not valid zstd: %w", err)
+		return fmt.Errorf("invalid zstd data: %w", err)
 	case len(got) != len(out) || len(out) > 0 && &got[0] != &out[0]:
-		return fmt.Errorf("unpacks to %d bytes, not %d", len(got), len(out))
+		return fmt.Errorf("decompressed to %d bytes, expected %d", len(got), len(out))
 	}
 	return nil
 }
@@ -116,7 +116,7 @@ func UnpackTo(w io.Writer, r io.Reader, size uint64) error {
 		return err
 	}
 	if _, err := d.WriteTo(out); err != nil {
-		return fmt.Errorf("is not valid zstd: %w", err)
+		return fmt.Errorf("invalid zstd data: %w", err)
 	}
 	if err := walker.Finish(); err != nil {
 		return err
@@ -132,7 +132,7 @@ type exactWriter struct {
 
 func (e *exactWriter) Write(p []byte) (int, error) {
 	if uint64(len(p)) > e.left {
-		return 0, fmt.Errorf("%d bytes more than declared", uint64(len(p))-e.left)
+		return 0, fmt.Errorf("decompressed to %d bytes more than declared", uint64(len(p))-e.left)
 	}
 	e.left -= uint64(len(p))
 	return e.w.Write(p)
@@ -140,7 +140,7 @@ func (e *exactWriter) Write(p []byte) (int, error) {
 
 func (e *exactWriter) finish() error {
 	if e.left > 0 {
-		return fmt.Errorf("ends %d bytes early", e.left)
+		return fmt.Errorf("decompressed to %d bytes fewer than declared", e.left)
 	}
 	return nil
 }

@@ -83,9 +83,9 @@ func Read(path string) (File, error) {
 	case err != nil:
 		return f, fmt.Errorf("contexts: %w", err)
 	case info.Size() > maxFile:
-		return f, fmt.Errorf("contexts: %s has more than %d bytes", path, maxFile)
+		return f, fmt.Errorf("contexts: %s is larger than %d bytes", path, maxFile)
 	case runtime.GOOS != "windows" && info.Mode().Perm()&0o022 != 0:
-		return f, fmt.Errorf("contexts: others than its owner can write to %s, and could lead you to another cluster; chmod 0600 it", path)
+		return f, fmt.Errorf("contexts: %s is writable by other users, who could redirect you to another cluster; run chmod 0600 on the file", path)
 	}
 	text, err := os.ReadFile(path)
 	if err != nil {
@@ -103,7 +103,7 @@ func Read(path string) (File, error) {
 // Write replaces the file, which only its owner can read.
 func (f File) Write(path string) error {
 	if path == "" {
-		return errors.New("contexts: neither XDG_CONFIG_HOME nor HOME says where to keep them")
+		return errors.New("contexts: cannot locate the file, because neither XDG_CONFIG_HOME nor HOME is set")
 	}
 	text, err := json.MarshalIndent(f, "", "  ")
 	if err == nil {
@@ -140,7 +140,7 @@ func Environment(getenv func(string) string, name string, hasEndpoints bool) (fu
 	}
 	context, found := f.Contexts[name]
 	if !found && name != "" {
-		return nil, fmt.Errorf("context %q: %s has none of that name; \"hawser context list\" shows them", name, path)
+		return nil, fmt.Errorf("context %q not found in %s; \"hawser context list\" shows the contexts", name, path)
 	}
 	return func(variable string) string {
 		key, isOurs := strings.CutPrefix(variable, "HAWSER_")

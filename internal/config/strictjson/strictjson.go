@@ -51,12 +51,12 @@ func Decode(text []byte, into any, unknown Unknown) (isSet bool, err error) {
 	}
 	switch err := decoder.Decode(into); {
 	case errors.Is(err, io.ErrUnexpectedEOF):
-		return false, errors.New("the JSON ends too early")
+		return false, errors.New("unexpected end of JSON")
 	case err != nil:
 		return false, errors.New(strings.TrimPrefix(err.Error(), "json: "))
 	}
 	if rest := bytes.Trim(text[decoder.InputOffset():], spaces); len(rest) > 0 {
-		return false, fmt.Errorf("there is more after the value: %.20q", rest)
+		return false, fmt.Errorf("unexpected data after the value: %.20q", rest)
 	}
 	s, t := scanner{text}, reflect.TypeOf(into).Elem()
 	if s.peek() == 'n' {
@@ -95,7 +95,7 @@ func (s *scanner) value(t reflect.Type, isExact bool) (isSet bool, err error) {
 		}
 	case '"':
 		if quoted := s.quoted(); isExact && hasLoneSurrogate(quoted) {
-			err = fmt.Errorf("%.80s holds half of a surrogate pair, which UTF-8 cannot express", quoted)
+			err = fmt.Errorf("%.80s contains an unpaired surrogate, which is not valid in UTF-8", quoted)
 		}
 	default:
 		s.rest = bytes.TrimLeft(s.rest, "0123456789+-.Eaeflnrstu")
@@ -113,7 +113,7 @@ func (s *scanner) object(t reflect.Type) (isSet bool, err error) {
 			}
 		}
 		if _, isTwice := seen[f.name]; isTwice {
-			return false, fmt.Errorf("the key %.40q comes twice", f.name)
+			return false, fmt.Errorf("duplicate key %.40q", f.name)
 		}
 		seen[f.name] = s.peek() != 'n'
 		isSet = isSet || seen[f.name]

@@ -52,7 +52,7 @@ func OpenAuthority(certFile, keyFile string) (*Authority, error) {
 	}
 	key, isSigner := pair.PrivateKey.(crypto.Signer)
 	if !pair.Leaf.IsCA || !isSigner {
-		return nil, fmt.Errorf("the certificate in %s is not that of an authority and can sign no others", certFile)
+		return nil, fmt.Errorf("the certificate in %s is not a CA certificate and cannot sign other certificates", certFile)
 	}
 	return &Authority{pair.Leaf, key}, nil
 }
@@ -89,7 +89,7 @@ func (a *Authority) Client(name string, valid time.Duration) (Issued, error) {
 	}
 	block, _ := pem.Decode(made.Certificate)
 	if c, err := x509.ParseCertificate(block.Bytes); err != nil || auth.CertificateName(c) != name {
-		return Issued{}, fmt.Errorf("%q cannot stand in a certificate; take letters, digits and . _ - @ / alone", name)
+		return Issued{}, fmt.Errorf("%q is not a valid name for a certificate; use only letters, digits and . _ - @ /", name)
 	}
 	return made, nil
 }
@@ -103,22 +103,22 @@ func sign(template *x509.Certificate, valid time.Duration, by *Authority) (Issue
 		template.NotAfter = by.certificate.NotAfter
 	}
 	if !template.NotAfter.After(now) {
-		return Issued{}, errors.New("the certificate would have ended already; make a new authority first")
+		return Issued{}, errors.New("the certificate would already be expired; create a new CA first")
 	}
 	key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
 	if err != nil {
-		return Issued{}, fmt.Errorf("make a key: %w", err)
+		return Issued{}, fmt.Errorf("generate key: %w", err)
 	}
 	if by == nil {
 		by = &Authority{template, key}
 	}
 	der, err := x509.CreateCertificate(rand.Reader, template, by.certificate, key.Public(), by.key)
 	if err != nil {
-		return Issued{}, fmt.Errorf("make a certificate: %w", err)
+		return Issued{}, fmt.Errorf("create certificate: %w", err)
 	}
 	secret, err := x509.MarshalPKCS8PrivateKey(key)
 	if err != nil {
-		return Issued{}, fmt.Errorf("make a key: %w", err)
+		return Issued{}, fmt.Errorf("generate key: %w", err)
 	}
 	return Issued{
 		Certificate: pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: der}),

@@ -44,7 +44,7 @@ func KeyPair(certFile, keyFile string) (*tls.Certificate, error) {
 			last = err
 		}
 	}
-	return nil, fmt.Errorf("the key in %s belongs to no certificate in %s: %w", b.path, a.path, last)
+	return nil, fmt.Errorf("the key in %s matches no certificate in %s: %w", b.path, a.path, last)
 }
 
 // chain returns leaf, then its issuers in order, then the remaining certificates.
@@ -104,7 +104,7 @@ func Certificates(path string) ([]*x509.Certificate, error) {
 		certificates = append(certificates, c)
 	}
 	if len(certificates) == 0 {
-		return nil, fmt.Errorf("%s: the certificate is damaged: %w", path, err)
+		return nil, fmt.Errorf("%s: invalid certificate: %w", path, err)
 	}
 	return certificates, nil
 }
@@ -149,7 +149,7 @@ func open(path string) (*file, error) {
 	defer func() { _ = f.Close() }()
 	text, err := io.ReadAll(io.LimitReader(f, maxFile+1))
 	if err == nil && len(text) > maxFile {
-		err = fmt.Errorf("%s has more than %d bytes: it is no list of certificates", path, maxFile)
+		err = fmt.Errorf("%s is larger than %d bytes, which is too large for a certificate file", path, maxFile)
 	}
 	if err != nil {
 		return nil, err
@@ -200,9 +200,9 @@ func (f *file) checkCertificates() error {
 	case len(f.certificates) > 0:
 		return nil
 	case len(f.keys) > 0:
-		return fmt.Errorf("%s holds a private key and no certificate", f.path)
+		return fmt.Errorf("%s contains a private key but no certificate", f.path)
 	case len(f.others) > 0 && strings.HasSuffix(f.others[0], "CERTIFICATE REQUEST"):
-		return fmt.Errorf("%s holds a request for a certificate; take the file that the authority has made of it", f.path)
+		return fmt.Errorf("%s contains a certificate signing request; use the certificate that the CA issued for it", f.path)
 	}
 	return f.unknown("certificate", "openssl pkcs12 -nodes -in FILE")
 }
@@ -211,21 +211,21 @@ func (f *file) checkCertificates() error {
 func (f *file) checkKeys() error {
 	for _, key := range f.keys {
 		if key.Type == "ENCRYPTED PRIVATE KEY" || key.Headers["DEK-Info"] != "" {
-			return fmt.Errorf("the key in %s is encrypted, and nobody is asked for its passphrase; write it without one: openssl pkey -in FILE", f.path)
+			return fmt.Errorf("the key in %s is encrypted with a passphrase, which is not supported; remove the passphrase with: openssl pkey -in FILE", f.path)
 		}
 	}
 	switch {
 	case len(f.keys) > 0:
 		return nil
 	case len(f.certificates) > 0:
-		return fmt.Errorf("%s holds a certificate and no private key", f.path)
+		return fmt.Errorf("%s contains a certificate but no private key", f.path)
 	}
 	return f.unknown("private key", "openssl pkey -inform der -in FILE")
 }
 
 func (f *file) unknown(what, convert string) error {
 	if len(f.others) > 0 {
-		return fmt.Errorf("%s holds no %s but %s", f.path, what, strings.Join(f.others, ", "))
+		return fmt.Errorf("%s contains no %s, only %s", f.path, what, strings.Join(f.others, ", "))
 	}
-	return errors.New(f.path + " holds no " + what + " in PEM form (-----BEGIN ...); to convert another form: " + convert)
+	return errors.New(f.path + " contains no " + what + " in PEM format (-----BEGIN ...); to convert from another format, run: " + convert)
 }

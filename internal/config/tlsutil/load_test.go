@@ -137,14 +137,14 @@ func TestKeyPair_NamesTheCause(t *testing.T) {
 	for _, c := range []struct{ certificate, key, says string }{
 		{certificate, typed("ENCRYPTED PRIVATE KEY"), "is encrypted"},
 		{certificate, old, "is encrypted"},
-		{certificate, certificate, "holds a certificate and no private key"},
-		{key, key, "holds a private key and no certificate"},
-		{typed("CERTIFICATE REQUEST"), key, "holds a request for a certificate"},
-		{typed("PKCS7"), key, "holds no certificate but PKCS7"},
-		{"\x30\x82\x01\x02", key, "holds no certificate in PEM form"},
-		{certificate, "", "holds no private key in PEM form"},
-		{certificate, issue(t, "other", nil).keyPEM(t), "belongs to no certificate in"},
-		{typed("CERTIFICATE"), key, "belongs to no certificate in"},
+		{certificate, certificate, "contains a certificate but no private key"},
+		{key, key, "contains a private key but no certificate"},
+		{typed("CERTIFICATE REQUEST"), key, "contains a certificate signing request"},
+		{typed("PKCS7"), key, "contains no certificate, only PKCS7"},
+		{"\x30\x82\x01\x02", key, "contains no certificate in PEM form"},
+		{certificate, "", "contains no private key in PEM form"},
+		{certificate, issue(t, "other", nil).keyPEM(t), "matches no certificate in"},
+		{typed("CERTIFICATE"), key, "matches no certificate in"},
 	} {
 		certFile, keyFile := save(t, c.certificate), save(t, c.key)
 		_, err := KeyPair(certFile, keyFile)
@@ -152,7 +152,7 @@ func TestKeyPair_NamesTheCause(t *testing.T) {
 			t.Errorf("got %v, want %q", err, c.says)
 		}
 	}
-	if _, err := Pool(save(t, typed("CERTIFICATE"))); err == nil || !strings.Contains(err.Error(), "is damaged") {
+	if _, err := Pool(save(t, typed("CERTIFICATE"))); err == nil || !strings.Contains(err.Error(), "invalid certificate") {
 		t.Errorf("a damaged authority: %v", err)
 	}
 	if _, err := Pool(save(t, typed("CERTIFICATE")+certificate)); err != nil {

@@ -47,11 +47,11 @@ func (l Limits) withDefaults() (Limits, error) {
 	bad := ""
 	switch {
 	case l.Failures < 1 || l.Failures > maxResults || l.MinSample < 1 || l.MinSample > maxResults:
-		bad = fmt.Sprintf("%d failures and a sample of %d: both must lie between 1 and the %d results that are kept", l.Failures, l.MinSample, maxResults)
+		bad = fmt.Sprintf("Failures (%d) and MinSample (%d) must be between 1 and %d, the number of results that are kept", l.Failures, l.MinSample, maxResults)
 	case !(l.Rate > 0 && l.Rate <= 1):
-		bad = fmt.Sprintf("a failure rate of %v must lie above 0 and be at most 1", l.Rate)
+		bad = fmt.Sprintf("Rate is %v, but must be above 0 and at most 1", l.Rate)
 	case l.Window < 0 || l.ResponseTime < 0 || l.Progress < 0:
-		bad = "times must not be negative"
+		bad = "durations must not be negative"
 	}
 	if bad != "" {
 		return l, &hawser.Error{Code: hawser.CodeInvalid, Op: "health limits", Msg: bad}

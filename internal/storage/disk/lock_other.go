@@ -9,5 +9,5 @@ import "errors"
 
 // Lock implements File.
 func (osFile) Lock() error {
-	return errors.New("hawser's server does not run on this operating system: it cannot lock a data directory")
+	return errors.New("the hawser server does not support this operating system: it cannot lock a data directory")
 }

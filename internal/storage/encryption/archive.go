@@ -36,7 +36,7 @@ func OpenArchive(in io.ReaderAt, size int64, secrets Secrets) (content io.Reader
 	secret, found := secrets.find(h.key())
 	switch {
 	case h.kind() != kindArchive:
-		return nil, 0, "", fmt.Errorf("%w: it is a file of a node, not an archive", ErrDamaged)
+		return nil, 0, "", fmt.Errorf("%w: the file belongs to a node's data directory and is not an archive", ErrDamaged)
 	case !found:
 		return nil, 0, "", missingKeyError(key, secrets)
 	}

@@ -157,11 +157,11 @@ func (k *Keys) decrypt(path string, raw Raw, size int64) (content, error) {
 		case h == header{}: // a crash left the file empty
 			return plain{raw, 0}, nil
 		}
-		return nil, fmt.Errorf("%w: it is not encrypted, and all files of this node are", ErrDamaged)
+		return nil, fmt.Errorf("%w: the file is not encrypted, but this node encrypts all files", ErrDamaged)
 	}
 	key, _ := k.findOrNone(h.key())
 	if key == nil {
-		return nil, fmt.Errorf("%w: it needs a key that this node does not have", ErrDamaged)
+		return nil, fmt.Errorf("%w: the file requires a key that this node does not have", ErrDamaged)
 	}
 	if h.kind() != kindOf(path) {
 		return nil, ErrDamaged

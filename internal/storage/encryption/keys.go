@@ -131,14 +131,14 @@ func load(files disk.FS, dir, name string, secrets Secrets) (*Keys, error) {
 }
 
 // ErrLocked means that the required key was not supplied.
-var ErrLocked = errors.New("it is encrypted")
+var ErrLocked = errors.New("the data is encrypted")
 
 // missingKeyError returns an error that names the required key and the supplied keys.
 func missingKeyError(id string, given Secrets) error {
 	if len(given) == 0 {
-		return fmt.Errorf("%w: give key %s with --encryption-key-file or --encryption-key-command", ErrLocked, id)
+		return fmt.Errorf("%w: provide key %s with --encryption-key-file or --encryption-key-command", ErrLocked, id)
 	}
-	return fmt.Errorf("%w: it needs key %s, and was given %s: add the missing key on a line of its own", ErrLocked, id, given.IDs())
+	return fmt.Errorf("%w: key %s is required, but got %s: add the missing key on a separate line", ErrLocked, id, given.IDs())
 }
 
 func newKeys(files disk.FS, dir string, secret Secret) *Keys {

@@ -31,7 +31,7 @@ const (
 )
 
 // ErrDamaged means that encrypted data was modified, moved or truncated.
-var ErrDamaged = errors.New("encrypted bytes were changed, moved or cut off")
+var ErrDamaged = errors.New("encrypted data was modified, moved or truncated")
 
 // header is the start of an encrypted file.
 type header [headerSize]byte

@@ -69,7 +69,7 @@ func (k *Keys) Renew(ctx context.Context, r Renewal) (KeyUsage, error) {
 		case ctx.Err() != nil:
 			return share, context.Cause(ctx)
 		case err != nil && !errors.Is(err, fs.ErrNotExist):
-			failed = errors.Join(failed, fmt.Errorf("encrypt %s anew: %w", f.path, err))
+			failed = errors.Join(failed, fmt.Errorf("re-encrypt %s: %w", f.path, err))
 			continue
 		}
 		share.Newest += f.size

@@ -83,16 +83,16 @@ func ParseSecrets(text []byte) (Secrets, error) {
 			return nil, fmt.Errorf("key %d %w", len(secrets)+1, err)
 		}
 		if secrets = append(secrets, Secret{key}); len(secrets) > maxSecrets {
-			return nil, fmt.Errorf("there are more than %d keys: remove those that nothing is encrypted with any more", maxSecrets)
+			return nil, fmt.Errorf("more than %d keys: remove the keys that are no longer in use", maxSecrets)
 		}
 	}
 	if len(secrets) == 0 {
-		return nil, errors.New("there is no key; make one with: hawser secret generate")
+		return nil, errors.New("no key found; generate one with: hawser secret generate")
 	}
 	return secrets, nil
 }
 
-var errNoKey = errors.New("is not a key of 32 bytes: copy it whole, or make one with: hawser secret generate")
+var errNoKey = errors.New("is not a 32-byte key: copy the whole key, or generate one with: hawser secret generate")
 
 func parseKey(line string) (*[keySize]byte, error) {
 	encoded, ours := strings.CutPrefix(line, secretPrefix)
@@ -112,7 +112,7 @@ func parseKey(line string) (*[keySize]byte, error) {
 		distinct[b] = struct{}{}
 	}
 	if len(distinct) < keySize/4 {
-		return nil, errors.New("repeats the same few bytes: make a random one with: hawser secret generate")
+		return nil, errors.New("repeats the same few bytes: generate a random key with: hawser secret generate")
 	}
 	return (*[keySize]byte)(key), nil
 }
@@ -151,7 +151,7 @@ func (s Source) Read(ctx context.Context) (Secrets, error) {
 	what := "encryption key file " + s.File
 	switch {
 	case s.File != "" && s.Command != "":
-		return nil, errors.New("encryption key: name a file or a command, not both")
+		return nil, errors.New("encryption key: specify a file or a command, not both")
 	case s.File != "":
 		if err := config.CheckPath(s.File); err != nil {
 			return nil, fmt.Errorf("encryption key file: %w", err)
@@ -184,7 +184,7 @@ func readFile(path string) ([]byte, error) {
 		return nil, err
 	}
 	if mode := info.Mode().Perm(); runtime.GOOS != "windows" && mode&0o006 != 0 {
-		return nil, fmt.Errorf("everybody may access it (mode %04o): run chmod 600 on it", mode)
+		return nil, fmt.Errorf("the file is accessible to all users (mode %04o): run chmod 600 on it", mode)
 	}
 	return readAll(f)
 }
@@ -192,14 +192,14 @@ func readFile(path string) ([]byte, error) {
 func readAll(r io.Reader) ([]byte, error) {
 	text, err := io.ReadAll(io.LimitReader(r, maxSecretText+1))
 	if err == nil && len(text) > maxSecretText {
-		err = fmt.Errorf("there are more than %d bytes: these are no keys", maxSecretText)
+		err = fmt.Errorf("more than %d bytes, which is too large for a list of keys", maxSecretText)
 	}
 	return text, err
 }
 
 // run runs a shell command and returns its standard output.
 func run(ctx context.Context, command string) ([]byte, error) {
-	ctx, cancel := context.WithTimeoutCause(ctx, commandTimeout, fmt.Errorf("it has printed no key for %v", commandTimeout))
+	ctx, cancel := context.WithTimeoutCause(ctx, commandTimeout, fmt.Errorf("the command printed no key within %v", commandTimeout))
 	defer cancel()
 	shell, flag := "/bin/sh", "-c"
 	if runtime.GOOS == "windows" {

@@ -163,7 +163,7 @@ func (s *stream) write(p []byte) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if len(p) > maxWrite {
-		return fmt.Errorf("write of %d bytes, at most %d are possible", len(p), maxWrite)
+		return fmt.Errorf("a write of %d bytes exceeds the limit of %d", len(p), maxWrite)
 	}
 	if len(p) == 0 {
 		return nil

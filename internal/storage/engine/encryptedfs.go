@@ -102,7 +102,7 @@ func (s *encryptedFS) RemoveAll(name string) error {
 // written only once.
 func (s *encryptedFS) OpenReadWrite(name string, category vfs.DiskWriteCategory, opts ...vfs.OpenOption) (vfs.File, error) {
 	if encryption.Covers(name) {
-		return nil, fmt.Errorf("%s is encrypted, and cannot be written again: %w", name, errors.ErrUnsupported)
+		return nil, fmt.Errorf("%s is encrypted and cannot be reopened for writing: %w", name, errors.ErrUnsupported)
 	}
 	return s.FS.OpenReadWrite(name, category, opts...)
 }

@@ -195,11 +195,11 @@ func (d *DB) diskSlow(info pebble.DiskSlowInfo) {
 		d.opts.Logger.Warn("disk is slow", "file", info.Path, "operation", info.OpType.String(), "duration", info.Duration)
 		return
 	}
-	_ = d.fail(&halt.Error{Reason: halt.Hung, Where: info.Path, Err: fmt.Errorf("%s has not returned for %s, and nothing else has for %s", info.OpType, info.Duration, hungAfter)})
+	_ = d.fail(&halt.Error{Reason: halt.Hung, Where: info.Path, Err: fmt.Errorf("%s has been blocked for %s, and no other disk operation has completed for %s", info.OpType, info.Duration, hungAfter)})
 }
 
 func (d *DB) writeStall(info pebble.WriteStallBeginInfo) {
-	d.opts.Logger.Warn("writes wait for compactions", "reason", info.Reason)
+	d.opts.Logger.Warn("writes are stalled until compactions catch up", "reason", info.Reason)
 }
 
 // logger adapts Pebble's logger interface to slog.

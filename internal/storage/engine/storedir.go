@@ -76,7 +76,7 @@ func (h *StoreDir) open() (*DB, error) {
 	case errors.Is(err, fs.ErrNotExist) && len(stores) == 0:
 		n, status = 1, statusNew
 	case errors.Is(err, fs.ErrNotExist):
-		return nil, h.damaged(pointerName, fmt.Errorf("it is missing, but there are stores %v", stores))
+		return nil, h.damaged(pointerName, fmt.Errorf("the file is missing, but stores %v exist", stores))
 	case err != nil:
 		return nil, err
 	}
@@ -253,10 +253,10 @@ func formatPointer(n uint64, status string) []byte {
 func parsePointer(b []byte) (n uint64, status string, err error) {
 	var sum uint32
 	if _, err := fmt.Sscanf(string(b), pointerForm, &n, &status, &sum); err != nil {
-		return 0, "", fmt.Errorf("it is not a pointer: %w", err)
+		return 0, "", fmt.Errorf("malformed store pointer: %w", err)
 	}
 	if string(formatPointer(n, status)) != string(b) || n == 0 || status != statusNew && status != statusReady {
-		return 0, "", errors.New("its checksum does not match")
+		return 0, "", errors.New("checksum mismatch")
 	}
 	return n, status, nil
 }
