@@ -226,7 +226,7 @@ func (o readOptions) proto() *hawserv1.ReadOptions {
 func (a *Agent) fetchFromOtherNodes(ctx context.Context, o readOptions, t *attemptOrder, damage error) (cp Checkpoint, at versionMeta, err error) {
 	c := a.client
 	asked := t.last()
-	for _, e := range c.others(ctx, asked) {
+	for _, e := range c.otherEndpoints(ctx, asked) {
 		next := attemptOrder{tried: []*endpoint{asked}, hint: e}
 		if cp, at, err = a.fetch(ctx, o, nil, &next); err == nil {
 			c.cfg.Logger.Warn("a node's copy of a version is damaged; using an intact copy from another node",
@@ -248,9 +248,9 @@ func (t *attemptOrder) last() *endpoint {
 	return t.tried[len(t.tried)-1]
 }
 
-// others returns one endpoint for each node except the node at e. It uses the member list if that
+// otherEndpoints returns one endpoint for each node except the node at e. It uses the member list if that
 // is available, and otherwise the configured endpoints.
-func (c *Client) others(ctx context.Context, e *endpoint) (others []*endpoint) {
+func (c *Client) otherEndpoints(ctx context.Context, e *endpoint) (others []*endpoint) {
 	members, err := c.Cluster().Members(ctx)
 	r := c.router
 	r.mu.Lock()

@@ -57,7 +57,7 @@ func (in *restoreReceiver) receive(stream grpc.ServerStreamingClient[hawserv1.Re
 		m, err := stream.Recv()
 		switch {
 		case err != nil && in.header == nil:
-			return endOf(err)
+			return unavailableIfEOF(err)
 		case errors.Is(err, io.EOF) && in.left > 0:
 			in.failf("%d parts are missing", in.left)
 			return nil

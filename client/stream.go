@@ -73,7 +73,7 @@ func follow[Q, M any, P message[M]](ctx context.Context, cl *call, open opener[Q
 			}
 			m, err := stream.Recv()
 			if err != nil {
-				return nil, endOf(err)
+				return nil, unavailableIfEOF(err)
 			}
 			header := P(m).GetHeader()
 			cl.listening() //nolint:contextcheck // one goroutine probes the node for all streams
@@ -103,8 +103,8 @@ func follow[Q, M any, P message[M]](ctx context.Context, cl *call, open opener[Q
 // immediately does not cause a busy loop.
 func sleepJitter(ctx context.Context) { async.Sleep(ctx, rand.N(firstBackoff)) }
 
-// endOf converts io.EOF before a stream's first message into an Unavailable error.
-func endOf(err error) error {
+// unavailableIfEOF converts io.EOF before a stream's first message into an Unavailable error.
+func unavailableIfEOF(err error) error {
 	if errors.Is(err, io.EOF) {
 		return status.Error(codes.Unavailable, "the node sent no response")
 	}

@@ -54,7 +54,7 @@ func TestRun_LastStateNotEncoded(t *testing.T) {
 
 // Claim: a transaction never sees the changes of a step that an outage ended, even if the state
 // could not be restored.
-func TestRun_OutageLeavesNothingToTransactions(t *testing.T) {
+func TestRun_OutageHidesStepFromTransactions(t *testing.T) {
 	simtest.Run(t, func(t *testing.T) {
 		cluster := simtest.StartCluster(t, 1, simtest.InMemory)
 		var denied atomic.Int64

@@ -392,7 +392,7 @@ func (t *ownership[S]) saved(f pendingSave, v hawser.Version) {
 	now := &t.pending
 	now.since = time.Now()
 	now.opts, now.steps = now.opts[len(f.opts):], now.steps-f.steps
-	now.load = now.load.less(f.load)
+	now.load = now.load.sub(f.load)
 	if now.steps == 0 {
 		now.state = nil
 	}

@@ -38,7 +38,7 @@ type Turn[S any] struct {
 // forget removes from the turn the options that the given save attempt carried. Options that were
 // added later remain.
 func (t *Turn[S]) forget(a *attempt[S]) {
-	t.opts, t.load = t.opts[a.carried:], t.load.less(a.load)
+	t.opts, t.load = t.opts[a.carried:], t.load.sub(a.load)
 }
 
 // closeOpen updates the turn with the outcome of t.open, the mid-step save whose outcome was
@@ -57,7 +57,7 @@ func (l load) add(m load) load {
 	return load{l.consumed + m.consumed, l.emitted + m.emitted, l.bytes + m.bytes}
 }
 
-func (l load) less(m load) load {
+func (l load) sub(m load) load {
 	return load{l.consumed - m.consumed, l.emitted - m.emitted, l.bytes - m.bytes}
 }
 

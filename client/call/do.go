@@ -87,9 +87,9 @@ type retryError time.Duration
 // Error implements error.
 func (a retryError) Error() string { return fmt.Sprintf("retry after %v", time.Duration(a)) }
 
-// errOther signals to failsafe-go's hedge policy that another attempt of the round is still in
+// errAttemptInFlight signals to failsafe-go's hedge policy that another attempt of the round is still in
 // flight and will decide the result.
-var errOther = errors.New("another attempt is in progress")
+var errAttemptInFlight = errors.New("another attempt is in progress")
 
 func newRetries() failsafe.Policy[any] {
 	return retrypolicy.NewBuilder[any]().HandleErrorTypes(retryError(0)).WithMaxRetries(-1).
@@ -174,7 +174,7 @@ func (w *execution) catch() {
 	}
 }
 
-// try runs an attempt if the limits allow one. It returns errOther while another attempt of the
+// try runs an attempt if the limits allow one. It returns errAttemptInFlight while another attempt of the
 // round may still succeed.
 func (w *execution) try(ctx context.Context, hedge bool) (err error) {
 	w.mu.Lock()
@@ -188,7 +188,7 @@ func (w *execution) try(ctx context.Context, hedge bool) (err error) {
 		w.refused = refused
 	}
 	if w.running > 0 && !w.success && w.panicked == nil {
-		return errOther
+		return errAttemptInFlight
 	}
 	return nil
 }

@@ -174,7 +174,7 @@ func TestUnaryInterceptor_Pushback(t *testing.T) {
 }
 
 // Claim: agent.Run waits after every error of a call, except a permanent one.
-func TestDo_ErrorIsTroubleOfTheTarget(t *testing.T) {
+func TestDo_ErrorIsTransient(t *testing.T) {
 	t.Parallel()
 	ours := errors.New("the prompt is too long")
 	classify := func(err error) call.Class {

@@ -214,7 +214,7 @@ func (c *cuttable) cut() {
 
 // Claim: a non-idempotent call is not retried if its connection breaks after execution, or if its
 // response is too large. It is retried if there was no connection.
-func TestUnaryInterceptor_CarriedOut(t *testing.T) {
+func TestUnaryInterceptor_NoRetryAfterExecution(t *testing.T) {
 	l, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
 		t.Fatal(err)

@@ -105,7 +105,7 @@ func (b *Board) Load(target string) SharedState {
 func (b *Board) Publish(s SharedState) {
 	b.mu.Lock()
 	b.own[s.Target] = s
-	shorten(b.own)
+	evictExcess(b.own)
 	b.mu.Unlock()
 	select {
 	case b.dirty <- struct{}{}:
@@ -160,7 +160,7 @@ func (b *Board) saveOwn(ctx context.Context) error {
 		return err
 	}
 	maps.Copy(all, own)
-	shorten(all)
+	evictExcess(all)
 	data, err := json.Marshal(all)
 	if err != nil {
 		return err
@@ -190,8 +190,8 @@ func decodeBoard(cp client.Checkpoint) (all map[string]SharedState, err error) {
 	return all, json.Unmarshal(cp.State, &all)
 }
 
-// shorten evicts targets until at most maxBoard remain.
-func shorten(all map[string]SharedState) {
+// evictExcess evicts targets until at most maxBoard remain.
+func evictExcess(all map[string]SharedState) {
 	if len(all) <= maxBoard {
 		return
 	}

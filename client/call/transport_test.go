@@ -362,7 +362,7 @@ func (i *idle) CloseIdleConnections() { i.ended++ }
 
 // Claim: the base transport's optional features still work: writable bodies and closing idle
 // connections. The base transport rejects a request without a URL.
-func TestTransport_KeepsWhatTheBaseCan(t *testing.T) {
+func TestTransport_KeepsBaseFeatures(t *testing.T) {
 	stream := new(duplex)
 	base := &idle{roundTrip: func(req *http.Request) (*http.Response, error) {
 		if req.URL == nil {

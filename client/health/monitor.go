@@ -224,14 +224,14 @@ func (m *Monitor) Close() error {
 		select {
 		case <-done:
 		case <-timer.C:
-			m.closed = m.left()
+			m.closed = m.stillRunningError()
 		}
 	})
 	return m.closed
 }
 
-// left returns an error that names the checks that are still running. All loops must have ended.
-func (m *Monitor) left() error {
+// stillRunningError returns an error that names the checks that are still running. All loops must have ended.
+func (m *Monitor) stillRunningError() error {
 	var names []string
 	for _, w := range m.runners {
 		if w.run != nil && !w.run.over() {

@@ -73,7 +73,7 @@ func (w *checkRunner) loop(ctx context.Context) {
 		case <-ctx.Done():
 			return
 		}
-		asked = w.more(asked)
+		asked = w.drainRequests(asked)
 	}
 }
 
@@ -84,8 +84,8 @@ func (w *checkRunner) isSuspect() bool {
 	return w.fastRetry && v.Failures > 0 && !v.Failing
 }
 
-// more appends all pending run requests to asked, so that one run serves all of them.
-func (w *checkRunner) more(asked []chan<- struct{}) []chan<- struct{} {
+// drainRequests appends all pending run requests to asked, so that one run serves all of them.
+func (w *checkRunner) drainRequests(asked []chan<- struct{}) []chan<- struct{} {
 	for {
 		select {
 		case ran := <-w.requests:
@@ -135,7 +135,7 @@ func (w *checkRunner) runOnce(ctx context.Context) {
 	case r.Took >= w.Timeout || !w.run.over():
 		r.Problem = fmt.Sprintf("did not return within %v", w.Timeout)
 	case w.run.err != nil:
-		r.Problem = bounded(w.run.err.Error())
+		r.Problem = truncateProblem(w.run.err.Error())
 	}
 	w.monitor.mu.Lock()
 	defer w.monitor.mu.Unlock()
@@ -160,9 +160,9 @@ func (w *checkRunner) begin(ctx context.Context) {
 	})
 }
 
-// bounded truncates an error message to maxProblem bytes. It substitutes a text for an empty
+// truncateProblem truncates an error message to maxProblem bytes. It substitutes a text for an empty
 // message, because an empty problem means success.
-func bounded(text string) string {
+func truncateProblem(text string) string {
 	if text == "" {
 		return "failed"
 	}

@@ -40,7 +40,7 @@ func (c *Child) probe(ctx context.Context) {
 			silent = 0
 			continue
 		}
-		unhealthy, err := askHealth(ctx, c.HealthURL)
+		unhealthy, err := probeHealth(ctx, c.HealthURL)
 		if silent++; err == nil {
 			silent = 0
 		}
@@ -56,10 +56,10 @@ func (c *Child) probe(ctx context.Context) {
 	}
 }
 
-// askHealth requests url and returns the problems that it reports. The endpoint may be
+// probeHealth requests url and returns the problems that it reports. The endpoint may be
 // [health.Monitor.Handler], [agent.HealthHandler] or any handler that responds with 503 when
 // unhealthy.
-func askHealth(ctx context.Context, url string) ([]string, error) {
+func probeHealth(ctx context.Context, url string) ([]string, error) {
 	ctx, cancel := context.WithTimeout(ctx, probeTimeout)
 	defer cancel()
 	req, err := http.NewRequestWithContext(ctx, http.MethodGet, url, http.NoBody)

@@ -17,7 +17,7 @@ import (
 
 // Claim: the problems that a process reports become evidence, with any of the handlers. A healthy
 // process and an unresponsive one give different results.
-func TestAskHealth(t *testing.T) {
+func TestProbeHealth(t *testing.T) {
 	monitor, err := health.Start(health.Config{Checks: []health.Check{{
 		Name: "memory", Interval: 5 * time.Millisecond, Run: func(context.Context) error { return errors.New("too much") },
 	}}})
@@ -43,7 +43,7 @@ func TestAskHealth(t *testing.T) {
 		"no such path":   {handler: says(404, "no"), fails: true},
 	} {
 		server := httptest.NewServer(c.handler)
-		got, err := askHealth(t.Context(), server.URL+"/health")
+		got, err := probeHealth(t.Context(), server.URL+"/health")
 		if text := strings.Join(got, "; "); !strings.Contains(text, c.want) || (c.want == "") != (text == "") || (err != nil) != c.fails {
 			t.Errorf("%s: %q, %v", name, got, err)
 		}
@@ -52,7 +52,7 @@ func TestAskHealth(t *testing.T) {
 	if kind, _ := Classify(Evidence{Ready: true, Unhealthy: parseProblems([]byte(`[{"agent":"memory","problem":"x"}]`))}, Limits{}); kind != ExhaustedResources {
 		t.Errorf("memory is %v", kind)
 	}
-	if _, err := askHealth(t.Context(), "http://127.0.0.1:1/health"); err == nil {
+	if _, err := probeHealth(t.Context(), "http://127.0.0.1:1/health"); err == nil {
 		t.Error("nobody answered, and that was fine")
 	}
 }

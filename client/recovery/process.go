@@ -214,7 +214,7 @@ func (c *Child) awaitOthers(ctx context.Context) (waited bool, err error) {
 		if err != nil {
 			return waited, err
 		}
-		if !slices.ContainsFunc(holding.Holders, func(h hawser.Holder) bool { return !isOf(h.Instance, instance) }) {
+		if !slices.ContainsFunc(holding.Holders, func(h hawser.Holder) bool { return !belongsTo(h.Instance, instance) }) {
 			break
 		}
 		waited = true

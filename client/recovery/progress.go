@@ -59,7 +59,7 @@ type observation struct {
 	// answered is true if the store responded. holds is true if the process owns the agent or waits
 	// for it. deserted is true if no process owns the agent or waits for it. over is true if, in
 	// addition, the agent has finished.
-	answered, holds, deserted, over bool
+	answered, holds, unclaimed, over bool
 	// reports is true if the process has a recent health report. The remaining fields come from
 	// that report. waits is true if the process waits for the agent or reports that no step is
 	// expected.
@@ -105,7 +105,7 @@ func queryStore(ctx context.Context, a *client.Agent, instance string) observati
 		return observation{}
 	}
 	for i := range list {
-		if h := &list[i]; isOf(h.Instance, instance) {
+		if h := &list[i]; belongsTo(h.Instance, instance) {
 			return observation{
 				answered: true, holds: true, reports: h.Age < maxReportAge, waits: h.Token == 0 || h.Report.Waiting,
 				healthy: h.State == hawser.HealthHealthy, steps: h.Report.Steps, problem: h.Report.Problem,
@@ -116,8 +116,8 @@ func queryStore(ctx context.Context, a *client.Agent, instance string) observati
 		if err != nil {
 			break
 		}
-		s := observation{answered: true, holds: takesPart(holding, instance), deserted: len(holding.Holders)+holding.Waiting == 0}
-		if s.deserted {
+		s := observation{answered: true, holds: ownsOrWaits(holding, instance), unclaimed: len(holding.Holders)+holding.Waiting == 0}
+		if s.unclaimed {
 			v, err := a.ShowVersion(ctx, 0)
 			s.over = err == nil && client.Finished(v)
 		}
@@ -126,17 +126,17 @@ func queryStore(ctx context.Context, a *client.Agent, instance string) observati
 	return observation{}
 }
 
-// takesPart reports whether an instance owns an agent or may be waiting for it. The list of waiters
+// ownsOrWaits reports whether an instance owns an agent or may be waiting for it. The list of waiters
 // can be incomplete.
-func takesPart(h hawser.Holding, instance string) bool {
+func ownsOrWaits(h hawser.Holding, instance string) bool {
 	return h.Waiting > len(h.Waiters) ||
-		slices.ContainsFunc(h.Holders, func(holder hawser.Holder) bool { return isOf(holder.Instance, instance) }) ||
-		slices.ContainsFunc(h.Waiters, func(w hawser.Waiter) bool { return isOf(w.Instance, instance) })
+		slices.ContainsFunc(h.Holders, func(holder hawser.Holder) bool { return belongsTo(holder.Instance, instance) }) ||
+		slices.ContainsFunc(h.Waiters, func(w hawser.Waiter) bool { return belongsTo(w.Instance, instance) })
 }
 
-// isOf reports whether the client with the given name belongs to the process of an instance. The
+// belongsTo reports whether the client with the given name belongs to the process of an instance. The
 // client's name must equal the instance name, or begin with the instance name and a hyphen.
-func isOf(name, instance string) bool {
+func belongsTo(name, instance string) bool {
 	return name == instance || strings.HasPrefix(name, instance+"-")
 }
 
@@ -152,7 +152,7 @@ func (p *progressMonitor) record(of incarnation, s observation, now time.Time) {
 	}
 	p.over = s.over
 	p.seen, p.well = p.seen || s.holds, p.well || s.healthy || s.steps > 0
-	isLost := s.answered && !s.holds && (s.deserted || p.seen)
+	isLost := s.answered && !s.holds && (s.unclaimed || p.seen)
 	if !isLost && (!s.reports || s.waits || s.steps != p.steps) {
 		p.idleSince = now
 	}

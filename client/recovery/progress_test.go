@@ -16,7 +16,7 @@ func TestProgressMonitor(t *testing.T) {
 		return observation{answered: true, holds: true, reports: true, steps: steps}
 	}
 	waits := func(steps uint64) observation { s := owns(steps); s.waits = true; return s }
-	silent, lost, deserted := observation{}, observation{answered: true}, observation{answered: true, deserted: true}
+	silent, lost, deserted := observation{}, observation{answered: true}, observation{answered: true, unclaimed: true}
 	holds := observation{answered: true, holds: true}
 	healthy := owns(0)
 	healthy.healthy = true

@@ -100,7 +100,7 @@ func Supervise(ctx context.Context, cfg Config) error {
 			}
 			async.Sleep(ctx, observeRetryDelay)
 			continue
-		case done && s.isStartedAgain(ctx): // keep supervising
+		case done && s.willRestart(ctx): // keep supervising
 		case done, kind == Stuck && s.progress.isOver():
 			return s.finish(ctx)
 		case kind != None:
@@ -123,11 +123,11 @@ func (s *supervisor) mayWarn() bool {
 	return true
 }
 
-// isStartedAgain reports whether a process that exited successfully was only asked to stop and has
+// willRestart reports whether a process that exited successfully was only asked to stop and has
 // not finished the agent, so that the subject will restart it. The supervisor can tell the
 // difference for an agent that reports its health, because such an agent uses agent.Run, which
 // marks the last version when the agent finishes.
-func (s *supervisor) isStartedAgain(ctx context.Context) bool {
+func (s *supervisor) willRestart(ctx context.Context) bool {
 	if _, ok := s.Subject.(Finisher); !ok || !s.progress.hasReported() {
 		return false
 	}
@@ -220,7 +220,7 @@ func (s *supervisor) recover(ctx context.Context, kind Failure, evidence []strin
 		var over string
 		if kind, d.Evidence, over = s.recheck(ctx); kind == None {
 			d.Action, d.Outcome = "none", over
-			s.streak.takeBack()
+			s.streak.undoAttempt()
 			_, _ = s.report(ctx, d, "")
 			return nil
 		}
@@ -264,11 +264,11 @@ func (s *supervisor) act(ctx context.Context, action Action, d agent.Decision) {
 	_, _ = s.report(ctx, d, "")
 	switch {
 	case err == nil:
-		s.streak.hindered = 0
+		s.streak.blocked = 0
 		d.Outcome = s.verify(ctx, before)
 	case transient.Outage(err):
-		s.streak.takeBack()
-		s.streak.hindered++
+		s.streak.undoAttempt()
+		s.streak.blocked++
 		d.Outcome = "not begun: " + err.Error()
 	default:
 		d.Outcome = "failed: " + err.Error()
@@ -363,7 +363,7 @@ type streak struct {
 	// Only the count in attempts leads to a quarantine. outages counts the restarts that an
 	// external outage caused. hindered counts the actions that could not start because of an
 	// external outage.
-	attempts, outages, hindered int
+	attempts, outages, blocked int
 	// lastEnded is when the last attempt ended.
 	lastEnded time.Time
 }
@@ -383,8 +383,8 @@ func (s *streak) begin(kind Failure, now time.Time, stableFor time.Duration) int
 	return s.attempts
 }
 
-// takeBack stops counting an attempt that was unnecessary or could not start.
-func (s *streak) takeBack() {
+// undoAttempt stops counting an attempt that was unnecessary or could not start.
+func (s *streak) undoAttempt() {
 	if s.outages > 0 {
 		s.outages--
 		return
@@ -395,7 +395,7 @@ func (s *streak) takeBack() {
 // pause returns the delay before an attempt. The first attempt has none, and the delay then doubles
 // each time.
 func (s *streak) pause(attempt int, first, maxPause time.Duration) time.Duration {
-	if attempt += s.hindered; attempt < 2 {
+	if attempt += s.blocked; attempt < 2 {
 		return 0
 	}
 	return min(first<<min(attempt-2, 20), maxPause)

@@ -67,8 +67,8 @@ type Directory struct {
 	// flight to each instance.
 	ejected map[string]ejection
 	calls   map[string]int
-	// usual is the duration of the slowest recent successful call, or 0 before the first.
-	usual time.Duration
+	// typicalLatency is the duration of the slowest recent successful call, or 0 before the first.
+	typicalLatency time.Duration
 }
 
 // ejection records an instance's failed calls, and the time until which it is avoided.

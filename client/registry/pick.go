@@ -66,7 +66,7 @@ func (d *Directory) pick(choice Choice, tried []string) (Instance, error) {
 	// the busiest instance would get no calls until its next report. In a service with two
 	// instances, the other instance would then get all calls.
 	i, k := rand.IntN(len(usable)), rand.IntN(len(usable)) //nolint:gosec // load balancing needs no secure randomness
-	if d.isFreerLocked(usable[k], usable[i]) {
+	if d.isLessBusyLocked(usable[k], usable[i]) {
 		i = k
 	}
 	return *usable[i], nil
@@ -87,9 +87,9 @@ func heaviest(key string, usable []*Instance) *Instance {
 	return best
 }
 
-// isFreerLocked reports whether i is less busy than the other instance. Each request to shed load
+// isLessBusyLocked reports whether i is less busy than the other instance. Each request to shed load
 // doubles an instance's effective load.
-func (d *Directory) isFreerLocked(i, than *Instance) bool {
+func (d *Directory) isLessBusyLocked(i, than *Instance) bool {
 	busy := func(i *Instance) float64 { return math.Ldexp(i.Load+float64(d.calls[i.Name]), i.Shed) }
 	return busy(i) < busy(than) || busy(i) == busy(than) && i.Shed < than.Shed
 }
@@ -227,18 +227,18 @@ func try[T any](ctx context.Context, d *Directory, i Instance, timeout time.Dura
 	result, err := f(ctx, i)
 	switch {
 	case err == nil:
-		d.took(time.Since(began))
+		d.recordLatency(time.Since(began))
 	case slow != nil && errors.Is(context.Cause(ctx), slow):
 		err = call.Unknown(slow) // replaces the error that f returned when its context ended
 	}
 	return result, err
 }
 
-// took records the duration of a successful call.
-func (d *Directory) took(t time.Duration) {
+// recordLatency records the duration of a successful call.
+func (d *Directory) recordLatency(t time.Duration) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	d.usual = max(t, d.usual-d.usual/10, 1)
+	d.typicalLatency = max(t, d.typicalLatency-d.typicalLatency/10, 1)
 }
 
 // tryTimeout returns the timeout for the call to the last instance in tried. It returns 0, which
@@ -246,8 +246,8 @@ func (d *Directory) took(t time.Duration) {
 func (d *Directory) tryTimeout(ctx context.Context, tried []string) time.Duration {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	timeout := max(4*d.usual, minTimeout)
-	if d.usual == 0 {
+	timeout := max(4*d.typicalLatency, minTimeout)
+	if d.typicalLatency == 0 {
 		timeout = initialTimeout
 	}
 	timeout <<= len(tried) - 1

@@ -20,10 +20,10 @@ import (
 // cancels the gain.
 const minPacked = 200
 
-// maxWholly is the size of the largest state whose delta may consist entirely of inserted bytes.
+// maxAllLiterals is the size of the largest state whose delta may consist entirely of inserted bytes.
 // For a larger state, inserted bytes may make up at most three quarters of the state. A delta with
 // more inserted bytes is as long as a keyframe, and costs more time and memory.
-const maxWholly = 256
+const maxAllLiterals = 256
 
 // EncodeKeyframe encodes a whole state, compressing it if that saves space. The result may alias
 // state, which must not be modified while the result is in use.
@@ -89,7 +89,7 @@ func Unrelated(base, target []byte) bool {
 // not reproduce target, which would be a codec bug.
 func EncodeDelta(base, target []byte) (Content, bool) {
 	maxLiterals := len(target)
-	if maxLiterals > maxWholly {
+	if maxLiterals > maxAllLiterals {
 		maxLiterals = maxLiterals / 4 * 3
 	}
 	d, ok := delta.EncodeWithin(base, target, maxLiterals)
