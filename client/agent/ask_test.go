@@ -149,7 +149,7 @@ func TestTurn_AskMissingAgent(t *testing.T) {
 		told := make(chan error, 1)
 		start(t, c, cfg, func(ctx context.Context, t *agent.Turn[tally]) error {
 			_, err := t.Ask(ctx, "done", nil)
-			if !errors.Is(err, hawser.ErrNotFound) || !strings.Contains(err.Error(), "is done") {
+			if !errors.Is(err, hawser.ErrNotFound) || !strings.Contains(err.Error(), "has finished") {
 				told <- fmt.Errorf("asked one that is done: %w", err)
 			}
 			answer, err := t.Ask(ctx, "late", []byte("there?"))

@@ -145,7 +145,7 @@ func TestSnapshot_NoArchive(t *testing.T) {
 		{"restore", cut},
 		{"restore", cut, "--prefix", "crew"},
 	} {
-		got := want(t, cmdutil.ExitFailure, "cut short", append([]string{"snapshot"}, args...)...)
+		got := want(t, cmdutil.ExitFailure, "it was truncated", append([]string{"snapshot"}, args...)...)
 		if got.stdout != "" {
 			t.Errorf("%q printed %q", args, got.stdout)
 		}
@@ -262,8 +262,8 @@ func TestSnapshotPurge(t *testing.T) {
 			t.Errorf("left: %q", left)
 		}
 	}
-	want(t, cmdutil.ExitNotFound, "it is not in this archive", "snapshot", "purge", file, "researcher-7", "nobody")
-	want(t, cmdutil.ExitNotFound, "it is not in this archive", "snapshot", "purge", file, "researcher-7", "--namespace", "research")
+	want(t, cmdutil.ExitNotFound, "the agent is not in this archive", "snapshot", "purge", file, "researcher-7", "nobody")
+	want(t, cmdutil.ExitNotFound, "the agent is not in this archive", "snapshot", "purge", file, "researcher-7", "--namespace", "research")
 	want(t, cmdutil.ExitUsage, "", "snapshot", "purge", file)
 	unchanged()
 
@@ -276,7 +276,7 @@ func TestSnapshotPurge(t *testing.T) {
 	}
 	want(t, cmdutil.ExitOK, "verified 1 agent with 1 version", "snapshot", "verify", file)
 	want(t, cmdutil.ExitOK, "a draft", "snapshot", "extract", file, "crew/writer", "-f", "-")
-	want(t, cmdutil.ExitNotFound, "it is not in this archive", "snapshot", "extract", file, "crew/planner", "-f", "-")
+	want(t, cmdutil.ExitNotFound, "the agent is not in this archive", "snapshot", "extract", file, "crew/planner", "-f", "-")
 
 	key := filepath.Join(t.TempDir(), "key")
 	want(t, cmdutil.ExitOK, "", "secret", "generate", "-f", key)
