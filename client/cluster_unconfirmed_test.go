@@ -46,7 +46,7 @@ func TestUnconfirmedCluster_CreatesNothing(t *testing.T) {
 					"cut": func(ctx context.Context) error { _, err := c.Cut(ctx, "c", client.CutAgents("known")); return err },
 				} {
 					err := call(t.Context())
-					if !errors.Is(err, hawser.ErrUnavailable) || !strings.Contains(err.Error(), "no answer: node1.test:7420") || !strings.Contains(err.Error(), other.ID.String()) {
+					if !errors.Is(err, hawser.ErrUnavailable) || !strings.Contains(err.Error(), "no response: node1.test:7420") || !strings.Contains(err.Error(), other.ID.String()) {
 						t.Errorf("%s: %v", what, err)
 					}
 				}
