@@ -81,7 +81,7 @@ func (c *Client) Access() *Access { return &Access{client: c} }
 
 func (a *Access) change(op, key string) hawserv1.AccessClient {
 	cl := a.client.change(op, key)
-	cl.risk.creates = true // in the wrong cluster, a grant is unsafe and a revocation has no effect
+	cl.risk.creates = true // in the wrong cluster, a grant would be unsafe and a revocation would have no effect
 	return hawserv1.NewAccessClient(cl)
 }
 
@@ -103,7 +103,7 @@ func (a *Access) CreateAdminToken(ctx context.Context, identity string, ttl time
 
 func (a *Access) createToken(ctx context.Context, identity string, ttl time.Duration, admin bool) (secret string, token AccessToken, err error) {
 	var id [8]byte
-	_, _ = rand.Read(id[:]) // documented never to fail
+	_, _ = rand.Read(id[:]) // rand.Read never fails
 	secret = auth.NewToken()
 	hash, _ := auth.HashToken(secret)
 	req := &hawserv1.CreateTokenRequest{Id: id[:], Sha256: hash[:], Identity: identity, Admin: admin}

@@ -27,8 +27,9 @@ import (
 type Agent struct {
 	client *Client
 	id     hawser.AgentID
-	err    error // set if the name is invalid
-	// token is the token of [Config.Fence] if that fence is for this agent, and otherwise 0.
+	err    error // non-nil if the agent's name is invalid
+	// token is the fencing token from [Config.Fence] if that fence belongs to this agent, and 0
+	// otherwise.
 	token uint64
 	// isInherited is set if the handle was created with the value of HAWSER_AGENT.
 	isInherited bool
@@ -47,7 +48,7 @@ type position struct {
 	// exist or has not been read.
 	head uint64
 	// seen is the highest version number that the handle has observed. It exceeds head after a
-	// delete, because a delete also uses up a number.
+	// delete, because a delete also consumes a version number.
 	seen uint64
 	// byTxns counts the versions that transactions have created since the agent's own last save.
 	byTxns uint64
@@ -118,8 +119,8 @@ func (a *Agent) lock(ctx context.Context, op string) error {
 
 func (a *Agent) unlock() { <-a.sem }
 
-// adopt moves the position to a version that this handle saved. Within a generation it never moves
-// backward, so a late retry of an old request has no effect.
+// adopt moves the handle's position to a version that this handle saved. The position never moves
+// backward within a generation, so a late retry of an old request has no effect.
 func (a *Agent) adopt(v hawser.Version, generation hawser.Generation) {
 	p := a.position()
 	if generation == p.generation && v.Number < p.seen {
@@ -139,8 +140,8 @@ func positionAt(v hawser.Version, generation hawser.Generation) position {
 	return p
 }
 
-// labelLastSave is the label of a version that an owner staged with a vote in a transaction. The
-// label's value is [position.lastSave] at the time of the vote.
+// labelLastSave is the label on a version that an agent's owner staged with a transaction vote. The
+// label's value is the result of [position.lastSave] at the time of the vote.
 const labelLastSave = "hawser.last-save"
 
 // lastSave returns the highest version number that was not created by a transaction. A step that
@@ -153,7 +154,7 @@ func (a *Agent) newRequestID(kind hawser.RequestKind, o *writeOptions) hawser.Re
 	id := hawser.RequestID{Nonce: hawser.NewNonce(), Kind: kind, Agent: a.id, Generation: p.generation, Seen: p.seen}
 	latest := hawser.Generation(a.client.generation.Load())
 	if p.generation == 0 || o.condition != conditionHandle && latest != p.generation {
-		// The handle has observed nothing, or only numbers from another generation.
+		// The handle has seen no version, or only versions of another generation.
 		id.Generation, id.Seen = latest, 0
 	}
 	switch o.condition {
@@ -331,7 +332,7 @@ func (f *follower) follow(ctx context.Context) error {
 			continue
 		}
 		if !begun {
-			begun, f.last = true, 0 // after a full restore numbers may be lower
+			begun, f.last = true, 0 // version numbers may be lower after the cluster is restored from an archive
 		}
 		if n := len(batch.Events); n > 0 && batch.Events[n-1].Number <= f.last {
 			continue

@@ -57,7 +57,7 @@ func TestAgent_SaveIsConditionalOnTheHandlesHead(t *testing.T) {
 		v, err = a.Save(ctx, []byte("2"))
 		wantNumber(t, v, err, 2)
 
-		for range 2 { // the second time shows that the handle did not adopt the head
+		for range 2 { // the second conflict shows that the first one did not move the handle
 			_, err = b.Save(ctx, []byte("b"))
 			conflict, ok := errors.AsType[*hawser.ConflictError](err)
 			if !ok || conflict.Head.Number != 2 || conflict.Expected == nil || *conflict.Expected != 0 {
@@ -123,8 +123,8 @@ func TestAgent_Delete(t *testing.T) {
 	})
 }
 
-// A write either conflicts or succeeds, however far the history has advanced since the handle last
-// read it. Exceeding the idempotency window never causes an error for the caller.
+// A write either succeeds or reports a conflict, however many versions other writers have saved
+// since the handle last read. The caller never sees an error about the idempotency window.
 func TestAgent_FarBehind(t *testing.T) {
 	bubble(t, func(t *testing.T) {
 		ctx := t.Context()

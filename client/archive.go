@@ -63,8 +63,8 @@ func (c *Client) ExportAll(ctx context.Context, namespace, prefix string, start 
 	return c.export(ctx, &hawserv1.ExportRequest{Namespace: namespace, Prefix: prefix, Work: true}, start, items, opts)
 }
 
-// countTime is the time that a loaded node needs to count a million agents, which is the first step
-// of an export.
+// countTime is the extra time that an export gets for its first step, counting the agents. A busy
+// node needs this long for a million agents.
 const countTime = 5 * time.Second
 
 func (c *Client) export(ctx context.Context, req *hawserv1.ExportRequest, start func(ExportStart) error, items func([][]byte) error, opts []ReadOption) error {
@@ -131,8 +131,8 @@ type Imported struct {
 // that too, even if the cluster has been written to since.
 func (c *Client) Import(ctx context.Context, start ImportStart, items iter.Seq2[[]byte, error]) (Imported, error) {
 	var resp *hawserv1.ImportResponse
-	var broken, refused error // broken comes from the node, and refused comes from items
-	var ended bool            // the node may have received everything
+	var broken, refused error // broken is an error from the node, and refused is an error from the items iterator
+	var ended bool            // true if the node may have received the whole archive
 	cl := c.change("import", "")
 	cl.risk.creates, cl.shape = true, listens
 	err := cl.do(ctx, func(ctx context.Context) (*hawserv1.Header, error) {
@@ -196,7 +196,7 @@ type importStream struct {
 }
 
 const (
-	// A message is sent when it reaches batchBytes or batchItems.
+	// An import message is sent once it contains batchBytes bytes or batchItems items.
 	batchBytes = 128 << 10
 	batchItems = 1000
 )

@@ -64,7 +64,7 @@ func TestClient_Export(t *testing.T) {
 		if err := export(ctx, false); err != nil || !slices.Equal(items, want) {
 			t.Errorf("%q: %v", items, err)
 		}
-		if err := export(ctx, true); err != errCallee || len(items) != 2 { //nolint:errorlint // it is returned as it is
+		if err := export(ctx, true); err != errCallee || len(items) != 2 { //nolint:errorlint // the error must not be wrapped
 			t.Errorf("%q: %v", items, err)
 		}
 		for n := 1; n <= 3; n++ {
@@ -77,7 +77,7 @@ func TestClient_Export(t *testing.T) {
 		cluster.SetFault(fakecluster.Answer(stream[:2]))
 		wantError(t, export(ctx, false), hawser.ErrUnavailable)
 		err := c.Export(ctx, "", "", func(client.ExportStart) error { return errCallee }, nil)
-		if err != errCallee { //nolint:errorlint // it is returned as it is
+		if err != errCallee { //nolint:errorlint // the error must not be wrapped
 			t.Error(err)
 		}
 	})
@@ -169,7 +169,7 @@ func TestClient_Import(t *testing.T) {
 		cluster.SetFault(fakecluster.Always("Import", fakecluster.CutRequests(2)))
 		_, err = c.Import(ctx, begin, itemsOf(100_000, nil))
 		wantError(t, err, hawser.ErrUnavailable)
-		if _, err = c.Import(ctx, begin, itemsOf(3, errCallee)); err != errCallee { //nolint:errorlint // it is returned as it is
+		if _, err = c.Import(ctx, begin, itemsOf(3, errCallee)); err != errCallee { //nolint:errorlint // the error must not be wrapped
 			t.Error(err)
 		}
 	})

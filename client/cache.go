@@ -54,7 +54,7 @@ type cache struct {
 
 	mu      sync.Mutex // guards the fields below and each entry's users
 	size    int64
-	entries map[hawser.AgentID]*lru.Element // of *cachedState
+	entries map[hawser.AgentID]*lru.Element // each element's value is a *cachedState
 	order   *lru.List                       // most recently used first
 }
 
@@ -109,7 +109,7 @@ func (c *cache) put(v versionMeta, state []byte) {
 	h := &cachedState{versionMeta: v, state: append(buf, state...)}
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if e := c.entries[v.agent]; e != nil { // another handle added it concurrently
+	if e := c.entries[v.agent]; e != nil { // another handle cached this agent's state concurrently
 		if v.before(e.Value.(*cachedState).versionMeta) {
 			return
 		}
@@ -150,7 +150,7 @@ func (c *cache) allocate(v versionMeta, n int) ([]byte, bool) {
 	case need > c.max/4:
 		return make([]byte, 0, n), true
 	default:
-		return make([]byte, 0, n+n/16), true // states tend to grow
+		return make([]byte, 0, n+n/16), true // leave room, because states tend to grow
 	}
 }
 

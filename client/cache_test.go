@@ -51,7 +51,7 @@ func TestCache_IsBounded(t *testing.T) {
 	for _, name := range []string{"a", "b", "c"} {
 		c.put(at(name, 1), make([]byte, 2000))
 	}
-	if c.peek("a") == 0 { // reading a makes b the least recently used entry
+	if c.peek("a") == 0 { // reading agent "a" makes "b" the least recently used entry
 		t.Fatal("a is gone")
 	}
 	c.put(at("d", 1), make([]byte, 2400))

@@ -18,9 +18,8 @@ import (
 	"github.com/hawserdb/hawser/internal/rpc/wire"
 )
 
-// call describes one request to the cluster. It also implements the connection through which the
-// generated gRPC client sends the request. See [callState] for its life cycle. A call is not safe
-// for concurrent use.
+// call is one request to the cluster, including its retries. The generated gRPC clients use a call
+// as their connection. See [callState] for its life cycle. A call is not safe for concurrent use.
 type call struct {
 	conn    *conn
 	op, key string
@@ -30,8 +29,8 @@ type call struct {
 	id hawser.RequestID
 	// repeat is set if this or another process has already sent a request with the same id.
 	repeat bool
-	// settledBy is optional. If the call's final error matches settledBy, none of its attempts was
-	// executed.
+	// settledBy is an optional error that proves that no attempt was executed. If the call's final
+	// error matches settledBy, the outcome is not unknown.
 	settledBy error
 	// amend is optional. It may modify the request after a node has rejected it with err, and
 	// reports whether it did.
@@ -39,8 +38,8 @@ type call struct {
 
 	// order tracks the endpoints that the call has tried.
 	order attemptOrder
-	// aboutNode is set if the call queries the responding node itself, which need not belong to a
-	// cluster.
+	// aboutNode is set if the call asks about the responding node itself. Such a node need not
+	// belong to a cluster yet.
 	aboutNode bool
 	// risk describes what the call may create. The client delays such calls until it is sure that
 	// it is connected to the right cluster; see [unconfirmedCluster].
@@ -66,7 +65,7 @@ const (
 	readOnly     callKind = iota // a second execution has no effect
 	idempotent                   // a second execution is harmless
 	deduplicated                 // the cluster detects the request id and executes the call once
-	reconfigures                 // an immediate retry is harmless, but the membership may change between attempts
+	reconfigures                 // a membership change: an immediate retry is harmless, but the membership may change between attempts
 	onlyOnce                     // a second execution is harmful, so the call ends as soon as it may have been executed
 )
 
@@ -75,7 +74,7 @@ type callShape uint8
 
 const (
 	unary     callShape = iota // one request and one response, within a deadline
-	transfers                  // a state in several messages; the timer pauses during progress
+	transfers                  // a state is streamed in several messages, and the timeout pauses while they arrive
 	listens                    // a stream without a time limit once it has begun
 )
 

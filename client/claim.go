@@ -165,9 +165,9 @@ func (c *Client) local(name string) string {
 	return name
 }
 
-// inherit returns the claim that "hawser agent run" holds for this process, or nil if that claim
-// has ended. Waiting for a new claim instead would deadlock. The returned claim has no lease of its
-// own. The parent process renews the claim, and stops this process if the claim is lost.
+// inherit returns the claim that "hawser agent run" holds on behalf of this process, or nil if that
+// claim has ended. Requesting a new claim would deadlock against the parent process. The returned
+// claim has no lease: the parent renews it, and stops this process if the claim is lost.
 func (a *Agent) inherit(ctx context.Context) (*Claim, error) {
 	found, err := a.Owner(ctx)
 	if err != nil || len(found.Holders) == 0 || found.Holders[0].Token != a.token || found.Holders[0].Ending {

@@ -36,8 +36,8 @@ type member struct {
 	lease  *client.Lease
 }
 
-// under returns the option for a new hold. The option selects either a dedicated lease or the
-// member's shared lease. The first call opens the shared lease with its ttl.
+// under returns the option that selects the lease for a new claim or lock: a dedicated lease, or
+// the member's shared lease. The first call opens the shared lease with the given TTL.
 func (m *member) under(t *testing.T, ttl time.Duration) client.HoldOption {
 	t.Helper()
 	if !m.shared {
@@ -180,7 +180,7 @@ func claimSuccessiveOwners(t *testing.T, c testCluster) {
 	if _, err := alice.Agent("planner").Save(t.Context(), []byte("late"), client.Overwrite(), client.WithFence(own.Fence().Token)); !errors.Is(err, hawser.ErrFenced) {
 		t.Errorf("a save with the old fence: %v", err)
 	}
-	must[hawser.Version](t)(next.Save(t.Context(), []byte("two"))) // follows the head of the grant
+	must[hawser.Version](t)(next.Save(t.Context(), []byte("two"))) // succeeds without a restore, because the grant moved the handle to the head
 }
 
 func awaitOwner(t *testing.T, m *member, agent string, is func(hawser.Holding) bool) {
@@ -212,7 +212,7 @@ func claimOwnerIsCutOff(t *testing.T, c testCluster) {
 			return context.Cause(ctx)
 		})
 	}()
-	time.Sleep(1500 * time.Millisecond) // it is renewed meanwhile
+	time.Sleep(1500 * time.Millisecond) // sleep longer than the TTL, so that the claim must be renewed
 	if err := own.Err(); err != nil {
 		t.Fatal(err)
 	}
@@ -229,8 +229,8 @@ func claimOwnerIsCutOff(t *testing.T, c testCluster) {
 		t.Errorf("Do ended with %v", err)
 	}
 	saved := <-granted
-	// "make takeover" measures the exact delay, which is longer on a busy machine. It is always
-	// less than the successor's own TTL.
+	// The takeover must come after Do has ended, and within the default TTL. "make takeover"
+	// measures the exact delay.
 	if !ended.Before(saved) || saved.Sub(cut) > hawser.DefaultTTL {
 		t.Errorf("cut off, Do ended after %s, the successor has saved after %s", ended.Sub(cut), saved.Sub(cut))
 	}
@@ -269,7 +269,7 @@ func claimHandover(t *testing.T, c testCluster) {
 	select {
 	case who := <-granted:
 		t.Fatalf("%s has it before the owner has stopped", who)
-	case <-own.Done(): // the owner learns of it with its next renewal
+	case <-own.Done(): // the owner learns of the handover with its next renewal
 	case <-time.After(100 * time.Millisecond):
 	}
 	if _, err := alice.Agent("a").Save(t.Context(), []byte("x"), client.WithFence(own.Fence().Token)); !errors.Is(err, hawser.ErrFenced) {
@@ -360,7 +360,7 @@ func TestClaim_OutlivesTheLeader(t *testing.T) {
 		granted <- err
 	}()
 	cluster.KillLeader()
-	for i := range 11 { // for longer than the TTL
+	for i := range 11 { // keep saving for longer than the TTL
 		must[hawser.Version](t)(own.Save(t.Context(), fmt.Append(nil, i)))
 		time.Sleep(time.Second)
 	}

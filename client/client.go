@@ -34,8 +34,8 @@ type shared struct {
 	cache     *cache
 	keepAlive *keepAlive
 	effects   effectGate
-	// receipts records what the client knows about effects that the journal lacks. The receipts
-	// outlive a claim, because this client may own the agent again.
+	// receipts holds effect outcomes that the cluster's journal does not have yet. They are kept
+	// after a claim ends, because this client may own the agent again.
 	receipts receipts
 }
 
@@ -145,7 +145,7 @@ func (c *Client) Ready(ctx context.Context) error {
 			last = fmt.Sprintf("%s is not ready: %s", cmp.Or(status.GetSelf().GetId(), "the node"), status.GetReason())
 		case errors.Is(err, errClosed):
 			return err
-		case last == "" || ctx.Err() == nil: // an attempt that ctx cut short is less informative than the previous one
+		case last == "" || ctx.Err() == nil: // keep the previous error if ctx interrupted this attempt
 			last = err.Error()
 		}
 		select {

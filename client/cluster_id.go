@@ -24,11 +24,10 @@ import (
 // id, if fewer than half have responded.
 const discoveryTimeout = 2 * time.Second
 
-// discoverCluster determines the client's cluster before its first call. With several endpoints, it
-// chooses the cluster to which most of them belong, not the cluster that responds first. round is
-// the number of earlier attempts. If noWait is set, discoverCluster does not wait for more
-// endpoints to respond. Calls that query a node's own state set noWait, because operators make
-// these calls while most nodes are down.
+// discoverCluster determines the client's cluster before the first call. It chooses the cluster to
+// which most endpoints belong, not the first cluster to respond. round counts the earlier attempts.
+// If noWait is set, it does not wait for slow endpoints; status queries use this, because operators
+// make them while most nodes are down.
 func (c *conn) discoverCluster(ctx context.Context, round int, noWait bool) error {
 	if !c.router.cluster().IsZero() {
 		return nil
@@ -40,7 +39,7 @@ func (c *conn) discoverCluster(ctx context.Context, round int, noWait bool) erro
 		return ctx.Err()
 	}
 	endpoints := c.router.configured()
-	if !c.router.cluster().IsZero() || len(endpoints) == 1 { // with one endpoint, the first response decides
+	if !c.router.cluster().IsZero() || len(endpoints) == 1 { // with a single endpoint, the first response determines the cluster
 		return nil
 	}
 	if c.discoverStart.IsZero() {
@@ -67,7 +66,7 @@ func (c *conn) discoverCluster(ctx context.Context, round int, noWait bool) erro
 	}
 	d := b.unconfirmed(first, votes)
 	if !c.router.setCluster(first, d) {
-		return nil // a concurrent response has already decided
+		return nil // a concurrent response has already set the cluster
 	}
 	for _, a := range b.answers {
 		_ = c.checkCluster(a.endpoint, a.header) // logs the endpoints of other clusters
@@ -83,7 +82,7 @@ func (c *conn) discoverCluster(ctx context.Context, round int, noWait bool) erro
 // clusterPoll holds the results of asking every endpoint for its cluster id.
 type clusterPoll struct {
 	asked int
-	// distinctNames is set if the endpoints do not all share one address or host name.
+	// distinctNames is set if the endpoints have at least two different host names or addresses.
 	distinctNames bool
 	// answers holds the responses of the nodes that belong to a cluster.
 	answers []clusterReply
@@ -154,9 +153,9 @@ func (b *clusterPoll) count() (first wire.ClusterID, votes, second int) {
 
 func (b *clusterPoll) votes(id wire.ClusterID) int { return b.tally()[id] }
 
-// tally counts the votes for each cluster. A cluster gets one vote for each of its responding
-// nodes. It also gets one vote for each unresponsive endpoint that only this cluster lists as a
-// member. The votes of a replaced cluster go to its replacement.
+// tally counts the votes for each cluster. Each responding node votes for its cluster. An
+// unresponsive endpoint counts for a cluster if only that cluster lists it as a member. The votes
+// of a replaced cluster count for its replacement.
 func (b *clusterPoll) tally() map[wire.ClusterID]int {
 	successor := map[wire.ClusterID]wire.ClusterID{}
 	for _, a := range b.answers {
@@ -250,7 +249,7 @@ func (c *conn) verifyEndpoint(ctx context.Context, e *endpoint) error {
 	}
 	resp, err := nodeStatus(ctx, e)
 	switch {
-	case status.Code(err) == codes.Unimplemented: // a program's own fake node, which has no cluster
+	case status.Code(err) == codes.Unimplemented: // a fake node in a user's test has no Status method and no cluster ID
 		return nil
 	case err != nil:
 		return err
@@ -273,7 +272,7 @@ func nodeStatus(ctx context.Context, e *endpoint) (*hawserv1.StatusResponse, err
 // client's cluster.
 func (c *conn) checkCluster(e *endpoint, h *hawserv1.Header) error {
 	moved, own, isNew := c.router.checkCluster(e, h)
-	if moved { // the generation continues from that of the replaced cluster
+	if moved { // the new cluster's generation continues from the replaced cluster's
 		c.generation.Store(h.GetGeneration())
 	}
 	if own.IsZero() {
@@ -326,10 +325,10 @@ func (r *router) isVerified(e *endpoint) bool {
 	return e.verifiedAt == handshakes+1 && e.foreign.IsZero() && e.ready()
 }
 
-// checkCluster compares the cluster id in a response from e with the client's cluster. If the
-// responding cluster has replaced the client's cluster, the client switches to it and moved is
-// true. If e belongs to an unrelated cluster, own is the client's cluster id, and isNew reports
-// whether e has not reported that unrelated cluster before. In all other cases, own is zero.
+// checkCluster compares the cluster ID in a response from e with the client's cluster. It returns:
+//   - moved, if e's cluster replaced the client's cluster, and the client has switched to it
+//   - own, the client's cluster ID, if e belongs to an unrelated cluster, and otherwise zero
+//   - isNew, if e reports that unrelated cluster for the first time
 func (r *router) checkCluster(e *endpoint, h *hawserv1.Header) (moved bool, own wire.ClusterID, isNew bool) {
 	id := wire.ClusterFromProto(h.GetClusterId())
 	if id.IsZero() {

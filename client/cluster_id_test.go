@@ -16,8 +16,8 @@ import (
 	"github.com/hawserdb/hawser/internal/testutil/fakecluster"
 )
 
-// twoClusters returns a cluster of n nodes and a second cluster. The second cluster has taken over
-// the last addresses of the first; the parameter foreign specifies how many.
+// twoClusters returns a cluster of n nodes and a second cluster. The second cluster answers at some
+// of the first cluster's addresses: the last ones, as many as the parameter foreign specifies.
 func twoClusters(t *testing.T, n, foreign int) (own, other *fakecluster.Cluster) {
 	t.Helper()
 	own, other = fakecluster.Start(t, n), fakecluster.Start(t, max(foreign, 1))
@@ -40,7 +40,7 @@ func TestIdentity_StaysWithItsCluster(t *testing.T) {
 		for i := range 3 {
 			own.StopNode(i)
 		}
-		synctest.Wait() // until the client notices; an in-flight call would have an unknown outcome
+		synctest.Wait() // let the client notice the closed connection, or the next call would have an unknown outcome
 		_, err := a.Save(t.Context(), []byte("y"))
 		wantError(t, err, hawser.ErrUnavailable)
 		if !strings.Contains(err.Error(), "node4.test:7420") {
@@ -99,14 +99,14 @@ func TestIdentity_FollowsItsSuccessor(t *testing.T) {
 		own.ReassignAddress(1, next, 0)
 		own.StopNode(1)
 		own.StopNode(0)
-		synctest.Wait() // until the client notices; an in-flight call would have an unknown outcome
+		synctest.Wait() // let the client notice the closed connection, or the next call would have an unknown outcome
 		if _, err := c.Agent("b").Save(t.Context(), []byte("x")); err != nil || next.MaxExecutions() != 1 {
 			t.Fatalf("the client has not gone over: %v", err)
 		}
 		own.StartNode(0)
 		own.Lead(0)
 		next.StopNode(0)
-		synctest.Wait() // as above
+		synctest.Wait() // let the client notice the closed connection
 		_, err := c.Agent("b").Save(t.Context(), []byte("y"))
 		wantError(t, err, hawser.ErrUnavailable)
 	})
@@ -131,7 +131,7 @@ func TestIdentity_FirstContact(t *testing.T) {
 					own.StopNode(i)
 				}
 				own.Lead(test.down)
-				for range 4 { // whichever endpoint is queried first
+				for range 4 { // repeat, because the endpoints respond in random order
 					c := dial(t, own, 3, 0, 1, 2)
 					_, err := c.Agent(hawser.NewLeaseID().String()).Save(t.Context(), []byte("x"))
 					if test.want != nil {

@@ -63,8 +63,8 @@ func TestCluster_TransferWithoutTargetIsNotRetried(t *testing.T) {
 	})
 }
 
-// A removal by name has an unknown outcome if its response is lost and the retry finds no such
-// node. The first attempt may have removed the node, so the call must not be reported as failed.
+// If the response to Remove is lost and the retry finds no such node, the outcome is unknown. The
+// first attempt may have removed the node, so the call must not be reported as failed.
 func TestCluster_RejectedRetryIsUnknown(t *testing.T) {
 	bubble(t, func(t *testing.T) {
 		cluster, c := start(t, 3)

@@ -36,7 +36,7 @@ type creationRisk struct {
 	// creates if they are missing.
 	creates bool
 	needs   []hawser.AgentID
-	// missingIsNew is set if the caller creates the agent when the call returns "not found".
+	// missingIsNew is set if the caller would react to "not found" by creating the agent.
 	missingIsNew bool
 }
 
@@ -101,8 +101,8 @@ func (cl *call) acquires(of hawser.Resource) {
 	}
 }
 
-// mayCreate returns a list with the agent of the save that id identifies, if the save could create
-// that agent. Otherwise it returns nil.
+// mayCreate returns the agent that the save with this request ID could create, as a list of one. It
+// returns nil if the save cannot create an agent.
 func mayCreate(id hawser.RequestID) []hawser.AgentID {
 	if id.Expect != nil && *id.Expect != 0 {
 		return nil
@@ -184,7 +184,7 @@ func (r *router) resetEndpointsLocked() (left []*endpoint) {
 		}
 		fresh, err := r.newEndpoint(e.address, e.index)
 		if err != nil {
-			continue // cannot happen: the same address worked before
+			continue // cannot happen, because an endpoint was created for this address before
 		}
 		fresh.configured = true
 		r.endpoints[i] = fresh

@@ -192,7 +192,7 @@ func newInstance() string {
 		host = host[:64]
 	}
 	var b [4]byte
-	_, _ = rand.Read(b[:]) // documented never to fail
+	_, _ = rand.Read(b[:]) // rand.Read never fails
 	return fmt.Sprintf("%s-%d-%s", strings.ToValidUTF8(host, ""), os.Getpid(), hex.EncodeToString(b[:]))
 }
 
@@ -264,7 +264,7 @@ func fenceFrom(getenv func(string) string) (hawser.Fence, error) {
 // variables. A program may use HAWSER_AGENT without calling ConfigFromEnv.
 func inheritedFence(given hawser.Fence) hawser.Fence {
 	if given.Resource == "" {
-		given, _ = fenceFrom(os.Getenv) //nolint:forbidigo // ConfigFromEnv reports a bad value
+		given, _ = fenceFrom(os.Getenv) //nolint:forbidigo // ignore an invalid value here; ConfigFromEnv reports it
 	}
 	return given
 }

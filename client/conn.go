@@ -27,8 +27,8 @@ type conn struct {
 	generation atomic.Uint64
 	// clock estimates the cluster time.
 	clock clock
-	// window limits the number of calls in flight. It applies only to calls that many agents make
-	// at once.
+	// window limits the number of throttled calls in flight. Throttled calls are those that many
+	// agents make at once, such as saves.
 	window *window
 	// onSwitch is called with the reason when the client switches to another cluster.
 	onSwitch func(why string)
@@ -48,7 +48,7 @@ func newConn(cfg Config) (*conn, error) {
 		return nil, err
 	}
 	r.only = cfg.OnlyEndpoints
-	if id, err := wire.ParseCluster(cfg.Cluster); err == nil { // already validated; fails only if it is empty
+	if id, err := wire.ParseCluster(cfg.Cluster); err == nil { // the ID was validated earlier, so parsing fails only if it is empty
 		r.setCluster(id, nil)
 	}
 	c := &conn{cfg: cfg, router: r, discoverSem: make(chan struct{}, 1), window: newWindow()}

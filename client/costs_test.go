@@ -57,7 +57,7 @@ func countCosts(t *testing.T, cluster *fakecluster.Cluster) map[string]int {
 		do   func()
 	}{
 		{"save of another 1 KiB", func() {
-			_, _ = random.Read(state) // documented never to fail
+			_, _ = random.Read(state) // Read never fails
 			save()
 		}},
 		{"save of 1 KiB with 8 bytes changed", func() {
@@ -70,7 +70,7 @@ func countCosts(t *testing.T, cluster *fakecluster.Cluster) map[string]int {
 			}
 		}},
 	} {
-		const runs = 50 // fewer than the deltas after which a state is sent whole
+		const runs = 50 // few enough saves that the delta chain needs no new keyframe
 		save()          // connects, and caches the base of the next delta
 		sent.messages.Store(0)
 		sent.bytes.Store(0)

@@ -94,7 +94,7 @@ func (r reloadingCredentials) current() credentials.TransportCredentials {
 
 // ClientHandshake implements credentials.TransportCredentials.
 func (r reloadingCredentials) ClientHandshake(ctx context.Context, authority string, conn net.Conn) (net.Conn, credentials.AuthInfo, error) {
-	return r.current().ClientHandshake(ctx, authority, conn) //nolint:wrapcheck // gRPC inspects the error
+	return r.current().ClientHandshake(ctx, authority, conn) //nolint:wrapcheck // gRPC needs the unwrapped error
 }
 
 // ServerHandshake implements credentials.TransportCredentials.
@@ -186,7 +186,7 @@ func (b *bearer) current() string {
 		return b.token
 	}
 	b.loaded = time.Now()
-	if token, err := readToken(b.file); err == nil { // an error may mean that the file is being replaced
+	if token, err := readToken(b.file); err == nil { // keep the old token on error, because the file may be in the middle of a replacement
 		b.token = token
 	}
 	return b.token

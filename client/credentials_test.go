@@ -107,7 +107,7 @@ func TestFiles_FollowChanges(t *testing.T) {
 	for _, bad := range []client.Config{
 		{Files: client.Files{CA: in("none")}},
 		{Files: client.Files{CA: in("ca"), Certificate: in("client")}},
-		{Files: client.Files{Certificate: in("client"), Key: in("client")}}, // without TLS
+		{Files: client.Files{Certificate: in("client"), Key: in("client")}}, // a client certificate without a CA is invalid
 		{Files: client.Files{Token: in("ca")}},
 		{Token: "two words"},
 	} {

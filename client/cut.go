@@ -58,7 +58,7 @@ func (c *Client) EnsureCut(ctx context.Context, name string, opts ...CutOption) 
 	if err != nil {
 		return cut, false, err
 	}
-	// A cut that an earlier attempt of this call created does not count as existing.
+	// Report existed as false if an earlier attempt of this same call may have created the cut.
 	return wire.CutFromProto(resp.GetCut()), resp.GetRepeated() && cl.attempts == 1, nil
 }
 

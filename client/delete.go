@@ -90,7 +90,7 @@ func (a *Agent) newDeleteID(ctx context.Context, o *writeOptions) (hawser.Reques
 		switch {
 		case err == nil && found.Version != nil:
 			id.Seen = found.Version.Number
-		case o.purge && (err == nil || errors.Is(err, hawser.ErrNotFound)): // archives may still contain the agent
+		case o.purge && (err == nil || errors.Is(err, hawser.ErrNotFound)): // purge even a missing agent, because archives may still contain it
 		case err != nil:
 			return id, err
 		default:

@@ -121,7 +121,7 @@ func TestDelta_HistoryRestores(t *testing.T) {
 
 // A save is sent as a delta only if the client has cached the version on which it is conditional.
 func TestDelta_WhenItIsSent(t *testing.T) {
-	ctx := context.Background() // the test's context is outside the bubble
+	ctx := context.Background() // t.Context() would belong to the outside of the synctest bubble
 	state := text(20_000)
 	next := func() []byte {
 		state = append(slices.Clone(state), "and on"...)
@@ -294,7 +294,7 @@ func TestDelta_KeyframeNeededWhileOpen(t *testing.T) {
 	}
 }
 
-// The whole state goes to the node that asked for it, without a pause.
+// If a node asks for the full state, the client sends it to the same node without a backoff.
 func TestDelta_KeyframeGoesToTheSameNode(t *testing.T) {
 	bubble(t, func(t *testing.T) {
 		cluster, c := start(t, 3)

@@ -13,11 +13,11 @@ import (
 	"github.com/hawserdb/hawser/internal/codec/record"
 )
 
-// markInterval is the number of bytes between two marks.
+// markInterval is the number of bytes between two intermediate checksums of a state.
 const markInterval = 64 << 10
 
-// marks are the intermediate checksums of a state, one after every markInterval bytes. They are
-// immutable. To hash another state with the same prefix, digest resumes from a clone of a mark.
+// marks holds the intermediate checksums of a state, one after every markInterval bytes. A state
+// with the same prefix can be hashed starting from a clone of a mark. Marks are immutable.
 type marks []mark
 
 type mark struct {

@@ -13,8 +13,8 @@ import (
 	"github.com/hawserdb/hawser/internal/codec/record"
 )
 
-// The digest covers every byte of a state, whatever it shares with its base. Marks are reused up to
-// the first difference.
+// The hash of a state is correct however much the state shares with its base. The base's
+// intermediate checksums are reused up to the first difference.
 func TestDigest(t *testing.T) {
 	rng := rand.New(rand.NewPCG(1, 2))
 	state := make([]byte, 5*markInterval+100)
@@ -61,7 +61,7 @@ func TestDigest(t *testing.T) {
 	}
 }
 
-// A state of 1 MiB that grew by 1 KiB at its end.
+// BenchmarkDigest measures hashing a state of 1 MiB after 1 KiB was appended to it.
 func BenchmarkDigest(b *testing.B) {
 	state := make([]byte, 1<<20+1<<10)
 	base := &cachedState{state: state[:1<<20]}

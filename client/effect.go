@@ -183,7 +183,7 @@ func (a *Agent) beginEffect(ctx context.Context, id string, policy hawser.Effect
 		req.Input = o.input[:]
 	}
 	cl := a.effectCall("begin effect", id)
-	cl.bytes, cl.throttled = len(o.description), true // few responses carry a large result
+	cl.bytes, cl.throttled = len(o.description), true // ignore the response size, because few responses carry a large result
 	if a.position().head == 0 {
 		cl.risk.needs = []hawser.AgentID{a.id}
 	}
@@ -191,7 +191,7 @@ func (a *Agent) beginEffect(ctx context.Context, id string, policy hawser.Effect
 	if err != nil {
 		return e, false, err
 	}
-	if e = wire.EffectFromProto(resp.GetEffect()); e.ResultGone { // an upgraded cluster returns this error itself
+	if e = wire.EffectFromProto(resp.GetEffect()); e.ResultGone { // older clusters set this flag instead of returning an error
 		return hawser.Effect{}, false, hawser.EffectResultGoneError(a.id, id)
 	}
 	return e, resp.GetRun(), nil
@@ -227,9 +227,8 @@ func (a *Agent) finishEffect(ctx context.Context, end *hawserv1.EffectEnd, o eff
 	return wire.EffectFromProto(resp.GetEffect()), err
 }
 
-// effectPiece is the number of bytes of a large result that one call carries. A node that does not
-// support results in pieces rejects the first piece, because the piece exceeds
-// hawser.MaxEffectResult.
+// effectPiece is the size of the pieces in which a large effect result is sent. It exceeds
+// hawser.MaxEffectResult, so that a node without support for pieces rejects the first one.
 const effectPiece = 256 << 10
 
 // finishInPieces sends a request with a large result as several calls.

@@ -22,8 +22,8 @@ const (
 	maxReceiptBytes = 64 << 20
 )
 
-// receiptStage describes what information about an effect the client has and the journal lacks. The
-// higher the stage, the more harmful it is to lose the receipt.
+// receiptStage describes how far the cluster's journal lags behind what the client knows about an
+// effect. Losing a receipt of a higher stage does more harm.
 type receiptStage uint8
 
 const (
@@ -38,15 +38,16 @@ const (
 	notRecorded
 )
 
-// receipt holds the information about an effect that the client has and the journal lacks. Only the
-// call that has entered the [effectGate] may use it.
+// receipt holds what the client knows about an effect beyond the cluster's journal, such as an
+// unrecorded outcome. Only the call that has entered the [effectGate] for the effect may use the
+// receipt.
 type receipt struct {
 	stage receiptStage
 	// nonce is the nonce that began the effect. end is its outcome, or nil before the function has
 	// run.
 	nonce hawser.Nonce
 	end   *hawserv1.EffectEnd
-	// age orders the receipts of a client.
+	// age is a sequence number that orders a client's receipts, oldest first.
 	age uint64
 }
 
@@ -58,7 +59,7 @@ func (r *receipt) begin(ctx context.Context, a *Agent, id string, policy hawser.
 		}
 	}
 	if o.nonce == (hawser.Nonce{}) {
-		if o.nonce = r.nonce; r.stage != notCalled { // otherwise reuse the nonce, so that the journal sees a retry
+		if o.nonce = r.nonce; r.stage != notCalled { // in the stage notCalled, reuse the nonce so that the journal sees a retry
 			o.nonce = hawser.NewNonce()
 		}
 	}
@@ -67,7 +68,7 @@ func (r *receipt) begin(ctx context.Context, a *Agent, id string, policy hawser.
 	case err == nil:
 		*r = receipt{nonce: o.nonce}
 	case r.stage == nothingKnown && !errors.Is(err, hawser.ErrEffectResultGone):
-		*r = receipt{stage: notCalled, nonce: o.nonce} // an attempt may have been executed
+		*r = receipt{stage: notCalled, nonce: o.nonce} // the cluster may have begun the effect despite the error
 	}
 	return e, may, err
 }
@@ -104,8 +105,8 @@ func (r *receipt) finish(ctx context.Context, a *Agent, o effectOptions) error {
 type receipts struct {
 	mu    sync.Mutex
 	kept  map[string]*receipt // guarded by mu
-	bytes int                 // of the results in kept; guarded by mu
-	age   uint64              // of the newest receipt; guarded by mu
+	bytes int                 // total size of the results in kept; guarded by mu
+	age   uint64              // sequence number of the newest receipt; guarded by mu
 }
 
 // take removes the receipt of an effect and returns it, or an empty receipt.

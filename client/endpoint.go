@@ -48,15 +48,16 @@ type endpoint struct {
 	// mux multiplexes short calls on one stream.
 	mux mux.Client
 	traffic
-	// verifiedAt identifies the connection on which the client last checked the node's cluster id.
-	// It is the handshake count at that time plus 1, or 0 before the first check.
+	// verifiedAt is the number of the connection on which the client last verified the node's
+	// cluster ID. It equals the handshake count at that time plus 1, and is 0 before the first
+	// verification.
 	verifiedAt uint64
 	// foreign is the node's cluster if that differs from the client's, and otherwise zero.
 	foreign wire.ClusterID
 	// listeners counts the receive-only streams to the node. probeCtx is canceled when the node
 	// stops responding; it is nil while the node is not being probed.
 	listeners int
-	probeCtx  context.Context //nolint:containedctx // notifies many streams at once
+	probeCtx  context.Context //nolint:containedctx // one context notifies all streams
 	// verifySem is a lock that is held while the node's cluster id is being checked.
 	verifySem chan struct{}
 }
@@ -78,12 +79,12 @@ func (r *router) newEndpoint(address string, index int) (*endpoint, error) {
 
 // close closes the connection and waits for its goroutines. It may be called more than once.
 func (e *endpoint) close() {
-	_ = e.conn.Close() // only fails when closed already
+	_ = e.conn.Close() // Close fails only if the connection is already closed
 	e.mux.Wait()
 }
 
-// dialFunc creates the connection to an address. The connection records its traffic in seen, and
-// sends short calls through line.
+// dialFunc creates a gRPC connection to an address. The connection records its traffic in the
+// parameter seen, and multiplexes short calls over the parameter line.
 type dialFunc func(address string, seen *traffic, line *mux.Client, own ...grpc.DialOption) (*grpc.ClientConn, error)
 
 func (e *endpoint) ready() bool { return e.conn.GetState() == connectivity.Ready }
@@ -148,7 +149,7 @@ func dialer(cfg Config) dialFunc {
 	}
 	return func(address string, seen *traffic, line *mux.Client, own ...grpc.DialOption) (*grpc.ClientConn, error) {
 		own = append(own, grpc.WithTransportCredentials(recordingCredentials{creds, seen}))
-		own = append(append(own, options...), grpc.WithChainUnaryInterceptor(line.Unary), grpc.WithChainStreamInterceptor(line.Stream)) // after the program's interceptors
+		own = append(append(own, options...), grpc.WithChainUnaryInterceptor(line.Unary), grpc.WithChainStreamInterceptor(line.Stream)) // these interceptors must run after the program's own
 		return grpc.NewClient("passthrough:///"+address, own...)
 	}
 }
@@ -188,7 +189,7 @@ func isNamed(address string) bool {
 var errMoreAddresses = errors.New("the name has several addresses, and each is an endpoint from now on")
 
 func newHost(address string, index int, found func(int) bool) *host {
-	name, port, _ := net.SplitHostPort(address) // isNamed has split it
+	name, port, _ := net.SplitHostPort(address) // isNamed has already validated the address
 	var dialer net.Dialer
 	return &host{name: name, port: port, index: index, onResolve: found, lookup: net.DefaultResolver.LookupHost, dial: dialer.DialContext}
 }
@@ -288,7 +289,7 @@ type recordingCredentials struct {
 // ClientHandshake implements credentials.TransportCredentials.
 func (c recordingCredentials) ClientHandshake(ctx context.Context, authority string, conn net.Conn) (net.Conn, credentials.AuthInfo, error) {
 	c.seen.handshakes.Add(1)
-	return c.TransportCredentials.ClientHandshake(ctx, authority, recordingConn{conn, c.seen}) //nolint:wrapcheck // gRPC inspects the error
+	return c.TransportCredentials.ClientHandshake(ctx, authority, recordingConn{conn, c.seen}) //nolint:wrapcheck // gRPC needs the unwrapped error
 }
 
 // Clone implements credentials.TransportCredentials.
@@ -308,5 +309,5 @@ func (c recordingConn) Read(b []byte) (int, error) {
 	if n > 0 {
 		c.seen.received.Store(int64(time.Since(c.seen.created)))
 	}
-	return n, err //nolint:wrapcheck // gRPC inspects the error
+	return n, err //nolint:wrapcheck // gRPC needs the unwrapped error
 }

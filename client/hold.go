@@ -65,8 +65,8 @@ type hold struct {
 	mu sync.Mutex
 	// token is the fencing token, or 0 before the grant.
 	token uint64
-	// active counts the functions that are running under a hold of a shared lease. ack is set if
-	// the last of them to return must notify the cluster that the hold has ended.
+	// active counts the functions that are running under this hold, if its lease is shared. ack is
+	// set if the cluster must be notified of the hold's end when the last function returns.
 	active int
 	ack    bool
 	// outcomeUnknown is set if the cluster may have executed the last acquire request, or may still
@@ -94,7 +94,7 @@ func (c *Client) acquire(ctx context.Context, name hawser.Resource, o holdOption
 	// queue.
 	waiting, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
-	defer context.AfterFunc(h.ctx, func() { cancel(context.Cause(h.ctx)) })() //nolint:contextcheck // follows the lease's context
+	defer context.AfterFunc(h.ctx, func() { cancel(context.Cause(h.ctx)) })() //nolint:contextcheck // the context intentionally derives from the lease, not from the caller
 	if l.holds != nil {
 		if err := l.holds.add(waiting, h, o.noWait); err != nil {
 			return nil, err
@@ -102,7 +102,7 @@ func (c *Client) acquire(ctx context.Context, name hawser.Resource, o holdOption
 	}
 	if name.Kind == hawser.ResourceClaim {
 		defer l.await(name.Name)()
-		_ = h.report(o.reporter) // reports until the hold ends
+		_ = h.report(o.reporter) // no need to call stop, because reporting ends with the hold
 	}
 	if err := h.wait(waiting, o); err != nil {
 		if h.ctx.Err() != nil && ctx.Err() == nil {
@@ -296,7 +296,7 @@ func (h *hold) Do(ctx context.Context, f func(context.Context) error) error {
 	}
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
-	defer context.AfterFunc(h.ctx, func() { cancel(h.Err()) })() //nolint:contextcheck // follows the lease's context
+	defer context.AfterFunc(h.ctx, func() { cancel(h.Err()) })() //nolint:contextcheck // the context intentionally derives from the lease, not from the caller
 	return f(ctx)
 }
 

@@ -38,8 +38,8 @@ type holdTable struct {
 	removed map[hawser.Resource]uint64
 }
 
-// pendingRelease is a release that the client still has to retry. The retries end with the first
-// confirmation that arrives at or after the time in the field until.
+// pendingRelease is a release that the client must retry. The client keeps retrying until the
+// cluster confirms the release at or after the time until.
 type pendingRelease struct {
 	*hold
 
@@ -125,7 +125,7 @@ func (t *holdTable) adopt(name hawser.Resource, grant *hawserv1.AcquireResponse)
 	known := t.removed[name]
 	if h := t.byResource[name]; h != nil {
 		token := h.fence()
-		if token == 0 { // a pending acquire will receive the grant
+		if token == 0 { // the lease is only queued; the pending acquire call will receive the grant
 			return nil
 		}
 		known = max(known, token)

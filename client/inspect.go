@@ -146,7 +146,8 @@ func rangeFrom(r diff.Range) Range {
 	return Range{OldStart: r.Old.Start, OldEnd: r.Old.End, NewStart: r.New.Start, NewEnd: r.New.End}
 }
 
-// impactTime is the time that a loaded node needs for the largest Impact query.
+// impactTime is the extra time that an Impact query gets. A busy node needs this long for the
+// largest query.
 const impactTime = 5 * time.Second
 
 // Impact lists the agents that have versions derived from a given version.
@@ -230,7 +231,7 @@ func (c *Client) Verify(ctx context.Context, prefix string, opts ...ReadOption) 
 		req := &hawserv1.VerifyRequest{Namespace: c.cfg.Namespace, Prefix: prefix, Read: o.proto()}
 		cl, complete := c.readAnywhere("verify", prefix), false
 		for m, err := range follow(ctx, cl, hawserv1.NewStateClient(cl).Verify, req) {
-			if complete = err == nil && m.GetAgent() == nil; complete { // the final summary
+			if complete = err == nil && m.GetAgent() == nil; complete { // a message without an agent is the final summary
 				continue
 			}
 			if !yield(verificationFromProto(m), err) || err != nil {

@@ -48,7 +48,8 @@ func newKeepAlive(c *Client) *keepAlive {
 	return &keepAlive{client: c, wake: make(chan struct{}, 1), leases: make(map[hawser.LeaseID]*lease)}
 }
 
-// add starts renewing l. confirmed is the time for which l remains valid without a renewal.
+// add starts renewing the lease l. The parameter confirmed is how long l remains valid without a
+// renewal.
 func (r *keepAlive) add(l *lease, confirmed time.Duration) error {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -61,7 +62,7 @@ func (r *keepAlive) add(l *lease, confirmed time.Duration) error {
 		r.client.spawn(r.run)
 	}
 	if confirmed > 2*r.interval && r.interval > 0 {
-		return nil // the next round renews it in time
+		return nil // the next regular renewal comes early enough for this lease
 	}
 	select {
 	case r.wake <- struct{}{}:
@@ -86,7 +87,7 @@ func (r *keepAlive) loseAll(why string) {
 // close ends all leases, and notifies the cluster in the background.
 func (r *keepAlive) close() {
 	for _, l := range r.clear(true) {
-		if idle := l.lose("the client was closed"); idle { // otherwise a function may still be running under it
+		if idle := l.lose("the client was closed"); idle { // if a function is still running, the lease is ended when that function returns
 			r.client.background(l.end)
 		}
 	}
@@ -174,7 +175,8 @@ type keepAliveStream struct {
 	sequence uint64
 	// late counts the renewals that timed out since the last fast response.
 	late int
-	// spare is a second connection to a node, or nil; see [keepAliveStream.connFor].
+	// spare is a second connection to the node, used for renewals during large transfers, or nil.
+	// See [keepAliveStream.connFor].
 	spare *endpoint
 }
 
@@ -198,7 +200,7 @@ func (r *keepAliveStream) renew(ctx context.Context, leases []*lease) (again []*
 			return nil, err
 		}
 	}
-	if r.endpoint.conn.GetState() == connectivity.Shutdown { // the client has left the node, so stop using the spare too
+	if r.endpoint.conn.GetState() == connectivity.Shutdown { // the main connection was closed, so stop using the spare connection too
 		r.cancel()
 	}
 	guard := time.AfterFunc(timeout, r.cancel)
@@ -229,7 +231,7 @@ func (r *keepAliveStream) renew(ctx context.Context, leases []*lease) (again []*
 		}
 	}
 	sent := bootNow()
-	_ = r.stream.Send(req) // Recv returns the error
+	_ = r.stream.Send(req) // a failed send also makes Recv fail, which reports the cause
 	resp, err := r.stream.Recv()
 	if !guard.Stop() {
 		r.late++
@@ -294,7 +296,7 @@ func (r *keepAliveStream) open(ctx context.Context, timeout time.Duration) error
 		if !guard.Stop() {
 			r.late++
 		} else if way != e {
-			r.late = 0 // the node may be at its connection limit
+			r.late = 0 // do not dial a spare connection, because the node may be at its connection limit
 		}
 		r.cancel()
 		r.client.router.failed(e)

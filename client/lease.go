@@ -134,12 +134,12 @@ type lease struct {
 	cancel context.CancelCauseFunc
 
 	mu       sync.Mutex
-	deadline time.Duration // on bootNow's clock
+	deadline time.Duration // measured on the clock of bootNow
 	timer    *time.Timer
 	// authFailure is the reason for which the cluster rejected the latest renewals, if it did.
 	authFailure string
-	// active counts the functions that are running under the lease. ack is set if the last of them
-	// must notify the cluster that the lease has ended.
+	// active counts the functions that are running under the lease. ack is set if the cluster must
+	// be notified of the lease's end when the last function returns.
 	active int
 	ack    bool
 	// awaited is the set of agents that this process is waiting for under the lease.
@@ -151,8 +151,8 @@ type lease struct {
 	reporting []*agentReporter
 }
 
-// openLease opens a lease and starts renewing it. If the parameter of is non-nil, the lease is
-// dedicated to that resource. Otherwise many holds may share the lease.
+// openLease opens a lease and starts renewing it. If a resource is given, the lease is dedicated to
+// that resource. If the resource is nil, many holds may share the lease.
 func (c *Client) openLease(ctx context.Context, ttl time.Duration, of *hawser.Resource) (*lease, error) {
 	if ttl < hawser.MinTTL || ttl > hawser.MaxTTL {
 		return nil, hawser.Errorf(hawser.CodeInvalid, "open lease", "", "the TTL is %s, but must be between %s and %s", ttl, hawser.MinTTL, hawser.MaxTTL)
@@ -272,7 +272,7 @@ func (l *lease) cachedVersions(yield func(id hawser.AgentID, version uint64) boo
 	}
 }
 
-// ended records that another caller has revoked a hold.
+// ended records that the cluster has revoked one of the lease's holds.
 func (l *lease) ended(resource hawser.Resource, token uint64, why string) {
 	if l.holds == nil {
 		l.lose(why)
@@ -318,7 +318,7 @@ func (l *lease) enter() error {
 	}
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if l.ctx.Err() != nil { // another goroutine ended the lease since the check, and saw no running function
+	if l.ctx.Err() != nil { // the lease ended concurrently, before this function was counted as running
 		return context.Cause(l.ctx)
 	}
 	l.active++

@@ -41,7 +41,7 @@ func TestLease_HoldsEndOneByOne(t *testing.T) {
 		t.Fatal(err)
 	}
 	must[hawser.Version](t)((<-next).Save(t.Context(), []byte("bob's")))
-	if err := claims["a"].Release(t.Context()); err != nil { // a second release
+	if err := claims["a"].Release(t.Context()); err != nil { // releasing twice is not an error
 		t.Error(err)
 	}
 
@@ -232,7 +232,7 @@ func TestLease_ClaimAnyAfterALostAnswer(t *testing.T) {
 	line.Lose("")
 	claims, _, err := lease.ClaimAny(t.Context(), "crew", 1)
 	if err != nil || len(claims) != 2 {
-		t.Fatalf("%d claims: %v", len(claims), err) // one requested, and two from the previous call
+		t.Fatalf("%d claims: %v", len(claims), err) // three claims are expected: one from this call, and two from the call whose response was lost
 	}
 	for _, own := range claims {
 		if own.Fence() == first[0].Fence() {

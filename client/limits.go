@@ -56,7 +56,7 @@ func (c *Cluster) setLimits(ctx context.Context, r *hawserv1.SetLimitsRequest) e
 	if err != nil || r.GetLimits().GetSaves() == 0 {
 		return err
 	}
-	limited, err := c.Limits(ctx) // a leader of an older release ignores the field
+	limited, err := c.Limits(ctx) // read the limits back, because a leader of an older release ignores the limit on saves
 	if err != nil || slices.ContainsFunc(limited, func(l Limited) bool {
 		return l.Identity == r.GetIdentity() && l.Namespace == r.GetNamespace() && l.Limits.Saves != 0
 	}) {

@@ -181,8 +181,8 @@ func list[T any](o readOptions, fetch page[T]) iter.Seq2[T, error] {
 	}
 }
 
-// advance supports lists that page by sequence number. It moves *after to last, and returns the
-// token of the next page.
+// advance sets *after to the last sequence number of a page, and returns the token of the next
+// page. It serves lists that page by sequence number.
 func advance(after *uint64, last uint64, more bool) string {
 	if *after = max(*after, last); !more {
 		return ""

@@ -15,7 +15,7 @@ type MessageOption interface{ applyMessage(o *messageOptions) }
 type messageOptions struct {
 	labels map[string]string
 	id     *hawser.MessageID // used only by Send
-	first  bool              // id has not been sent before
+	first  bool              // true if the id has not been sent before
 }
 
 type messageOption func(o *messageOptions)

@@ -74,7 +74,7 @@ type writeOptions struct {
 	condition condition
 	expect    uint64
 	id        *hawser.RequestID
-	first     bool // id has not been sent before
+	first     bool // true if the id has not been sent before
 	fence     uint64
 	force     bool
 	purge     bool
@@ -90,7 +90,7 @@ type saveOptions struct {
 	emit        []emission
 	effects     []*hawserv1.EffectEnd
 	readBase    bool
-	sha         hawser.Hash // zero matches any state
+	sha         hawser.Hash // the expected hash; zero disables the check
 }
 
 type forkOptions struct {
@@ -106,16 +106,16 @@ type readOptions struct {
 	access      bool
 	minRevision hawser.Revision
 	version     uint64 // 0 for the head
-	limit       int    // 0 for all
+	limit       int    // 0 means no limit
 	rest        *string
 	onProgress  func(to string) bool
 	noMessages  bool
 	isForCache  bool // the caller only wants the state cached, and discards the result
 	labels      map[string]string
-	before      uint64       // 0 for all
-	base        *cachedState // the version that the caller has
+	before      uint64       // 0 means no upper bound
+	base        *cachedState // a version that the caller already has, used as the base of deltas
 	isDelta     bool         // return a delta against base instead of the state
-	baseSize    int64        // the size of base, whose state is absent if isDelta is set
+	baseSize    int64        // the size of the base version, needed because base has no state if isDelta is set
 }
 
 type writeOption func(o *writeOptions)

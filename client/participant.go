@@ -125,8 +125,8 @@ type participantRunner struct {
 	// vote, or nil.
 	voted  txnKey
 	staged *stagedState
-	// finished is the set of transactions whose decisions the agent has acknowledged, but which
-	// updates from the cluster may still list.
+	// finished is the set of transactions whose decisions the agent has acknowledged. They stay in
+	// the set while updates from the cluster still list them.
 	finished map[txnKey]bool
 }
 
@@ -145,8 +145,8 @@ type stagedState struct {
 	// transaction was first in the agent's queue.
 	askedRevision uint64
 	state         []byte
-	at            versionMeta // without the version number
-	// answered is set once the response to the vote has supplied at.chain.
+	at            versionMeta // the version number is not known until the commit
+	// answered is set once the cluster has responded to the vote. Only then is at.chain valid.
 	answered bool
 }
 
@@ -239,7 +239,7 @@ func (w *participantRunner) finish(ctx context.Context, t hawser.TxnInfo, genera
 		_, err := hawserv1.NewTransactionsClient(w.agent.client.change("acknowledge", t.ID.String())).Acknowledge(ctx, req)
 		return err
 	})
-	if err != nil && !errors.Is(err, hawser.ErrNotFound) { // not found: it was resolved manually and removed
+	if err != nil && !errors.Is(err, hawser.ErrNotFound) { // "not found" means that an operator resolved and removed the transaction
 		return err
 	}
 	w.finished[keyOf(t)] = true
@@ -359,7 +359,7 @@ func (w *participantRunner) retry(ctx context.Context, id hawser.TxnID, f func()
 	}, f)
 }
 
-// logFailure logs a participant's failure if the count of consecutive failures is a power of two.
+// logFailure logs the 1st, 2nd, 4th, 8th and so on of a participant's consecutive failures.
 func (w *participantRunner) logFailure(id hawser.TxnID, failures int, err error) {
 	if failures&(failures-1) != 0 {
 		return

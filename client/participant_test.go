@@ -9,9 +9,9 @@ import (
 	hawserv1 "github.com/hawserdb/hawser/api/hawser/v1"
 )
 
-// Claim: the state staged with a yes vote is kept only while the transaction may commit. The next
-// update that names another transaction discards it. Updates from before the vote, sent by a
-// lagging node, are ignored.
+// Claim: a participant keeps the state that it staged with a yes vote only while the transaction
+// may still commit. An update that names another transaction discards the state, unless a lagging
+// node sent that update from before the vote.
 func TestParticipantRunner_DiscardsStagedState(t *testing.T) {
 	update := func(revision uint64, turn string) *hawserv1.ParticipateResponse {
 		m := &hawserv1.ParticipateResponse{Header: &hawserv1.Header{Revision: revision}, Head: &hawserv1.Version{Number: 3, Txn: "before"}}

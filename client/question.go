@@ -93,7 +93,7 @@ type Questions struct {
 	scanned bool
 	found   map[hawser.MessageID]hawser.Message
 	newest  uint64
-	// answered counts the answers to each distinct question.
+	// answered counts how often each question, identified by its hash, has been answered.
 	answered map[hawser.Hash]int
 	taken    []uint64
 	sessions map[hawser.SessionID]struct{}
@@ -344,7 +344,7 @@ func (c *Client) checkRecipient(ctx context.Context, to hawser.AgentID) error {
 	}
 	owner, err := a.Owner(ctx)
 	if err != nil || len(owner.Holders) > 0 || owner.Waiting > 0 {
-		return nil //nolint:nilerr // as above
+		return nil //nolint:nilerr // ignore the error, because the check is repeated later
 	}
 	return notRunningError{&hawser.Error{Code: hawser.CodeNotFound, Op: "ask", Key: to.String(), Msg: why}}
 }

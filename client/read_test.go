@@ -50,7 +50,7 @@ func TestRestore_CorruptContent(t *testing.T) {
 					damage(resp.(fakecluster.Messages)[0].(*hawserv1.RestoreResponse))
 					return resp, nil
 				}))
-				other := dial(t, cluster).Agent("a") // has nothing cached
+				other := dial(t, cluster).Agent("a") // a new client has nothing cached
 				cp, err := other.Restore(t.Context(), client.AtVersion(1))
 				wantError(t, err, hawser.ErrCorrupt)
 				if cp.State != nil || other.Head() != 0 {
@@ -275,7 +275,7 @@ func TestList_PagesThatDoNotAdvance(t *testing.T) {
 	})
 }
 
-// Show describes without moving the handle.
+// Show returns an agent's metadata, and does not move the handle's position.
 func TestAgent_Show(t *testing.T) {
 	bubble(t, func(t *testing.T) {
 		_, c := start(t, 3)

@@ -94,8 +94,8 @@ func DeltaFrom(v hawser.Version) RestoreOption {
 	})
 }
 
-// nearest chooses the base for a restore. The candidates are the cached version kept and the
-// version that the caller supplied. It returns nil if neither is usable.
+// nearest chooses the base version for a restore, from the cached version and the version that the
+// caller supplied. It returns nil if neither is usable.
 func (o readOptions) nearest(agent hawser.AgentID, kept *cachedState) *cachedState {
 	fits := func(h *cachedState) bool {
 		return h != nil && h.agent == agent && (o.version == 0 || h.number <= o.version)
@@ -220,9 +220,9 @@ func (o readOptions) proto() *hawserv1.ReadOptions {
 	return m
 }
 
-// fetchFromOtherNodes tries to fetch a version from each of the other nodes, after the last
-// endpoint in t has returned corrupt content. Each node has its own copy. If no copy is intact, it
-// returns the first node's error, which the caller passes as damage.
+// fetchFromOtherNodes tries to fetch a version from each of the other nodes, after one node has
+// returned corrupt content. The parameter damage is that node's error, and is returned if no node
+// has an intact copy.
 func (a *Agent) fetchFromOtherNodes(ctx context.Context, o readOptions, t *attemptOrder, damage error) (cp Checkpoint, at versionMeta, err error) {
 	c := a.client
 	asked := t.last()

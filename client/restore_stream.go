@@ -102,7 +102,7 @@ func (in *restoreReceiver) memory() (state, work int) {
 		return state, work
 	}
 	keyframe := in.chain[0]
-	if keyframe.Encoding != record.Raw || in.stored.Deltas > 0 { // otherwise the keyframe itself is the state
+	if keyframe.Encoding != record.Raw || in.stored.Deltas > 0 { // an uncompressed keyframe without deltas needs no extra buffer
 		work += int(in.stored.Keyframe)
 	}
 	if keyframe.Encoding != record.Raw && in.stored.Deltas == 1 {

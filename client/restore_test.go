@@ -62,7 +62,7 @@ func TestRestore_FromABase(t *testing.T) {
 		restore()
 		wantDeltas(3)
 		state = noise(20_000)
-		save(t, writer, state) // a keyframe
+		save(t, writer, state) // the first save is a keyframe
 		restore()
 		if m := answers.take()[0][0].(*hawserv1.RestoreResponse); m.GetKeyframe() == nil {
 			t.Error("a base that is not on the path was used")

@@ -12,7 +12,7 @@ import (
 	"github.com/hawserdb/hawser/internal/rpc/wire"
 )
 
-// dryRunTime is the time needed to count all versions of a large cluster.
+// dryRunTime is the extra time that a dry run gets to count all versions of a large cluster.
 const dryRunTime = time.Minute
 
 // Pruning counts what a retention policy would remove.
@@ -76,7 +76,7 @@ func (c *Client) setRetention(ctx context.Context, op, prefix string, rules *haw
 	}
 	budget, cancel := budgetOf(ctx, c.timeout(0)+cl.workTime)
 	defer cancel()
-	resp, err := hawserv1.NewStateClient(cl).SetRetention(budget, req) //nolint:contextcheck // it derives from ctx
+	resp, err := hawserv1.NewStateClient(cl).SetRetention(budget, req) //nolint:contextcheck // budget derives from ctx
 	return Pruning{Agents: resp.GetAgents(), Versions: resp.GetVersions(), Bytes: int64(resp.GetBytes())}, err
 }
 

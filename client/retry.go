@@ -68,8 +68,8 @@ type progress struct {
 	stalled bool
 	// done is set if the call has succeeded.
 	done bool
-	// unconfirmed is set if the error in the field last reports that the client may be using the
-	// wrong cluster; see [unconfirmedCluster].
+	// unconfirmed is set if the latest error reports that the client may be using the wrong
+	// cluster; see [unconfirmedCluster].
 	unconfirmed bool
 	// final is a rejection that ends the call. last is the most informative error so far.
 	final, last error
@@ -161,7 +161,7 @@ func (cl *call) check(ctx context.Context) callState {
 	if _, lasts := errors.AsType[*permanentError](err); lasts {
 		cl.verdict.retry = hawser.RetryNever
 	} else if cl.verdict.retry != hawser.RetryNever {
-		cl.verdict.retry = hawser.RetryBackoff // all endpoints were already queried
+		cl.verdict.retry = hawser.RetryBackoff // back off instead of trying another endpoint, because all of them were queried
 	}
 	return callFailed
 }
@@ -227,9 +227,9 @@ func (cl *call) send(budget *countdown, f sendFunc) callState {
 	return callFailed
 }
 
-// exchange runs f if the attempt's node belongs to the client's cluster. The request also carries
-// the cluster id, so a node of another cluster rejects it. The result met is false if nothing was
-// sent.
+// exchange verifies that the attempt's node belongs to the client's cluster, and then calls f to
+// send the request. The request also carries the cluster ID, so that a node of another cluster
+// rejects it. The result met is false if nothing was sent.
 func (cl *call) exchange(budget *countdown, f sendFunc) (h *hawserv1.Header, met bool, err error) {
 	c, e := cl.conn, cl.at.endpoint
 	ctx, cancel := cl.attemptContext(budget)
@@ -261,8 +261,8 @@ func (cl *call) decide(ctx context.Context) callState {
 	v, router := cl.verdict, cl.conn.router
 	code, isSure := hawser.CodeOf(v.err), router.unconfirmed.Load() == nil
 	cl.responded = cl.responded || v.answered
-	// Do not let a timeout overwrite an earlier error from a node, or the error that the cluster
-	// may be the wrong one. Both are more informative.
+	// Keep the earlier error if the new one is only a timeout. A node's rejection, or the warning
+	// that the cluster may be the wrong one, is more informative.
 	if cl.last == nil || ctx.Err() == nil && (isSure || !cl.unconfirmed) && code != hawser.CodeDeadline && code != hawser.CodeCanceled {
 		cl.last = v.err
 	}
@@ -318,8 +318,8 @@ func (cl *call) result(ctx context.Context) error {
 	return &hawser.Error{Code: code, Op: cl.op, Key: cl.key, Msg: msg, Err: cause}
 }
 
-// isSettled reports whether the error that ended the call takes precedence over earlier attempts
-// whose outcome is unknown.
+// isSettled reports whether the call's final error is definite, even though an earlier attempt had
+// an unknown outcome.
 func (cl *call) isSettled() bool {
 	return cl.kind == deduplicated && wire.Settles(cl.id.Kind, cl.final) || errors.Is(cl.final, cl.settledBy) ||
 		cl.repeat && errors.Is(cl.final, hawser.ErrRequestExpired)
@@ -328,7 +328,7 @@ func (cl *call) isSettled() bool {
 // unknown returns the error of a call that may have been executed.
 func (cl *call) unknown(cause error) error {
 	if hawser.CodeOf(cause) == hawser.CodeConflict {
-		cause = errors.New(cause.Error()) // keep only the text, so that programs do not match a conflict
+		cause = errors.New(cause.Error()) // keep only the text, so that errors.Is does not match a conflict for an unknown outcome
 	}
 	if cl.kind == deduplicated {
 		return &hawser.UnknownOutcomeError{RequestID: cl.id, Err: cause}
@@ -364,7 +364,7 @@ func classify(err error, sent bool) errorClass {
 	case v.answered:
 		v.retry = code.Retry()
 	case transport == codes.Unimplemented, transport == codes.Unauthenticated, transport == codes.PermissionDenied, transport == codes.InvalidArgument:
-		v.retry = hawser.RetryNever // rejected before any handler ran
+		v.retry = hawser.RetryNever // gRPC rejected the call before any handler ran
 	case transport == codes.ResourceExhausted: // usually a message size limit, which a retry would hit too
 		v.retry, v.executed = hawser.RetryNever, sent
 	default:

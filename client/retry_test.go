@@ -99,7 +99,7 @@ func TestSave_UnknownOutcome(t *testing.T) {
 				if err != nil || out.State != tc.want {
 					t.Fatalf("outcome %+v, %v, want %s", out, err, tc.want)
 				}
-				// A retry from another client does not execute it twice.
+				// A retry from another client does not execute the save twice.
 				v, err := dial(t, cluster).Agent("a").Save(t.Context(), []byte("x"), client.WithRequestID(id))
 				wantNumber(t, v, err, 1)
 				if n := cluster.Executions(id.Nonce); n != 1 {
@@ -112,8 +112,8 @@ func TestSave_UnknownOutcome(t *testing.T) {
 	}
 }
 
-// If a response is lost and the retry gets a conflict that could disappear later, the outcome stays
-// unknown. The error does not match ErrConflict.
+// If a response is lost and the retry gets a conflict, the outcome stays unknown as long as the
+// first attempt could still succeed. The error does not match ErrConflict.
 func TestSave_TransientConflictAfterLostResponse(t *testing.T) {
 	bubble(t, func(t *testing.T) {
 		cluster, c := start(t, 3)
@@ -125,8 +125,8 @@ func TestSave_TransientConflictAfterLostResponse(t *testing.T) {
 	})
 }
 
-// Once an attempt may have been executed, only a response from the state machine decides the
-// outcome. Rejections from earlier stages do not.
+// Once an attempt may have been executed, only a response from the state machine settles the
+// outcome. A rejection before the state machine, such as an overload, leaves it unknown.
 func TestSave_RefusalAfterALostAnswer(t *testing.T) {
 	for code, known := range map[hawser.Code]bool{
 		hawser.CodeStorageFull: false, hawser.CodePermissionDenied: false, hawser.CodeInternal: false,
@@ -152,10 +152,10 @@ func TestSave_RefusalAfterALostAnswer(t *testing.T) {
 func TestSave_FirstRefusalIsFinal(t *testing.T) {
 	for _, code := range hawser.Codes() {
 		if code.Retry() != hawser.RetryNever || code == hawser.CodeDeadline || code == hawser.CodeCanceled {
-			continue // refers to the node's deadline, not the call's
+			continue // these codes refer to the attempt's deadline, so the client retries
 		}
 		if code == hawser.CodeRequestExpired || code == hawser.CodeWrongGeneration {
-			continue // sent again under a new id
+			continue // for these codes, the client retries under a new ID
 		}
 		t.Run(code.String(), func(t *testing.T) {
 			bubble(t, func(t *testing.T) {

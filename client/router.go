@@ -162,8 +162,8 @@ func (r *router) hasUntriedLocked(t *attemptOrder) bool {
 	return slices.ContainsFunc(r.endpoints, func(e *endpoint) bool { return r.isCandidateLocked(t, e) && !slices.Contains(t.tried, e) })
 }
 
-// succeeded records a successful attempt, and the leader that its header names. silenced indicates
-// that the node stopped responding afterward.
+// succeeded records a successful attempt, and the leader named in the response header. silenced is
+// true if the node stopped responding later in the attempt.
 func (r *router) succeeded(e *endpoint, h *hawserv1.Header, silenced bool) {
 	r.mu.Lock()
 	defer r.mu.Unlock()

@@ -47,7 +47,7 @@ func TestRoute_PrefersTheLeader(t *testing.T) {
 				var v visits
 				cluster.SetFault(v.around(fakecluster.Pass))
 				a := c.Agent("a")
-				for range 2 { // learns who leads, then connects there
+				for range 2 { // the first call learns the leader, and the second connects to it
 					save(t, a)
 					synctest.Wait()
 				}

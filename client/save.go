@@ -67,7 +67,7 @@ func (a *Agent) Save(ctx context.Context, state []byte, opts ...SaveOption) (haw
 		if err == nil || !o.dropAnswers(a.id.Namespace, err) {
 			return v, err
 		}
-		req.Emit = o.emissions(a.id.Namespace) // without the answers whose recipients no longer exist
+		req.Emit = o.emissions(a.id.Namespace) // rebuild the list without the answers whose recipients no longer exist
 	}
 }
 
@@ -136,7 +136,7 @@ func (a *Agent) saveRequest(o *saveOptions) *hawserv1.SaveRequest {
 	}
 }
 
-// sendState sends the state out with the given request id, and retries if necessary.
+// sendState sends the outgoing state under the given request ID, and retries if necessary.
 func (a *Agent) sendState(
 	ctx context.Context, out *outgoingState, req *hawserv1.SaveRequest, id hawser.RequestID, repeat bool,
 ) (resp *hawserv1.SaveResponse, err error) {
@@ -166,7 +166,7 @@ func (a *Agent) sendState(
 	return resp, err
 }
 
-// sendSave saves the state out with the given request id.
+// sendSave saves the outgoing state under the given request ID, and returns the new version.
 func (a *Agent) sendSave(ctx context.Context, out *outgoingState, req *hawserv1.SaveRequest, id hawser.RequestID, repeat bool) (hawser.Version, error) {
 	resp, err := a.sendState(ctx, out, req, id, repeat)
 	v := wire.VersionFromProto(resp.GetVersion())
@@ -331,7 +331,7 @@ func (a *Agent) fetchBase(ctx context.Context, o *saveOptions, size int) {
 	defer cancel()
 	if size < minDeltaSize {
 		if o.id == nil {
-			_ = a.refreshSeen(ctx) // without the highest number, a retry is not detected in a long history
+			_ = a.refreshSeen(ctx) // best effort; without the highest number, the cluster may not recognize a retry in a long history
 		}
 		return
 	}

@@ -183,7 +183,7 @@ func (j *jointSave) write(ctx context.Context) ([]hawser.Version, error) {
 	}
 	for renewals := 0; ; renewals++ {
 		versions, err := j.send(ctx)
-		if err == nil || renewals == maxReissues*len(j.parts) { // each new id resolves the error of one part
+		if err == nil || renewals == maxReissues*len(j.parts) { // each save may need its own reissues
 			return versions, err
 		}
 		p := j.partFor(err)

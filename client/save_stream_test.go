@@ -36,7 +36,7 @@ func TestParts_RoundTrip(t *testing.T) {
 			a := c.Agent("a/" + name)
 			var saves recorder[sent]
 			cluster.SetFault(watchSaves(&saves, fakecluster.Pass))
-			long := append(slices.Clone(state), noise(200<<10, 2)...) // a delta in parts, if the rule allows one
+			long := append(slices.Clone(state), noise(200<<10, 2)...) // large enough that a delta would be sent in parts
 			for i, next := range [][]byte{state, append(slices.Clone(state), "little"...), long} {
 				v, err := a.Save(t.Context(), next)
 				wantNumber(t, v, err, uint64(i+1))
@@ -62,7 +62,7 @@ func TestParts_BrokenAtEveryMessage(t *testing.T) {
 		"lost answer": receiveAll(fakecluster.BreakAfter), "no answer": receiveAll(fakecluster.Swallow),
 		"refused at once": fakecluster.Refuse(hawser.CodeUnavailable), "refused at the end": receiveAll(fakecluster.Refuse(hawser.CodeUnavailable)),
 	}
-	for n := 1; n <= 8; n++ { // the save, six parts, the end
+	for n := 1; n <= 8; n++ { // eight messages: the request, six parts and the end
 		faults[fmt.Sprint("after ", n)] = fakecluster.CutRequests(n)
 		faults[fmt.Sprint("silent after ", n)] = func(ctx context.Context, call fakecluster.Call) (any, error) {
 			for range n - 1 {
@@ -250,7 +250,7 @@ func endlessDeltas() *hawserv1.RestoreResponse {
 
 // The timeouts of a call and of its attempts grow with the size of the state.
 func TestParts_Time(t *testing.T) {
-	const size = 6 << 20 // 600 ms
+	const size = 6 << 20 // this size adds 600 ms to each attempt
 	state := noise(size)
 	bubble(t, func(t *testing.T) {
 		cluster, c := start(t, 3)
@@ -263,7 +263,7 @@ func TestParts_Time(t *testing.T) {
 		if want := client.DefaultRequestTimeout + 1200*time.Millisecond; took != want {
 			t.Errorf("took %v, want %v", took, want)
 		}
-		if n := len(v.take()); n < 4 || n > 8 { // three of 1.1 s, then of 2.2 s
+		if n := len(v.take()); n < 4 || n > 8 { // expect three attempts of 1.1 s each, and then attempts of 2.2 s
 			t.Errorf("%d attempts", n)
 		}
 	})

@@ -35,8 +35,8 @@ type Sender struct {
 	generation uint64
 	// sequence is the number of the last message that was sent.
 	sequence uint64
-	// pending is the digest of the last message if its outcome is unknown, and otherwise zero. That
-	// message may have used the next sequence number.
+	// pending is the digest of the last message if it is unknown whether that message was sent, and
+	// zero otherwise. If it was sent, it consumed the next sequence number.
 	pending hawser.Hash
 }
 
@@ -135,7 +135,7 @@ func (s *Sender) send(ctx context.Context, m *outgoingMessage) (hawser.Message, 
 			s.sequence, s.pending = id.Sequence, hawser.Hash{}
 			return sent, nil
 		case errors.Is(err, hawser.ErrRequestMismatch) && s.pending != hawser.Hash{}:
-			s.sequence, s.pending = id.Sequence, hawser.Hash{} // the earlier message with the unknown outcome was sent
+			s.sequence, s.pending = id.Sequence, hawser.Hash{} // the earlier message, whose outcome was unknown, was sent after all
 			continue
 		case errors.Is(err, hawser.ErrRequestExpired) || errors.Is(err, hawser.ErrWrongGeneration):
 			// The session has ended. Retry in a new session if m was certainly not sent.
@@ -167,7 +167,7 @@ func (s *Sender) openSession(ctx context.Context) error {
 			return nil
 		case openings < maxSessionOpens && (errors.Is(err, hawser.ErrRequestExpired) || errors.Is(err, hawser.ErrWrongGeneration)):
 			continue // the client's clock estimate or generation was stale
-		case errors.Is(err, hawser.ErrOutcomeUnknown): // only the session's outcome; no message was sent
+		case errors.Is(err, hawser.ErrOutcomeUnknown): // only the opening of the session is in doubt; no message was sent
 			return &hawser.Error{Code: hawser.CodeUnavailable, Op: "send", Key: session.String(), Msg: "nothing was sent: failed to open a session", Err: errors.New(err.Error())}
 		}
 		return err
@@ -186,7 +186,7 @@ func (c *Client) OpenSession(ctx context.Context, session hawser.SessionID) erro
 		err := c.openSession(ctx, session, c.generation.Load())
 		if openings == maxSessionOpens || !errors.Is(err, hawser.ErrRequestExpired) && !errors.Is(err, hawser.ErrWrongGeneration) {
 			return err
-		} // otherwise the client's clock estimate or generation may be stale
+		} // retry, because the client's clock estimate or generation may be stale
 	}
 }
 

@@ -22,8 +22,8 @@ import (
 	"github.com/hawserdb/hawser/internal/testutil/fakecluster"
 )
 
-// readSlowly makes a node pause before it reads each message of a save. After the given number of
-// messages, the node runs the fault passed as then.
+// readSlowly returns a fault that pauses before reading each message of a save. After the given
+// number of messages, it hands the call to the fault then.
 func readSlowly(pause time.Duration, messages int, then fakecluster.Fault) fakecluster.Fault {
 	return func(ctx context.Context, call fakecluster.Call) (any, error) {
 		for range messages {
@@ -130,15 +130,15 @@ func TestSlowLink_BytesCountBetweenMessages(t *testing.T) {
 		if _, err := reader.Agent("a").Restore(t.Context()); err != nil {
 			t.Error(err)
 		}
-		if n := len(v.take()); n > 2 { // once multiplexed, and then as a separate call
+		if n := len(v.take()); n > 2 { // a restore may be sent twice: first multiplexed, then as a separate call
 			t.Errorf("%d calls", n)
 		}
 		_ = reader.Close()
-		time.Sleep(time.Second) // for the last read
+		time.Sleep(time.Second) // let the last slow read finish
 	})
 }
 
-// sink answers every save, once all of it has arrived.
+// sink is a server that reads each save completely, and then responds.
 type sink struct {
 	hawserv1.UnimplementedStateServer
 }
@@ -218,7 +218,7 @@ func TestSlowLink_UplinkWithSeveralEndpoints(t *testing.T) {
 			_ = c.Close()
 			server.Stop()
 			cancel()
-			time.Sleep(time.Minute) // for the last packets
+			time.Sleep(time.Minute) // let the last packets arrive
 		})
 	}
 }

@@ -119,9 +119,8 @@ const (
 	probeTimeout = 2 * time.Second
 )
 
-// listen arranges for end to be called when the node at e stops responding. The returned function
-// cancels the arrangement, and reports whether end was called. One goroutine probes the node for
-// all streams.
+// listen registers end to be called when the node at e stops responding. The returned function
+// unregisters end and reports whether it was called. One goroutine probes the node for all streams.
 func (c *conn) listen(e *endpoint, end func()) (unlisten func() (silenced bool)) {
 	c.router.mu.Lock()
 	defer c.router.mu.Unlock()
@@ -146,7 +145,7 @@ func (c *conn) probeLoop(e *endpoint, silence context.CancelFunc) {
 		silent := !c.probe(e)
 		c.router.mu.Lock()
 		if over = silent || e.listeners == 0; over {
-			e.probeCtx = nil //nolint:fatcontext // nothing is nested
+			e.probeCtx = nil //nolint:fatcontext // this clears the context and does not nest it
 			silence()
 		}
 		c.router.mu.Unlock()

@@ -56,7 +56,7 @@ func TestClose_EndsStreams(t *testing.T) {
 	listen("participate", func() error {
 		return a.Participate(t.Context(), client.Participant{Prepare: func(context.Context, client.TxnRequest) ([]byte, error) { return nil, nil }})
 	})
-	time.Sleep(200 * time.Millisecond) // some are open by then, or all
+	time.Sleep(200 * time.Millisecond) // give some or all of the streams time to open
 	if err := c.Close(); err != nil {
 		t.Fatal(err)
 	}

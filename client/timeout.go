@@ -15,8 +15,8 @@ import (
 const (
 	// statusTimeout is the timeout for an endpoint to report its own status.
 	statusTimeout = 500 * time.Millisecond
-	// responseMargin allows for nodes that give up and respond shortly before an attempt's
-	// deadline. An attempt that fails within this margin of its timeout counts as timed out.
+	// responseMargin is the time before its deadline from which a failed attempt counts as timed
+	// out. Nodes give up and respond shortly before an attempt's deadline.
 	responseMargin = 60 * time.Millisecond
 	// bytesPerSecond is the slowest rate at which a client or a node is expected to process a state.
 	bytesPerSecond = 10 << 20
@@ -75,7 +75,7 @@ func (cl *call) attemptContext(budget *countdown) (context.Context, context.Canc
 	at.stallTimeout = min(limit, time.Until(deadline))
 	at.countdown = newCountdown(budget.Context, limit, &at.endpoint.traffic)
 	at.countdown.grace, at.countdown.spare = cl.conn.cfg.RequestTimeout, left-limit
-	budget.extend(forever) // pause the budget; the attempt's countdown limits the time meanwhile
+	budget.extend(forever) // pause the call's budget; the attempt's own countdown applies during the transfer
 	if cl.shape == transfers {
 		cl.conn.router.transfers.Add(1)
 	}
@@ -83,9 +83,9 @@ func (cl *call) attemptContext(budget *countdown) (context.Context, context.Canc
 		if cl.shape == transfers {
 			cl.conn.router.transfers.Add(-1)
 		}
-		// Resume the budget. Add the duration of the transfer back to it, minus a quarter of the
-		// timeout. Without that deduction, a call would never end if each of its attempts made
-		// progress and then failed.
+		// Resume the budget, and credit it with the duration of the transfer minus a quarter of the
+		// timeout. The deduction ensures that a call ends even if every attempt makes progress
+		// before it fails.
 		budget.extend(max(at.countdown.progressTime()-cl.conn.cfg.RequestTimeout/4, 0) - forever)
 		at.countdown.stop()
 	}
@@ -115,21 +115,20 @@ func (cl *call) listening() {
 // or the limit of a streaming attempt. It starts a timer only when Done is called, so most budgets
 // need no timer.
 type countdown struct {
-	context.Context //nolint:containedctx // a countdown is a context
+	context.Context //nolint:containedctx // countdown implements context.Context
 	began           time.Time
-	// node records the traffic at the attempt's endpoint, and is nil for a budget. A stream reports
-	// no progress while the last parts of a save leave the buffers, or while a long message
-	// arrives. Any bytes from the node therefore also count as progress, until grace has elapsed
-	// since the last message.
+	// node records the traffic from the attempt's endpoint, and is nil for a budget. Any bytes from
+	// the node count as progress for up to grace after the last message. This is needed because a
+	// stream reports nothing while buffers drain or a long message arrives.
 	node  *traffic
 	grace time.Duration
-	// spare is the budget that remains beyond the limit of the attempt.
+	// spare is the part of the call's budget that would remain after this attempt times out.
 	spare time.Duration
 
 	mu    sync.Mutex // guards the fields below
 	limit time.Duration
-	// lastStep is the time from began to the latest message, plus 1 ns. It is 0 before the first
-	// message.
+	// lastStep is the time from the start of the countdown to the latest message, plus 1 ns so that
+	// 0 can mean that there was no message.
 	lastStep time.Duration
 	err      error
 	// The first call of Done sets the fields below. inner ends when the parent ends or cancel is called.
@@ -226,7 +225,7 @@ func (c *countdown) left() time.Duration {
 
 func (c *countdown) leftLocked() time.Duration {
 	moved := c.progressTimeLocked()
-	return c.limit - time.Since(c.began) + moved + min(moved/2, probeTimeout) // a slow connection also has longer pauses
+	return c.limit - time.Since(c.began) + moved + min(moved/2, probeTimeout) // allow longer pauses on a slow connection
 }
 
 // step records that a message of a state was sent or received.

@@ -101,7 +101,7 @@ func (x *initiator) run(ctx context.Context, t Txn) (hawser.TxnInfo, error) {
 			continue
 		}
 		if !x.maybeBegun && ctx.Err() == nil && (errors.Is(err, hawser.ErrRequestExpired) || errors.Is(err, hawser.ErrInvalid)) && !x.deadlineFixed {
-			x.deadlineFixed = true // the client's clock estimate was stale; nothing was begun
+			x.deadlineFixed = true // retry once: the client's clock estimate was stale, and nothing was begun
 			if err = x.schedule(ctx, t.Timeout, true); err == nil {
 				continue
 			}
@@ -239,9 +239,9 @@ func (x *initiator) failure(ctx context.Context, err error) error {
 	return &hawser.UnknownTxnError{ID: x.id, Err: joinCause(ctx.Err(), err)}
 }
 
-// followsUnattended reports whether the transaction id is available or will soon be. An id will
-// soon be available if its previous transaction was aborted because a participant was not running.
-// The cluster frees such an id shortly after that transaction's deadline.
+// followsUnattended reports whether the transaction ID is free, or will be free soon. The cluster
+// frees an ID shortly after the deadline if its previous transaction was aborted because a
+// participant was not running.
 func (x *initiator) followsUnattended(ctx context.Context) bool {
 	before, err := x.client.showTxn(ctx, x.id.ID, &hawserv1.ShowTransactionRequest{Past: true, Read: &hawserv1.ReadOptions{}})
 	return errors.Is(err, hawser.ErrNotFound) || transient.Is(err) || err == nil && transient.Unattended(before)

@@ -93,7 +93,7 @@ func (a *Agent) Fork(ctx context.Context, name string, opts ...ForkOption) (haws
 	for _, opt := range opts {
 		opt.applyFork(&o)
 	}
-	target := a.client.Agent(name) // a new handle can only create the agent
+	target := a.client.Agent(name) // a fresh handle has seen no version, so its write requires that the agent does not exist
 	if a.err != nil {
 		return hawser.Version{}, a.err
 	}

@@ -162,7 +162,8 @@ func TestHistory_LostAnswers(t *testing.T) {
 				v, err = a.Save(t.Context(), []byte("on"))
 				wantNumber(t, v, err, map[string]uint64{"Rollback": 3, "Fork": 2}[method])
 			})
-			// A version that is not found now may exist when the earlier attempt arrives.
+			// A "not found" after a lost response leaves the outcome unknown, because the version
+			// may exist by the time the earlier attempt arrives.
 			bubble(t, func(t *testing.T) {
 				cluster, c := start(t, 3)
 				a := c.Agent("a")
@@ -402,7 +403,7 @@ func TestClient_Verify(t *testing.T) {
 			if err != nil || found.Versions != 1 {
 				t.Errorf("%+v: %v", found, err)
 			}
-			break // leaving early is no error
+			break // breaking out of the loop is not an error
 		}
 		cluster.SetFault(fakecluster.Script("Verify", fakecluster.Break, fakecluster.Refuse(hawser.CodeUnavailable)))
 		if names, _, err = collect(""); err != nil || len(names) != 6 {
@@ -426,7 +427,8 @@ func TestClient_Verify(t *testing.T) {
 	})
 }
 
-// A stream that has begun outlasts the budget, and ends with its context.
+// Once its stream has begun, Verify may run longer than the request timeout. It ends when its
+// context does.
 func TestClient_VerifyOutlastsBudget(t *testing.T) {
 	bubble(t, func(t *testing.T) {
 		cluster, c := start(t, 3)

@@ -89,11 +89,12 @@ type ballot struct {
 	prepared bool
 }
 
-// cast prepares and votes, and retries until the cluster accepts a vote. It returns false and an
-// error if ctx ends first or no vote is possible.
+// cast calls Prepare and votes, and retries until the cluster accepts a vote. It returns false and
+// an error if ctx ends first or no vote is possible.
 //
-// Once a vote is sent, cast waits for the response until voting ends, even if ctx has ended. The
-// decision that cancels ctx is often caused by this very vote, and can arrive before the response.
+// Once a vote is sent, cast waits for the response until the context voting ends, even if ctx is
+// canceled. The vote itself often triggers the decision that cancels ctx, and that decision can
+// arrive before the response.
 func (b *ballot) cast(ctx, voting context.Context) (bool, error) {
 	b.req.Head = max(b.req.Head, b.w.agent.Head()) // this process may have saved since the update
 	for failures, pauses := 0, 0; ctx.Err() == nil; {

@@ -14,13 +14,13 @@ const (
 	// callWeight is the fixed cost of a call. A call occupies its size in bytes plus callWeight in
 	// the window.
 	callWeight = 16 << 10
-	// A window initially admits 16 small calls. It can shrink to 4, and grow to the maximum that a
-	// node accepts.
+	// A window initially admits 16 small calls. It can shrink to 4 calls, and grow to the maximum
+	// that a node accepts.
 	initialWindow = 16 * callWeight
 	minWindow     = 4 * callWeight
 	maxWindow     = 4096 * callWeight
-	// A response within fastResponse shows that the nodes have spare capacity. After a slower
-	// response the window grows less, because the nodes may be busy or merely distant.
+	// fastResponse is the response time below which the nodes count as having spare capacity. After
+	// a slower response the window grows more slowly, because the nodes may be busy.
 	fastResponse = 200 * time.Millisecond
 )
 
@@ -88,7 +88,7 @@ func (w *window) wait(ctx context.Context, weight int64) error {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	select {
-	case <-e.entered: // admitted concurrently with the cancellation
+	case <-e.entered: // the call was admitted just as its context ended
 		w.used -= weight
 	default:
 		w.waiting = slices.DeleteFunc(w.waiting, func(other *waiter) bool { return other == e })

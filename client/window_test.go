@@ -108,7 +108,7 @@ func TestWindow_AdmitsInOrder(t *testing.T) {
 				}
 				order = append(order, c.name)
 				place.release()
-				place.release() // does nothing
+				place.release() // a second release does nothing
 			}()
 			synctest.Wait()
 		}

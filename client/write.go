@@ -60,14 +60,14 @@ func (a *Agent) shouldReissue(ctx context.Context, kind hawser.RequestKind, o *w
 	if conflict, ok := errors.AsType[*hawser.ConflictError](err); ok && o.condition == conditionHandle && a.position().pending != nil {
 		// The handle's own unresolved write may have been executed since the last check.
 		if settleErr := a.resolvePending(ctx, kind.String()); settleErr != nil {
-			return false, err // report the conflict, whatever caused it
+			return false, err // report the original conflict, not the failed query
 		}
 		return a.position().head == conflict.Head.Number, nil
 	}
 	if errors.Is(err, hawser.ErrRequestExpired) {
-		// The agent has advanced by more than the idempotency window since the handle observed it.
-		// A new id with the highest version number is safe, because the old id was not executed and
-		// the condition does not change.
+		// The agent has gained more versions than the idempotency window covers since the handle
+		// last saw it. Retry under a new ID with the current highest version number. That is safe,
+		// because the old ID was not executed and the condition stays the same.
 		return true, a.refreshSeen(ctx)
 	}
 	if errors.Is(err, hawser.ErrWrongGeneration) && a.ignoresGeneration(o) {
@@ -78,12 +78,12 @@ func (a *Agent) shouldReissue(ctx context.Context, kind hawser.RequestKind, o *w
 	return false, nil
 }
 
-// shouldReissueGiven is [Agent.shouldReissue] for a request id that the caller supplied.
+// shouldReissueGiven is like [Agent.shouldReissue] for a request ID that the caller supplied.
 //
-// A first attempt to create an agent has seen no version number. If an agent with the same name was
-// deleted earlier, the cluster may reject that id as expired. shouldReissueGiven then sets the id's
-// Seen field to the agent's highest version number. A retry with the original id still finds the
-// write by its nonce.
+// The ID of a request that creates an agent has Seen set to 0. If an agent of the same name was
+// deleted earlier, the cluster may reject that ID as expired. shouldReissueGiven then sets Seen to
+// the agent's highest version number. A retry with the original ID still finds the write, because
+// the nonce is unchanged.
 func (a *Agent) shouldReissueGiven(ctx context.Context, o *writeOptions, err error) (bool, error) {
 	id := *o.id
 	if !o.first || id.Expect == nil || *id.Expect != 0 || !errors.Is(err, hawser.ErrRequestExpired) {
@@ -95,8 +95,8 @@ func (a *Agent) shouldReissueGiven(ctx context.Context, o *writeOptions, err err
 	return true, err
 }
 
-// ignoresGeneration reports whether a write is independent of the version numbers of an earlier
-// generation.
+// ignoresGeneration reports whether a write remains valid in a new generation, because it depends
+// on no earlier version number.
 func (a *Agent) ignoresGeneration(o *writeOptions) bool {
 	switch o.condition {
 	case conditionHandle:
@@ -123,7 +123,7 @@ func (a *Agent) refreshSeen(ctx context.Context) error {
 func (a *Agent) recordSeen(number uint64, generation hawser.Generation) {
 	p := a.position()
 	if p.generation != 0 && generation != p.generation {
-		return // the next id is rejected or refreshed because of its generation
+		return // ignore a number from another generation; the next write corrects the position
 	}
 	p.seen, p.generation = max(p.seen, number), generation
 	a.setPosition(p)
@@ -174,8 +174,8 @@ func (a *Agent) resolvePending(ctx context.Context, op string) error {
 	return nil
 }
 
-// applyOutcome moves the handle's position to the result of the pending write, whose request id is
-// open.
+// applyOutcome moves the handle's position to the result of the pending write. The parameter open
+// is that write's request ID.
 func (a *Agent) applyOutcome(open hawser.RequestID, out Outcome) {
 	if !open.Kind.MakesVersion() {
 		a.setPosition(position{seen: out.Number, generation: out.Generation})

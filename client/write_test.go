@@ -26,13 +26,13 @@ import (
 )
 
 // After a save with an unknown outcome, the handle's next save loses no step and does not conflict
-// with the earlier save. This holds whenever the earlier save is executed, and also if it never is.
+// with the earlier save. This holds regardless of when, or whether, the earlier save is executed.
 func TestSave_AfterAnUnknownOutcome(t *testing.T) {
 	type late int
 	const (
 		never   late = iota
-		before       // before the error was returned
-		between      // after the next save queried the outcome, but before it was sent
+		before       // the first save is executed before its error is returned
+		between      // the first save is executed after the next save has queried its outcome, but before the next save is sent
 	)
 	for when, want := range map[late]uint64{never: 2, before: 3, between: 3} {
 		t.Run(fmt.Sprint(when), func(t *testing.T) {

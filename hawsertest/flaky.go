@@ -67,7 +67,7 @@ func (f *Flaky) Fail(t Trouble, d time.Duration) {
 		timer = time.AfterFunc(d, func() {
 			f.mu.Lock()
 			defer f.mu.Unlock()
-			if f.timer == timer { // otherwise the timer fired just before it was stopped
+			if f.timer == timer { // ignore a timer that fired just before it was replaced
 				f.changeLocked(Well)
 			}
 		})

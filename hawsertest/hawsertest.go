@@ -171,7 +171,7 @@ func (c *Cluster) Leader() int {
 func (c *Cluster) Kill(i int) {
 	c.nodes[i].Crash()
 	c.nodes[i] = nil
-	c.network.frozen(i).Mend() // lets its connections close
+	c.network.frozen(i).Mend() // unfreeze the node, so that its connections can close
 }
 
 // KillLeader kills the leader and returns its index.
@@ -262,7 +262,7 @@ func (c *Cluster) Eventually(what string, check func() error) {
 		if time.Since(began) > readyTimeout {
 			c.t.Fatalf("hawsertest: %s: timed out after %v: %v", what, readyTimeout, err)
 		}
-		time.Sleep(min(10*time.Millisecond+time.Since(began)/10, 250*time.Millisecond)) // a long wait needs fewer checks
+		time.Sleep(min(10*time.Millisecond+time.Since(began)/10, 250*time.Millisecond)) // poll less often as the wait gets longer
 	}
 }
 

@@ -26,7 +26,8 @@ import (
 type Link struct {
 	mu       sync.Mutex
 	restored chan struct{} // closed by Mend; nil while the link works
-	// held is the set of connections that were written to or closed while the link is cut.
+	// held is the set of connections with a write or a close that is deferred until the link is
+	// restored.
 	held map[*linkConn]struct{}
 }
 

@@ -59,7 +59,7 @@ func TestGolden_Access(t *testing.T) {
 		for range a.Encoded() {
 			others++
 		}
-		if others != 1 { // the agent, or the floor above it
+		if others != 1 { // one other item remains: the agent, or after the purge its namespace's floor
 			t.Errorf("%d other items", others)
 		}
 	}

@@ -22,9 +22,9 @@ type segmentRange struct {
 // dependencyTracker determines which other sections an agent depends on. It remembers only sections that
 // contain a shared segment, because other agents never need the rest.
 type dependencyTracker struct {
-	known  map[uint64][]segmentRange // by segment, in file order
+	known  map[uint64][]segmentRange // maps a segment ID to its ranges, in file order
 	own    []segmentRange            // segments of the current section, sorted by ID
-	wanted map[uint64]uint32         // by segment, the highest position needed from other sections
+	wanted map[uint64]uint32         // maps a segment ID to the highest position that the agent needs from other sections
 }
 
 func newDependencyTracker() *dependencyTracker {

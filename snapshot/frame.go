@@ -51,7 +51,7 @@ func packFrame(dst []byte, kind frameKind, payload []byte) []byte {
 	dst = append(dst, byte(kind), zstdFrame, 0, 0)
 	dst = append(dst, make([]byte, frameHeader-4)...)
 	dst = zframe.Pack(dst, payload, zframe.Fast)
-	if len(dst)-begin-frameHeader >= len(payload) { // usually already compressed
+	if len(dst)-begin-frameHeader >= len(payload) { // compression did not help, usually because the payload is already compressed
 		dst = append(dst[:begin+frameHeader], payload...)
 		dst[begin+1] = rawFrame
 	}

@@ -43,9 +43,9 @@ type run struct {
 }
 
 const (
-	// maxContents limits the number of contents in an index, which bounds its size to 256 MiB. The
-	// limit applies once to an agent's own section, and once to all other sections that the agent
-	// needs. A segment counts as segmentWeight contents.
+	// maxContents limits the number of contents in an agent's in-memory index, which bounds the
+	// index to 256 MiB. The limit applies separately to the agent's own section and to all other
+	// sections that the agent needs. Each segment counts as segmentWeight contents.
 	maxContents    = 1 << 25
 	segmentWeight  = 8
 	tooManyInIndex = "more than %d contents (each segment counts as %d)"
@@ -71,9 +71,9 @@ func (a *Archive) History(e Entry) (*History, error) {
 	return h, nil
 }
 
-// history is like History, but continues past corruption where it can. It reports each corruption
-// to the callback damaged, with the offset of the frame. It does not report corruption in sections
-// that are already cached. It returns only errors from the underlying reader.
+// history is like History, but skips over corruption where it can. It calls damaged with the frame
+// offset of each corruption, except in sections that are already cached. It returns an error only
+// if the underlying reader fails.
 func (a *Archive) history(e Entry, c *cache, damaged func(offset int64, err error)) (*History, error) {
 	h := &History{archive: a, entry: e, cache: c}
 	total := 0

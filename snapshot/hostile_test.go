@@ -17,7 +17,7 @@ import (
 	"github.com/hawserdb/hawser/internal/codec/record"
 )
 
-// small is a sample without its large state, for tests that try every byte.
+// small returns the sample archive without its large state, for tests that modify every byte.
 func small(t testing.TB) []byte {
 	t.Helper()
 	s := newSample()
@@ -61,7 +61,7 @@ func TestHostile_Truncated(t *testing.T) {
 	}
 }
 
-// Every flipped bit is found.
+// Verification detects every flipped bit.
 func TestHostile_FlippedBits(t *testing.T) {
 	file := small(t)
 	if err := openAndVerify(t, file); err != nil {
@@ -110,8 +110,8 @@ func TestVerify_NamesTheDamage(t *testing.T) {
 		t.Errorf("a version that was in a damaged frame: %v", err)
 	}
 
-	// The section of crew/a holds the shared contents, so both agents lose versions; crew/b loses
-	// only the first.
+	// The section of crew/a holds contents that crew/b shares. Damage there makes both agents lose
+	// versions, but crew/b loses only its first.
 	file[e.offset+frameHeader+20] ^= 4
 	shared, err := a.Agent(id("crew/a"))
 	if err != nil {
@@ -310,7 +310,8 @@ func TestHostile_Cycles(t *testing.T) {
 	v := &Version{Version: hawser.Version{Number: 1, Size: 1, State: hawser.VersionLive}, Kind: hawser.RequestSave, Segment: 2, Position: 0}
 	agent := &Agent{ID: id("a"), Head: 1, Live: 1, Versions: 1}
 	f := newForge()
-	// Segment 2 follows segment 1, which appears again as its own ancestor.
+	// Build a cycle: segment 2 has segment 1 as its parent, and segment 1 appears again as its own
+	// ancestor.
 	s := f.section(agent,
 		&Segment{ID: 1, First: 0, Shared: true}, delta(1, 0), delta(1, 1),
 		&Segment{ID: 2, Parent: 1, ParentPosition: 1, First: 0}, delta(2, 0), v)

@@ -12,7 +12,7 @@ type block struct {
 	first  string // key of its first entry
 	offset int64  // offset of its frame
 	length int64
-	// sections is the offset of the section of the block's first agent.
+	// sections is the file offset at which the section of the block's first agent begins.
 	sections int64
 	agents   uint64
 }
@@ -50,7 +50,7 @@ func readIndex(r io.ReaderAt, t trailer) ([]block, error) {
 type indexReader struct {
 	t      trailer
 	blocks []block
-	next   block // offsets of the next block; its first field holds the previous key
+	next   block // the offsets of the next block; next.first holds the previous block's first key
 }
 
 func (x *indexReader) frame(payload []byte, at int64) error {

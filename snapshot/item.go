@@ -67,8 +67,9 @@ type Floor struct {
 // Agent describes a live or deleted agent.
 type Agent struct {
 	ID hawser.AgentID
-	// Head is the highest number in the agent's chain. Live is the number of the head version, or 0
-	// for a deleted agent. Floor is the number of the last delete; all versions are above it.
+	// Head is the highest version number that the agent has used, including deletes. Live is the
+	// number of the head version, or 0 for a deleted agent. Floor is the number of the last delete;
+	// all versions are above it.
 	Head, Live, Floor uint64
 	Epoch             uint64
 	// Versions is the number of Version items that follow.

@@ -14,7 +14,8 @@ import (
 	"github.com/hawserdb/hawser/internal/codec/record"
 )
 
-// cachedState caches the state at one content, because the next content read is usually a delta to it.
+// cachedState holds the most recently rebuilt state, because the next content to be read is usually
+// a delta against that state.
 type cachedState struct {
 	segment  uint64 // 0 if nothing is cached
 	position uint32
@@ -63,7 +64,8 @@ func (h *History) rebuild(segment uint64, position uint32) ([]byte, error) {
 	return at.state, nil
 }
 
-// apply applies the content of step s to the state at, and returns the new state.
+// apply applies the content that the chain link s refers to, starting from the given state. It
+// returns the new state.
 func (h *History) apply(at cachedState, s chainLink) ([]byte, error) {
 	c, err := h.load(s)
 	if err != nil {
@@ -88,7 +90,7 @@ func (h *History) apply(at cachedState, s chainLink) ([]byte, error) {
 // maxStateParts is the number of parts that a state of the maximum size can need.
 const maxStateParts = (hawser.MaxStateSize+hawser.MaxStateSize/256)/record.PartSize + 1
 
-// load reads the content of step s and joins its parts.
+// load reads the content that the chain link s refers to, and joins its parts.
 func (h *History) load(s chainLink) (record.Content, error) {
 	scan, err := h.open(s)
 	if err != nil {
@@ -119,7 +121,7 @@ func (h *History) load(s chainLink) (record.Content, error) {
 	return c.Content, nil
 }
 
-// open returns a scanner positioned at the content of step s.
+// open returns a scanner positioned at the content that the chain link s refers to.
 func (h *History) open(s chainLink) (*scanner, error) {
 	offset := s.pos.frame()
 	f, err := h.cache.frame(h.archive, offset, s.end)

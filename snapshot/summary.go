@@ -36,8 +36,8 @@ type Summary struct {
 	continues [16]byte
 }
 
-// numbers maps tags to the summary's counters. Tags are stored, so only append. Zero values are
-// omitted, and readers skip unknown tags, which allows new tags to be added.
+// numbers maps each tag to its counter in the summary. Tags are stored, so existing tags must never
+// change. New tags can be added, because readers skip unknown tags. Zero values are not written.
 func (s *Summary) numbers() map[uint64]*uint64 {
 	return map[uint64]*uint64{
 		1: &s.Agents, 2: &s.Deleted, 3: &s.Versions, 4: &s.BadVersions, 9: &s.Segments, 10: &s.Contents,
@@ -53,7 +53,7 @@ const (
 	tagOldest       = 7
 	tagNewest       = 8
 	tagWorkBytes    = 16
-	tagContinues    = 23 // uses this tag and the next, 8 bytes each
+	tagContinues    = 23 // the 16-byte cluster ID uses this tag and the next one
 	tagLast         = 24
 )
 

@@ -15,8 +15,8 @@ import (
 // Entry describes one agent in an archive's table.
 type Entry struct {
 	ID hawser.AgentID
-	// Head is the highest number in the agent's chain. Live is the number of the head version, or 0
-	// for a deleted agent.
+	// Head is the highest version number that the agent has used, including deletes. Live is the
+	// number of the head version, or 0 for a deleted agent.
 	Head, Live uint64
 	// Versions counts the versions in the archive.
 	Versions uint64

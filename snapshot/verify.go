@@ -80,8 +80,8 @@ func (r *Report) Err() error {
 type verifier struct {
 	shared *verification
 	report Report
-	// unplaced describes the first bad version, if the verifier found it before any other damage.
-	// Otherwise unplaced is nil.
+	// unplaced describes the first bad version if no other damage was found before it, and is nil
+	// otherwise.
 	unplaced *Damage
 	counted  Summary
 	cache    *cache
@@ -276,8 +276,8 @@ func (v *verifier) version(h *History, version *Version) error {
 	return nil
 }
 
-// badFrom records versions of a readable agent that cannot be restored, like [verifier.bad]. If no
-// damage has been found yet, it also records the location of the agent's section.
+// badFrom is like [verifier.bad] for an agent whose history is readable. If no damage has been
+// found yet, it also records the agent's section as the location of the damage.
 func (v *verifier) badFrom(h *History, number, versions uint64, err error) {
 	v.bad(h.entry.ID, number, versions, err)
 	if v.report.First != nil || v.unplaced != nil {

@@ -47,13 +47,14 @@ type remover struct {
 	gone    func(hawser.AgentID) bool
 	removed map[int64]bool // offsets of the removed sections
 
-	// floors and inboxes hold, by namespace, the numbers above which new agents and inboxes start.
+	// floors and inboxes map each namespace to the number above which its new agents and its new
+	// inboxes start.
 	floors  map[string]*Floor
 	inboxes map[string]uint64
 
-	// borrowed indexes the contents that are in removed sections but that remaining agents need.
-	// next holds the position after the last such content that has been written. Both maps are
-	// keyed by segment.
+	// borrowed indexes the contents of removed sections that remaining agents still need. next
+	// holds the first position of those contents that is not written yet. Both maps are keyed by
+	// segment ID.
 	borrowed map[uint64][]run
 	next     map[uint64]uint32
 	source   *History

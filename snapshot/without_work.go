@@ -13,12 +13,12 @@ import (
 	"github.com/hawserdb/hawser"
 )
 
-// orphan is a journal whose agent is not in the output. Only the effects that forks inherit are
-// written, just before the first such fork.
+// orphan is the effect journal of a removed agent. The output keeps only the effects that forks
+// inherit from it, just before the first such fork.
 type orphan struct {
 	parent, position uint64
 	at               itemPos
-	below            uint64 // forks read effects with a lower sequence
+	below            uint64 // forks inherit the effects whose sequence is below this number
 	done             bool
 }
 
@@ -128,8 +128,8 @@ func (r *remover) orphans() (map[uint64]*orphan, error) {
 	}
 }
 
-// inherited writes the journals that the next fork inherits from but whose agents were removed. It
-// writes the journal with the given number and its orphaned ancestors, oldest first.
+// inherited writes the journal with the given number and its ancestors, oldest first, if their
+// agents were removed. The fork that is written next inherits from these journals.
 func (r *remover) inherited(orphans map[uint64]*orphan, number uint64) error {
 	var chain []*orphan
 	for o := orphans[number]; o != nil && !o.done; o = orphans[o.parent] {

@@ -8,8 +8,8 @@ import "github.com/hawserdb/hawser"
 // Work items hold the messages, effects, transactions and cuts of agents. They follow the items of
 // all agents, in archives whose [Header] has Work set.
 
-// Inbox records the last message number of an agent. The item follows the agent's messages. An
-// Inbox with an empty name records the number above which new inboxes of the namespace start, and
+// Inbox records the last message number of an agent, and follows that agent's messages. An Inbox
+// with an empty name instead records the number above which the namespace's new inboxes start. It
 // follows the inboxes of all agents.
 type Inbox struct {
 	// ID.Name may be empty.
@@ -25,7 +25,7 @@ type Message struct{ hawser.Message }
 type Session struct {
 	Namespace string
 	ID        hawser.SessionID
-	// Instance and Owner are the process and the identity that opened it.
+	// Instance is the process that opened the session, and Owner is that process's identity.
 	Instance, Owner string
 	// Deadline is the deadline of the request that opened the session. Touched is the time of the
 	// session's last use. Both are in Unix nanoseconds.
@@ -104,7 +104,7 @@ type Participant struct {
 	Version uint64
 }
 
-// Cut names versions of agents to which they can be rolled back together.
+// Cut is a named set of agent versions. The agents can be rolled back to these versions together.
 type Cut struct {
 	Name hawser.AgentID
 	// Digest identifies the request that created the cut.

@@ -52,15 +52,14 @@ func (t *Turn[S]) Answer(question hawser.Message, payload []byte, opts ...client
 
 // asking holds the questions of a step.
 type asking struct {
-	mu sync.Mutex // guards the fields below; held while earlier steps are saved
+	mu sync.Mutex // guards the fields below, and is held while the results of earlier steps are saved
 	// questions holds the questions asked since the last save, or nil.
 	questions *client.Questions
 	waiting   int // number of calls that wait for an answer
 }
 
-// beginAsking returns the questions that the step has asked since its last save. A question is
-// identified by the version from which it is asked, so beginAsking first saves the results of
-// earlier steps.
+// beginAsking returns the questions that the step has asked since its last save. It first saves the
+// results of earlier steps, because a question's ID depends on the agent's saved version.
 func (t *Turn[S]) beginAsking(ctx context.Context) (*client.Questions, error) {
 	a := &t.asking
 	a.mu.Lock()
@@ -131,7 +130,7 @@ func Answer(ctx context.Context, c *client.Client, name string, number uint64, p
 		if err != nil {
 			return err
 		}
-		defer func() { _ = own.Release(context.WithoutCancel(ctx)) }() // otherwise the claim expires with its lease
+		defer func() { _ = own.Release(context.WithoutCancel(ctx)) }() // if the release fails, the claim expires with its lease
 		restore, save = own.Restore, own.Save
 	}
 	cp, err := restore(ctx, client.WithoutMessages())

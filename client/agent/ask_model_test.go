@@ -53,8 +53,8 @@ func (r *faultInjector) lose(
 	return err
 }
 
-// between injects a fault between two operations of a step. It may interrupt the step with an
-// outage or end the step's process.
+// between injects a random fault between two operations of a step. It may fail the step with an
+// outage, or call die to end the simulated process.
 func (r *faultInjector) between(die context.CancelFunc) error {
 	switch r.in(10) {
 	case 0:
@@ -69,8 +69,8 @@ func (r *faultInjector) between(die context.CancelFunc) error {
 // faultyStep is a step that calls its fault hook between any two operations.
 type faultyStep func(ctx context.Context, turn *agent.Turn[tally], trouble func() error) error
 
-// instance runs an agent in one simulated process after another, until the agent finishes or the
-// context life ends.
+// instance runs an agent in a simulated process, and starts a new process whenever one dies. It
+// returns when the agent finishes or the context ends.
 func (r *faultInjector) instance(life context.Context, t *testing.T, endpoint, name string, step faultyStep) {
 	t.Helper()
 	for {

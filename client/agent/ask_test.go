@@ -71,8 +71,8 @@ func TestTurn_Ask(t *testing.T) {
 	empty(t, c, "asker")
 }
 
-// Claim: the impact of a version includes the versions that other agents derived from its questions
-// and answers, transitively.
+// Claim: Impact follows questions and answers: it includes the versions that other agents saved
+// after receiving them, directly or indirectly.
 func TestTurn_AskImpact(t *testing.T) {
 	simtest.Run(t, func(t *testing.T) {
 		c := simtest.Start(t)

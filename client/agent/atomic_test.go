@@ -232,8 +232,8 @@ func TestRun_TransactionWithItself(t *testing.T) {
 	})
 }
 
-// Claim: the first version of an agent is the state with which its first step began, even if
-// Config.New would return another state by then.
+// Claim: an agent's first version holds the state with which its first step began, even if
+// Config.New returns a different state on a later call.
 func TestRun_FirstVersionIsTheFirstState(t *testing.T) {
 	simtest.Run(t, func(t *testing.T) {
 		c := simtest.Start(t)
@@ -273,7 +273,7 @@ func TestTurn_AskDuringFirstTransaction(t *testing.T) {
 		cfg, _ := config("a", hears, longTTL)
 		err := agent.Run(t.Context(), c, cfg, func(ctx context.Context, turn *agent.Turn[tally]) error {
 			asked := make(chan error, 1)
-			ask := func(context.Context, hawser.TxnInfo) error { // between the vote and the decision
+			ask := func(context.Context, hawser.TxnInfo) error { // Transact calls this function between the vote and the decision
 				go func() {
 					_, err := turn.Ask(ctx, "answerer", []byte("why?"))
 					asked <- err

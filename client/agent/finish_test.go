@@ -116,7 +116,8 @@ func TestRun_OwnerDiesAfterItsLastSave(t *testing.T) {
 			owner, err := cluster.Client().Agent("a").Owner(t.Context())
 			return err == nil && owner.Waiting == 1
 		})
-		// Save as the last step would, and do nothing afterwards.
+		// Save a final version as the last step would, but keep the claim, as if the owner had
+		// died.
 		if _, err := claim.Save(t.Context(), []byte("{}"), client.Finish()); err != nil {
 			t.Fatal(err)
 		}
@@ -138,8 +139,8 @@ func claimant(t *testing.T, cluster *hawsertest.Cluster, name string) string {
 	return owner.Holders[0].Instance
 }
 
-// Claim: while a pool has members, none of them runs a finished agent again. This also holds for a
-// member that learns the pool's start time only from later members.
+// Claim: no member of a pool reruns a finished agent while the pool has members. This includes a
+// new member that joins after all of the original members have left.
 func TestRunPool_DoneStaysDone(t *testing.T) {
 	simtest.Run(t, func(t *testing.T) {
 		cluster := simtest.StartCluster(t, 1, simtest.InMemory)

@@ -16,14 +16,14 @@ import (
 )
 
 const (
-	// extendedHangLimit is the longer hang limit that applies during effects and saves, where a
-	// takeover could do harm, and to a new owner's first steps, where takeovers could repeat
-	// forever.
+	// extendedHangLimit is the longer of the two hang limits. It applies during effects and saves,
+	// because a takeover could do harm then. It also applies to a new owner's first steps, so that
+	// a slow step does not cause endless takeovers.
 	extendedHangLimit = watchdog.Long
 	// maxDoublings caps the extended limit at about a week.
 	maxDoublings = 10
-	// repeatedSteps is the number of steps that a new owner may need to reach the step that the
-	// previous owner did not finish.
+	// repeatedSteps is the number of steps that a new owner may have to repeat before it reaches
+	// the step at which the previous owner hung.
 	repeatedSteps = 3
 )
 
@@ -32,12 +32,12 @@ const (
 // each owner that saves nothing. Every slow step therefore finishes eventually. statusTracker.mu
 // guards all fields.
 type hangDetector struct {
-	// longest is the longest period without progress after which a step of this process continued
-	// normally. longestCall is the longest such period during an effect or a save. It raises the
-	// limit only for effects and saves.
+	// longest is the longest period without progress from which a step of this process has
+	// recovered. longestCall is the longest such period during an effect or a save, and raises only
+	// the limit for effects and saves.
 	longest, longestCall time.Duration
-	// extended is the limit during effects and saves, and until another warmupSteps steps are
-	// saved.
+	// extended is the hang limit during effects and saves. It also applies to all steps until
+	// warmupSteps more steps have been saved.
 	extended    time.Duration
 	warmupSteps int
 	// failedOwnerships counts how often this process has become the owner since it last saved a
@@ -55,14 +55,14 @@ func (h *hangDetector) limit(inCall bool) time.Duration {
 	return watchdog.Limit(h.longest)
 }
 
-// begin records that this process has become the owner under epoch. The argument saved is the epoch
-// under which the newest version was saved.
+// begin records that this process has become the agent's owner in the given epoch. The parameter
+// saved is the epoch in which the agent's newest version was saved.
 func (h *hangDetector) begin(epoch, saved uint64) {
 	h.extended, h.warmupSteps = extendedHangLimit, 1
 	if epoch > 1 {
 		h.warmupSteps = repeatedSteps
 	}
-	doublings := h.failedOwnerships // the epochs do not count owners that saved only in the middle of a step
+	doublings := h.failedOwnerships // needed because the epoch difference misses owners that saved in the middle of a step
 	if epoch > saved {
 		doublings = max(doublings, epoch-saved-1)
 	}
@@ -81,9 +81,9 @@ func (v *statusTracker) allowedLocked() time.Duration {
 	return max(v.timeout, v.detector.limit(v.inCallLocked()))
 }
 
-// learnLocked records the length of a period without progress that ended normally. It ignores a
-// period that the step announced or that ended with the loss of the claim, because such periods do
-// not predict later ones.
+// learnLocked records the length of a period without progress that ended normally. Two kinds of
+// periods are ignored, because they do not predict later ones: a period that the step announced,
+// and a period that ended with the loss of the claim.
 func (v *statusTracker) learnLocked() {
 	if v.detector != nil && v.timeout <= v.limit && v.waiting.IsZero() && !v.began.IsZero() && (v.claim == nil || v.claim.Err() == nil) {
 		longest := &v.detector.longest
@@ -161,8 +161,8 @@ func (v *statusTracker) inCallLocked() bool {
 	return v.calls.effects+v.calls.saves+len(v.calls.begun) > 0
 }
 
-// track records progress and applies change to the calls in flight. A limit that the step has
-// announced with [Turn.Progress] stays in force.
+// track records that the step made progress, and calls change to update the calls in flight. It
+// keeps any limit that the step has announced with [Turn.Progress].
 func (v *statusTracker) track(change func(*inFlight)) {
 	v.mu.Lock()
 	defer v.mu.Unlock()

@@ -99,7 +99,7 @@ func TestTurnSave_IsNoHang(t *testing.T) {
 		v.detector.extended = extendedHangLimit
 		over, end := context.WithCancel(t.Context())
 		end()
-		// Without a semaphore for saves, a save waits until its context ends.
+		// The ownership has no save semaphore, so a save blocks until its context ends.
 		owner := &ownership[int]{runner: &runner[int]{cfg: &cfg, tracker: v}, lock: &stateLock{}, ctx: over}
 		turn := &Turn[int]{State: new(int), ownership: owner}
 		v.beginStep()

@@ -42,8 +42,8 @@ type Status struct {
 	// empty if there is none. The agent resumes when the outage ends. An outage does not count as a
 	// problem of this process.
 	WaitsFor string `json:"waits_for,omitempty"`
-	// refused is true if the problem is that the store rejects saves. Any other process would have
-	// the same problem.
+	// refused is true if Problem reports that the store rejects saves. Moving the agent to another
+	// process would not help.
 	refused bool
 	// hangs is true if a step shows no progress.
 	hangs bool
@@ -54,18 +54,18 @@ type Status struct {
 // statusTracker tracks the status and progress of one running agent.
 type statusTracker struct {
 	limit      time.Duration
-	byProgress bool            // limit applies to time without progress, not to the whole step
+	byProgress bool            // if true, limit bounds the time without progress instead of the whole step
 	monitor    *health.Monitor // may be nil
 
 	mu        sync.Mutex
 	status    Status
 	claim     *client.Claim // the newest claim, or nil before the first
-	problem   string        // why a save fails
-	refused   bool          // the store causes the problem, and the save is retried
+	problem   string        // the error of the failing save, or ""
+	refused   bool          // true if the store rejects the save, which is then retried
 	blockedBy string        // why a save waits for another agent, or ""
 	began     time.Time     // start of the step, advanced by the time spent waiting; zero between steps
 	waiting   time.Time     // when the step began to wait, or zero
-	awaited   string        // what the step waits for
+	awaited   string        // describes the event that the step is waiting for
 	// lastProgress is when the step last showed progress. The end of a wait counts as progress. The
 	// next progress is due within timeout.
 	lastProgress time.Time
@@ -80,7 +80,8 @@ var running struct {
 	all map[*statusTracker]struct{}
 }
 
-// register adds a tracker for the agent to running, until unregister is called.
+// register creates a status tracker for the agent and adds it to the process-wide list. Calling
+// unregister removes the tracker.
 func register[S any](cfg *Config[S]) (v *statusTracker, unregister func()) {
 	v = &statusTracker{limit: cfg.StepLimit, byProgress: cfg.Failover, monitor: cfg.Health, status: Status{Agent: cfg.Name, Since: time.Now()}}
 	if cfg.StepLimit == 0 && !cfg.Yield {
@@ -158,8 +159,8 @@ func (v *statusTracker) blockSave(err error) bool {
 	return v.blockedBy != before
 }
 
-// beginStep records the start of a step, and endStep records its end. A failed step does not count
-// as progress. pause and resume bracket the waits within a step.
+// beginStep records the start of a step. The step ends with endStep, and each wait within the step
+// lies between calls of pause and resume.
 func (v *statusTracker) beginStep() {
 	v.mu.Lock()
 	defer v.mu.Unlock()
@@ -176,8 +177,8 @@ func (v *statusTracker) progress(next time.Duration) {
 	v.lastProgress, v.timeout = time.Now(), max(next, v.limit)
 }
 
-// busy returns a text that states how long the step has run and how much more time the step has
-// announced.
+// busy describes how long the current step has run, and how much more time the step has announced
+// that it needs.
 func (v *statusTracker) busy() string {
 	v.mu.Lock()
 	defer v.mu.Unlock()
@@ -231,8 +232,8 @@ func (v *statusTracker) stall(reason string) (steps uint64) {
 	return v.status.Steps
 }
 
-// outageProbeTime is how long a retried step may run while the agent still counts as stalled. The
-// step needs this time to detect that the outage continues.
+// outageProbeTime is how long a retried step may run before the agent no longer counts as stalled.
+// It gives the step time to find out that the outage continues.
 const outageProbeTime = time.Minute
 
 // isStalledLocked reports whether an outage prevents steps from completing.

@@ -44,7 +44,7 @@ func (r *runner[S]) runWithRetries(ctx, owned context.Context, claim *client.Cla
 		err := r.restoreAndRun(ctx, owned, claim)
 		reclaim := r.reclaim
 		r.reclaim = false
-		_, isSaved := errors.AsType[*StepError](err) // everything except the failed step is saved
+		_, isSaved := errors.AsType[*StepError](err) // a StepError means that all earlier steps are saved
 		switch {
 		case !r.isOutage(err):
 			return err
@@ -149,9 +149,9 @@ func (r *runner[S]) awaitResolution(ctx context.Context, claim *client.Claim, ef
 		switch {
 		case transient.Is(err):
 		case err != nil || e.State != hawser.EffectOpen:
-			return // the repeated step gets the outcome, or the error
+			return // the repeated step will see the effect's outcome, or the same error
 		case journal.ID() == claim.Agent().ID() && e.Epoch == epoch && !e.Inherited && r.reclaimed != token && !r.tracker.hasEffects():
-			r.reclaim, r.reclaimed = true, token // only once per claim: under "hawser agent run" the claim never changes
+			r.reclaim, r.reclaimed = true, token // reclaim at most once per claim, because under "hawser agent run" the claim never changes
 			return
 		}
 		if !async.Sleep(ctx, resolutionPoll) {
@@ -165,8 +165,8 @@ const replacementTimeout = 15 * time.Second
 
 const replacedText = `the cluster was replaced ("hawser dev" keeps nothing without --data-dir)`
 
-// replacement detects that a cluster on this machine was permanently replaced. A program waits
-// indefinitely for a cluster on other machines, because restoring that cluster may take hours.
+// replacement detects that the local development cluster was replaced by a new one. A remote
+// cluster never counts as replaced, because restoring it may take hours.
 type replacement struct{ since time.Time }
 
 // isFinal reports whether the program should end because its cluster was replaced. The caller

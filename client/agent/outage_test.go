@@ -98,7 +98,7 @@ func TestRun_ServiceDown(t *testing.T) {
 					if err != nil {
 						return err
 					}
-					turn.State.Heard = append(turn.State.Heard, string(m.Payload)) // dropped if the call fails
+					turn.State.Heard = append(turn.State.Heard, string(m.Payload)) // this change is discarded if the call fails
 					attempts.Add(1)
 					return model.ask(ctx, browser)
 				}
@@ -228,7 +228,7 @@ func TestRun_WaitsForResolution(t *testing.T) {
 				if h.State != hawser.HealthHealthy || h.Report.WaitsFor != `the resolution of effect "pay"` {
 					t.Errorf("the owner during the wait: %+v", h)
 				}
-				if n := steps.Load(); n != 3 { // the call, the retry, and the first step of the next claim
+				if n := steps.Load(); n != 3 { // three steps: the call, its retry, and the first step under the next claim
 					t.Errorf("%d steps before the resolution", n)
 				}
 				resolution := client.Resolution{State: hawser.EffectDone, Result: []byte("receipt"), Reason: "found"}

@@ -38,16 +38,16 @@ type ownership[S any] struct {
 	tasks  sync.WaitGroup
 	ctx    context.Context //nolint:containedctx // ends with the ownership, and stops its tasks
 	state  *S              // guarded by lock
-	staged staged[S]       // the changes of the transaction that holds lock
+	staged staged[S]       // changes staged by the transaction that holds the lock
 	saving chan struct{}   // a semaphore of size one that serializes saves
 	// unsettled is the last save if the outcome of that save is unknown, and otherwise nil. The
 	// saving semaphore guards the field.
 	unsettled *attempt[S]
 	mu        sync.Mutex
 	pending   pendingSave // guarded by mu
-	kept      snapshot    // the newest version created by this process, or a new agent's initial state; guarded by mu
-	// stepWaiting is true while a step waits. During that time state may contain unsaved changes.
-	// The field is guarded by lock.
+	kept      snapshot    // the newest version that this process created, or the initial state of a new agent; guarded by mu
+	// stepWaiting is true while a step is in a wait. The state may then contain unsaved changes.
+	// Holding the lock field is required to access stepWaiting.
 	stepWaiting bool
 	// current is the turn of the running step, or nil. Only the step goroutine accesses it.
 	current *Turn[S]
@@ -55,7 +55,7 @@ type ownership[S any] struct {
 
 // pendingSave holds the results of completed steps that are not saved yet.
 type pendingSave struct {
-	state []byte // encoded; nil if everything is saved
+	state []byte // the encoded state, or nil if all steps are saved
 	opts  []client.SaveOption
 	load  load
 	steps int
@@ -88,7 +88,7 @@ func (r *runner[S]) restoreAndRun(ctx, owned context.Context, claim *client.Clai
 		runner: r, claim: claim, effects: found.effects, stopping: ctx.Done(), lock: newStateLock(), inbox: make(chan delivery),
 		ctx: owned, quit: cancel, state: found.state, saving: make(chan struct{}, 1), pending: pendingSave{since: time.Now()},
 	}
-	if found.version == 0 { // Config.New may later return a different state, or the pointer that the step modifies
+	if found.version == 0 { // encode the initial state now: the step may modify it, and Config.New may not return the same state again
 		t.kept.state, _ = t.encode(found.state) // savedState reports the error
 	}
 	defer t.tasks.Wait()
@@ -112,8 +112,8 @@ func (r *runner[S]) restoreAndRun(ctx, owned context.Context, claim *client.Clai
 	return t.saveFinished(last)
 }
 
-// outlast returns a context that ends as soon as parent ends. The context also ends a delay after
-// other ends, and the argument by is that delay.
+// outlast returns a context that is canceled as soon as parent is done, or when the duration by has
+// elapsed after other is done.
 func outlast(parent, other context.Context, by time.Duration) (context.Context, context.CancelFunc) {
 	ctx, cancel := context.WithCancel(parent)
 	stop := context.AfterFunc(other, func() {
@@ -127,14 +127,14 @@ func outlast(parent, other context.Context, by time.Duration) (context.Context, 
 	}
 }
 
-// steps runs steps until one returns Done or ctx ends. Some of their results may still be unsaved
-// when it returns.
+// steps runs the agent's steps until a step returns Done or ctx ends. The results of the last steps
+// may still be unsaved when the method returns.
 func (t *ownership[S]) steps(ctx, owned context.Context) error {
 	for ctx.Err() == nil {
 		done, err := t.doStep(ctx, owned)
 		switch {
 		case err != nil && ctx.Err() != nil && owned.Err() == nil:
-			return nil // the stop interrupted the step
+			return nil // stopping Run interrupted the step, which is not a failure
 		case done || err != nil:
 			return err
 		}
@@ -149,7 +149,7 @@ func (t *ownership[S]) doStep(ctx, owned context.Context) (done bool, err error)
 	}
 	unlock := false
 	defer func() {
-		if unlock { // otherwise keep the lock, so that no transaction uses a final or half-modified state
+		if unlock { // if unlock is false, the lock stays held so that no transaction sees a final or half-modified state
 			t.lock.release(stepHolder)
 		}
 	}()
@@ -206,7 +206,7 @@ func (t *ownership[S]) finish(turn *Turn[S], last bool) (due bool, err error) {
 	return turn.urgent || f.steps >= t.cfg.Every || time.Since(f.since) >= t.cfg.Interval, nil
 }
 
-// carried returns the number and size of the messages that the next save will carry so far.
+// carried returns the number and size of the messages that are queued for the next save.
 func (t *ownership[S]) carried() load {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -261,8 +261,8 @@ type attempt[S any] struct {
 	finished pendingSave
 	state    []byte
 	opts     []client.SaveOption
-	// carried is the number of options in opts that come from the running step. load is the size of
-	// those options.
+	// carried counts the options in opts that come from the running step. load is the number and
+	// size of the messages in those options.
 	carried int
 	load    load
 	// unknown is true if the save was sent and its outcome is unknown. executed is true once the
@@ -334,7 +334,7 @@ func (t *ownership[S]) beginSave(ctx context.Context) (f pendingSave, done func(
 	case <-ctx.Done():
 		return f, nil, context.Cause(ctx)
 	}
-	if t.unsettled != nil { // the messages of that save must not be consumed twice
+	if t.unsettled != nil { // resolve the earlier save first, so that its messages are not consumed twice
 		if _, err := t.save(ctx, t.unsettled); err != nil {
 			<-t.saving
 			return f, nil, err
@@ -345,10 +345,9 @@ func (t *ownership[S]) beginSave(ctx context.Context) (f pendingSave, done func(
 	return t.pending, func() { <-t.saving }, nil
 }
 
-// save retries the attempt a until it succeeds, it fails permanently, or ctx ends. If the outcome
-// is still unknown, save stores the attempt in t.unsettled, and the attempt must be repeated before
-// any other save. If the attempt sends a message to an agent that does not exist, save waits for
-// that agent until Run is stopped.
+// save retries an attempt until it succeeds, it fails permanently, or ctx ends. If the outcome is
+// still unknown, save stores the attempt in t.unsettled, to be retried before any other save. If a
+// recipient of a message does not exist, save waits for that agent until Run is stopped.
 func (t *ownership[S]) save(ctx context.Context, a *attempt[S]) (hawser.Version, error) {
 	t.unsettled = nil
 	defer t.tracker.endSave()
@@ -436,7 +435,7 @@ func (t *ownership[S]) delivery(ctx context.Context) (delivery, error) {
 func (t *ownership[S]) deliver() {
 	for m, err := range t.claim.Agent().Inbox(t.ctx) {
 		if !client.Answers(m).IsZero() {
-			continue // Ask consumes or drops answers
+			continue // answers are not delivered as messages; Ask handles them
 		}
 		select {
 		case t.inbox <- delivery{m, err}:

@@ -40,7 +40,7 @@ func (t *ownership[S]) participate(ctx context.Context) error {
 	})
 }
 
-// snapshot is the state of a version, encoded with this process's schema.
+// snapshot holds the state of one version, encoded with the schema of this process.
 type snapshot struct {
 	version uint64
 	state   []byte // nil if unknown
@@ -49,7 +49,7 @@ type snapshot struct {
 // staged holds the changes to apply if a transaction commits. A nil field means no change.
 type staged[S any] struct {
 	saved []byte // the content of the next version
-	state *S     // the state with which steps resume
+	state *S     // the state from which the agent's steps continue
 }
 
 // prepare waits until the step ends or starts to wait, then calls Participant.Prepare and stages
@@ -100,7 +100,7 @@ func (t *ownership[S]) bases(ctx context.Context) (saved, unsaved []byte, err er
 	if unsaved, err = t.encode(t.state); err != nil || bytes.Equal(saved, unsaved) {
 		return saved, nil, err
 	}
-	return saved, unsaved, t.saveFirst(ctx) // once a step has changed the state, the agent must outlive its process
+	return saved, unsaved, t.saveFirst(ctx) // create a first version, so that the agent survives the death of this process
 }
 
 // savedState returns the state from which the agent would resume after a crash.
@@ -145,10 +145,10 @@ func (t *ownership[S]) change(ctx context.Context, data []byte, req client.TxnRe
 	return t.cfg.Participant.Prepare(ctx, state, req)
 }
 
-// changeUnsaved applies a transaction to the waiting step's state, after Prepare has accepted the
-// transaction for the saved state. If this second Prepare votes no, changeUnsaved calls Rollback to
-// undo the external work of the first Prepare. It must do so itself, because an agent that votes no
-// is not notified of the decision.
+// changeUnsaved applies a transaction to the unsaved state of a waiting step. Prepare has already
+// accepted the transaction for the saved state. If Prepare now votes no, changeUnsaved calls
+// Rollback to undo the first call's external work, because an agent that votes no is never notified
+// of the decision.
 func (t *ownership[S]) changeUnsaved(ctx context.Context, data []byte, req client.TxnRequest) (*S, error) {
 	state, err := t.change(ctx, data, req)
 	if rollback := t.cfg.Participant.Rollback; rollback != nil && errors.Is(err, client.VoteNo("")) {
@@ -159,8 +159,8 @@ func (t *ownership[S]) changeUnsaved(ctx context.Context, data []byte, req clien
 	return state, err
 }
 
-// voteReserveDivisor divides a transaction's remaining time. A busy agent reserves the resulting
-// fraction for sending a no vote.
+// voteReserveDivisor determines the time that a busy agent reserves for sending a no vote: the
+// transaction's remaining time divided by this value.
 const voteReserveDivisor = 20
 
 // acquireInTime waits for the state lock until shortly before the transaction's deadline. If a step
@@ -197,7 +197,7 @@ func (t *ownership[S]) commit(ctx context.Context, id hawser.TxnID, version uint
 		return err
 	}
 	holder := holderOf(id)
-	if !t.lock.heldBy(holder) { // a previous owner voted, and the resulting state was restored
+	if !t.lock.heldBy(holder) { // a previous owner voted, and this process has already restored the committed state
 		if err := t.lock.acquire(ctx, nil, holder); err != nil {
 			return err
 		}

@@ -90,7 +90,7 @@ func TestRun_PartnerNotStarted(t *testing.T) {
 				cfg, _ = config(partner, hears, longTTL, noGrace)
 				start(t, c, cfg, onlyVotes)
 				eventually(t, "it is done", func() bool { return len(events.of(agent.Ended)) == 1 })
-				state, _ := client.RestoreJSON[tally](t.Context(), c.Agent(partner)) // only a transaction makes a version
+				state, _ := client.RestoreJSON[tally](t.Context(), c.Agent(partner)) // the partner has a version only if a transaction created one
 				if got, err := append(waitingFor(t, c, partner), state.Heard...), stop(); err != nil || !slices.Equal(got, []string{"hello"}) {
 					t.Errorf("the partner has got %q; %v", got, err)
 				}
@@ -143,8 +143,8 @@ func TestRun_PartnerDoesNotVote(t *testing.T) {
 	}
 }
 
-// Claim: Run ends if a partner votes no. If a partner is absent, Run ends only when the program is
-// configured not to wait or is stopped. None of the step's changes are saved.
+// Claim: Run returns an error if a partner votes no. If a partner does not exist, Run waits unless
+// it is stopped or configured not to wait. In all cases, the step's changes are not saved.
 func TestRun_PartnerEndsRun(t *testing.T) {
 	simtest.Run(t, func(t *testing.T) {
 		c := simtest.Start(t)

@@ -116,8 +116,8 @@ type poolRunner[S any] struct {
 	// began is the earliest known time at which the pool had members, in Unix nanoseconds of the
 	// cluster's clock, or 0 if unknown.
 	began atomic.Int64
-	// level is the number of requests to shed load, and is reset to 0 once the requests are
-	// applied. soft is true if this process may exceed Max when the other members have no capacity.
+	// level counts the supervisor's requests to shed load, and is reset to 0 once they are applied.
+	// soft is true if this process may exceed Max when the other members are full.
 	level int
 	soft  bool
 }
@@ -146,20 +146,20 @@ func (f *poolRunner[S]) serve(ctx context.Context) error {
 func (f *poolRunner[S]) release(ctx context.Context, lease *client.Lease) {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), releaseTimeout)
 	defer cancel()
-	_ = lease.Release(ctx) // otherwise the lease expires after its TTL
+	_ = lease.Release(ctx) // if the release fails, the lease expires after its TTL
 }
 
 // lockPrefix returns the prefix of the members' locks.
 func (f *poolRunner[S]) lockPrefix() string { return "pool/" + f.Prefix }
 
-// isLater reports whether a version was saved after the pool began.
+// isLater reports whether v was saved after the pool's first member started.
 func (f *poolRunner[S]) isLater(v hawser.Version) bool {
 	began := f.began.Load()
 	return began != 0 && v.CreatedAt.UnixNano() >= began
 }
 
-// recordStart updates f.began if a member reveals an earlier start of the pool. It uses the start
-// time that the member advertises or, if there is none, the time at which the member joined.
+// recordStart moves the pool's known start time back if another member has an earlier one. It uses
+// the start time that the member advertises, or else the time at which the member joined.
 func (f *poolRunner[S]) recordStart(advertised string, joined time.Time) {
 	at, err := strconv.ParseInt(advertised, 10, 64)
 	if err != nil || at <= 0 {
@@ -172,9 +172,9 @@ func (f *poolRunner[S]) recordStart(advertised string, joined time.Time) {
 	}
 }
 
-// lockName returns the name of this process's membership lock. The name encodes the agent limit and
-// the instance. If there are other members, it also encodes the time since which the pool has had
-// members.
+// lockName returns the name of the lock that marks this process as a pool member. The name encodes
+// the member's agent limit and instance name. If the pool has other members, the name also encodes
+// the pool's start time.
 func (f *poolRunner[S]) lockName() string {
 	name := f.lockPrefix() + "/" + limitName(f.Max, f.soft) + "-" + url.PathEscape(f.client.Instance())
 	if began := f.began.Load(); began != 0 {
@@ -209,7 +209,8 @@ type pooledAgent struct {
 	claim *client.Claim
 	since time.Time
 	stop  context.CancelFunc
-	// stopped is true once stop was called. Only the poolMonitor's loop accesses it.
+	// stopped is true once the agent was asked to stop. Only the goroutine of poolMonitor.run
+	// accesses the field.
 	stopped bool
 	// idle is closed when the agent finishes. done is closed when the agent's claim is released.
 	idle, done chan struct{}
@@ -255,8 +256,8 @@ func (f *poolRunner[S]) supervise(ctx context.Context, m *pooledAgent) {
 	}
 }
 
-// wait blocks until a value arrives on until, ctx ends, or the claim ends. It reports whether a
-// value arrived.
+// wait blocks until the timer channel until fires, ctx ends, or the claim ends. It reports whether
+// the timer fired.
 func wait(ctx context.Context, claim *client.Claim, until <-chan time.Time) bool {
 	select {
 	case <-until:

@@ -17,9 +17,8 @@ import (
 	"github.com/hawserdb/hawser/internal/async"
 )
 
-// poolMonitor keeps a pool member running its share of the agents as long as the member's lease
-// lasts. Only the loop in the run method accesses the mutable fields. The changed channel is the
-// exception.
+// poolMonitor keeps a pool member running its share of the agents while the member's lease is
+// valid. Its mutable fields belong to the goroutine that calls run, except for the changed channel.
 type poolMonitor[S any] struct {
 	*poolRunner[S]
 
@@ -72,7 +71,7 @@ func (w *poolMonitor[S]) run(ctx context.Context) error {
 // join holds the lock that identifies this process as a member, until ctx or the lease ends.
 func (w *poolMonitor[S]) join(ctx context.Context) {
 	for ctx.Err() == nil && w.lease.Err() == nil {
-		_, err := w.members(ctx) // learns when the pool began
+		_, err := w.members(ctx) // listing the members records the pool's start time
 		var lock *client.Lock
 		if err == nil {
 			lock, err = w.client.Lock(harmless.Mark(ctx), w.lockName(), client.Under(w.lease))
@@ -88,7 +87,7 @@ func (w *poolMonitor[S]) join(ctx context.Context) {
 		case <-lock.Done():
 		case <-ctx.Done():
 			releasing, cancel := context.WithTimeout(context.WithoutCancel(ctx), releaseTimeout)
-			_ = lock.Release(releasing) // otherwise the lock ends with the lease
+			_ = lock.Release(releasing) // if the release fails, the lock ends with the lease
 			cancel()
 		}
 	}
@@ -176,7 +175,7 @@ func (w *poolMonitor[S]) start(ctx context.Context, claim *client.Claim) {
 	})
 }
 
-// shrink stops agents until their number is at most part, the share of this member.
+// shrink stops agents until this member runs at most part of them.
 func (w *poolMonitor[S]) shrink(part int) {
 	left := 0
 	for _, m := range w.running {
@@ -229,9 +228,8 @@ func (w *poolMonitor[S]) cleanup(ctx context.Context) error {
 	return nil
 }
 
-// existing returns the set of agents that have a version. The result is complete at least for the
-// agents that this member runs. existing queries only those agents, because the pool may be many
-// times larger.
+// existing returns the names of this member's agents that still have a version. The result may
+// include other agents too. It avoids listing the whole pool, which may be many times larger.
 func (w *poolMonitor[S]) existing(ctx context.Context) (map[string]bool, error) {
 	exists := make(map[string]bool, len(w.running))
 	for names := range slices.Chunk(slices.Collect(maps.Keys(w.running)), hawser.MaxPage) {

@@ -58,9 +58,9 @@ func within(t *testing.T, limit time.Duration, what string, is func() bool) {
 // watched records which instance runs the steps of each agent.
 type watched struct {
 	mu    sync.Mutex
-	by    map[string]string    // the instance that is running a step
-	last  map[string]string    // the instance that ran the last step
-	since map[string]time.Time // when that instance took over
+	by    map[string]string    // maps each agent to the instance that is running a step of it
+	last  map[string]string    // maps each agent to the instance that ran its last step
+	since map[string]time.Time // maps each agent to the time at which its current instance took over
 	twice []string
 }
 

@@ -17,8 +17,9 @@ import (
 	"github.com/hawserdb/hawser/client/internal/harmless"
 )
 
-// RecordPrefix is the prefix of the agents that store recovery records. The record of crew/a is the
-// agent recovery/crew/a, and each of its versions is one decision about crew/a.
+// RecordPrefix is the name prefix of the agents that store recovery records. For example, the agent
+// recovery/crew/a stores the record of the agent crew/a, with one version for each recovery
+// decision.
 const RecordPrefix = "recovery/"
 
 // RecordName returns the name of the agent that stores the record of the named agent. A name that
@@ -78,8 +79,8 @@ func ReadRecord(ctx context.Context, c *client.Client, name string) (Record, err
 
 // readRecord returns the record and its version, which is 0 if there is no record.
 func readRecord(ctx context.Context, c *client.Client, name string) (r Record, version uint64, err error) {
-	// The record belongs to the agent. If the cluster has the agent, a missing record does not
-	// indicate a wrong cluster.
+	// Mark the read as harmless: most agents have no record, so a missing record does not indicate
+	// a wrong cluster.
 	cp, err := c.Agent(RecordName(name)).Restore(harmless.Mark(ctx), client.WithoutMessages())
 	if errors.Is(err, hawser.ErrNotFound) {
 		return r, 0, nil
@@ -163,7 +164,7 @@ func changeRecord(ctx context.Context, c *client.Client, name string, change fun
 			return err
 		}
 		what := r.Last.String()
-		if r.Reason != "" && r.Last.Failure == "" { // a person gave the reason, so the evidence does not include it
+		if r.Reason != "" && r.Last.Failure == "" { // a manual quarantine has a reason but no evidence
 			what += ": " + r.Reason
 		}
 		return c.Agent(name).Note(ctx, hawser.EventRuntimeRecovery, 0, what)

@@ -75,7 +75,7 @@ func (v *statusTracker) report() (hawser.HealthReport, []health.CheckReport) {
 	r := hawser.HealthReport{
 		Steps: v.status.Steps, Waiting: v.status.State != "active" || !v.waiting.IsZero() || v.refused || v.isStalledLocked(), Limit: v.limit, Problem: v.problem,
 		WaitsFor: v.waitsForLocked(),
-		Yield:    v.detector != nil && !v.refused, // the store would reject the saves of another process too
+		Yield:    v.detector != nil && !v.refused, // do not yield if the store rejects saves, because another process would be rejected too
 	}
 	if v.byProgress { // the leader sees only whole steps, not progress within them
 		r.Limit = 0
@@ -127,8 +127,8 @@ const noteTimeout = 2 * time.Second
 const (
 	// sendInterval is the interval for sending the detector's new metric sets to the cluster.
 	sendInterval = 250 * time.Millisecond
-	// maxUnsent limits the metric sets that wait to be sent. The cluster keeps no more than this
-	// either.
+	// maxUnsent limits the metric sets that are queued for sending. It equals the number of sets
+	// that the cluster stores.
 	maxUnsent = 500
 )
 

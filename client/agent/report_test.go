@@ -344,10 +344,10 @@ func TestRun_DetectorOutlivesItsProcess(t *testing.T) {
 						return err
 					}
 				}
-				if sent += count; count > 1 { // the end of a run waits only briefly for a starved cluster
+				if sent += count; count > 1 { // wait for the upload here, because Run waits only briefly for a slow cluster when it ends
 					eventually(t, "the cluster has the sets", func() bool {
 						sets, _ := cluster.Client().Agent("reader").UsualMetrics(ctx)
-						return len(sets) >= min(sent, 80) // later sets are scored, and anomalous ones are not listed
+						return len(sets) >= min(sent, 80) // expect at most 80 sets, because later sets are scored and anomalous ones are not stored as usual
 					})
 				}
 				return agent.Done

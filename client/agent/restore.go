@@ -95,8 +95,8 @@ func (r *runner[S]) reportBad(ctx context.Context, version uint64, err error) {
 	r.recordBadVersion(ctx, e)
 }
 
-// rollBack pins the newest bad version, then rolls the agent back to the valid version whose number
-// is good.
+// rollBack pins the bad version newest for later inspection, and then rolls the agent back to the
+// valid version good.
 func (r *runner[S]) rollBack(ctx context.Context, claim *client.Claim, good, newest uint64) (restored[S], error) {
 	// The pin only keeps the version for inspection, so a failure must not stop the agent.
 	if _, err := claim.Agent().Pin(ctx, newest); err != nil {
@@ -120,9 +120,9 @@ func (r *runner[S]) rollBack(ctx context.Context, claim *client.Claim, good, new
 	return restored[S]{state: state, version: cp.Version.Number, effects: cp.Effects}, nil
 }
 
-// begin records the agent's head version at the time when this process starts to run the agent. If
-// a later version marks the agent as finished, this process finishes too. begin is called before
-// the process waits for the claim, and retries while the store is unavailable.
+// begin records the agent's head version before this process starts to wait for the claim. If a
+// later version marks the agent as finished, this process finishes too. begin retries while the
+// store is unavailable.
 func (r *runner[S]) begin(ctx context.Context) error {
 	for pause := firstPause; r.isLater == nil; pause = min(2*pause, maxPause) {
 		a, err := r.client.Agent(r.cfg.Name).Show(ctx)

@@ -34,7 +34,7 @@ func isDone(err error) bool {
 	if several, ok := err.(interface{ Unwrap() []error }); ok {
 		return !slices.ContainsFunc(several.Unwrap(), func(e error) bool { return !isDone(e) })
 	}
-	return err == Done || err != nil && isDone(errors.Unwrap(err)) //nolint:errorlint // unwraps each layer itself
+	return err == Done || err != nil && isDone(errors.Unwrap(err)) //nolint:errorlint // errors.Is would also match a joined error
 }
 
 // Step is the function that an agent runs repeatedly. It modifies t.State and returns nil, [Done]
@@ -258,8 +258,8 @@ type runner[S any] struct {
 	step   Step[S]
 	// claim is the claim that the caller supplied. If nil, the runner acquires its own.
 	claim *client.Claim
-	// isLater reports whether a version was saved after this process, or its pool, began to run the
-	// agent. The field is nil until the starting point is known.
+	// isLater reports whether a version was saved after this process, or its pool, started. The
+	// field is nil until that start time is known.
 	isLater  func(hawser.Version) bool
 	tracker  *statusTracker
 	reporter client.Reporter
@@ -288,7 +288,7 @@ func (r *runner[S]) emit(e Event) {
 		}
 		attrs = append(attrs, "error", logged)
 	}
-	r.cfg.Logger.Log(context.Background(), e.Kind.level(), "agent: "+e.Kind.String(), attrs...) //nolint:sloglint // the set of messages is small and fixed
+	r.cfg.Logger.Log(context.Background(), e.Kind.level(), "agent: "+e.Kind.String(), attrs...) //nolint:sloglint // the message is not a constant, but comes from a small fixed set
 	if r.cfg.OnEvent != nil {
 		r.cfg.OnEvent(e)
 	}
@@ -316,7 +316,7 @@ func (r *runner[S]) own(ctx context.Context) (err error) {
 	r.emit(Event{Kind: Owned})
 	r.logTakeover(ctx, claim)
 	stopLearning := r.learn(ctx)
-	// The ownership outlives ctx, because the last save needs it.
+	// Keep the ownership after ctx ends, because the last save needs the claim.
 	err = claim.Do(context.WithoutCancel(ctx), func(owned context.Context) error {
 		defer r.keepListed(ctx, claim)()
 		defer r.logLoss(owned, claim)()

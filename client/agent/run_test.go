@@ -406,7 +406,7 @@ func TestRun_ChangedByOthersDuringAStep(t *testing.T) {
 		blocked, from := make(chan uint64, 1), make(chan int, 10)
 		start(t, c, cfg, func(ctx context.Context, turn *agent.Turn[tally]) error {
 			switch turn.State.N {
-			case 0: // to be saved during the next step
+			case 0: // this step's result is saved while the next step runs
 				turn.State.N++
 				return nil
 			case 1:
@@ -580,8 +580,8 @@ func TestRun_FullSaves(t *testing.T) {
 	})
 }
 
-// Claim: all of a step's messages are sent exactly once, even if the outcome of the mid-step save
-// that sent the first ones is unknown for a while.
+// Claim: each message of a step is sent exactly once, even if the step saves midway and the outcome
+// of that save is unknown for a while.
 func TestRun_SaveWithoutAnswer(t *testing.T) {
 	simtest.Run(t, func(t *testing.T) {
 		cluster := simtest.StartCluster(t, 1, simtest.InMemory)

@@ -23,7 +23,7 @@ func TestStateLock_ReleaseDuringCheck(t *testing.T) {
 			case <-over:
 				return
 			default:
-				f.release("transaction 1") // does not hold the lock
+				f.release("transaction 1") // has no effect, because the transaction does not hold the lock
 			}
 		}
 	})

@@ -31,7 +31,7 @@ func (r *runner[S]) logTakeover(ctx context.Context, claim *client.Claim) {
 	}
 	granted := holding.Holders[0].Since
 	m, ok := r.firstOwnerChange(ctx, client.HistoryQuery{Since: granted})
-	if ok && m.Kind == hawser.MomentTakenOver { // the claim was lost before the grant
+	if ok && m.Kind == hawser.MomentTakenOver { // the previous owner lost the claim in an earlier event
 		m, ok = r.firstOwnerChange(ctx, client.HistoryQuery{Since: m.Since, Before: granted})
 	}
 	if ok {
@@ -44,7 +44,7 @@ func (r *runner[S]) firstOwnerChange(ctx context.Context, q client.HistoryQuery)
 	q.Agent = r.client.Agent(r.cfg.Name).ID().Name
 	for m, err := range r.client.Cluster().History(ctx, q) {
 		if err != nil {
-			break // a log line is not worth a retry
+			break // do not retry, because the result is only logged
 		}
 		if m.Kind == hawser.MomentClaimLost || m.Kind == hawser.MomentTakenOver {
 			return m, true

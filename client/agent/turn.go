@@ -41,8 +41,8 @@ func (t *Turn[S]) forget(a *attempt[S]) {
 	t.opts, t.load = t.opts[a.carried:], t.load.sub(a.load)
 }
 
-// closeOpen updates the turn with the outcome of t.open, the mid-step save whose outcome was
-// unknown. Call closeOpen only after beginSave, which determines that outcome.
+// closeOpen applies the outcome of t.open, a mid-step save whose outcome was unknown, to the turn.
+// The caller must first call beginSave, which determines that outcome.
 func (t *Turn[S]) closeOpen() {
 	if t.open != nil && t.open.executed {
 		t.forget(t.open)

@@ -72,7 +72,7 @@ func (t *ownership[S]) waitUnlocked(turn *Turn[S], wait func()) error {
 // awaitOwn waits for a transaction that the step goroutine started and in which this agent itself
 // is a participant.
 func (t *ownership[S]) awaitOwn(wait func()) error {
-	if t.current == nil || !t.lock.heldBy(stepHolder) { // between steps, or within Wait
+	if t.current == nil || !t.lock.heldBy(stepHolder) { // the caller is between steps or inside Wait, so the state is already unlocked
 		wait()
 		return nil
 	}

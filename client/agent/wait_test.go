@@ -73,12 +73,14 @@ func dialUntilCut(t *testing.T, cluster *hawsertest.Cluster) (c *client.Client, 
 	}
 }
 
-// order is one ordering of events for a transaction that reaches a waiting step.
+// order describes the order of events when a transaction arrives while a step is waiting.
 type order struct {
 	decision string // commit, abort or deadline
-	// late makes the step's call return after the decision, not between vote and decision.
+	// late makes the step's call return after the transaction's decision. Otherwise the call
+	// returns between the vote and the decision.
 	late bool
-	// crash is when the owner is cut off: before its vote, between vote and decision, or "".
+	// crash selects when the owner loses its connection: before its vote, between the vote and the
+	// decision, or never ("").
 	crash string
 }
 
@@ -155,7 +157,7 @@ func (o order) try(t *testing.T) {
 		}
 		if o.crash == "after the vote" {
 			cut()
-			<-calls // the next owner's call
+			<-calls // wait until the next owner repeats the call
 		}
 		if !o.late {
 			close(over)

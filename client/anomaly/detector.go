@@ -22,8 +22,8 @@ const (
 	MaxWindow = 10_000
 	// MaxMetrics is the maximum number of values in a vector.
 	MaxMetrics = 64
-	// maxTrees and maxSubsample bound a forest; the paper finds no gain beyond 100 and
-	// 256.
+	// maxTrees and maxSubsample limit the size of a forest. The isolation forest paper finds no
+	// gain beyond 100 trees of 256 vectors.
 	maxTrees, maxSubsample = 1000, iforest.MaxSubsample
 )
 
@@ -97,17 +97,16 @@ type Detector struct {
 	cfg     Config     // cfg.Metrics is copied on write
 	closed  bool
 	seen    uint64            // number of accepted vectors
-	vectors window[[]float64] // NaN and values beyond a vector's length are missing
+	vectors window[[]float64] // a value is missing if it is NaN or lies beyond the vector's length
 	history history
 	forest  *iforest.Forest // nil until there are enough vectors
-	// training is the forest being trained, or nil. The number of the first vector that this forest
-	// scores is fixed when training starts, so verdicts do not depend on the machine's speed. next
-	// is the number of the vector after which the next training starts. Invariant: training is nil
-	// when that vector arrives.
+	// training is the forest being trained, or nil. The first vector that it will score is chosen
+	// when training starts, so that verdicts do not depend on the machine's speed. The next
+	// training starts after the vector numbered next, and training is always nil by then.
 	training *training
 	next     uint64
 	// begun counts the trainings that have started. kept is true once Keep has been called. keptAt
-	// is the value that begun had when Keep last stored the vectors.
+	// is the training count at the time when Keep last stored the vectors.
 	begun, keptAt uint64
 	kept          bool
 	// unsent counts the newest vectors that Unsent has not returned yet.

@@ -165,7 +165,7 @@ func TestDetector_RefusesAndLosesNothing(t *testing.T) {
 		if err != nil || !reflect.DeepEqual(got, want[i]) {
 			t.Fatalf("vector %d: %+v, %v; want %+v", i, got, err, want[i])
 		}
-		v[0], v[1] = math.NaN(), -1 // the values were copied
+		v[0], v[1] = math.NaN(), -1 // modifying the vector is safe, because the detector copied it
 	}
 }
 
@@ -210,9 +210,9 @@ func TestDetector_Constants(t *testing.T) {
 	}
 }
 
-// Claim: for any unchanged distribution, at most the configured fraction of vectors is flagged.
-// Method: the test averages four seeds. Each run has only 1,200 vectors, so the first forests have
-// little training data.
+// Claim: if the distribution of vectors does not change, the detector flags at most the configured
+// fraction of them. Method: average four seeds, with only 1,200 vectors each so that the first
+// forests have little training data.
 func TestDetector_FlagsAtMostTheShare(t *testing.T) {
 	testutil.Medium(t)
 	draw := map[string]func(*rand.Rand) float64{
@@ -314,7 +314,7 @@ func TestDetector_Summary(t *testing.T) {
 	none := time.Time{}
 	for name, c := range map[string]struct {
 		from, to    time.Time
-		first, last int // the range of vectors that it should count
+		first, last int // the range of vectors that the summary should count
 		partial     bool
 	}{
 		"all that is kept":  {none, none, 400, 1000, true},

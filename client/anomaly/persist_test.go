@@ -100,7 +100,7 @@ func FuzzKeep(f *testing.F) {
 	f.Add([]byte(magic))
 	f.Add([]byte{})
 	f.Fuzz(func(t *testing.T, learned []byte) {
-		if len(learned) > 4 { // so that the input gets past the checksum
+		if len(learned) > 4 { // fix the checksum, so that the fuzzer reaches the parser
 			body := learned[:len(learned)-4]
 			learned = binary.LittleEndian.AppendUint32(slices.Clone(body), crc32.Checksum(body, castagnoli))
 		}

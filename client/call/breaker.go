@@ -12,10 +12,9 @@ import (
 
 // breaker is the circuit breaker of one target. It is safe for concurrent use.
 //
-// It uses failsafe-go only for the window that measures the failure rate, and implements the states
-// itself. The library's half-open breaker cannot cancel a trial without a result. As a policy, the
-// library also counts every non-failure as a success, including attempts that never started or that
-// the caller canceled.
+// It uses failsafe-go only to measure the failure rate, and implements the states itself, for two
+// reasons. The library cannot cancel a half-open breaker's trial without a result. It also counts
+// attempts that never started, or that the caller canceled, as successes.
 type breaker struct {
 	cfg    *Config
 	target string
@@ -27,8 +26,8 @@ type breaker struct {
 	// half-open breaker waits for the result of that attempt.
 	until time.Time
 	trial bool
-	// openedRemotely is true if another instance opened the breaker, and no attempt of this
-	// instance has closed or reopened it since.
+	// openedRemotely is true if the breaker is open only because another instance published that
+	// state.
 	openedRemotely bool
 	// generation counts the state changes. The result of an attempt from an earlier generation is
 	// ignored.

@@ -81,9 +81,9 @@ func stateOf(t *testing.T, p *call.Policy, name string) call.State {
 	return targetOf(t, p, name).State
 }
 
-// Claim: the result of a trial decides the state. A permanent error closes the breaker, and a
-// failure reopens it. A trial that is canceled or panics decides nothing, and the next attempt
-// becomes the trial.
+// Claim: the trial attempt of a half-open breaker determines the next state. A permanent error
+// closes the breaker, and a failure reopens it. If the trial is canceled or panics, the next
+// attempt becomes the trial.
 func TestBreaker_Trial(t *testing.T) {
 	for name, c := range map[string]struct {
 		f     func(ctx context.Context) (int, error)
@@ -170,7 +170,7 @@ func TestBreaker_OldAttempts(t *testing.T) {
 		synctest.Wait()
 		breakOpen(t, p, "model")
 		time.Sleep(60 * time.Second)
-		slow(20*time.Second, nil) // the trial
+		slow(20*time.Second, nil) // this call is the half-open breaker's trial
 		time.Sleep(15 * time.Second)
 		if s := stateOf(t, p, "model"); s != call.HalfOpen {
 			t.Errorf("after the success of an old attempt the breaker is %s", s)
@@ -243,8 +243,8 @@ func TestBreaker_StopsRetries(t *testing.T) {
 	})
 }
 
-// Claim: with Rate and Failures disabled, a breaker never opens. With a Rate, it opens even if the
-// attempt that reaches the minimum count succeeds.
+// Claim: a breaker never opens if both Rate and Failures are disabled. If Rate is set, the breaker
+// opens once enough attempts were made, even if the last of them succeeded.
 func TestBreaker_Never(t *testing.T) {
 	p := policy(t, one, func(c *call.Config) { c.Failures, c.Rate = math.MaxUint, -1 })
 	for range 1000 {

@@ -28,7 +28,7 @@ func newRetryBudget(share float64) *retryBudget {
 	return &retryBudget{share: share, balance: reserve, capacity: reserve + 100*share}
 }
 
-// deposit adds the share of one call.
+// deposit adds the fraction of a token that one call earns.
 func (t *retryBudget) deposit() {
 	t.mu.Lock()
 	defer t.mu.Unlock()

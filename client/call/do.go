@@ -58,7 +58,7 @@ func (p *Policy) do(ctx context.Context, name string, o options, f func(ctx cont
 	defer t.inFlight.Add(-1)
 	w := &execution{policy: p, target: t, opts: o, caller: ctx, f: f}
 	switch {
-	case ctx.Err() != nil: // outcome reports the context's error
+	case ctx.Err() != nil: // skip the attempt; the outcome method reports the context's error
 	case t.breaker.refuses():
 		w.reason = ErrOpen
 	default:
@@ -87,8 +87,8 @@ type retryError time.Duration
 // Error implements error.
 func (a retryError) Error() string { return fmt.Sprintf("retry after %v", time.Duration(a)) }
 
-// errAttemptInFlight signals to failsafe-go's hedge policy that another attempt of the round is still in
-// flight and will decide the result.
+// errAttemptInFlight tells failsafe-go's hedge policy to wait, because another attempt of the same
+// round is still running.
 var errAttemptInFlight = errors.New("another attempt is in progress")
 
 func newRetries() failsafe.Policy[any] {
@@ -109,7 +109,7 @@ type execution struct {
 	policy *Policy
 	target *target
 	opts   options
-	caller context.Context //nolint:containedctx // the end of this context does not count as a failure of the target
+	caller context.Context //nolint:containedctx // the caller's context; its cancellation does not count against the target
 	f      func(ctx context.Context) (any, error)
 
 	mu       sync.Mutex // guards the fields below, because hedged attempts run concurrently
@@ -219,7 +219,7 @@ func (w *execution) admitAndRun(ctx context.Context, hedge bool) (refused error)
 	if !ok {
 		return ErrOpen
 	}
-	v := undecided // stays undecided after a panic
+	v := undecided // the verdict remains undecided if the attempt panics
 	defer func() { t.breaker.leave(generation, v) }()
 	v = w.attempt(ctx)
 	return nil
@@ -258,7 +258,7 @@ func (w *execution) attempt(ctx context.Context) verdict {
 		}
 		return healthy
 	case w.caller.Err() != nil:
-		if !errors.Is(w.ended(), err) { // otherwise err only repeats the context's error
+		if !errors.Is(w.ended(), err) { // record err only if it adds to the context's error
 			w.last = err
 		}
 		return undecided
@@ -315,7 +315,7 @@ func (w *execution) isRetryable(err error) bool {
 // pause returns the backoff after the given number of rounds. err is the last round's error.
 func (c *Config) pause(rounds int, err error) time.Duration {
 	d := min(float64(c.Delay)*math.Pow(c.Factor, float64(rounds-1)), float64(c.MaxDelay))
-	d *= 0.5 + rand.Float64() //nolint:gosec // a jitter, not a secret
+	d *= 0.5 + rand.Float64() //nolint:gosec // jitter needs no secure randomness
 	return max(time.Duration(min(d, float64(c.MaxDelay))), min(transient.RetryAfter(err), c.maxAsked))
 }
 

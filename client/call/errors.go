@@ -99,8 +99,8 @@ func (e *Error) Transient() bool {
 	return e.Reason == nil && !isRefusal(e.Err)
 }
 
-// isRefusal reports whether a retry would fail with err again. It ignores a [Class] that err was
-// marked with, because the class only indicates whether the call was executed.
+// isRefusal reports whether a retry would fail with the same error. It ignores any [Class] mark on
+// err, because the mark only indicates whether the call was executed.
 func isRefusal(err error) bool {
 	if c, ok := errors.AsType[*classifiedError](err); ok {
 		err = c.error
@@ -212,7 +212,7 @@ func (p *Policy) Class(err error) Class {
 	}
 	class := classOfStatus(err)
 	if marked, ok := errors.AsType[transient.Marked](err); ok && marked.Transient() != (class == ClassTransient) {
-		return ClassUnknown // the error overrides its status
+		return ClassUnknown // the error declares itself transient, whatever its status
 	}
 	return class
 }

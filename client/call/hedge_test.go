@@ -17,7 +17,8 @@ import (
 
 func hedged(c *call.Config) { c.Hedge = 100 * time.Millisecond }
 
-// slowly returns a function whose first call returns err after d. Later calls run next at once.
+// slowly returns a function for an attempt. Its first call sleeps for d and returns err. Later
+// calls call next without delay.
 func slowly(d time.Duration, err error, next func(ctx context.Context) (int, error)) (f func(ctx context.Context) (int, error), calls *atomic.Int64) {
 	calls = new(atomic.Int64)
 	return func(ctx context.Context) (int, error) {

@@ -62,7 +62,7 @@ func (*responseError) Transient() bool { return true }
 // RoundTrip implements http.RoundTripper.
 func (t *transport) RoundTrip(req *http.Request) (*http.Response, error) {
 	if req.URL == nil {
-		return t.base.RoundTrip(req) // base reports the error
+		return t.base.RoundTrip(req) // let the base transport reject the invalid request
 	}
 	var last *http.Response // the last attempt's response, if it indicates an unhealthy target
 	sent := false           // once true, base is responsible for closing the request body
@@ -85,7 +85,7 @@ func (t *transport) RoundTrip(req *http.Request) (*http.Response, error) {
 		return resp, nil
 	}, optionsOf(req))
 	if !sent && req.Body != nil {
-		_ = req.Body.Close() // required of every RoundTripper
+		_ = req.Body.Close() // a RoundTripper must always close the request body
 	}
 	if failed, ok := errors.AsType[*Error](err); ok && failed.Reason == nil && last != nil {
 		return last, nil

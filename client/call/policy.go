@@ -92,7 +92,7 @@ type Policy struct {
 
 // New returns a policy. Its error matches hawser.ErrInvalid, and lists every invalid setting.
 func New(cfg Config) (*Policy, error) {
-	maxDelay := cfg.MaxDelay // 0 if it is derived from Delay
+	maxDelay := cfg.MaxDelay // 0 if the user left MaxDelay unset
 	cfg = cfg.withDefaults(&defaults)
 	faults := cfg.faults()
 	targets := make(map[string]Config, len(cfg.Targets))

@@ -62,8 +62,9 @@ type Board struct {
 	dirty  chan struct{} // signals that there is something to save; capacity 1
 
 	mu sync.Mutex
-	// saved is the newest known content in the store, and version is its number. own holds local
-	// updates that are not saved yet. mu guards all three.
+	// saved is the newest known content of the board in the store, and version is that content's
+	// version number. own holds the local updates that are not saved yet. mu guards all three
+	// fields.
 	saved, own map[string]SharedState
 	version    uint64
 }

@@ -77,7 +77,7 @@ func HTTP(client *http.Client, address string, status int) func(context.Context)
 		answer, err := client.Do(request)
 		if err != nil {
 			if outer, ok := errors.AsType[*url.Error](err); ok {
-				return outer.Err // without the address, which may hold a secret
+				return outer.Err // omit the URL, which may contain a secret
 			}
 			return err
 		}
@@ -121,7 +121,7 @@ func Memory(limit uint64) func(context.Context) error {
 	}
 }
 
-// held returns the bytes that the runtime holds.
+// held returns the bytes of memory that the Go runtime currently holds.
 func held() uint64 {
 	samples := []metrics.Sample{{Name: "/memory/classes/total:bytes"}, {Name: "/memory/classes/heap/released:bytes"}}
 	metrics.Read(samples)

@@ -11,9 +11,9 @@ import (
 	"testing"
 )
 
-// Claim: memory is measured against the innermost limit of the process's cgroups, for both cgroup
-// versions and any mount layout, excluding the page cache. Without a lower limit, it is measured
-// against the machine's memory.
+// Claim: MemoryShare compares memory use, excluding the page cache, with the limit of the process's
+// cgroup. This works for cgroup v1 and v2 in any mount layout. If the cgroup has no limit below the
+// machine's memory, the check uses the machine's memory.
 func TestMemoryShare(t *testing.T) {
 	const (
 		machine   = "MemTotal:       1048576 kB\nMemFree: 1 kB\n" // 1 GiB
@@ -22,7 +22,7 @@ func TestMemoryShare(t *testing.T) {
 	for name, c := range map[string]struct {
 		files map[string]string
 		share float64
-		says  string // "" for no error
+		says  string // the expected error text, or "" if the check passes
 	}{
 		"version 2": {map[string]string{
 			"proc/self/cgroup": "0::/\n", "sys/fs/cgroup/memory.max": "104857600\n", "sys/fs/cgroup/memory.current": "94371840\n",

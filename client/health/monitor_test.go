@@ -87,7 +87,7 @@ func TestMonitor_RunsChecks(t *testing.T) {
 		if r := m.Report(); !r.Healthy || !r.Ready || len(r.Unhealthy()) != 0 {
 			t.Errorf("after that: %+v", r)
 		}
-		time.Sleep(5*time.Second + 900*time.Millisecond) // while nothing runs
+		time.Sleep(5*time.Second + 900*time.Millisecond) // wake up at a moment when no check is running
 		closed(t, m)
 		before := fast.Load() + slow.Load()
 		if time.Sleep(time.Minute); fast.Load()+slow.Load() != before {
@@ -107,7 +107,7 @@ func TestMonitor_Hangs(t *testing.T) {
 		m := start(t, health.Config{Checks: []health.Check{
 			{Name: "hangs", Interval: 10 * time.Second, Timeout: 4 * time.Second, Run: func(context.Context) error {
 				if begun.Add(1) == 1 {
-					<-release // ignores its context
+					<-release // the check ignores its context and hangs
 				}
 				return nil
 			}},
@@ -334,7 +334,7 @@ func TestHTTP(t *testing.T) {
 	for _, c := range []struct {
 		path    string
 		status  int
-		problem string // "" for none
+		problem string // the expected problem, or "" if the check passes
 	}{
 		{"/ok", 0, ""},
 		{"/ok", 200, ""},

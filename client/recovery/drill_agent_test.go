@@ -35,7 +35,7 @@ const (
 	drillTTL = time.Second
 )
 
-// drilled is the main function of an agent's process in the drill.
+// drilled is the main function of an agent's process in TestDrill.
 func drilled() error {
 	if os.Getenv(recovery.EnvBuild) == "bad" {
 		return errors.New("this build crashes on start")

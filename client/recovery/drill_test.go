@@ -42,8 +42,8 @@ const (
 	// fewer crashes is not meaningful.
 	crashBound  = 600 * time.Millisecond
 	fairCrashes = 10
-	// bySelf is the number of extra steps after which an agent counts as having recovered without
-	// its supervisor.
+	// bySelf is the number of steps that an agent must complete after a fault to count as having
+	// recovered without its supervisor.
 	bySelf = 10
 )
 
@@ -126,7 +126,7 @@ func (d *drill) run(ctx context.Context, name string, builds []recovery.Build) e
 	if err != nil {
 		return err
 	}
-	defer func() { _ = child.Close() }() //nolint:contextcheck // Close must work after ctx ends
+	defer func() { _ = child.Close() }() //nolint:contextcheck // Close takes no context, because it must work after ctx ends
 	d.mu.Lock()
 	d.children[name] = child
 	d.mu.Unlock()
@@ -156,9 +156,8 @@ func (d *drill) deal(name string, lots *rand.Rand) int {
 	return fault
 }
 
-// hasSeenAll reports whether agents have resumed after every kind of fault. Reaching that point
-// takes longer on a busy machine, where an agent may lose its claim during a fault and then recover
-// on its own.
+// hasSeenAll reports whether every kind of fault has been followed by a recovery at least once.
+// That takes longer on a busy machine, where an agent may recover before its supervisor acts.
 func (d *drill) hasSeenAll() bool {
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -189,9 +188,9 @@ func (d *drill) inject(ctx context.Context, name string, lots *rand.Rand) error 
 	return d.awaitRecovery(ctx, w, known, next, !fault.unseen)
 }
 
-// before returns the number of decisions about an agent so far, and the number of the step that
-// will prove that the agent has resumed. The step in flight cannot prove this, because it may
-// complete despite the fault.
+// before returns the number of recovery decisions about an agent so far, and the number of the
+// first step that would prove a recovery. That is not the step in flight, which may complete
+// despite the fault.
 func (d *drill) before(name string) (known, next int) {
 	n, _ := d.checker.count(name)
 	d.mu.Lock()

@@ -47,8 +47,8 @@ type Kubernetes struct {
 	// created on first use.
 	pods *podView
 	busy *holdOff
-	// seen is the last result of Observe. next is the earliest time at which Observe lists the pods
-	// again if no watch is running.
+	// seen is the last result of Observe. next is the earliest time at which Observe may list the
+	// pods again, and is used only when no watch is running.
 	seen podEvidence
 	next time.Time
 }

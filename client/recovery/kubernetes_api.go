@@ -80,7 +80,7 @@ func checkStatus(resp *http.Response) error {
 	if resp.StatusCode < http.StatusMultipleChoices {
 		return nil
 	}
-	said, _ := io.ReadAll(io.LimitReader(resp.Body, maxProbed)) // the status alone is enough
+	said, _ := io.ReadAll(io.LimitReader(resp.Body, maxProbed)) // ignore read errors, because the body only adds detail to the status
 	after, _ := retryafter.Parse(resp.Header, time.Now())
 	return &statusError{resp.StatusCode, fmt.Sprintf("%s: %.300s", resp.Status, bytes.TrimSpace(said)), after}
 }

@@ -80,7 +80,8 @@ const defaultContainer = "kubectl.kubernetes.io/default-container"
 
 // agentContainer selects the container of a pod that runs the agent.
 type agentContainer struct {
-	// named is the container that the user specified, or "". deployment is the deployment's name.
+	// named is the container name that the user specified, or "". deployment is the name of the
+	// Deployment.
 	named, deployment string
 }
 
@@ -148,8 +149,8 @@ type containerRuns struct {
 	first, up int
 }
 
-// firstRuns returns the record for a container that is seen for the first time. If the pod is old,
-// the outcome of its earlier runs is unknown, so they do not count as failed starts.
+// firstRuns returns the run history of a container that the supervisor sees for the first time. The
+// earlier runs of an old pod do not count as failed starts, because their outcome is unknown.
 func firstRuns(c *containerStatus, created time.Time) containerRuns {
 	r := containerRuns{first: c.RestartCount, up: -1}
 	var began time.Time
@@ -210,7 +211,7 @@ func (c *containerStatus) evidence(r containerRuns, created, now time.Time) podE
 		}
 		if e.missing = w.isMissing() && now.Sub(since) >= missingAfter; e.missing || w.Reason == "InvalidImageName" {
 			e.Ready = false
-			e.Exit = &Exit{Code: ExitSchema, Tail: w.Reason + ": " + w.Message} // this build cannot be started at all
+			e.Exit = &Exit{Code: ExitSchema, Tail: w.Reason + ": " + w.Message} // report a build that cannot start as a failed deployment
 		}
 		return e
 	}

@@ -37,7 +37,7 @@ func TestKubernetes_Runs(t *testing.T) {
 	const s, m = time.Second, time.Minute
 	up := reader(0, true, isRunning, "{}")
 	for name, c := range map[string]struct {
-		statuses []string // in order
+		statuses []string // the container's successive statuses
 		want     Failure
 	}{
 		"a second crash, after nine good minutes": {[]string{
@@ -66,8 +66,8 @@ func TestKubernetes_Runs(t *testing.T) {
 	}
 }
 
-// Claim: a pod that waits for the agent has started successfully, even if only the owner passes the
-// readiness probe. A build that then crashes twice before requesting the agent has failed.
+// Claim: a standby pod counts as started, even if only the owner passes the readiness probe. A
+// later build that crashes twice before it requests the agent counts as a failed deployment.
 func TestKubernetes_PassiveIsNeverReady(t *testing.T) {
 	const s = time.Second
 	v, p := newPodView(agentContainer{deployment: "reader"}), &progressMonitor{isReplica: true}

@@ -181,7 +181,7 @@ func TestKubernetes_RedeploysTheLastGood(t *testing.T) {
 				return // Kubernetes applies the change with a delay
 			}
 			switch len(a.did) {
-			case 1: // the target revision is now the newest, and lists its earlier number
+			case 1: // after a rollback, Kubernetes renumbers the old revision and records its earlier number
 				again := strings.Replace(replica(12, "42"), `"annotations":{`, `"annotations":{"`+revisionHistory+`":"10",`, 1)
 				a.replicasets = replica(9, "41") + "," + again + "," + replica(11, "43")
 				a.pods = podOf("pod-42", "2026-01-01T11:00:00Z", crashes)

@@ -34,8 +34,8 @@ type podView struct {
 	err  error
 	pods map[string]*knownPod // by name
 	// lacked is true if the deployment was rolled back because an image, secret or config map was
-	// missing, and no container has started since. If the older build also appears to be missing,
-	// the image registry is at fault.
+	// missing, and no container has started since. If the older image then seems to be missing too,
+	// the supervisor blames the image registry and does not roll back again.
 	lacked bool
 	// evicted is the message of a node that evicted a pod for lack of memory, or "".
 	evicted string
@@ -300,7 +300,7 @@ func (w *podWatch) readEvents(r io.Reader, version string) string {
 			return ""
 		}
 		var p pod
-		if err := json.Unmarshal(e.Object, &p); err != nil || e.Type == "ERROR" { // such as 410 Gone
+		if err := json.Unmarshal(e.Object, &p); err != nil || e.Type == "ERROR" { // an ERROR event reports, for example, 410 Gone
 			return ""
 		}
 		if e.Type != "BOOKMARK" {

@@ -22,7 +22,7 @@ import (
 // so it can use the clock of synctest.
 type podServer struct {
 	mu    sync.Mutex
-	asked []string // "list", "watch 7", "DELETE pod"
+	asked []string // the requests received, such as "list", "watch 7" or "DELETE pod"
 	list  string   // the response to a list; "" for no pods
 	// events are sent to the watcher. An empty event ends the watch.
 	events chan string

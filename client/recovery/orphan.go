@@ -66,7 +66,7 @@ func orphansOf(agent, self string) (list []orphan) {
 	if !ok {
 		return nil
 	}
-	own := procfs.Environ(os.Getpid())[envSupervisor] // this process may itself be an orphan
+	own := procfs.Environ(os.Getpid())[envSupervisor] // this process may have inherited the ID of a dead supervisor too
 	for p := range procfs.Processes() {
 		// Get the process handle before reading the environment, so that the handle cannot refer to
 		// a later process with the same PID.
@@ -92,7 +92,7 @@ func (c *Child) takeOver(ctx context.Context) {
 	defer cancel()
 	status, err := c.Client.Cluster().Status(asking)
 	if err != nil {
-		return // while the cluster is unreachable, no orphan can claim the agent either
+		return // skip the cleanup: orphans cannot claim the agent while the cluster is unreachable
 	}
 	c.supervisorID = ownSupervisorID(status.ClusterID)
 	c.endOrphans(ctx)

@@ -56,7 +56,7 @@ func (c *Child) probe(ctx context.Context) {
 	}
 }
 
-// probeHealth requests url and returns the problems that it reports. The endpoint may be
+// probeHealth requests url and returns the problems that the response reports. The endpoint may be
 // [health.Monitor.Handler], [agent.HealthHandler] or any handler that responds with 503 when
 // unhealthy.
 func probeHealth(ctx context.Context, url string) ([]string, error) {

@@ -15,8 +15,8 @@ import (
 	"github.com/hawserdb/hawser/client/health"
 )
 
-// Claim: the problems that a process reports become evidence, with any of the handlers. A healthy
-// process and an unresponsive one give different results.
+// Claim: probeHealth extracts the reported problems from each supported kind of health handler. It
+// distinguishes a healthy process from an unresponsive one.
 func TestProbeHealth(t *testing.T) {
 	monitor, err := health.Start(health.Config{Checks: []health.Check{{
 		Name: "memory", Interval: 5 * time.Millisecond, Run: func(context.Context) error { return errors.New("too much") },

@@ -109,7 +109,8 @@ func playAgent(every int, step agent.Step[work]) error {
 	return agent.Run(ctx, c, cfg, step)
 }
 
-// picky plays an agent that accepts only one state and does not search the history for that state.
+// picky runs an agent that exits unless its newest state has one specific value. It leaves the
+// rollback to its supervisor.
 func picky() error {
 	c, err := dialStore()
 	if err != nil {
@@ -123,7 +124,7 @@ func picky() error {
 	return err
 }
 
-// as returns a build of this binary that plays a role.
+// as returns a build that runs this test binary in the given role.
 func as(role string, c *hawsertest.Cluster, env ...string) recovery.Build {
 	var endpoints []string
 	for i := range c.Size() {
@@ -178,10 +179,9 @@ func (w *supervised) outcomes() []agent.Decision {
 	return slices.DeleteFunc(w.made(), func(d agent.Decision) bool { return d.Outcome == "" })
 }
 
-// Claim: an agent does not count as stuck if it waits for messages, saves rarely, or waits for
-// ownership. An agent that hangs does count as stuck, and its restart does not count as successful
-// merely because the new process owns the agent. The test watches the waiting agents for at least
-// as long as it takes to detect the hang twice.
+// Claim: an agent does not count as stuck while it waits for messages or for ownership, or if it
+// saves rarely. A hanging agent does count as stuck, and merely owning the agent does not make its
+// restart successful. Method: watch the waiting agents until the hang has been detected twice.
 func TestSupervise_DeclaredWaits(t *testing.T) {
 	testutil.Long(t)
 	cluster := hawsertest.StartCluster(t, 1)

@@ -32,9 +32,9 @@ const (
 // An outage of the store does not block the monitor's readers.
 type progressMonitor struct {
 	agent *client.Agent
-	// isReplica is true if the agent has replicas. A replica counts as started once it owns the
-	// agent or waits for the agent. Its readiness probe cannot show this, because the probe may
-	// pass only on the owner (/ready?active=only).
+	// isReplica is true if several replicas run the agent. A replica counts as started once it owns
+	// the agent or waits for it. The readiness probe cannot be used for this, because with
+	// /ready?active=only it passes only on the owner.
 	isReplica bool
 
 	mu          sync.Mutex
@@ -56,13 +56,13 @@ type progressMonitor struct {
 
 // observation is the result of one poll of the store.
 type observation struct {
-	// answered is true if the store responded. holds is true if the process owns the agent or waits
-	// for it. deserted is true if no process owns the agent or waits for it. over is true if, in
-	// addition, the agent has finished.
+	// answered is true if the store responded. holds is true if this process owns or waits for the
+	// agent. unclaimed is true if no process does. over is true if the agent is unclaimed and has
+	// finished.
 	answered, holds, unclaimed, over bool
-	// reports is true if the process has a recent health report. The remaining fields come from
-	// that report. waits is true if the process waits for the agent or reports that no step is
-	// expected.
+	// reports is true if the process has a recent health report, from which the remaining fields
+	// are taken. waits is true if no step is expected, for example because the process is a
+	// standby.
 	reports, waits, healthy bool
 	steps                   uint64
 	problem                 string
@@ -141,9 +141,8 @@ func belongsTo(name, instance string) bool {
 }
 
 // record updates the monitor with the result of a poll. If the store has no information about the
-// process, the idle period restarts, because missing information is not evidence. There are two
-// exceptions, in which the process counts as idle: it has lost the agent and does not request it
-// again, or no process requests the agent.
+// process, the idle period normally restarts. The process still counts as idle in two cases: it has
+// lost the agent and does not request it again, or no process requests the agent at all.
 func (p *progressMonitor) record(of incarnation, s observation, now time.Time) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -159,7 +158,7 @@ func (p *progressMonitor) record(of incarnation, s observation, now time.Time) {
 	switch {
 	case s.reports && strings.Contains(s.problem, watchdog.SeemsToHang):
 		p.hang = s.problem
-	case !isLost: // otherwise another instance has taken over, and this one still hangs
+	case !isLost: // if the agent was lost, keep the hang: another instance took over, but this process is still stuck
 		p.hang = ""
 	}
 	if s.reports {

@@ -123,10 +123,9 @@ func (s *supervisor) mayWarn() bool {
 	return true
 }
 
-// willRestart reports whether a process that exited successfully was only asked to stop and has
-// not finished the agent, so that the subject will restart it. The supervisor can tell the
-// difference for an agent that reports its health, because such an agent uses agent.Run, which
-// marks the last version when the agent finishes.
+// willRestart reports whether a process that exited with code 0 was only asked to stop, so that the
+// subject will restart it. This is known only for programs that report their health: they use
+// agent.Run, which marks the last version when the agent really finishes.
 func (s *supervisor) willRestart(ctx context.Context) bool {
 	if _, ok := s.Subject.(Finisher); !ok || !s.progress.hasReported() {
 		return false
@@ -233,9 +232,9 @@ func (s *supervisor) recover(ctx context.Context, kind Failure, evidence []strin
 	return nil
 }
 
-// recheck observes the agent again after a pause. It returns the current failure, or the reason why
-// no action is needed. The earlier failure may have ended during the pause, and a stuck agent that
-// has made any progress is not stopped.
+// recheck observes the agent again after the pause that precedes an action. It returns the current
+// failure, or the reason why no action is needed any more. For example, a stuck agent may have made
+// progress during the pause.
 func (s *supervisor) recheck(ctx context.Context) (kind Failure, evidence []string, over string) {
 	s.progress.poll(ctx)
 	kind, evidence, _, err := s.observe(ctx)
@@ -327,11 +326,11 @@ func (s *supervisor) quarantine(ctx context.Context, kind Failure, d agent.Decis
 	}
 	reason := d.Failure + ": " + strings.Join(d.Evidence, "; ")
 	r, err := s.report(ctx, d, reason)
-	for transient.Is(err) && ctx.Err() == nil { // an unrecorded quarantine is not enforced and cannot be lifted
+	for transient.Is(err) && ctx.Err() == nil { // keep retrying, because a quarantine is enforced only once it is recorded
 		async.Sleep(ctx, s.Pause)
 		r, err = s.record(ctx, d, reason)
 	}
-	for transient.Outage(stopErr) && ctx.Err() == nil { // the platform is unavailable, and might restart the agent later
+	for transient.Outage(stopErr) && ctx.Err() == nil { // keep retrying, because the platform could restart the agent after its outage
 		async.Sleep(ctx, s.Pause)
 		stopErr = s.Subject.Act(ctx, Stop, d)
 	}
@@ -360,9 +359,9 @@ func (s *supervisor) record(ctx context.Context, d agent.Decision, reason string
 
 // streak counts the consecutive recovery attempts for an agent.
 type streak struct {
-	// Only the count in attempts leads to a quarantine. outages counts the restarts that an
-	// external outage caused. hindered counts the actions that could not start because of an
-	// external outage.
+	// attempts counts the attempts that lead toward a quarantine. outages counts the restarts that
+	// an external outage caused. blocked counts the actions that an external outage prevented from
+	// starting.
 	attempts, outages, blocked int
 	// lastEnded is when the last attempt ended.
 	lastEnded time.Time

@@ -28,10 +28,10 @@ type fakeSubject struct {
 	is      recovery.Evidence
 	acts    []recovery.Action
 	at      []time.Time
-	healsAt int // the action after which it is healthy, or 0 for never
+	healsAt int // the number of actions after which the subject is healthy, or 0 for never
 	vetoes  bool
 	onAct   func() // may be nil
-	ends    bool   // whether its supervisor ends by itself
+	ends    bool   // true if Supervise is expected to return on its own
 }
 
 func (p *fakeSubject) Changed() <-chan struct{} { return nil }

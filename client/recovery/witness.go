@@ -65,14 +65,14 @@ type witnessed struct {
 	version uint64
 	isKnown bool
 	saves   int
-	// first is the version that was the agent's newest before the run's first save.
+	// first is the agent's newest version number from before the run saved anything.
 	first uint64
 	// effect is the ID of an effect that was found to be in flight, or "" if there is none.
 	effect string
 	// active is the last time that the run saved or wrote output. quiet is the last time that the
 	// run saved, wrote output or used the CPU.
 	active, quiet time.Time
-	// used is the CPU time that the run had used at the time in sampled.
+	// used is the run's total CPU time at the last sample, and sampled is the time of that sample.
 	used    time.Duration
 	sampled time.Time
 	polled  time.Time
@@ -250,9 +250,9 @@ func (w *Witness) pollEffect(ctx context.Context, id string) {
 	}
 }
 
-// findEffect searches for an open effect that began after the version numbered first. The start and
-// the end of every effect after that version count as progress. A failed call also leaves its
-// effect open, so an effect that is older than the extended hang limit does not count as in flight.
+// findEffect searches the journal for an open effect that began after version first. It counts the
+// start and the end of each effect after that version as progress. It ignores open effects that are
+// older than the extended hang limit, because a failed call also leaves its effect open.
 func (w *Witness) findEffect(ctx context.Context, first uint64) {
 	ctx, cancel := context.WithTimeout(ctx, watchdog.Quiet/2)
 	defer cancel()

@@ -169,7 +169,7 @@ func Do[T any](
 	if idempotent {
 		opts = append(opts, call.Idempotent())
 	}
-	var repeated atomic.Bool // later attempts get their full timeout, because the call may just be slow
+	var repeated atomic.Bool // only the first attempt abandons slow instances, because the call may be slow everywhere
 	return call.Do(ctx, p, d.service, func(ctx context.Context) (T, error) {
 		return attempt(ctx, d, p, choice, idempotent, idempotent && !repeated.Swap(true), f)
 	}, opts...)
@@ -198,10 +198,10 @@ func attempt[T any](
 		}
 		class := p.Class(err)
 		if class == call.ClassPermanent {
-			d.Answered(i.Name) // the instance is healthy
+			d.Answered(i.Name) // a permanent error still shows that the instance is healthy
 			return result, err
 		}
-		if ctx.Err() != nil && context.Cause(ctx) == context.Canceled { //nolint:errorlint // exactly this error: the caller canceled, or another attempt was faster
+		if ctx.Err() != nil && context.Cause(ctx) == context.Canceled { //nolint:errorlint // an unwrapped context.Canceled means that the caller canceled, or that another attempt was faster
 			return result, err
 		}
 		d.Failed(i.Name)
@@ -241,8 +241,9 @@ func (d *Directory) recordLatency(t time.Duration) {
 	d.typicalLatency = max(t, d.typicalLatency-d.typicalLatency/10, 1)
 }
 
-// tryTimeout returns the timeout for the call to the last instance in tried. It returns 0, which
-// means no limit, unless another instance is healthy and would have time to answer.
+// tryTimeout returns the timeout for calling the last instance in tried. There is a timeout only if
+// another healthy instance would have time to answer afterward. Otherwise the result is 0, which
+// means no limit.
 func (d *Directory) tryTimeout(ctx context.Context, tried []string) time.Duration {
 	d.mu.Lock()
 	defer d.mu.Unlock()

@@ -197,7 +197,7 @@ func TestPick_LeavesOut(t *testing.T) {
 			}
 		}
 		d.Answered("i000")
-		for range 20 { // calls that were in flight together
+		for range 20 { // concurrent failures count as one
 			d.Failed("i000")
 		}
 		time.Sleep(time.Second)

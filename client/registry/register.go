@@ -64,8 +64,8 @@ const (
 	releaseTimeout = 5 * time.Second
 	// retryPause is the delay between attempts to register.
 	retryPause = 500 * time.Millisecond
-	// lateAfter is added to the TTL to get the time after which an instance that still waits for
-	// its claim logs a warning.
+	// lateAfter is how long beyond the TTL an instance may wait for its claim before it logs a
+	// warning.
 	lateAfter = 2 * time.Second
 	schema    = "hawser.registry/1"
 	// sweepAfter is the age at which an instance's record may be deleted, and sweepTimeout limits
@@ -101,9 +101,9 @@ func Register(ctx context.Context, c *client.Client, r Registration) error {
 	return nil
 }
 
-// withServiceGrant rewrites a permission error from a node. The error ends with a suggested grant
-// for one instance, and withServiceGrant widens that grant to the whole service. The next process
-// has another instance name, so it needs the role for the whole service.
+// withServiceGrant rewrites the grant command that a node's permission error suggests. The node
+// suggests a grant for one instance, but the next process has another instance name, so the new
+// command covers the whole service.
 func withServiceGrant(err error, instance string) error {
 	denied, ok := errors.AsType[*hawser.Error](err)
 	if !ok || denied.Code != hawser.CodePermissionDenied {
@@ -148,8 +148,8 @@ func (r *Registration) serve(ctx context.Context, c *client.Client, state []byte
 	defer func() {
 		ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), releaseTimeout)
 		defer cancel()
-		_ = claim.Delete(ctx)  // otherwise a later instance sweeps the record
-		_ = claim.Release(ctx) // otherwise the claim expires after its TTL
+		_ = claim.Delete(ctx)  // if the delete fails, a later instance removes the record
+		_ = claim.Release(ctx) // if the release fails, the claim expires after its TTL
 	}()
 	if _, err := claim.Save(ctx, state, client.Schema(schema), client.ContentType("application/json")); err != nil {
 		return err
@@ -191,7 +191,7 @@ func (r *Registration) sweep(ctx context.Context, c *client.Client) {
 	before := time.Now().Add(-sweepAfter)
 	for a, err := range c.Agents(ctx, strings.TrimSuffix(r.Service, "/")+"/", client.Stale()) {
 		if err != nil {
-			return // the next instance will sweep
+			return // give up; the next instance to register sweeps again
 		}
 		if a.Version == nil || a.Version.Schema != schema || a.Version.CreatedAt.After(before) || a.Owner != "" {
 			continue

@@ -17,7 +17,7 @@ import (
 // only if it covers every agent under that prefix.
 func TestRule_CoversWholeSegments(t *testing.T) {
 	for _, test := range []struct {
-		namespace, prefix string // of the rule
+		namespace, prefix string // the rule's namespace and prefix
 		asked, name       string
 		want              bool
 	}{

@@ -24,8 +24,8 @@ const (
 type Prune struct {
 	// Before is the cutoff. Archives started earlier have expired.
 	Before time.Time
-	// Span limits how much one call of In removes: only archives that started within Span of the
-	// oldest removed archive.
+	// Span limits how much one call of In removes. It removes only archives that started within
+	// Span after the oldest archive that it removes.
 	Span time.Duration
 	// Gap is the longest normal interval between archives. An archive followed by a longer gap is
 	// the only backup for that period, so it is kept until its successor expires.
@@ -36,9 +36,8 @@ type Prune struct {
 }
 
 // In removes expired archives from place, oldest first. It keeps the three newest valid archives
-// and everything newer. files must belong to one cluster, be sorted newest first, and have no
-// future dates. The result left is the number of expired archives that In kept only because of
-// Span.
+// and everything newer. The files must belong to one cluster, be sorted newest first, and have no
+// future dates. The result left counts the expired archives that were kept only because of Span.
 func (p Prune) In(ctx context.Context, place Place, files []File) (removed, left int, err error) {
 	young := slices.IndexFunc(files, func(f File) bool { return f.At.Before(p.Before) })
 	if young > 0 && files[young-1].At.Sub(files[young].At) > p.Gap {
@@ -52,7 +51,7 @@ func (p Prune) In(ctx context.Context, place Place, files []File) (removed, left
 		return 0, 0, err
 	}
 	old := files[max(young, stay):]
-	var oldest time.Time // date of the first archive actually removed; Span counts from here, so a failed removal blocks no others
+	var oldest time.Time // start time of the first archive that was removed; a failed removal does not count, so it blocks no others
 	for i, f := range slices.Backward(old) {
 		if removed > 0 && f.At.Sub(oldest) >= p.Span {
 			return removed, i + 1, err

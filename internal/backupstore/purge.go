@@ -100,9 +100,9 @@ func (p Purge) In(ctx context.Context, place Place, f File) (_ File, err error) 
 	return next, place.Remove(ctx, f)
 }
 
-// next returns the file that replaces f and takes its position in the order of archives. The result
-// made is true if that file already exists, because it was written before a crash or by another
-// node.
+// next returns the file that will replace f, with a name that keeps f's position in the order of
+// archives. The result made is true if that file already exists, because another node or a run
+// before a crash wrote it.
 func (p Purge) next(ctx context.Context, place Place, f File, of snapshot.Header) (next File, made bool, err error) {
 	complete, _, err := List(ctx, place, f.Cluster)
 	if err != nil {

@@ -25,7 +25,7 @@ var foreignSecrets = []*regexp.Regexp{
 // RedactError returns the text of an application's error without recognizable secrets. Unlike [Redact], it also
 // hides the credentials of other services, such as API keys and values that follow "password=".
 func RedactError(text string) string {
-	if !strings.ContainsAny(text, "0123456789:=_-.") { // most health reports, such as "a message"
+	if !strings.ContainsAny(text, "0123456789:=_-.") { // fast path for plain words, such as the text "a message" in most health reports
 		return text
 	}
 	text = Redact(text)

@@ -20,7 +20,7 @@ var (
 	comment    = regexp.MustCompile(`(^|\s)[#;].*`)
 	tokenForm  = regexp.MustCompile(`^[!#-&(-~]*$`) // visible ASCII except quotes
 	secretForm = regexp.MustCompile(`hwt_\w{16}|hawser-secret-1:|PRIVATE KEY-----`)
-	// randomKey matches a key in hexadecimal or base64, and also some file names.
+	// randomKey matches a key in hexadecimal or base64. Some file names match too.
 	randomKey = regexp.MustCompile(`^([[:xdigit:]]{32,}|[[:alnum:]+/_-]{43,}=+)\s*$`)
 )
 

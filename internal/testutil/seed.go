@@ -11,7 +11,7 @@ import (
 )
 
 // envSeed is read before TestMain, which may clear the environment.
-var envSeed = os.Getenv("TEST_SEED") //nolint:forbidigo // tests have no other common setting
+var envSeed = os.Getenv("TEST_SEED") //nolint:forbidigo // the environment is the only setting that reaches all test binaries
 
 // Seed returns the seed of a test, and logs how to repeat the test with it.
 func Seed(t testing.TB) uint64 {

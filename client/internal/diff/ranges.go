@@ -3,7 +3,8 @@
 
 package diff
 
-// maxGap is the longest run of equal bytes that does not split a range.
+// maxGap is the maximum number of equal bytes between two differences that are reported as one
+// range.
 const maxGap = 32
 
 // compareBytes skips the common prefix and suffix. It compares the remainders byte by byte if they

@@ -136,7 +136,7 @@ func (w *walk) members(b []byte) (object, bool) {
 	for i := skipSpace(b, 1); b[i] != '}'; {
 		end := skipString(b, i)
 		key := unquote(b[i:end])
-		v := value(b, skipSpace(b, end)+1) // after the colon
+		v := value(b, skipSpace(b, end)+1) // skip the colon
 		if _, twice := o.index[key]; twice {
 			w.ambiguous = true
 			return o, false

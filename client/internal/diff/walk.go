@@ -158,6 +158,6 @@ func unquote(quoted []byte) string {
 		return string(quoted[1 : len(quoted)-1])
 	}
 	var s string
-	_ = json.Unmarshal(quoted, &s) // valid JSON
+	_ = json.Unmarshal(quoted, &s) // cannot fail, because the JSON was validated
 	return s
 }

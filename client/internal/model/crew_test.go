@@ -50,17 +50,17 @@ const (
 	boss   = "boss"
 	oracle = "oracle"
 	clerk  = "clerk"
-	// pool is the name that represents all workers if a pool runs them.
+	// pool is the name of the process group that runs all workers, if the crew uses a pool.
 	pool = "workers"
 )
 
 type deed int
 
 const (
-	mark   deed = iota // notes the action in the state
+	mark   deed = iota // records the action in the agent's state
 	note               // sends the clerk a message
-	think              // takes some time
-	charge             // has an effect
+	think              // simulates a slow model call
+	charge             // runs an effect
 	query              // asks the oracle
 	pay                // moves credits to another agent, by a transaction
 	deeds
@@ -70,7 +70,7 @@ const (
 type action struct {
 	id     string
 	deed   deed
-	waits  bool // within Turn.Wait, if the deed allows that
+	waits  bool // true if the action runs inside Turn.Wait, where that is allowed
 	policy hawser.EffectPolicy
 	payee  string
 }
@@ -80,7 +80,8 @@ type job struct {
 	actions    []action
 }
 
-// crew is a random program. Each process derives it from seed and round.
+// crew is a randomly generated group of agents and their jobs. Every process generates the same
+// crew from the seed and the round.
 type crew struct {
 	seed, round uint64
 	agents      []string
@@ -167,8 +168,9 @@ func (c *crew) transfer(id, from, to string) client.Txn {
 	}}
 }
 
-// book is each agent's Prepare function for a transfer. It rejects a repeated payment for a job, as
-// the manual advises. It accepts all other transfers, so that the test would detect a duplicate.
+// book is the Prepare function with which every agent votes on a transfer. It rejects a second
+// payment for the same job, as the manual advises. It accepts all other transfers, so that the test
+// would detect a duplicate.
 func book(_ context.Context, l *ledger, req client.TxnRequest) (*ledger, error) {
 	id, text, _ := strings.Cut(string(req.Payload), " ")
 	amount, err := strconv.Atoi(text)

@@ -31,8 +31,8 @@ import (
 var modelTime = flag.Duration("model.time", 4*time.Second, "for how long TestRun_Model begins new crews")
 
 const (
-	// stormFile exists while steps should hang and kill their process at random. bankFile contains
-	// one line for each external call.
+	// stormFile names a file whose existence tells steps to hang or kill their process at random.
+	// bankFile names a file with one line for each external call.
 	stormFile, bankFile = "storm", "bank"
 	// calmLimit is the time that a crew gets to finish after the test has stopped injecting faults.
 	calmLimit = 3 * time.Minute
@@ -82,7 +82,7 @@ func TestRun_Model(t *testing.T) {
 // keptIfFailed returns a directory that is removed only if the test passes.
 func keptIfFailed(t *testing.T) string {
 	t.Helper()
-	dir, err := os.MkdirTemp("", "hawser-model-") //nolint:usetesting // it may outlive the test
+	dir, err := os.MkdirTemp("", "hawser-model-") //nolint:usetesting // t.TempDir would remove the directory even after a failure
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -129,7 +129,8 @@ func startNodes(t *testing.T, logs string) *localcluster.Cluster {
 	return nodes
 }
 
-// victim is a node or a process of a crew. It is restarted after it ends.
+// victim is a process that the test kills, stops or freezes: a node, or a process of the crew. The
+// test restarts it after it ends.
 type victim struct {
 	name    string
 	start   func() (*localcluster.Process, error)
@@ -156,7 +157,7 @@ type storm struct {
 	client *client.Client
 	dir    string
 	rng    *rand.Rand
-	// victims are the nodes, and then the processes of the crew.
+	// victims lists the nodes first, and then the processes of the crew.
 	victims []*victim
 	lives   uint64 // number of crew processes started so far
 	faults  map[string]int
@@ -209,7 +210,8 @@ func (s *storm) check(err error) {
 	}
 }
 
-// cast lists the victims. The crew's processes start in random order, and some agents get two.
+// cast creates the list of victims. The crew's processes start in random order, and some agents get
+// a second process as a standby.
 func (s *storm) cast() {
 	for i, node := range s.nodes.Nodes() {
 		s.victims = append(s.victims, &victim{name: node.Name, process: s.nodes.Process(i), start: func() (*localcluster.Process, error) {
@@ -220,7 +222,7 @@ func (s *storm) cast() {
 	names := slices.Clone(s.agents)
 	if s.isPooled {
 		for i, worker := range names[3:] {
-			s.check(retry(s.t.Context(), func(ctx context.Context) error { // a pool runs agents that have a version
+			s.check(retry(s.t.Context(), func(ctx context.Context) error { // save a first version, because a pool runs only agents that exist
 				_, err := client.SaveJSON(ctx, s.client.Agent(s.name(worker)), newLedger(), client.Overwrite())
 				return err
 			}))
@@ -263,8 +265,8 @@ func (s *storm) dismiss() {
 	}
 }
 
-// tend restarts and resumes the victims that are due. It fails the test if a process exited on its
-// own.
+// tend restarts or resumes each victim whose downtime is over. It fails the test if a process
+// exited on its own.
 func (s *storm) tend() {
 	for _, v := range s.victims {
 		if v.process != nil && hasEnded(v.process) {
@@ -295,7 +297,8 @@ func hasEnded(p *localcluster.Process) bool {
 	}
 }
 
-// strike kills, stops or freezes a victim: mostly for about a TTL, rarely for long.
+// strike kills, stops or freezes a random victim. The downtime is usually about one TTL, and
+// occasionally much longer.
 func (s *storm) strike() {
 	i, how, away := s.rng.IntN(len(s.victims)), s.rng.IntN(5), time.Duration(s.rng.Int64N(int64(2*crewTTL)))
 	if s.rng.IntN(25) == 0 {
@@ -305,7 +308,8 @@ func (s *storm) strike() {
 	if i < len(s.nodes.Nodes()) {
 		whom = "nodes"
 	}
-	// Usually spare a second node. Without a majority no step runs, so nothing could go wrong.
+	// Rarely take down a second node. Without a majority no step runs, so the test would exercise
+	// nothing.
 	isSpared := whom == "nodes" && s.rng.IntN(4) > 0 && slices.ContainsFunc(s.victims[:len(s.nodes.Nodes())], (*victim).isDown)
 	if v.isDown() || isSpared {
 		return

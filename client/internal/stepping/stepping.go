@@ -1,12 +1,12 @@
 // Copyright 2026 The Hawser Authors
 // SPDX-License-Identifier: Apache-2.0
 
-// Package stepping lets Client.Transact find out that its caller is the step of an agent. A step
-// holds its agent's state, so a transaction with that agent would wait for the step, and the step
-// for the transaction.
+// Package stepping lets Client.Transact detect that it is called from an agent's step. A step holds
+// the lock on its agent's state, so a transaction that includes the same agent would otherwise
+// deadlock with the step.
 //
-// The step is recognised by its goroutine, not by its context. A context is handed to other
-// goroutines, and while one of them transacts the step may still change the state.
+// A step is identified by its goroutine, not by its context. The context may be passed to other
+// goroutines, and the step could then change the state while one of them runs a transaction.
 package stepping
 
 import (
@@ -52,7 +52,7 @@ func Wait(agents []hawser.AgentID, wait func()) error {
 	return nil
 }
 
-// goroutine returns the number of the calling goroutine. A stack trace begins with it:
+// goroutine returns the ID of the calling goroutine, parsed from the first line of its stack trace:
 // "goroutine 18 [running]:".
 func goroutine() string {
 	var trace [32]byte

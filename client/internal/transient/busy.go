@@ -14,8 +14,8 @@ import (
 	"github.com/hawserdb/hawser"
 )
 
-// Refused reports whether err is a response that a retry would get again: an HTTP status such as
-// 400 or 401, a gRPC code such as INVALID_ARGUMENT, or a permanent error of the store.
+// Refused reports whether err is a permanent rejection: an HTTP status such as 400 or 401, a gRPC
+// code such as INVALID_ARGUMENT, or a permanent error of the store.
 func Refused(err error) bool {
 	if OfStore(err) {
 		return !Outage(err) && !Partner(err)
@@ -26,7 +26,7 @@ func Refused(err error) bool {
 	return Rejected(err)
 }
 
-// Rejected reports whether err is an HTTP response that a retry would get again, such as 401.
+// Rejected reports whether err is a permanent HTTP rejection, such as status 401.
 func Rejected(err error) bool {
 	code := httpStatus(err)
 	return code != 0 && !OfStore(err) && !BusyStatus(code) && !shouldRetry(err) && !network(err)

@@ -21,7 +21,7 @@ func causes(err error) []error {
 			continue
 		}
 		found = append(found, next)
-		switch e := next.(type) { //nolint:errorlint // unwraps one layer
+		switch e := next.(type) { //nolint:errorlint // the loop unwraps one layer at a time
 		case interface{ Unwrap() error }:
 			queue = append(queue, e.Unwrap())
 		case interface{ Unwrap() []error }:
@@ -34,7 +34,7 @@ func causes(err error) []error {
 // textOf returns the message of one error, with the response body if the error keeps it. The
 // message of OpenAI's errors contains only the status.
 func textOf(err error) string {
-	text := fmt.Sprint(err) // recovers if the Error method panics
+	text := fmt.Sprint(err) // unlike err.Error(), fmt recovers from a panic in the Error method
 	if e, ok := err.(interface{ RawJSON() string }); ok {
 		text += " " + e.RawJSON()
 	}

@@ -29,7 +29,7 @@ func RetryAfter(err error) time.Duration {
 var retryDelay = regexp.MustCompile(`retryDelay\W{1,12}?(-?[\d.]+)s`)
 
 func requestedDelay(err error) time.Duration {
-	switch e := err.(type) { //nolint:errorlint // the caller unwraps
+	switch e := err.(type) { //nolint:errorlint // the caller has already unwrapped the error
 	case interface{ RetryAfter() time.Duration }:
 		return e.RetryAfter()
 	case interface{ GRPCStatus() *status.Status }:

@@ -26,7 +26,8 @@ type cyclicError struct{}
 func (cyclicError) Error() string   { return "cycle" }
 func (e cyclicError) Unwrap() error { return e }
 
-// The module sdktest covers the errors of the model SDKs.
+// TestRetryAfter covers generic errors. The errors of the model SDKs are tested in the module
+// sdktest.
 func TestRetryAfter(t *testing.T) {
 	resp := &http.Response{Header: http.Header{"Retry-After": {"7"}}}
 	for name, c := range map[string]struct {

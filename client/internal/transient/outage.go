@@ -76,9 +76,8 @@ func network(err error) bool {
 	return !isFile && !OfStore(err) && interrupted(err)
 }
 
-// broken matches the errors of broken connections that have no exported type. The last line of the
-// pattern is for Google's SDK, which fails to parse the incomplete last event of a stream before it
-// reports the real cause.
+// broken matches the messages of broken-connection errors that have no exported type. The pattern's
+// last line is for Google's SDK, which reports a broken stream as a JSON parse error.
 var broken = regexp.MustCompile(`http: server closed idle connection|stream error: stream ID \d+; |` +
 	`http2: (client connection lost|server sent GOAWAY|Transport received Server's graceful shutdown GOAWAY)|` +
 	`iterateResponseStream: error unmarshalling data .*unexpected end of JSON input`)
@@ -101,7 +100,7 @@ func grpcOutage(err error) bool {
 	if !ok {
 		return false
 	}
-	switch s.Code() { //nolint:exhaustive // the other codes concern the call itself
+	switch s.Code() { //nolint:exhaustive // the other codes mean that the call itself is at fault
 	case codes.Unavailable, codes.DeadlineExceeded, codes.Aborted:
 		return true
 	case codes.ResourceExhausted:

@@ -46,7 +46,7 @@ func httpStatus(err error) int {
 // OpenAI, Anthropic, Google and Ollama store the status in a field, and the AWS SDK returns it from
 // a method.
 func typedStatus(err error) int {
-	switch e := err.(type) { //nolint:errorlint // the caller unwraps
+	switch e := err.(type) { //nolint:errorlint // the caller has already unwrapped the error
 	case interface{ HTTPStatusCode() int }:
 		return failure(int64(e.HTTPStatusCode()))
 	case interface{ StatusCode() int }:
@@ -117,7 +117,7 @@ var numbered = regexp.MustCompile(`(?i)((?:status|code|http(?:/[\d.]+)?|error|an
 // Unavailable", or 0. A bare number does not count.
 func statusIn(text string) int {
 	for _, at := range numbered.FindAllStringSubmatchIndex(text, -1) {
-		code, _ := strconv.Atoi(text[at[4]:at[5]]) // three digits
+		code, _ := strconv.Atoi(text[at[4]:at[5]]) // cannot fail, because the match has three digits
 		if name := http.StatusText(code); at[2] >= 0 || name != "" && strings.HasPrefix(text[at[5]:], " "+name) {
 			return code
 		}

@@ -6,7 +6,7 @@ package s3
 import (
 	"bytes"
 	"context"
-	"crypto/md5" //nolint:gosec // a checksum that the protocol asks for
+	"crypto/md5" //nolint:gosec // the S3 protocol requires MD5 checksums
 	"encoding/base64"
 	"errors"
 	"fmt"
@@ -76,7 +76,7 @@ func (u *upload) send() error {
 	}
 	number := int32(len(u.parts) + 1) //nolint:gosec // at most maxParts
 	// Object Lock requires a checksum, and MD5 is the only one that all services support.
-	sum := md5.Sum(u.data) //nolint:gosec // see above
+	sum := md5.Sum(u.data) //nolint:gosec // MD5 is only a transfer checksum here
 	sent, err := withTimeout(u.ctx, transferTimeout, func(ctx context.Context) (*s3.UploadPartOutput, error) {
 		return u.bucket.client.UploadPart(ctx, &s3.UploadPartInput{
 			Bucket: &u.bucket.bucket, Key: u.bucket.key(u.name), UploadId: &u.id, PartNumber: &number, Body: bytes.NewReader(u.data),
@@ -123,7 +123,7 @@ const maxUploadPages = 10
 func (b *Bucket) unfinished(ctx context.Context) ([]backupstore.File, error) {
 	files, err := b.uploads(ctx, b.prefix)
 	if err == nil && len(files) == 0 && b.prefix != "" && b.endpoint != "" {
-		files, err = b.uploads(ctx, "") // MinIO treats the prefix as a whole key and finds nothing
+		files, err = b.uploads(ctx, "") // list again without a prefix, because MinIO treats the prefix as a whole key
 	}
 	if err != nil {
 		return nil, b.wrapError("list incomplete uploads", err)

@@ -72,7 +72,7 @@ func TestEncode_RoundTrip(t *testing.T) {
 	a, b, c := text(1, 100<<10), text(2, 100<<10), noise(3, 3000)
 	for name, tc := range map[string]struct {
 		base, target []byte
-		atMost       int // length of the delta
+		atMost       int // the maximum length of the delta
 	}{
 		"both empty": {nil, nil, 20}, "from nothing": {nil, c, 3050}, "to nothing": {c, nil, 20}, "equal": {a, a, 20}, "one byte": {[]byte("a"), []byte("b"), 20},
 		"append": {a, join(a, c), 3050}, "prepend": {a, join(c, a), 3050}, "insert": {join(a, b), join(a, c, b), 3050},
@@ -154,14 +154,14 @@ func TestEncodeWithin_GivesUp(t *testing.T) {
 		t.Error("equal states need none")
 	}
 	large, other := noise(3, 8<<20), noise(4, 8<<20)
-	EncodeWithin(large, other, 6<<20) // fills the pool
+	EncodeWithin(large, other, 6<<20) // warm up the buffer pool
 	var before, after runtime.MemStats
 	runtime.ReadMemStats(&before)
 	if _, ok := EncodeWithin(large, other, 6<<20); ok {
 		t.Error("noise took less than its length")
 	}
 	runtime.ReadMemStats(&after)
-	if got := after.TotalAlloc - before.TotalAlloc; got > 8<<20 { // literals and table take 7 MiB if the pooled memory belongs to another thread
+	if got := after.TotalAlloc - before.TotalAlloc; got > 8<<20 { // allow for 7 MiB of new buffers, in case the pooled ones belong to another thread
 		t.Errorf("giving up allocated %d bytes", got)
 	}
 }

@@ -10,18 +10,18 @@ import (
 )
 
 const (
-	// minNear is the minimum length of a copy from the expected position in the base. Such a copy
-	// is encoded in three bytes. minFar is the minimum length of a copy from any other position,
-	// which is encoded in about five bytes. For comparison, literals compress to about a quarter of
-	// their length.
+	// minNear and minFar are the minimum match lengths that are worth a copy. A copy from the
+	// expected position in the base costs three bytes, and needs minNear. A copy from any other
+	// position costs about five bytes, and needs minFar. Literals cost about a quarter of their
+	// length after compression.
 	minNear, minFar = 8, 28
 	// goodNear is the length at which a match at the expected base position ends the search.
 	goodNear = 64
 	// maxCandidates limits the base positions that are compared with one target position.
 	maxCandidates = 4
-	// The search step grows after every stepInterval unmatched bytes, up to maxStep. Steps are
-	// never even, so that they do not keep missing the index entries, which are a power of two
-	// apart.
+	// The search step grows after every stepInterval unmatched bytes, up to maxStep. The step is
+	// always odd, because index entries are a power of two apart and an even step could miss all of
+	// them.
 	stepInterval, maxStep = 32 << 10, 33
 	// hashed is the number of bytes hashed for each index entry.
 	hashed = 16
@@ -153,7 +153,7 @@ func (m *matcher) skip(i, last int) int {
 		from = binary.LittleEndian.Uint64(m.base[next:])
 	}
 	last = min(last, len(target)-hashed)
-	ahead := next - m.done // offset from target to base positions, if bytes were replaced
+	ahead := next - m.done // the offset from a target position to its base position, assuming that bytes were replaced one for one
 	for i <= last {
 		step := m.step(i)
 		end := min(last, m.done+((i-m.done)/stepInterval+1)*stepInterval-1) // last position with this step size
@@ -170,8 +170,8 @@ func (m *matcher) skip(i, last int) int {
 	return i
 }
 
-// match is a position in the base whose bytes equal the bytes at a position in the target. The
-// equal bytes extend length bytes forward and before bytes backward.
+// match is a run of bytes that is equal in the base and the target. at is its anchor position in
+// the base. The run extends length bytes forward from there, and before bytes backward.
 type match struct{ at, before, length int }
 
 // find returns the best match for target[i:], or a zero-length match if none is worth a copy.

@@ -98,7 +98,7 @@ type reader struct {
 }
 
 func (r *reader) uvarint() uint64 {
-	if len(r.b) > 0 && r.b[0] < 0x80 { // most are short
+	if len(r.b) > 0 && r.b[0] < 0x80 { // fast path for one-byte varints
 		v := r.b[0]
 		r.b = r.b[1:]
 		return uint64(v)

@@ -11,9 +11,9 @@ import (
 )
 
 // These limits decide when a chain of deltas needs a new keyframe. On real histories, they make the
-// stored data 111 times smaller than full states. The factor would be 86 if the deltas could total
-// only the size of one keyframe. The state machine rejects saves that exceed the limits, and all
-// replicas must agree, so the limits are frozen at feature level 1.
+// stored data 111 times smaller than full states, compared with 86 times if the deltas could total
+// only one keyframe. The state machine enforces the limits and all replicas must agree, so the
+// limits are frozen at feature level 1.
 const (
 	maxDeltas       = 64
 	maxDeltasWeight = 4

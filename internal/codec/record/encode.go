@@ -20,9 +20,9 @@ import (
 // cancels the gain.
 const minPacked = 200
 
-// maxAllLiterals is the size of the largest state whose delta may consist entirely of inserted bytes.
-// For a larger state, inserted bytes may make up at most three quarters of the state. A delta with
-// more inserted bytes is as long as a keyframe, and costs more time and memory.
+// maxAllLiterals is the size of the largest state whose delta may consist entirely of inserted
+// bytes. In a larger state, at most three quarters of the bytes may be inserted. Beyond that, a
+// delta is as long as a keyframe and costs more time and memory.
 const maxAllLiterals = 256
 
 // EncodeKeyframe encodes a whole state, compressing it if that saves space. The result may alias

@@ -120,7 +120,7 @@ func TestVerifier_Refuses(t *testing.T) {
 	}
 	endless := with(func(c *Content) {
 		c.Data, c.Size = zstdFrame(t, nil, zstd.WithZeroFrames(true)), 0
-		c.Data = append(c.Data[:len(c.Data)-3], bytes.Repeat([]byte{0, 0, 0}, 1000)...) // empty blocks, none the last
+		c.Data = append(c.Data[:len(c.Data)-3], bytes.Repeat([]byte{0, 0, 0}, 1000)...) // append empty blocks, none of which is marked as the last
 		c.Data = append(c.Data, 1, 0, 0)
 		c.CRC32C = Checksum(c.Data)
 	})

@@ -120,7 +120,7 @@ func headerLen(b []byte) int {
 	descriptor := b[4]
 	n := 5 + [4]int{0, 2, 4, 8}[descriptor>>6] + [4]int{0, 1, 2, 4}[descriptor&3]
 	if single := descriptor&(1<<5) != 0; !single || descriptor>>6 == 0 {
-		n++ // the window, or a size of one byte
+		n++ // one more byte holds the window size, or else a one-byte content size
 	}
 	return n
 }

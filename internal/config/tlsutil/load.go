@@ -159,7 +159,7 @@ func open(path string) (*file, error) {
 
 func parse(path string, text []byte) *file {
 	f := &file{path: path}
-	if binary, err := x509.ParseCertificates(text); err == nil { // as Windows exports them
+	if binary, err := x509.ParseCertificates(text); err == nil { // accept DER certificates, which Windows exports
 		for _, c := range binary {
 			f.certificates = append(f.certificates, &pem.Block{Type: "CERTIFICATE", Bytes: c.Raw})
 		}

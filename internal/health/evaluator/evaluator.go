@@ -253,9 +253,9 @@ func (j *Judge) summarize(now time.Time) summary {
 }
 
 // count counts the results in the window, the successes among them, and the current consecutive
-// failures. Limits.Failures consecutive failures start an outage, and the same number of
-// consecutive successes ends it. Results before those successes are then ignored, or a past outage
-// would keep the failure rate high for as long as it had lasted.
+// failures. An outage starts after Limits.Failures consecutive failures, and ends after as many
+// consecutive successes. Results from before the end of an outage are ignored, so that a past
+// outage does not keep the failure rate high.
 func (j *Judge) count(now time.Time) (b summary) {
 	from := now.Sub(j.base) - j.limits.Window
 	inOutage := false
@@ -300,8 +300,8 @@ func (b *summary) trend(minSample int) hawser.HealthTrend {
 	return t
 }
 
-// state maps the success rate to a health state. After an outage, fewer than minSample results are
-// enough, just as fewer were enough to detect the outage.
+// state maps the success rate to a health state. It normally needs minSample results, but accepts
+// fewer right after an outage has ended.
 func (b *summary) state(minSample int) hawser.HealthState {
 	share := float64(b.good) / float64(max(b.sample, 1))
 	switch {

@@ -58,14 +58,14 @@ func (v Verdict) Why() string {
 
 // Forest is a trained isolation forest. It is immutable.
 type Forest struct {
-	names []string // of the metrics
+	names []string // the metric names, in vector order
 	trees []tree
 	// scale is the total path length, over all trees, that gives a score of 0.5.
 	scale float64
 	// threshold is the score above which a vector is anomalous. It is chosen so that at most the
 	// fraction Contamination of future vectors should exceed it.
 	threshold float64
-	medians   []float64 // by metric
+	medians   []float64 // the median of each metric
 	ranges    []span    // by metric; values outside the range are novel
 }
 
@@ -144,10 +144,10 @@ func (f *Forest) scores(vectors, paths, treeCounts []float64, average float64) [
 	return scores
 }
 
-// threshold returns a score that at most the given fraction (part) of future vectors should exceed.
-// It sorts scores in place. The scores are only a sample: a score that 10 of 100 samples exceed may
-// be exceeded by 15% of all vectors. threshold therefore reduces the number of samples allowed
-// above the result by a one-sided 95% confidence margin.
+// threshold returns the score above which a vector is anomalous, so that at most the fraction part
+// of future vectors should exceed it. It sorts scores in place. The scores are only a sample, so
+// threshold applies a one-sided 95% confidence margin. For example, a score that 10 of 100 samples
+// exceed may be exceeded by 15% of all vectors.
 func threshold(part float64, scores []float64) float64 {
 	const quantile, rounding = 1.645, 1e-9
 	slices.Sort(scores)

@@ -115,7 +115,7 @@ func TestGrow_SmallTrees(t *testing.T) {
 	}
 	values := make([]float64, 256)
 	for i := range values {
-		values[i] = math.Pow(2, float64(i)) // which takes up to 255 splits
+		values[i] = math.Pow(2, float64(i)) // isolating such values takes up to 255 splits
 	}
 	deep := grow(256, values...)
 	for i, n := range deep {

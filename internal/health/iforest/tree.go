@@ -24,7 +24,7 @@ var averagePaths = func() (c [MaxSubsample + 1]float64) {
 	return c
 }()
 
-// leaf is the metric of a node that does not split.
+// leaf is the value of node.metric that marks a leaf.
 const leaf = -1
 
 // node is a node of an isolation tree.
@@ -55,7 +55,7 @@ func (t tree) path(vector []float64) float64 {
 
 // treeBuilder builds trees. It is not safe for concurrent use.
 type treeBuilder struct {
-	vectors []float64 // one after the other, width values each
+	vectors []float64 // the training vectors, concatenated, with width values each
 	width   int
 	sample  int // how many vectors are in a tree
 	random  *rand.Rand

@@ -226,8 +226,8 @@ func (k *Keys) IsSettled() bool {
 	return len(k.ring.Keys) == 1 && !k.ring.Plain
 }
 
-// dropOldKeys removes all data keys except the newest and stops accepting unencrypted files. No
-// file may still use an old key or be unencrypted.
+// dropOldKeys removes all data keys except the newest, and stops accepting unencrypted files. The
+// caller must first ensure that every file uses the newest key.
 func (k *Keys) dropOldKeys(newest []byte) error {
 	k.mu.Lock()
 	defer k.mu.Unlock()

@@ -60,11 +60,11 @@ func (h *header) aead(secret []byte, place string) aead {
 func newAEAD(key []byte) aead {
 	block, err := aes.NewCipher(key)
 	if err != nil {
-		panic("aes refuses a key of 32 bytes: " + err.Error()) // not possible
+		panic("aes refuses a key of 32 bytes: " + err.Error()) // cannot happen with a 32-byte key
 	}
 	gcm, err := cipher.NewGCM(block)
 	if err != nil {
-		panic("gcm refuses aes: " + err.Error()) // not possible
+		panic("gcm refuses aes: " + err.Error()) // cannot happen with AES
 	}
 	return gcm
 }

@@ -118,7 +118,7 @@ func (k *Keys) scan(newest []byte, folders []string) (share KeyUsage, files []ou
 			switch {
 			case err != nil:
 				return err
-			case h == header{}: // empty
+			case h == header{}: // an empty file needs no re-encryption
 			case bytes.Equal(h.key(), newest):
 				share.Newest += info.Size()
 			case h.isEncrypted():
@@ -242,8 +242,8 @@ func (w *Writer) renew(ctx context.Context, tmp string, rate *flowcontrol.Thrott
 	return err
 }
 
-// replace copies the remaining data to the writer to, renames tmp over w's file, and makes w
-// continue in the new file.
+// replace copies w's remaining data to the replacement writer, renames tmp over w's file, and makes
+// w continue in the new file.
 func (w *Writer) replace(to *Writer, tmp string) error {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -265,7 +265,7 @@ func (w *Writer) replace(to *Writer, tmp string) error {
 		return err
 	}
 	if w.err = disk.SyncDir(w.keys.files, filepath.Dir(w.path)); w.err != nil {
-		return w.err // a power failure could restore the old file and lose later writes
+		return w.err // fail the writer, because a power failure could bring back the old file without later writes
 	}
 	w.swap.Lock()
 	before := w.raw

@@ -190,9 +190,9 @@ func (w *Writer) unregister() {
 	}
 }
 
-// Resume continues an interrupted write of the table at path. It copies the intact prefix of the
-// table both to the writer have and to a new file at path, and returns a writer for the new file.
-// During the copy, the old file is moved to the path aside. It is removed afterwards.
+// Resume continues an interrupted write of the table at path, and returns a writer positioned after
+// the table's intact prefix. It copies that prefix to a new file at path, and also writes it to
+// have. The old file is renamed to aside during the copy, and is then removed.
 func (k *Keys) Resume(files disk.FS, path, aside string, have io.Writer) (*Writer, error) {
 	if err := files.Rename(path, aside); err != nil {
 		return nil, err

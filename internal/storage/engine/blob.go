@@ -63,8 +63,8 @@ func openPebble(d *DB, opts *pebble.Options) error {
 	d.db = db
 	d.isOpen.Store(true)
 	if needed := int(db.Metrics().BlobFiles.LiveCount); there < needed {
-		// Like every failed engine, this one stays open. Close would wait for a rewrite whose
-		// goroutine has exited.
+		// Do not close the failed store: Close would wait forever for a rewrite whose goroutine has
+		// exited.
 		return d.fail(&halt.Error{Reason: halt.Damaged, Where: d.dir, Err: fmt.Errorf("%d of %d blob files are missing", needed-there, needed)})
 	}
 	return nil
@@ -89,7 +89,7 @@ func (b *Batch) addSizedDeletes(from, to []byte) error {
 }
 
 // onBlobRewriteBegin is called when Pebble starts to rewrite a blob file. If the file is missing,
-// it exits the goroutine before Pebble panics.
+// it terminates the calling goroutine, because Pebble would otherwise panic.
 func (d *DB) onBlobRewriteBegin(files vfs.FS, info pebble.BlobFileRewriteInfo) {
 	name := files.PathJoin(d.dir, info.Input.DiskFileNum.String()+blobSuffix)
 	if _, err := files.Stat(name); errors.Is(err, fs.ErrNotExist) {

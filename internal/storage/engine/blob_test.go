@@ -193,7 +193,7 @@ func TestBlob_DamageFailsTheEngine(t *testing.T) {
 				_, _, err = d.Get([]byte("p3"))
 			} else {
 				deleteRange(t, d, "p1", "p2")
-				_ = d.CompactAll(t.Context()) // it may return before the rewrite
+				_ = d.CompactAll(t.Context()) // CompactAll may return before the blob rewrite fails
 				eventually(t, func() bool { err = d.check(); return err != nil })
 			}
 			if e, ok := errors.AsType[*halt.Error](err); !ok || e.Reason != halt.Damaged || e.Where != blob && change != nil {
@@ -230,7 +230,7 @@ func TestBlob_RefusedCallFailsTheEngine(t *testing.T) {
 				if err := d.Flush(); err == nil {
 					on.Store(true)
 					deleteRange(t, d, "p1", "p2")
-					_ = d.CompactAll(t.Context()) // it may return before the rewrite
+					_ = d.CompactAll(t.Context()) // CompactAll may return before the blob rewrite fails
 				}
 				eventually(t, func() bool { return d.check() != nil })
 			}
@@ -254,7 +254,7 @@ func TestPacedBlobFile(t *testing.T) {
 		expect := func(when string, want time.Duration) {
 			began := time.Now()
 			_, _ = f.Write(piece)
-			_, _ = f.WriteAt(piece, 0) // as with encryption
+			_, _ = f.WriteAt(piece, 0) // the encryption layer uses WriteAt
 			if took := time.Since(began); took != want {
 				t.Errorf("%s: two pieces take %s, want %s", when, took, want)
 			}

@@ -39,7 +39,7 @@ func (d *DB) compact(ctx context.Context, r Range) error {
 		return err
 	})
 	if err != nil {
-		return err // do not read ended: the compaction may still write to it
+		return err // the compaction is still running, so its result must not be read here
 	}
 	return ended
 }
@@ -154,8 +154,8 @@ const settleL0 = 100
 // it every few seconds. It returns the same errors as [DB.Compact].
 //
 // Ascending keys, such as those of new contents, produce such tables, and Pebble leaves them in L0.
-// At 500 L0 tables, Pebble compacts after every flush and picks the other keys first. It then
-// rewrites a whole level for every flush instead of every fourth.
+// Once L0 has 500 tables, Pebble rewrites a whole level after every flush instead of after every
+// fourth.
 func (d *DB) Settle(ctx context.Context) error {
 	if d.Metrics().L0Tables < settleL0 {
 		return nil

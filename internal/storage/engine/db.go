@@ -188,7 +188,7 @@ func (d *DB) Metrics() Metrics {
 	}
 	m := pebbleDB(d).Metrics()
 	out := Metrics{
-		DiskBytes:     m.DiskSpaceUsage() - m.BlobFiles.Local.LiveSize + m.BlobFiles.LiveSize, // Local omits files that existed at Open
+		DiskBytes:     m.DiskSpaceUsage() - m.BlobFiles.Local.LiveSize + m.BlobFiles.LiveSize, // Pebble's Local.LiveSize omits blob files that existed at Open
 		MemTableBytes: m.MemTable.Size,
 		Compactions:   m.Compact.Count,
 		Flushes:       m.Flush.Count,
@@ -200,7 +200,7 @@ func (d *DB) Metrics() Metrics {
 	}
 	for i := range m.Levels {
 		out.FlushedBytes += m.Levels[i].TableBytesFlushed + m.Levels[i].BlobBytesFlushed
-		out.CompactedBytes += m.Levels[i].TableBytesCompacted + m.Levels[i].BlobBytesCompacted - m.Levels[i].BlobBytesFlushed // Pebble counts those twice
+		out.CompactedBytes += m.Levels[i].TableBytesCompacted + m.Levels[i].BlobBytesCompacted - m.Levels[i].BlobBytesFlushed // subtract flushed blob bytes, which Pebble also counts as compacted
 	}
 	return out
 }
@@ -217,7 +217,7 @@ func (d *DB) Close() error {
 // Discard closes the store without flushing. Unflushed writes are lost.
 func (d *DB) Discard() error {
 	err := d.do("close engine", func() error {
-		d.closing.Store(true) // skipped for a failed store, which stays open and with this flag would retry background work forever
+		d.closing.Store(true) // not set for a failed store, where the flag would make background work retry forever
 		return errors.Join(d.snapshots.invalidate(), pebbleDB(d).Close())
 	})
 	if err == nil {

@@ -172,8 +172,8 @@ func TestDB_DurableAfterFlushOnly(t *testing.T) {
 	}
 }
 
-// Batch n sets key n and "last" to n. After a power failure, "last" matches the surviving batches
-// exactly and is at least the value that Durable reported.
+// Claim: after a power failure, the surviving batches are an exact prefix of the committed ones,
+// and include all that Durable reported. Method: batch n sets key n, and sets the key "last" to n.
 func TestDB_PowerCutKeepsPrefix(t *testing.T) {
 	seed := testutil.Seed(t)
 	lost := 0

@@ -20,7 +20,7 @@ import (
 	"github.com/hawserdb/hawser/internal/storage/encryption"
 )
 
-// encrypting holds the keys for stores opened with the options from small.
+// encrypting holds the encryption keys that the function small adds to a store's options, or nil.
 var encrypting *encryption.Keys
 
 func newKeys(t *testing.T, dir string, plain bool) *encryption.Keys {
@@ -61,7 +61,7 @@ func TestEncrypted_SameGuaranteesAsPlain(t *testing.T) {
 
 const planted = "the-name-of-an-agent-that-nobody-may-know"
 
-// plant commits n keys that hold the planted text, and makes them durable.
+// plant commits and flushes n keys whose values contain the marker text in the constant planted.
 func plant(t *testing.T, d *DB, from, n int) {
 	t.Helper()
 	b := d.NewBatch()

@@ -240,10 +240,10 @@ func newFatalError(format string, args ...any) *fatalError {
 func (e *fatalError) Error() string { return e.message }
 func (e *fatalError) Unwrap() error { return e.cause }
 
-// openState prevents a failed Open from panicking. Pebble may start a compaction before it creates
-// its empty log and writes its options file. If those writes fail, for example on a full disk,
-// Pebble closes its caches while the compaction uses them. Pebble holds the same lock during these
-// writes and while a compaction begins.
+// openState prevents a panic when Open fails. Pebble may start a compaction before it has written
+// its log and options files. If one of those writes fails, for example on a full disk, Pebble
+// closes caches that the compaction still uses. Pebble holds one lock both during those writes and
+// when a compaction begins, so the two are serialized.
 type openState struct {
 	done, failed, compacted atomic.Bool
 }

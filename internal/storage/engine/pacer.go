@@ -16,7 +16,7 @@ const (
 	flushCategory      vfs.DiskWriteCategory = "pebble-memtable-flush"
 	// unpacedL0 is the number of L0 sublevels at which compactions stop pausing.
 	unpacedL0 = 12
-	// flushPauseFactor is the result of writePacer.factor for a flush.
+	// flushPauseFactor multiplies the pacer's normal pause during a flush.
 	flushPauseFactor = 4
 )
 

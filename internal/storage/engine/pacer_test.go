@@ -24,7 +24,7 @@ func TestWritePacer(t *testing.T) {
 		expect := func(when string, category vfs.DiskWriteCategory, want time.Duration) {
 			f := &tableFile{File: slowSync{}, pacer: &writePacer{d, category, time.Now()}}
 			_, _ = f.Write(make([]byte, tableBuffer))
-			time.Sleep(time.Millisecond) // the work
+			time.Sleep(time.Millisecond) // simulate the time spent writing
 			began := time.Now()
 			_, _ = f.Write([]byte{1})
 			if rest := time.Since(began); rest != want {

@@ -23,7 +23,7 @@ type sharedSnapshot struct {
 	snapshot opaque
 	refs     int // guarded by snapshotCache.mu
 	once     sync.Once
-	value    any // set with err by once
+	value    any // the cached result of Snapshot.Once, together with err
 	err      error
 }
 

@@ -75,9 +75,9 @@ func Write(t testing.TB, name string, data []byte) {
 	}
 }
 
-// Keep checks that now contains every line of the recorded list with the given name, for each
-// release. It fails the test for each missing line. While a release is being recorded, Keep writes
-// now as that list instead.
+// Keep checks that the current list, now, still contains every line that each release recorded
+// under the given name. It fails the test for each missing line. While a release is being recorded,
+// Keep stores the current list instead.
 func Keep(t testing.TB, name string, now []string) {
 	t.Helper()
 	if Writing() {

@@ -175,8 +175,8 @@ func (c *Cluster) Advertise(i int, advertised string) {
 	c.nodes[i].advertised = advertised
 }
 
-// ReassignAddress redirects new connections for node i to a node of the cluster to. A nil cluster removes
-// the redirect.
+// ReassignAddress redirects new connections for node i to the given node of another cluster. A nil
+// cluster removes the redirect.
 func (c *Cluster) ReassignAddress(i int, to *Cluster, node int) {
 	if to != nil {
 		to.Advertise(node, address(i))

@@ -95,9 +95,9 @@ func requestID(request proto.Message) *hawserv1.RequestID {
 	return nil
 }
 
-// withoutGenerations returns the request with generations subtracted from its generation numbers.
-// This undoes the offset that the fake nodes add in their response headers. As a result, the real
-// node rejects requests that were created before the last NewGeneration.
+// withoutGenerations subtracts an offset from the generation numbers in a request. The fake nodes
+// add the same offset to their response headers. The real node therefore rejects requests that were
+// created before the last call of NewGeneration.
 func withoutGenerations(request proto.Message, generations uint64) proto.Message {
 	if generations == 0 {
 		return request

@@ -77,7 +77,7 @@ func (c *Cluster) currentFault() Fault {
 	return c.fault
 }
 
-// call lets the fault answer a call.
+// call passes a call to the current fault, or executes it if no fault is set.
 func (n *node) call(ctx context.Context, m method, in *requests) (any, error) {
 	call := Call{Node: n.index, Method: path.Base(m.path), Request: in.received[0]}
 	call.Execute = func() (any, error) {

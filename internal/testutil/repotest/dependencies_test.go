@@ -80,8 +80,8 @@ var machine = []string{
 	"fsm/claim", "fsm/access", "fsm/metric", "fsm/quota", "fsm/audit", "fsm/table",
 }
 
-// above returns the import paths of the state machine's packages that are layered above name,
-// followed by the paths of the packages in further.
+// above returns the import paths of the state machine packages in the layers above name. It appends
+// the import paths of any additional packages given.
 func above(name string, further ...string) []string {
 	return ours(slices.Concat(machine[:slices.Index(machine, name)], further)...)
 }

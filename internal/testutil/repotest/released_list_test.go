@@ -176,8 +176,9 @@ func (l *lister) fields(of string, s *types.Struct) {
 	}
 }
 
-// toImplement lists the methods of an interface that users may implement, where a new method is a
-// breaking change. Interfaces with an unexported method and generated gRPC clients are exempt.
+// toImplement lists the methods of an interface that users may implement, because adding a method
+// to it would be a breaking change. Interfaces with an unexported method and generated gRPC clients
+// are exempt.
 func toImplement(p *types.Package, i *types.Interface) string {
 	var names []string
 	for m := range i.Methods() {
@@ -208,7 +209,7 @@ func (l *lister) methods(of string, named *types.Named) {
 		if value.Lookup(m.Pkg(), m.Name()) != nil {
 			pointer = ""
 		}
-		l.line("method (%s%s) %s%s", pointer, of, m.Name(), l.signature(s.Type().(*types.Signature))) // a method's type
+		l.line("method (%s%s) %s%s", pointer, of, m.Name(), l.signature(s.Type().(*types.Signature))) // the type of a method is always a signature
 	}
 }
 
@@ -267,7 +268,7 @@ func (l *lister) write(t types.Type) string {
 	return types.TypeString(t, short)
 }
 
-// short names a package by its folder.
+// short returns the package's path relative to the module.
 func short(p *types.Package) string {
 	if p.Path() == module {
 		return "hawser"

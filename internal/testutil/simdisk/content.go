@@ -47,7 +47,7 @@ func (c *content) storedPage(i int64) *page {
 	return &zeros
 }
 
-// zeros never changes.
+// zeros is a read-only page of zero bytes.
 var zeros page
 
 func (c *content) read(b []byte, at int64) (n int) {
@@ -72,7 +72,7 @@ func (c *content) dirty(i int64) *page {
 	return &c.cached[i].page
 }
 
-// write changes bytes within the size.
+// write overwrites bytes at an offset. It does not extend the file.
 func (c *content) write(b []byte, at int64) {
 	for len(b) > 0 {
 		n := copy(c.dirty(at / pageBytes)[at%pageBytes:], b)
@@ -130,7 +130,7 @@ func (c *content) cut(keeps func() bool) {
 			if keeps() {
 				copy(c.dirty(i)[at:at+sectorBytes], written[i].page[at:])
 				if end := min(i*pageBytes+at+sectorBytes, c.size); end > size && keeps() {
-					size = end // the file has grown up to here
+					size = end // the file's size covers every sector that survived
 				}
 			}
 		}

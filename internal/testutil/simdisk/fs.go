@@ -107,7 +107,7 @@ func (b *boot) Chmod(name string, mode fs.FileMode) error {
 	}))
 }
 
-// MkdirAll implements disk.FS. Each directory is a change of its own.
+// MkdirAll implements disk.FS. Creating each directory counts as a separate disk change.
 func (b *boot) MkdirAll(dir string, perm fs.FileMode) error {
 	dir = filepath.Clean(dir)
 	if info, err := b.Stat(dir); err == nil && info.IsDir() {
@@ -141,7 +141,7 @@ func (b *boot) Remove(name string) error {
 	}))
 }
 
-// RemoveAll implements disk.FS. Each name is a change of its own.
+// RemoveAll implements disk.FS. Removing each name counts as a separate disk change.
 func (b *boot) RemoveAll(name string) error {
 	var paths []string
 	err := disk.Walk(b, name, func(path string, _ fs.DirEntry) error {

@@ -26,7 +26,8 @@ import (
 	"github.com/hawserdb/hawser/internal/testutil/simdisk"
 )
 
-// do makes one call, such as "write a text" or "rename a b", on the paths below root.
+// do parses a command such as "write a text" or "rename a b", and performs it on the paths below
+// root.
 func do(files disk.FS, root, call string) error {
 	words := append(strings.Fields(call), "")
 	path, other := filepath.Join(root, words[1]), filepath.Join(root, words[2])
@@ -131,7 +132,7 @@ func TestDisk_BehavesAsTheMachine(t *testing.T) {
 func TestDisk_PowerCuts(t *testing.T) {
 	for _, tt := range []struct {
 		script, cut string
-		torn        []string // states allowed in addition to cut
+		torn        []string // the states that a torn power cut may produce, in addition to the state after a plain power cut
 	}{
 		{"write a 1; sync a", "", []string{"a=1"}},
 		{"write a 1; sync /", "a=", []string{"a=\x00", "a=1"}},

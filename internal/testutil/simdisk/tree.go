@@ -57,7 +57,7 @@ func (e edit) apply(names map[string]*inode) {
 
 // tree is the contents of a disk.
 type tree struct {
-	// top is a directory whose only name, "", is the root.
+	// top is a virtual parent of the root directory. Its only entry is the root, under the name "".
 	top *inode
 	// unsynced lists the directory changes that a power cut may lose, oldest first. A rename has
 	// two edits.
@@ -101,12 +101,12 @@ func (t *tree) existing(path string) (dirent, error) {
 // space returns the disk space used by a file of the given size.
 func space(size int64) int64 { return (size + pageBytes - 1) / pageBytes * pageBytes }
 
-// link adds by, which is 1 or -1, to the link count of n.
+// link changes the link count of n by 1 or -1.
 func (t *tree) link(n *inode, by int) {
 	if n == nil {
 		return
 	}
-	if n.links += by; n.links == max(by, 0) { // the first name or the last
+	if n.links += by; n.links == max(by, 0) { // the first link was added, or the last link was removed
 		t.used += int64(by) * space(n.size)
 	}
 }
@@ -125,8 +125,8 @@ func (t *tree) syncNames(dir *inode) {
 	t.store(func(e edit) bool { return e.dir == dir })
 }
 
-// store persists each directory change that has a chosen edit, along with earlier changes of the
-// same entries.
+// store makes durable each directory change for which chosen selects an edit. It also makes earlier
+// changes of the same entries durable.
 func (t *tree) store(chosen func(edit) bool) {
 	isStored, needed := make([]bool, len(t.unsynced)), map[dirent]bool{}
 	for i, edits := range slices.Backward(t.unsynced) {

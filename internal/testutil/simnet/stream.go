@@ -32,7 +32,7 @@ type pipe struct {
 
 // end is the reading or the writing end of a pipe.
 type end struct {
-	mu       sync.Mutex // one call at a time waits for alarm
+	mu       sync.Mutex // allows only one call at a time to wait for the alarm
 	alarm    *time.Timer
 	waits    bool
 	deadline time.Time
@@ -65,8 +65,8 @@ func (e *end) failure(p *pipe) error {
 	return nil
 }
 
-// set sets the alarm of a waiting end to the earlier of at and its deadline. A zero time means
-// never.
+// set schedules the wake-up of a blocked reader or writer for the time at, or for its deadline if
+// that is earlier. A zero time means never.
 func (e *end) set(p *pipe, at time.Time) {
 	if !e.waits {
 		return
@@ -97,7 +97,7 @@ func (p *pipe) wakeLocked() {
 	p.writer.set(p, writable)
 }
 
-// waitLocked releases the lock until the alarm of an end rings.
+// waitLocked releases the lock, waits until the timer of e fires, and reacquires the lock.
 func (p *pipe) waitLocked(e *end) {
 	e.waits = true
 	p.wakeLocked()

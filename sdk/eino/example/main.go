@@ -56,7 +56,7 @@ func run(ctx context.Context) error {
 		return err
 	}
 	fmt.Println(answer[0].Content)
-	return store.Delete(ctx, id) // the next run is a new ticket
+	return store.Delete(ctx, id) // delete the checkpoint, so that the next run starts a new ticket
 }
 
 // newSupport returns a graph that asks a model for an action, and is interrupted before it runs the

@@ -36,7 +36,7 @@ func TestBucket_MinIO(t *testing.T) {
 	if err := errors.Join(free.Close(), server.Start()); err != nil {
 		t.Fatal(err)
 	}
-	t.Cleanup(func() { _ = server.Wait() }) // the end of the test kills it
+	t.Cleanup(func() { _ = server.Wait() }) // the server is killed when the test's context ends
 	owner := s3.New(s3.Options{
 		Region: "us-east-1", BaseEndpoint: &endpoint, UsePathStyle: true,
 		Credentials: aws.CredentialsProviderFunc(func(context.Context) (aws.Credentials, error) {

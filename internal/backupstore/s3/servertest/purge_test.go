@@ -40,7 +40,7 @@ func TestBucket_Purge(t *testing.T) {
 		for _, f := range complete {
 			a, done, openErr := backupstore.Open(t.Context(), b, f.Name, nil)
 			if openErr != nil {
-				return all, have, openErr // it was rewritten after the listing
+				return all, have, openErr // the archive was rewritten after the listing
 			}
 			if e, err := a.Agent(agent.ID()); err == nil && e.Live != 0 {
 				have++

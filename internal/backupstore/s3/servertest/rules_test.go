@@ -46,8 +46,8 @@ func refuseIf(is bool, code string) string {
 	return ""
 }
 
-// Under each vendor's rules, an archive can be written next to a leftover upload, which is listed
-// if the credentials permit.
+// Under each vendor's rules, an archive can be written although an abandoned upload exists. The
+// abandoned upload is listed if the credentials allow that.
 func TestBucket_RulesOfVendors(t *testing.T) {
 	for name, test := range map[string]struct {
 		enforce            rule
