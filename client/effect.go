@@ -235,10 +235,8 @@ const effectPiece = 256 << 10
 func (a *Agent) finishInPieces(ctx context.Context, req *hawserv1.FinishEffectRequest) (e hawser.Effect, err error) {
 	id, result := req.GetEnd().GetId(), req.GetEnd().GetResult()
 	if len(result) > hawser.MaxLongEffectResult {
-		return e, &hawser.Error{
-			Code: hawser.CodeTooLarge, Op: "finish effect", Key: a.id.String() + " " + id,
-			Msg: fmt.Sprintf("the result has %d bytes, the limit is %d; store the result elsewhere and record its location", len(result), hawser.MaxLongEffectResult),
-		}
+		return e, hawser.Errorf(hawser.CodeTooLarge, "finish effect", a.id.String()+" "+id,
+			"the result has %d bytes, the limit is %d; store the result elsewhere and record its location", len(result), hawser.MaxLongEffectResult)
 	}
 	digest := sha256.Sum256(result)
 	for offset := 0; offset < len(result) && !e.State.Finished(); offset += effectPiece {

@@ -7,7 +7,6 @@ import (
 	"cmp"
 	"context"
 	"errors"
-	"fmt"
 	"time"
 
 	"github.com/hawserdb/hawser"
@@ -100,9 +99,7 @@ func (o *saveOptions) checkHash(agent hawser.AgentID, out *outgoingState) error 
 	if o.sha == (hawser.Hash{}) || o.sha == out.hash {
 		return nil
 	}
-	return &hawser.Error{
-		Code: hawser.CodeInvalid, Op: "save", Key: agent.String(), Msg: fmt.Sprintf("the state has SHA-256 %s, expected %s", out.hash, o.sha),
-	}
+	return hawser.Errorf(hawser.CodeInvalid, "save", agent.String(), "the state has SHA-256 %s, expected %s", out.hash, o.sha)
 }
 
 // checkID returns an error if the request id belongs to another kind of request or another agent.
@@ -110,10 +107,7 @@ func (o *writeOptions) checkID(kind hawser.RequestKind, agent hawser.AgentID) er
 	if o.id == nil || o.id.Kind == kind && o.id.Agent == agent {
 		return nil
 	}
-	return &hawser.Error{
-		Code: hawser.CodeInvalid, Op: kind.String(), Key: agent.String(),
-		Msg: fmt.Sprintf("the request ID belongs to a %s of %q", o.id.Kind, o.id.Agent),
-	}
+	return hawser.Errorf(hawser.CodeInvalid, kind.String(), agent.String(), "the request ID belongs to a %s of %q", o.id.Kind, o.id.Agent)
 }
 
 // saveRequest returns the request without its id, condition and content.
@@ -195,10 +189,8 @@ func checkSaved(out *outgoingState, agent hawser.AgentID, id hawser.RequestID, v
 	if v.Agent == agent && v.Number != 0 && v.SHA256 == out.hash {
 		return nil
 	}
-	return &hawser.UnknownOutcomeError{RequestID: id, Err: &hawser.Error{
-		Code: hawser.CodeCorrupt, Op: "save", Key: agent.String(),
-		Msg: fmt.Sprintf("the node returned version %d of %q with SHA-256 %s, but the client sent %s", v.Number, v.Agent, v.SHA256, out.hash),
-	}}
+	return &hawser.UnknownOutcomeError{RequestID: id, Err: hawser.Errorf(hawser.CodeCorrupt, "save", agent.String(),
+		"the node returned version %d of %q with SHA-256 %s, but the client sent %s", v.Number, v.Agent, v.SHA256, out.hash)}
 }
 
 // maxPrecompressed is the size of the largest state that the client compresses before sending. Each
