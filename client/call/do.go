@@ -87,7 +87,7 @@ type retryError time.Duration
 // Error implements error.
 func (a retryError) Error() string { return fmt.Sprintf("retry after %v", time.Duration(a)) }
 
-// errAttemptInFlight tells failsafe-go's hedge policy to wait, because another attempt of the same
+// errAttemptInFlight makes failsafe-go's hedge policy wait, because another attempt of the same
 // round is still running.
 var errAttemptInFlight = errors.New("another attempt is in progress")
 

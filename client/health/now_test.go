@@ -39,11 +39,11 @@ func TestMonitor_Add(t *testing.T) {
 			t.Errorf("run %d times: %+v", runs.Load(), r)
 		}
 		for says, checks := range map[string][]health.Check{
-			`duplicate check name "first"`: {{Name: "new", Run: good}, {Name: "first", Run: good}},
-			`duplicate check name "new"`:   {{Name: "new", Run: good}, {Name: "new", Run: good}},
-			"a Run function":              {{Name: "new", Run: good}, {Name: "other"}},
-			"65 checks exceed the limit of 64":    make([]health.Check, 63),
-			`check "new": `:                 {{Name: "new", Run: good, Limits: health.Limits{Rate: 2}}},
+			`duplicate check name "first"`:     {{Name: "new", Run: good}, {Name: "first", Run: good}},
+			`duplicate check name "new"`:       {{Name: "new", Run: good}, {Name: "new", Run: good}},
+			"a Run function":                   {{Name: "new", Run: good}, {Name: "other"}},
+			"65 checks exceed the limit of 64": make([]health.Check, 63),
+			`check "new": `:                    {{Name: "new", Run: good, Limits: health.Limits{Rate: 2}}},
 		} {
 			if err := m.Add(checks...); !errors.Is(err, hawser.ErrInvalid) || !strings.Contains(err.Error(), says) || len(m.Report().Checks) != 2 {
 				t.Errorf("%v, want %q", err, says)

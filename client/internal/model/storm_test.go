@@ -31,7 +31,7 @@ import (
 var modelTime = flag.Duration("model.time", 4*time.Second, "for how long TestRun_Model begins new crews")
 
 const (
-	// stormFile names a file whose existence tells steps to hang or kill their process at random.
+	// stormFile names a file whose existence makes steps hang or kill their process at random.
 	// bankFile names a file with one line for each external call.
 	stormFile, bankFile = "storm", "bank"
 	// calmLimit is the time that a crew gets to finish after the test has stopped injecting faults.
