@@ -44,7 +44,7 @@
 //
 // # Goroutines
 //
-// [Bootstrapper.Run] and [Joiner.Run] run in the caller's goroutine, and wait for any goroutines that
-// they start. Tracker and Controller own one goroutine each, and the tracker starts one more for
-// each poll in flight. Close waits for them.
+// [Bootstrapper.Run] and [Joiner.Run] run in the caller's goroutine, and wait for any goroutines
+// that they start. Tracker and Controller own one goroutine each, and the tracker starts one more
+// for each poll in flight. Close waits for them.
 package membership

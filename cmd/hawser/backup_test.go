@@ -109,7 +109,7 @@ func TestBackup_Refused(t *testing.T) {
 		"no such file or directory":                                    {"backup", "list", "--backup-to", missing},
 		"--backup-to " + missing + ": list archives":                   append(server, missing),
 		"--backup-every 0s: must be at least":                          append(server, t.TempDir(), "--backup-every", "0s"),
-		"--backup-keep 1h0m0s: is less than":                           append(server, t.TempDir(), "--backup-keep", "1h"),
+		"--backup-keep 1h0m0s: must be at least":                       append(server, t.TempDir(), "--backup-keep", "1h"),
 		"--backup-to: the bucket address must not contain credentials": {"backup", "list", "--backup-to", "s3://id:secret@backups"},
 		`--backup-keep "soon": must be a duration`:                     append(server, t.TempDir(), "--backup-keep", "soon"),
 	} {
