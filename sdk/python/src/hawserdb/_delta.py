@@ -10,7 +10,7 @@ from collections.abc import Iterator
 CONTENT_TYPE = "application/vnd.hawser.delta"
 ANCHOR = 16  # bytes that are matched to resynchronize after a change
 REACH = 16  # bytes from a change to the first anchor; each further anchor is four times as far
-MAX_INSERTED = 1 << 20  # bytes; their checksum takes 50 ms
+MAX_INSERTED = 1 << 20  # max inserted bytes; their checksum takes 50 ms
 MAX_COPIES = 1000  # finding this many copies takes 30 ms
 
 

@@ -80,7 +80,7 @@ WORDS = 3
 
 SLOTS = 1 << 16
 TAGS = 1 << 20
-TIMES = 1 << 43  # milliseconds: 278 years
+TIMES = 1 << 43  # the range of a timestamp in milliseconds: 278 years
 ENDED = (TIMES - 1) / 1000
 
 

@@ -35,7 +35,7 @@ LIBRARY_DATA = (
     collections.ChainMap,
 )
 RESOURCE_METHODS = ("close", "aclose", "__enter__", "__aenter__")
-LOCKS = ("_thread", "threading", "asyncio.locks")  # modules
+LOCKS = ("_thread", "threading", "asyncio.locks")  # the modules that define locks
 STDLIB = pathlib.Path(os.__file__).parent
 MISSING: Any = object()
 

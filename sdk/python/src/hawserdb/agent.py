@@ -725,7 +725,10 @@ class Owned(Agent):
         self._poll = hold.ttl  # so that a wait for messages notices the loss of the claim
         newest = hold._grant.get("version") or {}
         label = newest["labels"].get(LAST_SAVE, "") if newest.get("txn") else ""
-        self._by_txn = (self.head, int(label) if label.isdecimal() else self.head)  # a version, and its _last_save
+        self._by_txn = (
+            self.head,
+            int(label) if label.isdecimal() else self.head,
+        )  # a version number, and the value of _last_save for it
 
     @property
     def _last_save(self) -> int:

@@ -133,7 +133,7 @@ class _Transcript(Lines):
             if lines is not self._indexed_lines:
                 self._ids, self._summary = set(), None
                 self._take(key, [json.loads(line) for line in lines])
-            self._indexed_lines = None  # in case an entry has no JSON form
+            self._indexed_lines = None  # invalidate the cache, in case an entry cannot be serialized
             new = self._take(key, entries)
             self._indexed_lines = lines + [line_of(entry) for entry in new] if new else lines
             return self._indexed_lines if new else None

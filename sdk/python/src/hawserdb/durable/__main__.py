@@ -87,7 +87,9 @@ def run(arguments: argparse.Namespace) -> None:
         write(f"{inspection.status(arguments.run)}\n")
     elif arguments.command == "result":
         inspection.result(arguments.run, timeout=arguments.timeout)
-        write(json.dumps(Hawser().agent(PREFIX + arguments.run).load()["result"]) + "\n")  # as it is stored, without its types
+        write(
+            json.dumps(Hawser().agent(PREFIX + arguments.run).load()["result"]) + "\n"
+        )  # print the stored JSON, without restoring its types
     elif arguments.command == "answer":
         try:
             value = json.loads(arguments.answer) if arguments.json else arguments.answer
@@ -123,7 +125,7 @@ def work(module: str, threads: int, ttl: float, grace: float = GRACE, loop_per_r
         names = vars(importlib.import_module(module))
     except ModuleNotFoundError as error:
         if not error.name or not f"{module}.".startswith(f"{error.name}."):
-            raise  # the module is there, and imports one that is not
+            raise  # the module exists, but imports a missing module
         sys.exit(f"module {module!r} not found in the current directory or the installed packages; for orders.py, pass orders")
     found: dict[str, AnyWorkflow] = {}
     for item in names.values():
@@ -133,7 +135,7 @@ def work(module: str, threads: int, ttl: float, grace: float = GRACE, loop_per_r
         sys.exit(f"module {module!r} has no function decorated with @durable.workflow")
     worker = Worker(Hawser(), found, threads, ttl, grace=grace, loop_per_run=loop_per_run, signal_delay=SIGNAL_DELAY)
     run_until_signal(worker, f"working on {', '.join(found)}")
-    if worker.has_left_threads:  # Python would wait for some of them
+    if worker.has_left_threads:  # a normal exit would wait for the abandoned threads
         sys.stdout.flush()
         logging.shutdown()
         os._exit(0)
@@ -147,7 +149,7 @@ def show(prefix: str, ended: bool, state: str | None) -> None:
 
 
 class Terminal(logging.StreamHandler):  # type: ignore[type-arg]
-    """Logs to stderr. The log quotes questions."""
+    """Formats log records for stderr. It escapes control characters, because the log quotes questions."""
 
     def format(self, record: logging.LogRecord) -> str:
         """Return the text of a record."""

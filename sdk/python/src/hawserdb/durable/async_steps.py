@@ -35,7 +35,7 @@ from .shared_loop import current_tenant
 from .steps import Ended, Step, StepCall
 from .stopped import Unwound
 
-SETTLE_ITERATIONS = 16  # of the loop after a delivery; each level of gather or wait_for needs about two
+SETTLE_ITERATIONS = 16  # loop iterations after a delivery; each level of gather or wait_for needs about two
 
 
 class Scheduler:
@@ -46,8 +46,8 @@ class Scheduler:
         self.working: dict[asyncio.Task[None], AsyncStep] = {}
         self.undelivered: dict[str, None] = {}  # steps whose outcome this execution has recorded, in order
         self.deferred: weakref.WeakSet[asyncio.Task[Any]] = weakref.WeakSet()  # tasks whose cancellation was deferred
-        self._queue: collections.deque[Future[None]] = collections.deque()  # for delivery; the first has its turn
-        self._receiver: asyncio.Task[Any] | None = None  # of the delivery that is settling
+        self._queue: collections.deque[Future[None]] = collections.deque()  # waiters for delivery; the first has its turn
+        self._receiver: asyncio.Task[Any] | None = None  # the task that received the latest delivery
 
     async def await_delivery(self, wait: Callable[[Future[None], None], Awaitable[None]]) -> None:
         """Return when the caller may deliver an outcome. The next delivery waits until the workflow has reacted to it."""
@@ -101,10 +101,10 @@ class AsyncStep(Step):
     def __init__(self, scheduler: Scheduler, call: StepCall) -> None:
         super().__init__(scheduler.execution, call)
         self._scheduler, self._parent = scheduler, inside.get() if self._outer else None
-        self.waiter: asyncio.Future[None] | None = None  # what the caller awaits while the step works
+        self.waiter: asyncio.Future[None] | None = None  # the future that the caller awaits while the step runs
         self._call_task: asyncio.Task[Ended] | None = None
         self._is_on_thread = False
-        self._defers = False  # a cancellation
+        self._defers = False  # whether the step defers a cancellation
         self._deferred: asyncio.CancelledError | None = None
 
     async def perform(self) -> Any:
@@ -163,7 +163,7 @@ class AsyncStep(Step):
             await self._settle()
 
     async def _settle(self) -> None:
-        for _ in range(SETTLE_ITERATIONS // 2):  # each wait takes two
+        for _ in range(SETTLE_ITERATIONS // 2):  # each wait takes two loop iterations
             await self._wait(Future(), 0)
 
     async def _pause(self, due: float) -> None:
@@ -273,7 +273,7 @@ class AsyncStep(Step):
         return None if was_stopped and not self.policy.once else task.result()
 
     async def _await_call(self, late: Future[Ended]) -> Ended:
-        """Await the function. If it runs on a thread that may time out, ``late`` gets its end."""
+        """Await the function. If it runs on a thread that may time out, ``late`` receives its outcome."""
         ended = self._plain_call() if inspect.iscoroutinefunction(self._call.function) else await self._call_on_thread(late)
         if not inspect.isawaitable(ended[0]):
             return ended

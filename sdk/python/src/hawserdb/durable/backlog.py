@@ -1,7 +1,7 @@
 # Copyright 2026 The Hawser Authors
 # SPDX-License-Identifier: Apache-2.0
 
-"""The runs that a worker knows of, and which of them comes next."""
+"""The queue of runs that a worker has found, and the choice of the next run to execute."""
 
 from __future__ import annotations
 
@@ -15,8 +15,8 @@ from collections.abc import Callable, Sequence
 from ..hold import now
 from .workflow import AnyWorkflow
 
-POLL_INTERVAL = 1.0  # seconds between two checks of the clock, which may be set
-MAX_RUNS = 10_000  # due runs of a workflow that are kept; also the sleeping runs that stay when there are twice as many
+POLL_INTERVAL = 1.0  # seconds between two checks of the wall clock, which may jump
+MAX_RUNS = 10_000  # max due runs per workflow; sleeping runs are trimmed to this number when there are twice as many
 
 
 class Backlog:
@@ -30,16 +30,16 @@ class Backlog:
     def __init__(self, workflows: Sequence[AnyWorkflow], threads: int, relist: Callable[[], object]) -> None:
         self._threads, self._relist = threads, relist
         self._changed = threading.Condition()  # guards all below
-        self._due = {workflow: collections.OrderedDict[str, float]() for workflow in workflows}  # runs, and since when
-        self._later: dict[str, tuple[float, AnyWorkflow]] = {}  # runs, and when they wake
-        self._wakes: list[tuple[float, str]] = []  # a heap of _later, and of entries that were replaced
+        self._due = {workflow: collections.OrderedDict[str, float]() for workflow in workflows}  # due time by run
+        self._later: dict[str, tuple[float, AnyWorkflow]] = {}  # wake time by run
+        self._wakes: list[tuple[float, str]] = []  # a heap of the wake times in _later; may contain stale entries
         self._dropped: dict[AnyWorkflow, float] = {}  # when the first dropped run is due
         self._busy: dict[str, AnyWorkflow] = {}
         self._again: set[str] = set()  # busy runs that were found again
         self._is_closed = False
 
     def add(self, name: str, workflow: AnyWorkflow, wake: float = 0) -> None:
-        """Note a run that is to be continued at a time, in seconds since 1970, or now."""
+        """Queue a run to continue at a time, in seconds since 1970, or now."""
         with self._changed:
             if wake <= time.time():
                 self._later.pop(name, None)
@@ -55,7 +55,7 @@ class Backlog:
             self._changed.notify()
 
     def forget(self, name: str) -> None:
-        """Note that a run waits for no time."""
+        """Remove the wake time of a run."""
         with self._changed:
             self._later.pop(name, None)
 
@@ -76,7 +76,7 @@ class Backlog:
         return None
 
     def finish(self, name: str, *, again: bool) -> None:
-        """Note that a thread has finished with a run."""
+        """Record that a thread has finished executing a run."""
         with self._changed:
             workflow = self._busy.pop(name)
             if again or name in self._again:
@@ -85,7 +85,7 @@ class Backlog:
             self._changed.notify()
 
     def is_blocking_others(self, name: str) -> bool:
-        """Report whether a busy run keeps another run from a thread, or from a place within its workflow's limit."""
+        """Report whether a busy run blocks another run, by occupying a thread or a slot of its workflow's limit."""
         with self._changed:
             if self._next():
                 return len(self._busy) >= self._threads
@@ -100,7 +100,7 @@ class Backlog:
     def _queue(self, name: str, workflow: AnyWorkflow) -> None:
         if name in self._busy:
             self._again.add(name)
-        elif len(self._due[workflow]) < MAX_RUNS and self._dropped.get(workflow, math.inf) > time.time():  # else it would overtake
+        elif len(self._due[workflow]) < MAX_RUNS and self._dropped.get(workflow, math.inf) > time.time():  # keep the order
             self._due[workflow].setdefault(name, now())
         elif name not in self._due[workflow]:
             self._drop(0, workflow)

@@ -87,7 +87,7 @@ class Claim:
         raise OwnershipLost(f"{self.own.name!r} is no longer owned by this process")
 
     def _reclaim(self) -> None:
-        """Claim the run again if it is as this process left it, else give it up.
+        """Claim the run again if no other process has changed it. Otherwise give it up.
 
         Another owner is no reason to give up: it may be an earlier lease of this process, or a worker that saves nothing.
         """
@@ -111,6 +111,6 @@ class Claim:
             (hold if self.own is old or self.over.done() else old.hold).release()
 
     def _is_untouched(self, newest: Version | None) -> bool:
-        """Report whether the newest version is the last one that this process saved, with or without an answer."""
+        """Report whether the newest version is the last one that this process saved, whether or not the save was confirmed."""
         head = self.own.head
         return newest is not None and (newest.number == head or (newest.parent, newest.sha256) == (head, self._sent))

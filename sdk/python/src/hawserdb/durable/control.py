@@ -46,7 +46,7 @@ def answer(id: str, value: Any, *, question: str = "", hawser: Hawser | None = N
 
 
 def _choose(run_id: str, questions: Questions, beginning: str) -> str:
-    """Return the one open question that a caller means."""
+    """Return the open question that starts with ``beginning``. Raise Invalid unless exactly one matches."""
     open_questions = [text for text, record in questions.items() if "answer" not in record]
     if not open_questions:
         raise Invalid(f"run {run_id!r} has no open questions")
@@ -61,7 +61,7 @@ def _choose(run_id: str, questions: Questions, beginning: str) -> str:
 
 
 def _answer(run_id: str, value: Any, hawser: Hawser | None, choose: Callable[[Questions], str]) -> None:
-    """Choose a question from those that a run has now, and answer it unless it has closed by the time the run is free."""
+    """Choose one of a run's open questions, wait for the claim, and answer the question if it is still open."""
     agent = agent_of(run_id, hawser)
     if (state := agent.load(default=None)) is None:
         raise NotFound(f"run {run_id!r} not found")
@@ -178,7 +178,7 @@ def _change_each(run_ids: Iterable[str], change: Callable[[str], None]) -> Itera
     for run_id in run_ids:
         try:
             change(run_id)
-        except (Invalid, NotFound) as error:  # it has changed since it was listed
+        except (Invalid, NotFound) as error:  # the run has changed since it was listed
             log.warning("skipping run %r: %s", run_id, error)
         else:
             yield run_id

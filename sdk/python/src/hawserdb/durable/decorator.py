@@ -32,14 +32,14 @@ P = ParamSpec("P")
 T = TypeVar("T")
 
 SIMPLE = (str, int, float, decimal.Decimal, uuid.UUID, enum.Enum)
-MAX_ITEMS = 20  # of a list or dict that are searched for objects
+MAX_ITEMS = 20  # max items of a list or dict that are searched for objects
 
 active_run: contextvars.ContextVar[Run | None] = contextvars.ContextVar("hawserdb active run", default=None)
-"""The run in which the caller is."""
+"""The run that the caller belongs to."""
 executing: set[Run] = set()
 """The runs that this process is executing."""
 
-_modules: dict[str, set[str]] = collections.defaultdict(set)  # that have a step of each name
+_modules: dict[str, set[str]] = collections.defaultdict(set)  # the modules that define each step name
 _submitted_by: contextvars.ContextVar[contextvars.Context | None] = contextvars.ContextVar("hawserdb submitter", default=None)
 
 
@@ -108,7 +108,7 @@ def _wrap(function: Callable[..., Any], given_name: str | None, policy: Policy) 
         compared = None
         with contextlib.suppress(TypeError, ValueError):  # the call raises the error, unless a decorator supplies what is missing
             bound = inspect.signature(function).bind(*args, **kwargs)
-            compared = flatten(bound.args, bound.kwargs)  # an argument is the same by name and by position
+            compared = flatten(bound.args, bound.kwargs)  # positional and keyword forms compare equal
         origin = Origin(short_digest(module) if len(_modules[name]) > 1 else "", _state_of(function, [*args, *kwargs.values()]))
         return StepCall(
             name, function, args, policy, kwargs, is_keyless=True, compared=compared, origin=origin if any(origin) else None

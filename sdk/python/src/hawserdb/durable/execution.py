@@ -33,7 +33,7 @@ T = TypeVar("T")
 
 TICK = 0.25  # seconds between two checks of the claim and the attempts
 LIMIT = 3600.0  # seconds for an attempt without a timeout
-SHORT, LONG = 1.0, 60.0  # seconds of a pause for which a run always keeps its thread, and for which it may
+SHORT, LONG = 1.0, 60.0  # seconds; a run always keeps its thread for a SHORT pause, and may keep it for a LONG one
 CLEANUP = "(cancel)"  # the scope of the cleanup steps
 
 
@@ -49,7 +49,7 @@ class Clock:
         return time.time() + self._skipped
 
     def skip_to(self, moment: float) -> None:
-        """Move on to a time, unless it has passed."""
+        """Advance the clock to a time, unless that time has passed."""
         self._skipped += max(moment - self(), 0)
 
 
@@ -61,8 +61,8 @@ class Attempt:
     key: str
     began: float
     due: float
-    replay: Replay | None = None  # of the steps that it runs itself
-    is_over: bool = False  # it has timed out or was cancelled, or one of its own steps or questions has stopped
+    replay: Replay | None = None  # the replay of the attempt's inner steps
+    is_over: bool = False  # the attempt timed out or was cancelled, or an inner step or question stopped
     is_slow: bool = False
     overdue: int = 0
 
@@ -103,25 +103,25 @@ class Execution:
         self.progressed: Future[None] = Future()
         """Done when the run has passed the place where its last process died."""
         self.has_ended = False  # the workflow has returned or failed
-        self.is_stopped = False  # Stopped was raised before that
-        self.has_raised_stopped = False  # at any time, also in a branch that the workflow has left behind
+        self.is_stopped = False  # Stopped was raised before the workflow ended
+        self.has_raised_stopped = False  # Stopped was raised at any time, even in an abandoned branch
         self.is_waiting = False  # the run waits for a person
         self.wake = math.inf  # when the run is to continue by itself
         self.clock = Clock()
-        self.is_blocking_others: Callable[[], bool] = lambda: False  # of other runs that need its thread
+        self.is_blocking_others: Callable[[], bool] = lambda: False  # whether other runs need this run's thread
         self.is_abandoned = False  # the run was given up while the workflow or a step was running
         self.is_to_replay = False  # the next attempt of a step needs a new execution
         self.error: Exception | None = None
-        """Why it has stopped, if the caller of the run needs to know."""
+        """The reason why the execution stopped, if the caller of the run needs to know it."""
         self.timers = Timers(journal.about, self.now)
         records = journal.steps()
         # the steps that were running when the last process ended
         self._interrupted = {key for key, record in records.items() if "began" in record and "cancelled" not in record}
-        self._raised: list[tuple[BaseException, str, int]] = []  # errors, each with its step and the count then
+        self._raised: list[tuple[BaseException, str, int]] = []  # each error, with its step and self.count at that time
         self._replay = Replay(records, "", self.now)
         self.attempts: set[Attempt] = set()
-        self._pauses: dict[str, float] = {}  # running steps that wait, and until when
-        self._moves_to_end = 0  # how often a step has ended, or has begun or ended a pause
+        self._pauses: dict[str, float] = {}  # the end of the pause, by key of each pausing step
+        self._transitions = 0  # counts the ends of steps, and the starts and ends of pauses
 
     def now(self) -> float:
         """Return the monotonic time by which this run's attempts time out."""
@@ -185,18 +185,18 @@ class Execution:
             self.stop()
 
     def leave(self, key: str) -> None:
-        """Note that a step runs no longer."""
+        """Record that a step is no longer running."""
         with self.lock:
             self.running.discard(key)
-            self._moves_to_end += 1
+            self._transitions += 1
             self.lock.notify_all()
 
     def pause(self, key: str, due: float) -> Generator[float, None, None]:
         """Yield the seconds for which a step is to sleep, until a time or a shutdown. Stop if the run is idle for long."""
         with self.lock:
-            self._pauses[key], self._moves_to_end = due, self._moves_to_end + 1
+            self._pauses[key], self._transitions = due, self._transitions + 1
         try:
-            seen = None  # the moves at the last check, if all steps paused then
+            seen = None  # _transitions at the last check, if all steps were pausing then
             while (left := due - self.clock()) > 0:
                 self.check()
                 if self.draining.done():
@@ -205,7 +205,7 @@ class Execution:
                     outer = {
                         one for one in self.running if self.clock.skips and any(k.startswith(f"{one} / ") for k in self._pauses)
                     }
-                    last, seen = seen, None if self.running - self._pauses.keys() - outer else self._moves_to_end
+                    last, seen = seen, None if self.running - self._pauses.keys() - outer else self._transitions
                     if seen is not None and seen == last:
                         self._suspend(min(self._pauses.values()))
                 yield min(left, self.clock.tick)
@@ -213,10 +213,10 @@ class Execution:
         finally:
             with self.lock:
                 del self._pauses[key]
-                self._moves_to_end += 1
+                self._transitions += 1
 
     def _suspend(self, wake: float) -> None:
-        """Give up the thread until a time, if that is worth a replay."""
+        """Suspend the run until a time to free its thread, if that justifies the cost of a replay."""
         since = self.clock()
         left = min(wake - since, self.timers.seconds_left())
         wake = min(wake, since + left)
@@ -255,13 +255,13 @@ class Execution:
         return self.restore("answer", next((choice for choice in offered if choice["answer"] == found["answer"]), found))
 
     def decide(self, question: str, choices: Sequence[str] = (), error: Exception | None = None) -> Any:
-        """Return what a person has decided. The question can be asked again."""
+        """Ask a person, and return the answer. The answer is then forgotten, so the question can be asked again."""
         decision = self.ask(question, choices, error)
         self.journal.forget(question)
         return decision
 
     def restore(self, name: str, kept: dict[str, Any]) -> Any:
-        """Return a recorded value. If this program cannot, the run fails without an error that the workflow could catch."""
+        """Return a recorded value. If it cannot be restored, the run fails with an error that the workflow cannot catch."""
         try:
             return self.values.unpack(name, kept)
         except Invalid as cause:
@@ -302,7 +302,7 @@ class Execution:
         return sorted(found)
 
     def note_outcome(self, key: str) -> None:
-        """Note that a step has ended. When no interrupted step is left, the earlier deaths of the run count no longer."""
+        """Record that a step has ended. Once all interrupted steps have ended, earlier crashes no longer count against the run."""
         self._interrupted.discard(key)
         if not self._interrupted:
             self.journal.about["starts"] = 1

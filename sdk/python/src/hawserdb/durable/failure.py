@@ -1,7 +1,7 @@
 # Copyright 2026 The Hawser Authors
 # SPDX-License-Identifier: Apache-2.0
 
-"""Errors as JSON without their secrets, and back."""
+"""Converts errors to JSON without their secrets, and restores them."""
 
 from __future__ import annotations
 
@@ -22,7 +22,7 @@ from ..errors import Invalid
 
 log = logging.getLogger("hawserdb")
 
-MAX_DEPTH = 4  # of errors that are attributes or causes of errors
+MAX_DEPTH = 4  # max nesting of errors that are attributes or causes of other errors
 
 
 def _scrub_part(name: str, value: Any) -> Any:
@@ -39,7 +39,7 @@ def _scrub_part(name: str, value: Any) -> Any:
 
 
 def message_of(error: BaseException) -> str:
-    """Return the message of an error, even if its class cannot."""
+    """Return the message of an error, even if its ``__str__`` fails."""
     try:
         return str(error)
     except Exception:
@@ -47,7 +47,7 @@ def message_of(error: BaseException) -> str:
 
 
 def describe(error: BaseException) -> str:
-    """Return the class and the message of an error for people."""
+    """Return the class and the message of an error as readable text."""
     return f"{type(error).__name__}: {printable(scrub(message_of(error)))}"
 
 
@@ -131,14 +131,14 @@ def _moved_class(name: str, following: list[str]) -> type | None:
 
 
 def _make(kind: Any, kept: dict[str, Any], attributes: dict[str, Any]) -> BaseException:
-    """Return an error of a class without calling its constructor, whose parameters nobody knows."""
+    """Return an error of a class without calling its constructor, whose parameters are unknown."""
     if "members" in kept:
         error = kind.__new__(kind, attributes.get("message", ""), [unpack_error(member) for member in kept["members"]])
-    elif hasattr(kind, "from_exception_data"):  # of pydantic
+    elif hasattr(kind, "from_exception_data"):  # pydantic's ValidationError
         error = kind.from_exception_data("", [])
     else:
         error = next(base for base in kind.__mro__ if base.__module__ == "builtins").__new__(kind)
-    if isinstance(error, urllib.error.HTTPError):  # it is also a file, without which it cannot even be printed
+    if isinstance(error, urllib.error.HTTPError):  # HTTPError wraps a file, and cannot be printed without one
         error.__init__("", 0, "", cast("Any", {}), io.BytesIO())  # type: ignore[misc]
         attributes = {name: value for name, value in attributes.items() if name != "fp"}
     more = {"response": types.SimpleNamespace(status_code=kept["status"])} if "status" in kept else {}

@@ -19,7 +19,7 @@ if TYPE_CHECKING:
 R = TypeVar("R")
 
 run_client: contextvars.ContextVar[Hawser | None] = contextvars.ContextVar("hawserdb client of the run", default=None)
-"""The client of the run in which the caller is. A handle that a step has returned is recorded without its client."""
+"""The client of the caller's run. A handle that a step has returned is recorded without its client."""
 
 
 @dataclass(frozen=True)

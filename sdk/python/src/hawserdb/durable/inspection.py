@@ -43,7 +43,7 @@ from .journal import (
 )
 from .stopped import Stopped
 
-MAX_TIMER = 60.0  # seconds between two checks of the clock, which may be set
+MAX_TIMER = 60.0  # seconds between two checks of the wall clock, which may jump
 
 
 class RunFailed(HawserError):
@@ -168,7 +168,7 @@ def await_result(
     if timeout is not None and not (isinstance(timeout, (int, float)) and timeout >= 0):
         raise Invalid(f"timeout must be a non-negative number of seconds, not {timeout!r}")
     agent, end = agent_of(id, hawser), now() + (math.inf if timeout is None else timeout)
-    logged = 0  # the last version that the log has named
+    logged = 0  # the last version that was logged
     quiet = now() + LOG_WAIT_AFTER if timeout is None else math.inf  # until when the wait logs nothing
 
     def remaining(version: Version, owner: str) -> float:
@@ -257,7 +257,7 @@ def _status(agent: Agent, version: Version, owner: str) -> RunStatus:
 
 
 def is_failure(question: str, choices: Sequence[Any]) -> bool:
-    """Report whether a question asks to try a failed run again."""
+    """Report whether a question asks whether to retry a failed run."""
     return (question.startswith(FAILED) or question == DIED) and [*choices] == ["again"]
 
 

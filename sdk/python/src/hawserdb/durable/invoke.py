@@ -94,7 +94,7 @@ def _unwinding(execution: Execution) -> Iterator[None]:
 
 @contextlib.contextmanager
 def _cleanup_of(run: Run) -> Iterator[list[StepCall]]:
-    """Yield the cleanup steps of a run, the last one first. They have a scope of their own."""
+    """Yield the cleanup steps of a run, the last one first. They run in a separate scope."""
     if unreached := run._execution.unreached():
         keys = ", ".join(map(repr, unreached[:MAX_SHOWN]))
         run._execution.decide(f"{CHANGED}: it has not come to {keys}, so the cleanup may be incomplete. Continue?", ["continue"])

@@ -20,14 +20,14 @@ from ..version import FINISHED
 from .claim import Claim
 
 PREFIX = "runs/"
-FORMAT = 3  # of new runs; 0.1.0 wrote format 1, and 0.2.0 format 2
+FORMAT = 3  # the format of new runs; 0.1.0 wrote format 1, and 0.2.0 format 2
 TAG = f"v{FORMAT}:"  # precedes the workflow's name in new runs, so that workers of earlier releases skip them
 STATUS, WORKFLOW = "run", "workflow"  # labels of each version
 WAKE = "wake"  # the label with the time at which a run that sleeps or waits continues, in seconds since 1970
 QUESTION, STEP, TIMED = "question", "step", "timed"  # labels from which the nodes raise signals for questions and hung steps
-MAX_LABEL = 300  # bytes of such a label
+MAX_LABEL = 300  # max bytes of these labels
 OPEN, SLEEPING, WAITING, DONE, CANCELLED = "open", "sleeping", "waiting", "done", "cancelled"
-FAILED, CHANGED = "The run has failed: ", "The program has changed"  # how two questions begin
+FAILED, CHANGED = "The run has failed: ", "The program has changed"  # the prefixes of two kinds of questions
 MAX_DEATHS = 5  # consecutive processes that died while a run made no progress
 DIED = f"The run was set aside: {MAX_DEATHS} processes in a row died or hung at the same place in it. Try it again?"
 CANCELLING = "cancelling"  # the label of a cancelled run whose cleanup has not ended
@@ -35,7 +35,7 @@ CLEANED = "cleaned"  # the label of a cancelled run that has no cleanup left; th
 
 
 def agent_of(id: str, hawser: Hawser | None) -> Agent:  # noqa: A002
-    """Return the agent that keeps a run."""
+    """Return the agent that stores a run."""
     if not isinstance(id, str):
         raise TypeError(f"the first argument must be the run id, a string such as 'order-17', not {id!r}")
     if not all(id.split("/")):
@@ -56,7 +56,7 @@ def labels_of(workflow: str, status: str, wake: float = math.inf) -> dict[str, s
 
 
 def display_name(workflow: str) -> str:
-    """Return the stored name of a workflow as people write it."""
+    """Convert the stored name of a workflow to the form that users see."""
     return workflow.removeprefix(TAG).removeprefix(":")
 
 
@@ -67,7 +67,7 @@ def line_of(text: str) -> str:
 
 
 def wake_of(labels: Mapping[str, str]) -> float:
-    """Return when a run is to be continued: 0 for now, infinity for never by itself. A node's answer leaves a stale WAKE."""
+    """Return when a run is due: 0 for now, infinity for never. The WAKE label is stale after a node has stored an answer."""
     status = labels.get(STATUS)
     if status == CANCELLED and labels.get(WORKFLOW, "").startswith(TAG) and CLEANED not in labels:
         return 0
@@ -75,7 +75,7 @@ def wake_of(labels: Mapping[str, str]) -> float:
 
 
 def is_old(workflow: str) -> bool:
-    """Report whether 0.1.0 started a run. It knew workflows by bare names, and its workers take no others."""
+    """Report whether 0.1.0 started a run. That release identifies workflows by bare names, and takes no other runs."""
     return ":" not in workflow
 
 
@@ -115,7 +115,7 @@ def is_old_record(record: Mapping[str, Any] | None) -> bool:
 
 
 def in_doubt(key: str) -> str:
-    """Return the question about a step whose attempt has no known end."""
+    """Return the question about a step whose attempt has an unknown outcome."""
     return f"Step {key!r} began, and nobody knows whether it happened. Answer with its result, or: again"
 
 
@@ -191,7 +191,7 @@ class Journal:
         return "answer" in self.questions.get(question, {})
 
     def note(self, question: str, known: dict[str, Any]) -> dict[str, Any]:
-        """Replace what is known of a question, and return it."""
+        """Replace the record of a question, and return the new record."""
         with self._changing:
             self.questions[question] = known
             return known
@@ -202,7 +202,7 @@ class Journal:
             self.questions.pop(question, None)
 
     def open_questions(self) -> dict[str, Sequence[Any]]:
-        """Return the questions that have no answer, with the answers from which to choose."""
+        """Return the questions that have no answer, each with its choices."""
         return {text: asked.get("choices", ()) for text, asked in self.questions.items() if "answer" not in asked}
 
     def save(self, status: str = "", wake: float = math.inf) -> None:

@@ -22,7 +22,7 @@ from .journal import has_outcome
 
 MAX_COMPARED = 100  # recorded sleeps that one sleep is compared with
 MAX_MATCHED = 10  # recorded calls that are tried with older versions of the arguments' classes, which is slow
-SHORT = 60.0  # seconds of a sleep that a deploy can add or remove before a longer one without a question
+SHORT = 60.0  # seconds; a deploy may add or remove a sleep this short before a longer one, without a question
 MAX_GROWTH = 10  # factor by which a computed duration may exceed that of a recorded short sleep
 MAX_DURATION = 1e9  # seconds; a larger number is a time since 1970
 SLEEP = "(sleep)"  # the family of sleeps without a key
@@ -33,7 +33,7 @@ Record = Mapping[str, Any]
 class SleepId(NamedTuple):
     """Identifies a sleep. Programs compute some durations differently each time, so the duration is not enough."""
 
-    duration: float  # or the time at which it ends
+    duration: float  # seconds, or the time at which the sleep ends
     line: str  # a digest of the source line that calls it
     follows: str  # a digest of the step or question before it in its branch
 
@@ -58,7 +58,7 @@ class Origin(NamedTuple):
 
 
 def short_digest(text: str) -> str:
-    """Return eight characters that stand for a text in a record."""
+    """Return an eight-character digest of a text, for use in a record."""
     return hashlib.sha256(text.encode(errors="replace")).hexdigest()[:8]
 
 

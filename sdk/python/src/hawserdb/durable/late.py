@@ -16,7 +16,7 @@ from .claim import MAX_PAUSE, Claim, log
 from .journal import OPEN, PREFIX, Journal, in_doubt
 
 MAX_WAIT = 3600.0  # seconds for which a process tries to change a run that it has lost
-CLEANUP_WAIT = 10.0  # seconds after which the cleanup of a cancelled run takes a silent former owner for dead
+CLEANUP_WAIT = 10.0  # seconds after which the cleanup of a cancelled run assumes that a silent former owner is dead
 
 
 def record_outcome(lost: Claim, key: str, attempt: str, record: dict[str, Any]) -> None:
@@ -47,7 +47,7 @@ def _amend(lost: Claim, applies: Callable[[Mapping[str, Any]], bool], change: Ca
     agent, since = lost.own._db.agent(lost.own.name), now()
     while now() < since + min(MAX_WAIT, lost.linger):
         try:
-            if not applies(agent.load()):  # a read without a claim disturbs no owner
+            if not applies(agent.load()):  # check without a claim first, to avoid disturbing the owner
                 return False
             with agent.claim(ttl=lost.own.hold.ttl, timeout=1, priority=1) as own:
                 journal = Journal(own)

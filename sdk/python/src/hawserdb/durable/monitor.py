@@ -17,7 +17,7 @@ from .futures import fire
 from .journal import OPEN, WAITING, in_doubt
 from .late import CLEANUP_WAIT, postpone_cleanup
 
-SLOW = 30.0  # seconds after which the log names an attempt
+SLOW = 30.0  # seconds after which an attempt is logged as slow
 # Ticks are counted instead of timed, because the process may have been suspended.
 OVERDUE = 20  # ticks after an attempt's limit until the run asks a person
 IDLE = 8  # ticks for which a shutdown waits for a workflow that runs no step
@@ -45,7 +45,7 @@ def monitored(execution: Execution) -> Iterator[None]:
 
 def _monitor(execution: Execution, ended: threading.Event) -> None:
     journal = execution.journal
-    shown = idle = 0  # questions, ticks
+    shown = idle = 0  # the number of questions shown, and of idle ticks
     try:
         while not ended.wait(TICK):
             journal.claim.confirm()

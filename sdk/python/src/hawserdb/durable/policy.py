@@ -49,7 +49,7 @@ class Policy:
             return False
         if self.retries is not None:
             return failures <= self.retries
-        with contextlib.suppress(Exception):  # of the error's own __getattr__; the error must still be recorded
+        with contextlib.suppress(Exception):  # raised by the error's __getattr__; the error must still be recorded
             return failures <= RETRIES and is_transient(error)
         return False
 

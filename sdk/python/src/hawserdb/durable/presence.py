@@ -19,7 +19,7 @@ from .journal import PREFIX
 
 TTL = 10.0
 RELEASE_TIMEOUT = 2.0
-CAPACITY = 1000  # the most holders of a lock; further workers need not hold it
+CAPACITY = 1000  # max holders of a lock; further workers need not hold it
 LENGTH = 400  # characters of a workflow's name in the name of its lock
 
 

@@ -62,11 +62,11 @@ class Replay:
         self.last_reached: tuple[str, int] | None = None
         """The last step or question that the program has reached outside of an error handler, and its lead."""
         self.last_cancelled: list[str] = []
-        """The steps that asyncio has cancelled since."""
+        """The steps that asyncio has cancelled since ``last_reached``."""
         self._reached: set[str] = set()
-        self._given_up: set[str] = set()  # named in "after", and not reached in time
+        self._given_up: set[str] = set()  # steps named in "after" that were not reached in time
         self._missing: set[str] = set()
-        self._lost: set[str] = set()  # have lost their turn
+        self._lost: set[str] = set()  # steps that have lost their turn
         kept = settled(records)
         expected = {
             key: record
@@ -84,7 +84,7 @@ class Replay:
         self.ordered = frozenset(self._due)
         """The recorded steps that have a turn."""
         self._old = {key for key in self._due if is_old_record(records[key])}
-        self._passed: set[str] = set()  # have had their turn, or lost it
+        self._passed: set[str] = set()  # steps that have had their turn, or lost it
         self._waiting: dict[str, Future[None]] = {}
         self._lock = threading.Lock()
 
@@ -111,7 +111,7 @@ class Replay:
                 fire(self._waiting[first])
 
     def has_given_up(self, name: str) -> bool:
-        """Report whether an outcome has waited in vain for the program to reach a step or a question."""
+        """Report whether an outcome has timed out waiting for the program to reach a step or a question."""
         return name in self._given_up
 
     def has_lost_turn(self, key: str) -> bool:

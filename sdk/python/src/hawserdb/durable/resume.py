@@ -32,7 +32,7 @@ from .policy import FAILURES, RETRIES, Policy
 from .stopped import Stopped
 
 MAX_REASON = 500  # characters of an error in a question
-SUSPECT = 2  # consecutive processes that died while a run made no progress
+SUSPECT = 2  # a run is a suspect after this many consecutive processes died without progress in it
 SUSPECT_WAIT = 15.0  # seconds for which a suspect waits for other suspects; four times as long after each further death
 BODY = Policy()  # for errors of the workflow outside of its steps
 
@@ -68,7 +68,7 @@ def resume(
                 break
             failures += 1
             if not isinstance(error, FAILURES):
-                raise  # it counts as a death
+                raise  # the execution counts as a crash
             execution.forget_cancellations(error)
             execution.timers.forget_last()
             if _is_interrupted(execution, error):
@@ -189,7 +189,7 @@ def _succeed(execution: Execution, result: Any) -> None:
 
 
 def _fail(execution: Execution, error: BaseException) -> None:
-    """Ask whether to try again, and record which steps that repeats."""
+    """Ask whether to retry the run, and record which steps a retry would repeat."""
     journal = execution.journal
     journal.about["failed"] = sorted(execution.culprits(error))
     journal.ask(f"{FAILED}{describe(error)[:MAX_REASON]}. Try it again?", ["again"])

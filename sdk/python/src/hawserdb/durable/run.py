@@ -29,7 +29,7 @@ from .steps import Step, StepCall
 from .stopped import Stopped, Unwound
 
 if TYPE_CHECKING:
-    from typing_extensions import TypeVarTuple, Unpack  # type checkers bring it along
+    from typing_extensions import TypeVarTuple, Unpack  # type checkers bundle this module
 
     Ts = TypeVarTuple("Ts")
 
@@ -41,7 +41,7 @@ When = float | datetime.timedelta | datetime.datetime
 LAST_DAY = datetime.datetime(9999, 1, 1, tzinfo=datetime.timezone.utc).timestamp()
 
 current: contextvars.ContextVar[AsyncRun | None] = contextvars.ContextVar("hawserdb run", default=None)
-"""The run of the coroutine workflow in which the caller is, for adapters that are made before their run."""
+"""The run of the caller's coroutine workflow, for adapters that are created before their run starts."""
 
 
 class Run:

@@ -58,9 +58,9 @@ class Series:
         self._workflow, self._skip_if_running = workflow, skip_if_running
         # since=datetime.now() differs in each process, so such a series counts from its recorded period instead.
         self._is_from_now = datetime.timedelta() <= datetime.datetime.now(UTC) - since < SECOND
-        self._since = (since.astimezone(UTC) if length % DAY else since).replace(microsecond=0)  # days keep their local time
+        self._since = (since.astimezone(UTC) if length % DAY else since).replace(microsecond=0)  # whole days keep local time
         self._waiting_since: datetime.datetime | None = None  # when this worker began to wait for the owner
-        self._seen: tuple[str, datetime.datetime] | None = None  # another owner and its last period
+        self._seen: tuple[str, datetime.datetime] | None = None  # another workflow that owns the series, and its last period
 
     def advance(self, hawser: Hawser, start: Start, now: datetime.datetime) -> datetime.datetime:
         """Start the run of one due period, and return when to call again.

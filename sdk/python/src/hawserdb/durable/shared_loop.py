@@ -38,9 +38,9 @@ from .claim import log
 from .execution import Execution, inside, previous
 from .journal import FORMAT
 
-MIN_BLOCK = 0.05  # seconds of a callback after which the loop's clock stops
-LOGGED_BLOCK = 0.5  # seconds of a callback after which the log names its workflow
-LOG_INTERVAL = 60.0  # seconds between two such lines for one workflow
+MIN_BLOCK = 0.05  # seconds that a callback may block before the loop's clock stops
+LOGGED_BLOCK = 0.5  # seconds that a callback may block before its workflow is logged
+LOG_INTERVAL = 60.0  # min seconds between two log lines about one workflow
 POLL_INTERVAL, DETACH_POLLS = 0.2, 5  # counted instead of timed, because the whole process may have been suspended
 UNSAFE_FILES = (str(pathlib.Path(asyncio.__file__).parent), __file__)  # a thread in this code may be changing the loop
 
@@ -58,7 +58,7 @@ class Tenant:
     def __init__(self, execution: Execution) -> None:
         self.execution, self.workflow, self.run_id = execution, execution.journal.workflow_name, execution.id
         self.tasks: weakref.WeakSet[asyncio.Task[Any]] = weakref.WeakSet()
-        self.held: list[Callback] | None = None  # its callbacks that wait while it is detached
+        self.held: list[Callback] | None = None  # callbacks held back while the tenant is detached
         # With one executor for all runs, the blocking steps of one run could starve the others.
         self.executor: concurrent.futures.Executor | None = concurrent.futures.ThreadPoolExecutor(thread_name_prefix="asyncio")
 
@@ -125,7 +125,7 @@ class SharedLoop(BaseLoop):
         self._call: _Call | None = None
         self._clock: tuple[float, float | None] = 0.0, None  # the lag so far, and the time from which it grows
         self._tenants: set[Tenant] = set()
-        self._logged: dict[str, float] = {}  # when the log last named each workflow
+        self._logged: dict[str, float] = {}  # when each workflow was last logged
         self._changed = threading.Condition()  # guards _tenants and _detached
         super().__init__()
 

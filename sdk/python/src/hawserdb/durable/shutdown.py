@@ -54,7 +54,7 @@ def _restore_in_children(handlers: dict[signal.Signals, signal._HANDLER]) -> Non
         signal.pthread_sigmask(signal.SIG_SETMASK, masks.before)
 
     def restore() -> None:
-        while handlers:  # once, so that a child can pass handlers of its own to its children
+        while handlers:  # restore only once, so that a child can pass its own handlers to its children
             number, handler = handlers.popitem()
             signal.signal(number, signal.SIG_DFL if handler is None else handler)
         unblock()

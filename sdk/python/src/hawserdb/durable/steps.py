@@ -99,10 +99,10 @@ class Step:
             **({"origin": list(call.origin)} if call.origin else {}),
             **({"sleep": list(call.sleep)} if call.sleep else {}),
         }
-        self._error: BaseException | None = None  # as the function raised it
+        self._error: BaseException | None = None  # the original error, as the function raised it
         self._moves_to_end = True  # the outcome goes to the end of the journal, unless it replaces an earlier outcome
         self._attempt: Attempt | None = None
-        self._is_cancelled = False  # by asyncio
+        self._is_cancelled = False  # whether asyncio has cancelled the caller
         self._is_approved = False  # a person has decided that this new step runs
         with execution.lock:
             self._take(self._find_key() if call.is_keyless or call.sleep else self._number_key())
@@ -114,7 +114,7 @@ class Step:
         self._is_passed = bool(is_unordered) and (
             has_outcome(self._journal.step(longer) or {}) or {"result", "optional"} <= record.keys()
         )
-        """It is a sleep that the run has passed, so it needs neither a turn nor a record."""
+        """Whether the step is a sleep that the run has passed, which needs neither a turn nor a record."""
         if not self._is_passed:
             self._replay.reach(self.key, is_handler=bool(handles))
         if is_old_record(self._record):
@@ -163,7 +163,7 @@ class Step:
         self._execution.leave(self.key)
 
     async def admit(self) -> bool:
-        """Wait for the step's turn, settle what needs a person, and report whether the function has to be called."""
+        """Wait for the step's turn, ask a person if necessary, and report whether the function has to be called."""
         execution = self._execution
         if self._is_passed:
             return False
@@ -305,7 +305,7 @@ class Step:
         """Return the question to ask before a step without an outcome is called again, or an empty string."""
         if "unkept" in record:
             return f"Step {self.key!r} has happened, but {record['unkept']}. Answer with its result, or: again"
-        is_once = self.policy.once or "once" in record or record.get("began") is True  # the form of 0.1.0
+        is_once = self.policy.once or "once" in record or record.get("began") is True  # True is the form of 0.1.0
         question = in_doubt(self.key)
         return question if "began" in record and (is_once or question in self._journal.questions) else ""
 
@@ -466,7 +466,7 @@ class Step:
                 error.__traceback__ = self._error.__traceback__
                 vars(error).update(vars(self._error))
         execution.note_error(self.key, error)
-        self._replay.last_cancelled = []  # this error did not cause them
+        self._replay.last_cancelled = []  # this error did not cause those cancellations
         raise error
 
     def _plain_call(self) -> Ended:
@@ -476,7 +476,7 @@ class Step:
             return None, error
 
     async def _invoke(self) -> Ended | Future[Ended] | None:
-        """Return how the call has ended, or at its timeout the future of that."""
+        """Return the outcome of the call or, after a timeout, a future for that outcome."""
         if self._timeout is None:
             return self._plain_call()  # on the caller's thread, to which connections and transactions may be bound
         future: Future[Ended] = in_thread(self._plain_call)

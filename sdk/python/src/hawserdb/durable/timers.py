@@ -35,12 +35,12 @@ class _Timer:
     due: float  # on the run's clock
     callback: Callable[[], object]
     call_later: Callable[[float, Callable[[], None]], asyncio.TimerHandle]
-    handle: asyncio.TimerHandle | None = None  # which its owner cancels
-    early: asyncio.TimerHandle | None = None  # fires it at its recorded time
+    handle: asyncio.TimerHandle | None = None  # the handle that the timer's owner may cancel
+    early: asyncio.TimerHandle | None = None  # fires the timer at its recorded time
     is_recorded: bool = False
     has_fired: bool = False
     pauses: int = 0
-    extension: float = 0.0  # seconds for which it has been paused
+    extension: float = 0.0  # seconds for which the timer has been paused
 
     @property
     def is_pending(self) -> bool:

@@ -33,14 +33,14 @@ from .series import EPOCH, UTC, Series
 from .stopped import Stopped
 from .workflow import AnyWorkflow
 
-MAX_FOREIGN = 1000  # workflows of other workers that the log names
+MAX_FOREIGN = 1000  # max workflows of other workers that are logged
 MAX_DECLINED = 100_000  # runs that the worker remembers having left to other workers
-PAUSE = 1.0  # seconds until the next connection
+PAUSE = 1.0  # seconds before a retry
 GRACE = 60.0  # seconds for which a stopped worker lets its running steps finish
 LINGER = 30.0  # seconds for which a stopped worker waits for the cluster to record its outcomes
-RELEASE_TIMEOUT = 5.0  # seconds for which it waits for the cluster after the grace period
+RELEASE_TIMEOUT = 5.0  # seconds for which a worker waits for the cluster after the grace period
 DECLINE = 600.0  # seconds for which a run with unknown classes or fields is left to other workers
-YIELD = 3.0  # seconds for which a run of 0.1.0 is left to a worker with the very file that started it
+YIELD = 3.0  # seconds for which a run of 0.1.0 is left to a worker with the same source file that started it
 
 
 class _Declined(Exception):
@@ -74,7 +74,7 @@ class Worker:
         self._deadline = math.inf  # the end of the grace period
         self._executions: dict[str, Execution] = {}
         self._declined: dict[str, tuple[int, float]] = {}  # runs, each with its version and the time of the next try
-        self._foreign: set[str] = set()  # workflows that the log has named
+        self._foreign: set[str] = set()  # workflows of other workers that were already logged
         self._events: Watch | None = None
         self.has_left_threads = False
         """Whether the worker gave up a run whose code is still running."""
@@ -152,7 +152,7 @@ class Worker:
             presence.close()
 
     def _end_watch(self) -> None:
-        """End _find. It begins again unless the worker is stopped."""
+        """End the watch of ``_find``, which restarts unless the worker is stopped."""
         if self._events:
             self._events.close()
 
@@ -172,7 +172,7 @@ class Worker:
                         self._backlog.forget(event.name)
 
     def _enqueue_if_eligible(self, agent: AgentInfo) -> None:
-        """Put a run into the backlog if it is one for this worker, now or at a known time."""
+        """Add a run to the backlog if this worker can execute it, now or at a known time."""
         labels = agent.version.labels if agent.version and not agent.owner else {}
         name = labels.get(WORKFLOW, ":")
         wake = wake_of(labels)
@@ -195,7 +195,7 @@ class Worker:
         return [workflow for workflow in self._workflows if name in workflow._names]
 
     def _work(self) -> None:
-        """Execute one run after the other."""
+        """Execute runs from the backlog, one at a time."""
         while found := self._backlog.take():
             is_due = self._try(*found)
             self._executions.pop(found[0], None)
@@ -208,7 +208,7 @@ class Worker:
                 self._execute(self._hawser.agent(name), since)
         except (Busy, NotFound, OwnershipLost, RunCancelled, Stopped):
             pass
-        except BaseException as error:  # of the workflow
+        except BaseException as error:  # raised by the workflow
             is_outage = isinstance(error, HawserError) and error.retry != "never"
             if self._stopped.is_set() and isinstance(error, KeyboardInterrupt):
                 log.warning("run %r was interrupted by the shutdown", name)
@@ -217,7 +217,7 @@ class Worker:
             else:
                 log.exception("run %r failed", name)
             if isinstance(error, HawserError):
-                self._stopped.wait(PAUSE)  # so that a run that cannot even be saved is not tried all the time
+                self._stopped.wait(PAUSE)  # avoid a busy loop on a run that cannot be saved
             return is_outage
         return False
 
@@ -248,7 +248,7 @@ class Worker:
                 if self._stopped.is_set():
                     execution.journal.claim.linger = LINGER
 
-            # On a thread of its own, which a step that hangs may keep forever.
+            # Use a separate thread, because a hung step may block its thread forever.
             ended = in_thread(workflow._continue, own, on_begin, self._runner)
             concurrent.futures.wait([ended, abandoned], return_when=concurrent.futures.FIRST_COMPLETED)
             if not ended.done():

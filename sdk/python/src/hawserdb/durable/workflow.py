@@ -1,7 +1,7 @@
 # Copyright 2026 The Hawser Authors
 # SPDX-License-Identifier: Apache-2.0
 
-"""Functions that are run durably."""
+"""Workflows: functions that are executed as durable runs."""
 
 from __future__ import annotations
 
@@ -122,7 +122,7 @@ class WorkflowFunction(Generic[P, R]):
             Invalid: The id belongs to a run with another workflow or other arguments, or an argument cannot be recorded.
         """
         agent = agent_of(id, hawser)
-        if kwargs:  # an argument is the same by name and by position
+        if kwargs:  # positional and keyword forms compare equal
             bound = inspect.signature(self._function).bind(None, *args, **kwargs)
             args, kwargs = bound.args[1:], dict(sorted(bound.kwargs.items()))
         if (found := self._create(agent, args, kwargs)) is not None:
@@ -144,7 +144,7 @@ class WorkflowFunction(Generic[P, R]):
                     with contextlib.suppress(Busy), agent.claim(timeout=0):
                         pass
                 return None
-        while found is None and (found := agent.load(default=None)) is None:  # a deleted run, which takes saves of owners only
+        while found is None and (found := agent.load(default=None)) is None:  # a deleted run accepts saves only from an owner
             with contextlib.suppress(Busy, OwnershipLost), agent.claim(timeout=1) as own:
                 if own.load(default=None) is None:
                     own.save(state, labels=labels)

@@ -20,7 +20,7 @@ from .record import CONTENT_TYPE, Record, Unpacked, Value, pack, unpack
 
 ID = "checkpoint"  # the label with the id of a version's record
 MAX_CACHED = 4  # records that a log caches
-LOOKAHEAD = 32  # records
+LOOKAHEAD = 32  # records that a listing reads ahead to sort late writes
 MAX_CONFLICTS = 100
 BATCH_WAIT = 0.2  # seconds that early writes wait for their checkpoint, so that both are saved together
 MAX_REMOVED = 512  # versions per call
@@ -111,7 +111,7 @@ class CheckpointLog:
         error: BaseException | None = None
         try:
             self._repeat(group)
-            if not self._changes:  # otherwise the last queued change does it
+            if not self._changes:  # otherwise the last queued change saves the newest checkpoint again
                 self._resave_newest()
         except Exception as failure:
             error, self._is_known = failure, False
@@ -153,7 +153,7 @@ class CheckpointLog:
         if self._is_covered and (record := self.find(self.newest)):
             try:
                 self._save(record)
-            except Conflict:  # the process that won the conflict does it
+            except Conflict:  # the process that won the conflict saves it again
                 self._is_known = self._is_covered = False
 
     def _check_owner(self) -> None:
@@ -194,7 +194,7 @@ class CheckpointLog:
                 self.newest, self.last, self.size = stored.newest, stored.last, stored.size
                 self.place = self.place.resolve(stored.place)
                 self._records = {stored.record.id: stored.record}
-                self._is_known = False  # in case the next call fails
+                self._is_known = False  # mark the cache as stale, in case the next call fails
                 self._check_newest()
             self._is_known, self._is_covered = True, False
 
