@@ -21,7 +21,7 @@ func Tables() map[string]string {
 func costs() string {
 	more := func(d time.Duration) string { return fmt.Sprintf("%v and %s bytes more", d, number(manyBytes)) }
 	return table([]string{"", "leader", "each other node"},
-		[]string{"processor time, 1 KiB sent", fmt.Sprint(leaderTime), fmt.Sprint(otherTime)},
+		[]string{"CPU time, 1 KiB sent", fmt.Sprint(leaderTime), fmt.Sprint(otherTime)},
 		[]string{"for each further MiB", fmt.Sprint(leaderMiB), fmt.Sprint(otherMiB)},
 		[]string{"written to disk", fmt.Sprintf("%.1f x (bytes sent + %d)", written, overhead), "the same"},
 		[]string{"with more than " + number(fewAgents) + " agents, about", more(manyLeaderTime), more(manyOtherTime)})
@@ -58,7 +58,7 @@ func sustained() string {
 }
 
 func agents() string {
-	head := []string{"agents", "saves a second", "leader, cores busy", "written on each node", "new a day, if nothing is removed"}
+	head := []string{"agents", "saves per second", "leader, cores busy", "written on each node", "new per day, if nothing is removed"}
 	for _, m := range machines[:2] {
 		head = append(head, fmt.Sprintf("clusters of %d-core nodes", m.cores))
 	}

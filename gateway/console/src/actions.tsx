@@ -152,7 +152,7 @@ export function Action({ title, lines, isReady = true, run, children }: ActionPr
     setRunning(true);
     try {
       await run();
-      dialog.current?.close(); // restores the focus
+      dialog.current?.close(); // closing the dialog restores the focus
       setError(undefined);
     } catch (cause) {
       setError(cause as Error);

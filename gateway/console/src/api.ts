@@ -1,7 +1,7 @@
 // Copyright 2026 The Hawser Authors
 // SPDX-License-Identifier: Apache-2.0
 
-// Calls to the node that has served the page, by its HTTP API (docs/http.md). Addresses are relative
+// Calls the HTTP API of the node that served the page (docs/http.md). Addresses are relative
 // to the page, so that a reverse proxy can serve the console below any path.
 
 const requestTimeout = 30_000; // request timeout in ms
@@ -63,7 +63,7 @@ export function path(route: string, name: string): string {
 
 /** Returns the node's response, or throws a Problem. */
 export async function request(route: string, call: Call = {}): Promise<Response> {
-  // A browser would resolve such a segment, and send the token to another path.
+  // A browser would resolve a "." or ".." segment, and send the token to another path.
   if (/\/\.\.?(\/|$)/.test(route)) throw new Problem(400, "invalid", 'A name must not contain the segment "." or "..".');
   const search = new URLSearchParams();
   for (const [name, value] of Object.entries(call.query ?? {}))

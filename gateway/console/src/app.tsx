@@ -181,7 +181,7 @@ function ScreenView({ screen, place }: { screen: Screen; place: Place }) {
   const top = useRef<HTMLDivElement>(null);
   useEffect(() => {
     document.title = `${place.name || screen.title} · Hawser`;
-    // The focused link was removed with the previous screen.
+    // Move the focus here, because the focused link was removed with the previous screen.
     if (!isFirst) top.current?.focus({ preventScroll: true });
     isFirst = false;
     scrollTo(0, 0);

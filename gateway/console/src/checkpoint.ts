@@ -86,7 +86,7 @@ async function threadId(agent: string, stored: string): Promise<string> {
     const digest = new Uint8Array(await crypto.subtle.digest("SHA-256", new TextEncoder().encode(stored)));
     return segment === `sha256-${Array.from(digest, (byte) => byte.toString(16).padStart(2, "0")).join("")}` ? stored : segment;
   } catch {
-    return segment; // it is not valid percent-encoding, or the page has no crypto.subtle because it is served without TLS
+    return segment; // the segment is not valid percent-encoding, or the page has no crypto.subtle because it is served without TLS
   }
 }
 

@@ -60,7 +60,7 @@ export function Ago({ at }: { at: string }) {
   );
 }
 
-/** How long something has lasted. */
+/** Shows the time that has elapsed since `since`, and keeps it up to date. */
 export function Elapsed({ since }: { since: string }) {
   const now = useNow();
   return (
@@ -86,7 +86,7 @@ export function Find({ also = {} }: { also?: Query }) {
   );
 }
 
-/** Commands to copy. */
+/** Shows commands, with a button that copies them. */
 export function Commands({ lines }: { lines: readonly string[] }) {
   const [isCopied, setCopied] = useState(false);
   const text = lines.join("\n");
@@ -117,9 +117,9 @@ export interface Alert {
   id: string;
   /** What is wrong. */
   cause: ComponentChildren;
-  /** The consequence. */
+  /** The consequence of the problem. */
   follows?: string | undefined;
-  /** Commands that help. */
+  /** Commands that help to fix the problem. */
   commands?: readonly string[] | undefined;
   /** The URL of the runbook. */
   runbook?: string | undefined;

@@ -108,7 +108,7 @@ function piecesOf(content: unknown): Piece[] {
   );
 }
 
-/** Each framework has its own word for the kind of a part. */
+/** Converts one part of a message. Each framework has its own names for the kinds of parts. */
 function pieceOf(part: Fields): Piece[] {
   const kind = word(part.type ?? part.part_kind).replaceAll("-", "_");
   const call = [part.function, part.function_call, part.functionCall].find(isFields) ?? part;

@@ -16,7 +16,7 @@ export interface LiveEvent {
   namespace: string;
   /** The agent, lock or cut. */
   name: string;
-  /** The version or message, or the first of several. */
+  /** The number of the version or message, or the first number of a range. */
   number?: number;
   last?: number;
   size?: number;

@@ -32,7 +32,7 @@ export function useHold(box: RefObject<HTMLElement | null>, hold: () => void): v
     };
     addEventListener("scroll", scrolled, listening);
     addEventListener("pointerdown", touched, listening);
-    addEventListener("click", touched, listening); // covers the keyboard
+    addEventListener("click", touched, listening); // the keyboard triggers clicks without a pointer event
     document.addEventListener("selectionchange", selected, listening);
     return () => {
       end.abort();

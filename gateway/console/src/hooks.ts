@@ -8,7 +8,7 @@ import { isForbidden } from "./api";
 import { follow, type Interest, type LiveEvent, shown } from "./events";
 
 const rest = 500; // minimum ms between reloads that events trigger
-const share = 20; // a periodic load waits this multiple of its own duration
+const share = 20; // the pause between periodic loads, as a multiple of the last load's duration
 const longest = 15_000; // maximum ms between periodic loads, so that one slow response, as in an election, does not stop updates. Only a scan of a million agents takes longer
 
 /** The state of a load. */

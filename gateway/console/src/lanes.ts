@@ -5,7 +5,7 @@
 
 import type { Effect, Version } from "./api";
 
-/** Neighbouring columns that belong together. */
+/** A range of adjacent columns in the timeline. */
 export interface Span {
   /** The index of the first column, starting at 0. `end` is exclusive. */
   first: number;

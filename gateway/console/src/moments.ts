@@ -40,7 +40,7 @@ export interface Span {
   namespace: string | undefined;
   /** An agent, a prefix that ends in a slash, or "" for everything. */
   agent: string;
-  /** Times in milliseconds. */
+  /** The start and the end of the period, in milliseconds since 1970. */
   from: number;
   to: number;
 }

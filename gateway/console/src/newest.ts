@@ -32,7 +32,7 @@ export async function newest<T extends { sequence: number }>(
   const { entries, more } = await from(undefined);
   if (!more) return { entries, isTruncated: false };
 
-  // Search for the end: an entry follows low, and none follows high.
+  // Search for the last entry. At least one entry follows `low`, and none follows `high`.
   const follows = async (sequence: number) => (await page(sequence, 1)).entries.length > 0;
   let low = (entries.at(-1)?.sequence ?? 1) - 1;
   let high = low + pageSize;

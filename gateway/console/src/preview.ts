@@ -11,7 +11,7 @@ import { parse, readText } from "./decode";
 
 /** The loaded part of a state. */
 export interface Preview {
-  /** How many of its bytes were loaded. */
+  /** The number of bytes that were loaded. */
   loaded: number;
   /** The loaded bytes as text, or undefined if they are binary. */
   text: string | undefined;

@@ -1,7 +1,7 @@
 // Copyright 2026 The Hawser Authors
 // SPDX-License-Identifier: Apache-2.0
 
-// The steps of a durable run, from its state. The Python package writes it (durable/step.py).
+// The steps of a durable run, from its state. The Python package writes that state (durable/steps.py).
 
 import { useState } from "preact/hooks";
 import { Name } from "./components";

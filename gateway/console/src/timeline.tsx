@@ -72,7 +72,7 @@ export function Timeline({ versions, effects, waiting, at, from, pick }: Props) 
   });
   const txns = versions.flatMap(({ txn }, column) => (txn ? [{ column, txn }] : []));
   return (
-    // biome-ignore lint/a11y/noStaticElementInteractions: the keys are those of the buttons within
+    // biome-ignore lint/a11y/noStaticElementInteractions: the handler receives key events from the buttons inside
     <div ref={box} class="timeline" style={{ "--columns": String(now + 1) }} onKeyDown={move}>
       <Lane name="" isShown>
         {[...pauses(versions)].map(([column, length], i, all) => (

@@ -12,8 +12,8 @@ import { useLoad } from "./hooks";
 import type { Place } from "./route";
 import { versionAt } from "./versions";
 
-const maxAgents = 250; // agents, the same limit as for a cut
-const concurrency = 4; // concurrent requests, of the browser's six connections
+const maxAgents = 250; // the same limit as for a cut
+const concurrency = 4; // concurrent requests; a browser has six connections
 
 /** An agent that has changed since the chosen time, with its version at that time. */
 interface Step {

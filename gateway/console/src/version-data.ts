@@ -26,11 +26,11 @@ export interface ViewRequest {
   more: number;
 }
 
-/** A version as it is shown. */
+/** A selection, together with the data that was loaded for it. */
 export interface Reading extends ViewRequest {
   show: string;
   preview: Preview | undefined;
-  /** Undefined if the states are too large to compare without confirmation. */
+  /** The diff, or undefined if the states are too large to compare without confirmation. */
   difference?: Difference;
   /** For each message, whether it is new since the previous version. */
   fresh?: boolean[];

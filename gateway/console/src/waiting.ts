@@ -16,7 +16,7 @@ const maxFound = 2000;
 export interface Waiting {
   kind: "question" | "message" | "effect" | "transaction" | "quarantine";
   agent: string;
-  /** The effect or transaction. */
+  /** The id of the effect or transaction. */
   id?: string;
   /** The number of the message, or of the version that contains the question. */
   number?: number;
@@ -92,10 +92,10 @@ export function idOf({ kind, agent, id, number }: Waiting): string {
 
 /** An operation that a user can perform, as an API call and as equivalent commands. */
 export interface Operation {
-  /** The button's label, and the confirmation text. */
+  /** `title` is the button's label. `past` is the confirmation that is shown afterwards. */
   title: string;
   past: string;
-  /** The consequences. */
+  /** A description of the operation's consequences. */
   follows: string;
   /** Any remaining step, shown with the commands. */
   next?: string;

@@ -10,7 +10,7 @@ import { columnOf, owners } from "../src/lanes";
 import { unpack } from "../src/msgpack";
 import { type Row, update } from "../src/screens/agents";
 
-/** A conversation as "Person: hello | Agent: search({...})". */
+/** Formats a conversation as "Person: hello | Agent: search({...})". */
 function describe(value: unknown): string {
   const turns = conversationIn(value) ?? [];
   return turns

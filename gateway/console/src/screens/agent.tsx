@@ -64,7 +64,7 @@ export function AgentScreen({ place }: { place: Place }) {
     const end = new AbortController();
     versionAt(namespace, name, head, Date.parse(when), end.signal).then(
       (at) => go(change(place, { at: String(at.found?.version ?? at.next), when: undefined, end: undefined }), true),
-      () => {}, // the address stays as it is
+      () => {}, // on failure, keep the current address
     );
     return () => end.abort();
   }, [when, head > 0]);

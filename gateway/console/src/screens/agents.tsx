@@ -17,7 +17,7 @@ import { Undo } from "../undo";
 const pageSize = 100;
 const groupsShown = 12;
 const sizesShown = 24;
-const maxPages = 100; // pages of groups: two million agents
+const maxPages = 100; // max pages of groups, enough for two million agents
 const kinds = ["VERSION_SAVED", "AGENT_DELETED", "CLAIM_GRANTED", "CLAIM_ENDED", "MESSAGE_SENT", "MESSAGE_CONSUMED"];
 
 interface Listed extends Agent {
@@ -31,7 +31,7 @@ export interface Row {
   head: number;
   savedAt: string;
   owner: string;
-  /** Undefined if the count was not loaded. */
+  /** The number of messages in the inbox, or undefined if it was not loaded. */
   inbox: number | undefined;
   /** The sizes of the newest states, oldest first. */
   sizes: readonly number[];

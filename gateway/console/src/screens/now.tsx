@@ -17,7 +17,7 @@ import { href, type Place } from "../route";
 import { type Known, useWaiting } from "../waiting";
 
 const maxAgents = 20; // unhealthy agents that are listed individually
-const maxNames = 5; // agents named per process that lost them
+const maxNames = 5; // max agents that are named for each process that lost its claims
 const day = 86_400_000; // ms
 const stalledReason = "service-unavailable"; // prefix of the health reason of an owner that has waited long for a service
 const noStatusNote = "did not report its status"; // text in a node's note about a member whose status is missing
@@ -36,7 +36,7 @@ export function Now({ place }: { place: Place }) {
   const anomalies = useAnomalies(namespace);
   const canReadAll = useCanReadAll(namespace, "");
   const past = useLoad(lastDay, [], 30_000);
-  useEffect(past.reload, [cluster.data?.leader, cluster.data?.conditions.length]); // a new leader or condition adds to the history
+  useEffect(past.reload, [cluster.data?.leader, cluster.data?.conditions.length]); // reload, because a new leader or condition adds an entry to the history
   useEvents({ namespace, kinds: ["HEALTH_CHANGED"] }, health.reload, health.reload);
   if (!cluster.data) return <Pending error={cluster.error} />;
 

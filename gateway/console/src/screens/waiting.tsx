@@ -44,7 +44,7 @@ export function Waiting({ place }: { place: Place }) {
   const done = (one: One) => (operation: Operation) => {
     setSettled({ agent: one.agent, operation });
     waiting.drop(one);
-    top.current?.focus(); // the focused form is removed
+    top.current?.focus(); // move the focus, because the focused form is about to be removed
     waiting.reload();
   };
   return (
