@@ -43,7 +43,7 @@ export function textOfId(id: unknown): string {
  */
 export function segmentOf(text: string): string {
   const name = encodeURIComponent(text).replace(plain, decodeURIComponent);
-  return /^\.+$/.test(name) ? name.replaceAll(".", "%2E") : name; // "." and ".." are refused
+  return /^\.+$/.test(name) ? name.replaceAll(".", "%2E") : name; // nodes reject the segments "." and ".."
 }
 
 /**

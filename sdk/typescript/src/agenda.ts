@@ -87,7 +87,7 @@ export class Agenda {
 
   #postpone(name: string, ms: number): void {
     const at = Date.now() + ms;
-    if (at >= this.#missed) return; // the next listing will find it
+    if (at >= this.#missed) return; // the next listing will find the job
     this.#later.set(name, { at, timer: setTimeout(() => this.plan(name, 0), Math.min(ms, maxTimer)) });
     if (this.#later.size <= this.#max) return;
     const byTime = [...this.#later].sort(([, a], [, b]) => a.at - b.at);

@@ -107,7 +107,7 @@ export class Agent {
   }
 
   /** @internal Sets the version that the next save is based on. */
-  stand(head: number, seen?: string | null, state?: Encoded["data"]): void {
+  setBase(head: number, seen?: string | null, state?: Encoded["data"]): void {
     const usesDeltas = this.db.sendsDeltas && state && state.length >= minDelta && state.length <= maxDelta;
     this.#base = usesDeltas ? state : undefined;
     this.#head = head;
@@ -226,7 +226,7 @@ export class Agent {
 
   #recordVersion(answer: Answer, state?: Encoded["data"]): Version {
     const version = answer.json() as Version;
-    this.stand(version.version, answer.headers.get("Hawser-Seen"), state);
+    this.setBase(version.version, answer.headers.get("Hawser-Seen"), state);
     return version;
   }
 
@@ -267,13 +267,13 @@ export class Agent {
     try {
       answer = await this.db.call("GET", `state/${this.name}`, { query: { version, label }, headers, wait: this.loadTime });
     } catch (error) {
-      if (isNewest && hasCode(error, "not_found")) this.stand(0);
+      if (isNewest && hasCode(error, "not_found")) this.setBase(0);
       throw error;
     }
     if (answer.status === 304) return undefined;
     const number = Number(answer.headers.get("ETag")?.replace(/^W\/|"/g, "")); // a proxy may make the ETag weak
     if (digestHeader(await sha256(answer.body)) !== answer.headers.get("Repr-Digest")) throw corrupt(number, this.name);
-    if (isNewest) this.stand(number, answer.headers.get("Hawser-Seen"), answer.body);
+    if (isNewest) this.setBase(number, answer.headers.get("Hawser-Seen"), answer.body);
     return { data: answer.body, type: answer.headers.get("Content-Type") ?? "" };
   }
 
@@ -347,7 +347,7 @@ export class Agent {
     const condition = this.#head === 0 && purge ? {} : { ...this.#condition(), "Idempotency-Key": random(16) };
     const headers = { ...condition, ...this.fence() };
     await this.db.call("DELETE", `state/${this.name}`, { query: { purge: purge ? "true" : undefined }, headers, write: true });
-    this.stand(0);
+    this.setBase(0);
   }
 
   /** Returns the number of the newest version. After an undelete, `head` is higher: it is the number of the delete. */
@@ -379,7 +379,7 @@ export class Agent {
   }
 
   /** @internal Makes `receive` start again at the oldest message. */
-  again(): void {
+  rewindInbox(): void {
     this.#taken = 0;
   }
 
@@ -446,7 +446,7 @@ export class Agent {
   effect<T>(id: string, call: (key: string) => Promise<T> | T, options?: EffectOptions): Promise<T>;
   async effect(id: string, call: (key: string) => unknown, options: AnyEffectOptions = {}): Promise<unknown> {
     const run = () => inEffect(() => runOnce(this, id, call, options));
-    return this instanceof Owned ? this.hold.pulse.during("effect", run) : run();
+    return this instanceof Owned ? this.hold.detector.during("effect", run) : run();
   }
 
   /**
@@ -496,7 +496,7 @@ export class Owned extends Agent {
   /** @internal */
   constructor(db: Hawser, held: Hold) {
     super(db, held.name);
-    this.stand(held.version?.version ?? 0, held.seen);
+    this.setBase(held.version?.version ?? 0, held.seen);
     this.hold = held;
     this.signal = held.signal;
     this.stop = held.signal;
@@ -527,7 +527,7 @@ export class Owned extends Agent {
   /** @internal */
   override fence(): Record<string, string> {
     this.check();
-    this.hold.pulse.touch();
+    this.hold.detector.touch();
     return { "Hawser-Fence": this.hold.fence };
   }
 
@@ -535,7 +535,7 @@ export class Owned extends Agent {
   override async inbox(after: number, ms: number, signal?: AbortSignal): Promise<Message[]> {
     this.check();
     const stop = signal ? AbortSignal.any([signal, this.stop]) : this.stop;
-    return this.hold.pulse.during("wait", () => super.inbox(after, ms, stop));
+    return this.hold.detector.during("wait", () => super.inbox(after, ms, stop));
   }
 }
 

@@ -44,7 +44,7 @@ export async function saveAll(db: Hawser, savings: [Agent, Saving][]): Promise<V
   const answer = await db.call("POST", "save-all", { headers, body: join(parts), write: true });
   const { versions } = answer.json() as { versions: (Version & { seen: string })[] };
   return versions.map(({ seen, ...version }, i) => {
-    savings[i]?.[0].stand(version.version, seen, savings[i]?.[1].data);
+    savings[i]?.[0].setBase(version.version, seen, savings[i]?.[1].data);
     return version;
   });
 }

@@ -9,13 +9,13 @@ import { now } from "./lease-times.js";
 /** The thresholds of the rule, in ms. Tests shorten them. */
 export const rule = {
   /** The shortest silence that counts as a hang. */
-  quiet: 20_000,
+  minSilence: 20_000,
   /**
    * The threshold for a retried step, which may need this long to find that an outage continues.
    */
-  tried: 60_000,
+  retrySilence: 60_000,
   /** The threshold while a takeover could do harm. */
-  patient: 600_000,
+  longSilence: 600_000,
   /** The time that a step gets to notice the loss of its claim. */
   stuck: 5000,
 };
@@ -64,11 +64,11 @@ export class HangDetector {
   readonly #longest = { step: 0, effect: 0 };
   /** Where the current silence began. */
   #place: "step" | "effect" = "step";
-  #longLimit = rule.patient;
+  #longLimit = rule.longSilence;
   #unproven = 1;
   /** The number of claims by this process since its last completed step. */
   #claimsWithoutStep = 0;
-  #minLimit = rule.quiet;
+  #minLimit = rule.minSilence;
   #announced = 0;
   #reportedDue = 0;
   #isStepping = false;
@@ -87,7 +87,7 @@ export class HangDetector {
    * without a save, or that ended in this process without a completed step.
    */
   own(epoch: number, savedUnder: number): void {
-    this.#longLimit = rule.patient * 2 ** Math.min(Math.max(epoch - savedUnder - 1, this.#claimsWithoutStep), maxDoublings);
+    this.#longLimit = rule.longSilence * 2 ** Math.min(Math.max(epoch - savedUnder - 1, this.#claimsWithoutStep), maxDoublings);
     this.#claimsWithoutStep++;
     this.#unproven = epoch > 1 ? unproven : 1;
   }
@@ -101,7 +101,7 @@ export class HangDetector {
   /** Expects progress while a step runs. */
   async stepping<T>(isRetry: boolean, step: () => Promise<T> | T): Promise<T> {
     this.#isStepping = true;
-    this.#minLimit = isRetry ? rule.tried : rule.quiet;
+    this.#minLimit = isRetry ? rule.retrySilence : rule.minSilence;
     this.progress();
     try {
       const result = await step();
@@ -145,7 +145,7 @@ export class HangDetector {
   }
 
   /** Returns the silence for a report. */
-  tell(): Silence | undefined {
+  report(): Silence | undefined {
     this.#reportedDue = this.silence?.[1] ?? 0;
     return this.silence;
   }

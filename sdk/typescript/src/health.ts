@@ -109,7 +109,7 @@ let current: AsyncLocalStorage<HangDetector> | undefined;
 
 /** The health of an agent in this process, for reports to the cluster and for probes. */
 export class HealthMonitor {
-  readonly pulse: HangDetector;
+  readonly detector: HangDetector;
   readonly #agent: Agent;
   readonly #failover: boolean;
   readonly #isDefault: boolean;
@@ -121,16 +121,16 @@ export class HealthMonitor {
     this.#agent = agent;
     this.#failover = failover;
     this.#isDefault = failover && stepLimit === undefined;
-    this.pulse = new HangDetector(this.#isDefault ? undefined : (stepLimit ?? Number.POSITIVE_INFINITY));
+    this.detector = new HangDetector(this.#isDefault ? undefined : (stepLimit ?? Number.POSITIVE_INFINITY));
     this.#runners = Object.entries(checks).map(([name, check]) => new CheckRunner(name, check));
   }
 
   /** Starts monitoring the steps that run under a claim. */
-  attend(held: Hold): void {
+  monitor(held: Hold): void {
     this.#hold = held;
-    held.pulse = this.pulse;
-    this.pulse.changed = () => this.#agent.db.keeper.report(held);
-    this.pulse.isOwner = () => !held.signal.aborted;
+    held.detector = this.detector;
+    this.detector.changed = () => this.#agent.db.keeper.report(held);
+    this.detector.isOwner = () => !held.signal.aborted;
   }
 
   /** Runs the checks, and answers probes, while `work` runs. */
@@ -141,7 +141,7 @@ export class HealthMonitor {
     running.add(this);
     try {
       if (builtin) current ??= new (builtin("node:async_hooks").AsyncLocalStorage)();
-      return await (current ? current.run(this.pulse, work) : work());
+      return await (current ? current.run(this.detector, work) : work());
     } finally {
       running.delete(this);
       stop.abort();
@@ -157,12 +157,12 @@ export class HealthMonitor {
   report(): object {
     const metrics = Object.fromEntries(this.#runners.flatMap((watch) => watch.metrics).slice(0, limits.metrics));
     const problem = truncate(this.#problem(), limits.problem);
-    return { problem, metrics, yield: this.#failover, silence: this.pulse.tell(), isAdaptive: this.#isDefault };
+    return { problem, metrics, yield: this.#failover, silence: this.detector.report(), isAdaptive: this.#isDefault };
   }
 
   /** Returns the agent's entry in a probe response. */
   status(): { agent: string; state: string; problem: string; ready: boolean } {
-    const problem = hang(this.pulse.silence, this.#isDefault) || this.#problem();
+    const problem = hang(this.detector.silence, this.#isDefault) || this.#problem();
     const ready = !problem && this.#runners.every((watch) => watch.hasPassed && !watch.problem);
     const isActive = this.#hold?.fence && !this.#hold.signal.aborted;
     return { agent: this.#agent.name, state: isActive ? "active" : "waiting", problem, ready };
@@ -170,7 +170,7 @@ export class HealthMonitor {
 
   /** Whether a step is still running although its claim is lost. */
   get #isStuck(): boolean {
-    return Boolean(this.#hold?.signal.aborted && this.pulse.silence);
+    return Boolean(this.#hold?.signal.aborted && this.detector.silence);
   }
 
   /** Keeps the agent listed while its step hangs and no other process claims it. */
@@ -184,7 +184,7 @@ export class HealthMonitor {
   /** Claims the agent only to report the hang. No step runs under this claim. */
   async #claimToReportHang(signal: AbortSignal): Promise<void> {
     const { db, name } = this.#agent;
-    const { silence } = this.pulse;
+    const { silence } = this.detector;
     const claimants = async () => {
       const claim = (await db.call("GET", `claims/${name}`, { signal })).json() as { holders: unknown[]; waiting: number };
       return claim.holders.length + claim.waiting;

@@ -22,7 +22,7 @@ export interface HoldOptions {
   /** Cancels the wait. */
   signal?: AbortSignal;
   /** @internal Called with each hold before it starts to wait. */
-  attend?: (held: Hold) => void;
+  onHold?: (held: Hold) => void;
 }
 
 /** Options for `Agent.claim`. */
@@ -80,7 +80,7 @@ export class Hold {
   /** Returns the agent's health report, for `hawser agent health`. */
   report: (() => object) | undefined;
   /** Detects hangs of the steps that run under this hold. */
-  pulse = new HangDetector(Number.POSITIVE_INFINITY);
+  detector = new HangDetector(Number.POSITIVE_INFINITY);
   /** When a renewal was last sent. */
   lastSent = now();
   /**
@@ -187,7 +187,7 @@ async function borrow(db: Hawser, name: string, options: HoldOptions): Promise<H
   const holder = holders.find(({ fence, ending }) => fence === db.given(name) && !ending);
   if (!holder) return undefined;
   const held = new Hold(name, options.ttl ?? 3000);
-  options.attend?.(held);
+  options.onHold?.(held);
   held.fence = holder.fence;
   held.renewed([Number.POSITIVE_INFINITY, Number.POSITIVE_INFINITY]); // `hawser agent run` stops this process when the claim ends
   try {
@@ -211,7 +211,7 @@ async function acquire(db: Hawser, path: string, name: string, options: HoldOpti
       if (held.left <= 0) {
         await release(db, held);
         held = await open(db, name, held.ttl);
-        options.attend?.(held);
+        options.onHold?.(held);
       }
       held.progress(queueTimeout);
       try {

@@ -31,10 +31,10 @@ export class Questions {
   readonly #sessions = new Set<string>();
   readonly #seen = new Set<number>();
 
-  /** `found` saves the agent's first version, if it has none. */
-  constructor(own: Owned, found: () => Promise<void> = async () => {}) {
+  /** `ensureVersion` saves the agent's first version, if it has none. */
+  constructor(own: Owned, ensureVersion: () => Promise<void> = async () => {}) {
     this.#own = own;
-    this.#ensureVersion = found;
+    this.#ensureVersion = ensureVersion;
   }
 
   /** Returns the answer, or undefined after the timeout. */

@@ -43,7 +43,7 @@ export async function poll(own: Owned, { agent, id }: UnknownEffect): Promise<"w
     if (effect?.state !== "open") return "repeat";
     const { hold } = own;
     const isOwn = agent.name === own.name && agent.db.namespace === own.db.namespace && !effect.inherited;
-    return isOwn && effect.epoch === hold.epoch && hold.lease && !hold.pulse.hasEffects ? "release" : "wait";
+    return isOwn && effect.epoch === hold.epoch && hold.lease && !hold.detector.hasEffects ? "release" : "wait";
   } catch (error) {
     return error instanceof HawserError && error.retry !== "never" ? "wait" : "repeat";
   }

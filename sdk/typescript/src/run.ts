@@ -168,7 +168,7 @@ export class Turn<S> {
   progress(ms?: number): void {
     if (this.hasFailed) return;
     this.#announced = ms ?? 0;
-    this.agent.hold.pulse.progress(ms);
+    this.agent.hold.detector.progress(ms);
     this.agent.hold.progress(ms ?? this.#limit);
   }
 
@@ -199,7 +199,7 @@ export class Turn<S> {
     try {
       return await this.agent.effect(id, call, options);
     } finally {
-      if (this.agent.hold.pulse.hasEffects) this.#renew();
+      if (this.agent.hold.detector.hasEffects) this.#renew();
       else this.progress();
     }
   }
@@ -296,7 +296,7 @@ export class Turn<S> {
     hold.progress();
     hold.waitsFor = what;
     try {
-      return await hold.pulse.during("wait", work);
+      return await hold.detector.during("wait", work);
     } finally {
       hold.waitsFor = "";
       this.progress();
@@ -374,7 +374,7 @@ export class Runner<S> {
 
   /** Attaches health reporting to a claim, including while it waits. */
   readonly #onHold = (held: Hold): void => {
-    this.#monitor.attend(held);
+    this.#monitor.monitor(held);
     held.report = () => {
       const waitsFor = held.waitsFor || this.#lastFailure;
       const steps = { steps: this.#steps, waiting: waitsFor !== "", waits_for: waitsFor };
@@ -388,7 +388,7 @@ export class Runner<S> {
     for (;;) {
       signal?.throwIfAborted();
       try {
-        return await this.#agent.claim((own) => this.#work(own, before), { ...this.#options, attend: this.#onHold });
+        return await this.#agent.claim((own) => this.#work(own, before), { ...this.#options, onHold: this.#onHold });
       } catch (error) {
         signal?.throwIfAborted();
         if (error instanceof Reclaim) this.#log("claiming the agent again so that its effect can be resolved");
@@ -436,8 +436,8 @@ export class Runner<S> {
     const newest = own.hold.version;
     this.#saved = newest ? await this.#restore(own, newest) : encode(this.#options.start);
     if (newest && this.#isFinished(newest, before)) return this.#state();
-    const { pulse } = this.#monitor;
-    pulse.own(own.hold.epoch, newest?.epoch ?? 0);
+    const { detector } = this.#monitor;
+    detector.own(own.hold.epoch, newest?.epoch ?? 0);
     this.#voter = await this.#vote(own);
     for (;;) {
       await this.#betweenSteps(own, async () => {});
@@ -448,7 +448,7 @@ export class Runner<S> {
       turn.voter = this.#voter;
       let isLast: boolean;
       try {
-        isLast = (await pulse.stepping(this.#lastFailure !== "", () => this.#step(turn))) === done;
+        isLast = (await detector.stepping(this.#lastFailure !== "", () => this.#step(turn))) === done;
         await turn.resume(); // the step may have left a wait pending
       } catch (error) {
         turn.voter = undefined;
@@ -462,10 +462,10 @@ export class Runner<S> {
       } finally {
         turn.voter = undefined;
         own.hold.progress();
-        own.again(); // redeliver the messages that no save has consumed
+        own.rewindInbox(); // redeliver the messages that no save has consumed
       }
       await this.#save(own, turn, isLast);
-      pulse.saved();
+      detector.saved();
       if (isLast) return this.#state();
     }
   }

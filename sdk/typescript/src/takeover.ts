@@ -32,7 +32,7 @@ interface Moment {
 export function logLoss({ hold, signal }: Owned, log: (message: string) => void): void {
   signal.addEventListener("abort", () => {
     const { detail } = signal.reason as HawserError;
-    const problem = detail.includes("no progress") ? "" : hang(hold.pulse.silence);
+    const problem = detail.includes("no progress") ? "" : hang(hold.detector.silence);
     if (!detail.endsWith(releasedReason)) log(problem ? `${detail}; ${problem}` : detail);
   });
 }

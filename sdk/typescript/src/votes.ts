@@ -343,7 +343,7 @@ export class Voter {
         if (head === own.head) return false;
         if (version?.txn !== txn) throw new HawserError({ code: "ownership_lost", retry: "never", detail: overtaken(head) });
         own.byTxn = [head, own.lastSave];
-        own.stand(head, answer.headers.get("Hawser-Seen"));
+        own.setBase(head, answer.headers.get("Hawser-Seen"));
         return true;
       } catch (error) {
         if (!isTransient(error)) throw error;

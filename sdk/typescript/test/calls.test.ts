@@ -101,7 +101,7 @@ test("an aborted call is a timeout, unless the program's signal stays aborted", 
 
 test("a call with a timeout is no hang", async () => {
   const step = async (turn: Turn<boolean[]>) => {
-    const isWatched = () => turn.agent.hold.pulse.silence !== undefined;
+    const isWatched = () => turn.agent.hold.detector.silence !== undefined;
     for (const timeout of [600_000, Infinity]) turn.state.push(await new CallPolicy("model", { timeout }).call(isWatched));
     return done;
   };

@@ -29,43 +29,43 @@ const instances = async (prefix: string) =>
 test("the limit of a silence follows the habit, and is patient where a takeover would do harm", async (t) => {
   let clock = 0;
   t.mock.method(performance, "now", () => clock);
-  const pulse = new HangDetector();
-  const limit = () => (pulse.silence ? (pulse.silence[1] - pulse.silence[0]) / 1000 : undefined);
+  const detector = new HangDetector();
+  const limit = () => (detector.silence ? (detector.silence[1] - detector.silence[0]) / 1000 : undefined);
   const step = async (seconds: number) => {
-    const found = await pulse.stepping(false, () => {
+    const found = await detector.stepping(false, () => {
       clock += 1000 * seconds;
       return limit();
     });
-    pulse.saved();
+    detector.saved();
     return found;
   };
-  pulse.own(3, 1);
+  detector.own(3, 1);
   assert.deepEqual([await step(1), await step(1), await step(1), await step(30), await step(1)], [1200, 1200, 1200, 20, 120]);
-  await pulse.stepping(false, async () => {
-    assert.equal(await pulse.during("effect", async () => limit()), 1200);
-    assert.equal(await pulse.during("wait", async () => limit()), undefined);
+  await detector.stepping(false, async () => {
+    assert.equal(await detector.during("effect", async () => limit()), 1200);
+    assert.equal(await detector.during("wait", async () => limit()), undefined);
     clock += 121_000;
-    assert.equal(hang(pulse.silence), "a step shows no progress for 121s");
-    pulse.isOwner = () => false; // a hang that ends after the takeover does not raise the limit
+    assert.equal(hang(detector.silence), "a step shows no progress for 121s");
+    detector.isOwner = () => false; // a hang that ends after the takeover does not raise the limit
   });
   assert.equal(await step(1), 120);
-  for (const epoch of [5, 7, 9]) pulse.own(epoch, epoch - 1); // simulates a step that saves halfway, and then loses the agent each time
+  for (const epoch of [5, 7, 9]) detector.own(epoch, epoch - 1); // simulates a step that saves halfway, and then loses the agent each time
   assert.equal(await step(1), 2400);
 });
 
 test("a long effect does not raise the limit outside of effects", async (t) => {
   let clock = 0;
   t.mock.method(performance, "now", () => clock);
-  const pulse = new HangDetector();
-  pulse.saved();
-  await pulse.stepping(false, async () => {
-    await pulse.during("effect", async () => {
-      await pulse.during("effect", async () => {
+  const detector = new HangDetector();
+  detector.saved();
+  await detector.stepping(false, async () => {
+    await detector.during("effect", async () => {
+      await detector.during("effect", async () => {
         clock += 300_000;
       });
-      assert.deepEqual(pulse.silence, [300_000, 1_500_000]); // the other effect is still in flight
+      assert.deepEqual(detector.silence, [300_000, 1_500_000]); // the other effect is still in flight
     });
-    assert.deepEqual(pulse.silence, [300_000, 320_000]);
+    assert.deepEqual(detector.silence, [300_000, 320_000]);
   });
 });
 
@@ -78,7 +78,7 @@ test("every effect gets the long limit, unless a limit is set", async () => {
   ] as const) {
     const step = async (turn: Turn<number[]>) => {
       const limit = () => {
-        const [since, due] = turn.agent.hold.pulse.silence ?? [0, 0];
+        const [since, due] = turn.agent.hold.detector.silence ?? [0, 0];
         return Math.round((due - since) / 1000);
       };
       if (turn.state.push(0) === 1) return;
@@ -102,7 +102,7 @@ test("every effect gets the long limit, unless a limit is set", async () => {
 
 test("a step that hangs fails the probes, stays visible without its claim, and loses the agent", async (t) => {
   const usual = { ...rule };
-  Object.assign(rule, { quiet: 200, patient: 200, stuck: 0 });
+  Object.assign(rule, { minSilence: 200, longSilence: 200, stuck: 0 });
   t.after(() => Object.assign(rule, usual));
   const probes = await serveProbes(0, "127.0.0.1");
   t.after(probes.close);
