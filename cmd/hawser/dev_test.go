@@ -193,7 +193,7 @@ func TestDev_PastedCommandsAndInterrupt(t *testing.T) {
 	if err := victim.Kill(); err != nil {
 		t.Fatal(err)
 	}
-	waitLog(t, p, "node n1 ended (signal: killed)")
+	waitLog(t, p, "node n1 exited (signal: killed)")
 	env := []string{"HAWSER_ENDPOINTS=" + pastedEndpoints.FindStringSubmatch(output)[1], "HAWSER_TIMEOUT=30s"}
 	if got := execute(t, builtBinary(t), "two", env, "state", "save", "researcher-7"); got.code != cmdutil.ExitOK {
 		t.Errorf("save with a node killed: %+v", got)
