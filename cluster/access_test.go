@@ -165,7 +165,7 @@ func allowed(row authz.Row, who string) bool {
 		return true
 	}
 	role, err := auth.ParseRole(who)
-	if who == "other" { // calls that are open to any identity with a rule for some agent
+	if who == "other" { // any identity that has at least one rule may make these calls
 		return strings.HasPrefix(row.On, "any agent") && !strings.Contains(row.On, "namespace;") && !strings.HasSuffix(row.On, "namespace")
 	}
 	return err == nil && !row.Whole && role >= row.Role
@@ -387,8 +387,9 @@ func TestAccess_RefusalsSayWhatToAskFor(t *testing.T) {
 	})
 }
 
-// Claim: an identity cannot use another identity's lease by knowing its ID. It also cannot
-// impersonate another identity by sending the headers with which nodes forward a caller's identity.
+// Claim: knowing the ID of another identity's lease gives a caller no access to that lease. A
+// caller also cannot impersonate another identity by sending the headers that nodes use for
+// forwarded calls.
 func TestAccess_IDsAndHeadersOfOthersGiveNothing(t *testing.T) {
 	c := hawsertest.StartCluster(t, 1, simtest.Alone)
 	admin := as(t, c, 0, guarded(t, c))
@@ -485,8 +486,8 @@ func TestAccess_ForceEndsNoClaimOfOthers(t *testing.T) {
 	}
 }
 
-// Claim: a role for an agent also covers the record of decisions about that agent, because a caller
-// needs that record to run the agent.
+// Claim: a role for an agent also grants access to the record of the supervisor's decisions about
+// that agent. A caller needs that record to run the agent.
 func TestAccess_RecordsGoWithTheirAgents(t *testing.T) {
 	c := hawsertest.StartCluster(t, 1, simtest.Alone)
 	admin := as(t, c, 0, guarded(t, c))
@@ -499,11 +500,10 @@ func TestAccess_RecordsGoWithTheirAgents(t *testing.T) {
 	}
 }
 
-// Claim: a caller that may read one participant of a transaction learns neither another
-// participant's name nor that participant's reason for voting no. An archive names only the agents
-// that it contains, metrics name no agents, and a caller with an expired token learns no members.
-// Method: compare the administrator, who sees all of these names, with an identity that may operate
-// on crew.
+// Claim: responses do not reveal the names of agents that the caller may not read. The test checks
+// the participants of a transaction and their reasons for voting no, archives, and metrics. It also
+// checks that a caller with an expired token cannot list the members. Method: compare what the
+// administrator sees with what an identity sees that may operate only on "crew".
 func TestAccess_NamesOfOthersStayHidden(t *testing.T) {
 	c := hawsertest.StartCluster(t, 1, simtest.Alone)
 	root := guarded(t, c)
@@ -689,9 +689,8 @@ func TestAccess_RevokedIdentityIsOut(t *testing.T) {
 	})
 }
 
-// Claim: until access control is on, every caller may do everything, and the nodes record the
-// callers that access control would lock out. A request to the HTTP API has exactly the rights of
-// its caller.
+// Claim: while access control is off, every call is allowed, and the nodes record which callers
+// would be rejected if it were on. An HTTP request has exactly the permissions of its caller.
 func TestAccess_SwitchingOn(t *testing.T) {
 	c := hawsertest.StartCluster(t, 1, simtest.Alone)
 	n := c.Node(0)
@@ -741,10 +740,10 @@ func TestAccess_SwitchingOn(t *testing.T) {
 	}
 }
 
-// Claim: on a partitioned node, an identity whose token was revoked during the partition can still
-// read the data that it could read before, and nothing else. The node does not reject a token
-// created during the partition as invalid. After the partition heals, the node knows of both the
-// revocation and the new token.
+// Claim: a partitioned node keeps using the access rules that it last knew. A token that was
+// revoked during the partition can still read the same data there, and nothing else. A token that
+// was created during the partition is not reported as invalid. After the partition heals, the node
+// applies both changes.
 func TestAccess_BehindAPartition(t *testing.T) {
 	testutil.Medium(t)
 	simtest.Run(t, func(t *testing.T) {

@@ -41,9 +41,9 @@ func (n *Node) requireAccess() {
 	n.guard.Require(n.cfg.wantsAccess() && n.dir.Node().State().ClusterID.HasSafeDefaults())
 }
 
-// bootstrapAccess enables access control in a new cluster that needs access control. The leader
-// waits until the first administrator's token is on its own disk. If access control stays off,
-// bootstrapAccess logs the consequences.
+// bootstrapAccess enables access control in a new cluster if the configuration requires it. The
+// leader first waits until the initial administrator token is on its own disk. If access control
+// stays off, bootstrapAccess logs a warning.
 func (n *Node) bootstrapAccess(ctx context.Context) {
 	select {
 	case <-n.joined:
@@ -101,7 +101,7 @@ func (n *Node) currentAccess(ctx context.Context) (record *access.Record, isUsed
 	if err != nil {
 		return nil, false, err
 	}
-	defer func() { _ = view.Close() }() // the view was only read
+	defer func() { _ = view.Close() }() // closing a read-only view cannot lose data
 	record, err = view.Access()
 	return record, view.Info().Revision > 0, err
 }
@@ -181,7 +181,7 @@ func (n *Node) logAdminToken(record *access.Record, isNew bool) {
 	case n.cfg.AdminTokenFile != "":
 		token, err := readAdminToken(disk.OS, n.cfg.AdminTokenFile)
 		switch {
-		case err != nil: // the file is no longer needed
+		case err != nil: // the token file is no longer needed
 		case !isValidToken(record, token):
 			n.log.Warn("the token in --admin-token-file is not valid in this cluster: the flag applies only when a cluster is bootstrapped", "file", n.cfg.AdminTokenFile)
 		case isNew:

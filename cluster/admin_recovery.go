@@ -101,8 +101,8 @@ func (n *Node) recoverAccess(ctx context.Context) {
 	}
 }
 
-// submitRecoveryToken asks the leader to create the token. It calls with the authority of a node,
-// which no client has.
+// submitRecoveryToken asks the leader to create the token. The call is authenticated as coming from
+// a node, so it needs no administrator token.
 func (n *Node) submitRecoveryToken(ctx context.Context, r recoveryRequest) error {
 	if err := n.checkJoined(); err != nil {
 		return err
@@ -112,7 +112,7 @@ func (n *Node) submitRecoveryToken(ctx context.Context, r recoveryRequest) error
 	defer cancel()
 	leader := n.replica.Leader()
 	if leader != "" {
-		defer n.recovering.Store(false) // a leader that refuses must not keep the node unready
+		defer n.recovering.Store(false) // let the node become ready even if the leader rejects the token
 	}
 	if leader == n.id {
 		_, err := n.service.CreateToken(ctx, req)

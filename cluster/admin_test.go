@@ -110,8 +110,9 @@ func TestAccess_BootstrapResumes(t *testing.T) {
 	})
 }
 
-// Claim: the list of callers that access control would lock out contains each caller once, however
-// many nodes the caller used. The list is available while a node is down, and names that node.
+// Claim: the list of callers that access control would reject contains each caller once, even if
+// the caller used several nodes. If a node is down, the list is still returned, and names the node
+// that did not respond.
 func TestAccess_UnauthenticatedCallersOnSeveralNodes(t *testing.T) {
 	simtest.Run(t, func(t *testing.T) {
 		c := simtest.StartCluster(t, 3)

@@ -40,10 +40,10 @@ func retryUntilResolved[T any](ctx context.Context, log *slog.Logger, open func(
 	}
 }
 
-// advertisedPeer returns the address at which other nodes reach the peer port. Nodes that bootstrap
-// a cluster identify each other by the spelling of their addresses in --join, so the node uses that
-// spelling for its own address. An existing member may have moved, so it does not look for an alias
-// in --join.
+// advertisedPeer returns the address at which other nodes reach the peer port. During a bootstrap,
+// nodes identify each other by the exact text of their addresses. So if --join lists this node
+// under another name, advertisedPeer returns that name. It skips this lookup for an existing
+// member, whose address may have changed.
 func (c Config) advertisedPeer(ctx context.Context, bound net.Addr, isMember bool) (string, error) {
 	own := c.advertised(bound)
 	if given, err := datadir.CanonicalAddress(c.PeerAddr); c.AdvertiseHost == "" && err == nil {
@@ -78,7 +78,7 @@ func findAlias(ctx context.Context, own string, addresses []string) (string, err
 	for _, addr := range addresses {
 		canonical, err := datadir.CanonicalAddress(addr)
 		if err != nil {
-			return own, nil //nolint:nilerr // the check of the initial peers reports the bad address
+			return own, nil //nolint:nilerr // checkInitialPeers reports the invalid address
 		}
 		others, otherPort, err := resolve(ctx, canonical)
 		if err != nil {

@@ -34,7 +34,7 @@ func (n *Node) startAudit() *clusteraudit.Collector {
 		Send: func(ctx context.Context, r *audit.Record) error {
 			switch {
 			case n.machine.Info().Level >= table.Level2:
-			case len(r.Facts) > 0: // fail, so that the events are resent: a starting node does not know the feature level yet
+			case len(r.Facts) > 0: // a starting node does not know the feature level yet, so return an error to have the events resent
 				return errNoHistory
 			default:
 				return nil // this feature level has no audit log

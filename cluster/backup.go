@@ -23,8 +23,8 @@ import (
 )
 
 const (
-	// archiveRate limits the bytes per second that are read from the state for an archive.
-	// archiveChunkBytes is the amount that is read between two waits for that limit.
+	// archiveRate is the maximum rate, in bytes per second, at which a backup reads the state. The
+	// backup checks that limit after every archiveChunkBytes.
 	archiveRate       = 64 << 20
 	archiveChunkBytes = 128 << 10
 	// leaderTimeout limits the request for the cluster's time.
@@ -140,9 +140,9 @@ func (n *Node) unchangedSince(ctx context.Context, a *snapshot.Archive) (_ bool,
 	return damage == nil && archived.Equal(access), nil
 }
 
-// backupRank returns this node's position in the order in which members try to write a due archive,
-// as the number of members before it. It also reports whether this node can write an archive. The
-// leader comes last, because it has the most work.
+// backupRank returns how many members get the chance to write a due archive before this node does.
+// It also reports whether this node can write an archive. The leader comes last, because it has the
+// most work.
 func (n *Node) backupRank() (before int, eligible bool) {
 	info := n.machine.Info()
 	servers, leader := n.replica.Configuration().Servers, n.replica.Leader()

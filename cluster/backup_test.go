@@ -18,8 +18,8 @@ import (
 	"github.com/hawserdb/hawser/internal/testutil/simtest"
 )
 
-// A cluster writes archives that contain the saved data, and continues when the writing node is
-// gone. Its metrics report the newest archive.
+// A cluster writes archives that contain the saved data. If the node that writes them stops,
+// another node takes over. The metrics report the newest archive.
 func TestBackup_Schedule(t *testing.T) {
 	testutil.Medium(t)
 	simtest.Run(t, func(t *testing.T) {
@@ -60,7 +60,7 @@ func TestBackup_Schedule(t *testing.T) {
 				}
 			}
 			return errors.New("none does")
-		}) // the archive exists a moment before the node reports it
+		}) // the archive file appears shortly before the node reports it
 		if at := metric(t, c.Node(first), "hawser_backup_timestamp_seconds"); time.Since(time.Unix(int64(at), 0)) > time.Minute {
 			t.Errorf("the newest archive is of %v", at)
 		}

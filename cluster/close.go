@@ -62,7 +62,7 @@ func (n *Node) close(ctx context.Context) error {
 	switch {
 	case n.machine == nil:
 	case stopped:
-		_ = n.machine.Discard() // a failed state machine would only repeat its error
+		_ = n.machine.Discard() // if the state machine has failed, Discard only repeats that error
 	default:
 		errs = append(errs, n.machine.Close())
 	}
@@ -74,8 +74,8 @@ func (n *Node) close(ctx context.Context) error {
 	return errors.Join(errs...)
 }
 
-// transferLeadership passes the leadership to another voter, so that the cluster need not detect
-// this node's absence first.
+// transferLeadership passes the leadership to another voter before this node stops, so that the
+// cluster does not have to wait for a failover.
 func (n *Node) transferLeadership(ctx context.Context) {
 	if !n.replica.IsLeader() || len(n.replica.voters()) < 2 {
 		return

@@ -47,7 +47,7 @@ func writer(t *testing.T, c *client.Client, name string) (stop func() uint64) {
 				return
 			}
 			saved++
-			time.Sleep(10 * time.Millisecond) // otherwise one virtual second would take a thousand saves
+			time.Sleep(10 * time.Millisecond) // without a pause, each second of virtual time would need a thousand saves
 		}
 	})
 	return func() uint64 {
@@ -314,7 +314,7 @@ func TestCluster_CatchesUpByCheckpoint(t *testing.T) {
 		before := []float64{snapshots((away + 1) % 3), snapshots((away + 2) % 3)}
 		c.Eventually("the others cut their logs", func() error {
 			for range 20 {
-				_, _ = noise.Read(state) // not compressible
+				_, _ = noise.Read(state) // random data does not compress
 				v, err := a.Save(t.Context(), state)
 				if err != nil {
 					return err

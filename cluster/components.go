@@ -28,8 +28,8 @@ import (
 	"github.com/hawserdb/hawser/internal/rpc/wire"
 )
 
-// openComponents creates the components that run from the start, and starts Raft. If it fails, it
-// closes the components that it has opened.
+// openComponents creates the components that run even before the node has joined a cluster, and
+// starts Raft. If it fails, it closes the components that it has opened.
 func (n *Node) openComponents() error {
 	n.gate, n.disks = scrub.NewGate(), newDiskMonitor(n.cfg.MinFreeDisk)
 	if err := n.dir.FS().RemoveAll(n.copiesDir()); err != nil {
@@ -107,8 +107,9 @@ func (n *Node) startMemberComponents() {
 
 // onApplied passes newly applied entries to the components that observe them.
 func (n *Node) onApplied(applied []fsm.Applied) {
-	// The proposer answers the callers. A component that a caller may rely on in its next call must
-	// be updated before the proposer. All other components are updated after the proposer.
+	// Order matters, because the proposer sends the responses to clients. Components that a
+	// client's next call may depend on are updated before the proposer. All other components are
+	// updated after it.
 	n.guard.OnApplied(applied)
 	n.leases.OnApplied(applied)
 	n.health.OnApplied(applied)

@@ -64,8 +64,8 @@ func conditionsAt(ctx context.Context, n *cluster.Node, alone bool) ([]*hawserv1
 	return status.GetConditions(), err
 }
 
-// Every node reports a condition of one node, with its name and the affected node. The affected
-// node also logs it and exports a metric.
+// If one node has a condition, every node reports the condition's name and the affected node. The
+// affected node also logs the condition and exports it as a metric.
 func TestConditions_EveryNodeReports(t *testing.T) {
 	testutil.Long(t)
 	simtest.Run(t, func(t *testing.T) {
@@ -116,7 +116,8 @@ func TestConditions_EveryNodeReports(t *testing.T) {
 	})
 }
 
-// A leader reports which member is down, and that no further member may fail.
+// When one of three voters is down, the leader reports that voter, and reports that another failure
+// would cost the quorum.
 func TestConditions_OneVoterIsGone(t *testing.T) {
 	testutil.Long(t)
 	simtest.Run(t, func(t *testing.T) {
@@ -142,7 +143,7 @@ func TestConditions_OneVoterIsGone(t *testing.T) {
 // condition.
 func TestConditions_CertificateEnds(t *testing.T) {
 	simtest.Run(t, func(t *testing.T) {
-		certFile, keyFile, _ := selfSigned(t, t.TempDir()) // in the last hour of a day
+		certFile, keyFile, _ := selfSigned(t, t.TempDir()) // the certificate is valid for a day and expires within an hour
 		c := simtest.PrepareCluster(t, 1, hawsertest.WithConfig(func(cfg *cluster.Config) {
 			cfg.TLSCert, cfg.TLSKey = certFile, keyFile
 		}))
@@ -192,7 +193,7 @@ func TestConditions_SlowDisk(t *testing.T) {
 	})
 }
 
-// A node without a leader names the voters that it misses, with their last addresses.
+// A node without a leader reports the voters that it cannot reach, with their last known addresses.
 func TestConditions_NamesMissingVoters(t *testing.T) {
 	testutil.Medium(t)
 	simtest.Run(t, func(t *testing.T) {

@@ -245,7 +245,8 @@ func checkAddr(addr string, zeroPort bool) error {
 	return nil
 }
 
-// advertised returns the address at which other machines reach the listener that is bound to bound.
+// advertised returns the address that other machines use to reach a listener. The parameter bound
+// is the listener's local address.
 func (c Config) advertised(bound net.Addr) string {
 	host, port, err := net.SplitHostPort(bound.String())
 	if err != nil {
@@ -275,8 +276,8 @@ func (c Config) gossipAdvertise() string {
 type Tuning struct {
 	Raft      consensus.Timeouts
 	Retention consensus.Retention
-	// Stabilise is the time that a member must stay in one state before the membership controller
-	// acts on that state.
+	// Stabilise is the time for which a member must be dead, or caught up, before the leader
+	// replaces or promotes it.
 	Stabilise time.Duration
 	// BallastBytes is the size of the ballast file. A negative value disables the file.
 	BallastBytes int64

@@ -14,7 +14,7 @@ func TestConfig_Validate(t *testing.T) {
 	for _, tt := range []struct {
 		name   string
 		change func(*Config)
-		want   string // "" for valid
+		want   string // part of the expected error, or "" if the configuration is valid
 	}{
 		{"one node on loopback", func(*Config) {}, ""},
 		{"three nodes with a secret", func(c *Config) {

@@ -51,7 +51,7 @@ var crashes = []crash{
 	{losses: []simdisk.Loss{simdisk.Torn, simdisk.Torn}, isInStart: true},
 }
 
-// point is the state of the disk just before one change.
+// point is a possible crash point: the state of the simulated disk just before one modification.
 type point struct {
 	disk   *simdisk.Disk
 	change string
@@ -95,7 +95,7 @@ func newCrashRun(t *testing.T, seed uint64) *crashRun {
 	return l
 }
 
-// watch records a point at each disk change from now on.
+// watch starts recording a crash point before each modification of the disk.
 func (l *crashRun) watch() { l.watchDisk(l.disk, &l.points) }
 
 func (l *crashRun) watchDisk(d *simdisk.Disk, points *[]point) {
@@ -145,7 +145,8 @@ func (l *crashRun) killAll() {
 	}
 }
 
-// end stops the run and returns its points by kind of change, such as "sync n/wal/-.wal".
+// end stops the cluster and returns the recorded crash points. It groups them by disk operation,
+// such as "sync n/wal/-.wal".
 func (l *crashRun) end() map[string][]point {
 	l.disk.Watch(nil)
 	l.killAll()
@@ -159,9 +160,8 @@ func (l *crashRun) end() map[string][]point {
 	return kinds
 }
 
-// crashAtSome simulates a crash at n of the recorded points, or at the number of points that the
-// flag specifies. It picks from each kind of change in turn, because most changes are writes to the
-// log.
+// crashAtSome simulates a crash at n of the recorded points. A test flag can override n. Most
+// points are log writes, so it picks from each kind of disk operation in turn.
 func (l *crashRun) crashAtSome(seed uint64, n int, needed ...string) {
 	l.t.Helper()
 	kinds, random := l.end(), rand.New(rand.NewPCG(seed, 0))
@@ -185,8 +185,9 @@ type reached struct {
 	term, last uint64
 }
 
-// crashAt crashes the nodes at p and restarts them. The nodes must then have every acknowledged
-// version. A node must not start with less progress than it had at an earlier complete start.
+// crashAt simulates a crash at p and restarts the nodes. It checks that the nodes have every
+// acknowledged version. It also checks that no node's term or last index is lower than after an
+// earlier successful start.
 func (l *crashRun) crashAt(p point, c crash, random *rand.Rand) {
 	l.t.Helper()
 	story := fmt.Sprintf("%d versions, %v before %q", p.saved, c.losses[0], p.change)
@@ -216,8 +217,9 @@ func (l *crashRun) crashAt(p point, c crash, random *rand.Rand) {
 	l.serve(d, p.saved)
 }
 
-// peek starts each node alone and without elections, because an election would sync data that the
-// start left unsynced. Afterwards d contains the files as they were just after those starts.
+// peek briefly starts each node alone, and compares its term and last index with had. Elections are
+// disabled, because an election would sync files and so hide a missing sync during startup.
+// Afterwards d contains the files as those starts left them.
 func (l *crashRun) peek(d *simdisk.Disk, had []reached) {
 	l.t.Helper()
 	for i, before := range had {
@@ -406,7 +408,8 @@ func TestCrash_AfterRecovery(t *testing.T) {
 	})
 }
 
-// Claim: a power cut does not bring back the request for a new administrator, whose token may be revoked by then.
+// Claim: after a node has processed an administrator recovery file and removed it, a power cut does
+// not bring the file back. Otherwise a revoked recovery token could become valid again.
 func TestCrash_AdministratorIsRecoveredOnce(t *testing.T) {
 	simtest.Run(t, func(t *testing.T) {
 		l := newCrashRun(t, 1)

@@ -117,8 +117,8 @@ func TestRollbackTo_WhileAgentsSave(t *testing.T) {
 	})
 }
 
-// Claim: an invalid request fails with an error that names the problem, and changes nothing.
-// Retries are distinguished from other requests.
+// Claim: an invalid cut request fails with an error that names the problem, and changes nothing.
+// The cluster can distinguish a retry from a different request.
 func TestCuts_BadInput(t *testing.T) {
 	t.Parallel()
 	c := hawsertest.Start(t)
@@ -198,8 +198,8 @@ func TestCuts_BadInput(t *testing.T) {
 
 func second[T any](_ T, err error) error { return err }
 
-// Claim: a rollback with a given ID is applied once, even if its response or the leader is lost. A
-// retry that can no longer be recognized is refused.
+// Claim: a rollback with a given request ID is applied only once, even if its response is lost or
+// the leader fails. If a retry arrives too late to be recognized as a retry, it is refused.
 func TestRollbackTo_IsDoneOnce(t *testing.T) {
 	simtest.Run(t, func(t *testing.T) {
 		cluster := simtest.StartCluster(t, 3)
@@ -291,7 +291,7 @@ func TestCuts_KeepTheirVersions(t *testing.T) {
 		if err := c.DeleteCut(t.Context(), "k"); err != nil {
 			t.Fatal(err)
 		}
-		// A changed policy is applied soon.
+		// Changing the retention policy starts a retention pass promptly.
 		if _, err := c.SetRetention(t.Context(), "", hawser.Retention{KeepLast: 2}); err != nil {
 			t.Fatal(err)
 		}

@@ -25,7 +25,8 @@ import (
 	"github.com/hawserdb/hawser/internal/testutil/simtest"
 )
 
-// schema is the value in the test's version records that the test corrupts.
+// schema is the schema name in the test's version records. The test changes it on disk to make
+// replicas diverge.
 const schema = "schema-of-the-test"
 
 // alterRecords changes the schema in the version records of a stopped node. No checksum detects the
@@ -129,7 +130,8 @@ func TestCluster_ReplicaThatDiffersStops(t *testing.T) {
 	})
 }
 
-// If no two nodes agree, none counts as correct and no save is accepted.
+// If all three replicas differ from each other, no node can know which is correct, and the cluster
+// refuses all saves.
 func TestCluster_NoMajorityAgreesNoWrites(t *testing.T) {
 	testutil.Long(t)
 	simtest.Run(t, func(t *testing.T) {

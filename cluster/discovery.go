@@ -48,9 +48,12 @@ type discovery struct {
 	// progress records the last known log index and term of each other member.
 	progress *datadir.PeerProgress
 
-	// Each of these fields belongs to one loop. absentRounds counts the consecutive polls in which
-	// every node with a leader omitted this node. foreign holds the addresses that belonged to
-	// another cluster at the last call. saveFailed is true if the last write of progress failed.
+	// These fields need no lock, because only one goroutine uses each.
+	//
+	//   - absentRounds counts the consecutive polls in which this node was missing from the
+	//     configuration of every node that has a leader.
+	//   - foreign holds the addresses that belonged to another cluster at the last call.
+	//   - saveFailed is true if the last write of progress failed.
 	absentRounds int
 	foreign      map[string]bool
 	saveFailed   bool
@@ -68,8 +71,9 @@ type discovery struct {
 	leaderSeen time.Time
 	// lastContact records when each node last answered pollMembers.
 	lastContact map[string]time.Time
-	// checked holds the members that have passed the rollback check. refusedSince records when this
-	// node first refused a member that it could not call for that check.
+	// checked holds the members that have confirmed that this node's log was not rolled back. If a
+	// member cannot be called for that check, this node refuses its Raft connections for a while.
+	// refusedSince records when the refusals began.
 	checked      map[string]bool
 	refusedSince map[string]time.Time
 }
@@ -276,7 +280,8 @@ func (r *discovery) findMembers(ctx context.Context) {
 		} else {
 			delete(r.foreign, addr)
 		}
-		// Prefer the address that the member reports, because addr may be a name for several nodes.
+		// Prefer the address that the member reports, because addr may be a DNS name that resolves
+		// to several nodes.
 		at := datadir.Address{ID: a.Value.GetNode(), Peer: cmp.Or(a.Value.GetPeerAddress(), addr)}
 		_, member := r.node.replica.Configuration().Find(at.ID)
 		if known, _ := n.addressBook.Resolve(at.ID); a.Err == nil && member && at.ID != n.id && known != at.Peer {
@@ -322,8 +327,8 @@ func (r *discovery) identify(ctx context.Context, addr string) (*peerpb.TermResp
 	return peerpb.NewPeerClient(conn).Term(ctx, &peerpb.TermRequest{})
 }
 
-// learnFromGossip records the addresses of all nodes that gossip lists as alive. Gossip is the only
-// way to learn of a new member that is trying to form a majority.
+// learnFromGossip records the addresses of all nodes that gossip lists as alive. While the cluster
+// has no leader, this is the only way to learn the address of a recently added member.
 func (r *discovery) learnFromGossip() {
 	var seen []datadir.Address
 	for id, m := range r.node.gossipMembers() {

@@ -99,7 +99,7 @@ func TestCluster_MemberMovesWithItsOldJoinAddresses(t *testing.T) {
 			t.Fatal(err)
 		}
 		c.Stop(1)
-		move(t, c, 1, addresses(t, 1)[0], c.Config(1).Join) // this makes four addresses, although the node expects three
+		move(t, c, 1, addresses(t, 1)[0], c.Config(1).Join) // the node now knows four addresses, although --bootstrap-expect is 3
 		c.StartNode(1)
 		wantKept(t, c)
 	})

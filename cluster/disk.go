@@ -12,15 +12,16 @@ import (
 )
 
 const (
-	minFreeDivisor = 20      // 1/20 = 5% of the disk
-	minFreeBytes   = 2 << 30 // and at least 2 GiB
+	minFreeDivisor = 20      // by default, 1/20 (5%) of the disk must be free
+	minFreeBytes   = 2 << 30 // the default is never less than 2 GiB
 )
 
 // space holds the free and total bytes of a file system.
 type space struct {
 	free, total uint64
-	// minFree is the free space that another node requires on its disk. It is nil for this node and
-	// for nodes whose version does not report it; this node's threshold then applies.
+	// minFree is the minimum free space that another node has reported for its own disk. It is nil
+	// for this node, and for older versions that do not report it. If it is nil, this node's
+	// minimum applies.
 	minFree *uint64
 }
 

@@ -38,7 +38,8 @@ func TestDiskMonitor_MajorityDecides(t *testing.T) {
 	}
 }
 
-// The threshold is the larger of 5% and 2 GiB, a fixed number, or zero.
+// By default the minimum free space is the larger of 5% and 2 GiB. It can be set to a fixed size,
+// or disabled.
 func TestDiskMonitor_MinFree(t *testing.T) {
 	const gib = 1 << 30
 	for _, tt := range []struct {

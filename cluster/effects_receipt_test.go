@@ -20,7 +20,8 @@ import (
 	"github.com/hawserdb/hawser/internal/testutil/simtest"
 )
 
-// startUpgraded starts a cluster and waits until its journals accept long results.
+// startUpgraded starts a cluster and waits until it reaches the feature level that allows long
+// effect results.
 func startUpgraded(t *testing.T, nodes int) *hawsertest.Cluster {
 	t.Helper()
 	cluster := simtest.StartCluster(t, nodes)
@@ -38,9 +39,9 @@ func startUpgraded(t *testing.T, nodes int) *hawsertest.Cluster {
 	return cluster
 }
 
-// Claim: a long result is stored and can be read through any node. A result above the size limit is
-// still returned to the caller, and the effect never runs again. The calling client keeps that
-// result, and other clients learn that it was dropped.
+// Claim: a long effect result is stored and can be read through any node. A result above the size
+// limit is not stored, but the effect still never runs again. The client that ran the effect keeps
+// the result in memory. Other clients get an error that the result was dropped.
 func TestEffects_LongResults(t *testing.T) {
 	testutil.Medium(t)
 	simtest.Run(t, func(t *testing.T) {
@@ -125,9 +126,9 @@ func TestEffects_ReceiptOutlastsOutage(t *testing.T) {
 	})
 }
 
-// Claim: an outcome that arrives after the claim has ended is recorded, unless the agent was
-// claimed again. In that case the client keeps the outcome. The client records the outcome when it
-// owns the agent again and reaches the same effect.
+// Claim: if an effect finishes after the agent's claim has ended, its outcome is still recorded. If
+// the agent was claimed again in the meantime, the client keeps the outcome in memory instead. It
+// records the outcome when it next owns the agent and reaches the same effect.
 func TestEffects_LateOutcome(t *testing.T) {
 	t.Parallel()
 	cluster := startUpgraded(t, 1)
@@ -139,7 +140,8 @@ func TestEffects_LateOutcome(t *testing.T) {
 		}
 		return own
 	}
-	// pay runs an effect during which the given number of claims end.
+	// pay runs an effect. While the effect is running, pay ends the agent's claim the given number
+	// of times.
 	pay := func(id string, claims int, outcome error) ([]byte, error) {
 		own := claim()
 		defer func() { _ = own.Release(t.Context()) }()
@@ -147,9 +149,9 @@ func TestEffects_LateOutcome(t *testing.T) {
 			if claims == 0 {
 				t.Errorf("%s is paid again", id)
 			}
-			_ = own.Release(t.Context()) //nolint:contextcheck // the test ends the claim, not the effect
+			_ = own.Release(t.Context()) //nolint:contextcheck // releasing the claim is independent of the effect's context
 			for range claims - 1 {
-				_ = claim().Release(t.Context()) //nolint:contextcheck // as above
+				_ = claim().Release(t.Context()) //nolint:contextcheck // releasing the claim is independent of the effect's context
 			}
 			return []byte("receipt"), outcome
 		}, client.WithFence(own.Fence().Token))

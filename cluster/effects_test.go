@@ -123,10 +123,10 @@ func TestEffects_KilledBetweenCallAndSave(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	_ = first.Close() // killed: the claim is not released, nothing is recorded
+	_ = first.Close() // simulate a kill: the claim is not released, and no outcome is recorded
 
-	// End the claim explicitly. A TTL that is short enough to wait for could also expire early,
-	// while a busy machine starves the first owner.
+	// End the claim explicitly instead of waiting for it to expire. With a short TTL, the claim
+	// could expire too early on a busy machine.
 	if err := second.Agent("buyer").Unclaim(t.Context(), "its process is dead"); err != nil {
 		t.Fatal(err)
 	}
@@ -170,12 +170,14 @@ func TestEffects_KilledBetweenCallAndSave(t *testing.T) {
 	bank.expect(t, "resolved", 3, 2)
 }
 
-// goBack takes an agent from version 9 back to version 7, and returns the agent to continue with.
+// goBack is one way to roll an agent back from version 9 to version 7. It returns the handle that
+// the test uses afterwards.
 type goBack func(t *testing.T, c *client.Client, a *client.Agent) *client.Agent
 
-// Claim: if an agent pays at version 9, returns to version 7 and runs again, the server sees no
-// second request and the agent gets the receipt. The same holds for a cut made at version 7, for a
-// fork of that version, and for a fork whose source was deleted since.
+// Claim: an effect does not run again after a rollback. An agent pays at version 9, is rolled back
+// to version 7, and repeats its steps. The payment server sees no second request, and the agent
+// gets the recorded result. The test rolls back directly, to a cut, by a fork, and by a fork whose
+// source was then deleted.
 func TestEffects_PaidOnceAcrossEveryKindOfRollback(t *testing.T) {
 	testutil.Long(t)
 	t.Parallel()
@@ -194,7 +196,7 @@ func TestEffects_PaidOnceAcrossEveryKindOfRollback(t *testing.T) {
 			if _, err := c.RollbackTo(t.Context(), a.ID().Name); err != nil {
 				t.Fatal(err)
 			}
-			back := c.Agent(a.ID().Name) // the old handle keeps its position
+			back := c.Agent(a.ID().Name) // use a new handle, because the old handle still refers to the newer version
 			return back
 		},
 		"fork": func(t *testing.T, c *client.Client, a *client.Agent) *client.Agent {
@@ -265,7 +267,8 @@ func TestEffects_PaidOnceAcrossEveryKindOfRollback(t *testing.T) {
 	}
 }
 
-// pay runs the effect and saves its result, in one entry or in two.
+// pay runs the payment effect and saves its result. If together is set, one log entry records both
+// the effect's end and the save.
 func pay(t *testing.T, a *client.Agent, bank *bank, together bool) {
 	t.Helper()
 	if !together {
@@ -316,7 +319,7 @@ func TestEffects_LeaderKilled(t *testing.T) {
 			result, err := a.Effect(context.Background(), id, hawser.OnUnknownAsk, func(ctx context.Context, key string) ([]byte, error) {
 				result, err := bank.charge(ctx, key)
 				if i%20 == 10 {
-					killed <- struct{}{} // before the end of the effect is recorded
+					killed <- struct{}{} // kill the leader before the end of the effect is recorded
 				}
 				return result, err
 			})
@@ -328,7 +331,7 @@ func TestEffects_LeaderKilled(t *testing.T) {
 				return
 			}
 			if i%20 == 15 {
-				killed <- struct{}{} // before the next effect begins
+				killed <- struct{}{} // kill the leader before the next effect begins
 			}
 		}
 		done <- nil
@@ -396,7 +399,7 @@ func TestEffects_BadInput(t *testing.T) {
 		t.Fatal(err)
 	}
 	old := own.Fence().Token
-	if _, err := own.Effect(t.Context(), "first", hawser.OnUnknownAsk, nothing); err != nil { // before any version
+	if _, err := own.Effect(t.Context(), "first", hawser.OnUnknownAsk, nothing); err != nil { // an effect may run before the agent has any version
 		t.Fatal(err)
 	}
 	if err := own.Release(t.Context()); err != nil {
@@ -450,9 +453,10 @@ func TestEffects_BadInput(t *testing.T) {
 	}
 }
 
-// Claim: with the helper, an error leaves the effect open, and an error known to have changed
-// nothing records it as failed. Concurrent calls of one client run the effect once. A save in parts
-// carries effect ends and fences like any other save.
+// Claim: if the function passed to Effect returns an error, the effect stays open. If the error is
+// marked as having changed nothing, the effect is recorded as failed. Concurrent calls from one
+// client run the effect only once. A multi-part save records finished effects and checks fences
+// like any other save.
 func TestEffects_Helper(t *testing.T) {
 	t.Parallel()
 	c := hawsertest.StartCluster(t, 1).Client()

@@ -39,7 +39,7 @@ func inClear(t *testing.T, dir string) (found []string) {
 		}
 		b, err := os.ReadFile(path)
 		if errors.Is(err, fs.ErrNotExist) {
-			return nil // a running node removes files
+			return nil // a running node may remove a file during the walk
 		}
 		if bytes.Contains(b, []byte(planted)) {
 			found = append(found, path)
@@ -86,7 +86,7 @@ func TestEncryption_SwitchedOnAndChangedInUse(t *testing.T) {
 			}
 			return nil
 		})
-		large := append([]byte(planted), noise(300<<10)...) // its first parts go to a blob file
+		large := append([]byte(planted), noise(300<<10)...) // the state is large enough to be stored in a blob file
 		if _, err := c.Client().Agent("large").Save(t.Context(), large); err != nil {
 			t.Fatal(err)
 		}
@@ -132,8 +132,9 @@ func TestEncryption_SwitchedOnAndChangedInUse(t *testing.T) {
 	})
 }
 
-// Claim: a node with a missing or wrong key stops at once and names the key that it needs, and so
-// does the configuration check. The directory is unchanged.
+// Claim: a node with a missing or wrong encryption key refuses to start, and its error names the
+// key that it needs. The configuration check reports the same error. The data directory is not
+// modified.
 func TestEncryption_NeedsItsKey(t *testing.T) {
 	t.Parallel()
 	right, wrong := filepath.Join(t.TempDir(), "right"), filepath.Join(t.TempDir(), "wrong")

@@ -63,7 +63,7 @@ func (n *Node) probeView(r *http.Request) probeView {
 	authorized := n.guard.Enforced() && n.mayReadAll(r)
 	view := n.cfg.probeView(n.dir.Node().State().ClusterID, r.TLS != nil && authorized)
 	if _, isKnown := auth.KnownHost(r.Host, append([]string{n.cfg.AdvertiseHost}, n.cfg.HTTPHosts...)); !isKnown && !authorized {
-		return min(view, probeBrief) // the request may come from a web page, through DNS rebinding
+		return min(view, probeBrief) // an unknown host name may indicate a DNS rebinding attack from a web page
 	}
 	return view
 }

@@ -41,9 +41,9 @@ func TestConfig_IsExposed(t *testing.T) {
 	}
 }
 
-// Claim: outside loopback, unauthenticated callers see only as much of probes and metrics as
-// --open-probes and --insecure allow. In clusters created by earlier versions they see as much as
-// before.
+// Claim: on an address other than loopback, --open-probes and --insecure determine how much of the
+// probes and metrics an unauthenticated caller sees. Clusters created by earlier versions keep
+// their earlier behavior.
 func TestConfig_ProbeView(t *testing.T) {
 	none, before, safe := datadir.ClusterID{}, datadir.ClusterID{1, 15: 1}, datadir.ClusterID{1, 8: 0x80}
 	const outside, inside = "10.0.0.1:7480", "127.0.0.1:7480"

@@ -78,7 +78,7 @@ func TestAccess_TransactionsOfOthersAreLikeNone(t *testing.T) {
 		for i := range methods.Len() {
 			m := methods.Get(i)
 			field := m.Input().Fields().ByName("id")
-			if field == nil || m.IsStreamingServer() { // a caller that begins a transaction does learn that its ID is taken
+			if field == nil || m.IsStreamingServer() { // skip streams: beginning a transaction necessarily reveals that its ID is taken
 				continue
 			}
 			tried++

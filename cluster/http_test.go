@@ -55,9 +55,10 @@ func overHTTP(t *testing.T, c *hawsertest.Cluster, request, host, token, body st
 	}
 }
 
-// Claim: neither unauthenticated callers nor one reader can block the HTTP port, and every route
-// that waits counts as a stream. Method: a node with a limit of 16 connections, more silent
-// connections than that, and all the streams that a reader may open.
+// Claim: neither unauthenticated callers nor a single authenticated reader can block the HTTP port.
+// Every long-polling route counts against the limit on streams. Method: limit a node to 16
+// connections, open more idle connections than that, and then open as many streams as one reader is
+// allowed.
 func TestHTTP_NoCallerBlocksThePort(t *testing.T) {
 	c := hawsertest.StartCluster(t, 1, simtest.Alone, hawsertest.WithConfig(func(cfg *cluster.Config) { cfg.Tuning.HTTPConnections = 16 }))
 	withAPI(t, c)
@@ -75,7 +76,7 @@ func TestHTTP_NoCallerBlocksThePort(t *testing.T) {
 	for range 10 {
 		expect(http.StatusOK, "GET /v1/events", greedy, "")
 	}
-	for _, r := range gateway.Routes() { // the limit of streams comes before any other check
+	for _, r := range gateway.Routes() { // the stream limit is checked first, so the requests need not be valid
 		request := r.Method + " " + strings.NewReplacer("{name...}", "a", "{id}", "a").Replace(r.Path)
 		expect(http.StatusTooManyRequests, request+"?wait_ms=60000", greedy, "")
 	}
@@ -126,8 +127,8 @@ func TestHTTP_UnknownHostsSeeNoAgents(t *testing.T) {
 	}
 }
 
-// Claim: a grant without a namespace does not give a role for the whole cluster, unless that role
-// exists only for the whole cluster.
+// Claim: a grant request that omits the namespace does not accidentally grant a role for the whole
+// cluster. The exception is a role that exists only cluster-wide.
 func TestHTTP_GrantNamesItsNamespace(t *testing.T) {
 	c := hawsertest.StartCluster(t, 1, simtest.Alone)
 	withAPI(t, c)

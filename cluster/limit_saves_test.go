@@ -14,9 +14,9 @@ import (
 	"github.com/hawserdb/hawser/internal/testutil/simtest"
 )
 
-// Claim: the limit on saves holds across the cluster, for small and large states, whichever nodes
-// an agent calls. The client retries a refused save, and the other agents of the group do not wait.
-// Method: virtual time.
+// Claim: the per-agent limit on saves applies across the whole cluster, to small and large states,
+// no matter which nodes the agent calls. The client retries a refused save. Other agents under the
+// same limit are not slowed down. The test uses virtual time.
 func TestLimits_SlowOnlyTheAgentInALoop(t *testing.T) {
 	simtest.Run(t, func(t *testing.T) {
 		c := simtest.StartCluster(t, 3)

@@ -113,10 +113,10 @@ func (n *Node) markStarted() error {
 	return datadir.MarkStarted(store)
 }
 
-// onSuperseded is called when another node, identified by the argument, reports that a recovered
-// cluster has replaced this node's cluster. This node then halts, before it can form a majority of
-// the old cluster with other returning nodes. If this node knows a leader, the old cluster still
-// has a working majority, so the node keeps running and leaves the decision to an operator.
+// onSuperseded handles a report from another node that a recovered cluster has replaced this node's
+// cluster. This node halts, so that it cannot form a quorum with other nodes of the old cluster.
+// There is one exception: if this node knows a leader, the old cluster still has a quorum. The node
+// then keeps running and leaves the decision to an operator.
 func (n *Node) onSuperseded(by peer.Identity) {
 	if n.built.Load() && n.replica.Leader() != "" {
 		return

@@ -33,8 +33,8 @@ var (
 	pipelineWorker    = flag.String("pipeline.worker", "", "what this process is: FROM,TO,ENDPOINT...; empty for the test")
 )
 
-// Claim: messages wait in order, arrive with the restore, and are removed by the save that consumes
-// them. That save sends other messages atomically and exactly once.
+// Claim: messages are queued in order, and Restore returns them. The save that consumes messages
+// removes them. The same save sends its outgoing messages atomically and exactly once.
 func TestMessages_MoveWithASave(t *testing.T) {
 	testutil.Medium(t)
 	simtest.Run(t, func(t *testing.T) {
@@ -179,7 +179,7 @@ func TestMessages_BadInput(t *testing.T) {
 		if in := collectMessages(t, a); len(in) != 1 || a.Head() != 1 {
 			t.Errorf("%d messages, head %d", len(in), a.Head())
 		}
-		// The largest allowed combination fits into one entry.
+		// A save with the largest allowed state and messages still fits into one log entry.
 		state := make([]byte, 127<<10)
 		for i := range state {
 			state[i] = byte(rand.Uint32())
@@ -224,8 +224,8 @@ func TestMessages_FullInbox(t *testing.T) {
 		if n := len(collectMessages(t, a)); n != full {
 			t.Errorf("listed %d of %d", n, full)
 		}
-		// The space that a save frees by consuming is available for the messages that it sends to
-		// its own agent.
+		// A save that consumes a message from a full inbox may use the freed space to send a
+		// message to the same inbox.
 		if _, err := a.Save(t.Context(), []byte("kept"), client.Consume(1), client.Emit("a", make([]byte, hawser.MaxMessage))); err != nil {
 			t.Fatal(err)
 		}
@@ -326,8 +326,8 @@ type worker struct {
 	rng       *rand.Rand
 }
 
-// live runs instances until ctx ends. Each is interrupted at a random moment, by the end of its
-// context or process, or by losing its claim.
+// live runs one instance of the agent after another until ctx ends. Each instance is interrupted at
+// a random time: its context is canceled, its process is killed, or it loses its claim.
 func (w *worker) live(ctx context.Context) {
 	instance := w.instance
 	if *pipelineProcesses {
@@ -372,7 +372,7 @@ func (w *worker) instance(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	defer func() { _ = c.Close() }() // the lease must expire, unless the claim was released
+	defer func() { _ = c.Close() }() // Close does not release the claim, so the next owner may have to wait for the lease to expire
 	own, err := c.Agent(w.from).Claim(ctx, client.TTL(time.Second))
 	if err != nil {
 		return err

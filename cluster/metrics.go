@@ -154,8 +154,8 @@ func instancesOf(state hawser.HealthState) func(*Node) float64 {
 	return func(n *Node) float64 { return float64(n.health.Counts()[state]) }
 }
 
-// fromMember wraps a reader of components that exist only on a member. The result returns 0 until
-// the node has joined a cluster.
+// fromMember wraps read, which uses components that exist only after the node has joined a cluster.
+// The wrapper returns 0 until then.
 func fromMember(read func(*Node) float64) func(*Node) float64 {
 	return func(n *Node) float64 {
 		if !n.hasJoined() {
@@ -214,8 +214,8 @@ func (m *callMetrics) observe(method string, code hawser.Code, took time.Duratio
 type gatherers struct {
 	// metrics uses names that follow the Prometheus conventions.
 	metrics prometheus.Gatherer
-	// old has the same values as metrics. It exports them under the unconventional names of earlier
-	// versions, in addition to or instead of the current names.
+	// old gathers the same values as the field metrics, but includes the metric names that earlier
+	// versions used. Some of those names replace the current ones.
 	old prometheus.Gatherer
 }
 

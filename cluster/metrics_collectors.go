@@ -95,7 +95,7 @@ func (alertMetrics) Describe(descs chan<- *prometheus.Desc) {
 func (m alertMetrics) Collect(metrics chan<- prometheus.Metric) {
 	view, err := m.machine.View()
 	if err != nil {
-		return // a failing engine halts the node itself
+		return // a storage engine failure halts the node, so it needs no handling here
 	}
 	level := max(view.State.Level, table.Level3)
 	counts, err := alert.Count(view.Tx())
@@ -105,7 +105,7 @@ func (m alertMetrics) Collect(metrics chan<- prometheus.Metric) {
 	for _, v := range alertValues {
 		byName := map[string]uint64{}
 		for kind, n := range v.read(counts) {
-			if kind != 0 && alert.Kind(kind).Level() <= level { // omit the kinds that this feature level does not check, rather than report 0
+			if kind != 0 && alert.Kind(kind).Level() <= level { // omit alert kinds that the cluster's feature level does not support, instead of reporting 0
 				byName[alert.Kind(kind).String()] += n
 			}
 		}

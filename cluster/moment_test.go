@@ -33,8 +33,9 @@ func happened(t *testing.T, c *client.Client) (moments []client.Moment, text str
 	return moments, text, nil
 }
 
-// Claim: the history includes what a node saw before its cluster was bootstrapped. Method: the
-// first node stays alone until it has tried to record its start.
+// Claim: the cluster history includes events that a node observed before the cluster was
+// bootstrapped. Method: run the first node alone until it has tried, and failed, to record its own
+// start.
 func TestHistory_BeforeBootstrap(t *testing.T) {
 	simtest.Run(t, func(t *testing.T) {
 		var log written
@@ -60,9 +61,9 @@ func TestHistory_BeforeBootstrap(t *testing.T) {
 	})
 }
 
-// Claim: after a leader is killed, any node reports the new leader and the reason, which node
-// returned, and which agent lost its owner. Callers see all node events, but only the agents that
-// they may read.
+// Claim: after the leader is killed, the cluster history at any node shows the new leader with the
+// reason for the election, the node that came back, and the agent that lost its owner. A caller
+// sees all events about nodes, but only the events of agents that it may read.
 func TestHistory_AfterAKilledLeader(t *testing.T) {
 	testutil.Medium(t)
 	simtest.Run(t, func(t *testing.T) {

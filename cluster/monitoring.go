@@ -22,7 +22,8 @@ import (
 // responsive.
 const maxResponseAge = 5 * time.Second
 
-// snapshot collects the input of the rules for conditions.
+// snapshot collects the node state from which package monitor detects conditions, such as a slow
+// disk.
 func (n *Node) snapshot() *monitor.Snapshot {
 	conns := n.connections.Stats()
 	s := &monitor.Snapshot{
@@ -88,13 +89,13 @@ func (n *Node) followers() []monitor.Member {
 	return others
 }
 
-// checkConditions evaluates the rules for conditions and updates the board.
+// checkConditions checks for conditions, such as a slow disk, and records the results in n.board.
 func (n *Node) checkConditions() { monitor.Evaluate(n.board, n.snapshot()) }
 
 // Conditions returns the conditions that a node checks for, with advice on each.
 func Conditions() []condition.Kind { return monitor.Conditions() }
 
-// openTrend opens the recorder of the last day's figures.
+// openTrend opens the recorder that keeps the last 24 hours of data for the console's charts.
 func (n *Node) openTrend() *monitor.Recorder {
 	return monitor.Open(monitor.Config{FS: n.dir.FS(), Path: filepath.Join(n.dir.Path(), "trend"), Disk: n.diskUse, Logger: n.componentLog("trend")})
 }

@@ -26,7 +26,7 @@ type slowLink struct {
 	rate atomic.Int64
 }
 
-// serve carries the bytes to and from the node at addr until the test ends.
+// serve proxies connections from the address outside to the node at addr, until the test ends.
 func (n *slowLink) serve(t *testing.T, outside, addr string) {
 	t.Helper()
 	l, err := net.Listen("tcp", outside)
@@ -98,7 +98,7 @@ func TestCluster_FetchesItsStateOverNarrowLinks(t *testing.T) {
 	noise := rand.NewChaCha8([32]byte{2})
 	save := func(agent string, size int) error {
 		state := make([]byte, size)
-		_, _ = noise.Read(state) // not compressible
+		_, _ = noise.Read(state) // random data does not compress
 		_, err := c.Client().Agent(agent).Save(t.Context(), state, client.Overwrite())
 		return err
 	}

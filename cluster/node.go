@@ -64,9 +64,8 @@ type Node struct {
 	keys       *encryption.Keys
 	encryption *encrypter
 	disks      *diskMonitor
-	lastSpace  atomic.Value // holds a space
-	// storageFull caches the result of the last disk check. The cache is useful because every save
-	// reads it, and disk reports arrive only once per second.
+	lastSpace  atomic.Value // the latest disk space measurement, of type space
+	// storageFull caches the result of the last disk check, because every save needs it.
 	storageFull atomic.Bool
 
 	// Ports and servers.
@@ -93,8 +92,8 @@ type Node struct {
 	// auditLog collects the audit records of refused calls and reads.
 	auditLog *audit.Collector
 
-	// Replication and membership. These components run from the start, so that Raft can answer as
-	// soon as the node has promised to bootstrap a cluster.
+	// The following components handle replication and membership. They start before the node has
+	// joined a cluster, because Raft must respond during a bootstrap.
 
 	replica      *replica
 	clock        *propose.Clock
@@ -112,7 +111,7 @@ type Node struct {
 	// clientAddrs maps the IDs of other nodes to their client addresses.
 	clientAddrs sync.Map
 
-	// Observers of applied entries. They receive entries from the start, but scrubber and digests
+	// The following components observe applied log entries from startup on. scrubber and digests
 	// begin their background work only when the node has joined a cluster.
 
 	leases   *lease.Manager
@@ -127,8 +126,8 @@ type Node struct {
 	alerts  alert.Finder
 	webhook alert.Sender
 
-	// Components of a member. They are set before joined is closed. Except for pool, other
-	// goroutines must not read them until then.
+	// The following components exist only once the node has joined a cluster. Other goroutines must
+	// not read them, except for pool, until the channel joined is closed.
 
 	// pool is nil until the node has joined a cluster.
 	pool       atomic.Pointer[gossip.Pool]
@@ -189,7 +188,7 @@ func (n *Node) unavailableReason() string {
 	return "this node does not belong to a cluster yet: " + why
 }
 
-// hasJoined reports whether the node belongs to a cluster and has started the components of a member.
+// hasJoined reports whether the node belongs to a cluster and has finished starting its components.
 func (n *Node) hasJoined() bool {
 	select {
 	case <-n.joined:

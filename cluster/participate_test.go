@@ -73,11 +73,15 @@ func (p *page) count(text string) int {
 	return n
 }
 
-// Claim: Prepare is retried until the deadline after any error except a no vote, with the new head
-// if the head has moved. Prepared work is undone before a no vote. Commit is retried until it
-// succeeds. A vote that is refused because disks are full is retried. Failures appear in the
-// client's log at a decreasing rate. Method: a script for each transaction, and one refusal from an
-// interceptor.
+// Claim: a participant's callbacks are retried as follows.
+//
+//   - Prepare is retried until the deadline after any error except a no vote. If the agent's head
+//     has changed, the retry gets the new head.
+//   - Prepared work is undone before a no vote.
+//   - Commit is retried until it succeeds.
+//   - A vote that is refused because the disks are full is retried.
+//
+// Repeated failures are logged at a decreasing rate.
 func TestParticipate_TriesUntilTheDeadline(t *testing.T) {
 	t.Parallel()
 	cluster := hawsertest.StartCluster(t, 1)
@@ -168,7 +172,7 @@ func TestParticipate_TriesUntilTheDeadline(t *testing.T) {
 	if got := calls.of("never"); !strings.HasPrefix(got, "prepare on 7, prepare on 7, prepare on 7") || strings.Contains(got, "commit") {
 		t.Errorf("never: %s", got)
 	}
-	for text, want := range map[string]int{"no connection for errors": 2, "the ledger is closed": 3} { // the warnings logged for 3 and for 5 failures
+	for text, want := range map[string]int{"no connection for errors": 2, "the ledger is closed": 3} { // 3 failures log 2 warnings, and 5 failures log 3
 		if got := log.count(text); got != want {
 			t.Errorf("%d warnings of %q, want %d", got, text, want)
 		}

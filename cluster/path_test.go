@@ -142,9 +142,9 @@ func TestPath_OpenStreamFollowsTokensAndRules(t *testing.T) {
 	})
 }
 
-// Claim: rate limits count each call once. The multiplexing stream counts neither as a call nor as
-// a stream. A restore that turns out too large for that stream is counted when the client retries
-// it as a separate call.
+// Claim: rate limits count each call once. The stream that multiplexes calls is not counted itself.
+// If a restore is too large to be multiplexed, the client retries it as a separate call, and only
+// that retry is counted.
 func TestPath_LimitsCountACallOnce(t *testing.T) {
 	c := hawsertest.StartCluster(t, 1, simtest.Alone)
 	admin := as(t, c, 0, guarded(t, c))

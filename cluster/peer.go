@@ -78,8 +78,9 @@ func (n *Node) newPeerServer() *grpc.Server {
 // peerMethodPrefix starts the full name of every method of the Peer service.
 var peerMethodPrefix = "/" + peerpb.Peer_ServiceDesc.ServiceName + "/"
 
-// authorizePeer returns an error if the calling node may not call method now. A Peer method that is
-// not listed here is for members only, which includes nodes that were added a moment ago.
+// authorizePeer returns an error if the calling node may not call method now. By default only
+// members may call a Peer method, including members that were just added. The function lists the
+// exceptions.
 func (n *Node) authorizePeer(ctx context.Context, method string) error {
 	if !strings.HasPrefix(method, peerMethodPrefix) {
 		return nil // a forwarded client call, which the service's interceptor checks

@@ -53,7 +53,7 @@ func (c Config) Check(ctx context.Context) []error {
 			add(c.checkEncryption(ctx, state))
 		}
 	}
-	if c.SecretFile != "" || canOpen && c.isStandalone() { // otherwise the missing secret or the bad directory is already reported
+	if c.SecretFile != "" || canOpen && c.isStandalone() { // in the other cases, an earlier check has already reported the missing secret or the bad directory
 		add(c.checkSecret())
 	}
 	if c.TLSCert != "" && c.TLSKey != "" {
@@ -146,7 +146,7 @@ func (c Config) checkPorts(ctx context.Context) (errs []error) {
 		{"gossip", "--gossip-addr", c.GossipAddr},
 		{"http", "--http-addr", c.HTTPAddr},
 	}
-	ports = slices.DeleteFunc(ports, func(p port) bool { return checkAddr(p.addr, true) != nil }) // Validate reports these
+	ports = slices.DeleteFunc(ports, func(p port) bool { return checkAddr(p.addr, true) != nil }) // Validate reports the invalid addresses
 	for i, p := range ports {
 		if j := slices.IndexFunc(ports[:i], func(q port) bool { return overlap(p.addr, q.addr) }); j >= 0 {
 			errs = append(errs, fmt.Errorf("%s address %s: uses the same port as the %s address; choose another with %s", p.what, p.addr, ports[j].what, p.flag))

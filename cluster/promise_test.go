@@ -12,9 +12,10 @@ import (
 	"github.com/hawserdb/hawser/internal/testutil/simtest"
 )
 
-// Two of three nodes have promised to take part in a bootstrap, but its coordinator lost its disk
-// before finishing. When the coordinator is reinstalled, the two nodes replace their old promise,
-// which stops and restarts Raft. The three nodes then bootstrap exactly one cluster.
+// A bootstrap recovers from the loss of its coordinator. Two of three nodes have promised to join
+// the coordinator's cluster when the coordinator loses its disk. After the coordinator is
+// reinstalled, the two nodes make a new promise, which restarts Raft. The three nodes then
+// bootstrap exactly one cluster.
 func TestCluster_BootstrapsOverAnOldPromise(t *testing.T) {
 	testutil.Medium(t)
 	simtest.Run(t, func(t *testing.T) {

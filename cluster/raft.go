@@ -27,7 +27,8 @@ type replica struct {
 	// startMu is held while Raft is being started. It is taken before mu.
 	startMu sync.Mutex
 	mu      sync.RWMutex
-	// raft is nil while Raft is stopped. hadState then holds the last result of HasState.
+	// raft is nil while Raft is stopped. During that time, HasState returns hadState, the value
+	// saved when Raft stopped.
 	raft     *consensus.Replica
 	hadState bool
 	// shutDown is true once Raft must not be restarted.

@@ -115,8 +115,8 @@ func (n *Node) setReady(ready bool) {
 }
 
 // Ready returns nil if the node can serve calls: it belongs to a cluster, knows the leader and has
-// caught up with it. Otherwise the error describes what is missing. Each call performs one
-// linearizable wait.
+// caught up with it. Otherwise the error describes what is missing. Each call costs as much as one
+// linearizable read.
 func (n *Node) Ready(ctx context.Context) error {
 	if err := n.healthy(ctx); err != nil {
 		return err

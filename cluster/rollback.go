@@ -36,8 +36,9 @@ import (
 const (
 	// progressInterval is the interval at which the node records the progress of the other members.
 	progressInterval = time.Second
-	// rollbackCheckTimeout limits how long the node refuses a member that can reach it but cannot
-	// be called back for the rollback check.
+	// rollbackCheckTimeout applies when a member connects to this node, but this node cannot call
+	// that member for the rollback check. The node refuses the member's connections for at most
+	// this long.
 	rollbackCheckTimeout = 5 * time.Second
 )
 
@@ -85,8 +86,9 @@ func (r *discovery) passesRollbackCheck(member string) bool {
 	return known && time.Since(since) > rollbackCheckTimeout && r.node.Err() == nil
 }
 
-// checkRollback asks member for its record of this node's progress. It returns nil if the record is
-// not ahead of this node's log. After one success, it does not ask that member again.
+// checkRollback detects whether this node has lost log entries that it once acknowledged. It asks
+// member for the last index that member recorded for this node, and returns nil if this node's log
+// is not behind that index. After one success, it does not ask that member again.
 func (r *discovery) checkRollback(ctx context.Context, member string) error {
 	r.mu.Lock()
 	recalled := r.checked[member]

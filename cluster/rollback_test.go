@@ -83,9 +83,9 @@ func saveStates(t *testing.T, c *hawsertest.Cluster, agent string, n int) {
 	}
 }
 
-// A node that starts from an old copy of its data directory is refused by the members that know
-// which entries it had acknowledged, even if those members have restarted since. The node halts
-// permanently, and the other nodes continue.
+// If a node starts from an old copy of its data directory, the other members detect that it has
+// lost acknowledged entries, even if they have restarted since. The node halts permanently, and the
+// other nodes continue.
 func TestNode_OldCopyIsRefused(t *testing.T) {
 	testutil.Medium(t)
 	simtest.Run(t, func(t *testing.T) {
@@ -125,9 +125,9 @@ func TestNode_OldCopyIsRefused(t *testing.T) {
 	})
 }
 
-// If no remaining member knows of the lost saves, the cluster continues without those saves. The
-// node that still has the saves halts when it returns. Its directory is unchanged, and the saved
-// states can be read from that directory.
+// If a quorum loses acknowledged saves and no running member notices, the cluster continues without
+// those saves. When the one node that still has the saves returns, it halts. Its directory is
+// unchanged, so the saved states can be recovered from it.
 func TestNode_KeepsWhatTheClusterLost(t *testing.T) {
 	testutil.Medium(t)
 	simtest.Run(t, func(t *testing.T) {
@@ -145,8 +145,8 @@ func TestNode_KeepsWhatTheClusterLost(t *testing.T) {
 		c.StartNode(2)
 		c.AwaitReady(1)
 		c.AwaitReady(2)
-		// The history with the older term loses. On a busy machine the lost history may have seen
-		// many elections.
+		// Of two conflicting histories, the node with the older term halts. On a busy machine the
+		// lost history may have a high term, so wait until the cluster's term is higher.
 		_, lostTerm := consensus.ReadCommitIndex(disk.OS, c.Config(0).DataDir)
 		c.Eventually("the cluster is in a newer term than the lost saves", func() error {
 			status, err := c.Client().Cluster().Status(t.Context())
@@ -161,7 +161,7 @@ func TestNode_KeepsWhatTheClusterLost(t *testing.T) {
 		c.StartNode(0)
 		wantStop(t, c, 0, halt.Contradicted)
 
-		for range 2 { // the second round shows that the first one changed nothing
+		for range 2 { // the second iteration shows that the first did not modify the directory
 			node, err := recovery.Open(t.Context(), disk.OS, c.Config(0).DataDir, t.TempDir(), nil, nil)
 			if err != nil {
 				t.Fatal(err)

@@ -83,7 +83,7 @@ func TestSaveAll_AllOrNone(t *testing.T) {
 	})
 }
 
-// Claim: invalid requests are refused, and retries are distinguished from other requests.
+// Claim: SaveAll refuses invalid requests, and distinguishes a retry from a different request.
 func TestSaveAll_BadInputAndRepeats(t *testing.T) {
 	t.Parallel()
 	c := hawsertest.Start(t)
@@ -148,8 +148,8 @@ func TestSaveAll_BadInputAndRepeats(t *testing.T) {
 	}
 }
 
-// Claim: fresh handles save many agents unconditionally, however many versions those agents have.
-// Each handle needs its own request ID for that.
+// Claim: SaveAll can overwrite many agents through new handles that have never read those agents,
+// however many versions the agents have. This requires a separate request ID for each handle.
 func TestSaveAll_OverwritesWhatItHasNotSeen(t *testing.T) {
 	c := hawsertest.Start(t)
 	saves := func() (saves []client.Saving) {

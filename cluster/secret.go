@@ -30,7 +30,7 @@ type secret struct {
 	current   atomic.Pointer[peer.Secret]
 	// gossipUpdated is true if gossip has the keys derived from current. Only reload uses it.
 	gossipUpdated bool
-	// ignored holds the string that ignoredReason returns.
+	// ignored holds a string: the reason why the last reload did not apply the file, or "".
 	ignored atomic.Value
 }
 
@@ -87,9 +87,9 @@ func (s *secret) ignoredReason() string {
 	return why
 }
 
-// load applies the secret file if it has changed. It announces the new secrets to the other members
-// before connections close and gossip drops a key, so that the members know which secrets this node
-// accepts.
+// load applies the secret file if it has changed. It first lets the other members know which
+// secrets this node now accepts. Only then does it close outdated connections and remove the old
+// gossip key.
 func (s *secret) load(ctx context.Context) (changed bool, err error) {
 	now := s.current.Load()
 	if isPipe(s.path) {
@@ -165,10 +165,9 @@ func (n *Node) announceSecret(ctx context.Context) {
 	})
 }
 
-// maySwitchSecret reports whether the node may switch to the secrets in read, although they share
-// no secret with its current ones. The switch is allowed if another member accepts one of the new
-// secrets, which shows that the file is not a mistake. It is also allowed if there is no other
-// member.
+// maySwitchSecret reports whether the node may replace all its current secrets with the newly read
+// secrets. It may do so if another member accepts one of the new secrets, which shows that the file
+// is not a mistake. It may also do so if there is no other member.
 func (n *Node) maySwitchSecret(ctx context.Context, read peer.Secret) bool {
 	others, port := n.otherMemberIDs(), n.port
 	accepts := async.PollAll(ctx, announceTimeout, others, func(ctx context.Context, id string) (bool, error) {

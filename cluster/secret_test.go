@@ -17,10 +17,10 @@ import (
 	"github.com/hawserdb/hawser/internal/testutil/simtest"
 )
 
-// Claim: the secret of a running cluster can be rotated node by node, wherever the leader is in
-// that order, and the cluster keeps working. Midway, when one node has only the next secret,
-// restarted nodes also find each other through gossip. A file with an unrelated secret changes
-// nothing.
+// Claim: the secret of a running cluster can be rotated node by node without an outage, whether the
+// leader is updated first or last. In the middle of the rotation, when one node has only the new
+// secret, restarted nodes still find each other through gossip. A node ignores a file with an
+// unrelated secret.
 func TestNode_ChangesTheSecret(t *testing.T) {
 	testutil.Medium(t)
 	for place := range 3 {

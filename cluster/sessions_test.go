@@ -34,7 +34,7 @@ func TestSessions_AnAdministratorEndsThem(t *testing.T) {
 		saveEach(t, admin, "a")
 		open := func(by *client.Client, session hawser.SessionID) {
 			err := by.OpenSession(ctx, session)
-			for attempt := 0; err != nil && attempt < 10; attempt++ { // a starved cluster may lose its leader
+			for attempt := 0; err != nil && attempt < 10; attempt++ { // on an overloaded machine, the cluster may lose its leader
 				err = by.OpenSession(ctx, session)
 			}
 			if err != nil {
@@ -57,7 +57,7 @@ func TestSessions_AnAdministratorEndsThem(t *testing.T) {
 		if _, err := admin.EndSessions(ctx, ""); !errors.Is(err, hawser.ErrInvalid) {
 			t.Errorf("without an identity: %v", err)
 		}
-		if n, err := admin.EndSessions(ctx, "greedy"); n > 600 || err != nil { // fewer are counted if an attempt is repeated
+		if n, err := admin.EndSessions(ctx, "greedy"); n > 600 || err != nil { // the count is lower if the client retried the call
 			t.Errorf("%d have ended, %v", n, err)
 		}
 		if n, err := admin.EndSessions(ctx, "greedy"); n != 0 || err != nil {

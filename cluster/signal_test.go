@@ -53,9 +53,9 @@ func (c *webhookReceiver) has(want ...string) func() error {
 	}
 }
 
-// Claim: the signal for an agent's question appears in the events, the metrics and the webhook. A
-// webhook receiver that hangs raises a condition, and the next leader posts only the signals that
-// the receiver has not accepted.
+// Claim: when an agent asks a question, the resulting signal appears in the events, the metrics and
+// the webhook. If the webhook receiver hangs, the leader reports a condition. After a leader
+// change, the new leader posts only the signals that the receiver has not accepted yet.
 func TestSignals_SurviveTheLeader(t *testing.T) {
 	simtest.Run(t, func(t *testing.T) {
 		file, receiver := filepath.Join(t.TempDir(), "webhook"), &webhookReceiver{}
@@ -154,8 +154,9 @@ func TestSignals_TokenThatEnds(t *testing.T) {
 	})
 }
 
-// Claim: an owner that waits for a service raises one signal with the reason. The signal outlasts an
-// election without a second event, and ends with the next step.
+// Claim: an agent whose owner waits for an unavailable service raises one signal with the reason.
+// The signal stays open across an election, without a second event. It ends when the agent
+// completes its next step.
 func TestSignals_ServiceWait(t *testing.T) {
 	simtest.Run(t, func(t *testing.T) {
 		c := simtest.StartCluster(t, 3)

@@ -103,7 +103,7 @@ func (h *series) saveTo(ctx context.Context, state hawserv1.StateClient, name st
 				return nil
 			}
 			err = wire.FromStatus(err)
-			late := hawser.CodeOf(err) == hawser.CodeDeadline // slow disk: three logs share it
+			late := hawser.CodeOf(err) == hawser.CodeDeadline // three nodes share one disk, so a save may time out
 			if attempt == 20 || !late && hawser.CodeOf(err).Retry() == hawser.RetryNever {
 				return err
 			}
@@ -124,8 +124,8 @@ func (h *series) saveTo(ctx context.Context, state hawserv1.StateClient, name st
 	return nil
 }
 
-// reference returns the size of a store that only ever held the newest versions of the given number
-// of agents.
+// reference returns the expected size of a store after retention. It measures a store that was
+// given only the newest versions of the given number of agents.
 func (h *series) reference(t *testing.T, agents int) uint64 {
 	t.Helper()
 	m, err := fsm.Open(t.TempDir(), fsm.Options{})
@@ -311,8 +311,9 @@ func saveSpace(t *testing.T, c *hawsertest.Cluster, h *series, agents int) {
 	}
 }
 
-// awaitSpace waits up to two minutes until the due versions are gone and every node's store is
-// below limit times the reference. It returns the measured ratios.
+// awaitSpace waits up to two minutes until retention has removed the expected number of versions
+// (due) and every node's store is smaller than limit times want. It returns the ratio of each
+// store's size to want.
 func awaitSpace(t *testing.T, c *hawsertest.Cluster, due int, want uint64, limit float64) []float64 {
 	t.Helper()
 	ratios := make([]float64, c.Size())

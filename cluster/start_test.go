@@ -63,8 +63,8 @@ func TestOpen_FailureLeavesNothingRunning(t *testing.T) {
 	}
 }
 
-// Engine damage that only a read detects halts the node permanently. It never votes or serves with
-// that directory again.
+// If a read finds damage in the storage engine's files, the node halts and quarantines its
+// directory. The node never votes or serves from that directory again.
 func TestNode_DamagedEngineIsQuarantined(t *testing.T) {
 	testutil.Long(t)
 	c := hawsertest.StartCluster(t, 1)
@@ -101,7 +101,8 @@ func TestNode_DamagedEngineIsQuarantined(t *testing.T) {
 		t.Fatal("the node did not stop itself")
 	}
 	c.Kill(0)
-	// A failed engine stays open under its path until the process ends.
+	// A failed engine keeps its directory locked until the process ends, so move the directory
+	// before restarting.
 	moved := c.Config(0)
 	moved.DataDir = dir + "-moved"
 	if err := os.Rename(dir, moved.DataDir); err != nil {

@@ -56,11 +56,10 @@ func (k *killer) intercept(ctx context.Context, method string, req, reply any, c
 	return status.Error(codes.Unavailable, "the node died before it answered")
 }
 
-// Claim (F41): a transaction is decided exactly once, no matter when its coordinator, the leader,
-// dies. The leader dies before the transaction begins, after each number of votes, or after the
-// last vote, whose response is then lost. No staged state is visible before the decision. Method:
-// once the leader has accepted the chosen number of votes, the remaining votes wait until it is
-// dead.
+// Claim: a transaction is decided exactly once, no matter when the leader, which coordinates it,
+// dies. No staged state is visible before the decision. Method: kill the leader before the
+// transaction begins, after each number of votes, and after the last vote but before its response.
+// The remaining votes wait until the leader is dead.
 func TestTransact_CoordinatorDies(t *testing.T) {
 	testutil.Medium(t)
 	for after := range 4 {

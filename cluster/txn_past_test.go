@@ -15,9 +15,9 @@ import (
 	"github.com/hawserdb/hawser/internal/testutil/simtest"
 )
 
-// Claim: a participant with external work can learn the decision even after the transaction has
-// finished. The participant needs this if its database fails over to an older copy. Another
-// transaction can still reuse the ID.
+// Claim: a participant can look up a transaction's decision even after the transaction has
+// finished. A participant with its own database needs this if that database fails over to an older
+// copy. The transaction's ID can still be reused.
 func TestTxnOf_RemembersFinishedTransactions(t *testing.T) {
 	testutil.Medium(t)
 	simtest.Run(t, func(t *testing.T) {

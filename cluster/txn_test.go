@@ -221,10 +221,9 @@ func TestTransact_ManualLocksUntilDecided(t *testing.T) {
 	}
 }
 
-// Claim: a participant that voted yes is never asked to undo its work just because the decision
-// arrived before the response to its vote. The participant is asked to commit exactly once, and
-// continues from its staged state. Method: responses to votes are withheld until the client gives
-// up on them.
+// Claim: a participant may learn of the commit before it receives the response to its yes vote. It
+// must then commit exactly once, never undo its work, and continue from its staged state. Method:
+// withhold the responses to votes until the client times out.
 func TestTransact_DecisionBeforeTheAnswerToTheVote(t *testing.T) {
 	testutil.Long(t)
 	simtest.Run(t, func(t *testing.T) {
@@ -284,8 +283,8 @@ func TestTransact_DecisionBeforeTheAnswerToTheVote(t *testing.T) {
 	})
 }
 
-// Claim: the outcome of a prepared ID is reported for this generation of the cluster, and is in
-// doubt for another generation.
+// Claim: looking up a prepared transaction returns its outcome if the ID is from the cluster's
+// current generation. For an ID from another generation, the outcome is reported as in doubt.
 func TestTxnOf_KnowsItsGeneration(t *testing.T) {
 	t.Parallel()
 	c := hawsertest.StartCluster(t, 1).Client()
@@ -332,9 +331,9 @@ func waitFor(t *testing.T, what string, ok func() bool) {
 	}
 }
 
-// Claim: the same ID, participants and deadline identify the same transaction from any process,
-// while it runs and after it has ended. Nothing begins after the deadline, and a different deadline
-// means a different transaction.
+// Claim: calls with the same ID, participants and deadline refer to the same transaction, from any
+// process, during and after the transaction. A call with a different deadline refers to a different
+// transaction. No transaction begins after its deadline.
 func TestTransact_JoinedByIDAndDeadline(t *testing.T) {
 	t.Parallel()
 	cluster := hawsertest.StartCluster(t, 1)

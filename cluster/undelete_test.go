@@ -25,7 +25,7 @@ func TestUndelete(t *testing.T) {
 	})
 	ctx := t.Context()
 	a := c.Agent("a")
-	for i := range 70 { // more than the window in which retries are recognized
+	for i := range 70 { // save more versions than the cluster remembers for deduplicating retries
 		if _, err := a.Save(ctx, fmt.Append(nil, "state ", i)); err != nil {
 			t.Fatal(err)
 		}

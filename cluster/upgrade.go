@@ -14,8 +14,9 @@ import (
 // finish-upgrade" is run.
 const HoldUntilFinished = monitor.HoldUntilFinished
 
-// remainingHold returns how much longer this node holds the current feature level. Each node counts
-// from its own start, so that neither a wrong clock nor a new leader ends a hold early.
+// remainingHold returns how much longer this node prevents the cluster from raising its feature
+// level (--hold-upgrade). Each node counts from its own start, so that neither a wrong clock nor a
+// new leader ends a hold early.
 func (n *Node) remainingHold() time.Duration {
 	if n.cfg.HoldUpgrade == HoldUntilFinished {
 		return HoldUntilFinished

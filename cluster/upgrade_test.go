@@ -8,7 +8,7 @@ import (
 	"time"
 )
 
-// Claim: a hold counts from the start of its node, and a manual hold never ends.
+// Claim: an upgrade hold is measured from the node's start, and HoldUntilFinished never expires.
 func TestNode_HoldLeft(t *testing.T) {
 	for hold, want := range map[time.Duration]time.Duration{0: 0, 4 * time.Hour: 0, 8 * time.Hour: 3 * time.Hour, HoldUntilFinished: HoldUntilFinished} {
 		n := &Node{cfg: Config{HoldUpgrade: hold}, started: time.Now().Add(-5 * time.Hour)}

@@ -93,7 +93,7 @@ func TestAccess_ListsShowTheCallersParts(t *testing.T) {
 		var want []string
 		c.Eventually(row.Action+" shows the administrator the agents", func() error {
 			text, err := pages(t, all, row.Method, m, 100)
-			if want = names(text); err == nil && len(want) != 4 && row.Action != "list-findings" { // list-findings has no results here, but pages by agent
+			if want = names(text); err == nil && len(want) != 4 && row.Action != "list-findings" { // list-findings returns nothing in this test, but its page tokens contain agent names
 				err = errors.New(text)
 			}
 			return err

@@ -44,7 +44,7 @@ func TestPool_SetKeys(t *testing.T) {
 	}
 	set(a, first, next)
 	set(b, first, next)
-	useNext.Store(true) // as if a node with only the next key had been seen
+	useNext.Store(true) // simulate contact with a node that has only the new key
 	set(a, next, nil)
 	set(b, next, nil)
 	c := start(t, "c", seeded(a.Address()), func(c *Config) { c.Key = next })

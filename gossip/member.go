@@ -81,7 +81,7 @@ type row struct {
 	Member
 	leaving bool
 	// answers is a ring buffer of the times of recent probe replies. next is the index of the
-	// oldest.
+	// oldest element.
 	answers [probeWindow]time.Time
 	next    int
 }

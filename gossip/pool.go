@@ -33,7 +33,7 @@ type Pool struct {
 	// concurrently. Its holder waits for the network. sem is a channel because virtual time in
 	// tests does not advance while a goroutine is blocked on a mutex.
 	sem chan struct{}
-	// left and closed are set once.
+	// left and closed record that Leave and Close were called.
 	left, closed bool
 }
 
@@ -143,7 +143,8 @@ func (p *Pool) sendUpdate() {
 	if p.left || p.closed { // memberlist would panic, because it forgets a node that left
 		return
 	}
-	// A timeout means that there are no other members. They get the metadata when they join.
+	// Ignore a timeout, which means that there are no other members. New members get the metadata
+	// when they join.
 	_ = p.list.UpdateNode(updateTimeout)
 }
 

@@ -152,7 +152,7 @@ func TestTable_Answered(t *testing.T) {
 		if b, c := answered(); b != 1 || c != 1 {
 			t.Errorf("at first %v and %v, want 1", b, c)
 		}
-		for i := range 30 { // each is probed once in two intervals
+		for i := range 30 { // with two other members, each is probed in every second interval
 			time.Sleep(2 * probeInterval)
 			tab.answered("b")
 			if i%5 < 2 {

@@ -197,7 +197,7 @@ func (t *transport) Shutdown() error {
 	for _, s := range open {
 		_ = s.Close()
 	}
-	_, _ = t.listener.Close(), t.packets.Close() // they only fail when closed already
+	_, _ = t.listener.Close(), t.packets.Close() // Close fails only if the socket is already closed
 	t.running.Wait()
 	return nil
 }

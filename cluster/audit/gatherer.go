@@ -20,9 +20,9 @@ import (
 )
 
 const (
-	// maxFacts is the maximum number of queued facts.
+	// maxFacts is the maximum number of events that are queued for the cluster's history.
 	maxFacts = 256
-	// maxKinds is the maximum number of distinct kinds of denial and read between flushes.
+	// maxKinds is the maximum number of distinct call keys that are counted between two flushes.
 	maxKinds = 64
 	// minFlushInterval and maxFlushInterval bound the time between flushes.
 	minFlushInterval = time.Second

@@ -75,7 +75,7 @@ func TestGatherer_BoundsWhatIsRefused(t *testing.T) {
 
 // Claim: if reads are audited, a restore is recorded whether it succeeds or fails.
 func TestGatherer_NotesARestore(t *testing.T) {
-	g := &Collector{counts: map[callKey]uint64{}} // nothing is sent
+	g := &Collector{counts: map[callKey]uint64{}} // the Collector is not started, so it sends nothing
 	g.reads.Store(true)
 	for _, err := range []error{nil, &hawser.Error{Code: hawser.CodeNotFound}} {
 		g.Ended(t.Context(), hawserv1.State_Restore_FullMethodName, &hawserv1.RestoreRequest{}, err)

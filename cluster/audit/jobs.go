@@ -45,7 +45,7 @@ func ExpireEntries(ctx context.Context, t leader.Term) {
 	async.Every(ctx, expiryInterval, func() {
 		stale, err := isStale(t)
 		if err != nil || !stale {
-			return // an error of the engine stops the node by itself
+			return // a storage engine failure halts the node, so it needs no handling here
 		}
 		for more := true; more && ctx.Err() == nil; {
 			res, err := t.Submit(ctx, &audit.Record{})

@@ -16,8 +16,8 @@ import (
 	"github.com/hawserdb/hawser/fsm/claim"
 )
 
-// Sentence describes a history event for users, with its evidence. members are the IDs of the
-// current nodes, which it uses to distinguish nodes with the same name.
+// Sentence returns a human-readable description of an event in the cluster's history. members holds
+// the IDs of the current nodes, and is used to distinguish nodes with the same name.
 func Sentence(m *audit.Moment, members ...string) string {
 	node := memberIDs(members).name
 	if m.Kind.IsOfAgent() {
@@ -73,7 +73,7 @@ func (r memberIDs) name(id string) string {
 func describeElection(m *audit.Moment, node func(id string) string) string {
 	now, before := node(m.Node), node(m.Other)
 	if now == before && m.Node != m.Other {
-		now, before = m.Node, m.Other // only their IDs distinguish them
+		now, before = m.Node, m.Other // the two nodes have the same name, so show their IDs
 	}
 	switch reason, judged := strings.CutPrefix(m.Reason, "leader "+m.Other+": "); {
 	case m.Other == "":

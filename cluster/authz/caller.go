@@ -50,8 +50,8 @@ func callerOf(ctx context.Context) *caller {
 // inProcess is the network name of in-process connections.
 const inProcess = "bufconn"
 
-// identify authenticates the caller. behalf is set if the remote end may forward calls on behalf of
-// other callers.
+// identify authenticates the caller. If behalf is set, the connection is trusted to forward calls,
+// and identify uses the original caller's credentials from the metadata.
 func (g *Guard) identify(ctx context.Context, behalf bool) context.Context {
 	c := &caller{isDirect: !behalf}
 	from, ok := peer.FromContext(ctx)

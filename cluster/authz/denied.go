@@ -44,7 +44,8 @@ type deniedCallers struct {
 type deniedCaller struct {
 	DeniedCaller
 
-	// lacks is nil for an unauthenticated caller, which is rejected under any rules.
+	// lacks reports whether the given rules would reject the caller. It is nil for an
+	// unauthenticated caller, which any rules reject.
 	lacks func(*auth.Rules) bool
 }
 

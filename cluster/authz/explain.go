@@ -58,7 +58,7 @@ func (g *Guard) Explain(ctx context.Context, identity, action, namespace, name s
 func (g *Guard) CheckAdmin(ctx context.Context) error {
 	c, p := callerOf(ctx), g.current.Load()
 	if c == nil {
-		return nil // another node
+		return nil // the caller is another node, which is trusted
 	}
 	if err := p.checkProof(c, g.cfg.Now()); err != nil {
 		return err

@@ -14,7 +14,7 @@ import (
 type freshness struct {
 	hasLeader func() bool
 
-	mu sync.Mutex // guards what follows
+	mu sync.Mutex // guards the fields below
 	// caughtUp is the latest time at which the node was up to date with the cluster, or zero.
 	caughtUp time.Time
 	// lastCheck is when the node last checked for a leader. leaderlessSince is when the node first

@@ -85,7 +85,7 @@ func (g *Guard) load(at time.Time) error {
 	if err != nil {
 		return err
 	}
-	defer func() { _ = view.Close() }() // reads only
+	defer func() { _ = view.Close() }() // closing a read-only view cannot lose data
 	record, err := view.Access()
 	if err != nil {
 		return err
@@ -114,7 +114,7 @@ func (g *Guard) OnApplied(applied []fsm.Applied) {
 // means that no such time is known. CaughtUp must be called at least once per second.
 func (g *Guard) CaughtUp(at time.Time) {
 	g.freshness.catchUp(at)
-	g.endForbiddenStreams(g.freshness.check()) // also catches expired tokens
+	g.endForbiddenStreams(g.freshness.check()) // this also ends the streams whose tokens have expired
 }
 
 // Require sets whether the node serves only administrators while access control is off.
@@ -143,9 +143,10 @@ func (g *Guard) CheckMayDisable() error {
 		"restart all nodes with --insecure first"}
 }
 
-// checkOff checks a request while the rules in p are not enforced. If the node requires access
-// control, it accepts direct calls only from administrators or to open methods. Enforcement may
-// have been turned on since p was loaded.
+// checkOff checks a request while access control is off. It normally allows everything. But if this
+// node requires access control, it accepts a client's direct call only if the client is an
+// administrator or the method is open to all. Access control may have been turned on since p was
+// loaded.
 func (g *Guard) checkOff(p *policy, c *caller, row *Row) error {
 	if !g.required.Load() || !c.isDirect || row != nil && row.isOpen() {
 		return nil
@@ -198,7 +199,7 @@ func (g *Guard) newest(ctx context.Context) (*policy, bool) {
 	ctx, cancel := context.WithTimeout(ctx, refreshTimeout)
 	defer cancel()
 	begun := time.Now()
-	if g.cfg.Newest(ctx) != nil || g.load(time.Now()) != nil { // the state machine wakes waiters before it calls OnApplied
+	if g.cfg.Newest(ctx) != nil || g.load(time.Now()) != nil { // reload explicitly, because Newest may return before OnApplied has loaded the new rules
 		return g.current.Load(), false
 	}
 	g.freshness.catchUp(begun)
@@ -244,7 +245,7 @@ func (g *Guard) Answer(a Admitted, resp any, err error) (any, error) {
 	if c == nil || !a.policy.enforced {
 		return resp, err
 	}
-	if now := g.current.Load(); now != a.policy && c.row.Role == auth.Read { // a read may have waited for the newest state
+	if now := g.current.Load(); now != a.policy && c.row.Role == auth.Read { // the rules may have changed while the read waited for the latest state
 		if err := now.decide(c, c.row, c.request, g.cfg.Now()); err != nil {
 			return nil, err
 		}

@@ -241,7 +241,7 @@ func (e *redactor) versions(versions ...*hawserv1.Version) {
 // cut removes the unreadable agents from a cut and from its counts.
 func (e *redactor) cut(c *hawserv1.Cut) {
 	if c.GetByPrefix() && !e.reads(c.GetName().GetNamespace(), c.GetPrefix()) {
-		if e.found = true; e.erase { // present it as a cut of named agents
+		if e.found = true; e.erase { // make the cut look as if it had been created from a list of agents, not from a prefix
 			c.ByPrefix, c.Prefix = false, ""
 		}
 	}

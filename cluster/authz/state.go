@@ -52,7 +52,7 @@ func (g *Guard) withView(f func(*fsm.View) error) error {
 	if err != nil {
 		return err
 	}
-	defer func() { _ = view.Close() }() // reads only
+	defer func() { _ = view.Close() }() // closing a read-only view cannot lose data
 	return f(view)
 }
 

@@ -106,7 +106,7 @@ func (g *Guard) endForbiddenStreams(lags bool) {
 	now := g.cfg.Now()
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	p := g.current.Load() // load under the lock: newer rules may have allowed a stream
+	p := g.current.Load() // load the rules while holding the lock, so that they are not older than the rules that admitted any stream
 	if !p.enforced {
 		return
 	}

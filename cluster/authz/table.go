@@ -27,8 +27,8 @@ type Row struct {
 	// On describes the agents for which the role is required, and any other requirements.
 	On string
 
-	// some applies if the call names no agent. The caller then needs the role for at least one
-	// agent in this set.
+	// some is used for calls that name no agent. It specifies a set of agents, and the caller needs
+	// the role for at least one of them.
 	some scope
 	ask  func(*permissionCheck, any)
 }
@@ -58,7 +58,7 @@ func (r *Row) isOpen() bool { return r.Role == auth.None }
 func on[R any](method string, role auth.Role, about string, ask func(*permissionCheck, R)) Row {
 	return Row{Method: method, Action: actionOf(method), Role: role, On: about, ask: func(q *permissionCheck, req any) {
 		r, ok := req.(R)
-		if !ok { // a bug: fail closed
+		if !ok { // a wrong request type is a bug, so deny the call
 			q.need(auth.Admin+1, "", "")
 			return
 		}
@@ -312,7 +312,7 @@ var rows, actions = func() (byMethod, byAction map[string]*Row) {
 	byMethod, byAction = make(map[string]*Row, len(Table)), make(map[string]*Row, len(Table))
 	for i := range Table {
 		byMethod[Table[i].Method] = &Table[i]
-		if _, taken := byAction[Table[i].Action]; !taken { // probes come last
+		if _, taken := byAction[Table[i].Action]; !taken { // keep the first row for each name; the health probes, which come last, reuse names
 			byAction[Table[i].Action] = &Table[i]
 		}
 	}

@@ -12,9 +12,9 @@ import (
 )
 
 const (
-	// maxPruneIntervals limits how many archives a node removes at once: their dates span at most
-	// this many backup intervals. If all clocks of the cluster are wrong, the error must therefore
-	// last for days before most archives are removed.
+	// maxPruneIntervals limits how many archives a node removes at once: their dates may span at
+	// most this many backup intervals. This protects the archives if all clocks jump forward,
+	// because removing most of them then takes days.
 	maxPruneIntervals = 4
 	// maxGapIntervals is the max number of intervals between two archives, unless the cluster was idle or
 	// down.

@@ -26,9 +26,8 @@ type Purges interface {
 	Close() error
 }
 
-// purgeRound is one pass that removes purged agents from archives. A round does not rewrite the
-// newest archive, because that archive already omits every agent that was purged while it was still
-// up to date.
+// purgeRound is one pass that removes purged agents from archives. It skips the newest archive,
+// which was written after the purges that the round covers.
 type purgeRound struct {
 	after   string    // name of the newest archive
 	current time.Time // cluster time at which the newest archive contained all data

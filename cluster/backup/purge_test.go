@@ -79,7 +79,7 @@ func TestSchedule_Purges(t *testing.T) {
 		n := s.count(t)
 		eventually(t, "there are new archives", func() bool { return s.count(t) > n+1 })
 	}
-	round() // for the archive that was newest when the last round began
+	round() // a second round covers the archive that was the newest during the first round
 	before, _, _ := backupstore.List(t.Context(), s, cluster)
 	round()
 	for _, f := range before {

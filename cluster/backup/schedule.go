@@ -69,9 +69,9 @@ type Status struct {
 	Written, Failed uint64
 	// Err is the last failure. The next success clears it.
 	Err error
-	// Purged is a time such that all agents purged before it have been removed from all archives.
-	// It is zero until the node has checked. Unpurged explains why archives still contain purged
-	// agents, and is empty if nothing is wrong.
+	// Purged is a cutoff time: no archive contains an agent that was purged before it. It is zero
+	// until the node has checked. Unpurged explains why archives still contain purged agents, and
+	// is empty if nothing is wrong.
 	Purged   time.Time
 	Unpurged string
 }
@@ -296,7 +296,7 @@ func (s *Schedule) write(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	at, err := s.cfg.Now(ctx) // the poll's time is stale if the poll verified an archive
+	at, err := s.cfg.Now(ctx) // read the time again, because verifying an archive during the poll may have taken long
 	if err != nil {
 		return err
 	}

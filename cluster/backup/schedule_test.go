@@ -267,7 +267,7 @@ func TestSchedule_OneNodeWrites(t *testing.T) {
 				}
 			}
 		}
-		time.Sleep(19 * time.Hour) // at 0, 6, 12 and 18
+		time.Sleep(19 * time.Hour) // archives are written at hours 0, 6, 12 and 18
 		written(4, 0, 0)
 		if took := nodes[0].Status().Took; took != 40*time.Minute {
 			t.Errorf("it took %v", took)

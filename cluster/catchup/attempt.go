@@ -43,7 +43,8 @@ type Log struct {
 	Leads       bool
 }
 
-// reaches reports whether a replica whose log ends at index can continue from l.
+// reaches reports whether l still contains the entries that follow index, so that a replica at that
+// index can catch up from the log.
 func (l Log) reaches(index uint64) bool {
 	if l.First == 0 {
 		return index >= l.Last

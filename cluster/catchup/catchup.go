@@ -24,8 +24,8 @@ const (
 	// maxSourceFailures is the number of failed attempts after which a partial fetch gives up on its source
 	// and tries another member.
 	maxSourceFailures = 4
-	// maxSkips is the max number of times that a node declines the leader's offer of its state
-	// because the node has just installed a checkpoint.
+	// maxSkips limits how many offers from the leader a node declines after it has installed a
+	// checkpoint. The leader may repeat its offer before it learns of the install.
 	maxSkips = 3
 
 	// stallTimeout is the max time for which a source may send nothing.
@@ -59,7 +59,7 @@ type Config struct {
 	Halt   halt.Func
 	Logger *slog.Logger
 
-	// For tests.
+	// readMeta replaces fsm.ReadMeta in tests.
 	readMeta func(dir string) (fsm.Meta, error)
 }
 
@@ -182,7 +182,7 @@ func (c *CatchUp) catchUp(ctx context.Context, offered bool) {
 	c.setBusy(true)
 	defer c.setBusy(false)
 	select {
-	case <-c.wake: // an earlier offer; OnOffer sends none while busy
+	case <-c.wake: // discard a stale offer; OnOffer queues none while a fetch is running
 		offered = true
 	default:
 	}

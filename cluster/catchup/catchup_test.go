@@ -19,7 +19,7 @@ import (
 	"github.com/hawserdb/hawser/internal/halt"
 )
 
-// node is a node that may be behind.
+// node is a fake node that runs a CatchUp.
 type node struct {
 	*CatchUp
 	mu            sync.Mutex
@@ -84,7 +84,7 @@ func within(t *testing.T, what string, ok func() bool) {
 	t.Fatalf("not in time: %s", what)
 }
 
-// run runs f with fake time, on the network made by make.
+// run runs f in virtual time, with the three-member network that the function three creates.
 func run(t *testing.T, size int, f func(t *testing.T, n *net, dir string)) {
 	t.Helper()
 	dir := t.TempDir()
@@ -163,9 +163,9 @@ func TestCatchUp_NotNeeded(t *testing.T) {
 	}
 }
 
-// If the source dies during a fetch, the node waits for it. If the source returns without the
-// checkpoint, the node fetches nothing twice. If the source stays down, the node asks another
-// member.
+// If the source dies during a fetch, the node waits for it to return. If the source returns without
+// its checkpoint, the node still keeps the files that it has fetched. If the source stays down, the
+// node asks another member.
 func TestCatchUp_SourceDies(t *testing.T) {
 	for _, returns := range []bool{true, false} {
 		t.Run(fmt.Sprintf("returns: %v", returns), func(t *testing.T) {
@@ -295,7 +295,7 @@ func TestCatchUp_KeepsItsFilesWhileTheLogOvertakes(t *testing.T) {
 			if index == 50+overtaken {
 				return
 			}
-			time.Sleep(evictAfter) // the source may now drop the checkpoint before this one
+			time.Sleep(evictAfter) // let the source evict the previous checkpoint
 			n.mu.Lock()
 			defer n.mu.Unlock()
 			index++

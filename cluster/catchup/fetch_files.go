@@ -54,7 +54,7 @@ func (f *fetcher) begin(have, m *Manifest) error {
 	if have != nil && have.Source == m.Source && have.Sum() == m.Sum() {
 		return nil
 	}
-	if have == nil { // the new files may reuse the names of earlier files
+	if have == nil { // switch to a new encryption key, because the new files may reuse the names of earlier files
 		if err := f.keys.Next(); err != nil {
 			return err
 		}

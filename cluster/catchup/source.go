@@ -93,7 +93,8 @@ type offer struct {
 	// prepared counts the bytes hashed so far, out of total.
 	prepared, total atomic.Int64
 
-	// Guarded by Source.mu.
+	// made and read are when the checkpoint was created and last read. Both are guarded by
+	// Source.mu.
 	made, read time.Time
 }
 

@@ -70,7 +70,7 @@ func TestSource_KeepsFewCheckpoints(t *testing.T) {
 		} else {
 			second = m
 		}
-		time.Sleep(2 * time.Minute) // both are too old to be shared, and idle
+		time.Sleep(2 * time.Minute) // afterwards both checkpoints are idle and too old to be shared
 		read := func() error {
 			return s.Read(t.Context(), second.ID, "000001.sst", 0, func([]byte) error { return nil })
 		}
@@ -187,7 +187,7 @@ func TestSource_IsThrottled(t *testing.T) {
 			return nil
 		})
 		took := time.Since(begin)
-		if err != nil || took < 900*time.Millisecond || took > 1100*time.Millisecond { // four times the rate
+		if err != nil || took < 900*time.Millisecond || took > 1100*time.Millisecond { // hashing runs at four times the sending rate
 			t.Errorf("hashed in %v: %v", took, err)
 		}
 		begin = time.Now()

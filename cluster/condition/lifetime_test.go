@@ -10,8 +10,8 @@ import (
 
 var noon = time.Date(2026, 1, 1, 12, 0, 0, 0, time.UTC)
 
-// lasting returns a lifetime with the total length whole. The parameter left is the time that
-// remains at noon.
+// lasting returns a Lifetime of length whole that has the duration left remaining at the test time,
+// noon.
 func lasting(whole, left time.Duration) Lifetime {
 	return Lifetime{Begins: noon.Add(left - whole), Ends: noon.Add(left)}
 }

@@ -149,9 +149,10 @@ func (f *commitIndexFile) newest() entryID {
 	return f.last
 }
 
-// contradicts returns a committed entry that cannot be in the same log as the committed entry id.
-// Such an entry has a higher term than id but not a higher index, which is impossible because terms
-// never decrease along a log. contradicts returns the zero entryID if there is no such entry.
+// contradicts checks whether id, an entry that was committed elsewhere, conflicts with this
+// replica's committed entries. Terms never decrease along a log, so a local entry conflicts if it
+// has a higher term than id but not a higher index. contradicts returns such an entry, or the zero
+// entryID.
 func (f *commitIndexFile) contradicts(id entryID) entryID {
 	if f == nil || id.index == 0 {
 		return entryID{}

@@ -20,9 +20,8 @@ func termsOf(from, to, term uint64) (logs []*raft.Log) {
 	return logs
 }
 
-// Claim: if two histories have diverged, a history detects the conflict exactly when the other
-// history ends in an older term. A history that merely lags behind another does not conflict with
-// it.
+// Claim: when two logs have diverged, the replica whose last committed entry has the newer term
+// detects the conflict. A log that only lags behind another log is not reported as a conflict.
 func TestCommitIndexFile_Contradicts(t *testing.T) {
 	open := func() *commitIndexFile {
 		f, err := openCommitIndexFile(disk.OS, t.TempDir())
@@ -62,7 +61,7 @@ func TestCommitIndexFile_SurvivesRestart(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	f.advance(append(termsOf(1, 10, 1), termsOf(11, 20, 1025+1)...)) // reuses the record of term 2
+	f.advance(append(termsOf(1, 10, 1), termsOf(11, 20, 1025+1)...)) // term 1026 uses the same slot in the file as term 2
 	if err := f.Close(); err != nil {
 		t.Fatal(err)
 	}

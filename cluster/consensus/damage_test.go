@@ -128,7 +128,7 @@ func damageFile(t *testing.T, sound, kind, file string) {
 	}
 	used := len(bytes.TrimRight(whole, "\x00"))
 	if testKeys != nil && filepath.Ext(file) == ".wal" && used < 100 {
-		return // a new file, which has no entry to lose
+		return // the file is new and has no entries to damage
 	}
 	try := func(what string, must bool, damage func(path string) error) {
 		dir := shmDir(t)

@@ -20,7 +20,7 @@ import (
 // the leader is alive.
 func TestCampaign_WinsAtOnce(t *testing.T) {
 	g := newGroup(t, 3, func(c *Config) { c.Timeouts.Heartbeat, c.Timeouts.Lease = time.Minute, time.Minute })
-	first := g.leader() // the bootstrapping node did not wait for the timeout either
+	first := g.leader() // after a bootstrap, the first election also starts without a timeout
 	if first != g.members["n1"] {
 		t.Fatalf("%s leads, not the founder", first.id)
 	}
@@ -132,8 +132,8 @@ func TestReplica_TransferToAVoterThatFetches(t *testing.T) {
 	g.same(a)
 }
 
-// stalledStreams is a stream layer that stops reading while its flag still is true, like a stopped
-// process.
+// stalledStreams is a stream layer that stops reading while its field still is set. It simulates a
+// paused process.
 type stalledStreams struct {
 	raft.StreamLayer
 	still *atomic.Bool

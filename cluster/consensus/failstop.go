@@ -42,8 +42,8 @@ type failStop struct {
 	halt        halt.Func
 	stopped     chan struct{} // closed by the first failure
 
-	// running is set while raft runs. A call from raft that fails during that time blocks until
-	// unpark closes the channel parked.
+	// running is set while raft runs. If a store call from raft fails during that time, the call
+	// blocks until the channel parked is closed.
 	running atomic.Bool
 	parked  chan struct{}
 	once    sync.Once
@@ -83,9 +83,10 @@ func (l *failStop) fail(err error) error {
 	return err
 }
 
-// watchForHang stops the replica if done is not called within the hang timeout and no other disk
-// write completes for that long either. A working disk may exceed the timeout for a single
-// operation. The hung operation cannot be interrupted.
+// watchForHang starts a watchdog for one disk operation. The caller calls done when the operation
+// returns. The watchdog stops the replica if the operation exceeds the hang timeout and no other
+// disk write has completed in that time. The second condition is needed because a single operation
+// can be that slow on a working disk. The operation itself cannot be interrupted.
 func (l *failStop) watchForHang(reason halt.Reason, where, what string) (done func()) {
 	var returned atomic.Bool
 	began := time.Now()

@@ -13,9 +13,9 @@ import (
 	"github.com/hawserdb/hawser/internal/halt"
 )
 
-// While raft runs, a failed call that would make raft panic does not return. Its goroutine exits,
-// running its deferred calls, when the replica closes. The second case occurs if an engine table is
-// found corrupt while raft handles a message from the leader.
+// Raft panics if certain store calls return an error, so such a call blocks when it fails. When the
+// replica closes, the blocked goroutine exits and runs its deferred calls. The second test case
+// simulates a corrupt engine table that is found while raft handles a message from the leader.
 func TestFailStop_ParksFailedRaftCalls(t *testing.T) {
 	for name, call := range map[string]func(*stableStore, *logStore) error{
 		"write the term":         func(s *stableStore, _ *logStore) error { return s.SetUint64([]byte(keyTerm), 9) },

@@ -127,7 +127,7 @@ func (p *peerProgress) with(id string, f func(*PeerProgress)) {
 func (p *peerProgress) matched(id string, index uint64, now time.Time) {
 	p.with(id, func(peer *PeerProgress) {
 		peer.Match, peer.Contact = max(peer.Match, index), now
-		if index > 0 { // not a heartbeat
+		if index > 0 { // a heartbeat has index 0 and confirms no entries
 			peer.Followed = now
 		}
 	})

@@ -90,7 +90,7 @@ func (s *hubStreams) Dial(to raft.ServerAddress, timeout time.Duration) (net.Con
 	}
 	s.hub.mu.Lock()
 	defer s.hub.mu.Unlock()
-	if s.hub.cut[s.id] || s.hub.cut[string(to)] { // may have changed since the check above
+	if s.hub.cut[s.id] || s.hub.cut[string(to)] { // check again, because the node may have been isolated during the dial
 		_ = c.Close()
 		return nil, fmt.Errorf("cut off while %s dialled %s", s.id, to)
 	}
@@ -150,7 +150,7 @@ func shmDir(t testing.TB) string {
 	if _, ok := t.(*testing.B); ok {
 		return t.TempDir()
 	}
-	dir, err := os.MkdirTemp("/dev/shm", "hawser-consensus-") //nolint:usetesting // it must lie in memory
+	dir, err := os.MkdirTemp("/dev/shm", "hawser-consensus-") //nolint:usetesting // the directory must be on tmpfs
 	if err != nil {
 		return t.TempDir()
 	}
@@ -360,7 +360,7 @@ func command(t testing.TB, agent string, n uint64, size int) []byte {
 	t.Helper()
 	state := make([]byte, max(size, 8))
 	for i := range state {
-		state[i] = byte(i*7) ^ byte(n>>(i%8)) // differs by n
+		state[i] = byte(i*7) ^ byte(n>>(i%8)) // make the state different for each n
 	}
 	binary.LittleEndian.PutUint64(state, n)
 	return save(t, agent, n, state)

@@ -51,7 +51,8 @@ type hookedFile struct {
 	before hook
 }
 
-// Allocate is the step of "create" that fails on a full disk, after the file's name exists.
+// Allocate calls the hook as "create". On a full disk, creating a segment fails at this step, when
+// the file already exists.
 func (f hookedFile) Allocate(size int64) error {
 	if err := f.before("create", 0); err != nil {
 		return err

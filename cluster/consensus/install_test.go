@@ -49,9 +49,9 @@ func checkpointDir(t testing.TB, base string, index, term uint64) (string, fsm.M
 	return dir, meta
 }
 
-// adopting prepares a stopped member A with entry 1 and the uncommitted entries 2..stale of term 2.
-// The returned function calls InstallCheckpoint on A's directory, and aborts the install after the
-// step whose name is in cut.
+// adopting prepares a stopped member A for a checkpoint install. A's log has entry 1 and the
+// uncommitted entries 2 to stale of term 2. The returned function calls InstallCheckpoint on A's
+// directory, and aborts the install after the step named by cut.
 func adopting(t *testing.T, kind string, stale uint64) (g *group, adopt func(dir string, meta fsm.Meta, cut string) error) {
 	t.Helper()
 	g = newGroup(t, 0, func(c *Config) { passive(c); c.LogStore = kind })
@@ -143,8 +143,9 @@ func TestAdopt_Refuses(t *testing.T) {
 	}
 }
 
-// A leader offers a snapshot without its data, and repeats a rejected offer for a while. Raft sees
-// no error that would make it back off. No response counts as a match.
+// A leader offers a snapshot without sending its data, and repeats the offer while the member is
+// fetching a checkpoint. The transport returns no error to raft, because raft would back off. It
+// does not record any response as replication progress.
 func TestTransport_OffersItsState(t *testing.T) {
 	for name, c := range map[string]struct {
 		adopted bool
@@ -299,7 +300,8 @@ func TestHolds(t *testing.T) {
 
 var abc = raft.Configuration{Servers: []raft.Server{{ID: "A", Address: "A"}, {ID: "B", Address: "B"}, {ID: "C", Address: "C"}}}
 
-// script drives member A by hand, as leader C and as the older leader B.
+// script sends hand-written RPCs to member A. It plays both the current leader C and the previous
+// leader B.
 type script struct {
 	t    testing.TB
 	from raft.Transport

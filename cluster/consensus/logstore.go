@@ -45,8 +45,9 @@ type logStore struct {
 	progress logProgress
 	// onConfiguration is called when the latest configuration changes.
 	onConfiguration func()
-	// keepFrom is the first entry that a prefix deletion must keep. Raft's own setting counts back
-	// from the end of the log, which may have moved since the replica chose what to keep.
+	// keepFrom is the first entry that log truncation must keep. It replaces raft's TrailingLogs
+	// setting, which is relative to the end of the log and therefore shifts while entries are
+	// appended.
 	keepFrom atomic.Uint64
 	// latency tracks the duration of appends.
 	latency appendLatency
@@ -169,8 +170,8 @@ func (s *logStore) StoreLogs(logs []*raft.Log) error {
 	last, installed := s.last, s.installed.index
 	s.mu.Unlock()
 	if last == 0 && logs[0].Index <= installed {
-		// These entries passed skipCovered before an installed snapshot emptied the log. The leader
-		// will resend the request.
+		// A snapshot was installed after skipCovered had let these entries through. The leader will
+		// resend the request.
 		return fmt.Errorf("entry %d is already covered by the snapshot at index %d", logs[0].Index, installed)
 	}
 	var copies []raft.Log
@@ -352,7 +353,7 @@ func openLog(c Config, l *failStop, progress logProgress) (*logStore, error) {
 		return nil, openError(err, path)
 	}
 	if m, ok := c.Machine.(interface{ Disk() *disk.Progress }); ok {
-		l.disk = m.Disk() // all files of a node are on one disk
+		l.disk = m.Disk() // all files of a node are on one disk, so share the engine's record of disk progress
 	}
 	s := &logStore{
 		backend: b, path: path, failStop: l, progress: progress,
@@ -379,7 +380,7 @@ func openError(err error, path string) error {
 // that cannot be opened. For a file that cannot be opened, it returns the given reason.
 func openReason(err error, reason halt.Reason) halt.Reason {
 	if errors.Is(err, bbolt.ErrTimeout) {
-		return halt.Directory // another process has it open
+		return halt.Directory // another process has the file open
 	}
 	return halt.Opening(err, reason)
 }

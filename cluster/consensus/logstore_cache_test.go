@@ -65,7 +65,7 @@ func TestLogCache_MatchesModel(t *testing.T) {
 // The entries from the returned index on total at least the requested size, and not much more.
 func TestSizeIndex_From(t *testing.T) {
 	s := &sizeIndex{step: 1000}
-	s.reset(1, 100, 10_000) // 100 bytes each, all in one piece
+	s.reset(1, 100, 10_000) // 100 entries of 100 bytes each, covered by one sample
 	for i := uint64(101); i <= 1000; i++ {
 		s.add(i, 100)
 	}

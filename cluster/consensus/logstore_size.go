@@ -15,7 +15,7 @@ type sizeIndex struct {
 	step int64
 
 	mu     sync.Mutex
-	points []sizeSample // ascending in both fields; the last is the end of the log
+	points []sizeSample // sorted by index and by size; the last sample is the end of the log
 }
 
 // sizeSample records the total bytes appended up to and including entry index.
@@ -98,8 +98,8 @@ func (s *sizeIndex) totalLocked(index uint64) int64 {
 	return a.total + int64(part*float64(b.total-a.total))
 }
 
-// from returns the first index of the log suffix whose size is approximately the given number of
-// bytes. It returns 0 if that suffix is the whole log.
+// from returns the index at which the newest bytes of the log begin, approximately, for the given
+// number of bytes. It returns 0 if the whole log is not larger than that.
 func (s *sizeIndex) from(bytes int64) uint64 {
 	s.mu.Lock()
 	defer s.mu.Unlock()

@@ -186,7 +186,7 @@ func TestLogStore_ReadableAfterSuffixDeletionAndRestart(t *testing.T) {
 	if err := errors.Join(w.DeleteRange(11, 20), w.Close()); err != nil {
 		t.Fatal(err)
 	}
-	// raft-wal's bbolt file stays locked by its leaked handle, so look at a copy.
+	// raft-wal leaks the handle that locks its bbolt file, so open a copy of the directory.
 	copied := t.TempDir()
 	if err := os.CopyFS(copied, os.DirFS(dir)); err != nil {
 		t.Fatal(err)

@@ -197,7 +197,7 @@ func (c *configHistory) add(l *raft.Log) {
 	}
 	conf, err := decodeConfiguration(l.Data)
 	if err != nil {
-		return // raft cannot decode it either, and reports that
+		return // ignore the entry: raft cannot decode it either, and reports the error
 	}
 	*c = append(*c, configEntry{l.Index, conf})
 }

@@ -18,9 +18,10 @@ import (
 	"github.com/hawserdb/hawser/internal/testutil"
 )
 
-// The test runs plain raft, and briefly fails one follower's writes during replication. With
-// maxRPCsInFlight, the follower catches up soon after the writes end. With raft's default of two,
-// replication stops permanently in most runs. That depends on timing, so the test only logs it.
+// This test shows why pipelining is disabled. It runs unmodified raft and makes one follower's log
+// writes fail briefly. With maxRPCsInFlight, the follower must catch up soon afterwards. With
+// raft's default of two RPCs in flight, replication to the follower usually stops permanently. That
+// result depends on timing, so the test only logs it.
 func TestPipeline_FollowerThatRefusesIsNotWedged(t *testing.T) {
 	testutil.Medium(t)
 	t.Run("ours", func(t *testing.T) {

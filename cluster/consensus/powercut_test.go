@@ -12,9 +12,9 @@ import (
 	"github.com/hawserdb/hawser/internal/testutil/simdisk"
 )
 
-// failures calls check once for each way in which the function write can end early: a kill before
-// any of its disk changes, or a failure of any of its syncs. prepare opens a store on a new disk
-// and returns that write function.
+// failures interrupts a write in every possible way, and calls check after each. The write is
+// killed before each of its disk operations, and each of its syncs is made to fail. prepare opens a
+// store on a new disk and returns the function that performs the write.
 func failures(t *testing.T, prepare func(*simdisk.Disk) (write func() error), check func(how string, d *simdisk.Disk)) {
 	t.Helper()
 	seed := testutil.Seed(t)
@@ -46,8 +46,9 @@ func failures(t *testing.T, prepare func(*simdisk.Disk) (write func() error), ch
 	}
 }
 
-// Claim: the entries found on start, and those appended later, survive a power failure. A follower
-// acknowledges existing entries without writing them again.
+// Claim: opening the log makes its existing entries durable, so that they and later appends survive
+// a power failure. This is needed because a follower acknowledges existing entries without writing
+// them again.
 func TestLogStore_StartCountsWhatIsDurable(t *testing.T) {
 	open := func(t *testing.T, d *simdisk.Disk) *testLog {
 		t.Helper()

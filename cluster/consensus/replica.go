@@ -43,7 +43,7 @@ type Replica struct {
 	closing chan struct{}
 	wg      sync.WaitGroup
 	once    sync.Once
-	closed  error // set within once
+	closed  error // the result of Close; written inside once.Do
 
 	snapshots    sync.Mutex // serializes snapshots; guards lastSnapshot
 	lastSnapshot snapshotPoint
@@ -269,8 +269,9 @@ func (r *Replica) leadership() Leadership {
 	}
 }
 
-// report calls the callbacks for changes since seen. If the leadership was lost and regained
-// between two samples, the term differs, and report reports both the loss and the win.
+// report compares the current leadership and configuration with seen, and calls the callbacks for
+// any changes. If the node lost and regained the leadership since the last call, the callback
+// receives both events.
 func (r *Replica) report(seen *reportedState, now Leadership) {
 	was := seen.leadership
 	if now != was && r.cfg.OnLeadership != nil {

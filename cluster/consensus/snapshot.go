@@ -158,10 +158,10 @@ func (r *Replica) Snapshot() error {
 	return nil
 }
 
-// keepFrom returns the index of the first entry that must be kept. A leader also keeps the newest
-// entry that all members have, because raft needs the entry that precedes the first entry that it
-// sends. keepFrom also respects holds: a member that is fetching a checkpoint places a hold on
-// every replica that may be the leader when the fetch ends.
+// keepFrom returns the index of the first log entry that must be kept. A leader also keeps the
+// newest entry that all members have, because raft needs the entry before the first one that it
+// sends. Any replica also keeps the entries that a member has reserved with [Replica.Hold] while it
+// fetches a checkpoint.
 func (r *Replica) keepFrom() uint64 {
 	keep := r.logs.sizes.from(r.cfg.Retention.KeepBytes)
 	behind := r.holds.lowest(time.Now())

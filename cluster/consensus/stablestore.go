@@ -175,7 +175,7 @@ func (s *stableStore) Set(key, value []byte) error {
 
 func (s *stableStore) writeLocked(next hardState) error {
 	if next == s.state {
-		return nil // even after a failure: raft rewrites its term on start
+		return nil // skip an unchanged value even after a failure, because raft rewrites its term at startup
 	}
 	if s.db == nil {
 		return errClosed

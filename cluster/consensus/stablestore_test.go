@@ -22,8 +22,9 @@ func openTestStable(t testing.TB, dir string) (*stableStore, *halts) {
 	return s, h
 }
 
-// raft#661: a crash between the two writes of a vote must not leave the new
-// term with the old candidate. Here the crash leaves the old vote whole.
+// Raft stores a vote's term and candidate with two calls. A crash between the calls must not pair
+// the new term with the old candidate (raft#661). The test checks that the old vote is left
+// unchanged.
 func TestStableStore_VoteIsOneWrite(t *testing.T) {
 	dir := t.TempDir()
 	s, _ := openTestStable(t, dir)
@@ -36,7 +37,7 @@ func TestStableStore_VoteIsOneWrite(t *testing.T) {
 			t.Fatal(err)
 		}
 		if who == "" {
-			return // the crash
+			return // simulate a crash before the candidate is written
 		}
 		if err := s.Set([]byte(keyVoteCand), []byte(who)); err != nil {
 			t.Fatal(err)

@@ -174,7 +174,7 @@ func (r *Replica) replayCommitted() error {
 	}
 	newest, err := r.readBatch(known.index, known.index)
 	if err != nil || newest[0].Term != known.term {
-		return err // an entry of another term is not the committed one
+		return err // if the terms differ, the log entry at that index is not the committed entry
 	}
 	for applied < known.index {
 		batch, err := r.readBatch(applied+1, min(applied+replayBatch, known.index))

@@ -58,7 +58,7 @@ func TestLogStore_RefusedCallsAreNoDamage(t *testing.T) {
 	for _, tt := range []struct {
 		call  string
 		errno syscall.Errno
-		old   bool // there is a log already
+		old   bool // whether the directory already has a log
 	}{
 		{"create", syscall.ENOSPC, false},
 		{"list", syscall.EACCES, false},

@@ -96,11 +96,12 @@ func skipCovered(req *raft.AppendEntriesRequest, snapshot entryID) {
 	}
 }
 
-// Candidate implements receiver. Raft votes only for voters in the configuration that it knows. A
-// replica that was down while a voter was replaced has an old configuration, so if the new voter
-// needs its vote, the cluster never elects a leader. Candidate therefore presents an unknown
-// candidate to raft under the ID of a known voter. Raft still compares terms and logs, and uses the
-// ID for nothing else. The stream layer controls which nodes may request a vote.
+// Candidate implements receiver. It lets this replica vote for a candidate that is missing from its
+// outdated configuration. Raft would refuse such a vote. If a voter was replaced while this replica
+// was down and the new voter needs its vote, the cluster could then never elect a leader. Candidate
+// therefore substitutes the ID of a known voter. This is safe, because raft still compares terms
+// and logs and uses the ID for nothing else, and the stream layer controls which nodes may request
+// a vote.
 func (i *inbound) Candidate(id []byte) []byte {
 	voters := (*Replica)(i).Configuration().Voters()
 	if len(voters) == 0 || slices.Contains(voters, string(id)) {
@@ -131,7 +132,8 @@ func (t *transport) forward(rpc raft.RPC) {
 	}
 }
 
-// errFetching is the response to a checkpoint offer. Leaders of all releases match its text.
+// errFetching is the response to a checkpoint offer. Do not change its text: leaders of all
+// releases compare it.
 var errFetching = errors.New("this node fetches a checkpoint itself")
 
 // answerOffer answers a leader whose log no longer contains the entries that this replica needs;

@@ -68,7 +68,7 @@ func TestLogStore_CrashWhileAFileIsFilled(t *testing.T) {
 			segment = name
 		}
 	}
-	torn := func(from, to int) map[string][]byte { // part of what the append wrote is lost
+	torn := func(from, to int) map[string][]byte { // simulates an append that only partly reached the disk
 		files := maps.Clone(full)
 		content := slices.Clone(full[segment])
 		old := make([]byte, len(content)) // the file may have grown

@@ -67,8 +67,9 @@ type Checker struct {
 
 	mu    sync.Mutex
 	marks marks
-	// suspect is the index at which another node had a different digest, or 0. sound is the highest
-	// index at which a majority had the same digest as this node.
+	// suspect is the log index at which another node reported a different digest, or 0 if there is
+	// no open mismatch. sound is the highest index at which a majority confirmed this node's
+	// digest.
 	suspect, sound uint64
 	// adopted is the last index of an unconfirmed state that was installed from another replica, or
 	// 0. confirmations counts the consecutive polls in which no voter contradicted that state.
@@ -103,8 +104,9 @@ func (c *Checker) OnApplied(applied []fsm.Applied) {
 	}
 }
 
-// checked processes a digest check. It compares said, the leader's digest at an earlier check, with
-// this node's digest at that check. It also records own, this node's digest at the current check.
+// checked processes an applied digest check. The parameter said is the leader's digest at an
+// earlier check, and checked compares it with the local digest at the same index. The parameter own
+// is the local digest at the current check, and checked records it.
 func (c *Checker) checked(said, own fsm.Mark) {
 	if _, _, differs := c.compare(said); differs {
 		c.hold(said.Index)
@@ -215,7 +217,7 @@ func (c *Checker) Propose(ctx context.Context, t leader.Term) {
 	async.Every(ctx, checkInterval, func() {
 		own, err := c.cfg.Marks()
 		if err != nil || !c.due(own) {
-			return // a machine that failed has stopped the node
+			return // a state machine failure has already halted the node
 		}
 		if _, err := t.Submit(ctx, &fsm.CheckDigest{Mark: own.Checked}); err != nil && ctx.Err() == nil {
 			t.Logger.Debug("failed to propose a digest check; the next check covers these entries", "error", err)
@@ -275,10 +277,10 @@ func (c *Checker) pollVoters(ctx context.Context, try int) (undecidedYet bool) {
 	return true
 }
 
-// digestToPoll returns the digest to poll about, and the index of the mismatch, or 0 if there is none.
-// It alternates between the digest at the mismatch and the newest digest, because a voter may have
-// dropped the older one or not have reached the newer one. Either works, because diverged replicas
-// never converge again.
+// digestToPoll returns the local digest to compare with the voters, and the index of the open
+// mismatch, or 0 if there is none. Successive tries alternate between the digest at the mismatch
+// and the newest digest, because a voter may have only one of them. Either reveals the mismatch,
+// because diverged replicas never converge again.
 func (c *Checker) digestToPoll(try int) (own fsm.Mark, suspect uint64) {
 	c.mu.Lock()
 	defer c.mu.Unlock()

@@ -26,7 +26,7 @@ func mark(index uint64, text string) fsm.Mark {
 	return fsm.Mark{Index: index, Digest: xxhash.Sum64String(text)}
 }
 
-// group is a log and the replicas that apply it, all in one bubble.
+// group simulates a log and the replicas that apply it, inside one synctest bubble.
 type group struct {
 	t      *testing.T
 	mu     sync.Mutex // guards all below, and the nodes
@@ -39,7 +39,7 @@ type group struct {
 	checks   int
 }
 
-// node is one replica. A string represents the effect of each entry.
+// node is one simulated replica. It records the result of applying each entry as a string.
 type node struct {
 	id      string
 	marks   fsm.Marks
@@ -302,7 +302,7 @@ func TestChecker(t *testing.T) {
 			g.apply("a save", nil)
 			g.check(time.Minute, "held ok held")
 			g.swap(2, 0)
-			g.check(3*time.Second, "held ok ok") // the same state counts once
+			g.check(3*time.Second, "held ok ok") // a copied state is not an independent vote
 			g.set(func() { g.nodes[1].silent, g.nodes[1].slow = false, false })
 			g.set(func() {
 				for _, step := range g.nodes[1].behind {
@@ -323,7 +323,7 @@ func TestChecker(t *testing.T) {
 		{"a state that was fetched counts when two others have confirmed it", func(g *group) {
 			g.apply("a save", nil)
 			g.check(3*checkInterval, "ok ok ok")
-			for i := range 6 { // every node in turn, twice
+			for i := range 6 { // swap the state of every node in turn, twice
 				g.swap(i%3, (i+1)%3)
 				if g.nodes[i%3].checker.votes() {
 					g.t.Fatal("it votes at once")
@@ -349,7 +349,7 @@ func TestChecker(t *testing.T) {
 			if g.nodes[1].checker.votes() {
 				g.t.Error("it votes too soon")
 			}
-			g.set(func() { g.nodes[0].silent = true }) // the count restarts
+			g.set(func() { g.nodes[0].silent = true }) // an unresponsive voter resets the count of confirming polls
 			g.apply("a save", nil)
 			g.check(3*askTimeout, "ok ok ok")
 			g.set(func() { g.nodes[0].silent = false })
@@ -412,7 +412,7 @@ func TestChecker(t *testing.T) {
 			if err := errors.Join(vet(good), vet(unknown)); err != nil {
 				g.t.Error(err)
 			}
-			g.set(func() { // so that the suspicion lasts
+			g.set(func() { // keep the mismatch unresolved
 				for _, n := range g.nodes {
 					n.delay = 100 * time.Millisecond
 				}

@@ -71,12 +71,12 @@ type Detector struct {
 	since     time.Time          // start of the suspicion, or zero
 	agreed    time.Time          // when a majority began to agree, or zero
 	jitter    float64
-	stage     policy.Move // last move that was logged
+	stage     policy.Move // the last policy.Move that was logged
 
 	mu             sync.Mutex
 	line           policy.ConnState // state of the connection to the current target
 	of             target
-	mute           time.Time // time of the first unanswered ping, or zero
+	mute           time.Time // when the first of the currently unanswered pings was sent, or zero
 	faltered       time.Time // when pings were last delayed too long, or zero
 	pinging        bool
 	attempted      time.Time
@@ -197,8 +197,8 @@ func (d *Detector) electorate(s consensus.ElectionState) policy.ElectionInput {
 	return e
 }
 
-// othersAnswer reports whether this node and the voters that answer its gossip probes reliably form
-// a majority without the leader.
+// othersAnswer reports whether a quorum is well connected without the leader. It counts this node
+// and the voters that reliably answer its gossip probes.
 func (d *Detector) othersAnswer(e policy.ElectionInput) bool {
 	well := 1
 	for _, v := range e.Voters {

@@ -28,7 +28,7 @@ type world struct {
 	gossip   policy.Liveness
 	answered map[string]float64 // fraction of probes answered; 1 for missing keys
 	contact  time.Time
-	beating  bool // Raft has continuous contact
+	beating  bool // simulates continuous Raft heartbeats from the leader
 	mute     bool
 	agrees   bool
 	standing consensus.ElectionState
@@ -134,9 +134,9 @@ func (w *world) start(t *testing.T) *Detector {
 	return d
 }
 
-// Claim: each kind of leader failure causes an election within its expected time, and false
-// symptoms cause none. Method: five quiet seconds, the fault, and ten more seconds, in virtual
-// time.
+// Claim: each kind of leader failure causes an election within the expected time, and a false alarm
+// causes none. Method: in virtual time, run for five seconds, inject the fault, and run for ten
+// more seconds.
 func TestDetector_Faults(t *testing.T) {
 	const never = time.Duration(-1)
 	for name, c := range map[string]struct {
@@ -238,8 +238,8 @@ func TestDetector_AddressThatWasNeverRight(t *testing.T) {
 	})
 }
 
-// Claim: a node answers other nodes from its own observations, and discards those observations when
-// the leader changes.
+// Claim: when another node asks whether the leader has failed, the detector answers from its own
+// observations. It discards those observations when the leader changes.
 func TestDetector_AnswersAndFollows(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newWorld()

@@ -47,9 +47,10 @@ const (
 // Without it, calls that send only headers could hold all slots.
 const firstMessageTimeout = 20 * time.Second
 
-// Long-lived streams have limits of their own once their handlers run. Otherwise watches would use
-// up the slots for calls. By then a watch or an observation has received its only message. A
-// KeepAlive stream may receive a message at any time, which covers all leases of one client.
+// These constants limit long-lived streams, which stop counting against maxCalls after their first
+// message. Otherwise watches would use up the slots for calls. A watch receives no further
+// messages. A KeepAlive stream may receive a message at any time, and one such stream renews all
+// leases of a client.
 const (
 	maxWatches    = 20_000
 	maxKeepAlives = 4_096
@@ -102,7 +103,7 @@ var errTooManyCalls error = &hawser.Error{
 // slotKey is the context key of a call's slot.
 type slotKey struct{}
 
-// slot is the admission of one call.
+// slot holds the callbacks with which an admitted call releases its resources.
 type slot struct {
 	arrived func() bool // called when the first message has arrived
 	release func()      // stops counting the call against the limit
@@ -154,8 +155,8 @@ func (a *Admission) Tap(ctx context.Context, call *tap.Info) (context.Context, e
 	return service.Tap(context.WithValue(ctx, slotKey{}, slot{arrived: timeout.Stop, release: release, ended: gone}), call)
 }
 
-// Unary is a grpc.UnaryServerInterceptor that releases a call's slot when the handler returns. That
-// avoids the goroutine that a release through the context would start.
+// Unary is a grpc.UnaryServerInterceptor that releases a call's slot when the handler returns. The
+// slot would also be released when the context ends, but that costs a goroutine.
 func (a *Admission) Unary(ctx context.Context, req any, _ *grpc.UnaryServerInfo, handler grpc.UnaryHandler) (any, error) {
 	p := slotOf(ctx)
 	p.arrived()

@@ -87,9 +87,9 @@ func (b *HotAgents) addLocked(id hawser.AgentID, more activity) {
 	}
 }
 
-// evictLeastActive removes all agents except those with the most saves or the most bytes. It also
-// keeps some agents that tie with the lowest of those. With many agents, it runs several times per
-// second and delays saves, so for speed it sorts only the numbers.
+// evictLeastActive removes all agents from counted except those with the most saves or the most
+// bytes. It may keep some additional agents that tie with the last agent kept. It can run several
+// times per second and delays saves, so it sorts only the counts, not the agents.
 func evictLeastActive(counted map[hawser.AgentID]activity) {
 	saves, bytes := make([]float64, 0, len(counted)), make([]float64, 0, len(counted))
 	for _, a := range counted {

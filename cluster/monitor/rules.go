@@ -70,7 +70,7 @@ func LeaderMissing(s *Snapshot) []condition.Finding {
 	if s.Leader != "" {
 		return nil
 	}
-	if len(s.SecretRefusedBy) > 0 { // those members are running, so neither starting them nor a recovery helps
+	if len(s.SecretRefusedBy) > 0 { // the other members are running but reject this node's secret, so do not advise a restart or a recovery
 		return s.finding("it knows no leader: it takes no writes, and only stale reads. Its cluster secret is refused by %s", strings.Join(s.SecretRefusedBy, ", "))
 	}
 	return s.finding("%s", withoutLeader(s.Voters, s.Missed, s.Join))
@@ -251,8 +251,8 @@ func versionsDiffer(s *Snapshot) []condition.Finding {
 	})
 }
 
-// secretsDiffer reports the nodes that are cut off by a different cluster secret. If this node has
-// a leader, this node belongs to the majority, so the rule reports the nodes that reject its
+// secretsDiffer reports the nodes that are cut off because they have a different cluster secret. A
+// node that has a leader shares the majority's secret, so it reports the nodes that reject its
 // secret.
 func secretsDiffer(s *Snapshot) (found []condition.Finding) {
 	const text = "its cluster secret differs from that of %s, so they refuse each other: give every node the same --cluster-secret-file. " +

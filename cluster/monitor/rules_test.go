@@ -28,7 +28,7 @@ func TestConditions_AtTheirBounds(t *testing.T) {
 	for name, test := range map[string]struct {
 		look func(*Snapshot) []condition.Finding
 		hurt func(*Snapshot)
-		want string // "" for nothing
+		want string // part of the expected finding, or "" if none is expected
 	}{
 		"no certificate":                     {certificateEnds, func(*Snapshot) {}, ""},
 		"a certificate for a month":          {certificateEnds, ending(30 * day), ""},
@@ -95,8 +95,8 @@ func TestConditions_BlameTheMinority(t *testing.T) {
 	}
 }
 
-// The advice of a node without a leader points to missing voters and to new addresses. It suggests
-// a recovery only if no majority is left.
+// The advice for a node without a leader names the missing voters and mentions changed addresses.
+// It suggests a recovery only if the quorum is lost.
 func TestWithoutLeader(t *testing.T) {
 	for name, test := range map[string]struct {
 		voters       int

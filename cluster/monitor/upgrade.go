@@ -34,10 +34,10 @@ type Upgrade struct {
 	left    time.Duration
 }
 
-// ReleaseIfNew drops the holds of a new cluster, which has no earlier version to roll back to. A
-// cluster counts as new if it is at level 1 and its ID has the safe-defaults mark. Every version
-// that creates such an ID supports level 2, so such a cluster is at level 1 only just after its
-// bootstrap.
+// ReleaseIfNew ignores the upgrade holds if the cluster was just bootstrapped, because a new
+// cluster has no earlier version to roll back to. The cluster is new if it is still at feature
+// level 1 although its ID has the safe-defaults mark. Only versions that support level 2 set that
+// mark.
 func (u *Upgrade) ReleaseIfNew(id datadir.ClusterID) {
 	if u.Level == table.Level1 && id.HasSafeDefaults() {
 		u.holders, u.left = nil, 0
@@ -54,7 +54,7 @@ func (u *Upgrade) Add(id string, level uint32, hold time.Duration) {
 	}
 }
 
-// Due returns the feature level that the cluster should adopt automatically now.
+// Due returns the feature level that the cluster may adopt now without an operator's command.
 func (u *Upgrade) Due() uint32 {
 	if len(u.Silent)+len(u.holders) > 0 {
 		return u.Level

@@ -15,8 +15,9 @@ import (
 	"github.com/hawserdb/hawser/internal/testutil/compat"
 )
 
-// Claim: the level rises automatically only if every member responds, supports the level and has no
-// hold. The operator's command overrides holds, and nothing else.
+// Claim: the feature level rises automatically only if every member responds, supports the level
+// and has no upgrade hold. The finish-upgrade command overrides the holds, but not the other two
+// requirements.
 func TestUpgrade_Due(t *testing.T) {
 	const old = fsm.MaxLevel - 1
 	for name, test := range map[string]struct {
@@ -40,8 +41,8 @@ func TestUpgrade_Due(t *testing.T) {
 	}
 }
 
-// Claim: a cluster's ID shows whether it is new, so a leader that has just joined also keeps the
-// hold.
+// Claim: only a newly bootstrapped cluster ignores upgrade holds. The decision depends on the
+// cluster's ID, so a leader that has only just joined an old cluster still respects the holds.
 func TestUpgrade_ReleaseIfNew(t *testing.T) {
 	testutil.Medium(t)
 	for _, test := range []struct {

@@ -98,7 +98,7 @@ func (g *bufferedConn) Read(b []byte) (int, error) {
 		if n == 0 {
 			return 0, err
 		}
-		g.unread = g.readBuf[:n] // the next read returns the error again
+		g.unread = g.readBuf[:n] // ignore the error for now; the next read returns it again
 	}
 	n := copy(b, g.unread)
 	g.unread = g.unread[n:]

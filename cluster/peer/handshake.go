@@ -89,7 +89,7 @@ func (p *Port) exchangeProofs(ctx context.Context, c *tls.Conn, ours hello, d di
 func greetError(addr string, err error) error {
 	_, plain := errors.AsType[tls.RecordHeaderError](err)
 	switch {
-	case plain: // for example, the client port
+	case plain: // the remote port does not use TLS, as with a client port
 		return dialError(hawser.CodeUnavailable, addr, "the address is not a node's peer port (--peer-addr)", err)
 	case errors.Is(err, errBadProof), errors.Is(err, errNotHawser):
 		return dialError(hawser.CodeUnauthenticated, addr, "", err)
@@ -121,7 +121,8 @@ func (p *Port) receive(ctx context.Context, c *tls.Conn) (t transcript, theirs h
 	if err := checkNodeID(ours.NodeID); err != nil {
 		return fail(err)
 	}
-	// A dialer that uses another format learns this node's format from the hello.
+	// Send the hello even if the dialer's format differs, so that the dialer can report both
+	// formats.
 	t.acceptor = hello{kind: theirs.kind, identity: ours}.encode()
 	t.acceptor[flagsByte] |= trimsSecretBit
 	if theirs.identity.HasCluster() && p.succeeds(theirs.identity.ClusterID) {

@@ -80,9 +80,9 @@ func (p *probe) rest(b []byte) (said []byte, wire int) {
 
 var goodHello = hello{kind: kindRPC, identity: Identity{ClusterID: testCluster, NodeID: "probe"}}
 
-// Claim: the test's manual client implements the documented handshake. If it knows the secret, it
-// receives the acceptor's proof and verdict. The following tests rely on this client, so their
-// rejections are meaningful only if this test passes.
+// Claim: the hand-written client in these tests can complete a handshake if it has the secret. The
+// other tests use this client to check rejections, so this test shows that a rejection is not
+// caused by a bug in the client.
 func TestHandshake_AcceptsTheSecret(t *testing.T) {
 	b := start(t, "b")
 	p := dialTLS(t, b.address)
@@ -244,9 +244,9 @@ func TestHandshake_RefusesOtherProtocols(t *testing.T) {
 	}
 }
 
-// impostor runs a scripted acceptor. The function first receives the dialer's hello and returns the
-// reply. The function second receives the dialer's proof and returns the remaining bytes to send,
-// or nil to close the connection.
+// impostor runs a fake acceptor with two callbacks. The callback named first gets the dialer's
+// hello and returns the reply. The callback named second gets the dialer's proof and returns the
+// remaining bytes to send, or nil to close the connection.
 func impostor(t *testing.T, first func(theirs [helloSize]byte) []byte, second func(x *transcript, proof []byte) []byte) (addr string) {
 	t.Helper()
 	server, _, err := tlsConfigs()

@@ -9,9 +9,9 @@ import (
 	"sync"
 )
 
-// keyring holds the cluster secret, and optionally a second secret that some nodes use instead. The
-// second one is the next secret during a rotation, or the secret that earlier builds derive from
-// the same file.
+// keyring holds the cluster secret and an optional second secret that the port also accepts. During
+// a rotation, the second secret is the new secret. Otherwise it is the secret that earlier releases
+// derive from the same file.
 type keyring struct {
 	mu           sync.Mutex // guards all below
 	value, other []byte     // other may be nil

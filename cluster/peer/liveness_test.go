@@ -114,7 +114,8 @@ func TestLine_Bounded(t *testing.T) {
 		}
 		defer l.Close()
 		lines[i] = l
-		// The remote side determines the order, after the dial has returned here.
+		// Wait until b has registered each connection, because that happens after the dial returns
+		// and determines the eviction order.
 		heldBy(t, b, min(i+1, maxLivenessConns))
 	}
 	ended(t, lines[0])

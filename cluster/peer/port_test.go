@@ -37,7 +37,7 @@ func TestPort_CarriesCalls(t *testing.T) {
 	if again, err := a.Conn("b"); err != nil || again != first {
 		t.Errorf("Conn is not cached: %v", err)
 	}
-	big := make([]byte, MaxMessage-16) // room for the tag and the length
+	big := make([]byte, MaxMessage-16) // leave space for the protobuf tag and length
 	p, err := a.peer(t, "b").Promise(t.Context(), &peerpb.PromiseRequest{ClusterId: big})
 	if err != nil || len(p.GetClusterId()) != len(big) {
 		t.Errorf("the largest message: %v", err)
@@ -418,7 +418,7 @@ func TestRaftStreams_CloseAndRestart(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	held, err := first.Accept() // raft's transport would not close it
+	held, err := first.Accept() // raft's transport never closes accepted streams, so the layer must
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -479,7 +479,7 @@ func TestPort_CloseLeavesNothingBehind(t *testing.T) {
 	if _, err := in.Accept(); err != nil {
 		t.Fatal(err)
 	}
-	if _, err := a.Raft().Dial("b", time.Second); err != nil { // never accepted
+	if _, err := a.Raft().Dial("b", time.Second); err != nil { // this stream is never accepted
 		t.Fatal(err)
 	}
 	if _, err := a.peer(t, "b").Term(t.Context(), &peerpb.TermRequest{}); err != nil {

@@ -42,8 +42,9 @@ func NewSecret() string {
 type Secret struct {
 	// Value is the secret, without any text that an editor or shell added around it.
 	Value []byte
-	// Raw is the different secret that earlier builds derive from the same file, or nil. They treat
-	// a byte order mark, leading spaces or quotes as part of the secret.
+	// Raw is the secret as earlier releases read it from the same file, or nil if that equals
+	// Value. Those releases treat a byte order mark, leading spaces or quotes as part of the
+	// secret.
 	Raw []byte
 	// Next is the secret on the file's second line, to which the cluster is rotating, or nil. If
 	// Next is set, Raw is nil.

@@ -235,9 +235,9 @@ func (c *clusterState) none() Action { return Action{Notes: c.notes} }
 // quorum is the majority of n voters.
 func quorum(n int) int { return n/2 + 1 }
 
-// floorOdd returns the largest odd number that is at most n. A cluster with n voters keeps
-// floorOdd(n) of them, because an operator promoted them and fewer voters would tolerate fewer
-// failures. The number of voters is even only while a voter is being replaced.
+// floorOdd returns the largest odd number that is at most n. It is the number of voters that a
+// cluster with n voters keeps, even if Wanted is lower: an operator added those voters to tolerate
+// more failures. The number of voters is even only while a voter is being replaced.
 func floorOdd(n int) int { return n - 1 + n%2 }
 
 // retireVoter demotes one dead voter if the cluster has more voters than wanted, which happens

@@ -59,15 +59,16 @@ func input(wanted int, short ...string) Input {
 	}
 }
 
-// Covers each rule, and the cases that a simpler rule would get wrong.
+// TestDecide covers each membership rule, including the edge cases that a simpler rule would get
+// wrong.
 func TestDecide(t *testing.T) {
 	for _, tc := range []struct {
 		name   string
 		nodes  []string
-		wanted int // 0: 3
+		wanted int // the target number of voters; 0 means 3
 		change func(*Input)
-		want   string // "promote n4", "remove n3", "" for nothing
-		says   string // in the reason or a note
+		want   string // the expected action, such as "promote n4", or "" for none
+		says   string // text expected in the action's reason or in one of its notes
 	}{
 		{name: "all well", nodes: []string{"n1", "n2", "n3", "n4:standby"}},
 		{name: "dead voter is replaced", nodes: []string{"n1", "n2", "n3:dead", "n4:standby"}, want: "promote n4", says: "n3 has been dead for 1m0s"},
@@ -226,7 +227,7 @@ func TestDecide_Converges(t *testing.T) {
 		}
 		reachable := min(in.Wanted, 3+standbys)
 		if dead == 0 && reachable%2 == 0 {
-			reachable-- // never stops at an even number
+			reachable-- // the policy never settles on an even number of voters
 		}
 		if live < reachable {
 			t.Errorf("%v wanted %d: ends with %d live voters: %q", short, in.Wanted, live, Decide(in).Notes)

@@ -79,8 +79,8 @@ const (
 	Stay Move = iota
 	// Ask means poll the other voters and then decide again.
 	Ask
-	// Yield means that a majority agrees, but another voter should campaign first. Decide again
-	// after Election.After, with new answers.
+	// Yield means that a majority considers the leader dead, but another voter should campaign
+	// first. The caller waits for Election.After, polls the voters again, and calls Elect again.
 	Yield
 	// Campaign means start an election now.
 	Campaign

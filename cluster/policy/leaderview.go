@@ -24,9 +24,9 @@ const (
 	// connected. It corresponds to 20% packet loss in each direction. At that rate TCP is unusable,
 	// although heartbeats arrive eventually.
 	PoorlyAnswered = 0.6
-	// FaltersAfter is a ping delay that distinguishes a lossy network from a leader that is short
-	// of CPU. On a lossy network, some pings exceed it. A busy leader also answers late, but by
-	// less than the time that TCP needs for two retransmissions.
+	// FaltersAfter is the ping delay that indicates a lossy network. It distinguishes packet loss
+	// from a leader that is only short of CPU. A busy leader also answers late, but faster than TCP
+	// needs for two retransmissions.
 	FaltersAfter = 500 * time.Millisecond
 )
 

@@ -12,7 +12,7 @@ import (
 const (
 	// maxSampleAge is the age after which a voter's clock sample is ignored.
 	maxSampleAge = time.Minute
-	// slewDivisor limits the slew to a tenth of the elapsed time.
+	// slewDivisor limits clock corrections to a tenth of the elapsed time.
 	slewDivisor = 10
 	// maxWall caps wall clock readings (at the year 2116), so that adding elapsed time cannot
 	// overflow.
@@ -80,7 +80,7 @@ func (c *Clock) Observe(voter string, wall time.Time) {
 	}
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	c.advanceLocked(voters) // the older samples apply to the elapsed time
+	c.advanceLocked(voters) // advance first, so that the elapsed time is corrected with the previous samples
 	for id := range c.samples {
 		if !slices.Contains(voters, id) {
 			delete(c.samples, id)

@@ -65,7 +65,7 @@ func (p *Proposer) register(now time.Time) (id fsm.BatchID, size int, ok bool) {
 		return id, 0, false
 	}
 	if ready := p.ready.Load(); p.cfg.Raft.Term() != ready || !p.cfg.Raft.IsLeader() {
-		// OnLeadership will be called soon.
+		// Raft has lost the leadership, and OnLeadership will report that soon.
 		fail(p.drainLocked(), notLeader())
 		p.signalIdleLocked()
 		return id, 0, false

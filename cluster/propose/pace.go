@@ -12,9 +12,10 @@ import (
 const (
 	// maxPace limits how long an entry waits for callers, however long the last entry took.
 	maxPace = 25 * time.Millisecond
-	// The pacer waits for callers only while it has credit, and starts with firstCredit. A useless
-	// wait costs one credit. A useful wait earns the number of credits in gain, up to maxCredit.
-	// Callers on a busy machine are often late, and waiting pays off if one wait in five is useful.
+	// These constants control the credit that decides whether the pacer keeps waiting for callers.
+	// The credit starts at firstCredit. A useless wait subtracts one, and a useful wait adds gain,
+	// up to maxCredit. At zero the pacer stops waiting. Waiting therefore continues as long as one
+	// wait in five is useful.
 	gain, firstCredit, maxCredit = 4, 6, 32
 	// unpacedEntries is the number of entries proposed without waiting after the credit is used up.
 	unpacedEntries = 96
@@ -23,13 +24,14 @@ const (
 // pacer delays an entry until the callers of the previous entry have submitted again; see the
 // package comment. It is guarded by Proposer.mu.
 type pacer struct {
-	// answered is the number of callers that have received results, and that the next entry waits
-	// for. arrived counts the commands that have arrived since those results, and until is the end
-	// of the wait.
+	// answered is the number of callers that got results from the previous entry. The next entry
+	// waits for them to submit again. arrived counts the commands submitted since then, and until
+	// is when the wait ends.
 	answered, arrived int
 	until             time.Time
-	// probe is the agent that one of the answered callers saved, or zero. isProbeBack is set when
-	// another command for that agent arrives, which shows that the caller has returned.
+	// probe is the agent that one caller of the previous entry saved, or zero. isProbeBack is set
+	// when another command for that agent arrives. That shows that callers submit again after they
+	// get their results.
 	probe       hawser.AgentID
 	isProbeBack bool
 	// earned is the credit relative to firstCredit. skip is the number of remaining entries that do
@@ -63,13 +65,12 @@ func (p *pacer) waits(now time.Time) bool { return !p.areBack() && now.Before(p.
 // areBack reports whether at least seven eighths of the callers have submitted again.
 func (p *pacer) areBack() bool { return p.arrived >= p.answered*7/8 }
 
-// leave ends the wait and updates the credit when an entry is proposed. queued is the number of
+// leave ends the wait when an entry is proposed, and updates the credit. queued is the number of
 // queued commands.
 //
-// The wait was useful if a command for the probe agent arrived, however late the other callers are.
-// It was also useful if enough commands arrived during the wait and few arrived before it. That
-// pattern rules out commands that do not depend on results, because they arrive at the same rate
-// before and during the wait.
+// The wait counts as useful in two cases. Either a command for the probe agent arrived, or many
+// commands arrived during the wait and few before it. The second case excludes callers that submit
+// without waiting for results, because their commands arrive at a constant rate.
 func (p *pacer) leave(queued int, now time.Time) {
 	switch {
 	case p.answered == 0, p.waits(now): // there was no wait, or the entry is full

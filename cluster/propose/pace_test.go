@@ -19,7 +19,7 @@ const entryTime = 4 * time.Millisecond
 // paced runs test in virtual time, with a leader whose entries are applied after took.
 func paced(t *testing.T, took time.Duration, test func(t *testing.T, r *rig)) {
 	t.Helper()
-	defer runtime.GOMAXPROCS(runtime.GOMAXPROCS(1)) // for the race detector; see .ci/race
+	defer runtime.GOMAXPROCS(runtime.GOMAXPROCS(1)) // works around a race detector problem; see .ci/race
 	synctest.Test(t, func(t *testing.T) {
 		r := newRig(t, func(c *Config) { c.fullCommands = defaultFullCommands })
 		defer r.Close()
@@ -49,7 +49,8 @@ func together(callers int, run func(caller int)) {
 	all.Wait()
 }
 
-// crowd returns after one entry has answered the given number of callers.
+// crowd submits saves from the given number of callers, so that they share one entry. It returns
+// when that entry has been applied.
 func (r *rig) crowd(callers int) {
 	together(callers+1, func(i int) {
 		time.Sleep(time.Duration(min(i, 1))) // the other commands queue up behind the first
@@ -61,7 +62,7 @@ func (r *rig) crowd(callers int) {
 // between two entries, and each save would first wait for the other entry.
 func TestPace_ClosedLoopSharesEntries(t *testing.T) {
 	for _, tt := range []struct {
-		callers, agents int // agents is the number per caller
+		callers, agents int // agents is the number of agents per caller
 		away            time.Duration
 		each            int
 		took            time.Duration
@@ -69,7 +70,7 @@ func TestPace_ClosedLoopSharesEntries(t *testing.T) {
 		{8, 1, entryTime / 2, 5, entryTime * 3 / 2},
 		{64, 1, entryTime / 2, 42, entryTime * 3 / 2},
 		{64, 10, entryTime / 2, 42, entryTime * 3 / 2},
-		{64, 1, entryTime * 2, 32, entryTime * 5 / 2}, // half of them are late, as on a busy machine
+		{64, 1, entryTime * 2, 32, entryTime * 5 / 2}, // half of the callers are late, as on a busy machine
 	} {
 		paced(t, entryTime, func(t *testing.T, r *rig) {
 			const saves = 50
@@ -89,8 +90,9 @@ func TestPace_ClosedLoopSharesEntries(t *testing.T) {
 	}
 }
 
-// Saves that arrive at random take as long as without pacing: the rest of the entry in flight, plus
-// their own entry. If an entry always waited, they would take 2 x entryTime.
+// Pacing does not slow down saves that arrive independently at random times. Such a save waits only
+// for the entry in flight and for its own entry. If the Proposer always waited for more callers,
+// each save would take 2 x entryTime.
 func TestPace_IndependentArrivalsHardlyWait(t *testing.T) {
 	for _, perEntry := range []float64{0.5, 2, 5, 10} {
 		paced(t, entryTime, func(t *testing.T, r *rig) {
@@ -110,7 +112,7 @@ func TestPace_IndependentArrivalsHardlyWait(t *testing.T) {
 	}
 }
 
-// A lone caller never waits, with or without pauses.
+// Pacing never delays a single caller, whether or not the caller pauses between saves.
 func TestPace_OneCallerNeverWaits(t *testing.T) {
 	paced(t, entryTime, func(t *testing.T, r *rig) {
 		for i := range 100 {

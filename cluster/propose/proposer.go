@@ -25,9 +25,9 @@ const keepBytes = 64 << 10
 // rules. Safe for concurrent use.
 type Proposer struct {
 	cfg       Config
-	instance  [8]byte // random: the first half of all batch ids
+	instance  [8]byte // random prefix of the IDs of all batches from this Proposer
 	tasks     async.Group
-	proposals sync.Pool // of *proposal
+	proposals sync.Pool // holds *proposal values for reuse
 	// wake has capacity 1. A pending value makes the loop run again.
 	wake chan struct{}
 	// ready is the ready term. It is written under mu and read without it.
@@ -135,7 +135,7 @@ func (p *Proposer) Submit(ctx context.Context, c fsm.Command) (fsm.Result, error
 		}
 	}
 	if waiting.err != nil {
-		return fsm.Result{}, waiting.err // not reused: see fail
+		return fsm.Result{}, waiting.err // do not reuse the proposal, because the loop may still be reading its buffer
 	}
 	if p.cfg.OnCommand != nil {
 		p.cfg.OnCommand(ctx, Times{waiting.since, waiting.proposed})
@@ -176,7 +176,7 @@ func (p *Proposer) held(c fsm.Command) error {
 }
 
 func (p *Proposer) encode(c fsm.Command, note *audit.Note, size int) *proposal {
-	waiting := p.proposals.Get().(*proposal) // the pool holds nothing else
+	waiting := p.proposals.Get().(*proposal) // the pool contains only proposals
 	buf := waiting.encoded[:0]
 	if size > 0 {
 		buf = slices.Grow(buf, size+1024)

@@ -27,7 +27,7 @@ func TestProposer_BatchesQueuedCommands(t *testing.T) {
 		for n := range 100 {
 			calls = append(calls, r.submit(t.Context(), save(n, 10)))
 		}
-		if got := len(r.entries()); got != 2 { // LeaderStart and the first command
+		if got := len(r.entries()); got != 2 { // the two entries are the LeaderStart and the first command
 			t.Fatalf("%d entries while one is under way, want 2", got)
 		}
 		r.apply(1)

@@ -20,7 +20,7 @@ func Count(ctx context.Context, t leader.Term) {
 	async.Every(ctx, time.Second, func() {
 		v, err := t.View()
 		if err != nil {
-			return // the engine stops the node by itself
+			return // a storage engine failure halts the node, so it needs no handling here
 		}
 		now := done
 		now.limits, now.counts = v.State.Limits, v.State.Counts

@@ -33,7 +33,7 @@ type subject struct{ identity, namespace string }
 // Limiter enforces the rate limits of a node's callers. It is safe for concurrent use.
 type Limiter struct {
 	*meterSet
-	// onlySaves is set by [Limiter.Forwarded].
+	// onlySaves restricts the Limiter to the per-agent save limit. [Limiter.Forwarded] sets it.
 	onlySaves bool
 }
 
@@ -166,7 +166,8 @@ func (t Reservation) Answer(resp any) {
 	}
 }
 
-// Undo refunds the call, for example because the client will repeat it in another way.
+// Undo removes the call from the rate limit counts, for example because the client will retry it as
+// a separate call.
 func (t Reservation) Undo() {
 	refund(t.meters)
 	refundSaves(t.savers, t.req)

@@ -29,10 +29,10 @@ type meter struct {
 	requests, traffic *rate.Limiter
 
 	mu      sync.Mutex
-	streams uint64 // open now
-	// refilledAt maps each agent to the time at which its burst allowance of saves is full again.
-	// When the map has more than sweepAt entries, the meter removes the times that have passed. The
-	// map therefore holds roughly the agents that saved in the last second.
+	streams uint64 // number of open streams
+	// refilledAt maps each agent to the time at which it may again burst a full second's worth of
+	// saves. Entries in the past are removed when the map exceeds sweepAt entries, so the map holds
+	// roughly the agents that saved in the last second.
 	refilledAt map[hawser.AgentID]time.Time
 	sweepAt    int
 }
@@ -166,7 +166,7 @@ func takeSaves(meters []*meter, req any) error {
 // refundSaves undoes takeSaves.
 func refundSaves(meters []*meter, req any) {
 	for _, m := range meters {
-		_ = m.countSaves(req, -1) // only a positive count is refused
+		_ = m.countSaves(req, -1) // a refund cannot fail
 	}
 }
 

@@ -33,7 +33,7 @@ func TestMeter_TakesWhatIsAllowed(t *testing.T) {
 			} else if !errors.Is(err, hawser.ErrOverloaded) {
 				t.Fatal(err)
 			}
-			if got["tries"]++; got["tries"]%20 == 0 && take(other, 1) == nil { // 50 a second
+			if got["tries"]++; got["tries"]%20 == 0 && take(other, 1) == nil { // 50 calls per second
 				got["other"]++
 			}
 			time.Sleep(time.Millisecond)

@@ -32,10 +32,10 @@ type cluster struct {
 // node is another voter.
 type node struct {
 	term  uint64
-	delay time.Duration // before it reads its term
-	back  time.Duration // transit time of its answer
+	delay time.Duration // delay before the voter reads its term
+	back  time.Duration // delay of the voter's answer in the network
 	err   error
-	name  string // ID in its answers; "" for its own
+	name  string // the node ID that the voter reports, or "" for its real ID
 	open  int    // requests in flight
 	asked int
 }

@@ -78,7 +78,7 @@ type Indexer struct {
 	poller *poller
 	leader *batcher    // callers of LeaderIndex
 	remote *batcher    // callers while this node is not the leader
-	loops  async.Group // Close waits for these before the poller's goroutines
+	loops  async.Group // Close waits for these goroutines first, and then for the poller's
 	// samples carries the requests of Sample. It is unbuffered, so either the loop accepts a
 	// request or the caller gives up.
 	samples chan sampleRequest
@@ -176,8 +176,8 @@ func (x *Indexer) serveLeader(ctx context.Context) {
 	}
 }
 
-// tick polls all voters to refresh their status. Its result also serves any callers that are
-// waiting.
+// tick polls all voters to refresh their clock and disk reports. The same round also serves any
+// waiting readers.
 func (x *Indexer) tick(ctx context.Context) {
 	if x.cfg.ReadyTerm() == 0 {
 		return

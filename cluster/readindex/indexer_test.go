@@ -165,7 +165,7 @@ func TestIndexer_IgnoresAnswersToOlderRequests(t *testing.T) {
 		x := newCluster(t, "a", "b", "c")
 		defer x.Close()
 		for _, v := range []string{"b", "c"} {
-			x.change(v, func(n *node) { n.back = 300 * time.Millisecond }) // the answer is held
+			x.change(v, func(n *node) { n.back = 300 * time.Millisecond }) // delay the answer in the network
 		}
 		early := x.read(t.Context(), x.LeaderIndex)
 		time.Sleep(10 * time.Millisecond) // both voters have read their term, which is 5
@@ -436,7 +436,7 @@ func TestIndexer_MaxWaiting(t *testing.T) {
 		for _, v := range []string{"b", "c"} {
 			x.change(v, func(n *node) { n.delay = 100 * time.Millisecond })
 		}
-		x.read(t.Context(), x.LeaderIndex) // its round runs
+		x.read(t.Context(), x.LeaderIndex) // this caller's round is in progress, so later callers wait for the next one
 		x.read(t.Context(), x.LeaderIndex)
 		leaving, leave := context.WithCancel(t.Context())
 		x.read(leaving, x.LeaderIndex)

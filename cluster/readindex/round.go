@@ -41,9 +41,10 @@ func (x *Indexer) confirm(ctx context.Context, hedgeAfter time.Duration) (uint64
 	return index, nil
 }
 
-// poll polls the voters, and returns nil once the function counts has accepted the answers of a
-// majority, including this node. It first polls only as many voters as it needs. It polls the
-// remaining voters after a failure or after hedgeAfter. An error from counts aborts the poll.
+// poll polls the voters until a majority, including this node, has given an acceptable answer. The
+// callback counts decides whether an answer is acceptable, and an error from it aborts the poll. At
+// first, poll asks only as many voters as it needs. It asks the remaining voters after a failure or
+// after hedgeAfter.
 func (x *Indexer) poll(ctx context.Context, term uint64, hedgeAfter time.Duration, counts func(reply) (bool, error)) error {
 	voters := slices.Clone(x.cfg.Voters())
 	missing := len(voters)/2 + 1

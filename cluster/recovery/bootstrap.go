@@ -47,7 +47,7 @@ func (c *Comparison) Bootstrap(path, name string) (Bootstrapped, error) {
 		return Bootstrapped{}, err
 	}
 	f := Bootstrapped{Dir: dir.Path, Node: dir.State.Node, Cluster: dir.State.ClusterID, Generation: dir.State.Generation}
-	if err := chownLike(best.files, dir.Path, best.dir.Path); err != nil { // again, for node.json
+	if err := chownLike(best.files, dir.Path, best.dir.Path); err != nil { // change the owner again, because node.json was just written
 		return f, err
 	}
 	return f, c.supersede(f)

@@ -48,8 +48,8 @@ type Loss struct {
 	// Majority is set if the directories form a quorum, so that the cluster can resume without a
 	// recovery.
 	Majority bool
-	// Known is the index of an entry that the best copy lacks, or 0 if no such entry is known. It
-	// is the newest entry that the node Witness is known to have acknowledged.
+	// Known is the index of an acknowledged entry that the best copy lacks, or 0 if no such entry
+	// is known. Witness is the node that acknowledged that entry.
 	Known   uint64
 	Witness string
 	// Apart lists the nodes that acknowledged entries of a divergent history, which the best copy

@@ -23,16 +23,17 @@ import (
 	"github.com/hawserdb/hawser/internal/testutil/compat"
 )
 
-// scatter runs a cluster and kills its nodes one by one, saving before each kill, until one more
-// kill would lose the majority. It then kills the rest, and returns the data directories and the
-// last acknowledged revision.
+// scatter produces data directories that are at different points of the log. It kills nodes one by
+// one, with a save before each kill, as long as a quorum remains. It then kills the rest, and
+// returns the directories and the last acknowledged revision.
 func scatter(t *testing.T, n int) (dirs []string, acknowledged hawser.Revision) {
 	t.Helper()
 	c := hawsertest.StartCluster(t, n)
 	for i := range n {
 		dirs = append(dirs, c.Config(i).DataDir)
 	}
-	// Node 0 lives longest. Elections take long on a busy machine.
+	// Connect to node 0, which is killed last. Use a long timeout, because elections are slow on a
+	// busy machine.
 	patient, err := client.Dial(client.Config{Endpoints: []string{c.Endpoint(0)}, RequestTimeout: 5 * time.Minute})
 	if err != nil {
 		t.Fatal(err)
@@ -71,9 +72,9 @@ func subsets[T any](all []T) (found [][]T) {
 	return found
 }
 
-// wantBest checks the comparison of a subset of the directories. The comparison must pick the most
-// complete directory. It must report that nothing is lost if and only if the absent voters are too
-// few to have acknowledged an entry on their own. That report must be correct.
+// wantBest checks that c picks the most complete directory. It also checks that c reports no
+// possible loss exactly when the absent voters are fewer than a quorum, and that no data is lost in
+// that case.
 func wantBest(t *testing.T, c *recovery.Comparison, voters int, acknowledged hawser.Revision) {
 	t.Helper()
 	best := c.Best().Machine.Info().Revision

@@ -167,7 +167,7 @@ func numbers(v GateView, id hawser.AgentID, from, to uint64) (live []uint64, nex
 		case len(versions) == 0:
 			from, step = upper+1, 2*step
 			continue
-		case step > window: // these are the range's last versions; narrow it to find the first
+		case step > window: // the query returned the last versions of a long range, so shrink the range to find the first ones
 			step /= 2
 			continue
 		}

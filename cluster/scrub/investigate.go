@@ -130,7 +130,7 @@ func (s *Scrubber) markBad(ctx context.Context, version hawser.VersionRef, sha h
 				s.cfg.Logger.Warn("failed to report a version that failed verification to the leader", "version", version, "error", err)
 			}
 		}
-		return // resolved once the entry is applied
+		return // the version leaves the queue of suspects when the entry is applied
 	}
 	res, err := s.cfg.Submit(ctx, &history.MarkBad{Agent: version.Agent, Number: version.Number, SHA256: sha})
 	if err == nil {
@@ -164,7 +164,7 @@ func (s *Scrubber) suspectRepeats(ctx context.Context, v View, bad hawser.Versio
 		return err
 	}
 	if !described.Origin.IsZero() {
-		refs = append(refs, described.Origin) // last, because it may be gone
+		refs = append(refs, described.Origin) // add the origin last, because it may have been removed
 	}
 	for _, ref := range refs {
 		version, err := v.Version(ref.Agent, ref.Number)

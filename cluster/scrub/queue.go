@@ -22,11 +22,13 @@ type task struct {
 	agent    hawser.AgentID
 	from, to uint64
 	due      time.Time
-	// shorts holds the newest consecutive short versions of the range, at most newVersions of them.
+	// shorts holds the newest consecutive versions of the range that can be verified without their
+	// records (see [short]). It has at most newVersions elements.
 	shorts []short
 }
 
-// short is a small version whose contents are all in one segment. It can be verified without its records.
+// short describes a small version whose contents are all in one segment. Such a version can be
+// verified without reading its version record.
 type short struct {
 	at  table.Place
 	sha hawser.Hash

@@ -112,7 +112,7 @@ func (s RPCServer) Content(ctx context.Context, r *peerpb.ContentRequest) (*peer
 	if err != nil {
 		return nil, err
 	}
-	defer func() { _ = view.Close() }() // reads from the store report its failures
+	defer func() { _ = view.Close() }() // any store failure is already reported by the reads
 	if upload := r.GetUpload(); len(upload) > 0 {
 		var id [16]byte
 		copy(id[:], upload)

@@ -187,7 +187,7 @@ func TestScrubber_WaitsForTheOthers(t *testing.T) {
 	for range 3 {
 		s.investigate(t.Context(), hawser.VersionRef{Agent: id, Number: 5})
 	}
-	if got := s.Stats(); got.Suspects != 3 || got.Repaired != 0 || r.halted[1] != nil { // 3, 4 and 5 need the content
+	if got := s.Stats(); got.Suspects != 3 || got.Repaired != 0 || r.halted[1] != nil { // versions 3, 4 and 5 depend on the damaged content
 		t.Fatalf("%+v, %v", got, r.halted[1])
 	}
 	r.down[2].Store(false)
@@ -241,7 +241,7 @@ func (v noting) Verify(id hawser.AgentID, from, to uint64, yield func(history.Ve
 func TestScrubber_VerifiesWithoutRecords(t *testing.T) {
 	r := newReplicas(t, 1)
 	s := r.scrubbers[0]
-	r.history(agentID("altered"), 1) // segment 1
+	r.history(agentID("altered"), 1) // this agent gets segment 1
 	r.history(agentID("altered-base"), 1)
 	s.queue = newTaskQueue(time.Millisecond)
 	s.queue.addShort(agentID("altered"), 1, short{table.Place{Segment: 1}, r.heads[agentID("altered")].SHA256}, time.Now())
@@ -285,7 +285,7 @@ func TestScrubber_QueuesRecent(t *testing.T) {
 	for i := range 10 {
 		r.history(agentID(fmt.Sprint("a", i)), 2)
 	}
-	s.queue = newTaskQueue(time.Millisecond) // as after a restart
+	s.queue = newTaskQueue(time.Millisecond) // empty the queue, as a restart does
 	s.Start()
 	eventually(t, "heads verified", func() bool { return s.Stats().Verified == 10 })
 }

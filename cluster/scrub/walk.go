@@ -22,8 +22,9 @@ const (
 	// passVersions and walkAgents are the numbers of versions and of agents visited per view.
 	passVersions = 64
 	walkAgents   = 100
-	// recentTime is the max age, in cluster time, at which the walk for recent saves still queues a
-	// version. An earlier process or other nodes have already queued older versions.
+	// recentTime is the max age, in cluster time, of the versions that the walk for recent saves
+	// queues for verification. Older versions were already verified before this node restarted, or
+	// by other nodes.
 	recentTime = 3 * time.Minute
 )
 

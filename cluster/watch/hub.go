@@ -52,8 +52,8 @@ type Hub struct {
 	ring   ring
 	// head is the newest revision that was seen.
 	head hawser.Revision
-	// waiting holds a list of caught-up subscriptions for each scope. prefixes counts those with a
-	// prefix scope.
+	// waiting maps each scope to the list of subscriptions that wait for its next event. prefixes
+	// counts the waiting subscriptions whose scope is a name prefix.
 	waiting  map[scope]*Subscription
 	prefixes int
 	open     int
@@ -113,7 +113,8 @@ func (h *Hub) OnApplied(applied []fsm.Applied) {
 
 func (h *Hub) takeLocked(res *fsm.Result) {
 	if res.Revision > h.head+1 {
-		// A command creates at most one revision, so the state was replaced or imported.
+		// A command advances the revision by at most one, so a gap means that the state was
+		// replaced or imported.
 		h.restartLocked(res.Revision - 1)
 	}
 	h.head = max(h.head, res.Revision)

@@ -15,7 +15,8 @@ type ring struct {
 	limit  int
 	events []hawser.Event
 	start  int // index of the oldest event, once the ring is full
-	// floor is a revision. The ring still holds every event that was added with a higher revision.
+	// floor is the revision above which the ring is complete: no event with a higher revision has
+	// been evicted.
 	floor hawser.Revision
 	// added counts the events ever added.
 	added uint64
@@ -30,7 +31,7 @@ func (r *ring) at(i int) *hawser.Event { return &r.events[(r.start+i)%len(r.even
 func (r *ring) add(e hawser.Event) {
 	r.added++
 	if len(r.events) < r.limit {
-		if len(r.events) == cap(r.events) { // append would copy a long ring many times
+		if len(r.events) == cap(r.events) { // grow explicitly, because append would copy a long ring many times
 			r.events = slices.Grow(r.events, min(len(r.events)+1, r.limit-len(r.events)))
 		}
 		r.events = append(r.events, e)

@@ -31,7 +31,8 @@ type Subscription struct {
 	// found is the revision of the first matching event that has not been delivered, or 0 if that
 	// revision is unknown.
 	found hawser.Revision
-	// seen is the ring's event count at the subscription's position. It is valid while live is set.
+	// seen is the value of ring.added at the subscription's position. It is used to measure how far
+	// the subscriber is behind, and is valid only while live is set.
 	seen uint64
 	live bool
 	// listed is set while the subscription is caught up and in its wait list. The fields previous

@@ -15,7 +15,8 @@ type MemoryBudget interface {
 
 type roomKey struct{}
 
-// WithMemoryBudget returns a context whose restores reserve memory from room before they receive a state.
+// WithMemoryBudget returns a context that carries a memory budget. A restore that uses the context
+// reserves memory from the budget before it receives a state.
 func WithMemoryBudget(ctx context.Context, room MemoryBudget) context.Context {
 	return context.WithValue(ctx, roomKey{}, room)
 }

@@ -46,7 +46,7 @@ func (p *Pacer) Committed(took time.Duration) {
 	p.last = now
 }
 
-// IsBusy reports whether small entries are being committed.
+// IsBusy reports whether the node has recently committed a small log entry, such as a save.
 func (p *Pacer) IsBusy() bool { return p.Pause(time.Nanosecond) > 0 }
 
 // Pause returns how long to pause after background work of duration took. A nil Pacer returns 0.

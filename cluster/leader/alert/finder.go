@@ -26,8 +26,8 @@ import (
 )
 
 const (
-	// perTick is the max number of agents that the Finder checks per second for each reason. The
-	// package comment lists the four reasons.
+	// perTick is the max number of agents that the Finder checks per second from each of its four
+	// sources: changed agents, service waits, scheduled checks and the sweep.
 	perTick = 5000
 	// maxAgents limits both the set of changed agents and the set of agents that need another
 	// check.
@@ -60,7 +60,8 @@ type term struct {
 	stalled map[hawser.AgentID]bool      // agents with a long wait for a service, as of their last check
 }
 
-// absence is a workflow without a worker. Only one of its runs gets the signal.
+// absence tracks a durable workflow that has no worker. The signal is raised for only one of the
+// workflow's runs.
 type absence struct {
 	run         hawser.AgentID
 	since, last time.Time // first and last check that found the run without a worker
@@ -124,7 +125,7 @@ func (s *term) check(ctx context.Context, v *fsm.View, changed []hawser.AgentID)
 	maps.DeleteFunc(s.missing, func(_ string, a *absence) bool { return now.Sub(a.last) > 2*alert.Poll })
 	seen := map[hawser.AgentID]bool{alert.Cluster: true}
 	for _, id := range slices.Concat(changed, s.changedWaits(v.State.Level), s.due(now), swept) {
-		if err := ctx.Err(); err != nil { // thousands of full inboxes take seconds
+		if err := ctx.Err(); err != nil { // check for cancellation, because reading thousands of full inboxes takes seconds
 			return nil, err
 		}
 		if seen[id] {
@@ -245,8 +246,8 @@ func (f *Finder) OnApplied(applied []fsm.Applied) {
 	}
 }
 
-// mayAsk reports whether a command may ask or answer a question. It inspects only the frequent
-// commands, and returns true for all others.
+// mayAsk reports whether a command might add or answer a question for a person. For speed it
+// examines only the most frequent commands, and returns true for all others.
 func mayAsk(command fsm.Command) bool {
 	switch c := command.(type) {
 	case *history.Save:

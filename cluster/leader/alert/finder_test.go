@@ -203,7 +203,7 @@ func TestFinder_Questions(t *testing.T) {
 	l.save("thread")
 	l.after(alert.Poll, 1)
 	l.apply(&history.Delete{Agent: named("runs/a"), Request: l.request("runs/a")})
-	l.elect() // before a check
+	l.elect() // change the leader before the Finder has checked the agent
 	l.after(time.Second, 0)
 }
 
@@ -225,7 +225,7 @@ func TestFinder_Messages(t *testing.T) {
 	ask("robot", "Sum?")
 	l.after(time.Second, 1, "ann agent-waits: asker asks: Buy?")
 	ask("ann", "Sell?")
-	l.elect() // only the sweep finds it
+	l.elect() // the new leader has not seen the change, so only its sweep can find it
 	l.after(time.Second, 2, "ann agent-waits: asker asks: Sell?")
 
 	l.hold(hawser.ResourceClaim, "ann")
@@ -235,12 +235,12 @@ func TestFinder_Messages(t *testing.T) {
 	l.after(alert.Poll, 1)
 }
 
-// Claim: after a purge and one check, no event or other record quotes a question from or to the
-// agent.
+// Claim: after an agent is purged and the Finder has run once, no event or record contains the text
+// of a question from or to that agent.
 func TestFinder_PurgeLeavesNoText(t *testing.T) {
 	l := newTestLeader(t, table.Level3)
 	l.after(time.Second, 0)
-	l.save("ann") // the question gets another number than the message
+	l.save("ann") // make the question's number differ from the message's number
 	l.save("ann", "hawser.asks=Tell the secret?")
 	s := l.saving("asker")
 	s.Emit = []inbox.Emission{{Agent: named("ann"), Labels: map[string]string{hawser.LabelAnswerTo: "asker"}, Payload: []byte("Buy the secret?")}}
@@ -405,10 +405,10 @@ func TestFinder_SweepPauses(t *testing.T) {
 	ended, cancel := context.WithCancel(t.Context())
 	cancel()
 	l.view(func(v *fsm.View) error {
-		for tries := 0; ; tries++ { // a busy machine may take longer than the pacer remembers a commit
+		for tries := 0; ; tries++ { // retry, because on a busy machine the pacer may consider the node idle again before the sweep runs
 			l.finder.Pacer.Committed(time.Millisecond)
 			_, err := new(sweep).step(ended, v, l.now, l.finder.Pacer)
-			if errors.Is(err, context.Canceled) { // only a pause checks the context
+			if errors.Is(err, context.Canceled) { // the sweep checks the context only when it pauses, so this error proves a pause
 				return nil
 			}
 			if tries == 1000 {

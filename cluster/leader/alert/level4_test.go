@@ -68,7 +68,7 @@ func TestFinder_UnknownEffects(t *testing.T) {
 
 	l.begin("buyer", "pay", hawser.OnUnknownAsk)
 	end()
-	l.elect() // only the sweep finds it
+	l.elect() // the new leader has not seen the change, so only its sweep can find it
 	l.after(time.Second, 1, "buyer"+unknownPayment)
 
 	l.save("unclaimed")

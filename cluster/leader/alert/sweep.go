@@ -36,7 +36,7 @@ type sweep struct {
 
 // step returns the next agents that have or may need a signal.
 func (s *sweep) step(ctx context.Context, v *fsm.View, now time.Time, p *flowcontrol.Pacer) (ids []hawser.AgentID, err error) {
-	if v.State.Generation != s.generation || v.State.Level != s.level || !s.inAgents && !now.Before(s.next) { // a restore and an upgrade emit no events
+	if v.State.Generation != s.generation || v.State.Level != s.level || !s.inAgents && !now.Before(s.next) { // restart the sweep after a restore or an upgrade, because these emit no events
 		*s = sweep{next: now.Add(sweepInterval), generation: v.State.Generation, level: v.State.Level, inSignals: true, inAgents: true}
 	}
 	if s.inSignals {

@@ -44,7 +44,7 @@ type Sender struct {
 	// empty, the Sender does nothing.
 	File string
 
-	failure atomic.Value // a string
+	failure atomic.Value // holds the string that Failure returns
 }
 
 // Failure returns the error text of the last request. It returns "" if that request succeeded or no
@@ -127,7 +127,7 @@ func readURL(file string) (string, error) {
 	}
 	text, err := disk.ReadFile(disk.OS, file)
 	if cause, ok := errors.AsType[*fs.PathError](err); ok {
-		err = cause.Err // the name may be a mistyped URL
+		err = cause.Err // omit the path from the error, because it may be a mistyped secret URL
 	}
 	if err != nil {
 		return "", fmt.Errorf("cannot read --webhook-file: %w", err)
@@ -167,14 +167,14 @@ func post(ctx context.Context, file string, m message) error {
 		return withoutURL(err)
 	}
 	req.Header.Set("Content-Type", "application/json")
-	req.Close = true // no idle connection outlives the node
+	req.Close = true // do not keep the connection, which could outlive the node
 	client := *http.DefaultClient
 	client.CheckRedirect = func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse }
 	resp, err := client.Do(req)
 	if err != nil {
 		return withoutURL(err)
 	}
-	_ = resp.Body.Close() // the body may repeat the URL
+	_ = resp.Body.Close() // do not read the body, because it may contain the secret URL
 	if resp.StatusCode/100 != 2 {
 		wait, _ := retryafter.Parse(resp.Header, time.Now())
 		return &statusError{status: resp.StatusCode, retryAfter: wait}

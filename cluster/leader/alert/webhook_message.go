@@ -25,7 +25,8 @@ const (
 	maxCodeLength = 600
 )
 
-// message is the body of a request. Keys are stable: add, never rename.
+// message is the JSON body of a webhook request. Its keys are a stable API: they may be added but
+// never renamed.
 type message struct {
 	// Text is the summary that a chat displays.
 	Text    string `json:"text"`
@@ -33,10 +34,11 @@ type message struct {
 }
 
 type item struct {
-	// ID is the same when a signal arrives twice.
+	// ID identifies the signal, so that a receiver can detect duplicate deliveries.
 	ID   string `json:"id"`
 	Name string `json:"name"`
-	// Namespace and Agent are empty for a token.
+	// Namespace and Agent identify the affected agent. They are empty in a signal about an expiring
+	// token.
 	Namespace string    `json:"namespace"`
 	Agent     string    `json:"agent"`
 	Text      string    `json:"text"`

@@ -36,12 +36,12 @@ type Store interface {
 	CompactPiece(ctx context.Context, piece engine.Range) error
 }
 
-// Compactor reclaims the disk space of data that was deleted from a node's store. The store does so
-// itself only in the ranges that it happens to compact, which after a retention pass may be never.
-// The Compactor works piece by piece, using a quarter of a core.
+// Compactor reclaims the disk space of data that was deleted from a node's store. The storage
+// engine frees such space only when it happens to compact the affected key range, which may be
+// never. The Compactor compacts the store piece by piece, using a quarter of a core.
 //
-// Before each check, it preloads the store's agents if necessary, using half a core. If a check
-// finds nothing to reclaim, it calls Settle on the store's new tables.
+// Before each check, it loads the store's agents into memory if necessary, using half a core. If a
+// check finds nothing to reclaim, it calls the store's Settle method.
 //
 // Every node runs a Compactor, not only the leader. It owns one goroutine.
 type Compactor struct {
@@ -143,12 +143,12 @@ const (
 )
 
 const (
-	// manyDeletes is the number of deletes that justifies a flush, which reveals how much space
-	// they free.
+	// manyDeletes is the number of deletes after which the Compactor flushes the store. The engine
+	// can estimate the reclaimable space only after a flush.
 	manyDeletes = 5000
-	// A compaction requires at least minGarbage bytes of garbage. The garbage must also be
-	// 1/quietShare of the store while there are few deletes, or 1/busyShare otherwise. These ratios
-	// bound the bytes written per byte freed.
+	// A compaction starts only if the store has at least minGarbage bytes of garbage. The garbage
+	// must also make up 1/quietShare of the store, or 1/busyShare while many deletes are in
+	// progress. These ratios limit the bytes written per byte freed.
 	minGarbage = 1 << 20
 	quietShare = 12
 	busyShare  = 4

@@ -31,13 +31,13 @@ type eraseScan struct {
 	after table.Place
 	// freed is set if the scan freed a run, which may make other runs erasable.
 	freed bool
-	// stuck holds, by segment, the runs that cannot be erased because the neighbouring versions
-	// differ too much for a delta.
+	// stuck holds, by segment, the runs of removed versions that cannot be erased. Erasing a run
+	// replaces it with one delta, and for these runs that delta would be too large.
 	stuck map[uint64]history.Erasure
 }
 
-// erase frees the bytes of versions that a user removed by version number, however few bytes that
-// frees. It reports whether more work may remain.
+// erase frees the stored bytes of versions that a user removed explicitly, even if that frees
+// little space. It reports whether more work may remain.
 func (j *Janitor) erase(ctx context.Context) bool {
 	scan := &j.erasing
 	if scan.after == (table.Place{}) && !scan.freed && time.Since(scan.ended) < eraseInterval {
@@ -79,7 +79,8 @@ func (j *Janitor) erase(ctx context.Context) bool {
 	return scan.freed || scan.after != (table.Place{})
 }
 
-// markStuck marks a run to be skipped until it changes.
+// markStuck records that a run of removed versions cannot be erased, so that scans skip the run
+// until it changes.
 func (l *eraseScan) markStuck(e history.Erasure) {
 	if len(l.stuck) >= maxStuck || l.stuck == nil {
 		l.stuck = make(map[uint64]history.Erasure)
@@ -87,7 +88,8 @@ func (l *eraseScan) markStuck(e history.Erasure) {
 	l.stuck[e.Segment] = e
 }
 
-// eraseRun frees one run, unless its segment has changed in the meantime.
+// eraseRun frees the bytes of one run of consecutive removed versions, unless their segment has
+// changed in the meantime.
 func (j *Janitor) eraseRun(ctx context.Context, e history.Erasure) (freed bool, err error) {
 	c, staged, err := j.erasure(ctx, e)
 	if err != nil || !staged {
@@ -101,8 +103,8 @@ func (j *Janitor) eraseRun(ctx context.Context, e history.Erasure) (freed bool, 
 	return err == nil, err
 }
 
-// erasure builds the command that frees a run. If the command's content is large, it first stages
-// the content in parts.
+// erasure builds the command that frees a run of consecutive removed versions. If the replacement
+// content is large, erasure first uploads it in parts.
 func (j *Janitor) erasure(ctx context.Context, e history.Erasure) (c fsm.Command, staged bool, err error) {
 	if e.Base == 0 {
 		content, parts, err := j.keyframe(history.Rewrite{Agent: e.Agent, Number: e.Next})

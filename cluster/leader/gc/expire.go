@@ -116,7 +116,7 @@ func (j *Janitor) expire(ctx context.Context) bool {
 		return false
 	}
 	more := len(uploads) == hawser.MaxPage || len(tombstones) == hawser.MaxPage || len(trashed) == hawser.MaxPage || len(sessions) == hawser.MaxPage
-	for chunk := range slices.Chunk(uploads, 1) { // each may have thousands of parts
+	for chunk := range slices.Chunk(uploads, 1) { // one upload per command, because each may have thousands of parts
 		if !j.submit(ctx, &history.ExpireUploads{Uploads: chunk, Before: now.Add(-uploadTTL).UnixNano()}) {
 			return false
 		}

@@ -40,7 +40,7 @@ type fakeMachine struct {
 	idle map[hawser.AgentID]bool
 	// erasures lists the runs that removals left behind.
 	erasures []history.Erasure
-	refused  int // erasures with too long a delta
+	refused  int // counts the erasures that failed because the delta was too large
 	tombs    []hawser.AgentID
 	// trash maps restorable deleted agents to their deletion times.
 	trash  map[hawser.AgentID]time.Time
@@ -239,7 +239,7 @@ func (v fakeView) Agent(id hawser.AgentID) (a hawser.Agent, _ error) {
 
 func (v fakeView) Rewrites(id hawser.AgentID, before uint64) (list []history.Rewrite, next uint64, _ error) {
 	if before == 0 {
-		return nil, 100, nil // the newest have none
+		return nil, 100, nil // the newest segments need no rewrite
 	}
 	v.locked(func(m *fakeMachine) {
 		if r, ok := m.dead[id]; ok {
@@ -249,7 +249,7 @@ func (v fakeView) Rewrites(id hawser.AgentID, before uint64) (list []history.Rew
 	return list, 0, nil
 }
 
-// tooLong is the end of a run that cannot be erased.
+// tooLong is the version number that ends the one run that the fake refuses to erase.
 const tooLong = 65
 
 func (v fakeView) Erasures(table.Place) (list []history.Erasure, last table.Place, _ error) {

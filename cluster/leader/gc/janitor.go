@@ -64,7 +64,7 @@ type Janitor struct {
 	open func() (view, error)
 	pace pace
 	pass pass
-	// rewriting queues the agents to check for dead bytes, oldest first.
+	// rewriting queues the agents whose segments may contain unused bytes, oldest first.
 	rewriting []hawser.AgentID
 	// walked is the cursor of the slow walk over all agents. walkedAt is when the last walk ended.
 	walked   hawser.AgentID

@@ -260,7 +260,7 @@ func TestJanitor_BatchesAgents(t *testing.T) {
 			m.garbage[agentID(fmt.Sprintf("deleted%04d", i))] = 1
 		}
 		m.start(t)
-		time.Sleep(tickInterval + 5*time.Second) // one by one it takes 24 s
+		time.Sleep(tickInterval + 5*time.Second) // with one agent per entry, this would take 24 s
 		m.inspect(func() {
 			if len(m.idle)+len(m.garbage) > 0 {
 				t.Errorf("%d have not expired, and %d are not reclaimed", len(m.idle), len(m.garbage))
@@ -311,7 +311,7 @@ func TestJanitor_Expires(t *testing.T) {
 func TestJanitor_TrimsWithoutScanningTombstones(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		m := newFake()
-		m.events = 41_000_000 // a hundred commands
+		m.events = 41_000_000 // trimming this many events takes a hundred commands
 		m.start(t)
 		time.Sleep(expireInterval)
 		m.inspect(func() {

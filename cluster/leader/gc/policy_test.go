@@ -47,7 +47,7 @@ func TestShouldRewrite_ContinuousSaves(t *testing.T) {
 	const keyframe, delta, keep, chain = 20 << 10, 2 << 10, 10, 65
 	var first, tip, saved, rewritten, worst int64 = 0, 0, keyframe, 0, 0
 	for range 10_000 {
-		if tip-first+1 == chain { // a new segment; the old one dies with its last version
+		if tip-first+1 == chain { // start a new segment; the old segment is freed when its last version is pruned
 			first, tip = 0, 0
 			saved += keyframe
 			continue
@@ -92,7 +92,7 @@ func TestPace(t *testing.T) {
 	if p.batchSize != minBatchSize || p.observe(time.Minute) != maxPause {
 		t.Fatalf("%d numbers after many", p.batchSize)
 	}
-	slow := newPace(&flowcontrol.Pacer{}) // a slow disk is no reason to stop
+	slow := newPace(&flowcontrol.Pacer{}) // a disk that is always slow must not shrink the batches
 	for range 100 {
 		slow.observe(50 * time.Millisecond)
 	}
@@ -112,7 +112,7 @@ func TestPace_Speedup(t *testing.T) {
 			for end := time.Now().Add(passInterval); time.Now().Before(end); {
 				p.speedup = pass.speedup()
 				removed += p.batchSize
-				const took = 40 * time.Millisecond // as on a busy cluster
+				const took = 40 * time.Millisecond // a typical latency on a busy cluster
 				time.Sleep(took + p.observe(took))
 			}
 			if rate := (removed - begun) / 60; rate < 1500*min(minute+1, maxSpeedup) || p.batchSize > 512 {

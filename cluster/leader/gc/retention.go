@@ -123,7 +123,7 @@ func (j *Janitor) scan() bool {
 	return true
 }
 
-// errNothing aborts a scan that is not due.
+// errNothing ends a scan early when no retention pass is due.
 var errNothing = errors.New("nothing to do")
 
 // speedup returns the speed-up factor of the pass. A pass that outlasts the interval between passes

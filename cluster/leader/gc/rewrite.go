@@ -19,8 +19,8 @@ import (
 )
 
 const (
-	// maxRewriting limits the queue of agents to check for dead bytes. The slow walk finds the
-	// agents that did not fit.
+	// maxRewriting limits the queue of agents whose segments are checked for unused bytes. If the
+	// queue is full, the periodic walk over all agents finds the remaining agents.
 	maxRewriting = 10_000
 	// walkAgents is the number of agents that the slow walk visits per tick.
 	walkAgents = 20
@@ -58,9 +58,9 @@ func (j *Janitor) walk(agents int) bool {
 	return true
 }
 
-// rewrite checks the next queued agent, unless that agent is still being pruned. It rewrites each
-// of the agent's segments in which a rewrite frees enough bytes. It reports whether more agents may
-// be queued.
+// rewrite takes the next agent from the queue, and rewrites those of its segments in which that
+// frees enough bytes. It postpones an agent whose versions are still being pruned. It reports
+// whether more agents may be queued.
 func (j *Janitor) rewrite(ctx context.Context) bool {
 	due := func(id hawser.AgentID) bool {
 		return slices.ContainsFunc(j.pass.due, func(p history.Prunable) bool { return p.Agent == id })
@@ -69,7 +69,7 @@ func (j *Janitor) rewrite(ctx context.Context) bool {
 	case len(j.rewriting) == 0:
 		return false
 	case due(j.rewriting[0]):
-		return true // retry after it is pruned
+		return true // retry after the agent has been pruned
 	}
 	id := j.rewriting[0]
 	j.rewriting = j.rewriting[1:]
@@ -192,10 +192,11 @@ const (
 	// minGain is the min number of bytes that a rewrite must free. It is roughly the cost of a log
 	// entry and the records that the entry changes.
 	minGain = 2 << 10
-	// settledAfter is the time for which an agent must be idle before its newest segment counts as
-	// settled.
+	// settledAfter is the idle time after which an agent's newest segment is assumed to have
+	// stopped growing.
 	settledAfter = 30 * time.Second
-	// A settled segment is rewritten if at least 1/settledShare of it can be freed.
+	// A segment that has stopped growing is rewritten if that frees at least 1/settledShare of its
+	// size.
 	settledShare = 16
 )
 

@@ -33,7 +33,7 @@ func TestJanitor_KeyframeMemory(t *testing.T) {
 	m.states[id] = make([]byte, 64<<20)
 	j := m.janitor()
 	var before, after runtime.MemStats
-	for range 2 { // the first fills the pools
+	for range 2 { // the first run fills the buffer pools, so only the second is measured
 		runtime.ReadMemStats(&before)
 		content, parts, err := j.keyframe(history.Rewrite{Agent: id, Number: 9})
 		if err != nil || content.Size != 64<<20 || len(content.Data)+len(parts) == 0 {

@@ -17,9 +17,9 @@ import (
 // deadline itself aborts a transaction; the sweep only records and announces the abort.
 const sweepInterval = 100 * time.Millisecond
 
-// fullSweep is the number of checks between two full scans. The other checks start where the last
-// empty check ended. They thereby skip the tombstones of removed keys, which the engine would have
-// to read one by one.
+// fullSweep is the number of checks between two full scans. The checks in between start at the time
+// of the last check that found nothing. That skips the engine's tombstones for removed keys, which
+// are slow to iterate over.
 const fullSweep = 10
 
 // dueView is the part of an *fsm.View that a sweeper reads.

@@ -75,7 +75,7 @@ func TestFindings(t *testing.T) {
 	second := time.Second
 	for name, c := range map[string]struct {
 		story *story
-		want  string // "detector: beginning of what"
+		want  string // the detector's name, a colon, and a prefix of the expected text
 	}{
 		"new":                    {newStory(), ""},
 		"regular":                {newStory().saves(100, second, nil, nil), ""},

@@ -373,7 +373,7 @@ func (m *Manager) flush(ctx context.Context, term leader.Term) (more bool) {
 	}
 	c := &claim.SetHealth{Term: t.term, Changes: m.omitReplicated(changes)}
 	if len(c.Changes) > 0 {
-		if _, err := term.Submit(ctx, c); err != nil { // the next check finds the changes again
+		if _, err := term.Submit(ctx, c); err != nil { // after a failure, the next check queues the changes again
 			if ctx.Err() == nil && !errors.Is(err, hawser.ErrNotLeader) && !errors.Is(err, hawser.ErrUnavailable) {
 				term.Logger.WarnContext(ctx, "health: failed to record changes; retrying", "error", err)
 			}
@@ -390,7 +390,7 @@ func (m *Manager) flush(ctx context.Context, term leader.Term) (more bool) {
 func (m *Manager) omitReplicated(changes []claim.HealthChange) []claim.HealthChange {
 	view, err := m.cfg.View()
 	if err != nil {
-		return changes // the state machine checks too
+		return changes // this is safe, because the state machine also ignores unchanged states
 	}
 	defer closeView(view)
 	return slices.DeleteFunc(slices.Clone(changes), func(c claim.HealthChange) bool {

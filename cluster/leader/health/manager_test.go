@@ -182,7 +182,7 @@ func TestManager_ReplicatesChanges(t *testing.T) {
 		m, f := start(t)
 		f.own("a")
 		one := func(problem string) []Report { return []Report{report("a", problem)} }
-		m.each(".........", one) // nine are too few
+		m.each(".........", one) // nine good results are not enough to become healthy
 		expect(t, f)
 		m.each(".", one)
 		expect(t, f, "a healthy")
@@ -192,7 +192,7 @@ func TestManager_ReplicatesChanges(t *testing.T) {
 		expect(t, f, "a degrading")
 		m.each("x", one)
 		expect(t, f, "a unhealthy (3 failures in a row: broken)")
-		m.each(".", one) // improvements are delayed
+		m.each(".", one) // the tenth is enough, but an improvement is replicated after a delay
 		expect(t, f)
 		m.each(".....", one)
 		expect(t, f, "a healthy")
@@ -395,7 +395,7 @@ func TestTable_Budget(t *testing.T) {
 	testutil.Medium(t)
 	tb := newTable(1)
 	now := time.Unix(1_700_000_000, 0)
-	tb.keep = minKept // as after many checks
+	tb.keep = minKept // simulate the state after many checks have lowered the limit
 	r := report("a", "")
 	for i := range hawser.MaxMetrics {
 		r.Metrics = append(r.Metrics, hawser.Metric{Name: fmt.Sprintf("%064d", i)})

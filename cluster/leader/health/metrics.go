@@ -27,18 +27,19 @@ const (
 	// contamination is the expected fraction of anomalous sets. It is low, so that a healthy agent
 	// is not reported.
 	contamination = 0.001
-	// If at least one in every lasting sets is anomalous, the change counts as permanent, and
-	// training includes the anomalous sets.
+	// lasting sets the threshold for a permanent change in an agent's metrics. If the fraction of
+	// anomalous sets reaches 1/lasting, they are treated as the new normal and included in
+	// training.
 	lasting = 10
-	// The normal range of a metric excludes the lowest and the highest 1/tail of its values. A
-	// value is an outlier if its distance from that range exceeds the range's width multiplied by
-	// extreme.
+	// tail and extreme define outliers. A metric's normal range excludes the lowest and highest
+	// 1/tail of its values. A value is an outlier if it lies outside that range by more than
+	// extreme times the range's width.
 	tail, extreme = 20, 5
 )
 
-// Forests scores sets of metrics against the sets stored in the state machine. It holds only data
-// derived from those sets, so a new leader is as accurate as the old one. The zero value is ready
-// to use. It is safe for concurrent use.
+// Forests detects anomalous metrics with one isolation forest per agent. The forests are trained
+// only on metrics stored in the state machine, so a new leader is as accurate as the old one. The
+// zero value is ready to use. It is safe for concurrent use.
 type Forests struct {
 	mu    sync.Mutex
 	cache map[hawser.AgentID]cachedForest
@@ -143,8 +144,9 @@ func Usual(view *stored.Tx, agent hawser.AgentID) ([]map[string]float64, error) 
 	return usual, err
 }
 
-// extremes returns a predicate that detects outliers among sets that were never scored, such as a
-// slow first call.
+// extremes returns a predicate that reports whether a set of metrics is an extreme outlier, such as
+// a slow first call. It is used for the early sets that were stored before a forest existed to
+// score them.
 func extremes(sets []metric.Set) func(metric.Set) bool {
 	sorted := map[string][]float64{}
 	for _, set := range sets {

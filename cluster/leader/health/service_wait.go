@@ -27,8 +27,8 @@ type WaitState uint8
 const (
 	// WaitUndecided means that the leader has too few reports, as after an election. A signal neither begins nor ends.
 	WaitUndecided WaitState = iota
-	// WaitNone means that the owner is not in a long wait, and has made progress since any wait
-	// that an earlier check or leader saw.
+	// WaitNone means that the owner is not in a long wait for a service. The owner has made
+	// progress since any earlier wait.
 	WaitNone
 	// WaitLong means that the owner has waited for at least [LongWait].
 	WaitLong
@@ -49,9 +49,9 @@ type serviceWait struct {
 	hasContinued bool
 }
 
-// update records a report. A retried step may wait for a message or an answer before it fails
-// again, and the reports sent during that time do not show the failure. Such reports therefore end
-// the wait for the service only after [LongWait].
+// update records a health report. A report without a service wait does not necessarily end the
+// current wait: a retried step may first wait for a message, and then fail again. Reports of such
+// ordinary waits end the service wait only after [LongWait].
 func (w *serviceWait) update(r *hawser.HealthReport, now time.Time) {
 	if w.last.IsZero() {
 		w.last, w.steps = now, r.Steps

@@ -148,7 +148,7 @@ func (t *table) add(r *Report, token uint64) *entry {
 	}
 	j, err := evaluator.New(evaluator.Limits{})
 	if err != nil {
-		return nil // the defaults are valid
+		return nil // unreachable, because the default limits are valid
 	}
 	e := &entry{lease: r.Lease, token: token, evaluator: j}
 	t.agents[r.Agent] = append(t.agents[r.Agent], e)

@@ -11,14 +11,14 @@ import (
 )
 
 const (
-	// maxHints and maxLeaseHints limit the number of followed versions that the leader records, in
-	// total and per lease. Beyond the limits, waiters are ranked by age.
+	// maxHints and maxLeaseHints limit the number of hints that the leader records, in total and
+	// per lease. Waiters without a recorded hint are ranked by how long they have waited.
 	maxHints      = 1 << 20
 	maxLeaseHints = 1000
 )
 
-// hints records the newest version of an agent that each waiting lease has followed. The leader
-// uses these versions to rank the waiters.
+// hints records, for each lease that waits to own an agent, the newest version of that agent that
+// the lease's holder has seen. The leader prefers the waiter that is most up to date.
 type hints struct {
 	versions map[hawser.AgentID]map[hawser.LeaseID]uint64
 	agents   map[hawser.LeaseID][]hawser.AgentID

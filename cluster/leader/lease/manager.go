@@ -170,7 +170,7 @@ func (m *Manager) propose(ctx context.Context, term leader.Term, j job) {
 func (m *Manager) rankings(lease hawser.LeaseID) []claim.Ranking {
 	view, err := m.cfg.View()
 	if err != nil {
-		return nil // the order of the queue is good enough
+		return nil // on error, fall back to the queue order
 	}
 	defer closeView(view)
 	held, err := view.HoldsOf(lease, maxRankings)
@@ -195,7 +195,7 @@ func (m *Manager) Ranking(name hawser.Resource) []hawser.LeaseID {
 	}
 	view, err := m.cfg.View()
 	if err != nil {
-		return nil // the order of the queue is good enough
+		return nil // on error, fall back to the queue order
 	}
 	defer closeView(view)
 	return m.rank(view, name)
@@ -245,7 +245,7 @@ func (m *Manager) appliedLocked(c fsm.Command, res *fsm.Result) {
 		return
 	}
 	switch c := c.(type) {
-	case *history.ImportStart, *history.ImportEnd: // all leases are gone
+	case *history.ImportStart, *history.ImportEnd: // an import drops all leases
 		m.retireLocked()
 		m.table = newTable(t.term)
 	case *claim.OpenLease:
@@ -259,7 +259,7 @@ func (m *Manager) appliedLocked(c fsm.Command, res *fsm.Result) {
 		}
 	case *claim.Succeed:
 		t.succeeded(c.Resource, c.Token)
-	default: // the command may have revoked claims without their holders knowing
+	default: // any other command may have revoked claims, and their holders must be notified
 		for _, e := range res.Events {
 			if e.Kind == hawser.EventClaimEnded {
 				name := hawser.Resource{Kind: hawser.ResourceClaim, Name: e.Name}
@@ -276,9 +276,9 @@ func (m *Manager) retireLocked() {
 	m.table, m.pending = nil, nil
 }
 
-// load gives a full TTL to every lease that was open before the term, and to every revoked hold. It
-// loads the leases before it reads the revoked holds. If a hold is revoked after that read, the
-// hold's lease is therefore already in the table.
+// load adds the leases and revoked holds that existed before this term to the table, each with a
+// full TTL. It reads the leases first. If a hold is revoked during the load, its lease is therefore
+// already in the table.
 func (m *Manager) load(ctx context.Context, term leader.Term, t *table) {
 	for ctx.Err() == nil {
 		err := m.loadOnce(t)

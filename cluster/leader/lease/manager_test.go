@@ -218,7 +218,7 @@ func TestManager_RenewalsAroundTheDeadline(t *testing.T) {
 			c.round = func(context.Context) error { return nil }
 			c.fail = errors.New("no majority")
 		})
-		time.Sleep(400 * time.Millisecond) // now closing, and its end is being retried
+		time.Sleep(400 * time.Millisecond) // the lease has now expired, and the leader is retrying the command that ends it
 		done := make(chan Renewed)
 		go func() {
 			r, err := c.m.Renew(t.Context(), []hawser.LeaseID{l1}, nil)
@@ -348,7 +348,7 @@ func TestManager_PausesDoNotCount(t *testing.T) {
 		c.open(l1, time.Second)
 		time.Sleep(500 * time.Millisecond)
 		c.m.advance(t.Context(), c.job, 3*time.Second)
-		c.m.advance(t.Context(), c.job, lateTick) // not late enough
+		c.m.advance(t.Context(), c.job, lateTick) // a delay of exactly lateTick does not count as a pause
 		time.Sleep(9 * time.Second)
 		within(t, c.ends(begin), 4*time.Second)
 	})
@@ -457,7 +457,7 @@ func TestManager_Ranking(t *testing.T) {
 		c.set(func() {
 			c.waiters = []hawser.Waiter{{Lease: first, Priority: 1}, {Lease: second}, {Lease: third}, {Lease: fourth}}
 			c.health = map[hawser.LeaseID]hawser.HealthState{
-				first: hawser.HealthUnhealthy, second: hawser.HealthHealthy, third: hawser.HealthDegrading, // the fourth does not report
+				first: hawser.HealthUnhealthy, second: hawser.HealthHealthy, third: hawser.HealthDegrading, // the fourth waiter sends no health report
 			}
 		})
 		if got, want := c.m.Ranking(claimed), []hawser.LeaseID{first, second, fourth, third}; !slices.Equal(got, want) {

@@ -30,8 +30,8 @@ import (
 )
 
 const (
-	// grace protects a connection that has no active request, because a request or the end of a
-	// response may be in transit.
+	// grace is the time for which a connection without an active request is protected from
+	// eviction. A request or the end of a response may still be in transit.
 	grace = 250 * time.Millisecond
 	// probeTime is the maximum time for which a probe protects its connection.
 	probeTime = 2 * time.Second
@@ -70,7 +70,8 @@ func eighth(n, limit int) int { return min(max(n/8, 1), limit) }
 type conn struct {
 	net.Conn
 	listener *Listener
-	// safeUntil is a time.Duration relative to the listener's creation.
+	// safeUntil is the time until which the connection cannot be evicted, as a time.Duration since
+	// the listener's creation.
 	safeUntil atomic.Int64
 }
 
@@ -240,7 +241,7 @@ func Enter(w http.ResponseWriter, r *http.Request, isStream bool) (leave func(),
 	release, err := c.listener.acquire(who, isStream)
 	if err != nil {
 		c.keep(grace)
-		w.Header().Set("Connection", "close") // the connection may be one of the reserved connections
+		w.Header().Set("Connection", "close") // close the connection, because it may be occupying one of the reserved connections
 		return nil, err
 	}
 	return func() { release(); c.keep(grace) }, nil

@@ -72,7 +72,7 @@ func get(t *testing.T, address, path string) *http.Response {
 
 func enters(t *testing.T, address, path string) bool {
 	t.Helper()
-	return get(t, address, path).StatusCode == http.StatusOK //nolint:bodyclose // at the end of the test
+	return get(t, address, path).StatusCode == http.StatusOK //nolint:bodyclose // the body is closed at the end of the test
 }
 
 // Claim: connections without a slot are evicted for new ones, whatever they have sent. A stream
@@ -88,7 +88,7 @@ func TestListener_EvictsUnprotectedConnections(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			address := serve(t)
-			stream, cut := get(t, address, "/a/stream"), make(chan struct{}) //nolint:bodyclose // at the end of the test
+			stream, cut := get(t, address, "/a/stream"), make(chan struct{}) //nolint:bodyclose // the body is closed at the end of the test
 			go func() {
 				_, _ = io.Copy(io.Discard, stream.Body)
 				close(cut)
