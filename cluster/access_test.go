@@ -316,7 +316,7 @@ func TestAccess_InnerOperationsAreCheckedSeparately(t *testing.T) {
 
 // Claim: a refused caller learns which permission to request, and nothing else. "explain" agrees
 // with the calls, and the audit log names the agent, also for streaming calls.
-func TestAccess_RefusalsSayWhatToAskFor(t *testing.T) {
+func TestAccess_DenialsNameTheMissingRole(t *testing.T) {
 	c := hawsertest.StartCluster(t, 1, simtest.Alone)
 	admin := as(t, c, 0, guarded(t, c))
 	ci := as(t, c, 0, identity(t, admin, client.AccessRule{Identity: "ci", Role: "write", Namespace: "default", Prefix: "crew"}))

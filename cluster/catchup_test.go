@@ -124,7 +124,7 @@ func saveNoise(t *testing.T, c *client.Client, total int) {
 
 // While one node is down, a new node joins, becomes the leader and truncates its log. The node that
 // was down then fetches a checkpoint, although the leader is not in its configuration.
-func TestCluster_FetchesUnderALeaderThatItNeverHeardOf(t *testing.T) {
+func TestCluster_FetchesUnderUnknownLeader(t *testing.T) {
 	testutil.Medium(t)
 	simtest.Run(t, func(t *testing.T) {
 		c := simtest.StartCluster(t, 3, hawsertest.WithConfig(func(cfg *cluster.Config) {

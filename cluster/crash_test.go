@@ -115,8 +115,8 @@ func (l *crashRun) stateOf(version uint64) []byte {
 	return state
 }
 
-// saveUntilLogIsCut saves until the node has taken a snapshot and removed its first entries.
-func (l *crashRun) saveUntilLogIsCut() {
+// saveUntilLogIsTruncated saves until the node has taken a snapshot and removed its first entries.
+func (l *crashRun) saveUntilLogIsTruncated() {
 	l.t.Helper()
 	a := l.Client().Agent("a")
 	if _, err := a.Restore(l.t.Context()); err != nil && !errors.Is(err, hawser.ErrNotFound) {
@@ -298,12 +298,12 @@ func (l *crashRun) encrypt() {
 	l.Configure(0, func(cfg *cluster.Config) { cfg.EncryptionKeyFile = path })
 }
 
-// liveAlone runs one node through its first start, saves, a snapshot, a stop and a restart.
-func (l *crashRun) liveAlone() {
+// runSingleNode runs one node through its first start, saves, a snapshot, a stop and a restart.
+func (l *crashRun) runSingleNode() {
 	l.t.Helper()
 	l.watch()
 	l.Restart(0)
-	l.saveUntilLogIsCut()
+	l.saveUntilLogIsTruncated()
 	l.Stop(0)
 	l.Restart(0)
 }
@@ -315,7 +315,7 @@ func TestCrash_Alone(t *testing.T) {
 	simtest.Run(t, func(t *testing.T) {
 		seed := testutil.Seed(t)
 		l := newCrashRun(t, seed)
-		l.liveAlone()
+		l.runSingleNode()
 		l.crashAtSome(seed, 12, "rename n/node.json.tmp", "sync n/stable.db", "sync n/state//.sst", "remove n/wal/-.wal")
 	})
 }
@@ -335,7 +335,7 @@ func TestCrash_LargeStates(t *testing.T) {
 			return nil
 		})
 		l.watch()
-		l.saveUntilLogIsCut()
+		l.saveUntilLogIsTruncated()
 		l.Stop(0)
 		l.Restart(0)
 		l.crashAtSome(seed, 12, "sync n/state//.blob")
@@ -350,7 +350,7 @@ func TestCrash_Encrypting(t *testing.T) {
 		seed := testutil.Seed(t)
 		l := newCrashRun(t, seed)
 		l.Restart(0)
-		l.saveUntilLogIsCut()
+		l.saveUntilLogIsTruncated()
 		l.Stop(0)
 		l.encrypt()
 		l.watch()
@@ -361,16 +361,16 @@ func TestCrash_Encrypting(t *testing.T) {
 			}
 			return nil
 		})
-		l.saveUntilLogIsCut()
+		l.saveUntilLogIsTruncated()
 		l.crashAtSome(seed, 8, "rename n/keys.tmp", "rename n/renew/")
 	})
 }
 
-// liveTogether lets a second node join the cluster and fetch the state of the first node.
-func (l *crashRun) liveTogether() {
+// runTwoNodes lets a second node join the cluster and fetch the state of the first node.
+func (l *crashRun) runTwoNodes() {
 	l.t.Helper()
 	l.Restart(0)
-	l.saveUntilLogIsCut()
+	l.saveUntilLogIsTruncated()
 	l.watch()
 	l.Join()
 }
@@ -382,7 +382,7 @@ func TestCrash_CatchingUp(t *testing.T) {
 	simtest.Run(t, func(t *testing.T) {
 		seed := testutil.Seed(t)
 		l := newCrashRun(t, seed)
-		l.liveTogether()
+		l.runTwoNodes()
 		l.crashAtSome(seed, 12, "rename n/fetch/files", "remove n/swap-intent")
 	})
 }
@@ -392,7 +392,7 @@ func TestCrash_AfterRecovery(t *testing.T) {
 	simtest.Run(t, func(t *testing.T) {
 		l := newCrashRun(t, 1)
 		l.Restart(0)
-		l.saveUntilLogIsCut()
+		l.saveUntilLogIsTruncated()
 		l.killAll()
 		found, err := recovery.Compare(t.Context(), l.disk.FS(), []string{l.Config(0).DataDir}, "", nil, nil)
 		if err != nil {

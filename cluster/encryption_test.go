@@ -27,8 +27,8 @@ import (
 // that agent's states.
 const planted = "nobody-may-read-this-on-a-disk"
 
-// inClear returns the files below dir that hold the planted text.
-func inClear(t *testing.T, dir string) (found []string) {
+// plaintextFiles returns the files below dir that hold the planted text.
+func plaintextFiles(t *testing.T, dir string) (found []string) {
 	t.Helper()
 	err := filepath.WalkDir(dir, func(path string, entry fs.DirEntry, err error) error {
 		if errors.Is(err, fs.ErrNotExist) {
@@ -61,7 +61,7 @@ func awaitEncrypted(t *testing.T, c *hawsertest.Cluster, i int) {
 		}
 		return nil
 	})
-	if found := inClear(t, c.Config(i).DataDir); len(found) > 0 {
+	if found := plaintextFiles(t, c.Config(i).DataDir); len(found) > 0 {
 		t.Errorf("node %d has files in clear: %v", i+1, found)
 	}
 }
@@ -92,7 +92,7 @@ func TestEncryption_SwitchedOnAndChangedInUse(t *testing.T) {
 		}
 		stop := writer(t, c.Client(), "steady")
 		for i := range 3 {
-			if len(inClear(t, c.Config(i).DataDir)) == 0 {
+			if len(plaintextFiles(t, c.Config(i).DataDir)) == 0 {
 				t.Fatal("a plain node does not hold the planted text: the test shows nothing")
 			}
 			c.Stop(i)
@@ -146,7 +146,7 @@ func TestEncryption_NeedsItsKey(t *testing.T) {
 	}
 	id := cluster.EncryptionKeyID(c.Node(0))
 	c.Stop(0)
-	if found := inClear(t, c.Config(0).DataDir); len(found) > 0 {
+	if found := plaintextFiles(t, c.Config(0).DataDir); len(found) > 0 {
 		t.Errorf("files in clear: %v", found)
 	}
 	for _, key := range []string{"", wrong} {

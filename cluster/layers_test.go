@@ -93,7 +93,7 @@ func benchmarkMachines(b *testing.B) {
 	}
 	apply(&fsm.LeaderStart{Term: 1, Node: "n", ClusterID: [16]byte{1}, Generation: 1})
 	apply(&fsm.RaiseLevel{Level: fsm.MaxLevel})
-	defer reportProcessor(b)()
+	defer reportCPU(b)()
 	for head := range uint64(b.N/layerCallers + 1) {
 		var saves []fsm.Command
 		for i := range layerCallers {
@@ -129,7 +129,7 @@ func startLayers(b *testing.B) (c *hawsertest.Cluster, leader int) {
 // measureSaves makes the callers save random states until they have made b.N saves.
 func measureSaves(b *testing.B, c *hawsertest.Cluster, leader int, save func(agent string, state []byte, head uint64) error) {
 	b.Helper()
-	defer reportProcessor(b)()
+	defer reportCPU(b)()
 	var made atomic.Int64
 	var callers sync.WaitGroup
 	for i := range layerCallers {
@@ -149,8 +149,8 @@ func measureSaves(b *testing.B, c *hawsertest.Cluster, leader int, save func(age
 	b.ReportMetric(float64(stats.Commands)/float64(stats.Batches), "saves/entry")
 }
 
-// reportProcessor returns a function that reports the CPU time per save since this call.
-func reportProcessor(b *testing.B) (report func()) {
+// reportCPU returns a function that reports the CPU time per save since this call.
+func reportCPU(b *testing.B) (report func()) {
 	b.Helper()
 	used := func() float64 {
 		var r syscall.Rusage

@@ -585,7 +585,7 @@ func TestMessages_LargeSaveUnderAClaim(t *testing.T) {
 
 // Claim: one save may carry the largest inline state, messages and effect results together, each up
 // to its own limit.
-func TestSave_CarriesAllThatItMay(t *testing.T) {
+func TestSave_AllLimitsAtOnce(t *testing.T) {
 	t.Parallel()
 	c := hawsertest.Start(t)
 	a := c.Agent("a")

@@ -20,8 +20,8 @@ import (
 	"github.com/hawserdb/hawser/internal/testutil/simtest"
 )
 
-// happened returns the cluster's history as c sees it, both as values and as text.
-func happened(t *testing.T, c *client.Client) (moments []client.Moment, text string, err error) {
+// readHistory returns the cluster's history as c sees it, both as values and as text.
+func readHistory(t *testing.T, c *client.Client) (moments []client.Moment, text string, err error) {
 	t.Helper()
 	for m, err := range c.Cluster().History(t.Context(), client.HistoryQuery{}) {
 		if err != nil {
@@ -52,7 +52,7 @@ func TestHistory_BeforeBootstrap(t *testing.T) {
 		})
 		c.StartNode(1)
 		c.Eventually("the history has its start", func() error {
-			moments, text, err := happened(t, c.Client())
+			moments, text, err := readHistory(t, c.Client())
 			if err == nil && !slices.ContainsFunc(moments, func(m client.Moment) bool { return m.Kind == hawser.MomentNodeStarted && m.Node == first }) {
 				err = fmt.Errorf("it is missing:%s", text)
 			}
@@ -93,7 +93,7 @@ func TestHistory_AfterAKilledLeader(t *testing.T) {
 		for i := range 3 {
 			reader := as(t, c, i, readers["crew"])
 			c.Eventually(fmt.Sprintf("node %d tells what happened", i), func() error {
-				moments, text, err := happened(t, reader)
+				moments, text, err := readHistory(t, reader)
 				if err != nil {
 					return err
 				}
@@ -114,7 +114,7 @@ func TestHistory_AfterAKilledLeader(t *testing.T) {
 				return nil
 			})
 		}
-		if _, text, err := happened(t, as(t, c, 0, readers["others"])); err != nil || !strings.Contains(text, " became the leader") || strings.Contains(text, "crew/a") {
+		if _, text, err := readHistory(t, as(t, c, 0, readers["others"])); err != nil || !strings.Contains(text, " became the leader") || strings.Contains(text, "crew/a") {
 			t.Errorf("somebody who may not read crew/a hears:%s, %v", text, err)
 		}
 	})

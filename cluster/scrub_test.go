@@ -29,26 +29,26 @@ import (
 	"github.com/hawserdb/hawser/internal/testutil/simtest"
 )
 
-// handMade saves without the client library, so it can declare any size and hash for a state.
-type handMade struct {
+// rawSaver saves without the client library, so it can declare any size and hash for a state.
+type rawSaver struct {
 	t     *testing.T
 	state hawserv1.StateClient
 	name  string
 	seen  uint64
 }
 
-func newHandMade(t *testing.T, c *hawsertest.Cluster, name string) *handMade {
+func newRawSaver(t *testing.T, c *hawsertest.Cluster, name string) *rawSaver {
 	t.Helper()
 	conn, err := simtest.Conn(c.Endpoint(0), grpc.WithTransportCredentials(insecure.NewCredentials()))
 	if err != nil {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { _ = conn.Close() })
-	return &handMade{t: t, state: hawserv1.NewStateClient(conn), name: name}
+	return &rawSaver{t: t, state: hawserv1.NewStateClient(conn), name: name}
 }
 
 // save saves a content as a state with the given size and hash.
-func (h *handMade) save(c record.Content, base *hawserv1.Base, size int, sha hawser.Hash) error {
+func (h *rawSaver) save(c record.Content, base *hawserv1.Base, size int, sha hawser.Hash) error {
 	nonce := hawser.NewNonce()
 	encoding := hawserv1.Encoding_ENCODING_RAW
 	if c.Encoding == record.Zstd {
@@ -74,11 +74,11 @@ func noise(n int) []byte {
 // A client sends a well-formed delta whose result does not match its hash. Every node marks the
 // version bad and does not serve it. A delta on top of it is refused, a keyframe is accepted, and
 // earlier versions still restore.
-func TestCluster_LyingClientMakesABadVersion(t *testing.T) {
+func TestCluster_WrongHashMarksVersionBad(t *testing.T) {
 	testutil.Medium(t)
 	simtest.Run(t, func(t *testing.T) {
 		c := simtest.StartCluster(t, 3, hawsertest.WithConfig(func(cfg *cluster.Config) { cfg.Tuning.ScrubDelay = 50 * time.Millisecond }))
-		h := newHandMade(t, c, "liar")
+		h := newRawSaver(t, c, "liar")
 		base := noise(2000)
 		if err := h.save(record.EncodeKeyframe(base), nil, len(base), sha256.Sum256(base)); err != nil {
 			t.Fatal(err)
@@ -125,7 +125,7 @@ func TestCluster_AlteredContentIsRepaired(t *testing.T) {
 	testutil.Long(t)
 	simtest.Run(t, func(t *testing.T) {
 		c := simtest.StartCluster(t, 3, hawsertest.WithConfig(func(cfg *cluster.Config) { cfg.Tuning.ScrubDelay = 50 * time.Millisecond }))
-		h := newHandMade(t, c, "honest")
+		h := newRawSaver(t, c, "honest")
 		base := noise(2000)
 		if err := h.save(record.EncodeKeyframe(base), nil, len(base), sha256.Sum256(base)); err != nil {
 			t.Fatal(err)

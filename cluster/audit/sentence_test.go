@@ -43,7 +43,7 @@ func TestSentence(t *testing.T) {
 
 // Claim: a replaced node is distinguished from the new node with the same name, even while both are
 // members.
-func TestSentence_Namesakes(t *testing.T) {
+func TestSentence_SameName(t *testing.T) {
 	t.Parallel()
 	const n1, old, fresh = "n1-8b704aa9", "n3-00000001", "n3-00000002"
 	for _, test := range []struct {

@@ -74,7 +74,7 @@ type Detector struct {
 	stage     policy.Move // the last policy.Move that was logged
 
 	mu             sync.Mutex
-	line           policy.ConnState // state of the connection to the current target
+	connState      policy.ConnState // state of the connection to the current target
 	of             target
 	mute           time.Time // when the first of the currently unanswered pings was sent, or zero
 	faltered       time.Time // when pings were last delayed too long, or zero
@@ -182,7 +182,7 @@ func (d *Detector) electorate(s consensus.ElectionState) policy.ElectionInput {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	if d.of == (target{s.Leader, s.Term}) {
-		e.Line = d.line
+		e.Line = d.connState
 		if !d.mute.IsZero() {
 			e.Mute = time.Since(d.mute)
 		}

@@ -24,7 +24,7 @@ type world struct {
 	mu       sync.Mutex
 	refused  bool
 	boot     uint64
-	lines    []*fakeLine
+	lines    []*fakeConn
 	gossip   policy.Liveness
 	answered map[string]float64 // fraction of probes answered; 1 for missing keys
 	contact  time.Time
@@ -36,15 +36,15 @@ type world struct {
 	pings    int
 }
 
-type fakeLine struct {
+type fakeConn struct {
 	boot uint64
 	once sync.Once
 	done chan struct{}
 }
 
-func (l *fakeLine) Done() <-chan struct{} { return l.done }
-func (l *fakeLine) BootID() uint64        { return l.boot }
-func (l *fakeLine) Close()                { l.once.Do(func() { close(l.done) }) }
+func (l *fakeConn) Done() <-chan struct{} { return l.done }
+func (l *fakeConn) BootID() uint64        { return l.boot }
+func (l *fakeConn) Close()                { l.once.Do(func() { close(l.done) }) }
 
 func newWorld() *world {
 	return &world{
@@ -102,7 +102,7 @@ func (w *world) start(t *testing.T) *Detector {
 			if w.refused {
 				return nil, errRefused
 			}
-			l := &fakeLine{boot: w.boot, done: make(chan struct{})}
+			l := &fakeConn{boot: w.boot, done: make(chan struct{})}
 			w.lines = append(w.lines, l)
 			return l, nil
 		},

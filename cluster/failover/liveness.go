@@ -42,7 +42,7 @@ func (d *Detector) follow(ctx context.Context, to target) {
 	}
 	d.watched = to
 	d.mu.Lock()
-	d.of, d.line, d.mute, d.faltered = to, policy.ConnNone, time.Time{}, time.Time{}
+	d.of, d.connState, d.mute, d.faltered = to, policy.ConnNone, time.Time{}, time.Time{}
 	d.mu.Unlock()
 	if to.leader == "" || to.leader == d.cfg.Self {
 		return
@@ -95,9 +95,9 @@ func (d *Detector) dial(ctx context.Context, leader string) (LivenessConn, error
 
 func (d *Detector) setConnState(to target, line policy.ConnState) {
 	d.mu.Lock()
-	changed := d.of == to && d.line != line
+	changed := d.of == to && d.connState != line
 	if changed {
-		d.line = line
+		d.connState = line
 	}
 	d.mu.Unlock()
 	if changed && line > policy.ConnUp {

@@ -64,7 +64,7 @@ func waitForCalls(t *testing.T, a *Admission, calls int64) {
 // Calls above the limit are refused as overloaded, the code on which clients back off. A call
 // counts until it is answered, canceled or disconnected. Half-sent calls, which no handler ever
 // sees, also count.
-func TestAdmission_BoundsCallsUnderWay(t *testing.T) {
+func TestAdmission_LimitsCallsInFlight(t *testing.T) {
 	a := &Admission{limit: 2, firstMessageTimeout: time.Minute}
 	b := &blocking{entered: make(chan struct{}, 8), leave: make(chan struct{})}
 	server := grpc.NewServer(grpc.InTapHandle(a.Tap), grpc.ChainUnaryInterceptor(a.Unary))

@@ -24,7 +24,7 @@ func ended(t *testing.T, l *LivenessConn) {
 
 // Claim: a liveness connection identifies the remote process and closes as soon as that process
 // exits. The next dial is refused, and a restarted process has a different boot ID.
-func TestLine_EndsWithTheOtherSide(t *testing.T) {
+func TestLivenessConn_EndsWithRemoteProcess(t *testing.T) {
 	a, b := start(t, "a"), start(t, "b", boot(1))
 	a.knows(b)
 	l, err := a.DialLiveness(t.Context(), "b")
@@ -63,7 +63,7 @@ func TestLine_EndsWithTheOtherSide(t *testing.T) {
 
 // Claim: a liveness connection closes when either port closes, when Drop is called, and when data
 // is sent on it. Refused reports false for all of the resulting errors.
-func TestLine_Ends(t *testing.T) {
+func TestLivenessConn_Ends(t *testing.T) {
 	for name, end := range map[string]func(a, b *node, l *LivenessConn){
 		"own port":   func(a, _ *node, _ *LivenessConn) { _ = a.Close() },
 		"drop here":  func(a, _ *node, _ *LivenessConn) { a.Drop("b") },
@@ -91,7 +91,7 @@ func TestLine_Ends(t *testing.T) {
 }
 
 // Claim: a node of another cluster, or of none, cannot open a liveness connection.
-func TestLine_RejectsForeignNodes(t *testing.T) {
+func TestLivenessConn_RejectsForeignNodes(t *testing.T) {
 	b := start(t, "b")
 	for _, id := range [][16]byte{{0xee}, {}} {
 		a := start(t, "a", cluster(id))
@@ -103,7 +103,7 @@ func TestLine_RejectsForeignNodes(t *testing.T) {
 }
 
 // Claim: liveness connections cannot fill a port, because the oldest is dropped.
-func TestLine_Bounded(t *testing.T) {
+func TestLivenessConn_Bounded(t *testing.T) {
 	a, b := start(t, "a"), start(t, "b")
 	a.knows(b)
 	lines := make([]*LivenessConn, maxLivenessConns+1)

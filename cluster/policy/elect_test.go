@@ -177,7 +177,7 @@ func TestElect(t *testing.T) {
 
 // Claim: a polled voter answers from its own observations, and agrees only if the poll names the
 // leader and the term that the voter knows.
-func TestSight_Shares(t *testing.T) {
+func TestLeaderView_Agrees(t *testing.T) {
 	for name, c := range map[string]struct {
 		change func(*ElectionInput)
 		agrees bool

@@ -9,7 +9,7 @@ import (
 	"time"
 )
 
-func TestHandOver(t *testing.T) {
+func TestTransferTarget(t *testing.T) {
 	const slow = 2 * time.Second
 	well := func(id string, last uint64) Successor {
 		return Successor{ID: id, LastIndex: last, Append: time.Millisecond, Contact: 300 * time.Millisecond}

@@ -124,7 +124,7 @@ func (filledStream) RecvMsg(any) error        { return nil }
 
 // Claim: if the stream limit rejects a large save, that save counts against neither the save limit
 // nor the request limit.
-func TestKeeper_RefusedStreamCountsNothing(t *testing.T) {
+func TestLimiter_RefusedStreamCountsNothing(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		m := newMeter(quota.Limited{Namespace: "n", Limits: hawser.Limits{Saves: 1, Requests: 1, Streams: 1}})
 		k := New(sameLimits{})

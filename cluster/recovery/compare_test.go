@@ -126,7 +126,7 @@ func TestCompare_EverySubsetOfFive(t *testing.T) {
 
 // Claim: every subset of three directories can bootstrap a replacement cluster with all data of the
 // best directory. The old directories are quarantined with an error that names them.
-func TestFound_EverySubsetOfThree(t *testing.T) {
+func TestBootstrap_EverySubsetOfThree(t *testing.T) {
 	testutil.Medium(t)
 	t.Parallel()
 	dirs, acknowledged := scatter(t, 3)
@@ -228,7 +228,7 @@ func TestCompare_UnusableDirectories(t *testing.T) {
 
 // Claim: a directory written by release 0.0.1 can be recovered. It belonged to one of three killed
 // nodes, and holds three saves and a message.
-func TestFound_ReleasedDirectory(t *testing.T) {
+func TestBootstrap_ReleasedDirectory(t *testing.T) {
 	t.Parallel()
 	found, err := recovery.Compare(t.Context(), disk.OS, []string{compat.Data(t, "4d792ae")}, t.TempDir(), nil, nil)
 	if err != nil {

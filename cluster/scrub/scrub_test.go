@@ -26,7 +26,7 @@ func agentID(name string) hawser.AgentID { return hawser.AgentID{Namespace: "def
 // Claim: every node, including followers, detects a save with a wrong hash. The version becomes bad
 // everywhere and is not served. No delta can be saved on top of it, but a keyframe can, and earlier
 // versions are unchanged.
-func TestScrubber_LieBecomesBad(t *testing.T) {
+func TestScrubber_WrongHashIsMarkedBad(t *testing.T) {
 	for _, finder := range []int{0, 1} {
 		t.Run(fmt.Sprint("node ", finder), func(t *testing.T) {
 			r := newReplicas(t, 3)
@@ -81,7 +81,7 @@ func TestScrubber_LieBecomesBad(t *testing.T) {
 // Claim: the origin, rollbacks and forks of a bad version are also marked as bad, even though they
 // were never verified. It does not matter which of them the scrubber finds first. A correct version
 // that was saved on top of the bad version is not marked.
-func TestScrubber_RepeatsOfALieAreBad(t *testing.T) {
+func TestScrubber_CopiesOfBadVersionAreBad(t *testing.T) {
 	for _, found := range []int{0, 1, 2} {
 		t.Run(fmt.Sprint("found ", found), func(t *testing.T) {
 			r := newReplicas(t, 3)

@@ -13,16 +13,16 @@ type MemoryBudget interface {
 	ReserveRestore(state, work int) (done func(keeps bool), err error)
 }
 
-type roomKey struct{}
+type budgetKey struct{}
 
 // WithMemoryBudget returns a context that carries a memory budget. A restore that uses the context
 // reserves memory from the budget before it receives a state.
-func WithMemoryBudget(ctx context.Context, room MemoryBudget) context.Context {
-	return context.WithValue(ctx, roomKey{}, room)
+func WithMemoryBudget(ctx context.Context, budget MemoryBudget) context.Context {
+	return context.WithValue(ctx, budgetKey{}, budget)
 }
 
 // MemoryBudgetOf returns the budget set by [WithMemoryBudget], or nil.
 func MemoryBudgetOf(ctx context.Context) MemoryBudget {
-	room, _ := ctx.Value(roomKey{}).(MemoryBudget)
-	return room
+	budget, _ := ctx.Value(budgetKey{}).(MemoryBudget)
+	return budget
 }

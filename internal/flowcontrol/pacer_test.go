@@ -19,7 +19,7 @@ func commit(p *Pacer, took, during time.Duration) {
 
 // Claim: background work pauses only during commits, and longer while they are slow, within limits.
 // A lasting slowdown becomes the baseline.
-func TestPacer_Rest(t *testing.T) {
+func TestPacer_Pause(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		const piece = 10 * time.Millisecond
 		var p Pacer

@@ -43,7 +43,7 @@ func (b *book) send(_ context.Context, r *audit.Record) error {
 // Claim: an unauthenticated caller that is rejected 100 times per second for an hour, from changing
 // addresses, causes at most 65 notes per minute. The notes count every call, even across a period
 // without a leader.
-func TestGatherer_BoundsWhatIsRefused(t *testing.T) {
+func TestCollector_LimitsDenials(t *testing.T) {
 	testutil.Medium(t)
 	synctest.Test(t, func(t *testing.T) {
 		b := &book{}
@@ -74,7 +74,7 @@ func TestGatherer_BoundsWhatIsRefused(t *testing.T) {
 }
 
 // Claim: if reads are audited, a restore is recorded whether it succeeds or fails.
-func TestGatherer_NotesARestore(t *testing.T) {
+func TestCollector_RecordsRestore(t *testing.T) {
 	g := &Collector{counts: map[callKey]uint64{}} // the Collector is not started, so it sends nothing
 	g.reads.Store(true)
 	for _, err := range []error{nil, &hawser.Error{Code: hawser.CodeNotFound}} {
