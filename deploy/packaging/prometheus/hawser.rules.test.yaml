@@ -59,7 +59,7 @@ tests:
         exp_alerts:
           - exp_labels: {severity: "critical", job: "hawser", instance: "a:7480"}
             exp_annotations:
-              summary: 'The node at a:7480 does not answer'
+              summary: 'The node at a:7480 is unreachable'
               runbook_url: 'https://github.com/hawserdb/hawser/blob/main/docs/alerts.md#hawserdown'
       - eval_time: 3m
         alertname: HawserNotReady
