@@ -100,7 +100,7 @@ func TestCheck_FindsEachMistake(t *testing.T) {
 		{"no-cert", func(c *cluster.Config) { c.TLSCert = filepath.Join(dir, "no-cert") }},
 		{"choose another with --http-addr", func(c *cluster.Config) { c.HTTPAddr = c.PeerAddr }},
 		{"choose another with --client-addr", func(c *cluster.Config) { c.ClientAddr = "192.0.2.1:7420" }}, // reserved for documentation, so never a local address
-		{"bootstrap-expect: is 2, but 1", func(c *cluster.Config) {
+		{"bootstrap-expect: is 2, but there are 1", func(c *cluster.Config) {
 			c.BootstrapExpect, c.Join, c.SecretFile = 2, []string{c.PeerAddr}, write("secret", peer.NewSecret()+"\n", 0o600)
 		}},
 	} {
