@@ -27,7 +27,7 @@ const (
 	adminTokenFile = "admin-token"
 	// firstAdmin is the identity of the first administrator.
 	firstAdmin = "admin"
-	// bootstrapAccessInterval is the interval at which a node of a new cluster checks whether
+	// bootstrapAccessInterval is the maximum interval at which a node of a new cluster checks whether
 	// access control is on.
 	bootstrapAccessInterval = 200 * time.Millisecond
 	// bootstrapAccessWarnAfter is the time after which the node logs a failure to enable access
@@ -55,7 +55,7 @@ func (n *Node) bootstrapAccess(ctx context.Context) {
 		return
 	}
 	waited, lastErr, start := false, "", time.Now()
-	for {
+	for pause := bootstrapAccessInterval / 32; ; pause = min(2*pause, bootstrapAccessInterval) {
 		record, isUsed, err := n.currentAccess(ctx)
 		switch {
 		case ctx.Err() != nil:
@@ -83,7 +83,7 @@ func (n *Node) bootstrapAccess(ctx context.Context) {
 			}
 		}
 		waited = true
-		if !async.Sleep(ctx, bootstrapAccessInterval) {
+		if !async.Sleep(ctx, pause) {
 			return
 		}
 	}

@@ -157,7 +157,7 @@ func (n *Node) newDigestChecker() (*digest.Checker, error) {
 // newLeases creates the manager of lease deadlines.
 func (n *Node) newLeases() *lease.Manager {
 	return lease.New(lease.Config{
-		Self: n.id, ReadyTerm: n.proposer.ReadyTerm, Health: n.health.State,
+		Self: n.id, ReadyTerm: n.proposer.ReadyTerm, Health: n.health.State, Coarse: n.cfg.Tuning.Alone,
 		Round: func(ctx context.Context) error {
 			_, err := n.reads.LeaderIndex(ctx)
 			return err
@@ -184,7 +184,7 @@ func (n *Node) claims() (claims, error) {
 func (n *Node) newDetector() *failover.Detector {
 	client := failover.RPCClient{Port: n.port}
 	return failover.New(failover.Config{
-		Self:      n.id,
+		Self: n.id, Alone: n.cfg.Tuning.Alone,
 		Standing:  func() consensus.ElectionState { return fromRaft(n.replica, (*consensus.Replica).ElectionState) },
 		LastEntry: n.replica.lastEntry, Voters: n.replica.voters, Campaign: n.replica.campaign,
 		Fetching: func() bool { return n.catchUp.Progress().Source != "" },

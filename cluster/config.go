@@ -80,6 +80,10 @@ type Config struct {
 	TLSClientRequired bool
 	// Insecure allows the node to serve other machines without TLS and without access control.
 	Insecure bool
+	// Private treats the other users of this machine like other machines: the node requires access
+	// control even on loopback, and serves its status, probes and metrics only to authenticated
+	// callers.
+	Private bool
 	// AdminTokenFile is the file that holds the first administrator's token. A cluster that is
 	// bootstrapped with it has access control from the start. Without it, nodes that other machines
 	// can reach generate a token.
@@ -300,6 +304,12 @@ type Tuning struct {
 	// FS is the file system of the data directory. If it is nil, the node uses the real file
 	// system.
 	FS disk.FS
+	// RelativeDataDir keeps a relative DataDir relative, so that the node follows its working
+	// directory when that is moved. The process must not change its working directory.
+	RelativeDataDir bool
+	// Alone declares that no other node will join. The node then saves idle CPU time: it gossips
+	// and checks its leader less often, and expires leases up to 0.1 s later.
+	Alone bool
 }
 
 // systemClock is the default of Tuning.Wall.

@@ -13,9 +13,9 @@ import (
 )
 
 // isExposed reports whether other machines can reach the node's API and the operator has not set
-// Insecure.
+// Insecure. A private node counts as exposed.
 func (c Config) isExposed() bool {
-	return !c.Insecure && (!listener.IsLoopback(c.ClientAddr) || !listener.IsLoopback(c.HTTPAddr) && c.TLSCert != "")
+	return c.Private || !c.Insecure && (!listener.IsLoopback(c.ClientAddr) || !listener.IsLoopback(c.HTTPAddr) && c.TLSCert != "")
 }
 
 // wantsAccess reports whether a new cluster should enable access control at bootstrap.
@@ -61,6 +61,9 @@ func (c Config) probeView(cluster datadir.ClusterID, mayRead bool) probeView {
 // probeView returns the level of detail for the sender of r.
 func (n *Node) probeView(r *http.Request) probeView {
 	authorized := n.guard.Enforced() && n.mayReadAll(r)
+	if n.cfg.Private && !authorized {
+		return probeRefused
+	}
 	view := n.cfg.probeView(n.dir.Node().State().ClusterID, r.TLS != nil && authorized)
 	if _, isKnown := auth.KnownHost(r.Host, append([]string{n.cfg.AdvertiseHost}, n.cfg.HTTPHosts...)); !isKnown && !authorized {
 		return min(view, probeBrief) // an unknown host name may indicate a DNS rebinding attack from a web page

@@ -24,7 +24,7 @@ func (n *Node) openGossip(ctx context.Context) error {
 		ID: n.id, BindAddr: n.cfg.GossipAddr, AdvertiseAddr: n.cfg.gossipAdvertise(), Key: key,
 		OtherKey: other, UseOther: n.port.OtherSecretNeeded,
 		ClusterLabel: hex.EncodeToString(id[:]), Meta: n.gossipMeta(), Seeds: func() []string { return n.gossipSeeds(ctx) },
-		RejoinEvery: rejoinInterval, Ports: n.cfg.Tuning.Ports, Logger: n.componentLog("gossip"),
+		RejoinEvery: rejoinInterval, Alone: n.cfg.Tuning.Alone, Ports: n.cfg.Tuning.Ports, Logger: n.componentLog("gossip"),
 	}
 	if network := n.cfg.Tuning.Network; network != nil {
 		cfg.Dial, cfg.Delivers = network.DialContext, network.Delivers

@@ -106,7 +106,7 @@ func (n *Node) open(ctx context.Context) error {
 
 func (n *Node) openDirectory() error {
 	dir, err := datadir.Open(n.cfg.DataDir, n.cfg.Name, datadir.Options{
-		FS: n.cfg.Tuning.FS, Halt: n.halt, BallastBytes: n.cfg.Tuning.BallastBytes,
+		FS: n.cfg.Tuning.FS, Halt: n.halt, BallastBytes: n.cfg.Tuning.BallastBytes, KeepRelative: n.cfg.Tuning.RelativeDataDir,
 	})
 	if err != nil {
 		return err
@@ -137,7 +137,9 @@ func (n *Node) openMachine() error {
 	if err != nil {
 		return err
 	}
-	n.guard, err = authz.New(authz.Config{View: machine.View, Newest: n.waitLinearizable, HasLeader: n.hasLeader, Now: n.clusterTime, Logger: n.componentLog("access")})
+	n.guard, err = authz.New(authz.Config{
+		View: machine.View, Newest: n.waitLinearizable, HasLeader: n.hasLeader, Now: n.clusterTime, Logger: n.componentLog("access"), Private: n.cfg.Private,
+	})
 	return err
 }
 

@@ -56,6 +56,8 @@ type Config struct {
 	ClusterLabel string
 	// Meta is the node's initial metadata.
 	Meta Meta
+	// Alone means that no other node will join, so the pool rarely needs to probe or gossip.
+	Alone bool
 	// Seeds returns the gossip addresses to join. It is called before each round of joins and may
 	// be nil. The result may include this node's address.
 	Seeds func() []string
@@ -133,6 +135,9 @@ func (c *Config) memberlistConfig(d *delegate) *memberlist.Config {
 	m.GossipInterval = 50 * time.Millisecond
 	m.GossipToTheDeadTime = 30 * time.Second
 	m.PushPullInterval = 2 * time.Second
+	if c.Alone {
+		m.ProbeInterval, m.GossipInterval, m.PushPullInterval = time.Minute, time.Minute, time.Minute
+	}
 	m.TCPTimeout = streamTimeout
 	// A restarted node may return on a different address. memberlist rejects the new address until
 	// it has declared the node dead, and the next push/pull retries.

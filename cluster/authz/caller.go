@@ -27,6 +27,8 @@ type caller struct {
 	hash          auth.Hash
 	// isDirect is set if the client called this node directly, and not through a forwarding node.
 	isDirect bool
+	// isInternal is set for a call that the node's HTTP API makes on behalf of no client.
+	isInternal bool
 	// fault describes a problem with the headers, or is empty. isUnsure is set if the token is
 	// unknown locally and the cluster could not be asked.
 	fault    string
@@ -62,7 +64,7 @@ func (g *Guard) identify(ctx context.Context, behalf bool) context.Context {
 		c.Address, c.authorization = b.Address, b.Authorization
 		c.setCertificateIdentity(b.Name)
 	} else {
-		c.authorization = wire.Authorization(ctx)
+		c.authorization, c.isInternal = wire.Authorization(ctx), behalf && c.isDirect
 		if ok {
 			c.Address = hostOf(from.Addr)
 			c.setCertificateIdentity(certificateIdentity(from.AuthInfo))

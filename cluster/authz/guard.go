@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/hawserdb/hawser"
+	hawserv1 "github.com/hawserdb/hawser/api/hawser/v1"
 	"github.com/hawserdb/hawser/fsm"
 	"github.com/hawserdb/hawser/fsm/access"
 	"github.com/hawserdb/hawser/internal/auth"
@@ -37,6 +38,8 @@ type Config struct {
 	Now func() time.Time
 	// Logger receives errors from loading the rules.
 	Logger *slog.Logger
+	// Private hides the node's status from callers without an identity. It is optional.
+	Private bool
 }
 
 // Guard authorizes the calls that a node receives. Create one with [New].
@@ -167,6 +170,11 @@ func (g *Guard) admit(ctx context.Context, c *caller, method string, req any) (*
 		var isNewest bool
 		if p, isNewest = g.newest(ctx); !isNewest {
 			return p, staleRulesError(row, nil)
+		}
+	}
+	if g.cfg.Private && method == hawserv1.Cluster_Status_FullMethodName && !c.isInternal {
+		if err := p.checkProof(c, g.cfg.Now()); err != nil {
+			return p, err
 		}
 	}
 	if c.policy == nil { // the call's first request

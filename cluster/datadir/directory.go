@@ -29,6 +29,8 @@ type Options struct {
 	// BallastBytes is the size of the ballast file. 0 means 64 MiB, and a negative value disables
 	// the ballast.
 	BallastBytes int64
+	// KeepRelative uses the path as given, instead of making it absolute.
+	KeepRelative bool
 }
 
 // Directory is a node's data directory, locked until Close.
@@ -52,9 +54,12 @@ func Open(path, name string, opts Options) (*Directory, error) {
 	if err := CheckNodeName(name); err != nil {
 		return nil, &halt.Error{Reason: halt.Directory, Where: path, Err: err}
 	}
-	path, err := filepath.Abs(path)
+	absolute, err := filepath.Abs(path)
 	if err != nil {
 		return nil, &halt.Error{Reason: halt.Directory, Where: path, Err: err}
+	}
+	if !opts.KeepRelative {
+		path = absolute
 	}
 	files := disk.OrOS(opts.FS)
 	shared, err := makePrivate(files, path)
@@ -81,7 +86,7 @@ func Open(path, name string, opts Options) (*Directory, error) {
 	return &Directory{files: files, path: path, shared: shared, lock: lock, node: node, ballastBytes: size}, nil
 }
 
-// Path returns the directory's absolute path.
+// Path returns the directory's absolute path, unless [Options].KeepRelative is set.
 func (d *Directory) Path() string { return d.path }
 
 // FS returns the file system that contains the directory.

@@ -135,7 +135,8 @@ func checksum(body []byte) string {
 
 var (
 	errDamaged = errors.New("does not match its checksum")
-	errNewer   = errors.New("was written by a newer version")
+	// ErrNewer is wrapped by the error for a directory that a newer version has written.
+	ErrNewer = errors.New("was written by a newer version")
 )
 
 // decodeState is the inverse of [encodeState]. It is safe on any input, and detects any changed
@@ -161,7 +162,7 @@ func decodeState(data []byte) (State, error) {
 		return State{}, err
 	}
 	if head.Format > encryptedFormat {
-		return State{}, fmt.Errorf("%w: the format is %d, but this binary supports at most %d", errNewer, head.Format, encryptedFormat)
+		return State{}, fmt.Errorf("%w: the format is %d, but this binary supports at most %d", ErrNewer, head.Format, encryptedFormat)
 	}
 	var s State
 	d := json.NewDecoder(bytes.NewReader(body))
@@ -184,7 +185,7 @@ func readState(files disk.FS, path string) (State, error) {
 	}
 	s, err := decodeState(data)
 	switch {
-	case errors.Is(err, errNewer):
+	case errors.Is(err, ErrNewer):
 		return State{}, &halt.Error{Reason: halt.Directory, Where: path, Err: err, Hint: "start the node with a newer version of hawser"}
 	case err != nil:
 		return State{}, &halt.Error{

@@ -24,6 +24,8 @@ const (
 	retryInterval     = 20 * time.Millisecond
 	slowRetryInterval = 200 * time.Millisecond
 	slowRetryAfter    = time.Second
+	// aloneInterval replaces checkInterval while a node with Config.Alone leads.
+	aloneInterval = 5 * time.Second
 	// pingDelayWindow is the time for which the detector remembers that pings were delayed.
 	pingDelayWindow = 4 * time.Second
 	// askTimeout is the timeout for polling the other voters.
@@ -34,6 +36,8 @@ const (
 // from several goroutines.
 type Config struct {
 	Self string
+	// Alone means that the cluster has no other node, so a node that leads rarely needs a check.
+	Alone bool
 	// These functions return this node's Raft status, its last log entry, and the voters of its
 	// latest configuration.
 	Standing  func() consensus.ElectionState
@@ -156,6 +160,9 @@ func (d *Detector) check(ctx context.Context) time.Duration {
 	d.record(e, election)
 	if election.Move == policy.Campaign {
 		d.campaign(ctx, e)
+	}
+	if d.cfg.Alone && standing.Leader == d.cfg.Self {
+		return aloneInterval
 	}
 	return d.nextDelay(e.Asked, election)
 }

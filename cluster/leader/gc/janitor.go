@@ -101,6 +101,7 @@ func (j *Janitor) Run(ctx context.Context, t leader.Term) {
 }
 
 func (j *Janitor) run(ctx context.Context) {
+	j.raiseLevel(ctx) // a single node need not wait for the first tick
 	async.Every(ctx, tickInterval, func() {
 		j.raiseLevel(ctx)
 		j.work(ctx)

@@ -21,6 +21,8 @@ const (
 	// lateTick is the tick delay above which the process counts as paused. Pauses do not count
 	// toward deadlines.
 	lateTick = 100 * time.Millisecond
+	// coarseTick is the interval between checks of the deadlines if Config.Coarse is set.
+	coarseTick = 5 * tick
 	// retryPause is the delay before a failed proposal is retried.
 	retryPause = 100 * time.Millisecond
 	// maxWorkers is the max number of proposals in flight.
@@ -55,6 +57,8 @@ type Config struct {
 	ReadyTerm func() uint64
 	// Health returns the health of an instance that waits for an agent.
 	Health func(hawser.AgentID, hawser.LeaseID) hawser.HealthState
+	// Coarse checks the deadlines every coarseTick, to save idle CPU time. It is optional.
+	Coarse bool
 }
 
 // Manager tracks the deadlines of leases while its node leads. Create one with [New]. It is safe
@@ -81,9 +85,12 @@ func (m *Manager) now() time.Duration { return time.Since(m.start) - m.skew }
 
 // Run is the [leader.Job] that ends leases whose deadlines have passed.
 func (m *Manager) Run(ctx context.Context, term leader.Term) {
-	last := time.Now()
-	async.Every(ctx, tick, func() {
-		late := time.Since(last) - tick
+	last, interval := time.Now(), tick
+	if m.cfg.Coarse {
+		interval = coarseTick
+	}
+	async.Every(ctx, interval, func() {
+		late := time.Since(last) - interval
 		last = time.Now()
 		m.advance(ctx, term, late)
 	})
