@@ -15,6 +15,7 @@ import (
 	"github.com/hawserdb/hawser/cmd/hawser/internal/benchcmd"
 	"github.com/hawserdb/hawser/cmd/hawser/internal/clustercmd"
 	"github.com/hawserdb/hawser/cmd/hawser/internal/cmdutil"
+	"github.com/hawserdb/hawser/cmd/hawser/internal/consolecmd"
 	"github.com/hawserdb/hawser/cmd/hawser/internal/devcmd"
 	"github.com/hawserdb/hawser/cmd/hawser/internal/doctorcmd"
 	"github.com/hawserdb/hawser/cmd/hawser/internal/effectcmd"
@@ -141,6 +142,7 @@ func allCommands(env *cmdutil.Env) []*cli.Command {
 		snapshotcmd.Command(env),
 		snapshotcmd.BackupCommand(env),
 		doctorcmd.Command(env),
+		consolecmd.Command(env),
 		cmdutil.Group("recover", "work with the data directory of a stopped node",
 			cmdutil.Offline(snapshotcmd.RecoverArchiveCommand(env)),
 			cmdutil.Offline(clustercmd.RecoverTokenCommand(env)),
@@ -206,6 +208,9 @@ func setUpLeaf(top string, leaf *cli.Command) {
 	leaf.Action = func(c *cli.Context) error {
 		if err := checkArguments(leaf, c.Args().Slice()); err != nil {
 			return cmdutil.WithCommand(leaf.HelpName, err)
+		}
+		if err := openFolder(c, top, leaf); err != nil {
+			return err
 		}
 		return cmdutil.WithCommand(leaf.HelpName, action(c))
 	}

@@ -196,14 +196,11 @@ func (a *argParser) applyContext(app *cli.App, getenv func(string) string) func(
 			return ""
 		}
 	}
-	asksNodes := slices.ContainsFunc(a.leaf.Flags, func(f cli.Flag) bool {
-		endpoints, ok := f.(*cli.StringFlag)
-		return ok && endpoints.Name == cmdutil.FlagEndpoints && !endpoints.Hidden
-	})
-	if !asksNodes {
+	if !contactsNodes(a.leaf) {
 		return getenv
 	}
-	inContext, err := contexts.Environment(getenv, a.flagValue(cmdutil.FlagContext), a.set[cmdutil.FlagEndpoints])
+	hasAddress := a.set[cmdutil.FlagEndpoints] || hasURLArgument(a.leaf, len(a.arguments))
+	inContext, err := contexts.Environment(getenv, a.flagValue(cmdutil.FlagContext), hasAddress)
 	if err != nil {
 		app.Metadata = map[string]any{cmdutil.MetadataContextError: err}
 		return getenv
@@ -211,7 +208,10 @@ func (a *argParser) applyContext(app *cli.App, getenv func(string) string) func(
 	if !a.set[cmdutil.FlagTokenFile] {
 		app.Metadata = map[string]any{cmdutil.MetadataEnvToken: config.Text(inContext("HAWSER_TOKEN"))}
 	}
-	return inContext
+	if hasAddress {
+		return inContext
+	}
+	return applyURL(app, getenv, inContext)
 }
 
 // flagValue returns the value of a flag on the command line, or "" if the flag is absent.

@@ -11,6 +11,8 @@ import (
 	"syscall"
 
 	"github.com/hawserdb/hawser/cmd/hawser/internal/cmdutil"
+	"github.com/hawserdb/hawser/cmd/hawser/internal/foldercmd"
+	"github.com/hawserdb/hawser/internal/folder"
 )
 
 func main() {
@@ -37,6 +39,9 @@ func run(ctx context.Context, args []string, stdin io.Reader, stdout, stderr io.
 }
 
 func dispatch(ctx context.Context, env *cmdutil.Env, args []string) error {
+	if len(args) > 1 && args[1] == folder.Command {
+		return foldercmd.Run(ctx, env, args[2:])
+	}
 	app := newApp(env) //nolint:contextcheck // the actions receive ctx through cli.Context
 	if len(args) > 1 && args[1] == completeCommand {
 		return complete(app, args[2:], env.Stdout)

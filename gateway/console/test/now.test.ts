@@ -146,6 +146,11 @@ test("a token signs in", async () => {
     await page.keyboard.press("Enter");
     await page.getByRole("table").waitFor();
 
+    const linked = await openConsole(browser, hawser.url, `#token=${alice.token}`); // as `hawser console` prints it
+    await linked.page.getByRole("button", { name: "Sign out" }).waitFor();
+    assert.doesNotMatch(linked.page.url(), /token/);
+    await linked.page.close();
+
     const bob = await (await call("POST", "access/tokens", { identity: "bob", ttl_ms: 0, admin: false }, alice.token)).json();
     await call("PUT", "access/rules", { identity: "bob", role: "read", namespace: "default", prefix: "crew" }, alice.token);
     const restricted = await openConsole(browser, hawser.url, "#/agents");

@@ -272,7 +272,7 @@ func runHoldingOnce(env *cmdutil.Env, c *cli.Context, conn *client.Client, progr
 				child.Env = append(child.Env, cmdutil.EnvVarName(c.Command, flag)+"="+value)
 			}
 		}
-		child.Env = append(child.Env, proof.Environ()...)
+		child.Env = slices.Concat(child.Env, proof.Environ(), cmdutil.FolderEnviron(env, c))
 		return child
 	}
 	limit := subprocess.Timeouts{Grace: c.Duration(cmdutil.FlagGrace), Lost: c.Duration(cmdutil.FlagTTL) / 10}

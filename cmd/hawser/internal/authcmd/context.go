@@ -4,6 +4,7 @@
 package authcmd
 
 import (
+	"cmp"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -15,6 +16,7 @@ import (
 	"github.com/hawserdb/hawser/cmd/hawser/internal/cmdutil"
 	"github.com/hawserdb/hawser/internal/config"
 	"github.com/hawserdb/hawser/internal/config/contexts"
+	"github.com/hawserdb/hawser/internal/folder"
 )
 
 const flagURL = "url"
@@ -79,6 +81,11 @@ func contextFromFlags(c *cli.Context) (map[string]string, error) {
 			value = path
 		}
 		settings[contextKey(flag)] = value
+	}
+	if url := cmp.Or(settings[cmdutil.FlagEndpoints], settings[flagURL]); folder.IsURL(url) {
+		path, err := folder.Path(url, "")
+		settings[cmdutil.FlagEndpoints], settings[flagURL] = folder.Scheme+path, folder.Scheme+path
+		return settings, err
 	}
 	if settings[contextKey(cmdutil.FlagEndpoints)] == "" && settings[flagURL] == "" {
 		return nil, cmdutil.UsageErrorf("--%s is required: specify the addresses of the cluster", cmdutil.FlagEndpoints)

@@ -120,6 +120,9 @@ func ClientConfig(c *cli.Context, addresses []string) (client.Config, error) {
 	if c.Duration(FlagTimeout) <= 0 {
 		return client.Config{}, UsageErrorf("--%s %s: must be positive", FlagTimeout, c.Duration(FlagTimeout))
 	}
+	if f := Folder(c); f != nil {
+		return f.Configure(client.Config{Namespace: c.String(FlagNamespace), RequestTimeout: c.Duration(FlagTimeout), Stale: c.Bool(FlagStale)}), nil
+	}
 	if len(addresses) == 0 {
 		return client.Config{}, UsageErrorf("--%s: contains no address", FlagEndpoints)
 	}
@@ -157,4 +160,9 @@ func checkPort(ctx context.Context, address string) error {
 }
 
 // Endpoints returns the addresses in --endpoints.
-func Endpoints(c *cli.Context) []string { return config.Addresses(c.String(FlagEndpoints)) }
+func Endpoints(c *cli.Context) []string {
+	if f := Folder(c); f != nil {
+		return []string{f.Node().Endpoint}
+	}
+	return config.Addresses(c.String(FlagEndpoints))
+}

@@ -5,6 +5,7 @@ package cmdutil
 
 import (
 	"io"
+	"os"
 	"path/filepath"
 	"strings"
 
@@ -72,6 +73,31 @@ func readLine(r io.Reader) (string, error) {
 		line.WriteByte(one[0])
 	}
 	return "", io.ErrShortBuffer
+}
+
+// Token returns the token, from its file if necessary, or "" if there is none.
+func (p Credentials) Token() (string, error) {
+	text := p.token
+	if text == "" && p.file != "" {
+		if err := config.CheckPath(p.file); err != nil {
+			return "", err
+		}
+		f, err := os.Open(p.file)
+		if err != nil {
+			return "", err
+		}
+		defer func() { _ = f.Close() }()
+		data, err := io.ReadAll(io.LimitReader(f, maxTokenLine))
+		if err != nil {
+			return "", err
+		}
+		text = string(data)
+	}
+	token, err := config.Token(text)
+	if err != nil {
+		return "", UsageErrorf("the token %v", err)
+	}
+	return token, nil
 }
 
 // Environ returns the environment entries that pass the credentials to a child command.

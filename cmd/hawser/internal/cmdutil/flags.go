@@ -43,7 +43,7 @@ func GlobalFlags() []cli.Flag {
 	return []cli.Flag{
 		&cli.StringFlag{
 			Name: FlagEndpoints, Category: GlobalCategory, Value: "127.0.0.1:7420",
-			Usage: "comma-separated client `ADDRESSES` of nodes; any node accepts any request",
+			Usage: "comma-separated client `ADDRESSES` of nodes, or file:PATH for a folder; any node accepts any request",
 		},
 		&cli.StringFlag{
 			Name: FlagCluster, Category: GlobalCategory,

@@ -136,6 +136,11 @@ func serve(ctx context.Context, cfg cluster.Config, origins []string, level *log
 			runs = false
 		}
 	}
+	return shutDown(ctx, node, cfg, closeAPI)
+}
+
+// shutDown closes the HTTP API and the node. It returns the reason if the node has halted itself.
+func shutDown(ctx context.Context, node *cluster.Node, cfg cluster.Config, closeAPI func(context.Context) error) error {
 	limit := StopTimeout
 	if node.Err() != nil {
 		limit = haltTimeout

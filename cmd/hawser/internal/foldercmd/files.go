@@ -1,0 +1,185 @@
+// Copyright 2026 The Hawser Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package foldercmd
+
+import (
+	"errors"
+	"io"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"syscall"
+
+	"github.com/hawserdb/hawser"
+	"github.com/hawserdb/hawser/cluster/datadir"
+	"github.com/hawserdb/hawser/internal/auth"
+	"github.com/hawserdb/hawser/internal/folder"
+	"github.com/hawserdb/hawser/internal/halt"
+	"github.com/hawserdb/hawser/internal/storage/atomicfile"
+	"github.com/hawserdb/hawser/internal/storage/disk"
+)
+
+// Names in a folder; see the package comment.
+const (
+	markerFile  = "hawser-folder"
+	lockFile    = "node.lock"
+	addressFile = "address"
+	tokenFile   = "token"
+	logFile     = "node.log"
+	dataDir     = "data"
+)
+
+// format is the content of the marker file.
+const format = "format 1\n"
+
+// minFreeBytes is the free space below which the node rejects writes, and no folder is created.
+const minFreeBytes = 64 << 20
+
+// harmless lists the files that tools leave in a folder that its user considers empty.
+var harmless = []string{".DS_Store", ".gitignore", ".gitkeep", "Thumbs.db", "desktop.ini", "lost+found"}
+
+// openMarker opens the marker file of the folder at path, and restricts the folder to its owner. If
+// the folder is missing or empty, openMarker creates the marker, unless existing is true. A folder
+// with other files is left unchanged.
+func openMarker(path string, existing bool) (disk.File, error) {
+	marker := filepath.Join(path, markerFile)
+	if _, err := os.Lstat(marker); existing && errors.Is(err, fs.ErrNotExist) {
+		return nil, folder.Invalidf("the folder %s was moved or deleted while this client was using it", path)
+	}
+	if info, err := os.Stat(path); err == nil && !info.IsDir() {
+		return nil, folder.Invalidf("%s is a file, but a file: URL must name a folder", path)
+	}
+	if err := os.MkdirAll(path, 0o700); err != nil {
+		return nil, err
+	}
+	entries, err := os.ReadDir(path)
+	if err != nil {
+		return nil, err
+	}
+	// The marker is a folder's first file. Look for it after the listing, because another process
+	// may be creating the folder.
+	other := slices.IndexFunc(entries, func(e fs.DirEntry) bool { return !slices.Contains(harmless, e.Name()) })
+	if _, err := os.Lstat(marker); other >= 0 && errors.Is(err, fs.ErrNotExist) {
+		return nil, folder.Invalidf("the folder %s contains other files, such as %q; use a new or empty folder", path, entries[other].Name())
+	}
+	if err := restrictToOwner(path); err != nil {
+		return nil, err
+	}
+	return disk.OS.OpenFile(marker, os.O_RDWR|os.O_CREATE, 0o600)
+}
+
+// checkFormat rejects a folder of a newer version. It reports whether the folder is complete.
+func checkFormat(path string, marker disk.File) (complete bool, err error) {
+	text, err := io.ReadAll(io.NewSectionReader(marker, 0, 64))
+	found := strings.TrimSpace(string(text))
+	if err == nil && found != "" && found != strings.TrimSpace(format) {
+		return false, newerVersion(path)
+	}
+	return found != "", err
+}
+
+// initialize creates the files of a new folder. The caller must hold the marker's lock. The format
+// is written last, so an interrupted call is repeated.
+func initialize(path string, marker disk.File) error {
+	if free, _, err := disk.Space(disk.OS, path); err == nil && free < minFreeBytes {
+		return diskFull(path)
+	}
+	for name, content := range map[string]string{".gitignore": "*\n", tokenFile: auth.NewToken() + "\n"} {
+		if _, err := os.Lstat(filepath.Join(path, name)); err == nil {
+			continue
+		}
+		if err := atomicfile.WriteFile(filepath.Join(path, name), []byte(content)); err != nil {
+			return err
+		}
+	}
+	if err := os.MkdirAll(filepath.Join(path, dataDir), 0o700); err != nil {
+		return err
+	}
+	if _, err := marker.WriteAt([]byte(format), 0); err != nil {
+		return err
+	}
+	return errors.Join(marker.Sync(), atomicfile.SyncDir(path), syncParents(path))
+}
+
+// syncParents makes the names of path and of any new parents durable. The node cannot do so, because
+// it knows only a relative path.
+func syncParents(path string) error {
+	for ; path != filepath.Dir(path); path = filepath.Dir(path) {
+		if err := atomicfile.SyncDir(filepath.Dir(path)); errors.Is(err, syscall.EIO) {
+			return err // other errors come from directories that are read-only or belong to others
+		}
+	}
+	return nil
+}
+
+// lockNode takes the node's lock in dir. It returns disk.ErrLocked if a node is running.
+func lockNode(dir string) (disk.File, error) {
+	f, err := disk.OS.OpenFile(filepath.Join(dir, lockFile), os.O_RDWR|os.O_CREATE, 0o600)
+	if err != nil {
+		return nil, err
+	}
+	if err := f.Lock(); err != nil {
+		_ = f.Close()
+		return nil, err
+	}
+	return f, nil
+}
+
+// readToken returns the token of the folder at path, which the caller reaches as dir.
+func readToken(dir, path string) (string, error) {
+	text, err := os.ReadFile(filepath.Join(dir, tokenFile))
+	if err != nil && !errors.Is(err, fs.ErrNotExist) {
+		return "", err
+	}
+	token := strings.TrimSpace(string(text))
+	if _, ok := auth.HashToken(token); !ok {
+		return "", badToken(path)
+	}
+	return token, nil
+}
+
+func badToken(path string) error {
+	file := filepath.Join(path, tokenFile)
+	return folder.Invalidf("the token in %s is missing or invalid; restore the file, or delete it and run %s", file,
+		hawser.Suggest("hawser recover token", nil, "--data-dir", filepath.Join(path, dataDir), "--save-token", file).InText())
+}
+
+func newerVersion(path string) error {
+	return folder.Invalidf("the folder %s was written by a newer version of Hawser; upgrade the hawser program", path)
+}
+
+func diskFull(path string) error {
+	return hawser.Errorf(hawser.CodeStorageFull, "", "", "the disk of the folder %s is full; free at least %d MiB", path, minFreeBytes>>20)
+}
+
+// explain converts an error of the operating system or the node to one sentence about the folder.
+func explain(path string, err error) error {
+	if _, isExplained := err.(*hawser.Error); isExplained || err == nil { //nolint:errorlint // a wrapped error needs its context
+		return err
+	}
+	halted, _ := errors.AsType[*halt.Error](err)
+	switch {
+	case halt.Full(err):
+		return diskFull(path)
+	case errors.Is(err, syscall.EROFS):
+		return folder.Invalidf("the folder %s is on a read-only file system; use a writable folder", path)
+	case errors.Is(err, fs.ErrPermission):
+		return folder.Invalidf("the folder %s is read-only or belongs to another user (%v)", path, rootCause(err))
+	case errors.Is(err, datadir.ErrNewer), halted != nil && halted.Reason == halt.Level:
+		return newerVersion(path)
+	case halted != nil && halted.Reason == halt.Damaged:
+		return folder.Invalidf("the data in the folder %s is damaged (%s: %v); restore a backup into a new folder", path, halted.Where, halted.Err)
+	}
+	return folder.Invalidf("cannot open the folder %s: %v", path, err)
+}
+
+// rootCause returns the file error within err, without the advice for operators of clusters.
+func rootCause(err error) error {
+	if cause, ok := errors.AsType[*fs.PathError](err); ok {
+		return cause
+	}
+	return err
+}
