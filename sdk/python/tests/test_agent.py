@@ -86,9 +86,9 @@ def test_refuses_names_and_labels_that_are_no_strings(hawser: testing.Server, ag
 def test_refuses_bad_names_and_addresses(hawser: testing.Server) -> None:
     with pytest.raises(Invalid):
         hawser.agent("a//b").save(1)
-    with pytest.raises(Invalid, match="no address of a node"):
+    with pytest.raises(Invalid, match="contains no address"):
         Hawser(" , ")
-    with pytest.raises(Invalid, match="is not the address"):
+    with pytest.raises(Invalid, match="is neither a node address"):
         Hawser("ftp://x")
 
 

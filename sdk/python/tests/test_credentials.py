@@ -83,7 +83,7 @@ def test_proves_who_calls(secure: str, tmp_path: Path, monkeypatch: pytest.Monke
         in_use.call("GET", "cluster")
         named.call("GET", "cluster")
     assert seen == ["Bearer hwt_variable of None", "Bearer hwt_two of None"]
-    with pytest.raises(Invalid, match="none of that name"):
+    with pytest.raises(Invalid, match="does not exist in"):
         Hawser(context="no")
     contexts.chmod(0o620)
     with pytest.raises(Invalid, match="chmod"):
@@ -100,7 +100,7 @@ def test_contexts_as_editors_save_them(tmp_path: Path, monkeypatch: pytest.Monke
     for encoding in ("utf-8-sig", "utf-16"):
         contexts.write_text(text, encoding)
         Hawser(context="Jörg").close()
-    for data, why in ((text.encode("cp1252"), "not UTF-8"), (b'{"use": "a", "use": "b"}', "twice")):
+    for data, why in ((text.encode("cp1252"), "not UTF-8"), (b'{"use": "a", "use": "b"}', "duplicate key")):
         contexts.write_bytes(data)
         with pytest.raises(Invalid, match=why):
             Hawser(context="Jörg")

@@ -47,7 +47,7 @@ print(hawserdb.__file__, hawserdb.Hawser().agent("installed").save({"step": 1}).
     assert output.endswith(" 1\n")
     alone = subprocess.run([python, "-m", "hawserdb.dev"], env={"PATH": "/nowhere"}, capture_output=True, text=True, check=False)
     assert alone.returncode == 1
-    assert alone.stderr.startswith("the program hawser is not there; install it with `pip install")
+    assert alone.stderr.startswith("the hawser program is not installed; run `pip install")
 
 
 def test_wheels_are_the_whole_set_up(python: pathlib.Path, tmp_path: pathlib.Path, monkeypatch: pytest.MonkeyPatch) -> None:

@@ -6,6 +6,7 @@ import { loadAll, saveAll, Transaction } from "./batch.js";
 import { random } from "./bytes.js";
 import { CallPolicy, type CallPolicyOptions } from "./calls.js";
 import { Credentials, environment } from "./credentials.js";
+import { Folder, isFolder } from "./folder.js";
 import { type Answer, type Call, defaultUrl, Transport } from "./http.js";
 import { hold, LeaseKeeper, type Lock, type LockOptions } from "./lease.js";
 import { type Message, Sender } from "./message.js";
@@ -24,7 +25,10 @@ const askerTtl = 30_000; // ms that the caller of `ask` may stall without losing
 
 /** Options for connecting to a cluster. */
 export interface HawserOptions {
-  /** Comma-separated node addresses. Default: `$HAWSER_URL`, or the node on this machine. */
+  /**
+   * Comma-separated node addresses, or `file:PATH` to run a node on a local folder. A folder ignores
+   * all credentials. Default: `$HAWSER_URL`, or the node on this machine.
+   */
   url?: string;
   /** The namespace of the agents. Default: `$HAWSER_NAMESPACE`, or `default`. */
   namespace?: string;
@@ -81,11 +85,11 @@ export class Hawser {
     const lookup = environment(options.context, Boolean(options.url));
     this.namespace = options.namespace || lookup("HAWSER_NAMESPACE") || "default";
     this.#instance = options.instance || variable("HAWSER_INSTANCE");
-    this.#transport = new Transport(
-      parseAddresses(options.url || lookup("HAWSER_URL") || defaultUrl),
-      options.timeout ?? 10_000,
-      new Credentials(options, lookup),
-    );
+    const url = options.url || lookup("HAWSER_URL") || defaultUrl;
+    const timeout = options.timeout ?? 10_000;
+    this.#transport = isFolder(url)
+      ? new Transport("", timeout, new Credentials({}, () => undefined), new Folder(url))
+      : new Transport(parseAddresses(url), timeout, new Credentials(options, lookup));
     this.isLocal = this.#transport.isLocal;
     this.sendsDeltas = !this.isLocal;
     this.keeper = new LeaseKeeper(this.#transport);
@@ -134,7 +138,8 @@ export class Hawser {
    * the rules remove.
    */
   async setRetention(prefix: string, options: RetentionOptions): Promise<number> {
-    if (typeof prefix !== "string") throw new TypeError(`the prefix is a string, "" for the whole namespace, not ${prefix}`);
+    if (typeof prefix !== "string")
+      throw new TypeError(`the prefix must be a string ("" for the whole namespace), not ${prefix}`);
     const query = { prefix, dry_run: String(Boolean(options.dryRun)) };
     const answer = await this.call("PUT", "retention", { query, headers: { "Content-Type": json }, body: rulesOf(options) });
     return (answer.json() as { versions: number }).versions;

@@ -43,7 +43,7 @@ class ReloadingFile {
 function read(file: string): string {
   const fs = builtin?.("node:fs");
   checkPath(file);
-  if (!fs) throw invalid(`${file}: there are no files here; give the token itself`);
+  if (!fs) throw invalid(`cannot read ${file}, because this runtime has no file system; pass the token directly`);
   try {
     return decode(fs.readFileSync(file));
   } catch (cause) {
@@ -53,7 +53,7 @@ function read(file: string): string {
 
 function tokenIn(text: string, file: string): string {
   const token = text.length <= maxTokenFile && parseToken(text, file);
-  if (!token) throw invalid(`${file} does not hold one token alone: it is empty, or larger than 16 KiB`);
+  if (!token) throw invalid(`${file} must contain exactly one token, but it is empty or larger than 16 KiB`);
   return token;
 }
 
@@ -91,7 +91,7 @@ export class Credentials {
       cert: options.tlsClientCert || lookup("HAWSER_TLS_CLIENT_CERT"),
       key: options.tlsClientKey || lookup("HAWSER_TLS_CLIENT_KEY"),
     };
-    if (!names.cert !== !names.key) throw invalid("a certificate and its key are given together");
+    if (!names.cert !== !names.key) throw invalid("a client certificate and its key must be set together");
     for (const [kind, name] of Object.entries(names)) {
       if (name && name !== "system") this.#files[kind as keyof Tls] = watch(name);
     }
@@ -133,8 +133,9 @@ export function environment(given: string | undefined, hasUrl: boolean): Lookup 
   const name = named || file.use;
   if (!name) return setting;
   const context = file.contexts?.[name];
-  if (!context) throw invalid(`context ${JSON.stringify(name)}: ${path} has none of that name; "hawser context list" shows them`);
-  if (!context.url) throw invalid(`context ${JSON.stringify(name)} has no addresses for HTTP; add it again with --url`);
+  if (!context)
+    throw invalid(`context ${JSON.stringify(name)} does not exist in ${path}; "hawser context list" shows the contexts`);
+  if (!context.url) throw invalid(`context ${JSON.stringify(name)} has no HTTP addresses; add it again with --url`);
   return (variableName) => {
     if (named && variableName === "HAWSER_TOKEN" && context.token_file) return undefined; // the variable would override the context's token file
     const own = setting(variableName);
@@ -153,7 +154,7 @@ function contexts(): [path: string, file: { use?: string; contexts?: Record<stri
     const mode = fs.statSync(path, { throwIfNoEntry: false })?.mode;
     if (mode === undefined) return [path, {}];
     if (variable("APPDATA") === undefined && mode & 0o022) {
-      throw new Error("others than its owner can write to it, and could lead you to another cluster; chmod 0600 it");
+      throw new Error("the file is writable by other users, who could redirect you to another cluster; chmod 0600 it");
     }
     return [path, parse(fs.readFileSync(path))];
   } catch (cause) {
@@ -170,21 +171,21 @@ function parse(data: Uint8Array): object {
   try {
     text = decode(data, true);
   } catch {
-    throw new Error("the text is not UTF-8; write it as UTF-8");
+    throw new Error("the file is not UTF-8; save it as UTF-8");
   }
   let value: object;
   try {
     value = JSON.parse(text);
   } catch (cause) {
     // Omit the parser's message, because it may quote secrets from the text.
-    throw new Error(`the text is not valid JSON${/ at position \d+/.exec(String(cause))?.[0] ?? ""}`);
+    throw new Error(`the file is not valid JSON${/ at position \d+/.exec(String(cause))?.[0] ?? ""}`);
   }
   const open: Set<string>[] = []; // the keys seen in each enclosing object
   for (const [token, key, colon] of text.matchAll(/("(?:[^"\\]|\\.)*")(\s*:)?|[{}]/g)) {
     if (token === "{") open.push(new Set());
     if (token === "}") open.pop();
     if (!key || !colon) continue;
-    if (open.at(-1)?.has(JSON.parse(key))) throw new Error(`the key ${key} comes twice`);
+    if (open.at(-1)?.has(JSON.parse(key))) throw new Error(`duplicate key ${key}`);
     open.at(-1)?.add(JSON.parse(key));
   }
   return value;

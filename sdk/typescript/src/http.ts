@@ -6,6 +6,7 @@
 import { type Bytes, random } from "./bytes.js";
 import { type CredentialSettings, Credentials } from "./credentials.js";
 import { HawserError, invalid, type Problem } from "./errors.js";
+import { Folder, type FolderSettings } from "./folder.js";
 import { delayIn } from "./retry-after.js";
 import { piece, send } from "./send.js";
 import { parse } from "./state.js";
@@ -74,6 +75,7 @@ export const sleep = (ms: number, signal?: AbortSignal): Promise<void> =>
 /** The settings that another thread needs to call the same nodes with the same credentials. */
 export interface Settings extends CredentialSettings {
   urls: string;
+  folder?: FolderSettings | undefined;
 }
 
 /** Sends requests to nodes, and retries retryable errors until the timeout. */
@@ -82,13 +84,18 @@ export class Transport {
   readonly #urls: string[];
   readonly #credentials: Credentials;
   readonly #timeout: number;
+  readonly #folder: Folder | undefined;
   /** Whether all nodes are on this machine. */
   readonly isLocal: boolean;
   #best = 0; // the node that answered last
 
-  constructor(urls: string, timeout: number, credentials: Credentials) {
+  /** With a folder, `urls` is empty, and the folder's node provides the only address and the token. */
+  constructor(urls: string, timeout: number, credentials: Credentials, folder?: Folder) {
     this.#urls = urls.split(",").flatMap((url) => (url.trim() ? [origin(url.trim())] : []));
-    if (this.#urls.length === 0) throw invalid(`no address of a node is given; the one of this machine is ${defaultUrl}`);
+    if (this.#urls.length === 0 && !folder) {
+      throw invalid(`the URL contains no address; use for example ${defaultUrl} or file:agents.hawser`);
+    }
+    this.#folder = folder;
     this.isLocal = this.#urls.every((url) => /^https?:\/\/(localhost|127\.[\d.]+|\[::1\])(:\d+)?$/.test(url));
     this.#given = urls;
     this.#timeout = timeout;
@@ -96,12 +103,12 @@ export class Transport {
   }
 
   /** Recreates the transport of another thread. Each of its calls needs a `timeout`. */
-  static of({ urls, sources, texts }: Settings): Transport {
-    return new Transport(urls, 0, new Credentials(sources, () => undefined, texts));
+  static of({ urls, sources, texts, folder }: Settings): Transport {
+    return new Transport(urls, 0, new Credentials(sources, () => undefined, texts), folder && new Folder(folder));
   }
 
   settings(): Settings {
-    return { urls: this.#given, ...this.#credentials.settings() };
+    return { urls: this.#given, folder: this.#folder?.settings, ...this.#credentials.settings() };
   }
 
   /** Returns a node's response, or throws the node's error. */
@@ -109,7 +116,7 @@ export class Transport {
     const segments = path.split("/");
     if (segments.includes(".") || segments.includes("..")) {
       // fetch would resolve these segments, and the request would reach another agent.
-      throw invalid(`${JSON.stringify(path)}: a name has no segment "." or ".."`);
+      throw invalid(`${JSON.stringify(path)}: a name must not contain the segment "." or ".."`);
     }
     const target = `/v1/${segments.map(encodeURIComponent).join("/")}${search(call.query ?? {})}`;
     const headers: Record<string, string> = { ...this.#credentials.headers(), ...call.headers };
@@ -123,6 +130,15 @@ export class Transport {
     let pause = minBackoff;
     const notBefore = new Map<number, number>(); // for each node that sent Retry-After
     for (let attempt = 1; ; attempt++) {
+      if (this.#folder) {
+        const began = performance.now();
+        const node = await this.#folder.node(call.signal).catch((error) => {
+          throw call.write && sent > 0 && error instanceof HawserError ? this.#giveUp(error, true, true) : error;
+        });
+        this.#urls[0] = node.url;
+        headers.Authorization = `Bearer ${node.token}`;
+        if (call.timeout === undefined) end += performance.now() - began; // starting the node does not count
+      }
       const { place } = this.#nextNode(notBefore);
       const url = this.#urls[place] as string;
       const first = call.attempt ?? firstAttempt;
@@ -137,7 +153,7 @@ export class Transport {
       if (carries) {
         const id = random(16);
         headers["Progress-Id"] = id;
-        idleTimeout.ask = (signal) => fetchIdleTime(url, id, this.#credentials, signal);
+        idleTimeout.ask = (signal) => fetchIdleTime(url, id, headers.Authorization, this.#credentials, signal);
       }
       const { answer, error, reached, delay } = await exchange(
         url,
@@ -191,7 +207,11 @@ export class Transport {
       return new HawserError({ code: "outcome_unknown", retry: "same-id", detail }, { cause: error.cause });
     }
     if (reached && error.code !== "outcome_unknown") return error;
-    const detail = `${error.detail}: no node answers; is the cluster running? \`hawser dev\` starts a cluster, and $HAWSER_URL names its nodes; tried ${this.#urls.join(", ")}`;
+    const advice = this.#folder
+      ? `the node of ${this.#folder.settings.url} does not respond; see node.log in the folder`
+      : "no node answers; is the cluster running? Set $HAWSER_URL to its nodes or to a folder such as file:agents.hawser, " +
+        `or start a cluster with \`hawser dev\`; tried ${this.#urls.join(", ")}`;
+    const detail = `${error.detail}: ${advice}`;
     return new HawserError({ code: "unavailable", retry: "backoff", detail }, { cause: error.cause });
   }
 }
@@ -210,7 +230,9 @@ function origin(text: string): string {
     if (url.protocol === "http:" && !/:80\/?$/.test(text)) url.port ||= "7480";
     if (/^https?:$/.test(url.protocol) && url.pathname === "/" && !url.search) return url.origin;
   } catch {}
-  throw invalid(`${JSON.stringify(text)} is not the address of a node, such as ${defaultUrl}`);
+  throw invalid(
+    `${JSON.stringify(text)} is neither a node address such as ${defaultUrl} nor a folder such as file:agents.hawser`,
+  );
 }
 
 function search(query: NonNullable<Call["query"]>): string {
@@ -272,11 +294,13 @@ async function exchange(
 async function fetchIdleTime(
   url: string,
   id: string,
+  authorization: string | undefined,
   credentials: Credentials,
   signal: AbortSignal,
 ): Promise<number | undefined> {
   try {
-    const request = { method: "GET", url: `${url}/v1/progress/${id}`, headers: credentials.headers(), body: undefined };
+    const headers = authorization ? { Authorization: authorization } : {};
+    const request = { method: "GET", url: `${url}/v1/progress/${id}`, headers, body: undefined };
     const reply = await send({ ...request, signal, tls: credentials.tls(url) });
     return (answerOf(reply, await reply.bytes()).json() as { still_ms?: number }).still_ms;
   } catch {
@@ -412,7 +436,7 @@ function errorOf(answer: Answer): HawserError {
     if (problem?.code && problem.retry) return new HawserError(problem);
   } catch {}
   const text = new TextDecoder().decode(answer.body.subarray(0, 200));
-  const detail = `status ${answer.status} from something that is no node: ${JSON.stringify(text)}`;
+  const detail = `status ${answer.status} from a server that is not a Hawser node: ${JSON.stringify(text)}`;
   return new HawserError({ code: "outcome_unknown", retry: "same-id", detail });
 }
 

@@ -9,6 +9,7 @@ import { createServer } from "node:net";
 import { createInterface } from "node:readline";
 import { Hawser } from "./client.js";
 import { HawserError } from "./errors.js";
+import { findProgram, installAdvice } from "./program.js";
 
 const httpOffset = 60; // offset of the HTTP port from the port for Go clients
 const step = 10; // offset between the ports of two nodes
@@ -41,13 +42,14 @@ export class Server extends Hawser {
 }
 
 /**
- * Starts a cluster on free local ports, with the `hawser` binary from `$HAWSER_BINARY` or `PATH`.
+ * Starts a cluster on free local ports, with the `hawser` binary from `$HAWSER_BINARY`, the npm
+ * package for this platform, or `PATH`.
  */
 export async function startServer(options: { nodes?: number } = {}): Promise<Server> {
   const nodes = options.nodes ?? 1;
   for (let attempt = 1; ; attempt++) {
     const base = await freeBase(nodes);
-    const program = process.env.HAWSER_BINARY || "hawser";
+    const program = findProgram();
     const dev = spawn(program, ["dev", "--nodes", String(nodes), "--base-port", String(base)], {
       stdio: ["ignore", "pipe", "pipe"],
       detached: true,
@@ -65,7 +67,7 @@ export async function startServer(options: { nodes?: number } = {}): Promise<Ser
     try {
       await Promise.race([failed, ready(dev.stdout, pids)]);
     } catch (cause) {
-      const detail = `${program} could not be started; build it with "make build" in a checkout of Hawser, or name it in $HAWSER_BINARY`;
+      const detail = `${program} could not be started; ${installAdvice()}`;
       throw new HawserError({ code: "not_found", retry: "never", detail }, { cause });
     }
     if (pids.length === nodes) {
@@ -82,7 +84,7 @@ export async function startServer(options: { nodes?: number } = {}): Promise<Ser
       throw new HawserError({
         code: "unavailable",
         retry: "never",
-        detail: `hawser dev ended before it was ready: ${log.trim()}`,
+        detail: `hawser dev exited before it was ready: ${log.trim()}`,
       });
     }
   }

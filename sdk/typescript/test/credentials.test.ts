@@ -72,7 +72,7 @@ test("proves who calls by https, from options, variables and contexts", async ()
     writeFileSync(file("hawser/contexts.json"), text.slice(1), "latin1");
     assert.throws(() => new Hawser({ context: "b" }), /not UTF-8/);
     writeFileSync(file("hawser/contexts.json"), text.replace("Jörg", "b"));
-    assert.throws(() => new Hawser({ context: "b" }), /"b" comes twice/);
+    assert.throws(() => new Hawser({ context: "b" }), /duplicate key "b"/);
   } finally {
     for (const name of ["HAWSER_URL", "HAWSER_ENDPOINTS", "HAWSER_CONTEXT", "XDG_CONFIG_HOME", "HAWSER_TOKEN"]) {
       if (before[name] === undefined) delete process.env[name];

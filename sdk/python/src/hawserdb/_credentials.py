@@ -54,9 +54,16 @@ class FileCache:
 class Credentials:
     """A token or a client certificate, and the trusted CA certificates."""
 
-    def __init__(self, token: str | None, token_file: str | None, ca: str | None, cert: str | None, key: str | None) -> None:
+    def __init__(
+        self,
+        token: str | None = None,
+        token_file: str | None = None,
+        ca: str | None = None,
+        cert: str | None = None,
+        key: str | None = None,
+    ) -> None:
         if bool(cert) != bool(key):
-            raise Invalid("a certificate and its key are given together; a file that holds both is given twice")
+            raise Invalid("a client certificate and its key must be set together; if one file contains both, set it for both")
         self._token = parse_token(token or "", "the token argument or $HAWSER_TOKEN")
         self._token_file = None if self._token else token_file
         check_path(self._token_file, "token_file")
@@ -64,7 +71,7 @@ class Credentials:
         try:
             self._headers = FileCache(self._make_headers, self._token_file)
         except OSError as error:
-            raise Invalid(f"the file of the token: {error}") from error
+            raise Invalid(f"cannot read the token file: {error}") from error
         self._tls: FileCache | None = None
         self._settings: tuple[float, dict[str, str | None]] = (-RELOAD_INTERVAL, {})
 
@@ -91,18 +98,18 @@ class Credentials:
                 data = file.read(MAX_TOKEN_FILE + 1)
             token = parse_token(decode(data), self._token_file)
             if not token or len(data) > MAX_TOKEN_FILE:
-                raise Invalid(f"{self._token_file} does not hold one token alone: it is empty, or larger than 16 KiB")
+                raise Invalid(f"{self._token_file} must contain exactly one token, but it is empty or larger than 16 KiB")
         return {"Authorization": f"Bearer {token}"} if token else {}
 
     def tls(self) -> ssl.SSLContext:
         """Return the TLS context. The files are not read before the first HTTPS connection."""
         if not self._tls:
             for file in (self._ca, self._cert, self._key):
-                check_path(file, "the files for https")
+                check_path(file, "TLS files")
             try:
                 self._tls = FileCache(self._make_tls, self._ca, self._cert, self._key)
             except OSError as error:  # including ssl.SSLError
-                raise Invalid(f"the files for https: {error}") from error
+                raise Invalid(f"cannot load the TLS files: {error}") from error
         context: ssl.SSLContext = self._tls.get()
         return context
 
@@ -137,10 +144,10 @@ def environment(name: str | None, *, has_url: bool) -> Callable[[str], str | Non
     context = (file.get("contexts") or {}).get(name)
     if context is None:
         if name:
-            raise Invalid(f'context {name!r}: {path} has none of that name; "hawser context list" shows them')
+            raise Invalid(f'context {name!r} does not exist in {path}; "hawser context list" shows the contexts')
         return variable
     if not context.get("url"):
-        raise Invalid(f"context {name!r} has no addresses for HTTP; add it again with --url")
+        raise Invalid(f"context {name!r} has no HTTP addresses; add it again with --url")
 
     def find(key: str) -> str | None:
         if is_named and key == "HAWSER_TOKEN" and context.get("token_file"):
@@ -159,14 +166,14 @@ def _read() -> tuple[Path, dict[str, Any]]:
     path = (Path(folder) if folder else Path(home or "") / ".config") / "hawser" / "contexts.json"
     try:
         if os.name != "nt" and path.stat().st_mode & (stat.S_IWGRP | stat.S_IWOTH):
-            raise Invalid(f"others than its owner can write to {path}, and could lead you to another cluster; chmod 0600 it")
+            raise Invalid(f"{path} is writable by other users, who could redirect you to another cluster; chmod 0600 it")
         data = path.read_bytes()
         text = data.decode("utf-16" if data[:2] in (b"\xff\xfe", b"\xfe\xff") else "utf-8-sig")
         file = json.loads(text, object_pairs_hook=_reject_duplicate_keys)
     except FileNotFoundError:
         return path, {}
     except UnicodeDecodeError as error:
-        problem = f"the text is not UTF-8 (at offset {error.start}); write it as UTF-8"
+        problem = f"the file is not UTF-8 (at offset {error.start}); save it as UTF-8"
     except (OSError, ValueError) as error:
         problem = str(error)
     else:
@@ -178,6 +185,6 @@ def _reject_duplicate_keys(pairs: list[tuple[str, Any]]) -> dict[str, Any]:
     result: dict[str, Any] = {}
     for key, value in pairs:
         if key in result:
-            raise ValueError(f"the key {key!r} comes twice")
+            raise ValueError(f"duplicate key {key!r}")
         result[key] = value
     return result

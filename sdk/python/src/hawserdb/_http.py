@@ -20,6 +20,7 @@ from typing import Any
 from urllib.parse import quote, urlencode, urlsplit
 
 from ._credentials import Credentials
+from ._folder import Folder, Node
 from ._retry_after import delay_in
 from ._transfer import CHUNK_SIZE, Transfer
 from .errors import HawserError, Invalid, OutcomeUnknown, Unavailable, from_problem
@@ -52,7 +53,7 @@ class Endpoint:
     def __init__(self, url: str, credentials: Credentials) -> None:
         parts = urlsplit(url if "//" in url else "http://" + url)
         if parts.scheme not in ("http", "https") or not parts.hostname or parts.path.strip("/") or parts.query:
-            raise Invalid(f"{url!r} is not the address of a node, such as {DEFAULT_URL}")
+            raise Invalid(f"{url!r} is neither a node address such as {DEFAULT_URL} nor a folder such as file:agents.hawser")
         self.url = f"{parts.scheme}://{parts.netloc}"
         self._tls = credentials if parts.scheme == "https" else None
         self._host = parts.hostname
@@ -94,10 +95,13 @@ class Endpoint:
 class Transport:
     """Sends requests to nodes, and retries retryable errors until the timeout."""
 
-    def __init__(self, urls: str, *, timeout: float, credentials: Credentials) -> None:
+    def __init__(self, urls: str, *, timeout: float, credentials: Credentials, folder: Folder | None = None) -> None:
+        """With a folder, ``urls`` is empty, and the folder's node provides the only endpoint and the token."""
         self._endpoints = [Endpoint(url.strip(), credentials) for url in urls.split(",") if url.strip()]
-        if not self._endpoints:
-            raise Invalid(f"no address of a node is given; the one of this machine is {DEFAULT_URL}")
+        if not self._endpoints and not folder:
+            raise Invalid(f"the URL contains no address; use for example {DEFAULT_URL} or file:agents.hawser")
+        self._folder = folder
+        self._node_key = ""
         self.is_local = all(endpoint.is_local for endpoint in self._endpoints)
         self._timeout = timeout
         self._credentials = credentials
@@ -105,11 +109,21 @@ class Transport:
         weakref.finalize(self, _close, self._endpoints)
 
     def close(self) -> None:
-        """Close the idle connections."""
+        """Close the idle connections, and stop keeping a folder's node running."""
         _close(self._endpoints)
+        if self._folder:
+            self._folder.close()
+
+    @classmethod
+    def from_settings(cls, settings: Mapping[str, Any]) -> Transport:
+        """Recreate the transport of another process. Each of its calls needs a ``timeout``."""
+        folder = Folder(**settings["folder"]) if "folder" in settings else None
+        return cls(settings["urls"], timeout=0, credentials=Credentials(**settings["proof"]), folder=folder)
 
     def settings(self) -> dict[str, Any]:
         """Return the settings that another process needs to call the same nodes with the same credentials."""
+        if self._folder:
+            return {"urls": "", "proof": self._credentials.settings(), "folder": self._folder.settings()}
         return {"urls": ",".join(endpoint.url for endpoint in self._endpoints), "proof": self._credentials.settings()}
 
     def call(
@@ -146,6 +160,11 @@ class Transport:
         expected, may_extend = time.monotonic(), timeout is None
         not_before: dict[int, float] = {}  # for each endpoint that sent Retry-After
         while True:
+            if self._folder:
+                began = time.monotonic()
+                all_headers["Authorization"] = "Bearer " + self._attach(self._folder, bool(write and sent)).token
+                if timeout is None:  # starting the node does not count
+                    end, expected = end + time.monotonic() - began, expected + time.monotonic() - began
             index, _ = self._next_endpoint(not_before)
             limit = max(end - time.monotonic(), wait + attempt if wait else 0.001)  # a retry gets the full wait again
             if len(self._endpoints) > 1:
@@ -188,6 +207,20 @@ class Transport:
                 raise final
             time.sleep(sleep)
 
+    def _attach(self, folder: Folder, unknown: bool) -> Node:
+        """Return the folder's running node, and make it the endpoint. ``unknown`` means that a write was already sent."""
+        try:
+            node = folder.node()
+        except HawserError as error:
+            if unknown:
+                raise self._give_up(error, unknown) from error
+            raise
+        if self._node_key != node.key:
+            old, self._endpoints[:] = self._endpoints[:], [Endpoint(node.url, self._credentials)]
+            self._node_key = node.key
+            _close(old)
+        return node
+
     def _next_endpoint(self, not_before: Mapping[int, float]) -> tuple[int, float]:
         """Return the endpoint that can be called first, and the seconds until its Retry-After has passed."""
         now, best, count = time.monotonic(), self._preferred, len(self._endpoints)
@@ -199,10 +232,13 @@ class Transport:
             final: HawserError = OutcomeUnknown(f"{error.detail}; an earlier attempt may have been executed")
         elif isinstance(error, OutcomeUnknown) or (type(error) is Unavailable and error.__cause__):
             nodes = ", ".join(endpoint.url for endpoint in self._endpoints)
-            final = Unavailable(
-                f"{error.detail}: no node answers; is the cluster running? "
-                f"`hawser dev` or `python -m hawserdb.dev` starts a cluster, and $HAWSER_URL names its nodes; tried {nodes}"
+            advice = (
+                f"the node of {self._folder.url} does not respond; see node.log in the folder"
+                if self._folder
+                else "no node answers; is the cluster running? Set $HAWSER_URL to its nodes or to a folder such as "
+                f"file:agents.hawser, or start a cluster with `hawser dev` or `python -m hawserdb.dev`; tried {nodes}"
             )
+            final = Unavailable(f"{error.detail}: {advice}")
         else:
             return error
         final.__cause__ = error.__cause__
@@ -317,4 +353,4 @@ def _error_of(answer: Answer) -> HawserError:
     if rest:  # the response to HEAD has no body
         return from_problem({"code": code, "retry": rest})
     text = answer.body[:200].decode("utf-8", "replace")
-    return OutcomeUnknown(f"status {answer.status} from something that is no node: {text!r}")
+    return OutcomeUnknown(f"status {answer.status} from a server that is not a Hawser node: {text!r}")

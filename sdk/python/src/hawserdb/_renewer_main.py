@@ -21,7 +21,6 @@ from collections import defaultdict
 from pathlib import Path
 from typing import Any
 
-from ._credentials import Credentials
 from ._http import Transport
 from ._lease import COVERED, DUE, ENDED, MAX_RENEWALS, OWN, RENEW_FRACTION, SAFE_FRACTION, Slot, now, renew, report_step_limit
 
@@ -67,9 +66,7 @@ class Cluster:
             self._thread.start()
 
     def _renew(self, leases: list[Lease]) -> None:
-        self._transport = self._transport or Transport(
-            self._settings["urls"], timeout=0, credentials=Credentials(**self._settings["proof"])
-        )
+        self._transport = self._transport or Transport.from_settings(self._settings)
         for lease in leases:
             lease.is_over_limit = 0 < lease.slot[DUE] <= now()
         stalled = [lease.report for lease in leases if lease.is_over_limit]

@@ -12,6 +12,7 @@ from typing import Any
 from . import _state
 from ._cache import LRUCache
 from ._extra import extra
+from ._folder import is_folder
 from ._jsonl import HASHED, Lines, id_in, line_of, name_of
 from ._label import labels_of, text_in
 from ._segment import savable
@@ -44,6 +45,7 @@ class HawserSessionService(BaseSessionService):
 
     ADK's servers pass ``uri`` and ``agents_dir`` to a service of ``services.yaml``. The URI is
     ``hawser://`` for ``$HAWSER_URL``, ``hawser://HOST:PORT,...``, or ``hawsers://HOST:PORT,...`` for TLS.
+    For a folder, set ``$HAWSER_URL`` or pass ``file:PATH``.
     """
 
     def __init__(self, hawser: Hawser | None = None, *, prefix: str = "adk", uri: str = "", agents_dir: str | None = None) -> None:
@@ -225,6 +227,8 @@ class HawserSessionService(BaseSessionService):
 
 def _client_at(uri: str) -> Hawser:
     """Return a client for the nodes that a URI of ADK names. Its path is the namespace."""
+    if is_folder(uri):
+        return Hawser(uri)
     scheme, separator, rest = uri.partition("://")
     hosts, _, namespace = rest.partition("/")
     if not separator or "@" in rest or "?" in rest:

@@ -16,6 +16,7 @@ from typing import TYPE_CHECKING, Any, TypeVar
 
 from . import _state
 from ._credentials import Credentials, environment
+from ._folder import Folder, is_folder
 from ._http import DEFAULT_URL, Answer, Transport
 from ._setting import parse_addresses
 from .agent import Agent
@@ -46,7 +47,8 @@ class Hawser:
     ``$HAWSER_TOKEN``, ``$HAWSER_TOKEN_FILE``, ``$HAWSER_TLS_CA`` and so on, or from a context.
 
     Args:
-        url: The addresses of nodes, separated by commas. The default is ``$HAWSER_URL``, or the node on this machine.
+        url: The addresses of nodes, separated by commas, or ``file:PATH`` to run a node on a local folder. A folder
+            ignores all credentials. The default is ``$HAWSER_URL``, or the node on this machine.
         namespace: The namespace of all calls.
         token: The token that authenticates the caller.
         timeout: The seconds for one call, including its retries. Time spent sending or receiving a state does not count.
@@ -72,18 +74,20 @@ class Hawser:
     ) -> None:
         setting = environment(context, has_url=bool(url))
         self.namespace = namespace or setting("HAWSER_NAMESPACE") or "default"
-        if not token and not token_file:
-            token, token_file = setting("HAWSER_TOKEN"), setting("HAWSER_TOKEN_FILE")
-        credentials = Credentials(
-            token,
-            token_file,
-            tls_ca or setting("HAWSER_TLS_CA"),
-            tls_client_cert or setting("HAWSER_TLS_CLIENT_CERT"),
-            tls_client_key or setting("HAWSER_TLS_CLIENT_KEY"),
-        )
-        self._transport = Transport(
-            parse_addresses(url or setting("HAWSER_URL") or DEFAULT_URL), timeout=timeout, credentials=credentials
-        )
+        url = url or setting("HAWSER_URL") or DEFAULT_URL
+        if is_folder(url):
+            self._transport = Transport("", timeout=timeout, credentials=Credentials(), folder=Folder(url))
+        else:
+            if not token and not token_file:
+                token, token_file = setting("HAWSER_TOKEN"), setting("HAWSER_TOKEN_FILE")
+            credentials = Credentials(
+                token,
+                token_file,
+                tls_ca or setting("HAWSER_TLS_CA"),
+                tls_client_cert or setting("HAWSER_TLS_CLIENT_CERT"),
+                tls_client_key or setting("HAWSER_TLS_CLIENT_KEY"),
+            )
+            self._transport = Transport(parse_addresses(url), timeout=timeout, credentials=credentials)
         self._keeper = Keeper(self._transport)
         self._sender = Sender(self)
         self._pid, self._instance = 0, ""
@@ -97,7 +101,7 @@ class Hawser:
         self.close()
 
     def close(self) -> None:
-        """Close the idle connections. The client can be used again."""
+        """Close the idle connections, and stop keeping a folder's node running. The client can be used again."""
         self._transport.close()
 
     @property
@@ -203,10 +207,12 @@ class Hawser:
         """
         counts = {"keep_last": keep_last, "keep_hourly": keep_hourly, "keep_daily": keep_daily, "keep_weekly": keep_weekly}
         if keep_all == any([*counts.values(), keep_within]):
-            raise Invalid("name either rules, such as keep_last=100, or keep_all=True")
+            raise Invalid("pass either rules, such as keep_last=100, or keep_all=True")
         times = {"keep_within": keep_within, "expire_after": expire_after}
         if not all(time is None or isinstance(time, datetime.timedelta) for time in times.values()):
-            raise Invalid(f"keep_within and expire_after are a datetime.timedelta, not {keep_within!r} and {expire_after!r}")
+            raise Invalid(
+                f"keep_within and expire_after must be datetime.timedelta values, not {keep_within!r} and {expire_after!r}"
+            )
         body = json.dumps({**counts, **{name: f"{time.total_seconds():f}s" for name, time in times.items() if time}}).encode()
         query = {"prefix": prefix, "dry_run": json.dumps(dry_run)}
         return int(self.call("PUT", "retention", query=query, body=body).json()["versions"])
@@ -474,5 +480,5 @@ def client_of(given: Hawser | None) -> Hawser:
     if given is None:
         return Hawser()
     if not isinstance(given, Hawser):
-        raise TypeError(f"this takes a Hawser(...), in async programs too, not {given!r}")
+        raise TypeError(f"expected a Hawser client, also in async programs, but got {given!r}")
     return given

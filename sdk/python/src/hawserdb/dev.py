@@ -19,8 +19,8 @@ def binary() -> str:
     path = os.environ.get("HAWSER_BINARY") or _installed() or shutil.which("hawser")
     if not path:
         raise HawserError(
-            "the program hawser is not there; install it with `pip install ./sdk/python/server` in a checkout of Hawser, "
-            "or name it in $HAWSER_BINARY",
+            "the hawser program is not installed; run `pip install ./sdk/python/server` in a checkout of Hawser, "
+            "or set $HAWSER_BINARY",
             code="not_found",
         )
     return path

@@ -74,7 +74,7 @@ def server(nodes: int = 1) -> Iterator[Server]:
             report = log.read()
         if "in use" not in report:
             break
-    raise Unavailable(f"hawser dev ended before it was ready: {report.strip()}")
+    raise Unavailable(f"hawser dev exited before it was ready: {report.strip()}")
 
 
 def _free_base(nodes: int) -> int:

@@ -104,7 +104,7 @@ def test_two_processes_begin_a_session_during_an_outage(hawser: testing.Server) 
 
 def test_takes_only_a_client() -> None:
     for wrong in (AsyncHawser(), "http://127.0.0.1:7480"):
-        with pytest.raises(TypeError, match=r"this takes a Hawser\(...\), in async programs too"):
+        with pytest.raises(TypeError, match=r"expected a Hawser client, also in async programs"):
             HawserSession("wrong", wrong)  # type: ignore[arg-type]
 
 
