@@ -45,7 +45,7 @@ it("notices another key and changed bytes", () => {
     for (const at of [0, 16, bytes.length - 1]) {
       const changed = Buffer.from(bytes);
       changed[at] = (changed[at] as number) ^ 1;
-      expect(() => cipher.decrypt(changed)).toThrow("changed");
+      expect(() => cipher.decrypt(changed)).toThrow("modified");
     }
   }
   expect(() => cipher.decrypt(Buffer.alloc(20))).toThrow("changed");
