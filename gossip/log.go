@@ -9,7 +9,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/hawserdb/hawser/internal/telemetry/logging"
+	"github.com/hawserdb/hawser/internal/telemetry/loglimit"
 )
 
 // maxLines limits memberlist's log lines per second, because any incoming packet can cause one.
@@ -19,11 +19,11 @@ const maxLines = 10
 // are not errors of this node.
 type throttled struct {
 	slog.Handler
-	limiter *logging.Limiter
+	limiter *loglimit.Limiter
 }
 
 func newThrottled(h slog.Handler) *throttled {
-	return &throttled{Handler: h, limiter: logging.NewLimiter(maxLines, time.Second)}
+	return &throttled{Handler: h, limiter: loglimit.New(maxLines, time.Second)}
 }
 
 // Handle implements slog.Handler.

@@ -9,7 +9,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/hawserdb/hawser/internal/telemetry/logging"
+	"github.com/hawserdb/hawser/internal/telemetry/loglimit"
 )
 
 // repeatInterval is the minimum time between identical raft warnings about the same member. Raft
@@ -20,11 +20,11 @@ const repeatInterval = 10 * time.Second
 // repeated warning only once per repeatInterval.
 type raftLogHandler struct {
 	slog.Handler
-	repeats *logging.Limiter
+	repeats *loglimit.Limiter
 }
 
 func newRaftLogHandler(h slog.Handler) *raftLogHandler {
-	return &raftLogHandler{Handler: h, repeats: logging.NewLimiter(1, repeatInterval)}
+	return &raftLogHandler{Handler: h, repeats: loglimit.New(1, repeatInterval)}
 }
 
 // Handle implements slog.Handler.

@@ -13,7 +13,7 @@ import (
 
 	"google.golang.org/grpc"
 
-	"github.com/hawserdb/hawser/internal/telemetry/logging"
+	"github.com/hawserdb/hawser/internal/telemetry/loglimit"
 )
 
 // Port is a node's peer port. Its methods may be called from any goroutine.
@@ -27,7 +27,7 @@ type Port struct {
 	resolve   func(string) (string, bool)
 	dialTCP   func(ctx context.Context, network, address string) (net.Conn, error)
 	log       *slog.Logger
-	failures  *logging.Limiter
+	failures  *loglimit.Limiter
 	timeout   time.Duration
 
 	server, client *tls.Config
@@ -65,7 +65,7 @@ func Open(cfg Config) (*Port, error) {
 		listener: cfg.Listener, secrets: &keyring{},
 		callOptions: cfg.CallOptions,
 		identity:    cfg.Identity, allowRaft: cfg.AllowRaft, succeeds: cfg.Succeeds, succeeded: cfg.OnSucceeded, resolve: cfg.Resolve, dialTCP: cfg.Dial,
-		log: cfg.Logger, failures: logging.NewLimiter(1, time.Second),
+		log: cfg.Logger, failures: loglimit.New(1, time.Second),
 		timeout: cfg.handshakeTimeout, server: server, client: client,
 		handshakes: newHandshakeLimiter(cfg.maxHandshakes),
 		done:       make(chan struct{}),

@@ -1,7 +1,7 @@
 // Copyright 2026 The Hawser Authors
 // SPDX-License-Identifier: Apache-2.0
 
-package logging
+package loglimit
 
 import (
 	"strconv"
@@ -11,7 +11,7 @@ import (
 
 // Each key has its own limit, and the first line of an interval reports the suppressed lines.
 func TestLimiter_Allow(t *testing.T) {
-	l := NewLimiter(2, time.Second)
+	l := New(2, time.Second)
 	for i, step := range []struct {
 		key        string
 		second     int64
@@ -33,7 +33,7 @@ func TestLimiter_Allow(t *testing.T) {
 }
 
 func TestLimiter_TracksLimitedKeys(t *testing.T) {
-	l := NewLimiter(1, time.Second)
+	l := New(1, time.Second)
 	for i := range 3 * maxKeys {
 		l.Allow(strconv.Itoa(i), time.Unix(1, 0))
 	}

@@ -1,7 +1,9 @@
 // Copyright 2026 The Hawser Authors
 // SPDX-License-Identifier: Apache-2.0
 
-package logging
+// Package loglimit limits the rate of log lines. It imports no logging library, so that any layer
+// can use it.
+package loglimit
 
 import (
 	"sync"
@@ -27,8 +29,8 @@ type window struct {
 	lines int
 }
 
-// NewLimiter returns a Limiter that allows the given number of lines per key in each interval.
-func NewLimiter(lines int, interval time.Duration) *Limiter {
+// New returns a Limiter that allows the given number of lines per key in each interval.
+func New(lines int, interval time.Duration) *Limiter {
 	return &Limiter{lines: lines, interval: interval, windows: map[string]*window{}}
 }
 
