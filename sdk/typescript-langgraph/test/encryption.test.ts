@@ -48,7 +48,7 @@ it("notices another key and changed bytes", () => {
       expect(() => cipher.decrypt(changed)).toThrow("modified");
     }
   }
-  expect(() => cipher.decrypt(Buffer.alloc(20))).toThrow("changed");
+  expect(() => cipher.decrypt(Buffer.alloc(20))).toThrow("modified");
   expect(() => aes("short")).toThrow("16, 24 or 32 bytes");
 });
 
