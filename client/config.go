@@ -22,6 +22,7 @@ import (
 	"github.com/hawserdb/hawser"
 	"github.com/hawserdb/hawser/internal/config"
 	"github.com/hawserdb/hawser/internal/config/contexts"
+	"github.com/hawserdb/hawser/internal/config/fileurl"
 	"github.com/hawserdb/hawser/internal/config/tlsutil"
 	"github.com/hawserdb/hawser/internal/rpc/wire"
 )
@@ -171,6 +172,8 @@ func configError(field, why string) error {
 func checkEndpoint(endpoint string) error {
 	host, port, err := net.SplitHostPort(endpoint)
 	switch {
+	case fileurl.Is(endpoint):
+		return errors.New("names a folder; use Dial of package client/folder")
 	case endpoint == config.Hidden || config.MayHoldSecret(endpoint):
 		return errors.New("is not host:port (not shown, because it may contain a secret)")
 	case err != nil:
@@ -211,6 +214,9 @@ func newInstance() string {
 //	HAWSER_INSTANCE   Config.Instance
 //	HAWSER_AGENT and HAWSER_FENCE  Config.Fence
 //
+// If HAWSER_ENDPOINTS, or else HAWSER_URL, is a file: URL, that URL is the only endpoint. Pass such
+// a configuration to Dial of package client/folder.
+//
 // "hawser agent run" sets the last three for its command. Unset variables leave the defaults. If
 // neither HAWSER_CONTEXT nor HAWSER_ENDPOINTS is set, the current context determines the cluster.
 // Errors match hawser.ErrInvalid and name the variable.
@@ -243,6 +249,12 @@ func configFrom(getenv func(string) string) (Config, error) {
 	}
 	if cfg.Fence, err = fenceFrom(getenv); err != nil {
 		return Config{}, err
+	}
+	if url := cmp.Or(config.Text(getenv("HAWSER_ENDPOINTS")), config.Text(getenv("HAWSER_URL"))); fileurl.Is(url) {
+		cfg.Endpoints = nil
+		err = cfg.Validate()
+		cfg.Endpoints = []string{url}
+		return cfg, err
 	}
 	return cfg, cfg.Validate()
 }

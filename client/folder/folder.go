@@ -20,6 +20,7 @@ import (
 
 	"github.com/hawserdb/hawser/client"
 	"github.com/hawserdb/hawser/internal/config"
+	"github.com/hawserdb/hawser/internal/config/fileurl"
 	"github.com/hawserdb/hawser/internal/folder"
 )
 
@@ -31,19 +32,19 @@ import (
 // hawser.ErrUnavailable.
 //
 // Any other url lists the client addresses of a cluster, separated by commas, and Dial is then like
-// [client.Dial]. An empty url selects cfg.Endpoints. If these are empty too, it selects $HAWSER_URL
-// if that names a folder.
+// [client.Dial]. An empty url selects cfg.Endpoints, which [client.ConfigFromEnv] sets to a folder if
+// $HAWSER_URL names one.
 func Dial(ctx context.Context, url string, cfg client.Config) (*client.Client, error) {
-	if given := getenv("HAWSER_URL"); url == "" && len(cfg.Endpoints) == 0 && folder.IsURL(given) {
-		url = given
+	if url == "" && len(cfg.Endpoints) == 1 && fileurl.Is(cfg.Endpoints[0]) {
+		url = cfg.Endpoints[0]
 	}
-	if !folder.IsURL(url) {
+	if !fileurl.Is(url) {
 		if url != "" {
 			cfg.Endpoints = config.Addresses(url)
 		}
 		return client.Dial(cfg)
 	}
-	program, err := exec.LookPath(cmp.Or(getenv("HAWSER_BINARY"), "hawser"))
+	program, err := exec.LookPath(cmp.Or(config.Text(os.Getenv("HAWSER_BINARY")), "hawser")) //nolint:forbidigo // the variable is part of the contract
 	if err == nil {
 		program, err = filepath.Abs(program)
 	}
@@ -62,8 +63,4 @@ func Dial(ctx context.Context, url string, cfg client.Config) (*client.Client, e
 		return nil, errors.Join(err, c.Close()) //nolint:contextcheck // Close has its own timeout
 	}
 	return c, nil
-}
-
-func getenv(name string) string {
-	return config.Text(os.Getenv(name)) //nolint:forbidigo // the variables are part of Dial's contract
 }

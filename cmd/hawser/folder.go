@@ -11,7 +11,7 @@ import (
 	"github.com/hawserdb/hawser/cmd/hawser/internal/cmdutil"
 	"github.com/hawserdb/hawser/cmd/hawser/internal/consolecmd"
 	"github.com/hawserdb/hawser/internal/config"
-	"github.com/hawserdb/hawser/internal/folder"
+	"github.com/hawserdb/hawser/internal/config/fileurl"
 )
 
 // contactsNodes reports whether a leaf command has a visible --endpoints flag.
@@ -30,7 +30,7 @@ func hasURLArgument(leaf *cli.Command, arguments int) bool {
 // openFolder starts the node of a folder if the command's --endpoints names a folder.
 func openFolder(c *cli.Context, top string, leaf *cli.Command) error {
 	url := c.String(cmdutil.FlagEndpoints)
-	if top == "context" || !contactsNodes(leaf) || !folder.IsURL(url) || hasURLArgument(leaf, c.NArg()) {
+	if top == "context" || !contactsNodes(leaf) || !fileurl.Is(url) || hasURLArgument(leaf, c.NArg()) {
 		return nil
 	}
 	return cmdutil.OpenFolder(c, url)
@@ -42,7 +42,7 @@ func openFolder(c *cli.Context, top string, leaf *cli.Command) error {
 func applyURL(app *cli.App, getenv, inContext func(string) string) func(string) string {
 	const urlVariable, endpointsVariable = "HAWSER_URL", "HAWSER_ENDPOINTS"
 	url, endpoints := inContext(urlVariable), inContext(endpointsVariable)
-	if !folder.IsURL(url) {
+	if !fileurl.Is(url) {
 		if url != getenv(urlVariable) || endpoints == getenv(endpointsVariable) {
 			cmdutil.SetMetadata(app, cmdutil.MetadataURL, config.Text(url))
 		}

@@ -186,7 +186,16 @@ func TestFolder_GoClientRestartsTheNode(t *testing.T) {
 	f := newTestFolder(t, "agents.hawser")
 	t.Setenv("HAWSER_BINARY", f.bin)
 	t.Setenv("HAWSER_URL", f.url)
-	c, err := clientfolder.Dial(t.Context(), "", client.Config{Token: "for-the-cluster", RequestTimeout: time.Minute})
+	t.Setenv("HAWSER_TOKEN", "for-the-cluster")
+	t.Setenv("HAWSER_TIMEOUT", "1m")
+	cfg, err := client.ConfigFromEnv()
+	if err != nil {
+		t.Fatal(err)
+	}
+	if _, err := client.Dial(cfg); err == nil || !strings.Contains(err.Error(), "client/folder") {
+		t.Errorf("client.Dial of a folder: %v", err)
+	}
+	c, err := clientfolder.Dial(t.Context(), "", cfg)
 	if err != nil {
 		t.Fatal(err)
 	}

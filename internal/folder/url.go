@@ -13,23 +13,16 @@ import (
 
 	"github.com/hawserdb/hawser"
 	"github.com/hawserdb/hawser/internal/config"
+	"github.com/hawserdb/hawser/internal/config/fileurl"
 )
 
 // Scheme is the prefix of a folder's URL.
 const Scheme = "file:"
 
 var (
-	// hostNamedFile matches addresses that begin with a port of a host named "file".
-	hostNamedFile = regexp.MustCompile(`^(?i)file:\d+/?(,|$)`)
-	escape        = regexp.MustCompile(`%[[:xdigit:]]{2}`)
-	windowsDrive  = regexp.MustCompile(`^/[A-Za-z]:`)
+	escape       = regexp.MustCompile(`%[[:xdigit:]]{2}`)
+	windowsDrive = regexp.MustCompile(`^/[A-Za-z]:`)
 )
-
-// IsURL reports whether text is the URL of a folder.
-func IsURL(text string) bool {
-	text = config.Text(text)
-	return len(text) >= len(Scheme) && strings.EqualFold(text[:len(Scheme)], Scheme) && !hostNamedFile.MatchString(text)
-}
 
 // Path returns the absolute path that a folder's URL names. In file:PATH the path is literal, except
 // that a leading ~ is the home directory. In file:///PATH percent escapes are decoded. A relative
@@ -37,7 +30,7 @@ func IsURL(text string) bool {
 // hawser.ErrInvalid.
 func Path(text, base string) (string, error) {
 	text = config.Text(text)
-	if !IsURL(text) {
+	if !fileurl.Is(text) {
 		return "", Invalidf("the URL of a folder must begin with file:, as in file:agents.hawser")
 	}
 	path := text[len(Scheme):]

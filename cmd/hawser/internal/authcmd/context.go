@@ -16,6 +16,7 @@ import (
 	"github.com/hawserdb/hawser/cmd/hawser/internal/cmdutil"
 	"github.com/hawserdb/hawser/internal/config"
 	"github.com/hawserdb/hawser/internal/config/contexts"
+	"github.com/hawserdb/hawser/internal/config/fileurl"
 	"github.com/hawserdb/hawser/internal/folder"
 )
 
@@ -82,7 +83,7 @@ func contextFromFlags(c *cli.Context) (map[string]string, error) {
 		}
 		settings[contextKey(flag)] = value
 	}
-	if url := cmp.Or(settings[cmdutil.FlagEndpoints], settings[flagURL]); folder.IsURL(url) {
+	if url := cmp.Or(settings[cmdutil.FlagEndpoints], settings[flagURL]); fileurl.Is(url) {
 		path, err := folder.Path(url, "")
 		settings[cmdutil.FlagEndpoints], settings[flagURL] = folder.Scheme+path, folder.Scheme+path
 		return settings, err

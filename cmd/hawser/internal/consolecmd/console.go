@@ -14,6 +14,7 @@ import (
 
 	"github.com/hawserdb/hawser/cmd/hawser/internal/cmdutil"
 	"github.com/hawserdb/hawser/internal/config"
+	"github.com/hawserdb/hawser/internal/config/fileurl"
 	"github.com/hawserdb/hawser/internal/folder"
 )
 
@@ -35,7 +36,7 @@ Example:
    hawser console --print`,
 		Flags: []cli.Flag{&cli.BoolFlag{Name: flagPrint, Usage: "only print the address, and exit"}},
 		Action: func(c *cli.Context) error {
-			if given := c.Args().First(); folder.IsURL(given) {
+			if given := c.Args().First(); fileurl.Is(given) {
 				if err := cmdutil.OpenFolder(c, given); err != nil {
 					return err
 				}
