@@ -88,8 +88,10 @@ func tryImport(t *testing.T, items [][]byte) bool {
 	if res.Err == nil {
 		res = i.apply(end)[0]
 	}
-	if rehearsed := dryRun(items, end); (rehearsed == nil) != (res.Err == nil) {
-		t.Fatalf("a rehearsal says %v, the import %v", rehearsed, res.Err)
+	// An edit can give an item the type of a work item. The dry run skips those, and FuzzImportWork
+	// covers them.
+	if err := dryRun(items, end); (err == nil) != (res.Err == nil) && !slices.ContainsFunc(items, snapshot.IsWork) {
+		t.Fatalf("the dry run returned %v, but the import returned %v", err, res.Err)
 	}
 	if res.Err != nil {
 		if !errors.Is(res.Err, hawser.ErrCorrupt) {
@@ -143,10 +145,10 @@ func materialiseAll(t *testing.T, m *fsm.Machine, items [][]byte) {
 }
 
 // Claim: a corrupted archive is either rejected cleanly or restored consistently, as in FuzzImport.
-// Method: random edits of random histories, and two regression cases: a segment that appears twice
-// for one agent, and an item of an unknown type.
+// Method: random edits of random histories, and three regression cases: a segment that appears
+// twice for one agent, an item of an unknown type, and an item with the type of a work item.
 func TestImport_Mangled(t *testing.T) {
-	for _, seed := range []uint64{testutil.Seed(t), 18323725650863098409, 14685386920476969023} {
+	for _, seed := range []uint64{testutil.Seed(t), 18323725650863098409, 14685386920476969023, 6980087219878060356} {
 		testMangled(t, seed)
 	}
 }
