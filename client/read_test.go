@@ -312,7 +312,7 @@ func TestDependencies(t *testing.T) {
 		"/client/internal/harmless", "/client/internal/stepping", "/client/internal/transient", "/client/internal/watchdog",
 		"/internal/async", "/internal/flowcontrol/retryafter",
 		"/internal/auth", "/internal/codec/delta", "/internal/codec/record", "/internal/codec/zframe",
-		"/internal/config", "/internal/config/contexts", "/internal/config/strictjson", "/internal/config/tlsutil",
+		"/internal/config", "/internal/config/contexts", "/internal/config/fileurl", "/internal/config/strictjson", "/internal/config/tlsutil",
 		"/internal/flowcontrol", "/internal/rpc/mux", "/internal/rpc/wire", "/internal/storage/atomicfile",
 	}
 	found := 0

@@ -35,7 +35,7 @@ func openBrowser(ctx context.Context, getenv func(string) string, address string
 	if err := os.WriteFile(page, []byte(text), 0o600); err != nil {
 		return err
 	}
-	browser := exec.Command(command[0], append(command[1:], page)...) //nolint:noctx // the browser outlives this process
+	browser := exec.Command(command[0], append(command[1:], page)...) // the browser outlives this process
 	detach(browser)
 	if err := browser.Start(); err != nil {
 		return err

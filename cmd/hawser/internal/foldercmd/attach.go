@@ -149,7 +149,7 @@ func start(path string, idle time.Duration) (<-chan error, error) {
 		return nil, err
 	}
 	var report bytes.Buffer
-	cmd := exec.Command(self, folder.Command, "serve", "--idle", idle.String(), folder.Scheme+path) //nolint:noctx // the node outlives this process
+	cmd := exec.Command(self, folder.Command, "serve", "--idle", idle.String(), folder.Scheme+path) // the node outlives this process
 	cmd.Stdout = &report
 	cmd.Env = slices.DeleteFunc(os.Environ(), func(entry string) bool {
 		name, _, _ := strings.Cut(entry, "=")
