@@ -111,6 +111,7 @@ func allCommands(env *cmdutil.Env) []*cli.Command {
 			cmdutil.Offline(authcmd.ClusterPrepareCommand(env)),
 			clustercmd.StatusCommand(env),
 			clustercmd.MembersCommand(env),
+			clustercmd.TestCommand(env),
 			clustercmd.HistoryCommand(env),
 			clustercmd.TransferCommand(env),
 			clustercmd.PromoteCommand(env),

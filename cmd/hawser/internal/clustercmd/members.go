@@ -5,12 +5,17 @@ package clustercmd
 
 import (
 	"context"
+	"fmt"
+	"slices"
 	"strconv"
+	"strings"
 
 	"github.com/urfave/cli/v2"
 
+	"github.com/hawserdb/hawser"
 	"github.com/hawserdb/hawser/client"
 	"github.com/hawserdb/hawser/cmd/hawser/internal/cmdutil"
+	"github.com/hawserdb/hawser/internal/config"
 	"github.com/hawserdb/hawser/internal/rpc/jsonview"
 )
 
@@ -18,10 +23,16 @@ import (
 func MembersCommand(env *cmdutil.Env) *cli.Command {
 	return &cli.Command{
 		Name: "members", Usage: "list the nodes of the cluster",
-		Description: "Examples:\n   hawser cluster members\n   hawser cluster members -o json",
+		Description: "Examples:\n   hawser cluster members\n   hawser cluster members -o json\n   hawser cluster members --without n4,n5",
+		Flags: []cli.Flag{
+			&cli.StringFlag{Name: "without", Usage: "exit with 1 if one of these `NODES` is a member: names or ids, separated by commas"},
+		},
 		Action: cmdutil.Online(func(ctx context.Context, c *cli.Context, conn *client.Client) error {
 			members, err := conn.Cluster().Members(ctx)
 			if err != nil {
+				return err
+			}
+			if err := checkRemoved(members, config.Split(c.String("without"))); err != nil {
 				return err
 			}
 			if cmdutil.WantsJSON(c) {
@@ -30,6 +41,23 @@ func MembersCommand(env *cmdutil.Env) *cli.Command {
 			return printMembers(env, members, 0)
 		}),
 	}
+}
+
+// checkRemoved returns an error if one of nodes is a member. The error lists the commands that
+// remove those members.
+func checkRemoved(members []client.Member, nodes []string) error {
+	var names, commands []string
+	for _, m := range members {
+		if slices.Contains(nodes, m.Name) || slices.Contains(nodes, m.ID) {
+			names = append(names, m.Name)
+			commands = append(commands, string(hawser.Suggest("hawser cluster remove", []string{m.ID})))
+		}
+	}
+	if len(names) == 0 {
+		return nil
+	}
+	return cmdutil.WithHint(fmt.Errorf("the cluster still has these members: %s", strings.Join(names, ", ")),
+		"remove them before you shut them down: %s", strings.Join(commands, " && "))
 }
 
 // printMembers prints the nodes as a table. A node's lag is the number of log entries by which it
