@@ -18,7 +18,7 @@ import (
 	"github.com/hawserdb/hawser/internal/testutil/simtest"
 )
 
-const prometheusFiles = "../deploy/packaging/prometheus/"
+const prometheusFiles = "../deploy/hawser/files/"
 
 // rule is a Prometheus alerting rule.
 type rule struct {

@@ -1,9 +1,8 @@
-# The example agents of examples/support, beside a release "hawser" of the chart in the namespace
-# default. The Secret "support" has their token and the certificate that they trust: docs/deploy.md
-# makes it.
-#   kubectl apply -f deploy/agents.yaml
+# The example agents of examples/support, in the namespace of a release "hawser" of the chart.
+# docs/kubernetes.md creates the Secret "support", and replaces the image with the one in your
+# registry. As written here, the image must already be on the machines: it is never pulled.
 #
-# Web: each pod may be asked.
+# Web: every pod accepts questions.
 apiVersion: apps/v1
 kind: Deployment
 metadata: {name: support-web}
@@ -13,12 +12,17 @@ spec:
   template:
     metadata: {labels: {app: support-web}}
     spec:
+      automountServiceAccountToken: false
+      securityContext: {runAsNonRoot: true, seccompProfile: {type: RuntimeDefault}}
       containers:
         - name: web
-          image: hawser-support
+          image: hawser-support:latest
+          imagePullPolicy: Never
+          securityContext: {allowPrivilegeEscalation: false, readOnlyRootFilesystem: true, capabilities: {drop: [ALL]}}
           args: [web, "0.0.0.0:8080"]
           env:
-            - {name: HAWSER_ENDPOINTS, value: "hawser-0.hawser-nodes.default.svc:7420,hawser-1.hawser-nodes.default.svc:7420,hawser-2.hawser-nodes.default.svc:7420"}
+            - {name: NAMESPACE, valueFrom: {fieldRef: {fieldPath: metadata.namespace}}}
+            - {name: HAWSER_ENDPOINTS, value: "hawser-0.hawser-nodes.$(NAMESPACE).svc:7420,hawser-1.hawser-nodes.$(NAMESPACE).svc:7420,hawser-2.hawser-nodes.$(NAMESPACE).svc:7420"}
             - {name: HAWSER_TLS_CA, value: /keys/ca.crt}
             - {name: HAWSER_TOKEN_FILE, value: /keys/token}
           volumeMounts: [{name: keys, mountPath: /keys, readOnly: true}]
@@ -34,7 +38,7 @@ spec:
   selector: {app: support-web}
   ports: [{port: 80, targetPort: http}]
 ---
-# Desk: one pod answers. The other one keeps up, and goes on when the first one dies.
+# Desk: one pod answers. The other pod is a standby, and takes over when the first pod dies.
 apiVersion: apps/v1
 kind: Deployment
 metadata: {name: support-desk}
@@ -44,13 +48,18 @@ spec:
   template:
     metadata: {labels: {app: support-desk}}
     spec:
+      automountServiceAccountToken: false
+      securityContext: {runAsNonRoot: true, seccompProfile: {type: RuntimeDefault}}
       containers:
         - name: desk
-          image: hawser-support
+          image: hawser-support:latest
+          imagePullPolicy: Never
+          securityContext: {allowPrivilegeEscalation: false, readOnlyRootFilesystem: true, capabilities: {drop: [ALL]}}
           args: [serve, "$(POD)", "0.0.0.0:8080"]
           env:
             - {name: POD, valueFrom: {fieldRef: {fieldPath: metadata.name}}}
-            - {name: HAWSER_ENDPOINTS, value: "hawser-0.hawser-nodes.default.svc:7420,hawser-1.hawser-nodes.default.svc:7420,hawser-2.hawser-nodes.default.svc:7420"}
+            - {name: NAMESPACE, valueFrom: {fieldRef: {fieldPath: metadata.namespace}}}
+            - {name: HAWSER_ENDPOINTS, value: "hawser-0.hawser-nodes.$(NAMESPACE).svc:7420,hawser-1.hawser-nodes.$(NAMESPACE).svc:7420,hawser-2.hawser-nodes.$(NAMESPACE).svc:7420"}
             - {name: HAWSER_TLS_CA, value: /keys/ca.crt}
             - {name: HAWSER_TOKEN_FILE, value: /keys/token}
           volumeMounts: [{name: keys, mountPath: /keys, readOnly: true}]

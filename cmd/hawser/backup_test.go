@@ -163,7 +163,7 @@ func TestBackup_Drill(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	rules, err := os.ReadFile("../../deploy/packaging/prometheus/hawser.rules.yaml")
+	rules, err := os.ReadFile("../../deploy/hawser/files/hawser.rules.yaml")
 	if err != nil {
 		t.Fatal(err)
 	}

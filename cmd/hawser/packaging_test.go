@@ -44,7 +44,7 @@ func TestPackages_FilesExist(t *testing.T) {
 // Claim: the packages include the alert rules and the dashboard.
 func TestPackages_HaveAlerts(t *testing.T) {
 	for _, file := range []string{"hawser.rules.yaml", "hawser.dashboard.json"} {
-		if !strings.Contains(packaged(t, "nfpm.yaml"), "  - src: deploy/packaging/prometheus/"+file+"\n    dst: /usr/share/hawser/"+file+"\n") {
+		if !strings.Contains(packaged(t, "nfpm.yaml"), "  - src: deploy/hawser/files/"+file+"\n    dst: /usr/share/hawser/"+file+"\n") {
 			t.Errorf("the package has no %s", file)
 		}
 	}

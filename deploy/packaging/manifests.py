@@ -16,7 +16,7 @@ PLACES = {
     "sdk/python/pyproject.toml": [r'^version = "', r"hawserdb-server=="],
     "sdk/python/src/hawserdb/__init__.py": [r'^__version__ = "'],
     "*/package*.json": [r'"name": "(?:hawserdb|@hawserdb/[\w-]+|hawser-console)",\s+"version": "', r'"hawserdb": "\^'],
-    "*.md": [r"/path/to/hawserdb-(?:[a-z]+-)?"],
+    "*.md": [r"/path/to/hawserdb-(?:[a-z]+-)?", r"^REGISTRY=\S+ VERSION="],
 }
 
 

@@ -33,10 +33,10 @@ contents:
     dst: /etc/hawser/hawser.yaml
     type: config|noreplace
     file_info: {mode: 0644}
-  - src: deploy/packaging/prometheus/hawser.rules.yaml
+  - src: deploy/hawser/files/hawser.rules.yaml
     dst: /usr/share/hawser/hawser.rules.yaml
     file_info: {mode: 0644}
-  - src: deploy/packaging/prometheus/hawser.dashboard.json
+  - src: deploy/hawser/files/hawser.dashboard.json
     dst: /usr/share/hawser/hawser.dashboard.json
     file_info: {mode: 0644}
 

@@ -3,7 +3,7 @@ apiVersion: v1
 kind: ServiceAccount
 metadata:
   name: {{ include "hawser.account" . | quote }}
-  labels: {{- include "hawser.labels" . | nindent 4 }}
+  labels: {{- include "hawser.labels" (dict "root" .) | nindent 4 }}
   {{- with .Values.serviceAccount.annotations }}
   annotations: {{- toYaml . | nindent 4 }}
   {{- end }}

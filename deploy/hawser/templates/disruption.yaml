@@ -1,10 +1,10 @@
-# Drains of machines take one node at a time.
+# A drain evicts only one node at a time.
 apiVersion: policy/v1
 kind: PodDisruptionBudget
 metadata:
-  name: {{ .Release.Name }}
-  labels: {{- include "hawser.labels" . | nindent 4 }}
+  name: {{ include "hawser.name" . }}
+  labels: {{- include "hawser.labels" (dict "root" .) | nindent 4 }}
 spec:
   maxUnavailable: 1
   selector:
-    matchLabels: {{- include "hawser.labels" . | nindent 6 }}
+    matchLabels: {{- include "hawser.selector" . | nindent 6 }}

@@ -1,18 +1,18 @@
 {{- if .Values.networkPolicy.enabled }}
-# The ports between nodes are for nodes.
+# Only nodes may reach the peer and gossip ports.
 apiVersion: networking.k8s.io/v1
 kind: NetworkPolicy
 metadata:
-  name: {{ .Release.Name }}
-  labels: {{- include "hawser.labels" . | nindent 4 }}
+  name: {{ include "hawser.name" . }}
+  labels: {{- include "hawser.labels" (dict "root" .) | nindent 4 }}
 spec:
   podSelector:
-    matchLabels: {{- include "hawser.labels" . | nindent 6 }}
+    matchLabels: {{- include "hawser.selector" . | nindent 6 }}
   policyTypes: [Ingress]
   ingress:
     - from:
         - podSelector:
-            matchLabels: {{- include "hawser.labels" . | nindent 14 }}
+            matchLabels: {{- include "hawser.selector" . | nindent 14 }}
       ports:
         - {port: nodes}
         - {port: gossip}
@@ -23,6 +23,10 @@ spec:
       from:
         {{- if .Values.networkPolicy.clients }}
         {{- toYaml .Values.networkPolicy.clients | nindent 8 }}
+        # The chart's jobs, and commands in the nodes' pods.
+        - podSelector:
+            matchLabels: {app.kubernetes.io/instance: {{ quote .Release.Name }}}
+            matchExpressions: [{key: app.kubernetes.io/name, operator: In, values: [hawser, hawser-job]}]
         {{- else }}
         - namespaceSelector: {}
         {{- end }}

@@ -1,5 +1,5 @@
 # Tests of the alerts: promtool test rules hawser.rules.test.yaml
-rule_files: [hawser.rules.yaml]
+rule_files: [../../hawser/files/hawser.rules.yaml]
 evaluation_interval: 1m
 tests:
   - name: a critical condition is told at once, others after five minutes

@@ -102,7 +102,7 @@ def fail_as_agent() -> Callable[[], None]:
 
 def main(folder: Path) -> None:
     """Run a cluster and Prometheus, whose files go to a folder."""
-    rules = re.sub(r"(?m)^( +for:) .*", r"\1 0s", (HERE / "hawser.rules.yaml").read_text())
+    rules = re.sub(r"(?m)^( +for:) .*", r"\1 0s", (HERE / "../../hawser/files/hawser.rules.yaml").read_text())
     rules = rules.replace("_free_bytes[6h]", "_free_bytes[20s]").replace("_free_bytes offset 5h", "_free_bytes offset 10s")
     (folder / "rules.yaml").write_text(rules)
     targets = [f"127.0.0.1:{BASE + 60 + 10 * i}" for i in range(3)]

@@ -1,0 +1,37 @@
+{{- $name := include "hawser.name" . }}
+{{- $labels := include "hawser.labels" (dict "root" . "name" "hawser-job") }}
+{{- $hasOwnTarget := hasKey (.Values.settings | default dict) "HAWSER_VOTERS" }}
+{{- range .Values.extraEnv }}{{ if eq .name "HAWSER_VOTERS" }}{{ $hasOwnTarget = true }}{{ end }}{{ end }}
+{{- if and (gt (int .Values.replicas) 3) (not $hasOwnTarget) (not (.Values.recovery).from) }}
+# The cluster promotes standbys by itself only until it has three voters. After scaling up or a
+# recovery, this job makes every node a voter. Promoting a voter changes nothing.
+apiVersion: batch/v1
+kind: Job
+metadata:
+  name: {{ $name }}-promote
+  labels: {{- nindent 4 $labels }}
+  annotations:
+    helm.sh/hook: post-upgrade
+    helm.sh/hook-delete-policy: before-hook-creation,hook-succeeded
+    helm.sh/hook-output-log-policy: hook-failed
+  {{- include "hawser.hookOwner" . | nindent 2 }}
+spec:
+  backoffLimit: 20
+  template:
+    metadata:
+      labels: {{- nindent 8 $labels }}
+    spec:
+      restartPolicy: OnFailure
+      {{- include "hawser.jobPod" . | nindent 6 }}
+      initContainers:
+        {{- range $i := until (int .Values.replicas) }}
+        {{- $args := list "cluster" "status" "--wait" "1h" "--endpoints" (printf "%s-%d.%s:7420" $name $i (include "hawser.domain" $)) }}
+        {{- include "hawser.command" (dict "root" $ "name" (print "wait-" $i) "args" $args) | nindent 8 }}
+        {{- end }}
+      containers:
+        {{- range $i := until (int .Values.replicas) }}
+        {{- $args := list "cluster" "promote" (printf "%s-%d" $name $i) "--endpoints" (include "hawser.endpoints" $) }}
+        {{- include "hawser.command" (dict "root" $ "name" (print "promote-" $i) "args" $args) | nindent 8 }}
+        {{- end }}
+      volumes: {{- include "hawser.keyVolumes" . | nindent 8 }}
+{{- end }}
