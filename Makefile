@@ -105,6 +105,9 @@ examples: ## test the example with PostgreSQL, and the benchmark
 deploy: ## test the chart, the .deb and Compose under kills (Debian, as root)
 	bash .ci/deploy '$(PYTHON_DIR)'
 
+kubernetes: ## operate the chart in a real Kubernetes: all SCENARIOS take half an hour (as root)
+	bash .ci/kubernetes '$(PYTHON_DIR)' '$(CACHE)hawser-kubernetes'
+
 check: ## run what CI runs for this commit
 	@bash .ci/check
 
@@ -149,6 +152,9 @@ jepsen-short-runs: jepsen-short
 frameworks-short: # test the adapters, without the tests that take longest
 	bash .ci/frameworks '$(PYTHON_DIR)' -k 'not leader and not 200'
 
+kubernetes-short: # run the Kubernetes scenarios that cover the most in a few minutes
+	$(MAKE) kubernetes SCENARIOS='install restart lost_majority'
+
 tools-test: # test the programs in tools, and the S3 client against a server
 	$(GO) -C tools test -vet=off ./...
 	$(GO) -C internal/backupstore/s3/servertest test -vet=off ./...
@@ -168,7 +174,7 @@ proto-check: # fail if the generated code is not what the .proto files say
 	echo "generated code of $(words $(PROTOS)) .proto files is up to date"
 
 alerts: # check and test the alerts for Prometheus (needs promtool, of Debian's package prometheus)
-	cd deploy/packaging/prometheus && $(PROMTOOL) check rules hawser.rules.yaml && $(PROMTOOL) test rules hawser.rules.test.yaml
+	cd deploy/packaging/prometheus && $(PROMTOOL) check rules ../../hawser/files/hawser.rules.yaml && $(PROMTOOL) test rules hawser.rules.test.yaml
 
 # os/arch pairs that ./cmd/hawser must build for, without cgo.
 CROSS := darwin/arm64 windows/amd64

@@ -100,6 +100,7 @@ extraEnv: []
 # More volumes and mounts for each node. The names data, secret and tls are reserved.
 extraVolumes: []
 extraVolumeMounts: []
+# As in a pod. The jobs for restore and recovery run them too.
 initContainers: []
 
 # The nodes' service account. Nodes never call the Kubernetes API, and get no token for it.

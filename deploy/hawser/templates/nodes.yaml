@@ -59,9 +59,9 @@ spec:
   template:
     metadata:
       labels: {{- include "hawser.labels" (dict "root" . "extra" .Values.podLabels) | nindent 8 }}
-      {{- with .Values.podAnnotations }}
-      annotations: {{- toYaml . | nindent 8 }}
-      {{- end }}
+      {{- /* Otherwise the volume for /tmp would keep the Cluster Autoscaler from draining the machine. */}}
+      {{- $annotations := dict "cluster-autoscaler.kubernetes.io/safe-to-evict-local-volumes" "hawser-tmp" }}
+      annotations: {{- mergeOverwrite $annotations (.Values.podAnnotations | default dict) | toYaml | nindent 8 }}
     spec:
       terminationGracePeriodSeconds: 60
       {{- include "hawser.pod" . | nindent 6 }}

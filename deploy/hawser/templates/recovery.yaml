@@ -17,6 +17,9 @@ spec:
     spec:
       restartPolicy: OnFailure
       {{- include "hawser.jobPod" . | nindent 6 }}
+      {{- with .Values.initContainers }}
+      initContainers: {{- toYaml . | nindent 8 }}
+      {{- end }}
       containers:
         {{- $args := list "cluster" "recover" ((.Values.settings).HAWSER_DATA_DIR | default "/data/node") }}
         {{- if $isConfirmed }}{{ $args = concat $args (list "--in-place" "--yes") }}{{ end }}

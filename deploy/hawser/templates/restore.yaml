@@ -20,6 +20,9 @@ spec:
       restartPolicy: Never
       {{- include "hawser.jobPod" . | nindent 6 }}
       initContainers:
+        {{- with .Values.initContainers }}
+        {{- toYaml . | nindent 8 }}
+        {{- end }}
         {{- include "hawser.command" (dict "root" . "name" "wait" "args" (concat (list "cluster" "status" "--wait" "10m") $endpoints)) | nindent 8 }}
       containers:
         {{- $args := concat (list "snapshot" "restore" .Values.restore.from) $endpoints }}
