@@ -58,7 +58,10 @@ STAMP = $(shell commit=$$(git describe --always --dirty --abbrev=8 --exclude='*'
 	git log -1 --format="-X main.stampedCommit=$$commit -X main.stampedDate=%cs" 2>/dev/null)
 
 build: ## build bin/hawser
-	$(FAST_GO) build -ldflags '$(STAMP)' -o bin/ ./cmd/hawser
+	@bash .ci/build -ldflags '$(STAMP)' -o bin/
+
+demo: build ## build, kill a leader and an agent's owner, and verify every version (STATES=dir for real states)
+	bin/hawser demo $(if $(STATES),--states '$(STATES)')
 
 test: ## run the quick tests of every package
 	@bash .ci/test -short ./...
@@ -118,8 +121,13 @@ reference: ## regenerate the references of commands, errors, HTTP and Python
 	$(GO) test -count=1 -run '^TestReference_' ./cmd/hawser ./gateway -args -reference.write
 	$(PYTHON) sdk/python/reference.py >sdk/python/REFERENCE.md
 
-packages: ## build archives, .deb, .rpm and images for all systems into dist/
-	$(PYTHON) deploy/packaging/release.py dist
+DIST := dist
+
+npm: build ## build the npm packages for this machine into dist/npm/, with ADAPTERS such as langgraph
+	@$(PYTHON) deploy/packaging/npm.py '$(DIST)/npm' $(ADAPTERS)
+
+packages: ## build every artefact of a release into dist/, for PLATFORMS (all)
+	$(PYTHON) deploy/packaging/release.py '$(DIST)' $(PLATFORMS)
 
 trials: ## list the trials and measurements
 	@$(call list,trials.mk,16)
@@ -133,7 +141,10 @@ include trials.mk
 # Steps of `make check`.
 
 medium: # run the quick and the medium tests
-	@LONG_TESTS=off bash .ci/test ./...
+	@bash .ci/medium
+
+install-test: # install the packages outside the checkout, and run the README's agent through a kill -9
+	bash .ci/install '$(PYTHON_DIR)'
 
 long-some: # run LONG_SHARE (1/12) of the long tests
 	@bash .ci/long $(or $(LONG_SHARE),1/12)
@@ -229,15 +240,8 @@ image: # build the container image of the program, for this machine
 	$(PYTHON) deploy/packaging/images.py hawser
 
 # flit writes its wheel with mode 0600, and other users, as in a container, must be able to install it.
-DIST := dist
-
 wheel: # build the Python package, and the program hawser in a package for this machine, into dist/
 	$(PYTHON) -m pip wheel --no-deps --wheel-dir '$(DIST)' ./sdk/python ./sdk/python/server
-	chmod 644 '$(DIST)'/hawserdb*.whl
-
-wheels: # build the Python package, and the program hawser in packages for five systems, into dist/
-	$(PYTHON) -m pip wheel --no-deps --wheel-dir '$(DIST)' ./sdk/python
-	$(PYTHON) sdk/python/server/wheels.py '$(DIST)'
 	chmod 644 '$(DIST)'/hawserdb*.whl
 
 images: # build the container images of the program and of the example agents, for this machine

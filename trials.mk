@@ -8,11 +8,8 @@ PROMETHEUS ?= prometheus
 # The commit of the release from which `make operator` upgrades: 0.2.0.
 RELEASED ?= 8fa9f673
 
-.PHONY: demo sim sim-mutants jepsen-soak jepsen-liveness jepsen-mutants drill outages pool fleet takeover claims-judge bank messages examples-soak failover calm alerts-live operator
+.PHONY: sim sim-mutants jepsen-soak jepsen-liveness jepsen-mutants drill outages pool fleet takeover claims-judge bank messages examples-soak failover calm alerts-live operator
 .PHONY: bench bench-peers frameworks-bench frameworks-newest neighbours growth console-large
-
-demo: ## three nodes, kill -9 of the leader, every version verified (STATES=dir for real states)
-	$(GO) run ./cmd/hawser demo $(if $(STATES),--states '$(STATES)')
 
 jepsen-soak: ## run after run for DURATION (8h); the report is soak.md in OUT (a new /tmp/hawser-soak-TIME)
 	$(GO) run ./jepsen -duration 1m -soak $(or $(DURATION),8h) -out $(or $(OUT),/tmp/hawser-soak-$$(date +%Y%m%d-%H%M%S))

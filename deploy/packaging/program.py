@@ -14,7 +14,7 @@ CHECKOUT = Path(__file__).resolve().parents[2]
 sys.path.insert(0, str(CHECKOUT / "sdk/python/server"))
 sys.dont_write_bytecode = True
 
-from wheels import licenses, release_version  # noqa: E402
+from wheels import compile_program, release_version  # noqa: E402
 
 os.umask(0o022)  # other users install the packages, and images keep the modes of the staged files
 
@@ -43,15 +43,15 @@ def version() -> str:
 
 def stage(folder: Path, system: str, processor: str) -> Path:
     """Put the program for a system and its licenses into a folder, and return where the program is."""
-    target = {"GOOS": system, "GOARCH": processor, "CGO_ENABLED": "0"}
-    program = folder / ("hawser.exe" if system == "windows" else "hawser")
-    # The go command itself stamps no version in a worktree of git.
-    commit = run("git", "describe", "--always", "--dirty", "--abbrev=8", "--exclude=*").strip()
-    stamps = run("git", "log", "-1", f"--format=-X main.stampedCommit={commit} -X main.stampedDate=%cs").strip()
-    flags = f"-ldflags=-s -w {stamps}"
-    run(GO, "build", "-buildvcs=false", "-trimpath", flags, "-o", program, "./cmd/hawser", **target)
-    for path, text in licenses(GO, {**os.environ, **target}).items():
+    program, licenses = compile_program(GO, folder, {"GOOS": system, "GOARCH": processor})
+    for path, text in licenses.items():
         file = folder / "licenses" / path
         file.parent.mkdir(parents=True, exist_ok=True)
         file.write_bytes(text)
     return program
+
+
+def staged_licenses(program: Path) -> dict[str, bytes]:
+    """Return the licenses that ``stage`` has put beside a program, by path."""
+    folder = program.with_name("licenses")
+    return {file.relative_to(folder).as_posix(): file.read_bytes() for file in sorted(folder.rglob("*")) if file.is_file()}

@@ -1,30 +1,26 @@
 # Copyright 2026 The Hawser Authors
 # SPDX-License-Identifier: Apache-2.0
 
-"""Builds what people install: ``python release.py FOLDER [SYSTEM/PROCESSOR...]``, which is `make packages`.
+"""Builds every artefact of a release: ``python release.py FOLDER [SYSTEM/PROCESSOR...]``, which is `make packages`.
 
-For each system an archive with the program and a list of its parts (SBOM), for Linux also a .deb,
-an .rpm and a container image, and SHA256SUMS. SIGNING_KEY names a key of SSH that signs the sums.
-The same commit, Go and Python give the same bytes, but for images.
+docs/releasing.md lists the artefacts. SIGNING_KEY names an SSH key that signs SHA256SUMS.
+The same commit and tools give the same bytes, except for images.
 ``python release.py FOLDER deb`` (or ``rpm``) builds only that package, for this machine.
 """
 
 from __future__ import annotations
 
-import gzip
 import hashlib
-import io
 import os
 import sys
-import tarfile
 import tempfile
-import time
-import zipfile
 from pathlib import Path
 
 import images
-from program import GO, committed, run, stage, version
-from wheels import SYSTEMS
+import npm
+from archives import Member, write_tar, write_zip
+from program import CHECKOUT, GO, committed, run, stage, staged_licenses, version
+from wheels import SYSTEMS, pack
 
 NFPM = "github.com/goreleaser/nfpm/v2/cmd/nfpm@v2.48.0"
 CYCLONEDX = "github.com/CycloneDX/cyclonedx-gomod/cmd/cyclonedx-gomod@v1.9.0"
@@ -34,7 +30,9 @@ def release(folder: Path, systems: list[tuple[str, str]]) -> None:
     """Build everything for some systems into a folder."""
     folder.mkdir(parents=True, exist_ok=True)
     images.engine()  # ends the program now if there is none
-    made: list[Path] = []
+    libraries = npm.pack_libraries(folder, npm.adapters())
+    npm.add_platforms(libraries[0])
+    made = [*libraries, library_wheel(folder), chart(folder)]
     for system, processor in systems:
         with tempfile.TemporaryDirectory() as temporary:
             made += build(folder / f"hawser_{version()}_{system}_{processor}", Path(temporary), system, processor)
@@ -46,14 +44,34 @@ def release(folder: Path, systems: list[tuple[str, str]]) -> None:
     print(sums.read_text(), end="")
 
 
+def library_wheel(folder: Path) -> Path:
+    """Build the wheel of the Python package, and return it."""
+    source = CHECKOUT / "sdk/python"
+    run(sys.executable, "-m", "pip", "wheel", "--no-deps", "--wheel-dir", folder, source, SOURCE_DATE_EPOCH=str(committed()))
+    wheel = folder / f"hawserdb-{version()}-py3-none-any.whl"
+    wheel.chmod(0o644)  # flit writes it with mode 0600
+    return wheel
+
+
+def chart(folder: Path) -> Path:
+    """Pack the Helm chart, and return it."""
+    names = run("git", "ls-files", "deploy/hawser").splitlines()
+    files = [(name.removeprefix("deploy/"), 0o644, (CHECKOUT / name).read_bytes()) for name in names]
+    return write_tar(folder / f"hawser-{version()}.tgz", files, committed())
+
+
 def build(target: Path, staged: Path, system: str, processor: str) -> list[Path]:
-    """Build all for one system, and return the files: target with a suffix each."""
+    """Build the artefacts of one system, and return them. Names that no registry prescribes are target with a suffix."""
     program = prepare(staged, system, processor)
     parts = target.with_name(f"{target.name}.cdx.json")
     run(GO, "run", CYCLONEDX, "bin", "-json", "-noserial", "-version", f"v{version()}", "-output", parts, program)
-    if system == "windows":
-        return [parts, write_zip(target.with_name(f"{target.name}.zip"), members(staged, target.name), committed())]
-    made = [parts, write_tar(target.with_name(f"{target.name}.tar.gz"), members(staged, target.name), committed())]
+    write, suffix = (write_zip, "zip") if system == "windows" else (write_tar, "tar.gz")
+    made = [
+        parts,
+        write(target.with_name(f"{target.name}.{suffix}"), members(staged, target.name), committed()),
+        target.with_name(pack(target.parent, SYSTEMS[system, processor], program, staged_licenses(program))),
+        npm.pack_program(target.parent, program, system, processor),
+    ]
     if system == "linux":
         made += [package(target.with_name(f"{target.name}.{kind}"), kind, staged, processor) for kind in ("deb", "rpm")]
         made.append(images.save(target.with_name(f"{target.name}.image.tar"), f"hawser:{version()}", processor))
@@ -79,38 +97,13 @@ def prepare(staged: Path, system: str, processor: str) -> Path:
     return program
 
 
-def members(staged: Path, name: str) -> list[tuple[str, int, bytes]]:
+def members(staged: Path, name: str) -> list[Member]:
     """Return path, mode and content of all files for an archive, which has them in a folder of its name."""
     files = sorted(file for file in staged.rglob("*") if file.is_file())
     return [
         (f"{name}/{file.relative_to(staged).as_posix()}", 0o755 if file.parent == staged else 0o644, file.read_bytes())
         for file in files
     ]
-
-
-def write_tar(file: Path, members: list[tuple[str, int, bytes]], committed: int) -> Path:
-    """Write a .tar.gz, and return it."""
-    with (
-        file.open("wb") as raw,
-        gzip.GzipFile("", "wb", fileobj=raw, mtime=0) as packed,
-        tarfile.open(fileobj=packed, mode="w") as tar,
-    ):
-        for path, mode, content in members:
-            entry = tarfile.TarInfo(path)
-            entry.size, entry.mode, entry.mtime = len(content), mode, committed
-            tar.addfile(entry, io.BytesIO(content))
-    return file
-
-
-def write_zip(file: Path, members: list[tuple[str, int, bytes]], committed: int) -> Path:
-    """Write a .zip, and return it."""
-    with zipfile.ZipFile(file, "w", zipfile.ZIP_DEFLATED) as packed:
-        for path, mode, content in members:
-            entry = zipfile.ZipInfo(path, time.gmtime(committed)[:6])
-            entry.compress_type = zipfile.ZIP_DEFLATED
-            entry.external_attr = (0o100000 | mode) << 16
-            packed.writestr(entry, content)
-    return file
 
 
 def package(file: Path, kind: str, staged: Path, processor: str) -> Path:
@@ -124,5 +117,7 @@ if __name__ == "__main__":
     if sys.argv[2:] in (["deb"], ["rpm"]):
         print(build_one(Path(sys.argv[1]).resolve(), sys.argv[2]))
     else:
-        chosen = [(system, processor) for system, processor in SYSTEMS if f"{system}/{processor}" in sys.argv[2:]]
-        release(Path(sys.argv[1]).resolve(), chosen or list(SYSTEMS))
+        known = {"/".join(platform): platform for platform in SYSTEMS}
+        if unknown := set(sys.argv[2:]) - set(known):
+            sys.exit(f"unknown platform {', '.join(sorted(unknown))}; choose from {', '.join(known)}")
+        release(Path(sys.argv[1]).resolve(), [known[name] for name in sys.argv[2:] or known])

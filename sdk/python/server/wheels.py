@@ -3,8 +3,7 @@
 
 """Builds hawserdb-server, which is the program ``hawser`` for pip to install.
 
-pip calls build_wheel for this machine. ``python wheels.py FOLDER`` builds one wheel for each
-system in SYSTEMS. Both need Go.
+pip calls build_wheel for this machine, which needs Go. deploy/packaging uses the other functions for releases.
 """
 
 from __future__ import annotations
@@ -15,7 +14,6 @@ import os
 import re
 import shutil
 import subprocess
-import sys
 import sysconfig
 import tempfile
 import zipfile
@@ -52,20 +50,36 @@ def release_version() -> str:
 
 def build_wheel(wheel_directory: str, config_settings: object = None, metadata_directory: object = None) -> str:
     """Build the wheel for this machine. pip calls it."""
-    return build(Path(wheel_directory), re.sub(r"[-.]", "_", sysconfig.get_platform()), {})
-
-
-def build(folder: Path, tag: str, environment: dict[str, str]) -> str:
-    """Compile the program, write the wheel that contains it, and return the wheel's name."""
     go = os.environ.get("GO") or shutil.which("go")
     if not go:
         raise SystemExit("building hawserdb-server requires Go; see https://go.dev/dl")
-    every = {**os.environ, **environment}
-    suffix = subprocess.run([go, "env", "GOEXE"], env=every, check=True, capture_output=True, text=True).stdout.strip()
     with tempfile.TemporaryDirectory() as built:
-        program = Path(built, "hawser" + suffix)
-        subprocess.run([go, "build", "-ldflags=-s -w", "-o", program, "./cmd/hawser"], cwd=CHECKOUT, env=every, check=True)
-        return pack(folder, tag, program, licenses(go, every))
+        program, texts = compile_program(go, Path(built), {})
+        return pack(Path(wheel_directory), re.sub(r"[-.]", "_", sysconfig.get_platform()), program, texts)
+
+
+def compile_program(go: str, folder: Path, target: dict[str, str]) -> tuple[Path, dict[str, bytes]]:
+    """Compile the program into a folder, and return its path and licenses. ``target`` may set GOOS and GOARCH."""
+    environment = {**os.environ, **target, "CGO_ENABLED": "0", "GOGC": "400"}
+    suffix = subprocess.check_output([go, "env", "GOEXE"], cwd=CHECKOUT, env=environment, text=True).strip()
+    program = folder / f"hawser{suffix}"
+    # These are the Makefile's flags, so after `make build` only the linker runs.
+    flags = ["-buildvcs=false", "-trimpath", "-gcflags=all=-dwarf=false", f"-ldflags=-s -w {stamps()}"]
+    subprocess.run([go, "build", *flags, "-o", str(program), "./cmd/hawser"], cwd=CHECKOUT, env=environment, check=True)
+    return program, licenses(go, environment)
+
+
+def stamps() -> str:
+    """Return the linker flags that record the commit and its date, or nothing outside a git checkout."""
+
+    def git(*arguments: str) -> str:
+        return subprocess.check_output(["git", *arguments], cwd=CHECKOUT, stderr=subprocess.DEVNULL, text=True).strip()
+
+    try:
+        commit = git("describe", "--always", "--dirty", "--abbrev=8", "--exclude=*")
+        return git("log", "-1", f"--format=-X main.stampedCommit={commit} -X main.stampedDate=%cs")
+    except (OSError, subprocess.CalledProcessError):
+        return ""
 
 
 def licenses(go: str, environment: dict[str, str]) -> dict[str, bytes]:
@@ -106,11 +120,3 @@ def pack(folder: Path, tag: str, program: Path, licenses: dict[str, bytes]) -> s
             entry.external_attr = (0o100755 if "/scripts/" in path else 0o100644) << 16
             wheel.writestr(entry, data)
     return name
-
-
-if __name__ == "__main__":
-    target = Path(sys.argv[1])
-    target.mkdir(parents=True, exist_ok=True)
-    flags = os.environ.get("GOFLAGS", "") + " -trimpath"
-    for (system, processor), tag in SYSTEMS.items():
-        print(build(target, tag, {"GOOS": system, "GOARCH": processor, "CGO_ENABLED": "0", "GOFLAGS": flags}), flush=True)

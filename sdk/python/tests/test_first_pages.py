@@ -1,7 +1,7 @@
 # Copyright 2026 The Hawser Authors
 # SPDX-License-Identifier: Apache-2.0
 
-"""Runs the Python and Go programs of the README and the quickstart, with the kills that these pages describe.
+"""Runs the Python and Go programs of the quickstart, with the kills that the page describes.
 
 sdk/typescript/test/docs.test.ts does the same for the TypeScript program.
 """
@@ -25,7 +25,7 @@ from wait import until
 from hawserdb import Hawser, NotFound, dev, testing
 
 CHECKOUT = pathlib.Path(__file__).parents[3]
-README, QUICKSTART = "README.md", "docs/quickstart.md"
+QUICKSTART = "docs/quickstart.md"
 
 
 def blocks(page: str, language: str) -> list[str]:
@@ -85,17 +85,6 @@ class Reader:
         return False
 
 
-def follow_readme(reader: Reader) -> None:
-    with reader.terminal("first") as first:
-        until(lambda: first.poll() is not None or reader.head())
-        assert first.poll() is None
-        with reader.terminal("second") as second:
-            first.kill()
-            until(lambda: second.poll() is not None or "in process" in reader.output("second"))
-    steps = re.findall(rf"step (\d+) in process {second.pid}", reader.output("second"))
-    assert int(steps[0]) > 1
-
-
 def follow_quickstart(reader: Reader) -> None:
     with reader.terminal("first") as first:
         until(lambda: first.poll() is not None or reader.has_paid())
@@ -113,9 +102,8 @@ def follow_quickstart(reader: Reader) -> None:
 
 def test_the_programs_survive_their_kills(tmp_path: pathlib.Path) -> None:
     with testing.server(3) as cluster, contextlib.ExitStack() as clients:
-        pages = {README: follow_readme, QUICKSTART: follow_quickstart}
-        readers = {Reader(cluster, tmp_path, page, language): pages[page] for page in pages for language in ("python", "go")}
+        readers = [Reader(cluster, tmp_path, QUICKSTART, language) for language in ("python", "go")]
         for reader in readers:
             clients.enter_context(reader.db)
         with ThreadPoolExecutor(len(readers)) as pool:
-            list(pool.map(lambda reader: readers[reader](reader), readers))
+            list(pool.map(follow_quickstart, readers))

@@ -1,0 +1,114 @@
+# Copyright 2026 The Hawser Authors
+# SPDX-License-Identifier: Apache-2.0
+
+"""Builds the npm packages for this machine: ``python npm.py FOLDER [ADAPTER...]``, which is `make npm`.
+
+The program has one package per platform. Only a release makes them optional dependencies of hawserdb:
+npm looks up every dependency in its registry, and a checkout's version may not be published there.
+"""
+
+from __future__ import annotations
+
+import json
+import shlex
+import shutil
+import subprocess
+import sys
+import tarfile
+import tempfile
+from pathlib import Path
+from typing import Any
+
+from archives import Member, write_tar
+from program import CHECKOUT, GO, committed, run, stage, staged_licenses, version
+from wheels import SYSTEMS
+
+MANIFEST = "package/package.json"
+NODE_NAMES = {"windows": "win32", "amd64": "x64"}  # where Node.js and Go differ
+
+
+def program_manifest(system: str, processor: str) -> dict[str, Any]:
+    """Return the package.json of the program for a platform. sdk/typescript/src/program.ts relies on its name and path."""
+    os, cpu = NODE_NAMES.get(system, system), NODE_NAMES.get(processor, processor)
+    return {
+        "name": f"@hawserdb/server-{os}-{cpu}",
+        "version": version(),
+        "description": f"The hawser program for {os} on {cpu}, used by the package hawserdb",
+        "license": "Apache-2.0",
+        "repository": {"type": "git", "url": "git+https://github.com/hawserdb/hawser.git"},
+        "os": [os],
+        "cpu": [cpu],
+        "bin": {"hawser": "bin/hawser.exe" if system == "windows" else "bin/hawser"},
+        "preferUnplugged": True,  # Yarn cannot run a program inside its zip files
+    }
+
+
+def manifest_member(manifest: dict[str, Any]) -> Member:
+    """Return a package.json as a member of a package."""
+    return MANIFEST, 0o644, f"{json.dumps(manifest, indent=2)}\n".encode()
+
+
+def tarball(folder: Path, name: str) -> Path:
+    """Return the path that `npm pack` gives to a package."""
+    return folder / f"{name.removeprefix('@').replace('/', '-')}-{version()}.tgz"
+
+
+def pack_program(folder: Path, program: Path, system: str, processor: str) -> Path:
+    """Write the package of a staged program, and return it."""
+    manifest = program_manifest(system, processor)
+    members = [manifest_member(manifest), (f"package/{manifest['bin']['hawser']}", 0o755, program.read_bytes())]
+    for path, text in staged_licenses(program).items():
+        members.append((f"package/{path}" if path == "LICENSE" else f"package/licenses/{path}", 0o644, text))
+    return write_tar(tarball(folder, manifest["name"]), members, committed())
+
+
+def adapters() -> list[str]:
+    """Return the names of all adapters."""
+    return sorted(file.parent.name.removeprefix("typescript-") for file in CHECKOUT.glob("sdk/typescript-*/package.json"))
+
+
+def pack_libraries(folder: Path, chosen: list[str]) -> list[Path]:
+    """Write the packages of hawserdb and of the chosen adapters, and return them in that order."""
+    npm = shutil.which("npm") or sys.exit("building the npm packages requires Node.js 20 or newer, with npm")
+    packed = []
+    # The build runs in a copy, so that no stale file in a dist folder reaches a package.
+    with tempfile.TemporaryDirectory() as temporary:
+        for name in ["typescript", *(f"typescript-{adapter}" for adapter in chosen)]:
+            print(f"packing sdk/{name}", file=sys.stderr)
+            copy = Path(temporary, name)
+            shutil.copytree(CHECKOUT / "sdk" / name, copy, ignore=shutil.ignore_patterns("node_modules", "dist", "trial"))
+            for command in (
+                ["ci", "--include=dev", "--prefer-offline", "--ignore-scripts", "--no-audit", "--no-fund"],
+                ["pack", "--ignore-scripts=false", "--pack-destination", str(folder)],  # its script compiles the package
+            ):
+                subprocess.run([npm, *command, "--loglevel=error"], cwd=copy, stdout=sys.stderr, check=True)
+            packed.append(tarball(folder, json.loads((copy / "package.json").read_bytes())["name"]))
+    return packed
+
+
+def add_platforms(library: Path) -> None:
+    """Make the program's packages optional dependencies of the packed hawserdb. npm installs the one that matches."""
+    with tarfile.open(library) as tar:
+        files = {entry.name: content.read() for entry in tar if (content := tar.extractfile(entry))}
+    manifest = json.loads(files.pop(MANIFEST))
+    manifest["optionalDependencies"] = {program_manifest(*platform)["name"]: version() for platform in SYSTEMS}
+    write_tar(library, [manifest_member(manifest), *((path, 0o644, data) for path, data in files.items())], committed())
+
+
+def main(folder: Path, chosen: list[str]) -> None:
+    """Replace the packages in a folder with hawserdb, the chosen adapters and the program for this machine."""
+    if unknown := set(chosen) - set(adapters()):
+        sys.exit(f"unknown adapter {', '.join(sorted(unknown))}; choose from {', '.join(adapters())}")
+    folder.mkdir(parents=True, exist_ok=True)
+    for old in folder.glob("hawserdb-*.tgz"):  # users install *.tgz
+        old.unlink()
+    pack_libraries(folder, sorted(set(chosen)))
+    print("packing the hawser program", file=sys.stderr)
+    system, processor = run(GO, "env", "GOHOSTOS", "GOHOSTARCH").split()
+    with tempfile.TemporaryDirectory() as staged:
+        pack_program(folder, stage(Path(staged), system, processor), system, processor)
+    print(f"In your project, run: npm install {shlex.quote(str(folder))}/*.tgz")
+
+
+if __name__ == "__main__":
+    main(Path(sys.argv[1]).resolve(), " ".join(sys.argv[2:]).replace(",", " ").split())
