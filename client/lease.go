@@ -185,16 +185,24 @@ func (c *Client) openLease(ctx context.Context, ttl time.Duration, of *hawser.Re
 		}
 		return nil, err
 	}
-	l.mu.Lock()
-	l.deadline = sent + ttl - ttl/10
-	confirmed := l.deadline - bootNow()
-	l.timer = time.AfterFunc(confirmed, l.expire)
-	l.mu.Unlock()
-	if err := c.keepAlive.add(l, confirmed); err != nil {
-		c.background(l.end)
+	if err := l.start(sent); err != nil {
 		return nil, err
 	}
 	return l, nil
+}
+
+// start starts renewing a lease that the cluster opened after the time sent.
+func (l *lease) start(sent time.Duration) error {
+	l.mu.Lock()
+	l.deadline = sent + l.ttl - l.ttl/10
+	confirmed := l.deadline - bootNow()
+	l.timer = time.AfterFunc(confirmed, l.expire)
+	l.mu.Unlock()
+	err := l.client.keepAlive.add(l, confirmed)
+	if err != nil {
+		l.client.background(l.end)
+	}
+	return err
 }
 
 // confirm extends the deadline after the cluster confirmed a renewal that was sent at the given

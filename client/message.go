@@ -14,6 +14,7 @@ type MessageOption interface{ applyMessage(o *messageOptions) }
 
 type messageOptions struct {
 	labels map[string]string
+	create bool
 	id     *hawser.MessageID // used only by Send
 	first  bool              // true if the id has not been sent before
 }
@@ -38,11 +39,18 @@ func WithNewMessageID(id hawser.MessageID) MessageOption {
 	return messageOption(func(o *messageOptions) { o.id, o.first = &id, true })
 }
 
+// CreateRecipient creates the recipient if it does not exist, atomically with the message. Its first
+// version has an empty state. The option needs feature level 4.
+func CreateRecipient() MessageOption {
+	return messageOption(func(o *messageOptions) { o.create = true })
+}
+
 // emission is a message that a save sends.
 type emission struct {
 	agent   string
 	labels  map[string]string
 	payload []byte
+	create  bool
 	// answers is set for an answer to a question, which is dropped if the recipient no longer
 	// exists.
 	answers bool
@@ -67,7 +75,7 @@ func Emit(agent string, payload []byte, opts ...MessageOption) SaveOption {
 		opt.applyMessage(&m)
 	}
 	return saveOption(func(o *saveOptions) {
-		o.emit = append(o.emit, emission{agent: agent, labels: m.labels, payload: payload})
+		o.emit = append(o.emit, emission{agent: agent, labels: m.labels, payload: payload, create: m.create})
 	})
 }
 
@@ -78,7 +86,7 @@ func (o *saveOptions) emissions(namespace string) []*hawserv1.Emission {
 		if err != nil {
 			to = hawser.AgentID{Namespace: namespace, Name: e.agent} // wire.CheckEmissions reports the error
 		}
-		emissions = append(emissions, &hawserv1.Emission{Agent: wire.AgentToProto(to), Labels: e.labels, Payload: e.payload})
+		emissions = append(emissions, &hawserv1.Emission{Agent: wire.AgentToProto(to), Labels: e.labels, Payload: e.payload, Create: e.create})
 	}
 	return emissions
 }

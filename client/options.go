@@ -90,6 +90,7 @@ type saveOptions struct {
 	emit        []emission
 	effects     []*hawserv1.EffectEnd
 	readBase    bool
+	queue       *string     // the argument of WakeAt
 	sha         hawser.Hash // the expected hash; zero disables the check
 }
 

@@ -91,6 +91,7 @@ func (o *saveOptions) check(a *Agent, size int) error {
 		wire.CheckEmissions("send", agent, o.emissions(agent.Namespace)),
 		wire.CheckEffectEnds("finish effects", agent, o.effects),
 		o.checkID(hawser.RequestSave, agent),
+		o.checkQueue(agent),
 	)
 }
 

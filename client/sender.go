@@ -55,7 +55,7 @@ const (
 // payload.
 //
 // Errors:
-//   - hawser.ErrNotFound if the agent has neither a version nor an owner
+//   - hawser.ErrNotFound if the agent has neither a version nor an owner; see [CreateRecipient]
 //   - hawser.ErrOverloaded if its inbox stays full
 //   - hawser.ErrTooLarge if payload exceeds hawser.MaxMessage
 //   - *hawser.UnknownMessageError if the message may have been sent
@@ -74,7 +74,7 @@ func (s *Sender) Send(ctx context.Context, agent string, payload []byte, opts ..
 	if err != nil {
 		return hawser.Message{}, err
 	}
-	m := &outgoingMessage{to: to, labels: o.labels, payload: payload}
+	m := &outgoingMessage{to: to, labels: o.labels, payload: payload, create: o.create}
 	ctx, cancel := s.client.budget(ctx, len(payload))
 	defer cancel()
 	if o.id != nil {
@@ -104,6 +104,7 @@ type outgoingMessage struct {
 	to      hawser.AgentID
 	labels  map[string]string
 	payload []byte
+	create  bool
 	// from is the sending agent, if any, and fence is the token of its claim.
 	from  string
 	fence uint64
@@ -244,7 +245,7 @@ func (c *Client) sendMessage(
 ) (hawser.Message, error) {
 	req := &hawserv1.SendRequest{
 		Agent: wire.AgentToProto(m.to), Session: id.Session[:], Sequence: id.Sequence, Labels: m.labels, Payload: m.payload, Generation: generation,
-		From: m.from, Fence: m.fence,
+		From: m.from, Fence: m.fence, Create: m.create,
 	}
 	cl := c.change("send", m.to.String())
 	cl.repeat, cl.bytes, cl.risk.needs, cl.throttled = repeat, len(m.payload), []hawser.AgentID{m.to}, true

@@ -99,7 +99,7 @@ func (n *Node) startMemberComponents() {
 	n.service.Start(&service.Backend{
 		Self: n.id, Machine: n.machine, Gate: n.gate, Proposer: n.proposer, Reads: n.reads, Members: n.manager,
 		Leader: n.leader, Term: n.replica.Term, Conn: n.port.Conn, Describe: n.status,
-		Compact: n.compact, Trend: n.trend.Points, Leases: n.leases, Health: n.health, Hub: n.hub, Now: n.now,
+		Compact: n.compact, Trend: n.trend.Points, Leases: n.leases, Health: n.health, Hub: n.hub, Dispatcher: &n.dispatcher, Now: n.now,
 		LastCopy: n.lastCopy, Access: n.guard, CheckUpgraded: func() error { return n.upgrade().CheckUpgraded() },
 	})
 	n.catchUp.Start()
@@ -114,6 +114,7 @@ func (n *Node) onApplied(applied []fsm.Applied) {
 	n.leases.OnApplied(applied)
 	n.health.OnApplied(applied)
 	n.proposer.OnApplied(applied)
+	n.dispatcher.OnApplied(applied)
 	n.hub.OnApplied(applied)
 	n.scrubber.OnApplied(applied)
 	n.digests.OnApplied(applied)

@@ -36,6 +36,7 @@ func (n *Node) startJobs() {
 		"quota":    ratelimit.Count,
 		"health":   n.health.Run,
 		"lease":    n.leases.Run,
+		"dispatch": n.dispatcher.Run,
 		"signals":  n.alerts.Run,
 		"webhook":  n.webhook.Run,
 	})

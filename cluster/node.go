@@ -24,6 +24,7 @@ import (
 	"github.com/hawserdb/hawser/cluster/failover"
 	"github.com/hawserdb/hawser/cluster/leader"
 	"github.com/hawserdb/hawser/cluster/leader/alert"
+	"github.com/hawserdb/hawser/cluster/leader/dispatch"
 	"github.com/hawserdb/hawser/cluster/leader/gc"
 	"github.com/hawserdb/hawser/cluster/leader/health"
 	"github.com/hawserdb/hawser/cluster/leader/lease"
@@ -121,6 +122,8 @@ type Node struct {
 	digests  *digest.Checker
 	// gate limits how many versions this node rebuilds concurrently.
 	gate *scrub.Gate
+	// dispatcher gives due agents to waiting workers while the node leads.
+	dispatcher dispatch.Dispatcher
 	// While the node leads, alerts raises signals and webhook posts those signals to the configured
 	// URL.
 	alerts  alert.Finder

@@ -7,6 +7,7 @@ import (
 	"fmt"
 
 	"github.com/hawserdb/hawser/fsm/audit"
+	"github.com/hawserdb/hawser/fsm/queue"
 	"github.com/hawserdb/hawser/fsm/table"
 	"github.com/hawserdb/hawser/internal/halt"
 )
@@ -141,7 +142,11 @@ func applyCommands(tx *table.Tx, data []byte, out *Applied) error {
 		if out.Results[i], err = cmd.Apply(tx); err != nil {
 			return err
 		}
+		if err := (queue.Index{Tx: tx}).Refresh(); err != nil {
+			return err
+		}
 		out.Results[i].Events = tx.LogEvents()
+		out.Results[i].Scheduled, tx.Scheduled = tx.Scheduled, nil
 		if tx.State.Level >= table.Level2 {
 			if err := audit.AddFacts(tx, factsOf(cmd, &out.Results[i])...); err != nil {
 				return err

@@ -224,6 +224,7 @@ func (k *checker) value(key, value []byte) (err error) {
 		k.parts[id][binary.BigEndian.Uint32(key[17:])] = value[5:] // skip the format byte and the checksum
 	case key[0] == table.PrefixMetric: // the TestMetrics_ tests check these keys
 	case key[0] == table.PrefixSignal: // the tests of cluster/leader/alert check these keys
+	case key[0] == table.PrefixDueIndex || key[0] == table.PrefixServed: // TestQueues_MatchRecomputation checks these keys
 	case key[0] == table.PrefixJournal:
 		return k.effects.value(key, value)
 	default:

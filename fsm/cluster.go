@@ -10,6 +10,7 @@ import (
 	"github.com/hawserdb/hawser"
 	"github.com/hawserdb/hawser/fsm/audit"
 	"github.com/hawserdb/hawser/fsm/history"
+	"github.com/hawserdb/hawser/fsm/queue"
 	"github.com/hawserdb/hawser/fsm/table"
 )
 
@@ -88,8 +89,14 @@ func (l *RaiseLevel) Apply(tx *table.Tx) (table.Result, error) {
 	if l.Level <= tx.State.Level {
 		return tx.Result(), nil
 	}
+	hadIndex := tx.State.Level >= table.Level4
 	if tx.State.Level = l.Level; l.Level < table.Level2 {
 		return tx.Result(), nil
+	}
+	if !hadIndex {
+		if err := (queue.Index{Tx: tx}).StartBackfill(hawser.AgentID{}); err != nil {
+			return table.Result{}, err
+		}
 	}
 	return tx.Result(), audit.AddFacts(tx, audit.Fact{Kind: hawser.MomentLevelRaised, Number: uint64(l.Level)})
 }

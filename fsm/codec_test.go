@@ -21,6 +21,7 @@ import (
 	"github.com/hawserdb/hawser/fsm/history"
 	"github.com/hawserdb/hawser/fsm/inbox"
 	"github.com/hawserdb/hawser/fsm/metric"
+	"github.com/hawserdb/hawser/fsm/queue"
 	"github.com/hawserdb/hawser/fsm/quota"
 	"github.com/hawserdb/hawser/fsm/table"
 	"github.com/hawserdb/hawser/fsm/twophase"
@@ -112,6 +113,19 @@ var (
 		&quota.SetLimits{Limited: quota.Limited{Namespace: "n", Limits: hawser.Limits{Saves: 306}}},
 		&inbox.DropMessage{Agent: sampleSave.Agent, Number: 300, Generation: 301, Reason: "r", Force: true},
 		&quota.Count{Namespace: "n"},
+		&queue.Claim{
+			Prefix: sampleSave.Agent, Topics: []queue.Topic{{Name: "t", Max: 300, Priority: -301, Running: 302}}, Leases: []hawser.LeaseID{{1}},
+			Instance: "i", Owner: "o", TTL: 303,
+		},
+		&queue.Postpone{Agent: sampleSave.Agent, Fence: 300, Delay: 301},
+		&queue.Serve{Prefix: sampleSave.Agent, WakeLabel: "due"},
+		&queue.Unserve{Prefix: sampleSave.Agent},
+		&queue.Backfill{Agents: []hawser.AgentID{sampleSave.Agent}, Scope: sampleSave.Agent, Serial: 300, After: sampleSave.Agent},
+		&history.SendCreating{SendMessage: inbox.SendMessage{Agent: sampleSave.Agent, Payload: []byte("p"), From: "f", Fence: 300}},
+		&history.Save{
+			Agent: sampleSave.Agent, Force: true, Content: sampleSave.Content,
+			Emit: []inbox.Emission{{Agent: sampleSave.Agent, Payload: []byte("p")}, {Agent: sampleSave.Agent, Payload: []byte("q"), Create: true}},
+		},
 		&alert.Set{
 			Begin: []alert.Signal{{Key: alert.Key{Agent: sampleSave.Agent, Kind: alert.Hang, Number: 300}, Text: "t"}},
 			End:   []alert.Key{{Agent: alert.Cluster, Kind: alert.Token, Number: 1e18}}, Sent: []alert.Key{{Agent: sampleRef.Agent, Kind: alert.Question}},

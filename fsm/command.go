@@ -15,6 +15,7 @@ import (
 	"github.com/hawserdb/hawser/fsm/history"
 	"github.com/hawserdb/hawser/fsm/inbox"
 	"github.com/hawserdb/hawser/fsm/metric"
+	"github.com/hawserdb/hawser/fsm/queue"
 	"github.com/hawserdb/hawser/fsm/quota"
 	"github.com/hawserdb/hawser/fsm/table"
 	"github.com/hawserdb/hawser/fsm/twophase"
@@ -107,6 +108,12 @@ var commandTypes = [...]struct {
 	65: {table.Level3, newCommand[metric.Observe]},
 	66: {table.Level3, newCommand[inbox.DropMessage]},
 	67: {table.Level3, newCommand[alert.Set]},
+	68: {table.Level4, newCommand[queue.Claim]},
+	69: {table.Level4, newCommand[queue.Postpone]},
+	70: {table.Level4, newCommand[queue.Serve]},
+	71: {table.Level4, newCommand[queue.Unserve]},
+	72: {table.Level4, newCommand[queue.Backfill]},
+	73: {table.Level4, newCommand[history.SendCreating]},
 }
 
 func newCommand[T any, P interface {

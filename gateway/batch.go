@@ -43,6 +43,7 @@ type savePart struct {
 type sendPart struct {
 	Agent  string            `json:"agent" required:"true" exact:"true"`
 	Labels map[string]string `json:"labels,omitempty"`
+	Create bool              `json:"create,omitempty" doc:"create a missing recipient with an empty first version; needs feature level 4"`
 	jsonview.Payload
 }
 
@@ -132,7 +133,7 @@ func (p *savePart) options(s *Server, in *saveAllRequest, a *client.Agent) ([]cl
 		options = append(options, client.DerivedFrom(hawser.VersionRef{Agent: id, Number: from.Version}))
 	}
 	for _, m := range p.Send {
-		options = append(options, client.Emit(m.Agent, m.Data(), client.Labels(m.Labels)))
+		options = append(options, client.Emit(m.Agent, m.Data(), messageOptions(m.Labels, m.Create)...))
 	}
 	for _, e := range p.Effects {
 		if e.Failed != "" {

@@ -18,6 +18,7 @@ type sendRequest struct {
 	named
 	Session  nonce  `query:"session" doc:"the sender's session id, 32 random hex digits; a retry with the same session and sequence is delivered only once"`
 	Sequence uint64 `query:"sequence" doc:"the message's number in the session, starting at 1; wait for the response before you send the next message"`
+	Create   bool   `query:"create" doc:"create a missing recipient with an empty first version; needs feature level 4"`
 	Attempt  uint64 `header:"Hawser-Attempt" doc:"attempt number; 2 or higher for a retry"`
 	Instance string `header:"Hawser-Instance" doc:"name of the sending process"`
 	Labels   labels `header:"Hawser-Label" doc:"key=value, both percent-encoded; repeatable"`
@@ -31,7 +32,7 @@ type sentAnswer struct {
 }
 
 func (s *Server) send(ctx context.Context, in *sendRequest) (*sentAnswer, error) {
-	send, options := in.client.Send, []client.MessageOption{client.Labels(in.Labels)}
+	send, options := in.client.Send, messageOptions(in.Labels, in.Create)
 	if id := (hawser.MessageID{Session: hawser.SessionID(in.Session), Sequence: in.Sequence}); !id.Session.IsZero() {
 		if id.Sequence == 0 {
 			return nil, invalid("session", "sequence is missing; sequence numbers start at 1")
@@ -52,6 +53,13 @@ func (s *Server) send(ctx context.Context, in *sendRequest) (*sentAnswer, error)
 	}
 	m, err := send(ctx, in.Name, in.Payload, options...)
 	return &sentAnswer{m.Number, m.ID.String(), m.SentAt.UTC()}, err
+}
+
+func messageOptions(labels map[string]string, create bool) []client.MessageOption {
+	if create {
+		return []client.MessageOption{client.Labels(labels), client.CreateRecipient()}
+	}
+	return []client.MessageOption{client.Labels(labels)}
 }
 
 type sessionRequest struct {

@@ -71,6 +71,7 @@ type Server struct {
 	// node is the connection for calls that bypass package client.
 	node         *grpc.ClientConn
 	coordination hawserv1.CoordinationClient
+	queues       hawserv1.QueuesClient
 	messages     hawserv1.MessagesClient
 	transactions hawserv1.TransactionsClient
 	mux          *http.ServeMux
@@ -114,6 +115,7 @@ func New(cfg Config) (*Server, error) {
 	}
 	s := &Server{
 		cfg: cfg, client: c, node: node, coordination: hawserv1.NewCoordinationClient(node), messages: hawserv1.NewMessagesClient(node),
+		queues:       hawserv1.NewQueuesClient(node),
 		transactions: hawserv1.NewTransactionsClient(node),
 		mux:          http.NewServeMux(), states: newStateLimiter(maxStates, maxStateBytes), idle: make(chan struct{}),
 	}

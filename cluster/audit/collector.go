@@ -194,9 +194,10 @@ func (g *Collector) Ended(ctx context.Context, method string, req any, err error
 }
 
 // isAudited reports whether a call is audited even if it is allowed. Exports are always audited.
-// Restores are audited only if reads are audited.
+// Restores, and claims of due agents, which return states, are audited only if reads are audited.
 func (g *Collector) isAudited(method string) bool {
-	return method == hawserv1.Archive_Export_FullMethodName || method == hawserv1.State_Restore_FullMethodName && g.reads.Load()
+	isRead := method == hawserv1.State_Restore_FullMethodName || method == hawserv1.Queues_ClaimDue_FullMethodName
+	return method == hawserv1.Archive_Export_FullMethodName || isRead && g.reads.Load()
 }
 
 // isDenied reports whether err is an authentication or authorization failure.

@@ -185,6 +185,10 @@ func (e *redactor) walk(m proto.Message) {
 		for _, claimed := range m.GetClaims() {
 			e.versions(claimed.GetHead())
 		}
+	case *hawserv1.ClaimDueResponse:
+		for _, claimed := range m.GetClaims() {
+			e.versions(claimed.GetHead())
+		}
 	case *hawserv1.AgentsResponse:
 		for _, a := range m.GetAgents() {
 			e.versions(a.GetVersion())

@@ -95,11 +95,28 @@ func (s *Service) Send(ctx context.Context, r *hawserv1.SendRequest) (*hawserv1.
 	if err := s.setSender(c, r); err != nil {
 		return nil, err
 	}
-	return executeMessage(ctx, s, r, "send", agent.String(), c, func(h *hawserv1.Header, result fsm.Result) *hawserv1.SendResponse {
+	var command fsm.Command = c
+	if r.GetCreate() {
+		command = &history.SendCreating{SendMessage: *c}
+		if err := s.checkLevel(command); err != nil {
+			return nil, err
+		}
+	}
+	return executeMessage(ctx, s, r, "send", agent.String(), command, func(h *hawserv1.Header, result fsm.Result) *hawserv1.SendResponse {
 		return &hawserv1.SendResponse{
 			Header: h, Number: result.Message.Number, SentAt: timestamppb.New(result.Message.SentAt), Repeated: result.Repeated,
 		}
 	})
+}
+
+// checkLevel returns an error if c needs a higher feature level than this node knows. Call it before
+// forwarding a request with a new field, because a leader of an earlier release ignores the field.
+func (s *Service) checkLevel(c fsm.Command) error {
+	b, err := s.open()
+	if err != nil {
+		return err
+	}
+	return fsm.CheckLevel(c, b.Machine.Info().Level)
 }
 
 // setSender records the sending agent in c, once all nodes support that field.
@@ -126,7 +143,7 @@ func setSaveMessages(command *history.Save, r *hawserv1.SaveRequest) error {
 	command.Consume = slices.Sorted(slices.Values(r.GetConsume()))
 	for _, e := range r.GetEmit() {
 		to, _ := wire.AgentFromProto(e.GetAgent()) // CheckEmissions validated the name
-		command.Emit = append(command.Emit, inbox.Emission{Agent: to, Labels: e.GetLabels(), Payload: e.GetPayload()})
+		command.Emit = append(command.Emit, inbox.Emission{Agent: to, Labels: e.GetLabels(), Payload: e.GetPayload(), Create: e.GetCreate()})
 	}
 	return nil
 }

@@ -25,6 +25,9 @@ func (s *Service) Save(ctx context.Context, r *hawserv1.SaveRequest) (*hawserv1.
 		return nil, err
 	}
 	command, id, err := saveCommand(r)
+	if err == nil && command.FieldLevel() >= table.Level4 {
+		err = s.checkLevel(command)
+	}
 	if err == nil {
 		err = s.acceptInline(ctx, b, command, r.GetPayload())
 	}

@@ -14,6 +14,7 @@ import (
 	"github.com/hawserdb/hawser"
 	hawserv1 "github.com/hawserdb/hawser/api/hawser/v1"
 	"github.com/hawserdb/hawser/cluster/authz"
+	"github.com/hawserdb/hawser/cluster/leader/dispatch"
 	"github.com/hawserdb/hawser/cluster/leader/health"
 	"github.com/hawserdb/hawser/cluster/leader/lease"
 	"github.com/hawserdb/hawser/cluster/scrub"
@@ -61,6 +62,8 @@ type Backend struct {
 	Leases *lease.Manager
 	Health *health.Manager
 	Hub    *watch.Hub
+	// Dispatcher gives due agents to waiting workers while the node is the leader.
+	Dispatcher *dispatch.Dispatcher
 	// Leader returns the leader and its client address, if known.
 	Leader func() wire.Leader
 	// Now returns the node's view of the cluster time. It may lag on a follower.
@@ -100,7 +103,7 @@ type Disk struct {
 }
 
 // Service implements the State, Archive, Coordination, Transactions, Messages,
-// Health, Watch, Access and Cluster services. Make one with [New].
+// Queues, Health, Watch, Access and Cluster services. Make one with [New].
 type Service struct {
 	hawserv1.UnimplementedStateServer
 	hawserv1.UnimplementedClusterServer
@@ -113,6 +116,7 @@ type Service struct {
 	hawserv1.UnimplementedEffectsServer
 	hawserv1.UnimplementedHealthServer
 	hawserv1.UnimplementedAccessServer
+	hawserv1.UnimplementedQueuesServer
 
 	backend atomic.Pointer[Backend]
 	forests health.Forests
@@ -146,7 +150,7 @@ func (s *Service) Register(server grpc.ServiceRegistrar) {
 	for _, desc := range []*grpc.ServiceDesc{
 		&hawserv1.State_ServiceDesc, &hawserv1.Cluster_ServiceDesc, &hawserv1.Archive_ServiceDesc, &hawserv1.Coordination_ServiceDesc,
 		&hawserv1.Transactions_ServiceDesc, &hawserv1.Messages_ServiceDesc, &hawserv1.Cuts_ServiceDesc, &hawserv1.Effects_ServiceDesc,
-		&hawserv1.Health_ServiceDesc, &hawserv1.Access_ServiceDesc,
+		&hawserv1.Health_ServiceDesc, &hawserv1.Access_ServiceDesc, &hawserv1.Queues_ServiceDesc,
 	} {
 		server.RegisterService(desc, s)
 	}

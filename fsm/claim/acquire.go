@@ -147,6 +147,7 @@ func (c Claims) grant(r *resource, l *lease) error {
 		}
 		a.Epoch++
 		a.Fenced, a.Changed = true, true
+		c.Touch(table.Touched{ID: a.ID})
 		h.Number, e.Kind = a.Epoch, hawser.EventClaimGranted
 	} else {
 		c.State.Grants++

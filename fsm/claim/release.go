@@ -175,6 +175,7 @@ func (c Claims) end(r *resource, i int, reason string) error {
 		e.Kind = hawser.EventClaimEnded
 		a.Epoch++
 		a.Changed = true
+		c.Touch(table.Touched{ID: a.ID, Expired: reason == ReasonExpired})
 		if a.Live == 0 {
 			a.Deleted = c.State.Time // the tombstone stores the epoch, so keep it as long as any other tombstone
 		}

@@ -124,6 +124,7 @@ func (c Claims) finishChange(r *resource) error {
 		return err
 	}
 	a.Busy, a.Changed = busy, true
+	c.Touch(table.Touched{ID: a.ID})
 	return nil
 }
 

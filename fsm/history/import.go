@@ -10,6 +10,7 @@ import (
 
 	"github.com/hawserdb/hawser"
 	"github.com/hawserdb/hawser/fsm/audit"
+	"github.com/hawserdb/hawser/fsm/queue"
 	"github.com/hawserdb/hawser/fsm/table"
 	"github.com/hawserdb/hawser/internal/codec/record"
 	"github.com/hawserdb/hawser/snapshot"
@@ -279,6 +280,9 @@ func (i *ImportEnd) Apply(tx *table.Tx) (table.Result, error) {
 	c.State.Trimmed = c.State.Revision
 	if c.State.Counts != 0 {
 		c.State.Counts++
+	}
+	if err := (queue.Index{Tx: tx}).StartBackfill(hawser.AgentID{}); err != nil {
+		return table.Result{}, err
 	}
 	rec.end = c.State.Revision
 	c.Put(importKey(), table.Encode(nil, rec))

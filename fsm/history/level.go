@@ -7,8 +7,13 @@ import (
 	"github.com/hawserdb/hawser/fsm/table"
 )
 
-// FieldLevel returns the feature level that the agent's name needs.
-func (s *Save) FieldLevel() uint32 { return table.JoinerLevel(s.Agent) }
+// FieldLevel returns the feature level that the agent's name and the messages need.
+func (s *Save) FieldLevel() uint32 {
+	if s.creates() {
+		return table.Level4
+	}
+	return table.JoinerLevel(s.Agent)
+}
 
 // FieldLevel returns the feature level that the new agent's name needs.
 func (q *Fork) FieldLevel() uint32 { return table.JoinerLevel(q.Agent) }

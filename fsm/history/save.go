@@ -8,6 +8,7 @@ import (
 	"crypto/sha256"
 	"fmt"
 	"math"
+	"slices"
 
 	"github.com/hawserdb/hawser"
 	"github.com/hawserdb/hawser/fsm/audit"
@@ -76,7 +77,8 @@ func (s *Save) Fields(f *table.Fields) {
 	s.Request.Fields(f)
 	f.Optional(&s.Expect)
 	f.Uint(&s.Fence)
-	f.Bool(&s.Force)
+	creates := s.creates()
+	table.Flags(f, &s.Force, &creates)
 	f.String(&s.Instance)
 	f.Labels(&s.Labels)
 	f.String(&s.ContentType, &s.Schema)
@@ -91,14 +93,27 @@ func (s *Save) Fields(f *table.Fields) {
 	for i := range table.Items(f, 4, &s.Effects) {
 		s.Effects[i].Fields(f)
 	}
+	if creates {
+		for i := range s.Emit {
+			f.Bool(&s.Emit[i].Create)
+		}
+		f.Check(s.creates())
+	}
 	f.Content(&s.Content)
+}
+
+// creates reports whether a message of s may create its recipient.
+func (s *Save) creates() bool {
+	return slices.ContainsFunc(s.Emit, func(e inbox.Emission) bool { return e.Create })
 }
 
 // Traits implements fsm.Treated.
 func (s *Save) Traits() table.Traits {
 	t := table.Traits{Bytes: len(s.Content.Data), Grows: true, Write: "save", Instance: s.Instance, New: table.NewName{Op: "save", ID: s.Agent}}
 	for _, e := range s.Emit {
-		t.Bytes += len(e.Payload)
+		if t.Bytes += len(e.Payload); e.Create {
+			t.Parts = append(t.Parts, table.Traits{New: table.NewName{Op: "emit", ID: e.Agent}})
+		}
 	}
 	if s.Force {
 		t.Forces = &s.Agent
@@ -159,6 +174,13 @@ func (s *Save) begin(c Histories) (a *table.Agent, res table.Result, done bool, 
 // store creates the version of a save that passed its checks, unless the delta or the quota does
 // not allow it.
 func (s *Save) store(c Histories, a *table.Agent, content Stored) (table.Result, error) {
+	var missing []*table.Agent
+	if ids := s.recipientsToCreate(); len(ids) > 0 {
+		var refusal, err error
+		if missing, refusal, err = c.checkRecipients("save", ids, quota.Growth{Agent: a, Bytes: content.Bytes}); err != nil || refusal != nil {
+			return c.RefuseOr(refusal, err)
+		}
+	}
 	rec, refusal, err := s.StoreContent(c, a, content)
 	if err != nil || refusal != nil {
 		return c.RefuseOr(refusal, err)
@@ -167,6 +189,9 @@ func (s *Save) store(c Histories, a *table.Agent, content Stored) (table.Result,
 		return table.Result{}, err
 	}
 	res, err := c.AddVersion(a, rec, s.Force)
+	if err == nil {
+		err = c.createEmpty(missing, s.Instance)
+	}
 	if err == nil {
 		err = c.Inboxes.Move(s.Agent, s.Consume, s.Emit, rec)
 	}
@@ -341,6 +366,7 @@ func (c Histories) ChainOf(rec *table.VersionRecord) (record.Chain, error) {
 // record.
 func (c Histories) assignNumber(a *table.Agent, rec *table.VersionRecord) error {
 	a.Head, a.Changed = rec.Number, true
+	c.Touch(table.Touched{ID: a.ID})
 	a.Nonces.Add(rec.Number, rec.Nonce)
 	c.PutRecord(a.ID, rec)
 	if a.Head <= dedupWindow || a.Head-dedupWindow > max(a.Floor, a.Stubs) {

@@ -112,6 +112,7 @@ func (u *Undelete) Apply(tx *table.Tx) (table.Result, error) {
 	c.Drop(trashKey(u.Agent))
 	c.Revise()
 	a.Stubs, a.Changed = a.Head, true
+	c.Touch(table.Touched{ID: a.ID})
 	if err := c.Account(a); err != nil {
 		return table.Result{}, err
 	}

@@ -144,6 +144,7 @@ func (c Inboxes) inbox(id hawser.AgentID) (inboxRecord, error) {
 
 func (c Inboxes) putInbox(id hawser.AgentID, rec inboxRecord) {
 	c.Put(inboxKey(id), table.Encode(nil, &rec))
+	c.Touch(table.Touched{ID: id})
 }
 
 func (c Inboxes) inboxFloor(namespace string) (uint64, error) {
@@ -177,6 +178,20 @@ func (c Inboxes) Sender(id hawser.AgentID, number uint64) (hawser.VersionRef, er
 	return m.sender(id.Namespace), nil
 }
 
+// OldestSent returns the time at which the oldest message of an inbox was sent. ok is false if the
+// inbox is empty.
+func (c Inboxes) OldestSent(id hawser.AgentID) (sent int64, ok bool, err error) {
+	box, err := c.inbox(id)
+	if err != nil || box.count == 0 {
+		return 0, false, err
+	}
+	m, err := c.message(id, box.first)
+	if err != nil || m == nil {
+		return 0, false, table.DamagedOr(err, "message", id, box.first)
+	}
+	return m.sent, true, nil
+}
+
 // message returns a stored message, or nil if it does not exist.
 func (c Inboxes) message(id hawser.AgentID, number uint64) (*messageRecord, error) {
 	value, err := c.Get(messageKey(id, number))
@@ -191,13 +206,13 @@ func (c Inboxes) message(id hawser.AgentID, number uint64) (*messageRecord, erro
 }
 
 // checkDelivery checks that an agent exists and that its inbox has capacity for count messages with
-// a total of size bytes. The agent need not be writable.
-func (c Inboxes) checkDelivery(op string, id hawser.AgentID, count, size uint64) (refusal, err error) {
+// a total of size bytes. The agent need not be writable, and need not exist if create is set.
+func (c Inboxes) checkDelivery(op string, id hawser.AgentID, count, size uint64, create bool) (refusal, err error) {
 	a, err := c.Agent(id)
 	if err != nil {
 		return nil, err
 	}
-	if a.Live == 0 && !a.Busy {
+	if a.Live == 0 && !a.Busy && !create {
 		return table.NotFound(op, id, "there is no such agent, and no claim on the name"), nil
 	}
 	box, err := c.inbox(id)

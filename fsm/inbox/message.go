@@ -35,6 +35,8 @@ type Emission struct {
 	Agent   hawser.AgentID
 	Labels  map[string]string
 	Payload []byte
+	// Create creates a missing recipient. The save encodes this field, and Fields does not.
+	Create bool
 }
 
 // Fields implements [table.Record].
@@ -100,7 +102,12 @@ func checkMessage(op string, to hawser.AgentID, labels map[string]string, payloa
 
 // Apply sends a message. It checks, in this order: fields, generation, the session, retry,
 // sequence, the sender's fence, the agent, and inbox capacity.
-func (s *SendMessage) Apply(tx *table.Tx) (table.Result, error) {
+func (s *SendMessage) Apply(tx *table.Tx) (table.Result, error) { return s.Send(tx, nil) }
+
+// Send implements Apply. If create is not nil, the recipient need not exist. Send then calls create
+// with the sending instance after all other checks, and create either creates the recipient or
+// changes nothing.
+func (s *SendMessage) Send(tx *table.Tx, create func(instance string) (refusal, err error)) (table.Result, error) {
 	c := Inboxes{tx}
 	if err := s.check(); err != nil {
 		return c.Refuse(err)
@@ -134,7 +141,11 @@ func (s *SendMessage) Apply(tx *table.Tx) (table.Result, error) {
 	if err != nil || refusal != nil {
 		return c.RefuseOr(refusal, err)
 	}
-	if refusal, err := c.checkDelivery("send", s.Agent, 1, messageSize(s.Labels, s.Payload)); err != nil || refusal != nil {
+	refusal, err = c.checkDelivery("send", s.Agent, 1, messageSize(s.Labels, s.Payload), create != nil)
+	if err == nil && refusal == nil && create != nil {
+		refusal, err = create(session.instance)
+	}
+	if err != nil || refusal != nil {
 		return c.RefuseOr(refusal, err)
 	}
 	c.Revise()
@@ -224,15 +235,17 @@ func (c Inboxes) CheckMove(agent hawser.AgentID, consume []uint64, emit []Emissi
 	for i := range emit {
 		e := &emit[i]
 		var count, size uint64
+		create := false
 		for _, other := range emit[:i+1] {
 			if other.Agent == e.Agent {
 				count, size = count+1, size+messageSize(other.Labels, other.Payload)
+				create = create || other.Create
 			}
 		}
 		if e.Agent == agent { // the save itself creates the agent if needed
 			refusal, err = c.checkOwn(agent, consume, count, size)
 		} else {
-			refusal, err = c.checkDelivery("emit", e.Agent, count, size)
+			refusal, err = c.checkDelivery("emit", e.Agent, count, size, create)
 		}
 		if err != nil || refusal != nil {
 			return refusal, err

@@ -68,6 +68,8 @@ import (
 //	M ns 0 name              counters and anomalies of an agent's metrics
 //	M ns 1 time name         agents with metrics, by the time of their last set
 //	M ns 2 name 0 slot       set of metrics
+//	Q                        index of due agents; see package queue
+//	R ns                     served prefixes of a namespace
 //	S                        alert counters
 //	S n|s ns 0 name 0 kind number
 //	                         open alert: new, or sent to the webhook
@@ -111,6 +113,8 @@ const (
 	PrefixTrash     = 'G'
 	PrefixMetric    = 'M'
 	PrefixPast      = 'P'
+	PrefixDueIndex  = 'Q'
+	PrefixServed    = 'R'
 	PrefixSignal    = 'S'
 	PrefixUsage     = 'U'
 	PrefixPurge     = 'V'

@@ -39,6 +39,11 @@ type Result struct {
 	Grant *Grant
 	// Claims lists the agents that a ClaimFree requested and that its lease now holds.
 	Claims []Claimed
+	// Due lists the grants of a Claim of package queue.
+	Due []DueClaim
+	// Scheduled lists the prefixes, with their namespaces, of the queues in which the command made
+	// an agent due, now or at a later time.
+	Scheduled []hawser.AgentID
 	// Released is set if an existing lease, hold or queue position ended. More is set if EndLease
 	// must be repeated.
 	Released, More bool
@@ -123,6 +128,18 @@ type Grant struct {
 type Claimed struct {
 	Agent hawser.AgentID
 	Grant
+}
+
+// DueClaim is a claim on an agent that was due.
+type DueClaim struct {
+	Claimed
+	Lease  hawser.LeaseID
+	Topic  string
+	Reason hawser.DueReason
+	// Failures counts the postponements and expired claims since the agent's last save.
+	Failures uint64
+	// Repeated is set if an earlier attempt made the grant.
+	Repeated bool
 }
 
 // RefuseOr returns err, which stops the replica, if it is not nil. Otherwise it rejects the command

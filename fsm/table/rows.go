@@ -212,6 +212,8 @@ type RowCache struct {
 	values pageCache
 	// events is the value that [Tx.LogEvents] is building.
 	events []byte
+	// touched is the buffer of [Tx.Touch].
+	touched []Touched
 	// loadFrom is the name at which [Tx.Preload] resumes, and loadedBytes is the amount that it has
 	// cached.
 	loadFrom    []byte

@@ -33,6 +33,8 @@ type State struct {
 	// Limits counts the changes to limits. Counts is the number of times that usage was recounted,
 	// or 0 while no namespace has a storage quota. Both are stored from [Level2] on.
 	Limits, Counts uint64
+	// Served counts the served prefixes. It is stored from [Level4] on.
+	Served uint64
 }
 
 // Fields implements [Record]. The format and level come first in every format, so that an old
@@ -48,9 +50,13 @@ func (s *State) Fields(f *Fields) {
 	f.String(&s.LeaderNode)
 	if s.Level >= Level2 {
 		f.Raw(s.Continues[:])
-		if f.More(s.Limits != 0) {
+		if f.More(s.Limits != 0 || s.Served != 0) {
 			f.Uint(&s.Limits, &s.Counts)
-			f.Check(s.Limits != 0)
+			if f.More(s.Served != 0) {
+				f.Uint(&s.Served)
+				f.Check(s.Served != 0)
+			}
+			f.Check(s.Limits != 0 || s.Served != 0)
 		}
 	}
 	f.Check(s.Level > 0)

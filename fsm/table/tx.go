@@ -56,6 +56,8 @@ type Tx struct {
 	events []hawser.Event
 	// Logged holds the revisions of the batch that have events.
 	Logged []Logged
+	// Scheduled collects [Result].Scheduled for the current command.
+	Scheduled []hawser.AgentID
 }
 
 type chainRef struct {
@@ -132,6 +134,7 @@ func (tx *Tx) Wipe() {
 	tx.DeleteRange([]byte{prefixMeta + 1}, []byte{0xff})
 	s := &tx.State
 	s.Agents, s.Segments, s.Retention, s.Staged, s.Importing, s.Trimmed, s.Events, s.Leases = 0, 0, 0, 0, false, 0, 0, 0
+	s.Served = 0
 	maps.DeleteFunc(tx.values, func(key string, _ []byte) bool { return key[0] != prefixMeta })
 	*tx = Tx{
 		State: tx.State, MaxLevel: tx.MaxLevel, ChecksDigest: tx.ChecksDigest, Source: wipedSource{tx.Source}, cache: NewRowCache(tx.cache.agents.bytes), batch: tx.batch, before: tx.before,

@@ -47,6 +47,15 @@ func (v *VoteTxn) Fields(f *table.Fields) {
 	}
 }
 
+// FieldLevel returns [table.Level4] if the state has a field of that level. Such a vote is always
+// rejected, but older nodes could not decode it.
+func (v *VoteTxn) FieldLevel() uint32 {
+	if v.State != nil && v.State.FieldLevel() >= table.Level4 {
+		return table.Level4
+	}
+	return 0
+}
+
 // Traits implements fsm.Treated.
 func (v *VoteTxn) Traits() table.Traits {
 	t := table.Traits{Write: "vote", Joins: &v.ID}

@@ -388,8 +388,10 @@ type SendRequest struct {
 	Generation uint64 `protobuf:"varint,6,opt,name=generation,proto3" json:"generation,omitempty"`
 	// The sender, if an agent of the same namespace sends the message between two saves, and the
 	// token of its claim. Ignored below feature level 2.
-	From          string `protobuf:"bytes,7,opt,name=from,proto3" json:"from,omitempty"`
-	Fence         uint64 `protobuf:"varint,8,opt,name=fence,proto3" json:"fence,omitempty"`
+	From  string `protobuf:"bytes,7,opt,name=from,proto3" json:"from,omitempty"`
+	Fence uint64 `protobuf:"varint,8,opt,name=fence,proto3" json:"fence,omitempty"`
+	// Creates a missing recipient with an empty first version. It needs feature level 4.
+	Create        bool `protobuf:"varint,9,opt,name=create,proto3" json:"create,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -478,6 +480,13 @@ func (x *SendRequest) GetFence() uint64 {
 		return x.Fence
 	}
 	return 0
+}
+
+func (x *SendRequest) GetCreate() bool {
+	if x != nil {
+		return x.Create
+	}
+	return false
 }
 
 type SendResponse struct {
@@ -961,7 +970,7 @@ const file_hawser_v1_message_proto_rawDesc = "" +
 	"\x13EndSessionsResponse\x12)\n" +
 	"\x06header\x18\x01 \x01(\v2\x11.hawser.v1.HeaderR\x06header\x12\x14\n" +
 	"\x05ended\x18\x02 \x01(\x04R\x05ended\x12\x12\n" +
-	"\x04more\x18\x03 \x01(\bR\x04more\"\xc6\x02\n" +
+	"\x04more\x18\x03 \x01(\bR\x04more\"\xde\x02\n" +
 	"\vSendRequest\x12&\n" +
 	"\x05agent\x18\x01 \x01(\v2\x10.hawser.v1.AgentR\x05agent\x12\x18\n" +
 	"\asession\x18\x02 \x01(\fR\asession\x12\x1a\n" +
@@ -972,7 +981,8 @@ const file_hawser_v1_message_proto_rawDesc = "" +
 	"generation\x18\x06 \x01(\x04R\n" +
 	"generation\x12\x12\n" +
 	"\x04from\x18\a \x01(\tR\x04from\x12\x14\n" +
-	"\x05fence\x18\b \x01(\x04R\x05fence\x1a9\n" +
+	"\x05fence\x18\b \x01(\x04R\x05fence\x12\x16\n" +
+	"\x06create\x18\t \x01(\bR\x06create\x1a9\n" +
 	"\vLabelsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\xa2\x01\n" +

@@ -395,7 +395,9 @@ type Emission struct {
 	Agent  *Agent            `protobuf:"bytes,1,opt,name=agent,proto3" json:"agent,omitempty"`
 	Labels map[string]string `protobuf:"bytes,2,rep,name=labels,proto3" json:"labels,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
 	// At most 64 KiB.
-	Payload       []byte `protobuf:"bytes,3,opt,name=payload,proto3" json:"payload,omitempty"`
+	Payload []byte `protobuf:"bytes,3,opt,name=payload,proto3" json:"payload,omitempty"`
+	// As in SendRequest.
+	Create        bool `protobuf:"varint,4,opt,name=create,proto3" json:"create,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -449,6 +451,13 @@ func (x *Emission) GetPayload() []byte {
 		return x.Payload
 	}
 	return nil
+}
+
+func (x *Emission) GetCreate() bool {
+	if x != nil {
+		return x.Create
+	}
+	return false
 }
 
 // StagedVote is a vote with a state.
@@ -3823,11 +3832,12 @@ const file_hawser_v1_state_proto_rawDesc = "" +
 	"\vLabelsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01B\x11\n" +
-	"\x0f_expect_versionJ\x04\b\x0f\x10\x10J\x04\b\x10\x10\x11J\x04\b\x14\x10\x1f\"\xc0\x01\n" +
+	"\x0f_expect_versionJ\x04\b\x0f\x10\x10J\x04\b\x10\x10\x11J\x04\b\x14\x10\x1f\"\xd8\x01\n" +
 	"\bEmission\x12&\n" +
 	"\x05agent\x18\x01 \x01(\v2\x10.hawser.v1.AgentR\x05agent\x127\n" +
 	"\x06labels\x18\x02 \x03(\v2\x1f.hawser.v1.Emission.LabelsEntryR\x06labels\x12\x18\n" +
-	"\apayload\x18\x03 \x01(\fR\apayload\x1a9\n" +
+	"\apayload\x18\x03 \x01(\fR\apayload\x12\x16\n" +
+	"\x06create\x18\x04 \x01(\bR\x06create\x1a9\n" +
 	"\vLabelsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"4\n" +

@@ -14,6 +14,7 @@ import (
 	"github.com/hawserdb/hawser/fsm"
 	"github.com/hawserdb/hawser/fsm/claim"
 	"github.com/hawserdb/hawser/fsm/history"
+	"github.com/hawserdb/hawser/fsm/queue"
 	"github.com/hawserdb/hawser/internal/async"
 )
 
@@ -257,6 +258,12 @@ func (m *Manager) appliedLocked(c fsm.Command, res *fsm.Result) {
 		m.table = newTable(t.term)
 	case *claim.OpenLease:
 		t.open(c.Lease, c.TTL, m.now())
+	case *queue.Claim:
+		for _, due := range res.Due {
+			if !due.Repeated {
+				t.open(due.Lease, c.TTL, m.now())
+			}
+		}
 	case *claim.EndLease:
 		t.end(c.Lease, res.More, m.now())
 	case *claim.Release:

@@ -1,0 +1,218 @@
+// Copyright 2026 The Hawser Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package dispatch
+
+import (
+	"context"
+	"errors"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/hawserdb/hawser"
+	"github.com/hawserdb/hawser/cluster/leader"
+	"github.com/hawserdb/hawser/fsm"
+	"github.com/hawserdb/hawser/fsm/history"
+	"github.com/hawserdb/hawser/fsm/queue"
+	"github.com/hawserdb/hawser/fsm/table"
+)
+
+// maxCalls is the max number of waiting calls per prefix.
+const maxCalls = 10_000
+
+// Dispatcher serves the calls of workers while its node leads. The zero value is ready to use. It is
+// safe for concurrent use.
+type Dispatcher struct {
+	mu   sync.Mutex
+	term *term // nil unless Run is running
+}
+
+// term is the Dispatcher's state during one term.
+type term struct {
+	leader.Term
+	ctx context.Context //nolint:containedctx // ends the groups, which calls start
+	// backfills signals that a backfill may be pending.
+	backfills chan struct{}
+	running   sync.WaitGroup
+	// groups is keyed by namespace and prefix. Dispatcher.mu guards it.
+	groups map[hawser.AgentID]*group
+}
+
+// Request is a call of a worker.
+type Request struct {
+	// Claim needs at least one lease, and may have any number of topics.
+	Claim queue.Claim
+	// Serve, if not nil, is applied first.
+	Serve *queue.Serve
+	// Wait is the max time to wait for a due agent.
+	Wait time.Duration
+	// Submit authorizes and proposes a command for the caller. It returns the result's Err as an
+	// error.
+	Submit func(context.Context, fsm.Command) (fsm.Result, error)
+}
+
+// Grants is the result of a [Request].
+type Grants struct {
+	Claims []table.DueClaim
+	// Proposed is a local time before the TTLs of the new leases began. Time is the cluster time of
+	// the grants.
+	Proposed, Time time.Time
+}
+
+var errNotLeading error = &hawser.Error{Code: hawser.CodeUnavailable, Op: "queues", Msg: "the leader is changing; retry"}
+
+// Run is the [leader.Job] that serves calls and runs backfills.
+func (d *Dispatcher) Run(ctx context.Context, of leader.Term) {
+	t := &term{Term: of, ctx: ctx, backfills: make(chan struct{}, 1), groups: map[hawser.AgentID]*group{}}
+	d.setTerm(t)
+	t.runBackfills(ctx)
+	d.setTerm(nil)
+	t.running.Wait()
+}
+
+func (d *Dispatcher) setTerm(t *term) {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	d.term = t
+}
+
+func (d *Dispatcher) currentTerm() (*term, error) {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	if d.term == nil {
+		return nil, errNotLeading
+	}
+	return d.term, nil
+}
+
+// Claim claims due agents for r. It returns no claims if none is due within r.Wait. The error matches
+// hawser.ErrUnavailable if the node does not lead, or stops leading.
+func (d *Dispatcher) Claim(ctx context.Context, r Request) (Grants, error) {
+	c := &call{Request: r, ctx: ctx, deadline: time.Now().Add(r.Wait), done: make(chan outcome)}
+	t, err := d.currentTerm()
+	if err == nil && r.Serve != nil {
+		err = t.serve(ctx, r)
+	}
+	if err != nil {
+		return Grants{}, err
+	}
+	g, err := d.enqueue(t, c)
+	if err != nil {
+		return Grants{}, err
+	}
+	select {
+	case o := <-c.done:
+		return o.Grants, o.err
+	case <-ctx.Done():
+		signal(g.wake)
+		return Grants{}, context.Cause(ctx)
+	case <-t.ctx.Done():
+		return Grants{}, errNotLeading
+	}
+}
+
+// serve registers a served prefix if necessary. It also runs the first step of the backfill, so that
+// even a call that does not wait finds the agents of a small prefix.
+func (t *term) serve(ctx context.Context, r Request) error {
+	v, err := t.View()
+	if err != nil {
+		return err
+	}
+	isDone, err := r.Serve.IsDone(v.Tx())
+	if err = errors.Join(err, v.Close()); err != nil || isDone {
+		return err
+	}
+	if _, err := r.Submit(ctx, r.Serve); err != nil {
+		return err
+	}
+	return t.backfill(ctx, r.Serve.Prefix)
+}
+
+// enqueue adds a call to its group, and starts the group if necessary.
+func (d *Dispatcher) enqueue(t *term, c *call) (*group, error) {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	if d.term != t {
+		return nil, errNotLeading
+	}
+	prefix := c.Claim.Prefix
+	g := t.groups[prefix]
+	if g == nil {
+		g = &group{term: t, mu: &d.mu, prefix: prefix, wake: make(chan struct{}, 1)}
+		t.groups[prefix] = g
+		t.running.Go(func() { g.run(t.ctx) })
+	}
+	if len(g.calls) >= maxCalls {
+		return nil, hawser.Errorf(hawser.CodeOverloaded, "claim due", prefix.String(), "%d calls are waiting for this prefix, which is the limit", maxCalls)
+	}
+	for _, earlier := range g.calls {
+		if earlier.Claim.Leases[0] == c.Claim.Leases[0] && earlier.Claim.Owner == c.Claim.Owner {
+			earlier.isReplaced.Store(true)
+		}
+	}
+	g.calls = append(g.calls, c)
+	signal(g.wake)
+	return g, nil
+}
+
+// OnApplied wakes the groups and the backfills that the entries concern.
+func (d *Dispatcher) OnApplied(applied []fsm.Applied) {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	if d.term == nil {
+		return
+	}
+	for i := range applied {
+		for k, c := range applied[i].Commands {
+			switch c.(type) {
+			case *fsm.RaiseLevel, *history.ImportEnd, *queue.Serve, *queue.Unserve:
+				signal(d.term.backfills)
+			}
+			for _, prefix := range applied[i].Results[k].Scheduled {
+				if g := d.term.groups[prefix]; g != nil {
+					signal(g.wake)
+				}
+			}
+		}
+	}
+}
+
+// Queues is like [queue.Index.Stats] for the latest state, and also counts the waiting calls. The
+// error matches hawser.ErrUnavailable if the node does not lead.
+func (d *Dispatcher) Queues(namespace, prefix string) ([]hawser.Queue, error) {
+	t, err := d.currentTerm()
+	if err != nil {
+		return nil, err
+	}
+	v, err := t.View()
+	if err != nil {
+		return nil, err
+	}
+	queues, err := queue.Index{Tx: v.Tx()}.Stats(namespace, prefix, t.Now())
+	if err = errors.Join(err, v.Close()); err != nil {
+		return nil, err
+	}
+	var calls []*call
+	d.mu.Lock()
+	for of, g := range t.groups {
+		if (namespace == "" || of.Namespace == namespace) && queue.IsUnder(of.Name, prefix) {
+			calls = append(calls, g.calls...)
+		}
+	}
+	d.mu.Unlock()
+	for _, c := range slices.DeleteFunc(calls, (*call).isAbandoned) {
+		for _, topic := range c.Claim.Topics {
+			queue.Edit(&queues, c.queueOf(topic), func(q *hawser.Queue) { q.WaitingWorkers++ })
+		}
+	}
+	return queues, nil
+}
+
+// signal sends on a channel with a buffer of one, unless a signal is pending.
+func signal(c chan<- struct{}) {
+	select {
+	case c <- struct{}{}:
+	default:
+	}
+}

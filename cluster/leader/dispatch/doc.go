@@ -1,0 +1,25 @@
+// Copyright 2026 The Hawser Authors
+// SPDX-License-Identifier: Apache-2.0
+
+// Package dispatch gives due agents to waiting workers. Package fsm/queue holds the index of due
+// agents, and chooses among them.
+//
+// # Waiting calls
+//
+// The calls for one prefix form a group, which one goroutine serves in rounds. A round begins when a
+// call arrives or ends, when a command puts an agent on a timeline of the prefix, or when the next
+// wake time comes. Nothing polls, so sleeping agents cost nothing.
+//
+// A round applies the command of each call, in order of arrival, to a scratch copy of the state. It
+// proposes only the commands that claim an agent there, so the other calls cause no log entry and
+// keep their places. The state machine decides again when it applies a command. A wrong prediction
+// therefore costs a log entry, and cannot exceed a limit.
+//
+// If a caller has gone by the time its command is applied, the round releases the new claims before
+// the next round begins. A retry of the call thus never receives a claim that is about to be released.
+//
+// # Goroutines
+//
+// Package leader runs [Dispatcher.Run], which also runs the backfills of the index. A group's
+// goroutine ends with its last call, and starts one goroutine per proposal. Run waits for all of them.
+package dispatch

@@ -1,0 +1,240 @@
+// Copyright 2026 The Hawser Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package dispatch
+
+import (
+	"context"
+	"errors"
+	"slices"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/hawserdb/hawser"
+	"github.com/hawserdb/hawser/fsm"
+	"github.com/hawserdb/hawser/fsm/claim"
+	"github.com/hawserdb/hawser/fsm/queue"
+	"github.com/hawserdb/hawser/fsm/table"
+)
+
+const (
+	// horizon is the time for which a round searches ahead for the next wake time, and the max
+	// time between rounds.
+	horizon = time.Minute
+	// submitTimeout is the timeout of a proposal.
+	submitTimeout = 5 * time.Second
+	// minPause is the min time between two rounds that no event separates.
+	minPause = time.Millisecond
+)
+
+// call is a waiting [Request].
+type call struct {
+	Request
+	ctx      context.Context //nolint:containedctx // the group serves the call in its own goroutine
+	deadline time.Time
+	// done is unbuffered, so that the group knows whether the caller has received its claims.
+	done chan outcome
+	// isReplaced is set if a retry of the call has arrived.
+	isReplaced atomic.Bool
+	// isChecked is set once a round has searched for the grants of earlier attempts. isFinished is
+	// set once the call has its outcome. Only the group uses these fields.
+	isChecked, isFinished bool
+}
+
+type outcome struct {
+	Grants
+	err error
+}
+
+func (c *call) queueOf(t queue.Topic) queue.ID {
+	return queue.ID{Namespace: c.Claim.Prefix.Namespace, Prefix: c.Claim.Prefix.Name, Topic: t.Name}
+}
+
+func (c *call) isAbandoned() bool { return c.ctx.Err() != nil || c.isReplaced.Load() }
+
+// finish ends a call, and reports whether its caller has received the outcome.
+func (c *call) finish(ctx context.Context, o outcome) bool {
+	if c.isFinished = true; c.ctx.Err() != nil {
+		return false
+	}
+	select {
+	case c.done <- o:
+		return true
+	case <-c.ctx.Done():
+	case <-ctx.Done():
+	}
+	return false
+}
+
+// group holds the waiting calls of one prefix.
+type group struct {
+	term   *term
+	prefix hawser.AgentID
+	wake   chan struct{}
+	// mu is the Dispatcher's mutex. It guards calls, which is in order of arrival.
+	mu    *sync.Mutex
+	calls []*call
+}
+
+// run serves the group until it has no calls, or ctx ends.
+func (g *group) run(ctx context.Context) {
+	timer := time.NewTimer(horizon)
+	defer timer.Stop()
+	for {
+		select {
+		case <-g.wake:
+		case <-timer.C:
+		case <-ctx.Done():
+			return
+		}
+		pause := g.round(ctx)
+		if g.removeFinished() {
+			return
+		}
+		timer.Reset(max(pause, minPause))
+	}
+}
+
+// removeFinished removes the finished calls, and reports whether the group has ended.
+func (g *group) removeFinished() (isEmpty bool) {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	if g.calls = slices.DeleteFunc(g.calls, func(c *call) bool { return c.isFinished }); len(g.calls) > 0 {
+		return false
+	}
+	delete(g.term.groups, g.prefix)
+	return true
+}
+
+// round serves the calls once, and returns the time until the next round.
+func (g *group) round(ctx context.Context) (pause time.Duration) {
+	g.mu.Lock()
+	calls := slices.Clone(g.calls)
+	g.mu.Unlock()
+	p, err := g.plan(calls)
+	var proposing sync.WaitGroup
+	for _, c := range calls {
+		switch command := p.commands[c]; {
+		case err != nil:
+			c.finish(ctx, outcome{err: err})
+		case command != nil:
+			proposing.Go(func() { g.propose(ctx, c, command) })
+		case c.isAbandoned() || !time.Now().Before(c.deadline):
+			c.finish(ctx, outcome{Grants: Grants{Proposed: time.Now(), Time: table.Unix(p.now)}})
+		default:
+			p.pause = min(p.pause, time.Until(c.deadline))
+		}
+	}
+	if proposing.Wait(); len(p.commands) > 0 {
+		return 0 // the state machine may have decided differently than the plan
+	}
+	return p.pause
+}
+
+// plan predicts which calls can claim agents.
+type plan struct {
+	// scratch holds the state after the commands that are planned so far.
+	scratch queue.Index
+	now     int64
+	// next caches the time at which each topic has a due agent.
+	next     map[string]int64
+	commands map[*call]*queue.Claim
+	// pause is the time until the next wake time that a call waits for.
+	pause time.Duration
+}
+
+func (g *group) plan(calls []*call) (*plan, error) {
+	p := &plan{next: map[string]int64{}, commands: map[*call]*queue.Claim{}, pause: horizon}
+	v, err := g.term.View()
+	if err != nil {
+		return p, err
+	}
+	p.scratch.Tx, p.now = v.Tx(), max(v.State.Time, g.term.Now().UnixNano())
+	p.scratch.State.Time = p.now
+	for _, c := range calls {
+		if err == nil && !c.isAbandoned() {
+			err = p.add(c)
+		}
+	}
+	return p, errors.Join(err, v.Close())
+}
+
+// add plans the command of a call, unless that command would change and return nothing.
+func (p *plan) add(c *call) error {
+	topics, err := p.dueTopics(c)
+	if err != nil || len(topics) == 0 && c.isChecked {
+		return err
+	}
+	c.isChecked = true
+	command := c.Claim
+	command.Topics = topics
+	res, err := command.Apply(p.scratch.Tx)
+	if len(res.Due) > 0 || res.More || res.Err != nil {
+		p.commands[c] = &command
+		clear(p.next)
+	}
+	return err
+}
+
+// dueTopics returns the call's preferred topics that have a due agent, as many as fit in a command.
+func (p *plan) dueTopics(c *call) (topics []queue.Topic, err error) {
+	var due []queue.Candidate
+	for _, t := range c.Claim.Topics {
+		at, isKnown := p.next[t.Name]
+		if !isKnown {
+			if at, err = p.scratch.Next(c.queueOf(t), p.now+int64(horizon)); err != nil {
+				return nil, err
+			}
+			p.next[t.Name] = at
+		}
+		if at <= p.now {
+			due = append(due, queue.Candidate{Topic: t, Time: at})
+			continue
+		}
+		wait := time.Duration(at - p.now)
+		if wait > 100*time.Millisecond {
+			wait -= wait / 10 // the cluster's clock may run up to 10 % fast
+		}
+		p.pause = min(p.pause, wait)
+	}
+	slices.SortStableFunc(due, queue.Candidate.Compare)
+	for _, d := range due[:min(len(due), queue.MaxClaims)] {
+		topics = append(topics, d.Topic)
+	}
+	return topics, nil
+}
+
+// propose proposes the command of a call. The call keeps waiting if the command claims nothing.
+func (g *group) propose(ctx context.Context, c *call, command *queue.Claim) {
+	// The proposal outlives the caller, because claims that cannot be delivered must be released.
+	submitting, cancel := context.WithTimeout(context.WithoutCancel(c.ctx), submitTimeout)
+	defer cancel()
+	defer context.AfterFunc(ctx, cancel)()
+	proposed := time.Now()
+	res, err := c.Submit(submitting, command) //nolint:contextcheck // the caller's context authorizes the command
+	if err == nil && len(res.Due) == 0 {
+		c.isChecked = false
+		return
+	}
+	if c.finish(ctx, outcome{Grants{Claims: res.Due, Proposed: proposed, Time: res.Time}, err}) {
+		return
+	}
+	var releasing sync.WaitGroup
+	for _, due := range res.Due {
+		if !due.Repeated { // the caller of an earlier attempt may have received the claim
+			releasing.Go(func() { g.release(ctx, due) })
+		}
+	}
+	releasing.Wait()
+}
+
+// release ends a claim that no caller has received, and leaves the agent due.
+func (g *group) release(ctx context.Context, due table.DueClaim) {
+	for _, c := range []fsm.Command{&queue.Postpone{Agent: due.Agent, Fence: due.Token}, &claim.EndLease{Lease: due.Lease}} {
+		if _, err := g.term.Submit(ctx, c); err != nil {
+			g.term.Logger.DebugContext(ctx, "failed to release an undelivered claim; its lease will expire", "agent", due.Agent.String(), "error", err)
+			return
+		}
+	}
+}

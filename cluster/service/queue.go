@@ -1,0 +1,102 @@
+// Copyright 2026 The Hawser Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package service
+
+import (
+	"context"
+	"slices"
+	"strings"
+
+	"google.golang.org/protobuf/proto"
+
+	"github.com/hawserdb/hawser"
+	hawserv1 "github.com/hawserdb/hawser/api/hawser/v1"
+	"github.com/hawserdb/hawser/fsm"
+	"github.com/hawserdb/hawser/fsm/queue"
+	"github.com/hawserdb/hawser/internal/rpc/wire"
+)
+
+// maxQueuesBytes limits the queues in a response, which must fit in a message between nodes.
+const maxQueuesBytes = 900 << 10
+
+// Postpone implements hawserv1.QueuesServer.
+func (s *Service) Postpone(ctx context.Context, r *hawserv1.PostponeRequest) (*hawserv1.PostponeResponse, error) {
+	agent, err := wire.AgentFromProto(r.GetAgent())
+	if err != nil {
+		return nil, err
+	}
+	c := &queue.Postpone{Agent: agent, Fence: r.GetFence(), Delay: r.GetDelay().AsDuration()}
+	switch {
+	case c.Fence == 0:
+		return nil, invalid("postpone", agent, "the fence is missing; only the owner of an agent can postpone it")
+	case c.Delay < 0 || c.Delay > queue.MaxDelay:
+		return nil, invalid("postpone", agent, "the delay is %s, but must be between 0 and 366 days", c.Delay)
+	}
+	return execute(ctx, s, r, "postpone", agent.String(), c, func(h *hawserv1.Header, _ fsm.Result) *hawserv1.PostponeResponse {
+		return &hawserv1.PostponeResponse{Header: h}
+	})
+}
+
+// Unserve implements hawserv1.QueuesServer.
+func (s *Service) Unserve(ctx context.Context, r *hawserv1.UnserveRequest) (*hawserv1.UnserveResponse, error) {
+	prefix, err := queuePrefixOf("unserve", r.GetNamespace(), r.GetPrefix())
+	if err != nil {
+		return nil, err
+	}
+	return execute(ctx, s, r, "unserve", prefix.String(), &queue.Unserve{Prefix: prefix}, func(h *hawserv1.Header, _ fsm.Result) *hawserv1.UnserveResponse {
+		return &hawserv1.UnserveResponse{Header: h}
+	})
+}
+
+// queuePrefixOf validates the prefix of a queue, and returns it without a trailing slash.
+func queuePrefixOf(op, namespace, prefix string) (hawser.AgentID, error) {
+	namespace, prefix, err := scopeOf(namespace, prefix)
+	if err == nil && prefix == "" {
+		err = &hawser.Error{Code: hawser.CodeInvalid, Op: op, Msg: "the prefix is missing; pass the leading segments of the agents' names, such as \"chat\""}
+	}
+	return hawser.AgentID{Namespace: namespace, Name: strings.TrimSuffix(prefix, "/")}, err
+}
+
+// ListQueues implements hawserv1.QueuesServer. It runs on the leader, which knows the waiting calls.
+func (s *Service) ListQueues(ctx context.Context, r *hawserv1.ListQueuesRequest) (*hawserv1.ListQueuesResponse, error) {
+	namespace, prefix, err := scopeOf(r.GetNamespace(), r.GetPrefix())
+	if err != nil {
+		return nil, err
+	}
+	b, err := s.open()
+	if err != nil {
+		return nil, err
+	}
+	return route(ctx, b, leaderCall[*hawserv1.ListQueuesResponse]{
+		request: r, unknown: notExecutedError,
+		local: func(ctx context.Context, _ uint32) (*hawserv1.ListQueuesResponse, error) {
+			if err := b.Reads.Wait(ctx); err != nil {
+				return nil, err
+			}
+			return b.listQueues(namespace, b.Access.Parts(ctx, namespace, prefix))
+		},
+	})
+}
+
+// listQueues lists the queues under the given prefixes, which do not overlap.
+func (b *Backend) listQueues(namespace string, prefixes []string) (*hawserv1.ListQueuesResponse, error) {
+	var all []hawser.Queue
+	for _, prefix := range prefixes {
+		queues, err := b.Dispatcher.Queues(namespace, strings.TrimSuffix(prefix, "/"))
+		if err != nil {
+			return nil, err
+		}
+		all = append(all, queues...)
+	}
+	slices.SortStableFunc(all, func(a, b hawser.Queue) int { return strings.Compare(a.Prefix, b.Prefix) })
+	resp, size := &hawserv1.ListQueuesResponse{Header: b.nodeHeader()}, 0
+	for _, q := range all[:min(len(all), queue.MaxListed)] {
+		m := wire.QueueToProto(q)
+		if size += proto.Size(m); size > maxQueuesBytes {
+			break
+		}
+		resp.Queues = append(resp.Queues, m)
+	}
+	return resp, nil
+}

@@ -1,0 +1,308 @@
+// Copyright 2026 The Hawser Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package queue
+
+import (
+	"cmp"
+	"math"
+	"slices"
+	"time"
+
+	"github.com/hawserdb/hawser"
+	"github.com/hawserdb/hawser/fsm/claim"
+	"github.com/hawserdb/hawser/fsm/table"
+)
+
+// These limits are part of [table.Level4] and must not change.
+const (
+	// MaxClaims is the max number of leases, and of topics, in one [Claim].
+	MaxClaims = 64
+	// recheckDelay is the time by which a Claim moves back a limited agent that is not in a lane.
+	recheckDelay = int64(time.Second)
+)
+
+// Claim claims due agents. It opens one of its leases for each agent. A lease that already holds an
+// agent of the prefix yields the same grant again. Result.Due lists the grants. Result.More is set if
+// the command moved back limited agents, in which case more agents may be due.
+type Claim struct {
+	// Prefix holds the namespace and the prefix of the queues.
+	Prefix hawser.AgentID
+	Topics []Topic
+	Leases []hawser.LeaseID
+	// Instance, Owner and TTL are as in [claim.OpenLease].
+	Instance, Owner string
+	TTL             time.Duration
+}
+
+// Topic selects a queue for a [Claim].
+type Topic struct {
+	Name string
+	// Max is the max number of agents to claim from the queue. 0 sets no limit.
+	Max      uint32
+	Priority int32
+	// Running is the number of the queue's agents that the caller already runs.
+	Running uint32
+}
+
+// Fields implements [table.Record].
+func (c *Claim) Fields(f *table.Fields) {
+	f.Agent(&c.Prefix)
+	for i := range table.Items(f, 7, &c.Topics) {
+		t := &c.Topics[i]
+		f.String(&t.Name)
+		f.Uint32(&t.Max, &t.Running)
+		priority := uint32(t.Priority)
+		if f.Fixed32(&priority); f.Decoding() {
+			t.Priority = int32(priority)
+		}
+	}
+	f.Leases(&c.Leases)
+	f.String(&c.Instance, &c.Owner)
+	f.Int63((*int64)(&c.TTL))
+}
+
+// Candidate is a topic, with the time at which its first agent is due.
+type Candidate struct {
+	Topic
+	Time int64
+}
+
+// Compare returns a negative number if a claim prefers c to other. Claims prefer the highest
+// priority, then the fewest running agents, and then the earliest time.
+func (c Candidate) Compare(other Candidate) int {
+	return cmp.Or(cmp.Compare(other.Priority, c.Priority), cmp.Compare(c.Running, other.Running), cmp.Compare(c.Time, other.Time))
+}
+
+// Next returns the earliest time at which an agent of a queue is due, in Unix nanoseconds. If no
+// agent is due by the time until, the result is [math.MaxInt64].
+func (x Index) Next(of ID, until int64) (int64, error) {
+	s, err := x.head(of, until)
+	return s.time, err
+}
+
+// head returns the first agent on a queue's timeline that is due by the time until.
+func (x Index) head(of ID, until int64) (slot, error) {
+	q, err := x.queue(of)
+	if err != nil {
+		return slot{time: never}, err
+	}
+	return x.first(of.key(familyTimeline), q.front, until)
+}
+
+// Apply implements fsm.Command.
+func (c *Claim) Apply(tx *table.Tx) (table.Result, error) {
+	if !isPrefix(c.Prefix) || len(c.Leases) > MaxClaims || len(c.Topics) > MaxClaims ||
+		slices.ContainsFunc(c.Topics, func(t Topic) bool { return !IsTopic(t.Name) }) {
+		return tx.Refuse(table.Invalid("claim due", "invalid prefix or topic, or too many leases or topics"))
+	}
+	s := selection{Index: Index{tx}, command: c}
+	for _, t := range c.Topics {
+		s.sources = append(s.sources, source{Candidate: Candidate{Topic: t}, isStale: true})
+	}
+	refusal, err := s.grantAll()
+	if err != nil || refusal != nil && len(s.grants) == 0 {
+		return tx.RefuseOr(refusal, err)
+	}
+	for i := range s.sources {
+		if s.sources[i].granted > 0 && err == nil {
+			err = s.advanceFronts(s.queueOf(&s.sources[i]))
+		}
+	}
+	res := tx.Result()
+	res.Due, res.More = s.grants, s.movedBack > 0
+	return res, err
+}
+
+// selection is the state of one [Claim].
+type selection struct {
+	Index
+	command   *Claim
+	sources   []source
+	grants    []table.DueClaim
+	movedBack int
+}
+
+// source is a queue from which a [Claim] takes agents.
+type source struct {
+	Candidate
+	// name is the first agent. If isStale is set, name and Time must be read again.
+	name    string
+	isStale bool
+	granted uint32
+}
+
+func (s *selection) queueOf(from *source) ID {
+	return ID{s.command.Prefix.Namespace, s.command.Prefix.Name, from.Name}
+}
+
+// grantAll grants an agent to each lease, until no agent is due or a lease cannot be opened.
+func (s *selection) grantAll() (refusal, err error) {
+	claims := claim.Claims{Tx: s.Tx}
+	for _, lease := range s.command.Leases {
+		info, exists, err := claims.Lease(lease)
+		if err != nil {
+			return nil, err
+		}
+		if exists {
+			if err := s.repeat(info); err != nil {
+				return nil, err
+			}
+			continue
+		}
+		id, err := s.choose()
+		if err != nil || id.IsZero() {
+			return nil, err
+		}
+		c := s.command
+		res, err := (&claim.OpenLease{Lease: lease, Instance: c.Instance, TTL: c.TTL, Owner: c.Owner}).Apply(s.Tx)
+		if err != nil || res.Err != nil {
+			return res.Err, err
+		}
+		if err := s.grant(id, lease, false); err != nil {
+			return nil, err
+		}
+	}
+	return nil, nil
+}
+
+// repeat adds the grant that an earlier attempt made to a lease, if that grant is still valid.
+func (s *selection) repeat(lease claim.LeaseInfo) error {
+	if lease.Ended || lease.Owner != s.command.Owner || lease.Held != 1 {
+		return nil
+	}
+	held, _, err := claim.Claims{Tx: s.Tx}.ClaimsOf(lease.ID, s.command.Prefix.Namespace, s.command.Prefix.Name, 0, 1)
+	if err != nil || len(held) == 0 || held[0].Head == nil {
+		return err
+	}
+	return s.grant(held[0].Agent, lease.ID, true)
+}
+
+// grant claims an agent under a lease, unless the lease already holds it, and records the grant.
+func (s *selection) grant(id hawser.AgentID, lease hawser.LeaseID, isRepeated bool) error {
+	res, err := (&claim.ClaimFree{Lease: lease, Namespace: id.Namespace, Names: []string{id.Name}}).Apply(s.Tx)
+	if err != nil || len(res.Claims) != 1 {
+		return table.DamagedOr(err, "index entry", id, 0)
+	}
+	if err := s.Refresh(); err != nil {
+		return err
+	}
+	e, err := s.entry(id)
+	s.grants = append(s.grants, table.DueClaim{
+		Claimed: res.Claims[0], Lease: lease, Topic: e.topic, Reason: e.reason, Failures: e.failures, Repeated: isRepeated,
+	})
+	for i := range s.sources {
+		from := &s.sources[i]
+		if from.Name == e.topic {
+			from.granted, from.Running = from.granted+1, min(from.Running, math.MaxUint32-1)+1
+		}
+		from.isStale = from.isStale || from.Name == e.topic || e.limit != "" // all topics share a limit
+	}
+	return err
+}
+
+// choose returns the next agent to claim, or the zero ID if no agent is due.
+func (s *selection) choose() (hawser.AgentID, error) {
+	for s.movedBack < MaxClaims {
+		best, err := s.bestSource()
+		if err != nil || best == nil {
+			return hawser.AgentID{}, err
+		}
+		id := hawser.AgentID{Namespace: s.command.Prefix.Namespace, Name: best.name}
+		if isLimited, err := s.isLimited(id); err != nil || !isLimited {
+			return id, err
+		}
+		best.isStale, s.movedBack = true, s.movedBack+1
+		if _, err := s.refresh(id, func(a *attempts) { a.notBefore = s.State.Time + recheckDelay }); err != nil {
+			return hawser.AgentID{}, err
+		}
+	}
+	return hawser.AgentID{}, nil
+}
+
+// bestSource returns the preferred queue that has a due agent, or nil.
+func (s *selection) bestSource() (best *source, err error) {
+	for i := range s.sources {
+		from := &s.sources[i]
+		if from.Max != 0 && from.granted >= from.Max {
+			continue
+		}
+		if from.isStale {
+			first, err := s.head(s.queueOf(from), s.State.Time)
+			if err != nil {
+				return nil, err
+			}
+			from.Time, from.name, from.isStale = first.time, first.name, false
+		}
+		if from.Time != never && (best == nil || from.Compare(best.Candidate) < 0) {
+			best = from
+		}
+	}
+	return best, nil
+}
+
+// isLimited reports whether a limit forbids the claim of an agent on a timeline. That is possible
+// only for an agent that found no free lane.
+func (x Index) isLimited(id hawser.AgentID) (bool, error) {
+	e, err := x.entry(id)
+	if err != nil || e.isLaned || e.bounds == (bounds{}) {
+		return false, err
+	}
+	l, err := x.limit(id.Namespace, &e)
+	return l.allows(e.bounds) > x.State.Time, err
+}
+
+// advanceFronts moves the lower bounds of a queue past the agents that have left it.
+func (x Index) advanceFronts(of ID) error {
+	q, err := x.queue(of)
+	if err != nil {
+		return err
+	}
+	advance := func(family byte, front *int64) error {
+		s, err := x.first(of.key(family), *front, x.State.Time)
+		*front = max(*front, min(s.time, x.State.Time+1))
+		return err
+	}
+	if err := cmp.Or(advance(familyTimeline, &q.front), advance(familyTimer, &q.timerFront)); err != nil {
+		return err
+	}
+	x.putQueue(of, q)
+	return nil
+}
+
+// Postpone makes a claimed agent due after a delay, and not earlier. The agent's next version ends the
+// postponement. The command does nothing for an agent in no queue, and does not change the revision.
+type Postpone struct {
+	Agent hawser.AgentID
+	Fence uint64
+	// Delay 0 does not count as a failure.
+	Delay time.Duration
+}
+
+// Fields implements [table.Record].
+func (p *Postpone) Fields(f *table.Fields) {
+	f.Agent(&p.Agent)
+	f.Uint(&p.Fence)
+	f.Int63((*int64)(&p.Delay))
+}
+
+// Apply implements fsm.Command.
+func (p *Postpone) Apply(tx *table.Tx) (table.Result, error) {
+	if !table.ValidAgent(p.Agent) || p.Fence == 0 || p.Delay > MaxDelay {
+		return tx.Refuse(table.Invalid("postpone", "invalid agent name, fence or delay"))
+	}
+	agent, err := tx.Agent(p.Agent)
+	if err != nil {
+		return table.Result{}, err
+	}
+	if _, refusal, err := (claim.Claims{Tx: tx}).Authorise("postpone", agent, claim.Authority{Fence: p.Fence}); err != nil || refusal != nil {
+		return tx.RefuseOr(refusal, err)
+	}
+	_, err = Index{tx}.refresh(p.Agent, func(a *attempts) {
+		if !a.isPostponed && p.Delay > 0 { // a retry counts once
+			a.failures++
+		}
+		a.isPostponed, a.notBefore = true, max(tx.State.Time+int64(p.Delay), 1)
+	})
+	return tx.Result(), err
+}

@@ -1,0 +1,46 @@
+// Copyright 2026 The Hawser Authors
+// SPDX-License-Identifier: Apache-2.0
+
+// Package queue maintains the index of due agents, from feature level 4 on.
+//
+// # The index is derived
+//
+// An agent's entry is a function of its newest labels, its inbox, its claim and the served prefixes.
+// Every change to one of the first three calls [table.Tx.Touch], and the machine calls
+// [Index.Refresh] after each command. No other command knows about the index, and archives do not
+// contain it. An entry also remembers whether the last claim expired or was postponed.
+//
+// An agent has an entry only while it is claimed or has a time at which it is due. The flag
+// [table.AgentRecord].Indexed marks those agents, so other agents cost no read.
+//
+// A backfill indexes agents that no command has touched: all agents after an upgrade or an import,
+// and the agents under a prefix after [Serve] or [Unserve]. The state records the pending backfills.
+// The leader finds the outdated entries in a view ([Index.NextBackfill]) and proposes [Backfill].
+//
+// # Limits
+//
+// Each queue has a timeline of agents, ordered by due time. Agents with a limit wait in a lane
+// instead, one lane per limit key and topic. Only the head of a lane is on the timeline, and only
+// while its key is below its concurrency. A rate moves the head to a later time. A full key
+// therefore costs the other keys nothing.
+//
+// A key has at most 64 lanes, which bounds the work of a refresh. Agents of further topics are on
+// the timeline themselves, and [Claim] moves them back by a second if their key is full.
+//
+// # Keys
+//
+// All keys begin with [table.PrefixDueIndex]. "queue" is "ns 0 prefix 0 topic 0", and "limit" is
+// "ns 0 prefix 0 key 0".
+//
+//	a ns 0 name                 entry of an agent
+//	b ns 0 prefix               pending backfill; ns is empty for the whole cluster
+//	k limit                     claimed agents, rate and lanes of a limit key
+//	l limit topic 0 time name   agent in a lane
+//	m                           counters
+//	q queue                     counts of a queue
+//	t queue time name           agent on the timeline
+//	x time limit                unused limit key, by the time at which its rate stops mattering
+//	z queue time name           agent whose time was in the future when it was indexed
+//
+// The served prefixes of a namespace are one cached row under [table.PrefixServed].
+package queue

@@ -1,0 +1,291 @@
+// Copyright 2026 The Hawser Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package queue
+
+import (
+	"slices"
+
+	"github.com/hawserdb/hawser"
+	"github.com/hawserdb/hawser/fsm/claim"
+	"github.com/hawserdb/hawser/fsm/inbox"
+	"github.com/hawserdb/hawser/fsm/table"
+)
+
+// Index provides access to the index of due agents, in a batch with its pending changes or in a
+// view.
+type Index struct{ *table.Tx }
+
+// entry is the stored record of an agent in the index. The zero value means no entry.
+type entry struct {
+	placement
+	reason hawser.DueReason
+	// isTimer is set if the agent is in its queue's list of timers, and isLaned if it is in a lane.
+	isTimer, isLaned bool
+	attempts
+}
+
+// placement holds the fields of an entry that decide which lists and counts contain the agent.
+type placement struct {
+	prefix, topic, limit string
+	bounds
+	isRunning bool
+	// time is the time from which an unclaimed agent is due.
+	time int64
+}
+
+// attempts holds the fields of an entry that cannot be derived from the agent.
+type attempts struct {
+	// epoch is the number of the agent's latest claim.
+	epoch uint64
+	// expired is the time at which that claim expired, or 0. isPostponed is set if its owner
+	// postponed the agent. Either makes the agent due until it is claimed again.
+	expired     int64
+	isPostponed bool
+	// notBefore is the end of the latest postponement. failures counts postponements and expiries.
+	// Both apply while the agent's newest version has the number version.
+	notBefore         int64
+	failures, version uint64
+}
+
+// Fields implements [table.Record].
+func (e *entry) Fields(f *table.Fields) {
+	f.Format()
+	f.String(&e.prefix, &e.topic, &e.limit)
+	e.bounds.Fields(f)
+	f.Bool(&e.isRunning, &e.isTimer, &e.isLaned, &e.isPostponed)
+	f.Byte((*byte)(&e.reason))
+	f.Int63(&e.time, &e.expired, &e.notBefore)
+	f.Uint(&e.epoch, &e.failures, &e.version)
+	f.Check(e.exists())
+}
+
+func (e *entry) exists() bool { return e.prefix != "" }
+
+func entryKey(id hawser.AgentID) []byte {
+	return append(keyOf(familyEntry, id.Namespace), id.Name...)
+}
+
+func (x Index) entry(id hawser.AgentID) (entry, error) {
+	var e entry
+	_, err := x.load(entryKey(id), &e)
+	return e, err
+}
+
+// Refresh updates the entries of the agents that were touched since the last call.
+func (x Index) Refresh() error {
+	for _, t := range x.TakeTouched() {
+		var edit func(*attempts)
+		if t.Expired {
+			edit = func(a *attempts) { a.expired, a.failures = max(x.State.Time, 1), a.failures+1 }
+		}
+		if _, err := x.refresh(t.ID, edit); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// refresh updates the entry of an agent, and reports whether the entry changed. edit may be nil.
+func (x Index) refresh(id hawser.AgentID, edit func(*attempts)) (changed bool, err error) {
+	a, err := x.Agent(id)
+	if err != nil {
+		return false, err
+	}
+	var old entry
+	if a.Indexed {
+		if old, err = x.entry(id); err != nil || !old.exists() {
+			return false, table.DamagedOr(err, "index entry", id, 0)
+		}
+	}
+	e, granted, err := x.derive(a, &old, edit)
+	if err != nil || e == old {
+		return false, err
+	}
+	if a.Indexed != e.exists() {
+		a.Indexed, a.Changed = e.exists(), true
+	}
+	return true, x.replace(id, old, e, granted)
+}
+
+// derive computes the entry of an agent whose previous entry is old. granted is the time of the
+// agent's claim if old does not know that claim, and otherwise 0.
+func (x Index) derive(a *table.Agent, old *entry, edit func(*attempts)) (e entry, granted int64, err error) {
+	if a.Live == 0 {
+		return entry{}, 0, nil
+	}
+	head, err := x.Record(a.ID, a.Live)
+	if err != nil || head == nil {
+		return entry{}, 0, table.DamagedOr(err, "record", a.ID, a.Live)
+	}
+	r, ok, err := x.rulesOf(a.ID, head)
+	if err != nil || !ok {
+		return entry{}, 0, err
+	}
+	e.prefix, e.topic, e.isRunning = r.prefix, r.topic, a.Busy
+	e.limit, e.bounds = limitOf(head.Labels)
+	e.attempts = old.at(a.Live, edit)
+	if a.Busy {
+		owner, err := claim.Claims{Tx: x.Tx}.Owner(a)
+		if e.reason = old.reason; owner != nil && owner.Number != e.epoch {
+			e.epoch, e.expired, e.isPostponed, granted = owner.Number, 0, false, owner.Since
+		}
+		return e, granted, err
+	}
+	if e.time, e.reason, err = x.dueTime(a.ID, head, r, e.attempts); err != nil || e.time == never {
+		return entry{}, 0, err
+	}
+	if e.placement == old.placement {
+		e.isTimer, e.isLaned = old.isTimer, old.isLaned
+	}
+	return e, 0, nil
+}
+
+// at returns the attempts of an agent whose newest version has the given number, after edit.
+func (e *entry) at(version uint64, edit func(*attempts)) attempts {
+	a := e.attempts
+	if a.version != version {
+		a.isPostponed, a.notBefore, a.failures = false, 0, 0
+	}
+	if edit != nil {
+		edited := a // only this copy escapes to the heap
+		edit(&edited)
+		a = edited
+	}
+	if a.version = version; a.notBefore == 0 && a.failures == 0 {
+		a.version = 0 // so that the saves of a claimed agent do not rewrite its entry
+	}
+	return a
+}
+
+// dueTime returns the time from which an unclaimed agent is due, or never, and the reason.
+func (x Index) dueTime(id hawser.AgentID, head *table.VersionRecord, r rules, a attempts) (at int64, reason hawser.DueReason, err error) {
+	if r.isFinished {
+		return never, 0, nil
+	}
+	at, reason = max(r.wake, head.Created), hawser.DueWake
+	if r.listen {
+		sent, ok, err := inbox.Inboxes{Tx: x.Tx}.OldestSent(id)
+		if err != nil {
+			return never, 0, err
+		}
+		if ok && sent < at {
+			at, reason = sent, hawser.DueMessage
+		}
+	}
+	if a.expired != 0 {
+		at, reason = min(at, a.expired), hawser.DueExpired
+	}
+	if a.isPostponed && a.notBefore < at {
+		at, reason = a.notBefore, hawser.DueWake
+	}
+	return max(at, a.notBefore), reason, nil
+}
+
+// replace stores the entry e in place of old, and moves the agent between the lists.
+func (x Index) replace(id hawser.AgentID, old, e entry, granted int64) error {
+	if e.placement != old.placement || granted != 0 {
+		if err := x.remove(id, &old); err != nil {
+			return err
+		}
+		if err := x.add(id, &e, granted); err != nil {
+			return err
+		}
+	}
+	if e.exists() {
+		x.Put(entryKey(id), table.Encode(nil, &e))
+	} else {
+		x.Drop(entryKey(id))
+	}
+	return nil
+}
+
+// remove takes an agent out of the lists and counts that contain it.
+func (x Index) remove(id hawser.AgentID, e *entry) error {
+	if !e.exists() {
+		return nil
+	}
+	of, s := ID{id.Namespace, e.prefix, e.topic}, slot{e.time, id.Name}
+	q, err := x.queue(of)
+	if err != nil {
+		return err
+	}
+	switch {
+	case e.isRunning:
+		q.running--
+	case e.isTimer:
+		q.timers--
+		x.Drop(s.in(of.key(familyTimer)))
+	default:
+		q.ready--
+	}
+	if e.isLaned {
+		q.laned--
+	} else if !e.isRunning {
+		x.Drop(s.in(of.key(familyTimeline)))
+	}
+	x.putQueue(of, q)
+	if e.isLaned || e.isRunning && e.limit != "" {
+		return x.editLimit(id.Namespace, e, func(l *limit) error { return x.leave(l, e, s) })
+	}
+	return nil
+}
+
+// add puts an agent into the lists and counts that e selects. It sets e.isTimer and e.isLaned.
+func (x Index) add(id hawser.AgentID, e *entry, granted int64) error {
+	if !e.exists() {
+		return nil
+	}
+	of, s := ID{id.Namespace, e.prefix, e.topic}, slot{e.time, id.Name}
+	q, err := x.queue(of)
+	if err != nil {
+		return err
+	}
+	switch e.isTimer = !e.isRunning && e.time > x.State.Time; {
+	case e.isRunning:
+		q.running++
+	case e.isTimer:
+		q.timers, q.timerFront = q.timers+1, min(q.timerFront, e.time)
+		x.PutListed(s.in(of.key(familyTimer)), table.Encode(nil, &timer{e.limit}))
+	default:
+		q.ready++
+	}
+	if e.limit == "" || !e.isRunning && e.bounds == (bounds{}) {
+		x.finishAdd(of, q, e, s)
+		return nil
+	}
+	return x.editLimit(id.Namespace, e, func(l *limit) error {
+		x.join(l, e, s, granted)
+		x.finishAdd(of, q, e, s)
+		return nil
+	})
+}
+
+// finishAdd stores the record q of a queue that the agent at s has joined. It puts the agent on the
+// timeline unless the agent is claimed or in a lane.
+func (x Index) finishAdd(of ID, q *queueRecord, e *entry, s slot) {
+	if e.isLaned {
+		q.laned++
+	} else if !e.isRunning {
+		x.list(of, q, s)
+	}
+	x.putQueue(of, q)
+}
+
+// list puts an agent on the timeline of a queue. The caller must store q.
+func (x Index) list(of ID, q *queueRecord, s slot) {
+	q.front = min(q.front, s.time)
+	x.PutListed(s.in(of.key(familyTimeline)), marker())
+	if scope := (hawser.AgentID{Namespace: of.Namespace, Name: of.Prefix}); !slices.Contains(x.Scheduled, scope) {
+		x.Scheduled = append(x.Scheduled, scope)
+	}
+}
+
+// timer is the value of an agent in a list of timers.
+type timer struct{ limit string }
+
+// Fields implements [table.Record].
+func (t *timer) Fields(f *table.Fields) {
+	f.Format()
+	f.String(&t.limit)
+}

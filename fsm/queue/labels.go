@@ -1,0 +1,159 @@
+// Copyright 2026 The Hawser Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package queue
+
+import (
+	"math"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/hawserdb/hawser"
+	"github.com/hawserdb/hawser/fsm/table"
+)
+
+// Runs is the prefix of the queues of durable runs.
+const Runs = "runs"
+
+// These rules for labels are part of [table.Level4] and must not change.
+const (
+	// maxLabel is the max length of a topic, a limit key and the name of a wake label.
+	maxLabel = 512
+	// maxWakeMillis is the start of the year 2200. A later wake time means never.
+	maxWakeMillis = 7_258_118_400_000
+	// MaxDelay limits a postponement, and the period of a rate.
+	MaxDelay = 366 * 24 * time.Hour
+	// never is the time of an agent that has no wake time.
+	never = math.MaxInt64
+)
+
+// IsFinished reports whether a version marks its agent as finished. A rollback or a fork is never
+// finished, because the agent is meant to resume from it.
+func IsFinished(v *table.VersionRecord) bool {
+	return v.Labels["hawser.finished"] != "" && v.Origin.IsZero()
+}
+
+// rules holds the settings that the labels of an agent select.
+type rules struct {
+	prefix, topic string
+	// wake is in Unix nanoseconds, or never.
+	wake               int64
+	listen, isFinished bool
+}
+
+// rulesOf returns the rules for an agent with the given newest version. ok is false if the agent is
+// in no queue.
+func (x Index) rulesOf(id hawser.AgentID, head *table.VersionRecord) (r rules, ok bool, err error) {
+	labels := head.Labels
+	r = rules{isFinished: IsFinished(head), listen: labels[hawser.LabelListen] != "false"}
+	prefix := strings.TrimSuffix(labels[hawser.LabelQueue], "/")
+	switch workflow := labels["workflow"]; {
+	case prefix != "" && IsUnder(id.Name, prefix):
+		r.prefix, r.wake = prefix, parseTime(labels[hawser.LabelWake], 1)
+		if topic := labels[hawser.LabelTopic]; isKeyText(topic) {
+			r.topic = topic
+		}
+	case strings.HasPrefix(id.Name, Runs+"/") && labels["run"] != "" && isKeyText(workflow):
+		r.prefix, r.topic, r.listen = Runs, workflow, labels[hawser.LabelListen] == "true"
+		r.wake = runWake(labels)
+		if needsCleanup(labels) {
+			r.wake, r.isFinished = 0, false
+		}
+	default:
+		s, err := x.servedAbove(id)
+		if err != nil || s == nil {
+			return r, false, err
+		}
+		wake, has := labels[hawser.LabelWake]
+		if !has && s.wakeLabel != "" {
+			wake = labels[s.wakeLabel]
+		}
+		r.prefix, r.wake = s.prefix, parseTime(wake, 1)
+	}
+	return r, true, nil
+}
+
+// runWake returns the wake time of a durable run, whose label is in seconds.
+func runWake(labels map[string]string) int64 {
+	switch status := labels["run"]; status {
+	case "open":
+		return 0
+	case "sleeping", "waiting":
+		wake := parseTime(labels["wake"], 1000)
+		if wake == never && status == "waiting" && !strings.Contains(labels["workflow"], ":") {
+			return 0 // only a worker can check whether a run of 0.1.0 waits for changed code
+		}
+		return wake
+	}
+	return never
+}
+
+// needsCleanup reports whether a cancelled run needs a worker for its cleanup.
+func needsCleanup(labels map[string]string) bool {
+	_, isCleaned := labels["cleaned"]
+	return labels["run"] == "cancelled" && strings.HasPrefix(labels["workflow"], "v3:") && !isCleaned
+}
+
+// parseTime converts a decimal number to Unix nanoseconds, rounded up to a millisecond. millis is
+// the number's unit. A missing or malformed number yields never.
+func parseTime(text string, millis float64) int64 {
+	if text == "" {
+		return never
+	}
+	n, err := strconv.ParseFloat(text, 64)
+	if n = math.Ceil(n * millis); err != nil || math.IsNaN(n) || n > maxWakeMillis {
+		return never
+	}
+	return int64(max(n, 0)) * int64(time.Millisecond)
+}
+
+// bounds holds the limit labels of an agent.
+type bounds struct {
+	// concurrency is 0 for no limit. interval is the min time between claims in nanoseconds, or 0.
+	concurrency uint64
+	interval    int64
+}
+
+// Fields implements [table.Record].
+func (b *bounds) Fields(f *table.Fields) {
+	f.Uint(&b.concurrency)
+	f.Int63(&b.interval)
+}
+
+// limitOf returns an agent's limit key and bounds. The key is empty if the agent has no limit.
+func limitOf(labels map[string]string) (key string, b bounds) {
+	if key = labels[hawser.LabelLimit]; !isKeyText(key) {
+		return "", b
+	}
+	b.concurrency = parseCount(labels[hawser.LabelConcurrency])
+	count, period, _ := strings.Cut(labels[hawser.LabelRate], "/")
+	if n, ms := int64(parseCount(count)), int64(parseCount(period)); n > 0 && ms <= MaxDelay.Milliseconds() {
+		b.interval = (ms*int64(time.Millisecond) + n - 1) / n
+	}
+	return key, b
+}
+
+// parseCount returns 0 for a malformed number.
+func parseCount(text string) uint64 {
+	if text == "" {
+		return 0
+	}
+	n, err := strconv.ParseUint(text, 10, 48)
+	if err != nil {
+		return 0
+	}
+	return n
+}
+
+// IsTopic reports whether s can be the topic of a queue.
+func IsTopic(s string) bool { return s == "" || isKeyText(s) }
+
+func isKeyText(s string) bool { return len(s) <= maxLabel && table.ValidPart(s) }
+
+// IsUnder reports whether prefix is whole leading segments of name. The empty prefix matches all
+// names.
+func IsUnder(name, prefix string) bool {
+	rest, ok := strings.CutPrefix(name, prefix)
+	return ok && (prefix == "" || rest == "" || rest[0] == '/')
+}

@@ -1,0 +1,229 @@
+// Copyright 2026 The Hawser Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package queue
+
+import (
+	"slices"
+
+	"github.com/hawserdb/hawser/fsm/table"
+)
+
+// These limits are part of [table.Level4] and must not change.
+const (
+	// maxLanes is the max number of lanes of a limit key.
+	maxLanes = 64
+	// sweepSize is the max number of unused limit keys that are removed when another key becomes
+	// unused.
+	sweepSize = 2
+)
+
+// limit is the record of a limit key.
+type limit struct {
+	// namespace, prefix and key are stored in the record's key.
+	namespace, prefix, key string
+	// running counts the claimed agents with this key.
+	running uint64
+	// next is the earliest time for the next claim of an agent that has a rate.
+	next  int64
+	lanes []lane
+}
+
+// lane describes the unclaimed agents of one topic that have a limit key and bounds.
+type lane struct {
+	topic string
+	// ready counts the agents that are not timers.
+	ready uint64
+	// head is the first agent, and bounds holds its bounds.
+	head slot
+	bounds
+	// listed is the time under which the head is on the timeline, or never.
+	listed int64
+}
+
+// Fields implements [table.Record].
+func (l *limit) Fields(f *table.Fields) {
+	f.Format()
+	f.Uint(&l.running)
+	f.Int63(&l.next)
+	for i := range table.Items(f, 7, &l.lanes) {
+		n := &l.lanes[i]
+		f.String(&n.topic, &n.head.name)
+		f.Uint(&n.ready)
+		f.Int63(&n.head.time, &n.listed)
+		n.bounds.Fields(f)
+	}
+}
+
+func (l *limit) isUnused() bool { return l.running == 0 && len(l.lanes) == 0 }
+
+func (l *limit) laneOf(topic string) int {
+	return slices.IndexFunc(l.lanes, func(n lane) bool { return n.topic == topic })
+}
+
+func (l *limit) laneKey(topic string) []byte {
+	return keyOf(familyLane, l.namespace, l.prefix, l.key, topic)
+}
+
+// allows returns the earliest time at which the limit allows a claim of an agent with bounds b. The
+// result is never while the key is full.
+func (l *limit) allows(b bounds) int64 {
+	switch {
+	case b.concurrency != 0 && l.running >= b.concurrency:
+		return never
+	case b.interval != 0:
+		return l.next
+	}
+	return 0
+}
+
+func (x Index) limit(namespace string, e *entry) (*limit, error) {
+	l := &limit{namespace: namespace, prefix: e.prefix, key: e.limit}
+	_, err := x.load(keyOf(familyLimit, namespace, e.prefix, e.limit), l)
+	return l, err
+}
+
+// editLimit calls edit with the record of the limit key of e. It then stores the record, and updates
+// the heads of its lanes on the timelines.
+func (x Index) editLimit(namespace string, e *entry, edit func(*limit) error) error {
+	l, err := x.limit(namespace, e)
+	if err != nil {
+		return err
+	}
+	if err := edit(l); err != nil {
+		return err
+	}
+	for i := range l.lanes {
+		if err := x.relist(l, &l.lanes[i]); err != nil {
+			return err
+		}
+	}
+	key := keyOf(familyLimit, namespace, e.prefix, e.limit)
+	if l.isUnused() && l.next <= x.State.Time {
+		x.Drop(key)
+		return nil
+	}
+	x.Put(key, table.Encode(nil, l))
+	if !l.isUnused() {
+		return nil
+	}
+	x.PutListed(slot{l.next, string(key[2:])}.in(keyOf(familyUnused)), marker())
+	return x.sweepUnused()
+}
+
+// relist moves the head of a lane to the time at which the limit allows its claim.
+func (x Index) relist(l *limit, n *lane) error {
+	at := max(n.head.time, l.allows(n.bounds))
+	if at == n.listed {
+		return nil
+	}
+	if x.unlist(l, n); at == never {
+		return nil
+	}
+	of := ID{l.namespace, l.prefix, n.topic}
+	q, err := x.queue(of)
+	if err != nil {
+		return err
+	}
+	n.listed = at
+	x.list(of, q, slot{at, n.head.name})
+	x.putQueue(of, q)
+	return nil
+}
+
+// unlist takes the head of a lane off the timeline.
+func (x Index) unlist(l *limit, n *lane) {
+	if n.listed != never {
+		x.Drop(slot{n.listed, n.head.name}.in(ID{l.namespace, l.prefix, n.topic}.key(familyTimeline)))
+		n.listed = never
+	}
+}
+
+// join adds an agent to a limit. It sets e.isLaned if it puts the agent into a lane.
+func (x Index) join(l *limit, e *entry, s slot, granted int64) {
+	if e.isRunning {
+		if l.running++; granted != 0 && e.interval != 0 {
+			l.next = max(l.next, granted+e.interval)
+		}
+		return
+	}
+	i := l.laneOf(e.topic)
+	if i < 0 {
+		if len(l.lanes) == maxLanes {
+			return
+		}
+		i, l.lanes = len(l.lanes), append(l.lanes, lane{topic: e.topic, head: slot{time: never}, listed: never})
+	}
+	n := &l.lanes[i]
+	if e.isLaned = true; !e.isTimer {
+		n.ready++
+	}
+	x.PutListed(s.in(l.laneKey(e.topic)), table.Encode(nil, &e.bounds))
+	if s.isBefore(n.head) {
+		x.unlist(l, n)
+		n.head, n.bounds = s, e.bounds
+	}
+}
+
+// leave removes an agent that is claimed or in a lane from a limit.
+func (x Index) leave(l *limit, e *entry, s slot) error {
+	if e.isRunning {
+		l.running--
+		return nil
+	}
+	list, i := l.laneKey(e.topic), l.laneOf(e.topic)
+	if i < 0 {
+		return damaged(list)
+	}
+	n := &l.lanes[i]
+	if x.Drop(s.in(list)); !e.isTimer {
+		n.ready--
+	}
+	if n.head != s {
+		return nil
+	}
+	x.unlist(l, n)
+	n.head, n.bounds = slot{time: never}, bounds{}
+	err := x.scanList(list, s, never, func(next slot, value []byte) (bool, error) {
+		if n.head = next; table.Decode(value, &n.bounds) != nil {
+			return false, damaged(next.in(list))
+		}
+		return false, nil
+	})
+	if n.head.time == never {
+		l.lanes = slices.Delete(l.lanes, i, i+1)
+	}
+	return err
+}
+
+// sweepUnused removes a few limit keys that were kept only for a rate whose interval has ended.
+func (x Index) sweepUnused() error {
+	var c counters
+	if _, err := x.load(keyOf(familyCounters), &c); err != nil {
+		return err
+	}
+	list := keyOf(familyUnused)
+	var ended []slot
+	err := x.scanList(list, slot{time: c.unusedFront}, x.State.Time, func(s slot, _ []byte) (bool, error) {
+		ended = append(ended, s)
+		return len(ended) < sweepSize, nil
+	})
+	if err != nil || len(ended) == 0 {
+		return err
+	}
+	for _, s := range ended {
+		var l limit
+		key := append(keyOf(familyLimit), s.name...)
+		found, err := x.load(key, &l)
+		if err != nil {
+			return err
+		}
+		if found && l.isUnused() && l.next <= x.State.Time {
+			x.Drop(key)
+		}
+		x.Drop(s.in(list))
+		c.unusedFront = s.time
+	}
+	x.Put(keyOf(familyCounters), table.Encode(nil, &c))
+	return nil
+}

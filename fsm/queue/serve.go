@@ -1,0 +1,153 @@
+// Copyright 2026 The Hawser Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package queue
+
+import (
+	"slices"
+	"strings"
+
+	"github.com/hawserdb/hawser"
+	"github.com/hawserdb/hawser/fsm/audit"
+	"github.com/hawserdb/hawser/fsm/table"
+)
+
+// These limits on served prefixes are part of [table.Level4] and must not change.
+const maxServedPerNamespace, maxServed = 1_000, 10_000
+
+// served is a served prefix.
+type served struct{ prefix, wakeLabel string }
+
+// servedRow holds the served prefixes of a namespace, in ascending order.
+type servedRow struct {
+	table.Row
+	namespace string
+	prefixes  []served
+}
+
+var servedRows = table.Family[string, *servedRow]{
+	Prefix: table.PrefixServed, What: "served prefixes of namespace", Cached: true,
+	New: func(namespace string) *servedRow { return &servedRow{namespace: namespace} },
+}
+
+// AppendKey implements [table.Keyed].
+func (r *servedRow) AppendKey(dst []byte) []byte {
+	return append(append(dst, table.PrefixServed), r.namespace...)
+}
+
+// Exists implements [table.Keyed].
+func (r *servedRow) Exists() bool { return len(r.prefixes) > 0 }
+
+// Fields implements [table.Record].
+func (r *servedRow) Fields(f *table.Fields) {
+	f.Format()
+	for i := range table.Items(f, 2, &r.prefixes) {
+		f.String(&r.prefixes[i].prefix, &r.prefixes[i].wakeLabel)
+	}
+}
+
+func (r *servedRow) find(prefix string) (int, bool) {
+	return slices.BinarySearchFunc(r.prefixes, prefix, func(s served, prefix string) int { return strings.Compare(s.prefix, prefix) })
+}
+
+// servedAbove returns the longest served prefix of an agent's name, or nil.
+func (x Index) servedAbove(id hawser.AgentID) (s *served, err error) {
+	if x.State.Served == 0 {
+		return s, nil
+	}
+	row, err := servedRows.Get(x.Tx, id.Namespace)
+	for end := len(id.Name); err == nil && end > 0 && row.Exists(); end = strings.LastIndexByte(id.Name[:end], '/') {
+		if i, ok := row.find(id.Name[:end]); ok {
+			return &row.prefixes[i], nil
+		}
+	}
+	return s, err
+}
+
+// Serve registers a served prefix: its agents are then in its queue without a label. Serve starts a
+// backfill for the existing agents, and does not change the revision.
+type Serve struct {
+	// Prefix holds the namespace and the prefix.
+	Prefix hawser.AgentID
+	// WakeLabel names a label that holds the wake time if [hawser.LabelWake] is missing. An empty
+	// WakeLabel keeps the registered one.
+	WakeLabel string
+}
+
+// Fields implements [table.Record].
+func (s *Serve) Fields(f *table.Fields) {
+	f.Agent(&s.Prefix)
+	f.String(&s.WakeLabel)
+}
+
+// Note implements [audit.Noted].
+func (s *Serve) Note() *audit.Note { return &audit.Note{Action: "serve prefix", Subject: s.Prefix} }
+
+// IsDone reports whether applying s would change nothing.
+func (s *Serve) IsDone(tx *table.Tx) (bool, error) {
+	row, err := servedRows.Get(tx, s.Prefix.Namespace)
+	if err != nil {
+		return false, err
+	}
+	i, ok := row.find(s.Prefix.Name)
+	return ok && (s.WakeLabel == "" || s.WakeLabel == row.prefixes[i].wakeLabel), nil
+}
+
+// Apply implements fsm.Command.
+func (s *Serve) Apply(tx *table.Tx) (table.Result, error) {
+	if !isPrefix(s.Prefix) || len(s.WakeLabel) > maxLabel {
+		return tx.Refuse(table.Invalid("serve", "invalid prefix or wake label"))
+	}
+	if isDone, err := s.IsDone(tx); isDone || err != nil {
+		return tx.Result(), err
+	}
+	row, err := servedRows.Get(tx, s.Prefix.Namespace)
+	if err != nil {
+		return table.Result{}, err
+	}
+	switch i, ok := row.find(s.Prefix.Name); {
+	case ok:
+		row.prefixes[i].wakeLabel = s.WakeLabel
+	case len(row.prefixes) >= maxServedPerNamespace || tx.State.Served >= maxServed:
+		return tx.Refuse(hawser.Errorf(hawser.CodeRefused, "serve", s.Prefix.String(),
+			"the limit of %d served prefixes per namespace or %d per cluster is reached; serve a shorter prefix, or remove unused prefixes", maxServedPerNamespace, maxServed))
+	default:
+		row.prefixes = slices.Insert(row.prefixes, i, served{s.Prefix.Name, s.WakeLabel})
+		tx.State.Served++
+	}
+	row.Changed = true
+	return tx.Result(), Index{tx}.StartBackfill(s.Prefix)
+}
+
+// Unserve removes a served prefix, and starts a backfill that removes its agents from its queue.
+type Unserve struct{ Prefix hawser.AgentID }
+
+// Fields implements [table.Record].
+func (u *Unserve) Fields(f *table.Fields) { f.Agent(&u.Prefix) }
+
+// Note implements [audit.Noted].
+func (u *Unserve) Note() *audit.Note {
+	return &audit.Note{Action: "remove served prefix", Subject: u.Prefix}
+}
+
+// Apply implements fsm.Command.
+func (u *Unserve) Apply(tx *table.Tx) (table.Result, error) {
+	if !isPrefix(u.Prefix) {
+		return tx.Refuse(table.Invalid("unserve", "invalid prefix"))
+	}
+	row, err := servedRows.Get(tx, u.Prefix.Namespace)
+	if err != nil {
+		return table.Result{}, err
+	}
+	i, ok := row.find(u.Prefix.Name)
+	if !ok {
+		return tx.Refuse(table.NotFound("unserve", u.Prefix, "the prefix is not served"))
+	}
+	row.prefixes, row.Changed = slices.Delete(row.prefixes, i, i+1), true
+	tx.State.Served--
+	return tx.Result(), Index{tx}.StartBackfill(u.Prefix)
+}
+
+func isPrefix(id hawser.AgentID) bool {
+	return table.ValidAgent(id) && !strings.HasSuffix(id.Name, "/")
+}

@@ -1,0 +1,143 @@
+// Copyright 2026 The Hawser Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package queue
+
+import (
+	"encoding/binary"
+	"fmt"
+
+	"github.com/hawserdb/hawser/fsm/table"
+)
+
+// These are the second bytes of the keys. The package comment describes the layout.
+const (
+	familyEntry    = 'a'
+	familyBackfill = 'b'
+	familyLimit    = 'k'
+	familyLane     = 'l'
+	familyCounters = 'm'
+	familyQueue    = 'q'
+	familyTimeline = 't'
+	familyUnused   = 'x'
+	familyTimer    = 'z'
+)
+
+// ID identifies a queue.
+type ID struct{ Namespace, Prefix, Topic string }
+
+func (q ID) key(family byte) []byte { return keyOf(family, q.Namespace, q.Prefix, q.Topic) }
+
+// keyOf returns the key that consists of the parts, each followed by a zero byte.
+func keyOf(family byte, parts ...string) []byte {
+	key := append(make([]byte, 0, 96), table.PrefixDueIndex, family)
+	for _, part := range parts {
+		key = append(append(key, part...), 0)
+	}
+	return key
+}
+
+// slot is a position in a list of agents that is ordered by time.
+type slot struct {
+	time int64
+	name string
+}
+
+func (s slot) isBefore(other slot) bool {
+	return s.time < other.time || s.time == other.time && s.name < other.name
+}
+
+// in returns the key of s in the list whose keys begin with list.
+func (s slot) in(list []byte) []byte {
+	return append(binary.BigEndian.AppendUint64(list[:len(list):len(list)], uint64(s.time)), s.name...)
+}
+
+// scanList calls yield with the slots of a list, beginning at from and ending after the time until.
+func (x Index) scanList(list []byte, from slot, until int64, yield func(s slot, value []byte) (bool, error)) error {
+	if from.time > until {
+		return nil
+	}
+	return x.Scan(from.in(list), table.KeyAfter(slot{time: until}.in(list)), func(key, value []byte) (bool, error) {
+		rest := key[len(list):]
+		if len(rest) <= 8 {
+			return false, damaged(key)
+		}
+		return yield(slot{int64(binary.BigEndian.Uint64(rest)), string(rest[8:])}, value)
+	})
+}
+
+// first returns the first slot of a list whose time is in [from, until]. Its time is never if there
+// is no such slot.
+func (x Index) first(list []byte, from, until int64) (slot, error) {
+	found := slot{time: never}
+	err := x.scanList(list, slot{time: from}, until, func(s slot, _ []byte) (bool, error) {
+		found = s
+		return false, nil
+	})
+	return found, err
+}
+
+// marker returns the value of a key that needs none.
+func marker() []byte { return []byte{table.StoredFormat} }
+
+// load decodes the value at key into r, and reports whether the value exists.
+func (x Index) load(key []byte, r table.Record) (bool, error) {
+	value, err := x.Get(key)
+	if err != nil || value == nil {
+		return false, err
+	}
+	if table.Decode(value, r) != nil {
+		return false, damaged(key)
+	}
+	return true, nil
+}
+
+func damaged(key []byte) error {
+	return table.Damaged(fmt.Sprintf("index of due agents at key %q", key), table.ErrMalformed)
+}
+
+// queueRecord holds the counts of a queue. It exists while one of them is not zero.
+type queueRecord struct {
+	// ready counts the unclaimed agents that were due when they were indexed, and timers counts the
+	// other unclaimed agents. laned counts those of either kind that are in a lane.
+	ready, timers, laned, running uint64
+	// front and timerFront are lower bounds on the first times of the timeline and of the timers.
+	// Scans begin there, so that they skip the engine's tombstones of earlier keys.
+	front, timerFront int64
+}
+
+// Fields implements [table.Record].
+func (q *queueRecord) Fields(f *table.Fields) {
+	f.Format()
+	f.Uint(&q.ready, &q.timers, &q.laned, &q.running)
+	f.Int63(&q.front, &q.timerFront)
+}
+
+func (x Index) queue(id ID) (*queueRecord, error) {
+	q := &queueRecord{front: never, timerFront: never}
+	_, err := x.load(id.key(familyQueue), q)
+	return q, err
+}
+
+func (x Index) putQueue(id ID, q *queueRecord) {
+	if q.ready+q.timers+q.running == 0 {
+		x.Drop(id.key(familyQueue))
+		return
+	}
+	x.Put(id.key(familyQueue), table.Encode(nil, q))
+}
+
+// counters is the cluster-wide record of the index.
+type counters struct {
+	// backfills counts the backfills that have begun.
+	backfills uint64
+	// unusedFront is a lower bound on the first time in the list of unused limit keys.
+	unusedFront int64
+}
+
+// Fields implements [table.Record].
+func (c *counters) Fields(f *table.Fields) {
+	f.Format()
+	f.Uint(&c.backfills)
+	f.Int63(&c.unusedFront)
+}

@@ -1,0 +1,34 @@
+// Copyright 2026 The Hawser Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package table
+
+import "github.com/hawserdb/hawser"
+
+// Touched is an agent whose newest version, inbox or claim has changed in the current command.
+type Touched struct {
+	ID hawser.AgentID
+	// Expired is set if the agent's claim expired.
+	Expired bool
+}
+
+// Touch records that package queue must refresh an agent's entry in the index of due agents. It does
+// nothing below [Level4] and during an import, because a backfill follows both.
+func (tx *Tx) Touch(t Touched) {
+	if tx.State.Level < Level4 || tx.State.Importing {
+		return
+	}
+	list := tx.cache.touched
+	if last := len(list) - 1; last >= 0 && list[last].ID == t.ID {
+		list[last].Expired = list[last].Expired || t.Expired
+		return
+	}
+	tx.cache.touched = append(list, t)
+}
+
+// TakeTouched returns and forgets the touched agents. The result is valid until the next Touch.
+func (tx *Tx) TakeTouched() []Touched {
+	list := tx.cache.touched
+	tx.cache.touched = list[:0]
+	return list
+}

@@ -1,0 +1,75 @@
+// Copyright 2026 The Hawser Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package hawser
+
+import (
+	"fmt"
+	"time"
+)
+
+// These labels of an agent's newest version decide when the agent is due, and in which queue. The
+// cluster ignores a malformed value.
+const (
+	// LabelQueue is the prefix of the agent's queue. It must be whole leading segments of the
+	// agent's name.
+	LabelQueue = "hawser.queue"
+	// LabelTopic selects one of the queues with that prefix. The default is the empty topic.
+	LabelTopic = "hawser.topic"
+	// LabelWake is the time from which the agent is due, in milliseconds since 1970. 0 means now.
+	LabelWake = "hawser.wake"
+	// LabelListen is "true" or "false", and sets whether an unread message makes the agent due.
+	LabelListen = "hawser.listen"
+	// LabelLimit is the key of a limit, which all queues with the same prefix share.
+	LabelLimit = "hawser.limit"
+	// LabelConcurrency is the max number of agents with the limit's key that are claimed at once.
+	LabelConcurrency = "hawser.concurrency"
+	// LabelRate is "N/MS". Claims of agents with this label and the limit's key are at least MS/N
+	// milliseconds apart.
+	LabelRate = "hawser.rate"
+)
+
+// MaxDueClaims is the max number of due agents that one call claims.
+const MaxDueClaims = 64
+
+// DueReason is the reason why an agent was due. Values are stored and sent over the network: append
+// only.
+type DueReason uint8
+
+const (
+	// DueWake means that the agent's wake time has come, or that its postponement has ended.
+	DueWake DueReason = iota + 1
+	// DueMessage means that the agent has an unread message.
+	DueMessage
+	// DueExpired means that the agent's previous claim expired.
+	DueExpired
+)
+
+// String returns "wake", "message" or "expired".
+func (r DueReason) String() string {
+	switch r {
+	case DueWake:
+		return "wake"
+	case DueMessage:
+		return "message"
+	case DueExpired:
+		return "expired"
+	}
+	return fmt.Sprintf("reason %d", uint8(r))
+}
+
+// Queue describes a queue of agents. An agent that only waits for a message is in none of the
+// counts.
+type Queue struct {
+	Namespace, Prefix, Topic string
+	// Served is set if the agents under Prefix are in this queue without [LabelQueue].
+	Served bool
+	// Due counts the agents that a worker can claim now. Sleeping counts those with a wake time or
+	// a postponement in the future. Running counts those that are claimed. Limited counts those
+	// that would be due without their concurrency limit or rate limit.
+	Due, Sleeping, Running, Limited uint64
+	// OldestWait is the time for which the oldest due agent has waited.
+	OldestWait time.Duration
+	// WaitingWorkers counts the calls that are waiting for a due agent of this queue.
+	WaitingWorkers int
+}
