@@ -57,8 +57,8 @@ const (
 )
 
 var names = map[Reason]string{
-	Directory: "data directory unusable", Log: "log failed", Stable: "cannot store term and vote", Engine: "engine failed",
-	Hung: "storage hangs", Damaged: "data damaged", Level: "binary too old", Removed: "removed from the cluster", Entry: "invalid log entry", Diverged: "state differs from the other replicas",
+	Directory: "data directory unusable", Log: "log failed", Stable: "term and vote failed", Engine: "engine failed",
+	Hung: "storage hangs", Damaged: "data damaged", Level: "binary too old", Removed: "removed from the cluster", Entry: "log entry makes no sense", Diverged: "state differs from the other replicas",
 	RolledBack: "data directory is an old copy", Contradicted: "the cluster has lost what this node has",
 	Superseded: "the cluster was recovered without this node",
 }
