@@ -298,6 +298,8 @@ type Tuning struct {
 	Network Network
 	// Ports opens the node's sockets. If it is nil, the node opens real sockets.
 	Ports gossip.Ports
+	// Resolver resolves AdvertiseHost for gossip. If it is nil, the node uses the system's resolver.
+	Resolver gossip.Resolver
 	// Wall is the wall clock from which the voters derive the cluster's time. If it is nil, the
 	// node uses the system clock.
 	Wall interface{ Now() time.Time }

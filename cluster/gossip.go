@@ -24,7 +24,7 @@ func (n *Node) openGossip(ctx context.Context) error {
 		ID: n.id, BindAddr: n.cfg.GossipAddr, AdvertiseAddr: n.cfg.gossipAdvertise(), Key: key,
 		OtherKey: other, UseOther: n.port.OtherSecretNeeded,
 		ClusterLabel: hex.EncodeToString(id[:]), Meta: n.gossipMeta(), Seeds: func() []string { return n.gossipSeeds(ctx) },
-		RejoinEvery: rejoinInterval, Alone: n.cfg.Tuning.Alone, Ports: n.cfg.Tuning.Ports, Logger: n.componentLog("gossip"),
+		RejoinEvery: rejoinInterval, Alone: n.cfg.Tuning.Alone, Ports: n.cfg.Tuning.Ports, Resolver: n.cfg.Tuning.Resolver, Logger: n.componentLog("gossip"),
 	}
 	if network := n.cfg.Tuning.Network; network != nil {
 		cfg.Dial, cfg.Delivers = network.DialContext, network.Delivers
@@ -36,6 +36,33 @@ func (n *Node) openGossip(ctx context.Context) error {
 		return err
 	}
 	n.pool.Store(pool)
+	return nil
+}
+
+// addressCheckInterval is the interval between lookups of the node's advertised host name.
+const addressCheckInterval = 3 * time.Second
+
+// followGossipAddress restarts gossip whenever the advertised host name resolves to a better
+// address, until ctx ends. After a restart of a container, DNS caches return the previous
+// container's address for a while.
+func (n *Node) followGossipAddress(ctx context.Context) error {
+	for n.cfg.AdvertiseHost != "" && async.Sleep(ctx, addressCheckInterval) {
+		old := n.pool.Load()
+		if !old.AddressChanged(ctx) {
+			continue
+		}
+		_ = old.Close() // without Leave, because the node remains a member
+		if err := n.openGossip(ctx); err != nil {
+			return err
+		}
+		// Repeat the updates that the old pool may have received in the meantime.
+		pool := n.pool.Load()
+		pool.Update(n.gossipMeta())
+		if err := pool.SetKeys(n.secret.gossipKeys()); err != nil {
+			return err
+		}
+		n.log.Info("gossip address changed", "host", n.cfg.AdvertiseHost, "old", old.Address(), "new", pool.Address())
+	}
 	return nil
 }
 

@@ -6,6 +6,8 @@ package cluster
 import (
 	"context"
 	"errors"
+	"io/fs"
+	"log/slog"
 	"math/rand/v2"
 	"path/filepath"
 	"time"
@@ -50,7 +52,7 @@ func Open(ctx context.Context, cfg Config) (*Node, error) {
 // open opens the components in order. After an error, the caller must call Close to close those
 // that were opened. ctx limits only the opening.
 func (n *Node) open(ctx context.Context) error {
-	if err := n.openDirectory(); err != nil {
+	if err := n.openDirectory(ctx); err != nil {
 		return err
 	}
 	if err := n.openEncryption(ctx); err != nil {
@@ -104,7 +106,7 @@ func (n *Node) open(ctx context.Context) error {
 	return nil
 }
 
-func (n *Node) openDirectory() error {
+func (n *Node) openDirectory(ctx context.Context) error {
 	dir, err := datadir.Open(n.cfg.DataDir, n.cfg.Name, datadir.Options{
 		FS: n.cfg.Tuning.FS, Halt: n.halt, BallastBytes: n.cfg.Tuning.BallastBytes, KeepRelative: n.cfg.Tuning.RelativeDataDir,
 	})
@@ -115,7 +117,11 @@ func (n *Node) openDirectory() error {
 	n.id = dir.Node().State().Node
 	n.log = n.log.With("node", n.id)
 	if mode := dir.Shared(); mode != 0 {
-		n.log.Warn("the data directory is accessible to users other than its owner; this is expected if the platform sets the mode, as Kubernetes does for fsGroup",
+		level := slog.LevelWarn
+		if info, err := dir.FS().Stat(dir.Path()); err == nil && info.Mode()&fs.ModeSetgid != 0 && mode&0o007 == 0 { // the mode that fsGroup sets
+			level = slog.LevelInfo
+		}
+		n.log.Log(ctx, level, "the data directory is accessible to users other than its owner; this is expected if the platform sets the mode, as Kubernetes does for fsGroup",
 			"directory", dir.Path(), "mode", mode)
 	}
 	n.board, n.hotAgents, n.writes = condition.NewBoard(n.componentLog("conditions")), monitor.NewHotAgents(), newWriteTimes()
@@ -213,6 +219,9 @@ func (n *Node) run(ctx context.Context) {
 		return
 	}
 	n.log.Info("node belongs to the cluster")
+	if err := n.followGossipAddress(ctx); err != nil && ctx.Err() == nil {
+		n.halt(err)
+	}
 }
 
 // startServing starts the components that only a member runs, and admits clients.

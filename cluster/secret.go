@@ -61,9 +61,8 @@ func (s *secret) warn() {
 		log.Warn("the cluster secret file contains extra characters, such as a byte order mark, spaces or quotes; earlier releases read it as a different secret",
 			"file", s.path, "hint", "after all nodes run this version, remove the extra characters from the file on each node")
 	}
-	if now.Shared != 0 {
-		log.Warn("the cluster secret file is accessible to its group; this is expected if the platform assigns files to a group, as Kubernetes does for fsGroup",
-			"file", s.path, "mode", now.Shared)
+	if now.Shared&0o020 != 0 { // read access is normal: Kubernetes grants it to the fsGroup
+		log.Warn("the cluster secret file is writable by its group; run chmod g-w on it", "file", s.path, "mode", now.Shared)
 	}
 }
 

@@ -9,8 +9,6 @@ import (
 	"fmt"
 	"log/slog"
 	"net"
-	"net/netip"
-	"strconv"
 	"time"
 
 	"github.com/hashicorp/memberlist"
@@ -42,8 +40,11 @@ type Config struct {
 	// free one.
 	BindAddr string
 	// AdvertiseAddr is the host:port advertised to other nodes. Empty means the bound address, and
-	// port 0 means the bound port. A host name is resolved once.
+	// port 0 means the bound port. A host name yields to a BindAddr with a specific IP address,
+	// unless the name leads to that address through NAT. See also [Pool.AddressChanged].
 	AdvertiseAddr string
+	// Resolver resolves the host name in AdvertiseAddr. Nil uses the system's resolver.
+	Resolver Resolver
 	// Key is the 32-byte key that encrypts all traffic.
 	Key []byte
 	// OtherKey is an optional second key, which some nodes use instead of Key. Messages encrypted
@@ -108,6 +109,9 @@ func (c *Config) validate() error {
 	if c.Ports == nil {
 		c.Ports = new(net.ListenConfig)
 	}
+	if c.Resolver == nil {
+		c.Resolver = net.DefaultResolver
+	}
 	if c.Dial == nil {
 		c.Dial = new(net.Dialer).DialContext
 	}
@@ -146,67 +150,6 @@ func (c *Config) memberlistConfig(d *delegate) *memberlist.Config {
 	m.LogOutput = nil
 	m.Delegate, m.Events, m.Alive, m.Conflict, m.Ping = d, d, d, d, d
 	return m
-}
-
-// endpoint resolves host:port to one IP address and port. Given a host name, memberlist would bind
-// every interface.
-func endpoint(ctx context.Context, what, addr string) (netip.AddrPort, error) {
-	bad := func(msg string, err error) (netip.AddrPort, error) {
-		return netip.AddrPort{}, &hawser.Error{Code: hawser.CodeInvalid, Op: what, Key: addr, Msg: msg, Err: err}
-	}
-	host, service, err := net.SplitHostPort(addr)
-	if err != nil {
-		return bad("must be host:port", err)
-	}
-	port, err := strconv.ParseUint(service, 10, 16)
-	if err != nil {
-		return bad("port must be a number below 65536", nil)
-	}
-	if host == "" { // all interfaces, as for the node's other ports
-		return netip.AddrPortFrom(netip.IPv4Unspecified(), uint16(port)), nil
-	}
-	if ip, err := netip.ParseAddr(host); err == nil {
-		return netip.AddrPortFrom(ip.Unmap(), uint16(port)), nil
-	}
-	ips, err := net.DefaultResolver.LookupNetIP(ctx, "ip", host)
-	if err != nil {
-		return bad("", err)
-	}
-	if len(ips) == 0 {
-		return bad("the host resolves to no address", nil)
-	}
-	best := ips[0].Unmap()
-	for _, ip := range ips {
-		if ip.Unmap().Is4() { // prefer IPv4, so that every machine picks the same address
-			best = ip.Unmap()
-			break
-		}
-	}
-	return netip.AddrPortFrom(best, uint16(port)), nil
-}
-
-// advertised returns the address to advertise, based on the configuration and the bound address.
-func advertised(ctx context.Context, cfg *Config, bound netip.AddrPort) (netip.AddrPort, error) {
-	if cfg.AdvertiseAddr == "" {
-		if bound.Addr().IsUnspecified() {
-			return netip.AddrPort{}, &hawser.Error{
-				Code: hawser.CodeInvalid, Op: "gossip address", Key: cfg.BindAddr,
-				Msg: "is a wildcard address: set an advertise address that other nodes can reach",
-			}
-		}
-		return bound, nil
-	}
-	a, err := endpoint(ctx, "gossip advertise address", cfg.AdvertiseAddr)
-	if err != nil {
-		return netip.AddrPort{}, err
-	}
-	if a.Addr().IsUnspecified() {
-		return netip.AddrPort{}, &hawser.Error{Code: hawser.CodeInvalid, Op: "gossip advertise address", Key: cfg.AdvertiseAddr, Msg: "other nodes cannot reach this address"}
-	}
-	if a.Port() == 0 {
-		a = netip.AddrPortFrom(a.Addr(), bound.Port())
-	}
-	return a, nil
 }
 
 // bindError explains why the sockets could not be opened.

@@ -21,7 +21,9 @@ type Pool struct {
 	keys     *keys
 	delegate *delegate
 	seeds    *seeder
-	address  string
+	cfg      *Config
+	// bound is the address of the sockets, and address is the advertised address.
+	bound, address netip.AddrPort
 
 	// updates has capacity 1 and signals that the delegate's metadata changed.
 	updates chan struct{}
@@ -77,7 +79,7 @@ func open(ctx context.Context, cfg *Config) (*Pool, error) {
 	}
 	t := newTransport(opened, keys, cfg, settings.Logger)
 	bound := netip.AddrPortFrom(bind.Addr(), opened.port)
-	advertise, err := advertised(ctx, cfg, bound)
+	advertise, err := advertised(ctx, cfg, bound, netip.Addr{})
 	if err != nil {
 		_ = t.Shutdown()
 		return nil, err
@@ -90,7 +92,7 @@ func open(ctx context.Context, cfg *Config) (*Pool, error) {
 		_ = t.Shutdown()
 		return nil, fmt.Errorf("gossip at %s: %w", bound, err)
 	}
-	p := &Pool{list: list, keys: keys, delegate: d, address: advertise.String(), updates: make(chan struct{}, 1), sem: make(chan struct{}, 1)}
+	p := &Pool{list: list, keys: keys, delegate: d, cfg: cfg, bound: bound, address: advertise, updates: make(chan struct{}, 1), sem: make(chan struct{}, 1)}
 	p.seeds = &seeder{list: list, table: d.table, seeds: cfg.Seeds, every: cfg.RejoinEvery, log: cfg.Logger, own: []string{bound.String(), advertise.String()}}
 	return p, nil
 }
@@ -105,7 +107,7 @@ func (p *Pool) SetKeys(key, other []byte) error {
 }
 
 // Address returns the advertised host:port.
-func (p *Pool) Address() string { return p.address }
+func (p *Pool) Address() string { return p.address.String() }
 
 // Members returns all members, including this node, sorted by ID. Up to 64 of the most recently
 // dead or departed members are included for an hour.

@@ -54,8 +54,8 @@ func TestServer_VolumeOfAGroup(t *testing.T) {
 		node := exec.Command(bin, singleNodeArgs(volume, "--cluster-secret-file", secret)...)
 		node.SysProcAttr = &syscall.SysProcAttr{Credential: &syscall.Credential{Uid: user, Gid: user, Groups: []uint32{group}}}
 		output := readUntil(t, node, "node belongs to the cluster")
-		if !strings.Contains(output, "the cluster secret file is accessible to its group") {
-			t.Errorf("no warning about the secret:\n%s", output)
+		if strings.Contains(output, "by its group") {
+			t.Errorf("a warning about the secret:\n%s", output)
 		}
 		if err := errOr(node.Process.Signal(syscall.SIGTERM), node.Wait()); err != nil {
 			t.Error(err)
