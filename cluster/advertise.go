@@ -70,10 +70,27 @@ func (c Config) advertisedPeer(ctx context.Context, bound net.Addr, isMember boo
 // from trying search domains.
 func withoutDot(addr string) string { return strings.Replace(addr, ".:", ":", 1) }
 
-// findAlias returns the element of addresses that has the same port as own and shares an IP address
-// with own. If no element matches, findAlias returns own. In that case it also returns a
+// isShortForm reports whether the address short is long without some trailing labels of the host
+// name, which a resolver adds from its search domains.
+func isShortForm(short, long string) bool {
+	shortHost, shortPort, _ := net.SplitHostPort(strings.ToLower(withoutDot(short)))
+	longHost, longPort, _ := net.SplitHostPort(strings.ToLower(withoutDot(long)))
+	return shortPort == longPort && strings.HasPrefix(longHost+".", shortHost+".")
+}
+
+// findAlias returns the only element of addresses that is a shorter or longer form of own. That
+// check comes first because DNS records may be stale. Otherwise findAlias returns the element that
+// has the same port as own and shares an IP address with own.
+//
+// If no element matches, findAlias returns own. In that case it also returns a
 // *net.DNSError if some name did not resolve, because that name may be the alias.
 func findAlias(ctx context.Context, own string, addresses []string) (string, error) {
+	forms := slices.DeleteFunc(slices.Clone(addresses), func(addr string) bool { return !isShortForm(addr, own) && !isShortForm(own, addr) })
+	if len(forms) == 1 {
+		if canonical, err := datadir.CanonicalAddress(forms[0]); err == nil {
+			return canonical, nil
+		}
+	}
 	ips, port, unknown := resolve(ctx, own)
 	for _, addr := range addresses {
 		canonical, err := datadir.CanonicalAddress(addr)

@@ -65,3 +65,15 @@ func TestConfig_AdvertisedPeer(t *testing.T) {
 		t.Errorf("a member: %s, %v", got, err)
 	}
 }
+
+// A node finds a shorter or longer form of its name in --join without DNS.
+func TestFindAlias_OtherFormOfName(t *testing.T) {
+	for own, join := range map[string][]string{
+		"h-1.nodes.agents.test:7421": {"h-1.nodes:7421", "h-10.nodes:7421", "h-1.nodes:7431"},
+		"h-1.nodes:7421":             {"h-1.nodes.agents.test:7421", "h-1.nodes2.agents.test:7421"},
+	} {
+		if got, err := findAlias(t.Context(), own, join); got != join[0] || err != nil {
+			t.Errorf("%s: got %s, %v", own, got, err)
+		}
+	}
+}

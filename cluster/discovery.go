@@ -29,6 +29,9 @@ const (
 	pollMembersInterval = 2 * time.Second
 	// contactTTL is the time for which an answer to pollMembers counts as proof that a node is up.
 	contactTTL = 10 * time.Second
+	// rejoinGrace is the time after a start within which the leader should contact this node. DNS
+	// caches may direct the leader to the node's previous address for a minute.
+	rejoinGrace = 2 * time.Minute
 )
 
 // discovery holds this node's knowledge of other nodes beyond the Raft configuration. It runs three
@@ -69,6 +72,8 @@ type discovery struct {
 	// leaderSeen is when the node last knew a leader. It is zero if the node has known none since
 	// it started.
 	leaderSeen time.Time
+	// leaderReported is when another member last answered pollMembers with a leader.
+	leaderReported time.Time
 	// lastContact records when each node last answered pollMembers.
 	lastContact map[string]time.Time
 	// checked holds the members that have confirmed that this node's log was not rolled back. If a
@@ -165,6 +170,14 @@ func (r *discovery) leaderless() time.Duration {
 	return max(time.Since(since), 1)
 }
 
+// isRejoining reports whether this node has recently started, and is waiting for the first contact
+// from a leader that other members follow.
+func (r *discovery) isRejoining() bool {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	return r.leaderSeen.IsZero() && time.Since(r.node.started) < rejoinGrace && time.Since(r.leaderReported) < contactTTL
+}
+
 // inContact reports whether node has answered recently. Members are polled only while this node
 // knows no leader.
 func (r *discovery) inContact(node string) bool {
@@ -205,6 +218,9 @@ func (r *discovery) pollMembers(ctx context.Context) {
 		}
 		r.mu.Lock()
 		r.lastContact[a.Node] = time.Now()
+		if leader := a.Value.GetLeader(); leader != "" && leader != n.id {
+			r.leaderReported = time.Now()
+		}
 		r.mu.Unlock()
 		if a.Value.GetConfigurationIndex() < r.node.replica.Configuration().Index {
 			continue

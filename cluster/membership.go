@@ -40,6 +40,11 @@ func (n *Node) prepareMembership() error {
 		if err != nil && !member {
 			return err
 		}
+		if err != nil && len(n.cfg.Join) > 0 {
+			// --join may list this member under another name. New nodes with the same list join only
+			// if the member reports that list.
+			bootstrapCfg.InitialPeers, _ = membership.NewInitialPeers(n.cfg.BootstrapExpect, n.cfg.Join[0], n.cfg.Join)
+		}
 	}
 	if n.bootstrapper, err = membership.NewBootstrapper(bootstrapCfg); err != nil {
 		return err

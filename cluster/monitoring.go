@@ -44,6 +44,10 @@ func (n *Node) snapshot() *monitor.Snapshot {
 	}
 	if s.Leader == "" {
 		s.Missed, s.Join = n.missingVoters()
+		s.Rejoining = n.discovery.isRejoining()
+	} else {
+		configuration := n.replica.Configuration()
+		s.Waiting = slices.DeleteFunc(n.waiting.list(), func(id string) bool { _, isMember := configuration.Find(id); return isMember })
 	}
 	if s.Leads {
 		s.Plans, s.Members, s.Upgrade = n.controller.Notes(), n.followers(), n.upgrade()

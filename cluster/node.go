@@ -104,6 +104,7 @@ type Node struct {
 	catchUp      *catchup.CatchUp
 	addressBook  *datadir.AddressBook
 	discovery    *discovery
+	waiting      waitingNodes
 	bootstrapper *membership.Bootstrapper
 	joiner       *membership.Joiner
 	joinHandler  *membership.JoinHandler

@@ -162,6 +162,13 @@ var conditions = []rule{
 		More:    "operations.md#add-a-node",
 	}, true, standbyStuck},
 	{condition.Kind{
+		Name: "join-stuck", After: 10 * time.Second,
+		Help:    "A new node keeps contacting the cluster, but does not become a member.",
+		Follows: "The node stores no data and does not vote, so the cluster may tolerate fewer failures than intended.",
+		Do:      "journalctl -u hawser -e   # on its machine; compare its --join and --bootstrap-expect with those of the members",
+		More:    "operations.md#add-a-node",
+	}, false, joinStuck},
+	{condition.Kind{
 		Name: "clocks-apart", After: 30 * time.Second,
 		Help:    "The clock of a member differs by more than a second from the clocks of most members, or from the leader's if they do not agree.",
 		Follows: "If another clock is also wrong, versions get wrong timestamps, and retention removes too much or too little.",

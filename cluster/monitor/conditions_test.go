@@ -69,6 +69,7 @@ var triggers = map[string]struct {
 		s.Upgrade = &monitor.Upgrade{Level: 2, Supported: 3}
 		s.Upgrade.Add("n2", 3, time.Hour)
 	}, "", "held by --hold-upgrade of n2, for another 1h0m0s"},
+	"join-stuck":          {func(s *monitor.Snapshot) { s.Waiting = []string{"n4"} }, "n4", "has not joined the cluster"},
 	"secrets-differ":      {func(s *monitor.Snapshot) { s.SecretRefusedBy = []string{"n3"} }, "n3", "differs from that of n1"},
 	"secret-file-ignored": {func(s *monitor.Snapshot) { s.SecretIgnored = "it is empty" }, "n1", "it is empty"},
 }

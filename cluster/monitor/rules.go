@@ -67,7 +67,7 @@ func replicasDiffer(s *Snapshot) []condition.Finding {
 
 // LeaderMissing is the rule for the condition leader-missing. It explains why a node knows no leader.
 func LeaderMissing(s *Snapshot) []condition.Finding {
-	if s.Leader != "" {
+	if s.Leader != "" || s.Rejoining {
 		return nil
 	}
 	if len(s.SecretRefusedBy) > 0 { // the other members are running but reject this node's secret, so do not advise a restart or a recovery
@@ -240,6 +240,13 @@ func standbyStuck(s *Snapshot) []condition.Finding {
 		return fmt.Sprintf("is a standby and is not promoted, though there are %d of %d voters (%s): add another node, or use \"hawser cluster promote\"",
 			s.Voters, s.Wanted, strings.Join(s.Plans, "; "))
 	})
+}
+
+func joinStuck(s *Snapshot) (found []condition.Finding) {
+	for _, id := range s.Waiting {
+		found = append(found, condition.Finding{Node: id, Text: "is running, but has not joined the cluster: its log shows the reason"})
+	}
+	return found
 }
 
 func versionsDiffer(s *Snapshot) []condition.Finding {

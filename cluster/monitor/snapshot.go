@@ -23,6 +23,11 @@ type Snapshot struct {
 	// find, and Join lists the --join addresses that belong to no known voter.
 	Leader       string
 	Missed, Join []string
+	// Rejoining is true if the node has just started, and other members report a leader that has not
+	// contacted the node yet.
+	Rejoining bool
+	// Waiting lists the nodes that have recently asked to join and are not members.
+	Waiting []string
 	// Voters is the current number of voters, and Wanted is the target. Plans describes what the
 	// leader is about to do about the difference.
 	Voters, Wanted int
