@@ -10,6 +10,7 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
+	"net"
 	"os"
 	"path/filepath"
 	"strings"
@@ -119,21 +120,35 @@ Example:
 }
 
 func hostFlag(of string) cli.Flag {
-	return &cli.StringSliceFlag{Name: flagHost, Usage: "host names and IP `ADDRESSES` by which clients reach " + of + "; comma-separated or repeated"}
+	return &cli.StringSliceFlag{Name: flagHost, Usage: "host names and IP `ADDRESSES` by which clients reach " + of + "; comma-separated or repeated; *.DOMAIN is a wildcard"}
 }
 
 func certifiedHosts(c *cli.Context) ([]string, error) {
 	hosts := config.Addresses(c.StringSlice(flagHost)...)
 	for i, host := range hosts {
-		if strings.ContainsAny(host, "/*") || strings.Count(host, ":") == 1 {
-			return nil, cmdutil.UsageErrorf("--%s %q: must be a host name or an IP address, without a port", flagHost, host)
-		}
 		var err error
-		if hosts[i], err = gateway.ASCIIHost(host); err != nil {
-			return nil, cmdutil.UsageErrorf("--%s: %v", flagHost, err)
+		if hosts[i], err = certifiedHost(host); err != nil {
+			return nil, err
 		}
 	}
 	return hosts, nil
+}
+
+// certifiedHost validates a host name, an IP address or a wildcard such as *.example.com, and
+// returns its ASCII form.
+func certifiedHost(host string) (string, error) {
+	name, isWildcard := strings.CutPrefix(host, "*.")
+	if strings.Contains(name, "*") || isWildcard && (name == "" || name[0] == '.' || net.ParseIP(name) != nil) {
+		return "", cmdutil.UsageErrorf("--%s %q: a wildcard must be the whole first label of a host name, as in *.example.com", flagHost, host)
+	}
+	if strings.Contains(name, "/") || strings.Count(name, ":") == 1 {
+		return "", cmdutil.UsageErrorf("--%s %q: must be a host name or an IP address, without a port", flagHost, host)
+	}
+	ascii, err := gateway.ASCIIHost(name)
+	if err != nil {
+		return "", cmdutil.UsageErrorf("--%s: %v", flagHost, err)
+	}
+	return strings.TrimSuffix(host, name) + ascii, nil
 }
 
 func certCreateClientCommand(env *cmdutil.Env) *cli.Command {

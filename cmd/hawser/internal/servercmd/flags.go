@@ -134,7 +134,7 @@ func logConfig(logger *slog.Logger, cfg cluster.Config) {
 	logger.Info("effective configuration",
 		"data_dir", cfg.DataDir, "name", cfg.Name,
 		"client_addr", cfg.ClientAddr, "peer_addr", cfg.PeerAddr, "gossip_addr", cfg.GossipAddr, "http_addr", cfg.HTTPAddr,
-		"advertise_host", cfg.AdvertiseHost, "cluster_secret_file", loggedPath(cfg.SecretFile),
+		"advertise_host", cfg.AdvertiseHost, "http_hosts", cfg.HTTPHosts, "cluster_secret_file", loggedPath(cfg.SecretFile),
 		"bootstrap_expect", cfg.BootstrapExpect, "await_archive", cfg.AwaitArchive, "join", cfg.Join,
 		"voters", cmp.Or(cfg.Voters, max(cluster.DefaultVoters, cfg.BootstrapExpect)),
 		"log_store", cfg.LogStore, "min_free_disk", cfg.MinFreeDisk, "hold_upgrade", hold,

@@ -21,3 +21,11 @@ func TestLogConfig_HidesSecrets(t *testing.T) {
 		t.Errorf("the secret is not hidden: %s", text)
 	}
 }
+
+func TestLogConfig_ListsHTTPHosts(t *testing.T) {
+	var log strings.Builder
+	logConfig(slog.New(slog.NewTextHandler(&log, nil)), cluster.Config{HTTPHosts: []string{"a.test", "b.test"}})
+	if !strings.Contains(log.String(), `http_hosts="[a.test b.test]"`) {
+		t.Errorf("the host names are missing: %s", log.String())
+	}
+}
