@@ -150,7 +150,8 @@ func (n *Node) backupRank() (before int, eligible bool) {
 		return cmp.Or(int(boolToFloat(a.ID == leader)-boolToFloat(b.ID == leader)), cmp.Compare(a.ID, b.ID))
 	})
 	before = slices.IndexFunc(servers, func(s membership.Server) bool { return s.ID == n.id })
-	return before, before >= 0 && leader != "" && info.Generation != 0 && !info.Importing
+	awaitsRestore := n.cfg.AwaitArchive && info.Revision == 0 // an empty archive would become the newest
+	return before, before >= 0 && leader != "" && info.Generation != 0 && !info.Importing && !awaitsRestore
 }
 
 // writeArchive writes an archive that contains every write acknowledged before the call.

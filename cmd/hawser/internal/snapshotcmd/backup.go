@@ -6,12 +6,14 @@ package snapshotcmd
 import (
 	"context"
 	"encoding/hex"
+	"errors"
 	"fmt"
 	"io"
 	"time"
 
 	"github.com/urfave/cli/v2"
 
+	"github.com/hawserdb/hawser"
 	"github.com/hawserdb/hawser/client"
 	"github.com/hawserdb/hawser/cmd/hawser/internal/cmdutil"
 	"github.com/hawserdb/hawser/internal/backupstore"
@@ -26,7 +28,7 @@ func BackupCommand(env *cmdutil.Env) *cli.Command {
 func backupListCommand(env *cmdutil.Env) *cli.Command {
 	return &cli.Command{
 		Name: "list", Usage: "list the archives, newest first",
-		Description: `Reads only the names of the archives, so it needs no key and no cluster.
+		Description: `Needs no key and no cluster. Marks recent unencrypted archives that are empty.
 
 Examples:
    hawser backup list --backup-to /var/backups/hawser
@@ -45,11 +47,18 @@ Examples:
 			for _, f := range append(unfinished, complete...) {
 				views = append(views, BackupView{f.Name, f.Cluster, f.At, f.Size, f.Unfinished == ""})
 			}
+			empty := map[string]bool{}
+			for _, f := range complete[:min(len(complete), maxEmptyChecks)] {
+				empty[f.Name] = !cmdutil.WantsJSON(c) && isEmptyArchive(c.Context, store, f)
+			}
 			t := cmdutil.NewTable("BEGUN", "AGE", "SIZE", "CLUSTER", "NAME")
 			for _, v := range views {
 				name := v.Name
 				if !v.Complete {
 					name += " (unfinished)"
+				}
+				if empty[v.Name] {
+					name += " (empty)"
 				}
 				if future, _ := backupstore.SplitAt([]backupstore.File{{At: v.Begun}}, time.Now()); len(future) > 0 {
 					name += " (dated in the future)"
@@ -124,6 +133,11 @@ func (j saveJob) runTo(ctx context.Context, from *client.Client, store backupsto
 	if err != nil || len(id) != 16 {
 		return SavedView{}, fmt.Errorf("the node does not belong to a cluster yet (cluster ID %q)", status.ClusterID)
 	}
+	if status.Revision == 0 {
+		if err := checkNotAwaitingRestore(ctx, from); err != nil {
+			return SavedView{}, err
+		}
+	}
 	at := status.MachineTime
 	if status.FeatureLevel < ClockLevel { // older followers report the time of the last log entry
 		at = time.Now()
@@ -139,6 +153,31 @@ func (j saveJob) runTo(ctx context.Context, from *client.Client, store backupsto
 		return SavedView{}, fmt.Errorf("save an archive: %w", err)
 	}
 	return saved, nil
+}
+
+// awaitProbeTimeout limits the retries of the read in checkNotAwaitingRestore.
+const awaitProbeTimeout = 3 * time.Second
+
+// checkNotAwaitingRestore returns an error if the cluster waits for a restore, because its empty
+// archive would become the newest one. Such a cluster rejects every read of an agent.
+func checkNotAwaitingRestore(ctx context.Context, conn *client.Client) error {
+	ctx, cancel := context.WithTimeout(ctx, awaitProbeTimeout)
+	defer cancel()
+	_, err := conn.Agent("backup").Show(ctx)
+	if err != nil && (ctx.Err() != nil || errors.Is(err, hawser.ErrUnavailable)) {
+		return fmt.Errorf("no archive was written, because the cluster is empty and does not serve clients: %w", err)
+	}
+	return nil
+}
+
+// maxEmptyBytes is an upper bound for the size of an archive without agents. maxEmptyChecks limits
+// the number of archives that "backup list" opens.
+const maxEmptyBytes, maxEmptyChecks = 16 << 10, 10
+
+// isEmptyArchive reports whether f can be opened without a key, and comes from a cluster that had
+// never stored any data.
+func isEmptyArchive(ctx context.Context, store backupstore.Place, f backupstore.File) bool {
+	return f.Size <= maxEmptyBytes && candidateOf(ctx, store, []backupstore.File{f}, nil).isEmpty()
 }
 
 // storeFlag returns the --backup-to flag of the backup commands.

@@ -132,6 +132,7 @@ func drillNewest(env *cmdutil.Env, c *cli.Context, store backupstore.Place, secr
 		return view, err
 	}
 	defer func() { err = errors.Join(err, closeFile()) }()
+	warnIfEmpty(env, a)
 	s := a.Summary()
 	view.Agents, view.Deleted, view.Versions, view.summary = s.Agents, s.Deleted, s.Versions, s
 	return view, testRestore(env, c, a, secrets)
@@ -153,7 +154,7 @@ func testRestore(env *cmdutil.Env, c *cli.Context, a *snapshot.Archive, secrets 
 	}
 	dir, err := os.MkdirTemp("", "hawser-drill-")
 	if err != nil {
-		return err
+		return cmdutil.WithHint(err, "set TMPDIR to a writable directory with enough space for the restored data")
 	}
 	defer func() { err = errors.Join(err, os.RemoveAll(dir)) }()
 	nodes, err := localcluster.PlanFree(dir, 1)
@@ -237,9 +238,12 @@ type candidate struct {
 	header snapshot.Header
 }
 
+// isEmpty reports whether the archive comes from a cluster that had never stored any data.
+func (c candidate) isEmpty() bool { return c.header.Generation != 0 && c.header.Revision == 0 }
+
 // chooseArchive returns the newest archive of the cluster with the given ID. If id is "", the store
 // must contain archives of exactly one cluster, not counting clusters that another cluster has
-// replaced.
+// replaced. Clusters without data count only if there are no others.
 func chooseArchive(ctx context.Context, env *cmdutil.Env, store backupstore.Place, id string, secrets encryption.Secrets) (backupstore.File, error) {
 	files, _, err := backupstore.List(ctx, store, "")
 	if err != nil {
@@ -250,10 +254,10 @@ func chooseArchive(ctx context.Context, env *cmdutil.Env, store backupstore.Plac
 		byCluster[f.Cluster] = append(byCluster[f.Cluster], f)
 	}
 	clusters := slices.Sorted(maps.Keys(byCluster))
-	newest, successor := map[string]backupstore.File{}, map[string]string{}
+	newest, successor, isEmpty := map[string]backupstore.File{}, map[string]string{}, map[string]bool{}
 	for _, cluster := range clusters {
 		found := candidateOf(ctx, store, byCluster[cluster], secrets)
-		newest[cluster] = found.File
+		newest[cluster], isEmpty[cluster] = found.File, found.isEmpty()
 		if found.header.Continues != [16]byte{} {
 			successor[backupstore.ClusterOf(found.header.Continues)] = cluster
 		}
@@ -268,7 +272,16 @@ func chooseArchive(ctx context.Context, env *cmdutil.Env, store backupstore.Plac
 		}
 		return newest[clusters[i]], nil
 	}
-	switch clusters = slices.DeleteFunc(clusters, func(cluster string) bool { return successor[cluster] != "" }); len(clusters) {
+	clusters = slices.DeleteFunc(clusters, func(cluster string) bool { return successor[cluster] != "" })
+	if slices.ContainsFunc(clusters, func(cluster string) bool { return !isEmpty[cluster] }) {
+		clusters = slices.DeleteFunc(clusters, func(cluster string) bool {
+			if isEmpty[cluster] {
+				cmdutil.Notef(env.Stderr, "hawser: ignoring the empty archive %s\n", newest[cluster].Name)
+			}
+			return isEmpty[cluster]
+		})
+	}
+	switch len(clusters) {
 	case 0:
 		return backupstore.File{}, fmt.Errorf("%s contains no archive of the cluster", store)
 	case 1:

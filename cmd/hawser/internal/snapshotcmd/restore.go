@@ -96,6 +96,7 @@ func runRestore(env *cmdutil.Env, c *cli.Context) error {
 		return cmdutil.UsageErrorf("--%s and --%s must not be empty", cmdutil.FlagAgent, cmdutil.FlagPrefix)
 	}
 	return withArchive(c, func(a *snapshot.Archive) error {
+		warnIfEmpty(env, a)
 		return cmdutil.WithoutTimeout(c, func(conn *client.Client) error {
 			if isPartial {
 				return restoreAgents(env, c, a, conn)
@@ -103,6 +104,14 @@ func runRestore(env *cmdutil.Env, c *cli.Context) error {
 			return restoreAll(env, c, a, conn)
 		})
 	})
+}
+
+// warnIfEmpty prints a warning if a comes from a cluster that had never stored any data. Release
+// 0.2.0 writes such archives while a cluster waits for a restore.
+func warnIfEmpty(env *cmdutil.Env, a *snapshot.Archive) {
+	if a.Header().Revision == 0 && a.Summary().Versions == 0 {
+		cmdutil.Notef(env.Stderr, "hawser: the archive is empty, because its cluster had not stored any data; \"hawser backup list\" shows other archives\n")
+	}
 }
 
 // importer is the subset of client.Client that restores an archive.

@@ -1,0 +1,74 @@
+// Copyright 2026 The Hawser Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package snapshotcmd
+
+import (
+	"bytes"
+	"io"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/hawserdb/hawser"
+	"github.com/hawserdb/hawser/cluster"
+	"github.com/hawserdb/hawser/cmd/hawser/internal/cmdtest"
+	"github.com/hawserdb/hawser/cmd/hawser/internal/cmdutil"
+	"github.com/hawserdb/hawser/hawsertest"
+	"github.com/hawserdb/hawser/internal/backupstore"
+	"github.com/hawserdb/hawser/internal/testutil/simtest"
+	"github.com/hawserdb/hawser/snapshot"
+)
+
+// A cluster that waits for a restore writes no archive, on schedule or on request. Another empty
+// cluster does.
+func TestBackup_AwaitingRestore(t *testing.T) {
+	for _, awaits := range []bool{true, false} {
+		simtest.Run(t, func(t *testing.T) {
+			store := backupstore.Directory(t.TempDir())
+			c := simtest.StartCluster(t, 1, hawsertest.WithConfig(func(cfg *cluster.Config) {
+				cfg.AwaitArchive, cfg.Backup = awaits, cluster.Backup{To: store, Every: time.Second}
+			}))
+			env := &cmdutil.Env{Stdout: io.Discard, Stderr: io.Discard}
+			job := saveJob{stall: time.Minute, bar: env.NewProgressBar("saving")}
+			_, err := job.runTo(t.Context(), c.Client(), backupstore.Directory(t.TempDir()))
+			if (err != nil) != awaits || awaits && !strings.Contains(err.Error(), cmdutil.MsgAwaitsArchive) {
+				t.Errorf("awaits %v: backup now: %v", awaits, err)
+			}
+			time.Sleep(3 * time.Second) // virtual time
+			if files, _, err := backupstore.List(t.Context(), store, ""); err != nil || (len(files) == 0) != awaits {
+				t.Errorf("awaits %v: scheduled archives %v, %v", awaits, files, err)
+			}
+		})
+	}
+}
+
+// The drill skips a newer empty archive of another cluster, and reports that.
+func TestChooseArchive_SkipsEmpty(t *testing.T) {
+	store := backupstore.Directory(t.TempDir())
+	write := func(id byte, revision hawser.Revision, age time.Duration) string {
+		h := snapshot.Header{ClusterID: [16]byte{id}, Generation: 1, Revision: revision, CreatedAt: time.Now().Add(-age)}
+		name := backupstore.Name(backupstore.ClusterOf(h.ClusterID), h.CreatedAt)
+		cmdtest.NoError(t, backupstore.Write(t.Context(), store, name, nil, func(f io.Writer) error {
+			w, err := snapshot.NewWriter(f, h)
+			if err != nil {
+				return err
+			}
+			return w.Close()
+		}))
+		return name
+	}
+	full, empty := write(1, 42, time.Hour), write(2, 0, time.Minute)
+	var stderr bytes.Buffer
+	got, err := chooseArchive(t.Context(), &cmdutil.Env{Stderr: &stderr}, store, "", nil)
+	if err != nil || got.Name != full || !strings.Contains(stderr.String(), empty) {
+		t.Errorf("chose %s, %v; stderr %q", got.Name, err, stderr.String())
+	}
+	files, _, err := backupstore.List(t.Context(), store, "")
+	cmdtest.NoError(t, err)
+	for _, f := range files {
+		if got := isEmptyArchive(t.Context(), store, f); got != (f.Name == empty) {
+			t.Errorf("%s: isEmptyArchive = %v", f.Name, got)
+		}
+	}
+}
