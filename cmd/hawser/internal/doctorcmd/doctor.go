@@ -59,6 +59,9 @@ Examples:
 				return cmdutil.UsageErrorf("--%s %s: must be positive", flagPatience, c.Duration(flagPatience))
 			}
 			e := examine(c, secrets, every)
+			if env.Getenv("KUBERNETES_SERVICE_HOST") != "" || e.hasServiceNames() {
+				e.adviseForKubernetes()
+			}
 			if cmdutil.WantsJSON(c) {
 				if err := env.WriteJSON(e.ReportView); err != nil {
 					return err

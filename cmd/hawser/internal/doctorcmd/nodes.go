@@ -310,8 +310,11 @@ func (e *report) countNodes() (answered, total int) {
 }
 
 // noteHiddenStatus records the checks that could not run because the replies omit the list of
-// members, or because an old node reports no conditions.
+// members, because the leader has not replied, or because an old node reports no conditions.
 func (e *report) noteHiddenStatus() {
+	if len(e.serving()) > 0 && !hasAnswered(e.replies, e.Leader) {
+		e.skip(severityWarning, "the leader's view of the members: no leader has responded")
+	}
 	if e.ClusterID != "" && len(membersOf(e.replies)) == 0 {
 		e.skip(severityWarning, "cluster members: no node lists them for this identity")
 	}
