@@ -137,9 +137,18 @@ func serve(ctx context.Context, c *client.Client) error {
 	return agent.Run(ctx, c, agent.Config[conversations]{Name: desk, TTL: ttl, Failover: true}, answer(c))
 }
 
-// enter creates an agent if it does not exist, so that it can receive messages.
+// enter creates an agent if it does not exist, so that it can receive messages. It reads first: if
+// the leader changes during a save, the cluster may be unable to tell whether that save once
+// created an agent that now has many versions.
 func enter(ctx context.Context, c *client.Client, name string) error {
-	_, err := c.Agent(name).Save(ctx, []byte("{}"), client.ExpectVersion(0))
+	found, err := c.Agent(name).Show(ctx)
+	if err == nil && found.Version != nil {
+		return nil
+	}
+	if err != nil && !errors.Is(err, hawser.ErrNotFound) {
+		return err
+	}
+	_, err = c.Agent(name).Save(ctx, []byte("{}"), client.ExpectVersion(0))
 	if errors.Is(err, hawser.ErrConflict) || errors.Is(err, hawser.ErrFenced) {
 		return nil // the agent already exists
 	}
