@@ -174,12 +174,18 @@ func openNodeFile(files disk.FS, dir, name string, onHalt halt.Func) (*NodeFile,
 	if err == nil && f.state.Node == "" {
 		err = f.create(dir, name)
 	}
+	if err == nil {
+		err = forgetReplace(files, dir)
+	}
 	return f, err
 }
 
 // readNodeFile reads node.json in dir. If the file is missing, it returns an empty state, or an
 // error if dir contains other node data.
 func readNodeFile(files disk.FS, dir, name string, onHalt halt.Func) (*NodeFile, error) {
+	if err := checkNotReplacing(files, dir); err != nil {
+		return nil, err
+	}
 	f := &NodeFile{files: files, path: filepath.Join(dir, nodeFileName), halt: onHalt}
 	info, err := files.Lstat(f.path)
 	switch {

@@ -117,6 +117,9 @@ func OpenStopped(files disk.FS, path string) (*Stopped, error) {
 	if err != nil {
 		return nil, &halt.Error{Reason: halt.Directory, Where: path, Err: err}
 	}
+	if err := checkNotReplacing(files, path); err != nil {
+		return nil, err
+	}
 	state, err := readState(files, filepath.Join(path, nodeFileName))
 	if errors.Is(err, fs.ErrNotExist) || errors.Is(err, syscall.ENOTDIR) {
 		return nil, &halt.Error{

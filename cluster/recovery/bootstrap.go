@@ -25,6 +25,8 @@ type Bootstrapped struct {
 	Dir, Node  string
 	Cluster    datadir.ClusterID
 	Generation uint64
+	// OldData is the folder with the previous contents of Dir after an in-place recovery.
+	OldData string
 }
 
 // Bootstrap bootstraps a new cluster that replaces the old cluster. It creates a data directory at
@@ -32,25 +34,34 @@ type Bootstrapped struct {
 // into it. path must be empty or not exist. Bootstrap then quarantines the old directories, so that
 // no node starts from them, but keeps their data. It may be called only once.
 func (c *Comparison) Bootstrap(path, name string) (Bootstrapped, error) {
-	best := c.Best()
-	dir, err := datadir.CreateSuccessor(best.files, path, name, best.dir.State, uint64(best.Machine.Info().Generation))
+	f, err := c.Best().createSuccessor(path, name)
+	if err != nil {
+		return f, err
+	}
+	var errs []error
+	for _, n := range c.Nodes {
+		errs = append(errs, n.supersede(n.dir.Path, f))
+	}
+	return f, errors.Join(errs...)
+}
+
+// createSuccessor creates a complete data directory at path, with the data of n.
+func (n *Node) createSuccessor(path, name string) (Bootstrapped, error) {
+	dir, err := datadir.CreateSuccessor(n.files, path, name, n.dir.State, uint64(n.Machine.Info().Generation))
 	if err != nil {
 		return Bootstrapped{}, err
 	}
-	if err := best.fill(dir); err != nil {
+	if err := n.fill(dir); err != nil {
 		return Bootstrapped{}, errors.Join(fmt.Errorf("create the data directory %s: %w", path, err), dir.Discard())
 	}
-	if err := chownLike(best.files, dir.Path, best.dir.Path); err != nil {
+	if err := chownLike(n.files, dir.Path, n.dir.Path); err != nil {
 		return Bootstrapped{}, errors.Join(err, dir.Discard())
 	}
 	if err := dir.Finish(); err != nil {
 		return Bootstrapped{}, err
 	}
 	f := Bootstrapped{Dir: dir.Path, Node: dir.State.Node, Cluster: dir.State.ClusterID, Generation: dir.State.Generation}
-	if err := chownLike(best.files, dir.Path, best.dir.Path); err != nil { // change the owner again, because node.json was just written
-		return f, err
-	}
-	return f, c.supersede(f)
+	return f, chownLike(n.files, dir.Path, n.dir.Path) // change the owner again, because node.json was just written
 }
 
 // fill copies the state of n into a new data directory.
@@ -77,18 +88,13 @@ func (n *Node) fill(dir *datadir.Successor) (err error) {
 	}, checkpoint, meta)
 }
 
-// supersede quarantines the directories of the old cluster.
-func (c *Comparison) supersede(f Bootstrapped) error {
-	var errs []error
-	for _, n := range c.Nodes {
-		why := Superseded(n.dir.Path, n.ID, fmt.Sprintf("cluster %s was recovered as cluster %s, starting with node %s", n.Cluster, f.Cluster, f.Node))
-		if err := consensus.Quarantine(n.files, n.dir.Path, why); err != nil {
-			errs = append(errs, fmt.Errorf("never start a node with %s again: %w", n.dir.Path, err))
-			continue
-		}
-		errs = append(errs, chownLike(n.files, filepath.Join(n.dir.Path, consensus.QuarantineFile), n.dir.Path))
+// supersede quarantines dir, which holds the data of n.
+func (n *Node) supersede(dir string, f Bootstrapped) error {
+	why := Superseded(dir, n.ID, fmt.Sprintf("cluster %s was recovered as cluster %s, starting with node %s", n.Cluster, f.Cluster, f.Node))
+	if err := consensus.Quarantine(n.files, dir, why); err != nil {
+		return fmt.Errorf("never start a node with %s again: %w", dir, err)
 	}
-	return errors.Join(errs...)
+	return chownLike(n.files, filepath.Join(dir, consensus.QuarantineFile), n.dir.Path)
 }
 
 // Superseded returns the error for a node whose cluster has continued without it. dir is the node's

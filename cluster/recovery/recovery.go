@@ -63,7 +63,7 @@ func Open(ctx context.Context, files disk.FS, dir, scratch string, secrets encry
 
 // rebuild creates the copy and replays its log.
 func (n *Node) rebuild(ctx context.Context, scratch string, logger *slog.Logger) (err error) {
-	if n.copy, err = disk.MakeTempDir(n.files, scratch, ".hawser-recover-"); err != nil {
+	if n.copy, err = disk.MakeTempDir(n.files, scratch, datadir.ScratchPrefix); err != nil {
 		return err
 	}
 	if err := copyData(ctx, n.files, n.dir.Path, n.copy); err != nil {

@@ -138,3 +138,29 @@ func TestClusterRecover_NamedTwice(t *testing.T) {
 		t.Errorf("%+v", got)
 	}
 }
+
+// Claim: --in-place reports where the old data is, and a repetition does not create a second cluster.
+func TestClusterRecover_InPlace(t *testing.T) {
+	testutil.Medium(t)
+	t.Parallel()
+	f := startCluster(t, 1)
+	dir := f.Nodes()[0].Dir
+	f.want(t, cmdutil.ExitOK, "kept", "state", "save", "scout")
+	f.want(t, halt.Directory.ExitCode(), "", "cluster", "recover", dir, "--in-place", "--yes")
+	if err := f.Process(0).Kill(); err != nil {
+		t.Fatal(err)
+	}
+	<-f.Process(0).Done()
+	f.want(t, cmdutil.ExitUsage, "", "cluster", "recover", dir, "--in-place", "--into", dir+".new")
+	first := f.want(t, cmdutil.ExitOK, "", "cluster", "recover", dir, "--in-place", "--yes").stdout
+	second := f.want(t, cmdutil.ExitOK, "", "cluster", "recover", dir, "--in-place", "--yes").stdout
+	if !strings.Contains(second, "The old data is in "+filepath.Join(dir, "before-recovery-")) || !strings.HasSuffix(first, second) {
+		t.Errorf("first run:\n%s\nsecond run:\n%s", first, second)
+	}
+	if err := f.Start(0); err != nil {
+		t.Fatal(err)
+	}
+	if got := f.want(t, cmdutil.ExitOK, "", "state", "restore", "scout").stdout; got != "kept" {
+		t.Errorf("restored %q", got)
+	}
+}

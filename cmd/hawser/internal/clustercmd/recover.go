@@ -23,6 +23,7 @@ import (
 
 const (
 	flagInto    = "into"
+	flagInPlace = "in-place"
 	flagScratch = "scratch"
 )
 
@@ -33,8 +34,8 @@ func RecoverCommand(env *cmdutil.Env) *cli.Command {
 		Description: `Stop the remaining nodes first. Then specify all remaining data directories of
 the cluster, including copies from other machines. The command contacts no node.
 
-Without --into, the command changes nothing. It shows what each directory contains,
-which directory it would use, and what may be lost.
+Without --into or --in-place, the command changes nothing. It shows what each
+directory contains, which directory it would use, and what may be lost.
 
 With --into, the command asks for confirmation (unless --yes is set) and builds a new
 data directory from the most up-to-date directory. The result is the first node of a new
@@ -42,15 +43,20 @@ cluster, with all versions, messages, effects, cuts and transactions. Clients of
 cluster switch to the new cluster. The new cluster rejects the old nodes, so start them
 with empty data directories.
 
+With --in-place, the only DIR becomes the new data directory, and its old files move to
+a folder in DIR. If the command is interrupted, run it again.
+
 The command needs temporary space next to each directory for a copy of its log. On a
 file system without hard links, it also copies the state. --scratch selects another
 location for the copies.
 
 Examples:
    hawser cluster recover data/n1 data/n2
-   hawser cluster recover data/n1 data/n2 --into data/new`,
+   hawser cluster recover data/n1 data/n2 --into data/new
+   hawser cluster recover data/n1 --in-place`,
 		Flags: append([]cli.Flag{
 			&cli.StringFlag{Name: flagInto, Usage: "create the new data directory `DIR`"},
+			&cli.BoolFlag{Name: flagInPlace, Usage: "replace the contents of DIR, and keep the old files in a folder there"},
 			&cli.StringFlag{Name: cmdutil.FlagName, Usage: "`NAME` of the new node", DefaultText: "the name of the recovered node"},
 			&cli.StringFlag{Name: flagScratch, Usage: "keep temporary copies in `DIR`", DefaultText: "next to each directory"},
 			&cli.BoolFlag{Name: cmdutil.FlagYes, Usage: "do not ask for confirmation"},
@@ -77,7 +83,7 @@ type recoverView struct {
 	MissingEntries uint64 `json:"missing_entries"`
 	// Apart lists the directories that contain acknowledged writes which are missing from Best.
 	Apart []string `json:"apart"`
-	// New describes the node that the recovery created. It is nil without --into.
+	// New describes the node that the recovery created. It is nil without --into or --in-place.
 	New *newNodeView `json:"new"`
 }
 
@@ -99,21 +105,72 @@ type newNodeView struct {
 	Node       string `json:"node"`
 	Cluster    string `json:"cluster"`
 	Generation uint64 `json:"generation"`
+	// OldData is the folder with the previous contents of Directory. It is set only by --in-place.
+	OldData string `json:"old_data,omitempty"`
+}
+
+func viewNewNode(f recovery.Bootstrapped) *newNodeView {
+	return &newNodeView{f.Dir, f.Node, f.Cluster.String(), f.Generation, f.OldData}
+}
+
+// checkRecoverFlags rejects invalid combinations of flags and arguments.
+func checkRecoverFlags(c *cli.Context) error {
+	switch inPlace := c.Bool(flagInPlace); {
+	case inPlace && c.IsSet(flagInto):
+		return cmdutil.UsageErrorf("--%s and --%s are mutually exclusive", flagInto, flagInPlace)
+	case inPlace && c.NArg() != 1:
+		return cmdutil.UsageErrorf("--%s takes one directory: compare the directories without this flag, and specify the selected one", flagInPlace)
+	case !inPlace && c.String(flagInto) == "" && (c.IsSet(flagInto) || c.Bool(cmdutil.FlagYes) || c.IsSet(cmdutil.FlagName)):
+		return cmdutil.UsageErrorf("--%s is required: specify the data directory to create, or use --%s", flagInto, flagInPlace)
+	}
+	return checkNamedOnce(c.Args().Slice())
+}
+
+// printResumed prints the result of an in-place recovery that an earlier command began.
+func printResumed(env *cmdutil.Env, c *cli.Context, f recovery.Bootstrapped) error {
+	cmdutil.Notef(env.Stderr, "hawser: an earlier command began the recovery of %s, which is now complete\n", cmdutil.Escape(f.Dir))
+	view := recoverView{Best: c.Args().First(), Directories: []directoryView{}, Voters: []string{}, Absent: []string{}, Apart: []string{}, New: viewNewNode(f)}
+	if cmdutil.WantsJSON(c) {
+		return env.WriteJSON(view)
+	}
+	return printNext(env, c, view)
+}
+
+// bootstrap creates the first node of the new cluster, after asking for confirmation.
+func bootstrap(env *cmdutil.Env, c *cli.Context, found *recovery.Comparison) (recovery.Bootstrapped, error) {
+	if !c.Bool(cmdutil.FlagYes) {
+		dir := cmp.Or(c.String(flagInto), found.Best().Dir)
+		if err := env.Confirm("This creates a new cluster in " + cmdutil.Escape(dir) + ". No node can start from the old directories afterwards."); err != nil {
+			return recovery.Bootstrapped{}, err
+		}
+	}
+	name := cmdutil.NodeName(cmp.Or(c.String(cmdutil.FlagName), datadir.NodeName(found.Best().ID)))
+	if c.Bool(flagInPlace) {
+		return found.Best().BootstrapInPlace(name)
+	}
+	return found.Bootstrap(c.String(flagInto), name)
 }
 
 func runRecover(env *cmdutil.Env, c *cli.Context) (err error) {
-	into := c.String(flagInto)
-	if into == "" && (c.IsSet(flagInto) || c.Bool(cmdutil.FlagYes) || c.IsSet(cmdutil.FlagName)) {
-		return cmdutil.UsageErrorf("--%s is required: specify the data directory to create", flagInto)
+	if err := checkRecoverFlags(c); err != nil {
+		return err
 	}
 	secrets, err := cmdutil.ReadKeys(c)
 	if err != nil {
 		return err
 	}
-	if err := checkNamedOnce(c.Args().Slice()); err != nil {
-		return err
+	scratch := c.String(flagScratch)
+	if c.Bool(flagInPlace) {
+		created, isRecovered, err := recovery.Resume(disk.OS, c.Args().First())
+		if err != nil {
+			return err
+		}
+		if isRecovered {
+			return printResumed(env, c, created)
+		}
+		scratch = cmp.Or(scratch, c.Args().First()) // the parent of a mount point may be read-only
 	}
-	found, err := recovery.Compare(c.Context, disk.OS, c.Args().Slice(), c.String(flagScratch), secrets, nil)
+	found, err := recovery.Compare(c.Context, disk.OS, c.Args().Slice(), scratch, secrets, nil)
 	if err != nil {
 		return err
 	}
@@ -128,18 +185,12 @@ func runRecover(env *cmdutil.Env, c *cli.Context) (err error) {
 			return err
 		}
 	}
-	if into != "" {
-		if !c.Bool(cmdutil.FlagYes) {
-			if err := env.Confirm("This creates a new cluster in " + cmdutil.Escape(into) + ". No node can start from the old directories afterwards."); err != nil {
-				return err
-			}
-		}
-		name := cmp.Or(c.String(cmdutil.FlagName), datadir.NodeName(found.Best().ID))
-		created, err := found.Bootstrap(into, cmdutil.NodeName(name))
+	if c.String(flagInto) != "" || c.Bool(flagInPlace) {
+		created, err := bootstrap(env, c, found)
 		if err != nil {
 			return err
 		}
-		view.New = &newNodeView{created.Dir, created.Node, created.Cluster.String(), created.Generation}
+		view.New = viewNewNode(created)
 	}
 	if cmdutil.WantsJSON(c) {
 		return env.WriteJSON(view)
@@ -246,6 +297,11 @@ func printNext(env *cmdutil.Env, c *cli.Context, view recoverView) error {
 	if view.New == nil {
 		return env.Printf("\nNothing was changed. To recover from %s, add --%s with a new directory:\n  %s\n",
 			cmdutil.Escape(view.Best), flagInto, hawser.Suggest("hawser cluster recover", c.Args().Slice(), append(cmdutil.KeyArguments(c), "--"+flagInto, "NEW-DIR")...))
+	}
+	if old := view.New.OldData; old != "" {
+		if err := env.Printf("\nThe old data is in %s. Delete it when you are sure that nothing is missing.\n", cmdutil.Escape(old)); err != nil {
+			return err
+		}
 	}
 	return env.Printf("\ncreated %s for node %s of the new cluster %s\nStart this node with the old node's settings (or --bootstrap-expect 1) and %s.\n"+
 		"Then start the other nodes with empty data directories, and with this node's peer address in --join.\n",
