@@ -36,7 +36,7 @@ storage:
   size: 20Gi
   className: ""
 
-# The memory limit allows for large states over HTTP; see docs/concepts.md.
+# The memory limit allows for large states over HTTP; see docs/reference/limits.md.
 resources:
   requests: {cpu: 500m, memory: 1Gi}
   limits: {memory: 4Gi}

@@ -3,11 +3,9 @@
 
 from __future__ import annotations
 
-import ast
 import asyncio
 import doctest
 import importlib
-import inspect
 import pathlib
 import re
 import subprocess
@@ -23,24 +21,12 @@ DOCS = pathlib.Path(__file__).parents[3] / "docs"
 GUIDE = DOCS / "python.md"
 
 
-def test_the_guide_runs(monkeypatch: pytest.MonkeyPatch) -> None:
-    """Run all programs of the guide, one after the other, as a reader would type them."""
-    blocks = re.findall(r"```python\n(.*?)```", GUIDE.read_text(), re.DOTALL)
-    assert len(blocks) > 8
-    with testing.server() as fresh:
-        monkeypatch.setenv("HAWSER_URL", fresh.url)
-        names: dict[str, Any] = {}
-        for block in blocks:
-            code = compile(block, GUIDE.name, "exec", ast.PyCF_ALLOW_TOP_LEVEL_AWAIT)
-            result = eval(code, names)
-            if inspect.iscoroutine(result):
-                asyncio.run(result)
-        assert fresh.agent("crew/researcher").load()["notes"].keys() == {"ropes", "knots", "anchors"}
-        assert fresh.agent("alice").receive().json() == {"poem": "ropes"}  # type: ignore[union-attr]
-        names["test_my_agent"]()
-        for client in names.values():
-            if isinstance(client, testing.Hawser):
-                client.close()
+def test_the_test_in_the_guide_passes() -> None:
+    """test_first_pages.py runs all samples, but does not call the test that this one defines."""
+    [sample] = [block for block in re.findall(r"```python\n(.*?)```", GUIDE.read_text(), re.DOTALL) if "def test_" in block]
+    names: dict[str, Any] = {}
+    eval(compile(sample, GUIDE.name, "exec"), names)
+    names["test_my_agent"]()
 
 
 def test_the_reference_is_up_to_date() -> None:

@@ -1,9 +1,9 @@
 # Copyright 2026 The Hawser Authors
 # SPDX-License-Identifier: Apache-2.0
 
-"""Runs the Python and Go programs of the quickstart, with the kills that the page describes.
+"""Runs the Python and Go programs of the quickstart and the guides, and checks what the pages promise.
 
-sdk/typescript/test/docs.test.ts does the same for the TypeScript program.
+sdk/typescript/test/docs.test.ts does the same for the TypeScript programs.
 """
 
 from __future__ import annotations
@@ -14,56 +14,87 @@ import os
 import pathlib
 import re
 import shlex
+import shutil
+import signal
 import subprocess
 import sys
 from collections.abc import Iterator
 from concurrent.futures import ThreadPoolExecutor
 from urllib.parse import urlsplit
 
+import pytest
 from wait import until
 
+import hawserdb
 from hawserdb import Hawser, NotFound, dev, testing
 
 CHECKOUT = pathlib.Path(__file__).parents[3]
 QUICKSTART = "docs/quickstart.md"
+GUIDES = ["agents", "effects", "messages", "several-agents", "ownership", "history", "resilience", "health", "registry", "python"]
+HAWSER = "github.com/hawserdb/hawser"
+GO_IMPORTS = ["context", "errors", "fmt", "strconv", HAWSER, f"{HAWSER}/client", f"{HAWSER}/client/agent", f"{HAWSER}/client/call"]
+GO_MAIN = """
+func main() {
+	config, err := client.ConfigFromEnv()
+	if err != nil {
+		panic(err)
+	}
+	c, err := client.Dial(config)
+	if err != nil {
+		panic(err)
+	}
+	for _, sample := range samples[config.Namespace] {
+		if err := sample(context.Background(), c); err != nil {
+			panic(err)
+		}
+	}
+}
+"""
 
 
 def blocks(page: str, language: str) -> list[str]:
     return re.findall(rf"```{language}\n(.*?)```", (CHECKOUT / page).read_text(), re.DOTALL)
 
 
-class Reader:
-    """Runs one program of a page, in a separate namespace."""
+def compile_go(program: str, folder: pathlib.Path) -> str:
+    """Build the program as if it were mine/main.go in the checkout, and return the executable's path."""
+    source, overlay, executable = folder / "source", folder / "overlay.json", str(folder / "mine")
+    source.write_text(program)
+    overlay.write_text(json.dumps({"Replace": {str(CHECKOUT / "mine/main.go"): str(source)}}))
+    build = ["build", "-ldflags=-s -w", "-overlay", str(overlay), "-o", executable, "mine/main.go"]
+    subprocess.run([os.environ.get("GO", "go"), *build], cwd=CHECKOUT, check=True)
+    return executable
 
-    def __init__(self, cluster: testing.Server, folder: pathlib.Path, page: str, language: str) -> None:
-        [program] = blocks(page, language)
-        [self.name] = re.findall(r'(?:\.run\(|Name: )"(\w+)"', program)
-        namespace = f"{pathlib.Path(page).stem.lower()}-{language}"
+
+def environment(cluster: testing.Server, namespace: str) -> dict[str, str]:
+    """Return an environment that selects the cluster and the namespace, from any working directory."""
+    ports = [(urlsplit(url).port or 0) - testing.PORTS for url in cluster.url.split(",")]
+    endpoints = ",".join(f"127.0.0.1:{port}" for port in ports)
+    binary = str(pathlib.Path(shutil.which(dev.binary()) or "").absolute())
+    variables = {"URL": cluster.url, "ENDPOINTS": endpoints, "NAMESPACE": namespace, "TIMEOUT": "2m", "BINARY": binary}
+    package = {"PYTHONPATH": str(pathlib.Path(hawserdb.__file__).absolute().parents[1])}
+    return os.environ | package | {f"HAWSER_{name}": value for name, value in variables.items()}
+
+
+class Reader:
+    """Runs the quickstart's program for the named agent, in a separate namespace and directory."""
+
+    def __init__(self, cluster: testing.Server, folder: pathlib.Path, name: str, language: str) -> None:
+        [program] = [block for block in blocks(QUICKSTART, language) if f'"{name}"' in block]
+        self.name = name
+        namespace = f"{name}-{language}"
         self.db = Hawser(cluster.url, namespace=namespace, timeout=120)
-        ports = [(urlsplit(url).port or 0) - testing.PORTS for url in cluster.url.split(",")]
-        endpoints = ",".join(f"127.0.0.1:{port}" for port in ports)
-        variables = {"URL": cluster.url, "ENDPOINTS": endpoints, "NAMESPACE": namespace, "TIMEOUT": "2m"}
-        self.environment = os.environ | {f"HAWSER_{name}": value for name, value in variables.items()}
+        self.environment = environment(cluster, namespace)
         self.folder = folder / namespace
         self.folder.mkdir()
-        source = self.folder / "source"
-        source.write_text(program)
-        self.command = [sys.executable, str(source)] if language == "python" else [self._compile(source)]
-
-    def _compile(self, source: pathlib.Path) -> str:
-        """Build the program as if it were mine/main.go in the checkout."""
-        overlay, program = self.folder / "overlay.json", str(self.folder / "mine")
-        overlay.write_text(json.dumps({"Replace": {str(CHECKOUT / "mine/main.go"): str(source)}}))
-        build = ["build", "-ldflags=-s -w", "-overlay", str(overlay), "-o", program, "mine/main.go"]
-        subprocess.run([os.environ.get("GO", "go"), *build], cwd=CHECKOUT, check=True)
-        return program
+        self.command = [sys.executable, "-c", program] if language == "python" else [compile_go(program, self.folder)]
 
     @contextlib.contextmanager
     def terminal(self, name: str) -> Iterator[subprocess.Popen[bytes]]:
         """Run the program until the block ends."""
         with (
             (self.folder / name).open("w") as log,
-            subprocess.Popen(self.command, env=self.environment, stdout=log, stderr=log) as process,
+            subprocess.Popen(self.command, cwd=self.folder, env=self.environment, stdout=log, stderr=log) as process,
         ):
             try:
                 yield process
@@ -85,7 +116,22 @@ class Reader:
         return False
 
 
-def follow_quickstart(reader: Reader) -> None:
+def follow_counter(reader: Reader) -> None:
+    try:
+        with reader.terminal("first") as first:
+            until(lambda: first.poll() is not None or "step 2 " in reader.output("first"))
+            assert first.poll() is None
+            with reader.terminal("second") as second:
+                first.kill()
+                until(lambda: second.poll() is not None or "in process" in reader.output("second"))
+    finally:  # the folder's node outlives its clients
+        with contextlib.suppress(OSError):
+            os.kill(json.loads((reader.folder / "agents.hawser/address").read_text())["pid"], signal.SIGKILL)
+    steps = re.findall(rf"step (\d+) in process {second.pid}", reader.output("second"))
+    assert int(steps[0]) > 1
+
+
+def follow_shopper(reader: Reader) -> None:
     with reader.terminal("first") as first:
         until(lambda: first.poll() is not None or reader.has_paid())
         assert first.poll() is None
@@ -95,15 +141,44 @@ def follow_quickstart(reader: Reader) -> None:
     assert "paying for order-1\n" in reader.output("first")
     assert "paying for order-1\n" not in reader.output("second")
     assert re.search(rf"receipt of order-\d+.? in process {second.pid}", reader.output("second"))
-    [looks] = [block for block in blocks(QUICKSTART, "sh") if block.startswith("hawser state")]
-    for line in looks.splitlines():
+    commands = re.findall(r"^\$ (hawser .*)", "".join(blocks(QUICKSTART, "console")), re.MULTILINE)
+    assert commands
+    for line in commands:
         subprocess.run([dev.binary(), *shlex.split(line, comments=True)[1:]], env=reader.environment, check=True)
 
 
 def test_the_programs_survive_their_kills(tmp_path: pathlib.Path) -> None:
     with testing.server(3) as cluster, contextlib.ExitStack() as clients:
-        readers = [Reader(cluster, tmp_path, QUICKSTART, language) for language in ("python", "go")]
+        agents = {"counter": follow_counter, "shopper": follow_shopper}
+        readers = {Reader(cluster, tmp_path, name, language): agents[name] for name in agents for language in ("python", "go")}
         for reader in readers:
             clients.enter_context(reader.db)
         with ThreadPoolExecutor(len(readers)) as pool:
-            list(pool.map(follow_quickstart, readers))
+            list(pool.map(lambda reader: readers[reader](reader), readers))
+
+
+def check_output(hawser: testing.Server, guide: str, command: list[str], namespace: str) -> None:
+    """Check that the command prints the text blocks of the guide."""
+    done = subprocess.run(command, env=environment(hawser, namespace), stdout=subprocess.PIPE, text=True, timeout=120, check=True)
+    assert done.stdout == "".join(blocks(f"docs/{guide}.md", "text")), guide
+
+
+@pytest.mark.parametrize("guide", GUIDES)
+def test_the_python_samples_print_what_the_guide_shows(hawser: testing.Server, guide: str) -> None:
+    samples = blocks(f"docs/{guide}.md", "python")
+    assert samples
+    check_output(hawser, guide, [sys.executable, "-c", "".join(samples)], f"python-{guide}")
+
+
+def test_the_go_samples_print_what_the_guides_show(hawser: testing.Server, tmp_path: pathlib.Path) -> None:
+    """Each sample is the body of a function. The namespace selects the guide whose samples run."""
+    guides = {guide: samples for guide in GUIDES if (samples := blocks(f"docs/{guide}.md", "go"))}
+    assert len(guides) > 5
+    lines = ["package main", *(f'import "{path}"' for path in GO_IMPORTS), GO_MAIN]
+    lines.append("var samples = map[string][]func(context.Context, *client.Client) error{")
+    for guide, samples in guides.items():
+        functions = [f"func(ctx context.Context, c *client.Client) error {{\n{sample}return nil\n}}," for sample in samples]
+        lines += [f'"go-{guide}": {{', *functions, "},"]
+    executable = compile_go("\n".join([*lines, "}"]), tmp_path)
+    for guide in guides:
+        check_output(hawser, guide, [executable], f"go-{guide}")
