@@ -65,7 +65,7 @@ func (f *Folder) attach(ctx context.Context) error {
 	case ctx.Err() != nil:
 		return &hawser.Error{Code: hawser.CodeUnavailable, Op: "open", Key: f.url, Err: ctx.Err()}
 	case cmd.ProcessState == nil:
-		return Invalidf("cannot run the hawser program that %s needs: %v", f.url, err)
+		return Invalidf("cannot start the program that %s needs: %v", f.url, err)
 	case json.Unmarshal(output, &result) != nil:
 		return Invalidf("%s cannot open %s, which needs hawser 0.3.0 or later (%v: %.200q)", f.program, f.url, cmd.ProcessState, stderr.String())
 	case result.Code != "":

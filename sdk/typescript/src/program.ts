@@ -14,7 +14,8 @@ export function findProgram(): string {
 }
 
 /** Returns the advice for a user whose program cannot be started. */
-export const installAdvice = (): string => `install the package ${serverPackage()}, put hawser on PATH, or set $HAWSER_BINARY`;
+export const installAdvice = (): string =>
+  "install the packages that `make npm` builds in a checkout of Hawser, put hawser on PATH, or set $HAWSER_BINARY";
 
 function installed(): string | undefined {
   const [modules, path, fs] = [builtin?.("node:module"), builtin?.("node:path"), builtin?.("node:fs")];
