@@ -104,3 +104,15 @@ def test_contexts_as_editors_save_them(tmp_path: Path, monkeypatch: pytest.Monke
         contexts.write_bytes(data)
         with pytest.raises(Invalid, match=why):
             Hawser(context="Jörg")
+
+
+def test_explains_certificate_errors(secure, tmp_path):
+    ca = str(tmp_path / "ca.pem")
+    # 127.1 resolves to the server's address, but the certificate does not list that name.
+    for url, tls_ca, advice in [
+        (secure.replace("127.0.0.1", "127.1"), ca, "does not list this host"),
+        (secure, None, "not trusted"),
+    ]:
+        with Hawser(url, tls_ca=tls_ca, timeout=1) as client, pytest.raises(Unavailable) as error:
+            client.call("GET", "cluster")
+        assert advice in str(error.value)

@@ -4,7 +4,9 @@
 from __future__ import annotations
 
 import ctypes
+import http.client
 import json
+import socketserver
 import threading
 
 import pytest
@@ -114,3 +116,34 @@ def test_a_block_of_this_process_does_not_use_up_a_call(hawser: testing.Server) 
     with Relay(hawser.url) as relay, Hawser(relay.url, timeout=1) as client:
         relay.faults = [lambda: ctypes.PyDLL(None).usleep(1_500_000)]
         assert client.call("GET", "agents").status == 200
+
+
+def test_explains_a_port_that_is_not_http():
+    class Http2(socketserver.BaseRequestHandler):
+        def handle(self):
+            self.request.recv(65536)
+            self.request.sendall(bytes([0, 0, 0, 4, 0, 0, 0, 0, 0]))  # the SETTINGS frame that a gRPC server sends
+
+    with socketserver.TCPServer(("127.0.0.1", 0), Http2) as server:
+        thread = threading.Thread(target=server.serve_forever)
+        thread.start()
+        try:
+            with Hawser(f"127.0.0.1:{server.server_address[1]}", timeout=1) as client:
+                with pytest.raises(Unavailable, match="not the gRPC port"):
+                    client.agent("a").load()
+                with pytest.raises(OutcomeUnknown, match="not the gRPC port"):
+                    client.agent("a").save(1)
+        finally:
+            server.shutdown()
+            thread.join()
+
+
+def test_explains_that_endpoints_are_ignored(monkeypatch):
+    def refuse(_):
+        raise ConnectionRefusedError
+
+    monkeypatch.setattr(http.client.HTTPConnection, "connect", refuse)
+    monkeypatch.delenv("HAWSER_URL", raising=False)
+    monkeypatch.setenv("HAWSER_ENDPOINTS", "n1.test:7420")
+    with Hawser(timeout=0.1) as client, pytest.raises(Unavailable, match="HAWSER_ENDPOINTS applies only to Go"):
+        client.agent("a").load()

@@ -8,6 +8,7 @@ import { type CredentialSettings, Credentials } from "./credentials.js";
 import { HawserError, invalid, type Problem } from "./errors.js";
 import { Folder, type FolderSettings } from "./folder.js";
 import { delayIn } from "./retry-after.js";
+import { variable } from "./runtime.js";
 import { piece, send } from "./send.js";
 import { parse } from "./state.js";
 
@@ -88,6 +89,7 @@ export class Transport {
   /** Whether all nodes are on this machine. */
   readonly isLocal: boolean;
   #best = 0; // the node that answered last
+  #hasResponse = false; // whether any node has ever sent an HTTP response
 
   /** With a folder, `urls` is empty, and the folder's node provides the only address and the token. */
   constructor(urls: string, timeout: number, credentials: Credentials, folder?: Folder) {
@@ -168,6 +170,7 @@ export class Transport {
       // Every attempt uses up part of the timeout. Otherwise a transfer that keeps failing could be
       // retried forever.
       if (call.timeout === undefined) end += Math.max(idleTimeout.lasted - timeout / 4, 0);
+      this.#hasResponse ||= error?.cause === undefined;
       if (answer) return answer;
       if (error.retry === "never") throw error;
       if (reached && error.retry === "same-id") sent++;
@@ -201,9 +204,29 @@ export class Transport {
     return nodes.reduce((first, node) => (node.delay < first.delay ? node : first));
   }
 
+  /** Returns advice if the cause of a failed request points to a wrong setting. */
+  #diagnose(cause: unknown): string | undefined {
+    if (this.#folder || !cause) return undefined;
+    const code = codeOf(cause);
+    if (code === "ERR_TLS_CERT_ALTNAME_INVALID") {
+      return "the node's certificate does not list this host; use a name that it lists, or add the name to it";
+    }
+    if (certificateError.test(code)) {
+      return "the node's certificate is not trusted; check its expiry, and set $HAWSER_TLS_CA to the cluster's CA file";
+    }
+    if (!this.#hasResponse && /^(HPE_|ECONNRESET$|UND_ERR_SOCKET$)/.test(code)) {
+      return "the address sent no HTTP response; $HAWSER_URL needs the HTTP port (7480), not the gRPC port (7420)";
+    }
+    if (this.#urls.join() === defaultUrl && variable("HAWSER_ENDPOINTS") && !variable("HAWSER_URL")) {
+      return "$HAWSER_ENDPOINTS applies only to Go and the command line; set $HAWSER_URL to the nodes' HTTP port (7480)";
+    }
+    return undefined;
+  }
+
   #giveUp(error: HawserError, unknown: boolean, reached: boolean): HawserError {
+    const diagnosis = this.#diagnose(error.cause);
     if (unknown) {
-      const detail = `${error.detail}; an earlier attempt may have been executed`;
+      const detail = `${error.detail}${diagnosis ? `: ${diagnosis}` : ""}; an earlier attempt may have been executed`;
       return new HawserError({ code: "outcome_unknown", retry: "same-id", detail }, { cause: error.cause });
     }
     if (reached && error.code !== "outcome_unknown") return error;
@@ -211,7 +234,7 @@ export class Transport {
       ? `the node of ${this.#folder.settings.url} does not respond; see node.log in the folder`
       : "no node answers; is the cluster running? Set $HAWSER_URL to its nodes or to a folder such as file:agents.hawser, " +
         `or start a cluster with \`hawser dev\`; tried ${this.#urls.join(", ")}`;
-    const detail = `${error.detail}: ${advice}`;
+    const detail = `${error.detail}: ${diagnosis ?? advice}`;
     return new HawserError({ code: "unavailable", retry: "backoff", detail }, { cause: error.cause });
   }
 }
@@ -441,11 +464,13 @@ function errorOf(answer: Answer): HawserError {
 }
 
 const refusals = ["ECONNREFUSED", "ENOTFOUND", "EAI_AGAIN", "EHOSTUNREACH", "ENETUNREACH", "UND_ERR_CONNECT_TIMEOUT"];
+const certificateError = /^(ERR_TLS_CERT_|CERT_|UNABLE_TO_(VERIFY|GET)_)|SELF_SIGNED_CERT/;
 const losses = ["ECONNRESET", "EPIPE", "ETIMEDOUT", "UND_ERR_SOCKET", "UND_ERR_HEADERS_TIMEOUT", "UND_ERR_BODY_TIMEOUT"];
 
 /** Reports whether the connection failed, so that nothing was sent. Browsers do not expose this. */
 function isRefusal(cause: unknown): boolean {
   const { message } = ((cause as Error).cause as Error) ?? {};
+  if (certificateError.test(codeOf(cause))) return true; // the handshake failed before the request was sent
   return refusals.includes(codeOf(cause)) || /client error \(Connect\)/.test(message); // Deno has no codes
 }
 

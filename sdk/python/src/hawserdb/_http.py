@@ -12,6 +12,7 @@ import json
 import math
 import os
 import random
+import ssl
 import time
 import weakref
 from collections.abc import Mapping
@@ -22,6 +23,7 @@ from urllib.parse import quote, urlencode, urlsplit
 from ._credentials import Credentials
 from ._folder import Folder, Node
 from ._retry_after import delay_in
+from ._setting import variable
 from ._transfer import CHUNK_SIZE, Transfer
 from .errors import HawserError, Invalid, OutcomeUnknown, Unavailable, from_problem
 
@@ -31,6 +33,7 @@ BYTES_PER_SECOND = 10e6  # throughput of a slow node; determines how long the tr
 IDLE_TIMEOUT = 30.0  # seconds that an idle connection is kept; nodes close idle connections after 60
 MIN_BACKOFF, MAX_BACKOFF = 0.05, 1.0
 OVERRUN = 0.25  # an attempt that overruns its timeout by this many seconds shows that this process was paused
+_NAME_MISMATCH = (62, 64)  # OpenSSL's codes for a certificate that lacks the host name or IP address
 
 
 @dataclass(frozen=True)
@@ -106,6 +109,7 @@ class Transport:
         self._timeout = timeout
         self._credentials = credentials
         self._preferred = 0  # index of the endpoint that answered last
+        self._has_response = False  # whether any endpoint has ever sent an HTTP response
         weakref.finalize(self, _close, self._endpoints)
 
     def close(self) -> None:
@@ -179,6 +183,7 @@ class Transport:
             expected += limit + exchange.duration
             if timeout is None:  # a failed transfer still uses up part of the timeout, or the call could retry forever
                 end += max(exchange.duration - self._timeout / 4, 0)
+            self._has_response |= isinstance(error, Answer) or error.__cause__ is None
             if isinstance(error, Answer):
                 return error
             if error.retry == "never":
@@ -227,12 +232,28 @@ class Transport:
         delays = {index % count: max(not_before.get(index % count, now) - now, 0) for index in range(best, best + count)}
         return min(delays.items(), key=lambda item: item[1])
 
+    def _diagnose(self, cause: BaseException | None) -> str:
+        """Return advice if the cause of a failed request points to a wrong setting, or an empty string."""
+        if self._folder:
+            return ""
+        if isinstance(cause, ssl.SSLCertVerificationError):
+            if cause.verify_code in _NAME_MISMATCH:
+                return "the node's certificate does not list this host; use a name that it lists, or add the name to it"
+            return "the node's certificate is not trusted; check its expiry, and set $HAWSER_TLS_CA to the cluster's CA file"
+        if not self._has_response and isinstance(cause, ConnectionResetError | http.client.BadStatusLine):
+            return "the address sent no HTTP response; $HAWSER_URL needs the HTTP port (7480), not the gRPC port (7420)"
+        if [e.url for e in self._endpoints] == [DEFAULT_URL] and variable("HAWSER_ENDPOINTS") and not variable("HAWSER_URL"):
+            return "$HAWSER_ENDPOINTS applies only to Go and the command line; set $HAWSER_URL to the nodes' HTTP port (7480)"
+        return ""
+
     def _give_up(self, error: HawserError, unknown: bool) -> HawserError:
+        diagnosis = self._diagnose(error.__cause__)
         if unknown:
-            final: HawserError = OutcomeUnknown(f"{error.detail}; an earlier attempt may have been executed")
+            detail = f"{error.detail}: {diagnosis}" if diagnosis else error.detail
+            final: HawserError = OutcomeUnknown(f"{detail}; an earlier attempt may have been executed")
         elif isinstance(error, OutcomeUnknown) or (type(error) is Unavailable and error.__cause__):
             nodes = ", ".join(endpoint.url for endpoint in self._endpoints)
-            advice = (
+            advice = diagnosis or (
                 f"the node of {self._folder.url} does not respond; see node.log in the folder"
                 if self._folder
                 else "no node answers; is the cluster running? Set $HAWSER_URL to its nodes or to a folder such as "
