@@ -12,7 +12,7 @@ import (
 
 // Each of the node's own metrics appears in the reference with its help text.
 func TestMetrics_AreDocumented(t *testing.T) {
-	guide, err := os.ReadFile("../docs/alerts.md")
+	guide, err := os.ReadFile("../docs/reference/metrics.md")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -29,7 +29,7 @@ func TestMetrics_AreDocumented(t *testing.T) {
 	rows[writeSecondsName+"{stage}"] = writeSecondsHelp
 	for name, help := range rows {
 		if row := "| `" + name + "` | " + help + " |"; !strings.Contains(string(guide), row) {
-			t.Errorf("docs/alerts.md lacks the row %s", row)
+			t.Errorf("docs/reference/metrics.md lacks the row %s", row)
 		}
 	}
 }

@@ -1,92 +1,92 @@
-# Configuration of a node, for "hawser server --config". The names are those of the flags.
-# Lines that begin with # followed by a name show further settings.
+# Configuration of a node, for "hawser server --config". The keys are the flag names.
+# To use an optional setting, remove the # in front of its key.
 # Check changes before a restart: hawser server --config FILE --check
 
-# Name of this node. Each node has its own.
+# Unique name of this node.
 name: n1
 
-# Everything that the node keeps.
+# Directory for all of the node's data.
 data-dir: /var/lib/hawser
 
 # The same secret on every node, mode 0600: hawser secret generate -f /etc/hawser/secret
 cluster-secret-file: /etc/hawser/secret
 
-# The nodes that start the cluster together, this one included, and how many they are.
-# A node that is added later has join alone.
+# Number and peer addresses of the nodes that bootstrap the cluster, including this one.
+# A node that joins later needs only join.
 bootstrap-expect: 3
 join:
   - 10.0.0.1:7421
   - 10.0.0.2:7421
   - 10.0.0.3:7421
 
-# Where this node listens for the other nodes: an address of this machine.
+# Addresses of this machine for Raft and gossip between nodes.
 peer-addr: 10.0.0.1:7421
 gossip-addr: 10.0.0.1:7422
 
-# Where it listens for clients. Other addresses than loopback need a certificate.
+# Address for gRPC clients. Any address except loopback needs a TLS certificate.
 client-addr: 127.0.0.1:7420
 #tls-cert: /etc/hawser/cert.pem
 #tls-key: /etc/hawser/key.pem
 
-# Authorities whose certificates prove who a client is, and whether each client needs one.
+# Mutual TLS: the CAs of client certificates, and whether every client needs one.
 #tls-client-ca: /etc/hawser/ca.pem
 #tls-client-required: false
 
-# Where other machines reach the node, a new cluster has access control from its founding. This file has
-# the token of the first administrator, the same on every node. Without it the first leader makes one,
-# and its log says where it is. "hawser cluster prepare" makes it, the certificates and the secret.
+# Token of the first administrator, the same on every node. A new cluster that other machines can
+# reach starts with access control. Without this file, the first leader creates a token and logs its
+# path. "hawser cluster prepare" creates the token, the certificates and the secret.
 #admin-token-file: /etc/hawser/admin-token
 
-# HTTP API, probes and metrics. Where the address is not loopback, the API needs tls-cert, and probes
-# and metrics need a token that may read everything, or this:
+# Address for the HTTP API, console, probes and metrics. Any address except loopback needs tls-cert.
 http-addr: 127.0.0.1:7480
+# Serve probes and metrics to other machines without a token.
 #open-probes: true
+# Host names that clients use for the HTTP API.
 #http-host: [hawser.example.com]
-# Web pages of these origins may call the API:
+# Origins of web pages that may call the API (CORS).
 #http-origin: [https://app.example.com]
 
-# Serve other machines in clear text and without access control. Each start warns.
+# Serve other machines without TLS and access control. Each start logs a warning.
 #insecure: false
 
-# Encrypt states and log on this node's disk: hawser secret generate -f /etc/hawser/encryption.key
+# Key for encryption at rest: hawser secret generate -f /etc/hawser/encryption.key
 #encryption-key-file: /etc/hawser/encryption.key
 # Or a command that prints the key.
 #encryption-key-command: /usr/local/bin/print-key
 
-# Have the cluster write archives of itself, to a directory that is best shared by all nodes,
-# or to s3://BUCKET/PREFIX.
+# Scheduled backups, to a directory (ideally shared by all nodes) or to s3://BUCKET/PREFIX.
 #backup-to: /var/backups/hawser
 #backup-every: 6h
 #backup-keep: 30d
 
-# The host under which others reach this node, if it listens on 0.0.0.0.
+# Host at which other machines reach this node, if it listens on 0.0.0.0.
 #advertise-host: 10.0.0.1
 
-# How many nodes vote. Further ones are standbys.
+# Number of voters. Additional nodes are standbys.
 #voters: 3
 
-# After an upgrade keep new features off, so that nodes can go back, until this node has run for
-# this time. "manual" waits for "hawser cluster finish-upgrade".
+# After an upgrade, keep new features off and allow a downgrade until this node has run for
+# this long. "manual" waits for "hawser cluster finish-upgrade".
 #hold-upgrade: 2d
 
-# This node counts as full below this many free bytes. Without it: 5 % of the disk, at least 2 GiB.
+# Minimum free disk space in bytes. Default: 5 % of the disk, at least 2 GiB.
 #min-free-disk: 10737418240
 
-# debug, info, warn, error, or a file that holds one of them; text or json.
+# Level: debug, info, warn, error, or a file that contains one of these. Format: text or json.
 #log-level: info
 #log-format: text
 
-# Open Go's profiler at this port of 127.0.0.1.
+# Port on 127.0.0.1 for Go's profiler.
 #pprof: 6060
 
-# File with a URL, such as a webhook of Slack, to which the leader posts questions and other signals.
+# File with the URL of a webhook, such as Slack's, for questions and other notifications.
 #webhook-file: /etc/hawser/webhook
 
-# Send what calls did here, if their callers trace them, to this OpenTelemetry collector.
+# OpenTelemetry collector (OTLP over HTTP) for the spans of traced calls.
 #trace-to: http://127.0.0.1:4318
 
-# Store of the log, wal or boltdb. It cannot change later.
+# Storage for the Raft log: wal or boltdb. It cannot change later.
 #log-store: wal
 
-# Refuse clients of a new cluster until "hawser snapshot restore" has filled it.
+# Reject clients of a new cluster until "hawser snapshot restore" has filled it.
 #await-archive: false

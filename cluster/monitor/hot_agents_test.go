@@ -99,13 +99,13 @@ func TestHotAgents_AllEqual(t *testing.T) {
 
 // The metrics of the busiest agents appear in the reference with their help texts.
 func TestHotAgents_MetricsAreDocumented(t *testing.T) {
-	guide, err := os.ReadFile("../../docs/alerts.md")
+	guide, err := os.ReadFile("../../docs/reference/metrics.md")
 	if err != nil {
 		t.Fatal(err)
 	}
 	for _, m := range hotAgentMetrics {
 		if row := "| `" + m.name + "{agent}` | " + m.help + " |"; !strings.Contains(string(guide), row) {
-			t.Errorf("docs/alerts.md lacks the row %s", row)
+			t.Errorf("docs/reference/metrics.md lacks the row %s", row)
 		}
 	}
 }

@@ -22,12 +22,12 @@ import (
 	"github.com/hawserdb/hawser/hawsertest"
 )
 
-// Claim: docs/access.md lists the role of every call and every route. The test fails for a route
+// Claim: docs/reference/roles.md lists the role of every call and every route. The test fails for a route
 // whose call has no role.
 func TestReference_AccessTable(t *testing.T) {
 	t.Parallel()
 	var text strings.Builder
-	text.WriteString("### gRPC\n\n| call | role | for |\n|---|---|---|\n")
+	text.WriteString("## gRPC\n\n| call | role | for |\n|---|---|---|\n")
 	byCall := map[string]authz.Row{}
 	for _, row := range authz.Table {
 		call := path.Base(row.Method)
@@ -36,7 +36,7 @@ func TestReference_AccessTable(t *testing.T) {
 		}
 		fmt.Fprintf(&text, "| `%s` | %s | %s |\n", strings.TrimPrefix(row.Method, "/"), row.Role, row.On)
 	}
-	text.WriteString("\n### HTTP\n\n| route | role | as for |\n|---|---|---|\n")
+	text.WriteString("\n## HTTP\n\n| route | role | as for |\n|---|---|---|\n")
 	for _, route := range gateway.Routes() {
 		row, ok := byCall[route.Call]
 		if !ok && route.Call != "" {
@@ -44,7 +44,7 @@ func TestReference_AccessTable(t *testing.T) {
 		}
 		fmt.Fprintf(&text, "| `%s %s` | %s | %s |\n", route.Method, strings.ReplaceAll(route.Path, "...", ""), row.Role, route.Call)
 	}
-	compareReference(t, "../../docs/access.md", text.String())
+	compareReference(t, "../../docs/reference/roles.md", text.String())
 }
 
 // Claim: access control is enabled only after the caller presents the new token, and then rejects

@@ -23,7 +23,7 @@ import (
 
 // Claim: the commands in docs/access.md work. They take three nodes from open access to least
 // privilege, and show who may read an agent and who deleted a version. Certificate renewal as in
-// docs/operations.md works too. Method: bash runs the section "Three nodes by hand" of
+// docs/keys.md works too. Method: bash runs the section "Three nodes by hand" of
 // docs/operations.md and then the guide, on free ports. A line that ends with "# refused" must
 // fail.
 func TestGuide_FromOpenToLeastRights(t *testing.T) {
@@ -33,7 +33,6 @@ func TestGuide_FromOpenToLeastRights(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	guide, _, _ = bytes.Cut(guide, []byte("\n## Limits of namespaces and identities\n"))
 	script := bashOf(t, operations(t, "Three nodes by hand")) + bashOf(t, string(guide)) + bashOf(t, operations(t, "Renew certificates")) +
 		"until grep -q 'new clients get the new certificate' n1.log; do sleep 0.1; done\n"
 	if n := strings.Count(script, "\nhawser "); n < 25 {
@@ -52,13 +51,13 @@ func TestGuide_FromOpenToLeastRights(t *testing.T) {
 	}
 }
 
-// Claim: the commands of docs/operations.md perform a rolling restart, rotate the secret, add and
+// Claim: the commands of the manual perform a rolling restart, rotate the secret, add and
 // remove nodes, move the cluster to another machine, replace a lost disk and inspect disk usage,
 // without losing state. Method: bash runs them in order, on other ports.
 func TestGuide_LifeOfACluster(t *testing.T) {
 	t.Parallel()
 	script := bashOf(t, operations(t, "Three nodes by hand")) + "echo kept | hawser state save crew/a\n"
-	for _, title := range []string{"Restart and upgrade", "Add a node", "Remove a node", "Move to other machines", "Replace a node", "Full disks"} {
+	for _, title := range []string{"Restart and upgrade", "Rotate the cluster secret", "Add a node", "Remove a node", "Move to other machines", "Replace a node", "Full disks"} {
 		section := operations(t, title)
 		if !strings.HasPrefix(section, "\n```sh\n") {
 			t.Errorf("%q does not begin with its commands", title)
@@ -77,10 +76,10 @@ func TestGuide_LifeOfACluster(t *testing.T) {
 	}
 }
 
-// operations returns a section of docs/operations.md or docs/troubleshooting.md, without its title.
+// operations returns a section of one of the guides for operators, without its title.
 func operations(t *testing.T, title string) string {
 	t.Helper()
-	for _, file := range []string{"../../docs/operations.md", "../../docs/troubleshooting.md"} {
+	for _, file := range []string{"../../docs/operations.md", "../../docs/keys.md", "../../docs/troubleshooting.md"} {
 		page, err := os.ReadFile(file)
 		if err != nil {
 			t.Fatal(err)

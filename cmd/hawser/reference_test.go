@@ -20,7 +20,7 @@ import (
 	"github.com/hawserdb/hawser/cmd/hawser/internal/doctorcmd"
 )
 
-var writeReference = flag.Bool("reference.write", false, "write the generated parts of docs/cli.md, docs/access.md and docs/alerts.md")
+var writeReference = flag.Bool("reference.write", false, "write the generated parts of docs/cli.md, docs/reference/roles.md and docs/alerts.md")
 
 // Claim: docs/cli.md lists every error code and the help of every command.
 func TestReference_CommandLine(t *testing.T) {

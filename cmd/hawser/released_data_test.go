@@ -62,7 +62,7 @@ func TestReleased_Data(t *testing.T) {
 
 // containsReleased reports whether the current JSON value contains everything in the JSON value that a release
 // printed. The current value may have more keys. If isRestored is true, the current value may lack
-// the one flag that archives do not preserve (see docs/backup.md).
+// the one flag that archives do not preserve (see docs/reference/backup.md).
 func containsReleased(now, was any, isRestored bool) bool {
 	switch was := was.(type) {
 	case map[string]any:

@@ -68,8 +68,8 @@ func (j *journal) stop() {
 	}
 }
 
-// Claim: after two of three nodes are lost, the commands of "Losing a majority" in
-// docs/troubleshooting.md recover all acknowledged writes. Running programs then switch to the new
+// Claim: after two of three nodes are lost, the commands of
+// docs/recovery.md recover all acknowledged writes. Running programs then switch to the new
 // cluster. Method: lose one node, and then lose the leader during saves. The surviving node then
 // has the last saves only in its log.
 func TestStale_TwoOfThreeNodesAreLost(t *testing.T) {
@@ -200,44 +200,41 @@ func (f *testCluster) awaitMarks(t *testing.T, i int) {
 	}
 }
 
-// followManual follows the section "Losing a majority" in docs/troubleshooting.md, with node i as
-// the only survivor.
+// followManual follows docs/recovery.md, with node i as the only survivor. It runs the commands of
+// steps 3 and 4, and stops and starts the nodes itself, without systemd. It moves the
+// survivor's old data to the folder "lost", and checks that saves can be extracted from it.
 func (f *testCluster) followManual(t *testing.T, i int) {
 	t.Helper()
-	manual, err := os.ReadFile("../../docs/troubleshooting.md")
+	manual, err := os.ReadFile("../../docs/recovery.md")
 	if err != nil {
 		t.Fatal(err)
 	}
-	_, section, _ := strings.Cut(string(manual), "\n## Losing a majority\n")
-	section, _, _ = strings.Cut(section, "\n## ")
-	_, section, _ = strings.Cut(section, "\n1. ") // skip the doctor's output, which precedes the steps
+	_, section, _ := strings.Cut(string(manual), "\n## 3. ")
+	section, _, _ = strings.Cut(section, "\n## 5. ")
 	if err := f.KillAll(); err != nil {
 		t.Fatal(err)
 	}
 	last := f.Nodes()[i]
-	given, cluster := 0, ""
-	for _, line := range shellLines(section) {
-		words := documentedWords(strings.ReplaceAll(strings.ReplaceAll(line, "data/n1", last.Dir), "data/", f.dir+"/"))
-		given++
-		switch words[0] {
-		case "hawser":
-			got := f.want(t, cmdutil.ExitOK, "", words[1:]...)
-			if !strings.Contains(got.stdout, "lost: ") {
-				t.Errorf("it does not say what may be lost:\n%s", got.stdout)
-			}
-			_, cluster, _ = strings.Cut(got.stdout, "of the new cluster ")
-			cluster, _, _ = strings.Cut(cluster, "\n")
-		case "mv":
-			if err := os.Rename(words[1], words[2]); err != nil {
-				t.Fatal(err)
-			}
-		default:
-			t.Fatalf("no command: %q", line)
+	lines := shellLines(strings.NewReplacer("sudo hawser ", "", "/var/lib/hawser", last.Dir).Replace(section))
+	if len(lines) != 2 {
+		t.Fatalf("the manual has %d commands", len(lines))
+	}
+	var output string
+	for _, line := range lines {
+		output = f.want(t, cmdutil.ExitOK, "", documentedWords(line)...).stdout
+		if !strings.Contains(output, "lost: ") {
+			t.Errorf("the output does not report what may be lost:\n%s", output)
 		}
 	}
-	if given != 4 {
-		t.Fatalf("the manual has %d commands", given)
+	_, cluster, _ := strings.Cut(output, "of the new cluster ")
+	cluster, _, _ = strings.Cut(cluster, "\n")
+	_, old, _ := strings.Cut(output, "The old data is in ")
+	old, _, _ = strings.Cut(old, ". Delete")
+	lost := filepath.Join(f.dir, "lost")
+	if err := os.Rename(old, lost); err != nil {
+		t.Fatal(err)
 	}
+	f.want(t, cmdutil.ExitOK, "", "recover", "archive", filepath.Join(t.TempDir(), "lost.hawser"), "--data-dir", lost)
 	if err := f.Start(i); err != nil {
 		t.Fatal(err)
 	}

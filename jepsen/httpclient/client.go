@@ -1,7 +1,7 @@
 // Copyright 2026 The Hawser Authors
 // SPDX-License-Identifier: Apache-2.0
 
-// Package httpclient is a client of the HTTP API that relies only on docs/http.md, as a user's
+// Package httpclient is a client of the HTTP API that relies only on the manual, as a user's
 // client would. It retries a request at the next node, with the same idempotency key, when the
 // response allows that. It drops some responses on purpose.
 package httpclient

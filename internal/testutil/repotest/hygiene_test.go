@@ -211,11 +211,11 @@ func TestHygiene_DocumentedCommands(t *testing.T) {
 // stop itself, in the same words as the node.
 func TestHygiene_ExitCodesAreDocumented(t *testing.T) {
 	t.Chdir(root)
-	guide := read(t, "docs/troubleshooting.md")
+	guide := read(t, "docs/errors.md")
 	last := halt.Directory
 	for ; !strings.HasPrefix(last.String(), "reason "); last++ {
 		if row := fmt.Sprintf("| %d | %s | ", last.ExitCode(), last); !strings.Contains(guide, row) {
-			t.Errorf("docs/troubleshooting.md has no row %q", row)
+			t.Errorf("docs/errors.md has no row %q", row)
 		}
 	}
 	if last <= halt.Removed {

@@ -26,13 +26,13 @@ var ProblemKinds = []condition.Kind{
 		Follows: "Agents cannot save until a majority of the voters is running again.",
 		Do: "systemctl restart hawser   # on each machine whose node does not respond\n" +
 			"hawser cluster recover DIR   # only if their disks are lost: stop a remaining node, and specify its data directory",
-		More: "troubleshooting.md#losing-a-majority",
+		More: "recovery.md",
 	},
 	{
 		Name: "member-cut-off", Help: "A member is running, but has no contact with the leader that the other nodes follow.",
 		Follows: "The cluster tolerates one fewer failure. A restart does not fix a network fault or a wrong secret.",
 		Do:      "journalctl -u hawser | grep -e 'peer connection refused' -e secret   # on its machine; if nothing matches, check the network path to its peer port",
-		More:    "operations.md#three-nodes-by-hand",
+		More:    "deploy.md#ports",
 	},
 	{
 		Name: "tls-refused", Help: "The TLS settings of a node and the doctor do not match.",
@@ -52,12 +52,12 @@ var ProblemKinds = []condition.Kind{
 	{
 		Name: "checks-incomplete", Help: "The doctor found no problem, but a check failed or timed out. This is only a hint if the unfinished checks can report only hints.",
 		Follows: "The cluster or its agents may have problems that the doctor did not see.",
-		Do:      "hawser doctor --patience 30s", More: "operations.md#watch-it",
+		Do:      "hawser doctor --patience 30s", More: "reference/node.md#the-doctor",
 	},
 	{
 		Name: "not-ready", Help: "A node responds, but is not ready to serve clients.",
 		Follows: "Clients use the other nodes.",
-		Do:      "hawser cluster status --endpoints ADDRESS", More: "operations.md#watch-it",
+		Do:      "hawser cluster status --endpoints ADDRESS", More: "alerts.md#hawsernotready",
 	},
 	{
 		Name: "clusters-differ", Critical: true, Help: "The endpoints belong to different clusters.",
@@ -72,7 +72,7 @@ var ProblemKinds = []condition.Kind{
 	{
 		Name: "agent-quarantined", Help: "An agent is in quarantine.",
 		Follows: "No process starts the agent until a person ends the quarantine.",
-		Do:      "hawser agent decisions AGENT\nhawser agent unquarantine AGENT --reason TEXT   # after you have fixed the cause", More: "troubleshooting.md#agents-stand-still",
+		Do:      "hawser agent decisions AGENT\nhawser agent unquarantine AGENT --reason TEXT   # after you have fixed the cause", More: "troubleshooting.md#agents-are-stuck",
 	},
 	{
 		Name: "effect-unknown", Help: "A process stopped during an effect that must not run twice, so the outcome of the effect is unknown.",
@@ -84,7 +84,7 @@ var ProblemKinds = []condition.Kind{
 	{
 		Name: "service-unavailable", Help: "The owner of an agent has waited for a service for 30 s, and has not finished a step since.",
 		Follows: "The owner retries indefinitely. Some causes need a person, such as an account without credit.",
-		Do:      "hawser agent health AGENT   # shows the latest error", More: "troubleshooting.md#agents-stand-still",
+		Do:      "hawser agent health AGENT   # shows the latest error", More: "troubleshooting.md#agents-are-stuck",
 	},
 	{
 		Name: "worker-missing", Help: "A durable run has been due for 30 s, and no worker has registered its workflow.",
@@ -104,7 +104,7 @@ var HintKinds = []condition.Kind{
 	{
 		Name: "agent-stalled", Help: "The process that owns an agent is waiting for a service, or has made no progress for a minute.",
 		Follows: "The agent is stalled, unless the process is idle or busy with a long task.",
-		Do:      "hawser agent claims AGENT   # shows the owning process; check its log", More: "troubleshooting.md#agents-stand-still",
+		Do:      "hawser agent claims AGENT   # shows the owning process; check its log", More: "troubleshooting.md#agents-are-stuck",
 	},
 	{
 		Name: "agent-waits", Help: "A question or a transaction is waiting for a person.",
@@ -114,7 +114,7 @@ var HintKinds = []condition.Kind{
 	{
 		Name: "agent-saves-often", Help: "An agent saves 20 or more times per second.",
 		Follows: "A program that is stuck in a loop fills the disks and slows down other agents.",
-		Do:      "hawser state versions AGENT --limit 5   # shows the writer", More: "operations.md#disk-space",
+		Do:      "hawser state versions AGENT --limit 5   # shows the writer", More: "reference/node.md#disk-space",
 	},
 	{
 		Name: "agent-odd", Help: "An agent's state keeps growing or repeating, or the agent fails often or has changed its save rate.",
