@@ -20,6 +20,9 @@ import (
 // documentedCommand matches an invocation of the program in a shell block.
 var documentedCommand = regexp.MustCompile(`(?:^|[|(]\s*|\s)(?:go run \./cmd/hawser|bin/hawser|\./hawser|hawser) ([a-z].*)`)
 
+// namesOnly matches lines in which "hawser" names a Helm release or an image, not the program.
+var namesOnly = regexp.MustCompile(`^(helm |for \w+ in [^;]*; do$)`)
+
 // Claim: every command line in the shell blocks of the documents is valid: its commands and flags
 // exist, and no argument is missing.
 func TestDocuments_CommandLinesParse(t *testing.T) {
@@ -39,7 +42,7 @@ func TestDocuments_CommandLinesParse(t *testing.T) {
 		}
 		for _, line := range shellLines(string(text)) {
 			match := documentedCommand.FindStringSubmatch(line)
-			if match == nil {
+			if match == nil || namesOnly.MatchString(line) {
 				continue
 			}
 			checked++
