@@ -56,7 +56,7 @@ func (v *View) maySignalIn(from []byte, limit int) (found []hawser.AgentID, next
 			return next == nil, err
 		}
 		head, err := table.ReadVersion(&w.versions, &w.key, id, rec.Live)
-		if head != nil && maySignal(id.Name, head.Labels) {
+		if head != nil && maySignal(id.Name, head.Labels, rec.Busy || v.State.Level < table.Level4) {
 			found = append(found, alert.Subject(id))
 		}
 		return next == nil, err
@@ -64,10 +64,12 @@ func (v *View) maySignalIn(from []byte, limit int) (found []hawser.AgentID, next
 	return found, next, errors.Join(err, w.close())
 }
 
-func maySignal(name string, labels alert.Labels) bool {
+// maySignal reports whether an agent's labels may need a signal. checkRun is false for a run that only
+// the index of due agents must watch.
+func maySignal(name string, labels alert.Labels, checkRun bool) bool {
 	_, asks := labels.Question(name)
 	_, isDue := labels.Due()
-	return asks || isDue && strings.HasPrefix(name, alert.Runs) || labels.IsQuarantine() && strings.HasPrefix(name, alert.Records)
+	return asks || checkRun && isDue && strings.HasPrefix(name, alert.Runs) || labels.IsQuarantine() && strings.HasPrefix(name, alert.Records)
 }
 
 // withInbox finds the agents that have messages, for MaySignal. An agent can have messages without

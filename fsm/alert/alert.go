@@ -19,7 +19,7 @@ const (
 	Question   Kind = iota + 1 // Key.Number is the first version that asks the question
 	Message                    // Key.Number is the number of the question in the inbox
 	Hang                       // Key.Number is the run's newest version
-	NoWorker                   // Key.Number is the run's newest version
+	NoWorker                   // Key.Number is the due agent's newest version
 	Quarantine                 // Key.Number is the first version of the supervisor's record that shows the quarantine
 	Token                      // Key.Number is the token's expiry in Unix nanoseconds
 	kindCount                  // marks the end of the kinds that [table.Level3] supports

@@ -90,7 +90,7 @@ func (f *finder) read(id hawser.AgentID) (*table.Agent, *table.VersionRecord, er
 }
 
 func (f *finder) add(kind Kind, number uint64, text string) {
-	f.Due = append(f.Due, Signal{Key: Key{f.id, kind, number}, Text: clip(text)})
+	f.Due = append(f.Due, Signal{Key: Key{f.id, kind, number}, Text: Clip(text)})
 }
 
 func (f *finder) recheckAt(at time.Time) {
@@ -112,7 +112,7 @@ func (f *finder) open(kind Kind) *Signal {
 // has the same text, that signal continues. Otherwise a person has responded in between, and a new
 // signal begins.
 func (f *finder) lasting(kind Kind, id hawser.AgentID, head *table.VersionRecord, text func(Labels) string) error {
-	due := clip(text(head.Labels))
+	due := Clip(text(head.Labels))
 	if due == "" {
 		return nil
 	}
@@ -125,7 +125,7 @@ func (f *finder) lasting(kind Kind, id hawser.AgentID, head *table.VersionRecord
 		if err != nil {
 			return err
 		}
-		if v != nil && (v.Kind == hawser.RequestDelete || v.State != hawser.VersionGone && clip(text(v.Labels)) != due) {
+		if v != nil && (v.Kind == hawser.RequestDelete || v.State != hawser.VersionGone && Clip(text(v.Labels)) != due) {
 			number = head.Number
 		}
 	}
@@ -207,6 +207,7 @@ func (f *finder) run(head *table.VersionRecord, owner *claim.Holder) error {
 		if labels.MayHang() {
 			f.hang(head, owner)
 		}
+	case f.claims.State.Level >= table.Level4: // the leader checks the run's queue instead
 	case f.now.Before(due):
 		f.recheckAt(due)
 	case labels.WorkersLock() != "":
@@ -216,7 +217,7 @@ func (f *finder) run(head *table.VersionRecord, owner *claim.Holder) error {
 			return err
 		}
 		f.Lock = lock.String()
-		f.add(NoWorker, head.Number, fmt.Sprintf("no worker knows the workflow %q, so its runs wait", labels.Workflow()))
+		f.add(NoWorker, head.Number, labels.NoWorkerText())
 	}
 	return nil
 }

@@ -77,6 +77,11 @@ func (l Labels) Workflow() string {
 	return strings.TrimPrefix(name, ":")
 }
 
+// NoWorkerText returns the text of the signal that a run's workflow has no worker.
+func (l Labels) NoWorkerText() string {
+	return fmt.Sprintf("no worker knows the workflow %q, so its runs wait", l.Workflow())
+}
+
 // WorkersLock returns the name of the lock that all workers of a run's workflow share. It returns
 // "" for a run started by release 0.1.0, whose workers hold no such lock.
 func (l Labels) WorkersLock() string {
@@ -100,12 +105,12 @@ func FirstLine(payload []byte) string {
 	if !utf8.Valid(payload) {
 		return ""
 	}
-	line, _, _ := strings.Cut(clip(string(payload[:min(len(payload), lineLength)])), "\n")
+	line, _, _ := strings.Cut(Clip(string(payload[:min(len(payload), lineLength)])), "\n")
 	return line
 }
 
-// clip truncates text to [MaxText] bytes, and drops a partial last character.
-func clip(text string) string { return strings.ToValidUTF8(text[:min(len(text), MaxText)], "") }
+// Clip truncates text to [MaxText] bytes, and drops a partial last character.
+func Clip(text string) string { return strings.ToValidUTF8(text[:min(len(text), MaxText)], "") }
 
 // Subject returns the agent that a supervisor's record describes. For any other agent it returns
 // id.

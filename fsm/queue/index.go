@@ -246,7 +246,7 @@ func (x Index) add(id hawser.AgentID, e *entry, granted int64) error {
 		q.running++
 	case e.isTimer:
 		q.timers, q.timerFront = q.timers+1, min(q.timerFront, e.time)
-		x.PutListed(s.in(of.key(familyTimer)), table.Encode(nil, &timer{e.limit}))
+		x.PutListed(s.in(of.key(familyTimer)), table.Encode(nil, e.timer()))
 	default:
 		q.ready++
 	}
@@ -281,8 +281,15 @@ func (x Index) list(of ID, q *queueRecord, s slot) {
 	}
 }
 
-// timer is the value of an agent in a list of timers.
+// timer is the value of an agent in a list of timers. limit is empty unless the agent has bounds.
 type timer struct{ limit string }
+
+func (e *entry) timer() *timer {
+	if e.bounds == (bounds{}) {
+		return &timer{}
+	}
+	return &timer{e.limit}
+}
 
 // Fields implements [table.Record].
 func (t *timer) Fields(f *table.Fields) {

@@ -9,8 +9,12 @@
 // A [Finder] keeps the stored signals up to date. It checks an agent for four reasons: a command
 // may have changed the agent's signals, its owner has begun or ended a long wait for a service, an
 // earlier check has scheduled another, or the sweep has reached the agent. The sweep reads 5,000
-// agents per second. It runs when a term begins, when the feature level rises, and every hour, so
-// it finds any change that the Finder dropped or an earlier leader missed.
+// agents per second. It runs when a term begins, when the feature level rises, and every hour
+// unless the state is unchanged, so it finds any change that the Finder dropped or an earlier leader
+// missed.
+//
+// From feature level 4 on, the Finder does not check due or sleeping agents one by one. It reads the
+// oldest due agent of each queue every 5 s, and raises one signal per queue that has no worker.
 //
 // An ordinary save costs one label lookup. The Finder remembers at most 100,000 changed agents,
 // 100,000 agents that need another check, and 10,000 workflows without a worker.

@@ -55,8 +55,9 @@ type term struct {
 	leader.Term
 	finder  *Finder
 	sweep   sweep
+	queues  queueWatch
 	later   map[hawser.AgentID]time.Time // time of each agent's next check
-	missing map[string]*absence          // keyed by the workflow's lock
+	missing map[string]*absence          // keyed by the workflow's lock; used below feature level 4
 	stalled map[hawser.AgentID]bool      // agents with a long wait for a service, as of their last check
 }
 
@@ -74,7 +75,8 @@ func (f *Finder) Run(ctx context.Context, t leader.Term) {
 	async.Every(ctx, time.Second, func() {
 		if err := s.tick(ctx); err != nil {
 			t.Logger.DebugContext(ctx, "failed to update signals; the next sweep retries", "error", err)
-			s.sweep.next, s.stalled = time.Time{}, nil
+			s.sweep.next, s.stalled, s.queues.signals = time.Time{}, nil, nil
+			s.queues.next = time.Time{}
 		}
 	})
 }
@@ -117,6 +119,10 @@ func (s *term) check(ctx context.Context, v *fsm.View, changed []hawser.AgentID)
 	if err != nil {
 		return nil, err
 	}
+	unserved, err := s.queues.step(tx, now)
+	if err != nil {
+		return nil, err
+	}
 	open, err := alert.Of(tx, alert.Cluster)
 	if err != nil {
 		return nil, err
@@ -124,7 +130,7 @@ func (s *term) check(ctx context.Context, v *fsm.View, changed []hawser.AgentID)
 	sets.add(open, s.endingTokens(now))
 	maps.DeleteFunc(s.missing, func(_ string, a *absence) bool { return now.Sub(a.last) > 2*alert.Poll })
 	seen := map[hawser.AgentID]bool{alert.Cluster: true}
-	for _, id := range slices.Concat(changed, s.changedWaits(v.State.Level), s.due(now), swept) {
+	for _, id := range slices.Concat(changed, s.changedWaits(v.State.Level), s.due(now), swept, unserved) {
 		if err := ctx.Err(); err != nil { // check for cancellation, because reading thousands of full inboxes takes seconds
 			return nil, err
 		}
@@ -142,6 +148,9 @@ func (s *term) check(ctx context.Context, v *fsm.View, changed []hawser.AgentID)
 		s.scheduleCheck(id, found.Again, now)
 		if found.Lock != "" && !s.carriesNoWorkerSignal(id, &found, now) {
 			found.Due = slices.DeleteFunc(found.Due, isNoWorker)
+		}
+		if signal, ok := s.queues.signals[id]; ok {
+			found.Due = append(found.Due, signal)
 		}
 		sets.add(found.Open, found.Due)
 	}
@@ -161,8 +170,12 @@ func (s *term) due(now time.Time) (ids []hawser.AgentID) {
 // scheduleCheck schedules the next check of an agent, unless a sweep will reach the agent much earlier.
 func (s *term) scheduleCheck(id hawser.AgentID, at, now time.Time) {
 	delete(s.later, id)
-	if !at.IsZero() && at.Sub(now) < 2*sweepInterval && len(s.later) < maxAgents {
+	switch {
+	case at.IsZero():
+	case at.Sub(now) < 2*sweepInterval && len(s.later) < maxAgents:
 		s.later[id] = at
+	default:
+		s.sweep.isNeeded = true
 	}
 }
 

@@ -28,6 +28,10 @@ type sweep struct {
 	next       time.Time // when the next sweep begins, if this one has ended by then
 	generation uint64
 	level      uint32
+	// revision is the revision at which the sweep began. isNeeded is set if a check was left to the
+	// next sweep. Without such a check, a sweep of the same revision would find nothing new.
+	revision uint64
+	isNeeded bool
 	// from is the key at which the sweep resumes. It refers to a signal while inSignals is set, and
 	// to an agent afterwards.
 	from                []byte
@@ -36,8 +40,9 @@ type sweep struct {
 
 // step returns the next agents that have or may need a signal.
 func (s *sweep) step(ctx context.Context, v *fsm.View, now time.Time, p *flowcontrol.Pacer) (ids []hawser.AgentID, err error) {
-	if v.State.Generation != s.generation || v.State.Level != s.level || !s.inAgents && !now.Before(s.next) { // restart the sweep after a restore or an upgrade, because these emit no events
-		*s = sweep{next: now.Add(sweepInterval), generation: v.State.Generation, level: v.State.Level, inSignals: true, inAgents: true}
+	isDue := !s.inAgents && !now.Before(s.next) && (s.next.IsZero() || s.isNeeded || v.State.Revision != s.revision)
+	if v.State.Generation != s.generation || v.State.Level != s.level || isDue { // restart the sweep after a restore or an upgrade, because these emit no events
+		*s = sweep{next: now.Add(sweepInterval), generation: v.State.Generation, level: v.State.Level, revision: v.State.Revision, inSignals: true, inAgents: true}
 	}
 	if s.inSignals {
 		ids, s.from, err = alert.Agents(v.Tx(), s.from, perTick)

@@ -154,6 +154,7 @@ type idleScan struct {
 	stamp uint64
 	// deleted counts the agents that the scan has deleted.
 	deleted int
+	cost    scanCost
 }
 
 // expireAgents deletes agents that have expired, and reports whether there may be more.
@@ -164,11 +165,15 @@ func (j *Janitor) expireAgents(ctx context.Context) bool {
 	var more bool
 	err := j.view(func(v view) (err error) {
 		stamp := v.RetentionStamp()
-		if scan.last.IsZero() && stamp == scan.stamp && time.Since(scan.ended) < passInterval {
+		if scan.last.IsZero() && stamp == scan.stamp && time.Since(scan.ended) < scan.cost.interval(v.Info().Revision) {
 			return errNothing
+		}
+		if scan.last.IsZero() {
+			scan.cost = scanCost{revision: v.Info().Revision}
 		}
 		scan.stamp = stamp
 		list, scan.last, more, err = v.Expired(scan.last, scanAgents, j.term.Now())
+		scan.cost.took += time.Since(start)
 		return err
 	})
 	if errors.Is(err, errNothing) {
@@ -181,7 +186,7 @@ func (j *Janitor) expireAgents(ctx context.Context) bool {
 		if scan.deleted > 0 {
 			j.term.Logger.Info("agents expired", "agents", scan.deleted)
 		}
-		*scan = idleScan{ended: time.Now(), stamp: scan.stamp}
+		*scan = idleScan{ended: time.Now(), stamp: scan.stamp, cost: scan.cost}
 		return false
 	}
 	for some := range slices.Chunk(list, expireBatchSize) {

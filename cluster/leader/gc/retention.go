@@ -42,6 +42,7 @@ type pass struct {
 	// ending is set once the pass has scanned the last agent.
 	ending bool
 	pruned uint64
+	cost   scanCost
 }
 
 // prune runs one step of a pass: it either scans more agents or removes a batch of versions.
@@ -96,15 +97,17 @@ func (j *Janitor) scan() bool {
 			if p.pruned > 0 {
 				j.term.Logger.Info("retention removed versions", "versions", p.pruned, "duration", time.Since(p.started).Round(time.Millisecond))
 			}
-			*p = pass{started: p.started, stamp: p.stamp}
+			*p = pass{started: p.started, stamp: p.stamp, cost: p.cost}
 		}
 		if !p.running || p.stamp != stamp {
-			if stamp == p.stamp && time.Since(p.started) < passInterval {
+			if stamp == p.stamp && time.Since(p.started) < p.cost.interval(v.Info().Revision) {
 				return errNothing
 			}
-			*p = pass{started: time.Now(), running: true, stamp: stamp}
+			*p = pass{started: time.Now(), running: true, stamp: stamp, cost: scanCost{revision: v.Info().Revision}}
 		}
+		began := time.Now()
 		items, last, more, err := v.PruneScan(p.last, scanAgents, j.term.Now())
+		p.cost.took += time.Since(began)
 		if err != nil {
 			return err
 		}

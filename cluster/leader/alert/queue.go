@@ -1,0 +1,111 @@
+// Copyright 2026 The Hawser Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package alert
+
+import (
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/hawserdb/hawser"
+	"github.com/hawserdb/hawser/fsm/alert"
+	"github.com/hawserdb/hawser/fsm/claim"
+	"github.com/hawserdb/hawser/fsm/queue"
+	"github.com/hawserdb/hawser/fsm/table"
+)
+
+// queuePoll is the interval between checks of the queues. A check reads one agent per queue.
+const queuePoll = 5 * time.Second
+
+// queueWatch finds the queues that have a due agent and no worker, from feature level 4 on.
+type queueWatch struct {
+	next time.Time
+	// since holds the time at which each such queue was first found.
+	since map[queue.ID]time.Time
+	// signals holds the signals that are due, by the oldest agent of their queue.
+	signals map[hawser.AgentID]alert.Signal
+}
+
+// step checks the queues if a check is due, and returns the agents whose signals have changed.
+func (w *queueWatch) step(tx *table.Tx, now time.Time) (changed []hawser.AgentID, err error) {
+	if tx.State.Level < table.Level4 || now.Before(w.next) {
+		return nil, nil
+	}
+	backlogs, err := queue.Index{Tx: tx}.Overdue(now, maxWorkflows)
+	if err != nil {
+		return nil, err
+	}
+	next := queueWatch{next: now.Add(queuePoll), since: map[queue.ID]time.Time{}, signals: map[hawser.AgentID]alert.Signal{}}
+	for _, b := range backlogs {
+		if err := next.check(tx, b, w.since, now); err != nil {
+			return nil, err
+		}
+	}
+	for id, s := range next.signals {
+		if w.signals[id] != s {
+			changed = append(changed, id)
+		}
+	}
+	for id := range w.signals {
+		if _, stays := next.signals[id]; !stays {
+			changed = append(changed, id)
+		}
+	}
+	*w = next
+	return changed, nil
+}
+
+// check records a queue if it has no worker. The queue gets a signal after a grace period of
+// [alert.Poll], in which a worker can restart. earlier is the field since of the previous check.
+func (w *queueWatch) check(tx *table.Tx, b queue.Backlog, earlier map[queue.ID]time.Time, now time.Time) error {
+	text, err := missingWorker(tx, b)
+	if err != nil || text == "" {
+		return err
+	}
+	since, isKnown := earlier[b.ID]
+	if !isKnown {
+		since = now
+	}
+	w.since[b.ID] = since
+	open, err := alert.Of(tx, b.Oldest)
+	if err != nil {
+		return err
+	}
+	if i := slices.IndexFunc(open, isNoWorker); i >= 0 {
+		w.signals[b.Oldest] = open[i]
+		return nil
+	}
+	if now.Sub(since) < alert.Poll || now.Sub(b.Since) < alert.Poll {
+		return nil
+	}
+	a, err := tx.Agent(b.Oldest)
+	if err == nil {
+		w.signals[b.Oldest] = alert.Signal{Key: alert.Key{Agent: b.Oldest, Kind: alert.NoWorker, Number: a.Live}, Text: alert.Clip(text)}
+	}
+	return err
+}
+
+// missingWorker returns the text of the signal for a queue without a worker, or "" if the queue may
+// have one. The workers of durable runs hold a lock. Any other worker either claims a due agent at
+// once, or is busy with other agents of the prefix.
+func missingWorker(tx *table.Tx, b queue.Backlog) (string, error) {
+	switch {
+	case b.Prefix == queue.Runs && b.Topic != "":
+	case b.IsBusy:
+		return "", nil
+	case b.Topic != "":
+		return fmt.Sprintf("no worker serves the topic %q of the prefix %q, so its due agents wait", b.Topic, b.Prefix), nil
+	default:
+		return fmt.Sprintf("no worker serves the prefix %q, so its due agents wait", b.Prefix), nil
+	}
+	labels := alert.Labels{"workflow": b.Topic}
+	if labels.WorkersLock() == "" {
+		return "", nil
+	}
+	lock := hawser.Resource{Kind: hawser.ResourceLock, Name: hawser.AgentID{Namespace: b.Namespace, Name: labels.WorkersLock()}}
+	if _, isHeld, err := (claim.Claims{Tx: tx}).Holding(lock); err != nil || isHeld {
+		return "", err
+	}
+	return labels.NoWorkerText(), nil
+}

@@ -1,0 +1,196 @@
+// Copyright 2026 The Hawser Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package cluster_test
+
+import (
+	"bytes"
+	"errors"
+	"fmt"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/hawserdb/hawser"
+	"github.com/hawserdb/hawser/client"
+	"github.com/hawserdb/hawser/cluster"
+	"github.com/hawserdb/hawser/hawsertest"
+	"github.com/hawserdb/hawser/internal/testutil/compat"
+	"github.com/hawserdb/hawser/internal/testutil/simtest"
+)
+
+// askDue starts a call that waits for one agent of the served prefix "chat".
+func askDue(t *testing.T, worker *client.Client) <-chan []client.DueClaim {
+	t.Helper()
+	got := make(chan []client.DueClaim, 1)
+	go func() {
+		claims, err := worker.ClaimDue(t.Context(), client.DueRequest{Prefix: "chat", Serve: true, Max: 1, Wait: time.Minute})
+		if err != nil && t.Context().Err() == nil {
+			t.Error(err)
+		}
+		got <- claims
+	}()
+	return got
+}
+
+func awaitWorkers(t *testing.T, c *hawsertest.Cluster, n int) {
+	t.Helper()
+	c.Eventually(fmt.Sprint(n, " workers wait"), func() error {
+		queues, err := c.Client().Queues(t.Context(), "chat")
+		if err == nil && (len(queues) != 1 || queues[0].WaitingWorkers != n) {
+			err = fmt.Errorf("got %+v", queues)
+		}
+		return err
+	})
+}
+
+func wantDue(t *testing.T, got <-chan []client.DueClaim, name string, reason hawser.DueReason) client.DueClaim {
+	t.Helper()
+	claims := <-got
+	if len(claims) != 1 || claims[0].Head().Agent.Name != name || claims[0].Reason != reason {
+		t.Fatalf("got %+v, want %s for the reason %s", claims, name, reason)
+	}
+	return claims[0]
+}
+
+func saveDue(t *testing.T, c *client.Client, name string, state []byte, opts ...client.SaveOption) {
+	t.Helper()
+	if _, err := c.Agent(name).Save(t.Context(), state, opts...); err != nil {
+		t.Fatal(err)
+	}
+}
+
+// Waiting calls get agents in order of arrival, at any node. A claim that was granted after a wait
+// longer than its TTL stays valid, and comes with the state and the messages.
+func TestClaimDue_ServesCallsInOrder(t *testing.T) {
+	simtest.Run(t, func(t *testing.T) {
+		c := simtest.StartCluster(t, 3)
+		var calls []<-chan []client.DueClaim
+		for i := range 3 {
+			calls = append(calls, askDue(t, as(t, c, i, "")))
+			awaitWorkers(t, c, i+1)
+		}
+		wake := time.Now().Add(2 * hawser.DefaultTTL)
+		saveDue(t, c.Client(), "chat/sleeper", []byte("small"), client.WakeAt("chat", wake))
+		if _, err := c.Client().Send(t.Context(), "chat/new", []byte("hello"), client.CreateRecipient()); err != nil {
+			t.Fatal(err)
+		}
+		first := wantDue(t, calls[0], "chat/new", hawser.DueMessage)
+		if cp := first.Checkpoint; cp == nil || len(cp.State) != 0 || len(cp.Messages) != 1 {
+			t.Fatalf("the new agent came with %+v", cp)
+		}
+		second := wantDue(t, calls[1], "chat/sleeper", hawser.DueWake)
+		if late := second.Time.Sub(wake); late < 0 || late > 100*time.Millisecond || string(second.Checkpoint.State) != "small" {
+			t.Fatalf("claimed %s after the wake time, with %+v", late, second.Checkpoint)
+		}
+		time.Sleep(2 * hawser.DefaultTTL)
+		if _, err := second.Save(t.Context(), bytes.Repeat([]byte("large"), 100_000), client.Emit("chat/sleeper", nil)); err != nil {
+			t.Fatal(err)
+		}
+		if err := second.Release(t.Context()); err != nil {
+			t.Fatal(err)
+		}
+		if third := wantDue(t, calls[2], "chat/sleeper", hawser.DueMessage); third.Checkpoint != nil {
+			t.Errorf("a state of %d bytes came with the claim", len(third.Checkpoint.State))
+		}
+	})
+}
+
+// A waiting call survives the loss of the leader, and gets the agent of a worker that has died. The
+// dead worker's share of a limit is freed with it.
+func TestClaimDue_AfterFailures(t *testing.T) {
+	simtest.Run(t, func(t *testing.T) {
+		c := simtest.StartCluster(t, 3)
+		limit := client.Labels(map[string]string{hawser.LabelLimit: "tenant", hawser.LabelConcurrency: "1"})
+		for _, name := range []string{"chat/a", "chat/b"} {
+			saveDue(t, c.Client(), name, nil, client.WakeAt("chat", time.Time{}), limit)
+		}
+		follower := (c.Leader() + 1) % 3
+		wantDue(t, askDue(t, as(t, c, follower, "")), "chat/a", hawser.DueWake)
+		waiting := askDue(t, c.Client())
+		awaitWorkers(t, c, 1)
+		c.Restart(c.KillLeader())
+		awaitWorkers(t, c, 1)
+		c.Kill(follower) // the first worker knows no other node
+		if due := wantDue(t, waiting, "chat/a", hawser.DueExpired); due.Failures != 1 {
+			t.Errorf("%d failures after one expiry", due.Failures)
+		}
+	})
+}
+
+// The claims of one call may exceed the size of a message between nodes.
+func TestClaimDue_ManyStatesThroughAFollower(t *testing.T) {
+	simtest.Run(t, func(t *testing.T) {
+		const agents = 16
+		c := simtest.StartCluster(t, 3)
+		for i := range agents {
+			saveDue(t, c.Client(), fmt.Sprint("chat/", i), make([]byte, 200<<10), client.WakeAt("chat", time.Time{}))
+		}
+		claims, err := as(t, c, (c.Leader()+1)%3, "").ClaimDue(t.Context(), client.DueRequest{Prefix: "chat/", Max: hawser.MaxDueClaims})
+		if err != nil || len(claims) != agents || claims[8].Checkpoint == nil || claims[agents-1].Checkpoint != nil {
+			t.Fatalf("got %d claims, %v; want %d, and states for the first 2 MiB", len(claims), err, agents)
+		}
+	})
+}
+
+// Below feature level 4 the calls ask for an upgrade. Runs that were started meanwhile become due when
+// the level rises.
+func TestClaimDue_AcrossAnUpgrade(t *testing.T) {
+	simtest.Run(t, func(t *testing.T) {
+		c := simtest.StartCluster(t, 1, func(cfg *cluster.Config) {
+			cfg.HoldUpgrade, cfg.DataDir = cluster.HoldUntilFinished, compat.Data(t, "8fa9f673")
+		})
+		saveDue(t, c.Client(), "runs/old", nil, client.Labels(map[string]string{"run": "open", "workflow": "m:upgraded"}))
+		r := client.DueRequest{Prefix: "runs", Topics: []client.Topic{{Name: "m:upgraded"}}, Max: 1, Wait: time.Minute}
+		_, claimErr := c.Client().ClaimDue(t.Context(), r)
+		_, sendErr := c.Client().Send(t.Context(), "chat/new", nil, client.CreateRecipient())
+		for _, err := range []error{claimErr, sendErr} {
+			if !errors.Is(err, hawser.ErrUnavailable) || !strings.Contains(err.Error(), "feature level 4") {
+				t.Fatalf("below level 4: %v", err)
+			}
+		}
+		if _, err := c.Client().Cluster().FinishUpgrade(t.Context()); err != nil {
+			t.Fatal(err)
+		}
+		if claims, err := c.Client().ClaimDue(t.Context(), r); err != nil || len(claims) != 1 {
+			t.Fatalf("after the upgrade: %+v, %v", claims, err)
+		}
+	})
+}
+
+// A worker claims and lists only the queues under its rules, also through a follower.
+func TestAccess_Queues(t *testing.T) {
+	simtest.Run(t, func(t *testing.T) {
+		c := simtest.StartCluster(t, 3)
+		follower := (c.Leader() + 1) % 3
+		admin := as(t, c, 0, guarded(t, c))
+		worker := as(t, c, follower, identity(t, admin, client.AccessRule{Identity: "ci", Role: "write", Namespace: "default", Prefix: "chat"}))
+		saveDue(t, admin, "hidden/a", nil, client.WakeAt("hidden", time.Time{}))
+		saveDue(t, admin, "chat/a", nil, client.WakeAt("chat", time.Time{}), client.DerivedFrom(hawser.VersionRef{Agent: admin.Agent("hidden/a").ID(), Number: 1}))
+		due := wantDue(t, askDue(t, worker), "chat/a", hawser.DueWake)
+		if sources := due.Head().DerivedFrom; len(sources) > 0 {
+			t.Errorf("the claim reveals %v", sources)
+		}
+		if err := errors.Join(due.Postpone(t.Context(), time.Hour), due.Release(t.Context())); err != nil {
+			t.Fatal(err)
+		}
+		if queues, err := worker.Queues(t.Context(), ""); err != nil || len(queues) != 1 || queues[0].Sleeping != 1 {
+			t.Errorf("the worker sees %+v, %v", queues, err)
+		}
+		_, claimErr := worker.ClaimDue(t.Context(), client.DueRequest{Prefix: "hidden", Max: 1})
+		for _, err := range []error{claimErr, worker.Unserve(t.Context(), "chat")} {
+			if !errors.Is(err, hawser.ErrPermissionDenied) {
+				t.Errorf("got %v, want a denial", err)
+			}
+		}
+		for entry, err := range admin.Cluster().Audit(t.Context(), client.AuditQuery{Identity: "ci"}) {
+			if err != nil {
+				t.Fatal(err)
+			}
+			if entry.Action == "serve prefix" {
+				return
+			}
+		}
+		t.Error("the audit log does not show who has served the prefix")
+	})
+}

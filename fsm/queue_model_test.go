@@ -1,0 +1,266 @@
+// Copyright 2026 The Hawser Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package fsm_test
+
+import (
+	"cmp"
+	"fmt"
+	"maps"
+	"math"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/hawserdb/hawser"
+	"github.com/hawserdb/hawser/fsm"
+	"github.com/hawserdb/hawser/fsm/claim"
+	"github.com/hawserdb/hawser/fsm/queue"
+)
+
+// modelLimits holds the bounds of each limit key in the generated labels.
+var modelLimits = map[string]struct {
+	concurrency int
+	interval    time.Duration
+	labels      []string
+}{
+	"one":  {1, 0, []string{"hawser.concurrency=1"}},
+	"two":  {2, 0, []string{"hawser.concurrency=2"}},
+	"slow": {0, 50 * time.Millisecond, []string{"hawser.rate=2/100"}},
+	"both": {1, 20 * time.Millisecond, []string{"hawser.concurrency=1", "hawser.rate=1/20"}},
+}
+
+// queueModel recomputes the queues from the agents, without reading the index.
+type queueModel struct {
+	// served maps each served prefix to its wake label.
+	served map[string]string
+	memory map[string]*dueMemory
+	// rates holds the earliest time of the next claim, by prefix and limit key.
+	rates  map[[2]string]int64
+	agents map[string]*dueAgent
+	now    int64
+}
+
+// dueMemory holds what the last claim of an agent has left behind.
+type dueMemory struct {
+	token, version     uint64
+	expired, notBefore int64
+	isPostponed        bool
+}
+
+// dueAgent is an agent in a queue that is claimed or has a due time.
+type dueAgent struct {
+	queue.ID
+	limit     [2]string
+	isRunning bool
+	time      int64
+}
+
+func newQueueModel() *queueModel {
+	return &queueModel{served: map[string]string{}, memory: map[string]*dueMemory{}, rates: map[[2]string]int64{}}
+}
+
+func (m *queueModel) memoryOf(name string) *dueMemory {
+	if m.memory[name] == nil {
+		m.memory[name] = &dueMemory{}
+	}
+	return m.memory[name]
+}
+
+// note records the effects of a successful command that the agents do not show.
+func (m *queueModel) note(c fsm.Command, res fsm.Result) {
+	switch c := c.(type) {
+	case *queue.Serve:
+		m.served[c.Prefix.Name] = cmp.Or(c.WakeLabel, m.served[c.Prefix.Name])
+	case *queue.Unserve:
+		delete(m.served, c.Prefix.Name)
+	case *queue.Postpone:
+		k := m.memoryOf(c.Agent.Name)
+		k.isPostponed, k.notBefore = true, res.Time.Add(c.Delay).UnixNano()
+	}
+	for _, e := range res.Events {
+		if e.Kind == hawser.EventClaimEnded && e.Reason == claim.ReasonExpired {
+			m.memoryOf(e.Name.Name).expired = res.Time.UnixNano()
+		}
+	}
+}
+
+// place returns an agent's queue, its wake time in milliseconds as text, and whether it listens.
+func (m *queueModel) place(name string, labels map[string]string) (prefix, topic, wake string, listens bool) {
+	listens = labels["hawser.listen"] != "false"
+	if prefix = labels["hawser.queue"]; strings.HasPrefix(name, prefix+"/") {
+		return prefix, labels["hawser.topic"], labels["hawser.wake"], listens
+	}
+	if strings.HasPrefix(name, "runs/") && labels["run"] != "" {
+		wake = map[string]string{"open": "0", "sleeping": strings.Replace(labels["wake"], ".", "", 1)}[labels["run"]]
+		return "runs", labels["workflow"], wake, labels["hawser.listen"] == "true"
+	}
+	prefix = ""
+	for p := range m.served {
+		if strings.HasPrefix(name, p+"/") && len(p) > len(prefix) {
+			prefix = p
+		}
+	}
+	return prefix, "", cmp.Or(labels["hawser.wake"], labels[m.served[prefix]]), listens
+}
+
+// recompute reads the given agents.
+func (m *queueModel) recompute(v *fsm.View, names []string) error {
+	m.agents, m.now = map[string]*dueAgent{}, v.State.Time
+	for _, name := range names {
+		a, err := m.read(v, name)
+		if err != nil {
+			return err
+		}
+		if a.Prefix != "" && (a.isRunning || a.time != math.MaxInt64) {
+			m.agents[name] = &a
+		} else {
+			delete(m.memory, name)
+		}
+	}
+	return nil
+}
+
+func (m *queueModel) read(v *fsm.View, name string) (dueAgent, error) {
+	id, tx := agentID(name), v.Tx()
+	agent, err := tx.Agent(id)
+	if err != nil || agent.Live == 0 {
+		return dueAgent{}, err
+	}
+	head, headErr := tx.HeadOf(agent)
+	owner, ownerErr := v.Claims().Owner(agent)
+	page, inboxErr := v.Inboxes().List(id, 0, 1, 1)
+	if err := cmp.Or(headErr, ownerErr, inboxErr); err != nil {
+		return dueAgent{}, err
+	}
+	prefix, topic, wake, listens := m.place(name, head.Labels)
+	a := dueAgent{ID: queue.ID{Namespace: id.Namespace, Prefix: prefix, Topic: topic}, isRunning: agent.Busy, time: math.MaxInt64}
+	a.limit = [2]string{prefix, head.Labels["hawser.limit"]}
+	k := m.memoryOf(name)
+	if k.version != head.Number {
+		k.version, k.notBefore, k.isPostponed = head.Number, 0, false
+	}
+	if owner != nil && owner.Number != k.token {
+		k.token, k.expired, k.isPostponed = owner.Number, 0, false
+		m.rates[a.limit] = max(m.rates[a.limit], owner.Since+int64(modelLimits[a.limit[1]].interval))
+	}
+	if head.Labels["hawser.finished"] != "" && head.Origin.IsZero() {
+		return a, nil
+	}
+	if ms, err := strconv.ParseInt(wake, 10, 64); err == nil {
+		a.time = max(ms*1e6, head.CreatedAt.UnixNano())
+	}
+	if listens && len(page.Messages) > 0 {
+		a.time = min(a.time, page.Messages[0].SentAt.UnixNano())
+	}
+	if k.expired != 0 {
+		a.time = min(a.time, k.expired)
+	}
+	if k.isPostponed || a.time < k.notBefore {
+		a.time = k.notBefore
+	}
+	return a, nil
+}
+
+// allowedAt returns the time from which an unclaimed agent can be claimed.
+func (m *queueModel) allowedAt(a *dueAgent) int64 {
+	bounds, running := modelLimits[a.limit[1]], 0
+	for _, other := range m.agents {
+		if other.isRunning && other.limit == a.limit {
+			running++
+		}
+	}
+	switch {
+	case bounds.concurrency > 0 && running >= bounds.concurrency:
+		return math.MaxInt64
+	case bounds.interval > 0:
+		return max(a.time, m.rates[a.limit])
+	}
+	return a.time
+}
+
+// queues returns the result that [queue.Index.Stats] must have. A queue with a rate may report a
+// longer wait, if the index has forgotten the rate's last interval.
+func (m *queueModel) queues() (queues []hawser.Queue) {
+	for _, name := range slices.Sorted(maps.Keys(m.agents)) {
+		a := m.agents[name]
+		queue.Edit(&queues, a.ID, func(q *hawser.Queue) {
+			switch at := m.allowedAt(a); {
+			case a.isRunning:
+				q.Running++
+			case a.time > m.now:
+				q.Sleeping++
+			case at > m.now:
+				q.Limited++
+			default:
+				q.Due, q.OldestWait = q.Due+1, max(q.OldestWait, time.Duration(m.now-at))
+			}
+		})
+	}
+	for prefix := range m.served {
+		queue.Edit(&queues, queue.ID{Namespace: hawser.DefaultNamespace, Prefix: prefix}, func(q *hawser.Queue) { q.Served = true })
+	}
+	return queues
+}
+
+// checkClaim checks that c has claimed the right agents at time now, in the right order.
+func (m *queueModel) checkClaim(c *queue.Claim, now int64, claimed []string) error {
+	granted := map[string]uint32{}
+	for _, name := range claimed {
+		candidates, a := m.candidates(c, now, granted), m.agents[name]
+		chosen, ok := candidates[name]
+		if !ok {
+			return fmt.Errorf("%s cannot be claimed", name)
+		}
+		chosen.Time = a.time // the index may have forgotten a rate whose interval has ended
+		for otherName, other := range candidates {
+			if other.Compare(chosen) < 0 {
+				return fmt.Errorf("%s comes before %s", otherName, name)
+			}
+		}
+		a.isRunning, m.rates[a.limit] = true, now+int64(modelLimits[a.limit[1]].interval)
+		granted[a.Topic]++
+	}
+	if left := m.candidates(c, now, granted); len(claimed) < len(c.Leases) && len(left) > 0 {
+		return fmt.Errorf("%v are due, and were not claimed", left)
+	}
+	return nil
+}
+
+// candidates returns the agents that c may claim next. granted counts its earlier claims by topic.
+func (m *queueModel) candidates(c *queue.Claim, now int64, granted map[string]uint32) map[string]queue.Candidate {
+	found := map[string]queue.Candidate{}
+	for _, t := range c.Topics {
+		if t.Running += granted[t.Name]; t.Max != 0 && granted[t.Name] >= t.Max {
+			continue
+		}
+		for name, a := range m.agents {
+			if at := m.allowedAt(a); a.Prefix == c.Prefix.Name && a.Topic == t.Name && !a.isRunning && at <= now && m.isFirstOfLane(name) {
+				found[name] = queue.Candidate{Topic: t, Time: at}
+			}
+		}
+	}
+	return found
+}
+
+// isFirstOfLane reports whether no agent with the same queue and limit has been due longer.
+func (m *queueModel) isFirstOfLane(name string) bool {
+	a := m.agents[name]
+	for otherName, other := range m.agents {
+		if !other.isRunning && other.ID == a.ID && other.limit == a.limit && cmp.Or(cmp.Compare(other.time, a.time), cmp.Compare(otherName, name)) < 0 {
+			return false
+		}
+	}
+	return true
+}
+
+// hasRate reports whether an agent of a queue has a rate.
+func (m *queueModel) hasRate(q hawser.Queue) bool {
+	for _, a := range m.agents {
+		if a.Prefix == q.Prefix && a.Topic == q.Topic && modelLimits[a.limit[1]].interval > 0 {
+			return true
+		}
+	}
+	return false
+}

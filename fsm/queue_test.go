@@ -1,0 +1,304 @@
+// Copyright 2026 The Hawser Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package fsm_test
+
+import (
+	"encoding/binary"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/hawserdb/hawser"
+	"github.com/hawserdb/hawser/fsm"
+	"github.com/hawserdb/hawser/fsm/claim"
+	"github.com/hawserdb/hawser/fsm/history"
+	"github.com/hawserdb/hawser/fsm/inbox"
+	"github.com/hawserdb/hawser/fsm/queue"
+	"github.com/hawserdb/hawser/fsm/quota"
+	"github.com/hawserdb/hawser/fsm/table"
+)
+
+// queueTester drives a machine with commands for queues, and records its log.
+type queueTester struct {
+	*importer
+	log    []fsm.Entry
+	serial uint64
+}
+
+func newQueueTester(t *testing.T, level uint32) *queueTester {
+	t.Helper()
+	q := &queueTester{importer: newImporter(t, 1.8e18)}
+	q.do(&fsm.LeaderStart{Term: 1, Node: "n1-aaaaaaaa", ClusterID: [16]byte{8}, Generation: 77})
+	q.do(&fsm.RaiseLevel{Level: level})
+	return q
+}
+
+func (q *queueTester) try(c fsm.Command) fsm.Result {
+	q.t.Helper()
+	res := q.apply(c)[0]
+	q.log = append(q.log, command(q.index, q.stamp, c))
+	return res
+}
+
+func (q *queueTester) do(c fsm.Command) fsm.Result {
+	q.t.Helper()
+	res := q.try(c)
+	if res.Err != nil {
+		q.t.Fatalf("%T: %v", c, res.Err)
+	}
+	return res
+}
+
+// backfill runs the pending backfills, as the leader does, and returns the number of steps.
+func (q *queueTester) backfill() (steps int) {
+	for ; ; steps++ {
+		var step *queue.Backfill
+		q.see(func(v *fsm.View) error {
+			x := queue.Index{Tx: v.Tx()}
+			scopes, err := x.PendingBackfills(1)
+			if len(scopes) > 0 {
+				step, err = x.NextBackfill(scopes[0])
+			}
+			return err
+		})
+		if step == nil {
+			return steps
+		}
+		q.do(step)
+	}
+}
+
+func (q *queueTester) agent(name string) (a *table.Agent, owner *claim.Holder) {
+	q.see(func(v *fsm.View) (err error) {
+		if a, err = v.Tx().Agent(agentID(name)); err == nil {
+			owner, err = v.Claims().Owner(a)
+		}
+		return err
+	})
+	return a, owner
+}
+
+func (q *queueTester) fence(name string) uint64 {
+	if _, owner := q.agent(name); owner != nil {
+		return hawser.NewToken(q.m.Info().Generation, owner.Number)
+	}
+	return 0
+}
+
+func (q *queueTester) messages(name string) (numbers []uint64) {
+	q.see(func(v *fsm.View) error {
+		page, err := v.Inboxes().List(agentID(name), 0, 100, 1<<20)
+		for _, m := range page.Messages {
+			numbers = append(numbers, m.Number)
+		}
+		return err
+	})
+	return numbers
+}
+
+func (q *queueTester) newLease() (id hawser.LeaseID) {
+	q.serial++
+	binary.BigEndian.PutUint64(id[:], q.serial)
+	return id
+}
+
+func (q *queueTester) request(name string) history.Request {
+	a, _ := q.agent(name)
+	return history.Request{Nonce: hawser.Nonce(q.newLease()), Seen: a.Head}
+}
+
+// saving returns a save with labels, each as key=value.
+func (q *queueTester) saving(name string, labels ...string) *history.Save {
+	s := newSave(agentID(name), "state", "")
+	s.Request, s.Fence, s.Labels = q.request(name), q.fence(name), map[string]string{}
+	for _, label := range labels {
+		key, value, _ := strings.Cut(label, "=")
+		s.Labels[key] = value
+	}
+	return s
+}
+
+// sending opens a session, and returns its first message.
+func (q *queueTester) sending(name string) *inbox.SendMessage {
+	session := hawser.SessionID(q.newLease())
+	q.do(&inbox.OpenSession{Namespace: hawser.DefaultNamespace, Session: session, Instance: "sender", Deadline: q.stamp + 1e9})
+	return &inbox.SendMessage{Agent: agentID(name), ID: hawser.MessageID{Session: session, Sequence: 1}}
+}
+
+func (q *queueTester) claiming(prefix string, leases int, topics ...string) *queue.Claim {
+	c := &queue.Claim{Prefix: agentID(prefix), Instance: "worker", TTL: time.Minute}
+	for range leases {
+		c.Leases = append(c.Leases, q.newLease())
+	}
+	for _, topic := range topics {
+		c.Topics = append(c.Topics, queue.Topic{Name: topic})
+	}
+	return c
+}
+
+func (q *queueTester) wantClaims(c *queue.Claim, want ...string) fsm.Result {
+	q.t.Helper()
+	res := q.do(c)
+	if got := namesOf(res); !slices.Equal(got, want) {
+		q.t.Fatalf("claimed %v, want %v", got, want)
+	}
+	return res
+}
+
+func namesOf(res fsm.Result) (names []string) {
+	for _, due := range res.Due {
+		names = append(names, due.Agent.Name)
+	}
+	return names
+}
+
+// The labels that released packages give to runs make them due.
+func TestQueues_LabelsOfRuns(t *testing.T) {
+	for labels, isDue := range map[string]bool{
+		"workflow=v3:m:w run=open wake=1900000000":                        true,
+		"workflow=v3:m:w run=sleeping wake=1799999999.25":                 true,
+		"workflow=v3:m:w run=sleeping wake=1800000000.25":                 false,
+		"workflow=v3:m:w run=sleeping wake=nan":                           false,
+		"workflow=v3:m:w run=sleeping wake=1e300":                         false,
+		"workflow=v3:m:w run=waiting wake=1e9":                            true,
+		"workflow=v3:m:w run=waiting":                                     false,
+		"workflow=old run=waiting":                                        true,
+		"workflow=v3:m:w run=done hawser.finished=true":                   false,
+		"workflow=v3:m:w run=cancelled hawser.finished=true":              true,
+		"workflow=v3:m:w run=cancelled hawser.finished=true cleaned=true": false,
+		"workflow=m:w run=cancelled hawser.finished=true":                 false,
+	} {
+		q := newQueueTester(t, table.Level4)
+		q.do(q.saving("runs/a", strings.Fields(labels)...))
+		if got := len(q.do(q.claiming("runs", 1, "v3:m:w", "m:w", "old")).Due) == 1; got != isDue {
+			t.Errorf("%s: due is %v", labels, got)
+		}
+	}
+}
+
+// A retry returns the same grants, but only to the identity that owns the leases. An expiry makes the
+// agent due, and counts as a failure until the next save.
+func TestQueues_RetryAndExpiry(t *testing.T) {
+	q := newQueueTester(t, table.Level4)
+	q.do(q.saving("chat/a", "hawser.queue=chat", "hawser.wake=0"))
+	c := q.claiming("chat", 1, "")
+	first := q.wantClaims(c, "chat/a").Due[0]
+	q.do(q.saving("chat/b", "hawser.queue=chat", "hawser.wake=0"))
+	if again := q.wantClaims(c, "chat/a").Due[0]; again.Token != first.Token || !again.Repeated || again.Reason != hawser.DueWake {
+		t.Errorf("the retry got %+v after %+v", again, first)
+	}
+	c.Owner = "another identity"
+	q.wantClaims(c)
+
+	q.do(q.saving("chat/a", "hawser.queue=chat"))
+	q.do(&claim.EndLease{Lease: first.Lease, Term: 1})
+	if due := q.wantClaims(q.claiming("chat", 1, ""), "chat/a").Due[0]; due.Reason != hawser.DueExpired || due.Failures != 1 {
+		t.Errorf("after the expiry: %+v", due)
+	}
+}
+
+// A limit holds for more topics than it has lanes, and every agent is claimed in the end.
+func TestQueues_LimitWithManyTopics(t *testing.T) {
+	const agents = 70
+	q := newQueueTester(t, table.Level4)
+	topics := make([]string, agents)
+	for i := range topics {
+		topics[i] = fmt.Sprint(i)
+		q.do(q.saving("chat/"+topics[i], "hawser.queue=chat", "hawser.topic="+topics[i], "hawser.wake=0", "hawser.limit=k", "hawser.concurrency=1"))
+	}
+	for range agents {
+		due := slices.Concat(q.do(q.claiming("chat", 5, topics[:35]...)).Due, q.do(q.claiming("chat", 5, topics[35:]...)).Due)
+		if len(due) != 1 {
+			t.Fatalf("claimed %+v, want one agent", due)
+		}
+		q.do(q.saving(due[0].Agent.Name))
+		q.do(&claim.EndLease{Lease: due[0].Lease})
+		q.stamp += int64(time.Second)
+	}
+	if keys := fsm.CountKeys(t, q.m)[table.PrefixDueIndex]; keys != 0 {
+		t.Errorf("%d keys remain", keys)
+	}
+}
+
+// The records of rates that no agent uses do not accumulate.
+func TestQueues_UnusedRatesAreRemoved(t *testing.T) {
+	q := newQueueTester(t, table.Level4)
+	for i := range 100 {
+		name := fmt.Sprint("chat/", i)
+		q.do(q.saving(name, "hawser.queue=chat", "hawser.wake=0", "hawser.limit="+name, "hawser.rate=1/1000"))
+		due := q.wantClaims(q.claiming("chat", 1, ""), name).Due[0]
+		q.do(q.saving(name))
+		q.do(&claim.EndLease{Lease: due.Lease})
+		q.stamp += int64(time.Second)
+	}
+	if keys := fsm.CountKeys(t, q.m)[table.PrefixDueIndex]; keys > 3 {
+		t.Errorf("%d keys remain", keys)
+	}
+}
+
+// The backfill after an upgrade resumes across steps, and indexes every agent.
+func TestQueues_BackfillInSteps(t *testing.T) {
+	const runs, others = 600, 2500
+	q := newQueueTester(t, table.Level3)
+	q.apply(firstSaves(0, others)...)
+	for i := range runs {
+		q.do(q.saving(fmt.Sprint("runs/", i), "run=open", "workflow=m:w"))
+	}
+	q.do(&fsm.RaiseLevel{Level: table.Level4})
+	steps := q.backfill()
+	q.see(func(v *fsm.View) error {
+		queues, err := queue.Index{Tx: v.Tx()}.Stats(hawser.DefaultNamespace, "runs", v.Info().Time)
+		if steps != 4 || len(queues) != 1 || queues[0].Due != runs {
+			t.Errorf("after %d steps: %+v", steps, queues)
+		}
+		return err
+	})
+}
+
+// A send creates a missing recipient once and within the quota. It leaves the first version to an
+// owner that has not saved yet, but recreates an agent that its owner has deleted.
+func TestSendCreating(t *testing.T) {
+	q := newQueueTester(t, table.Level4)
+	send := func(name string, wantHead uint64) {
+		t.Helper()
+		c := &history.SendCreating{SendMessage: *q.sending(name)}
+		q.do(c)
+		if a, _ := q.agent(name); !q.do(c).Repeated || a.Live != wantHead {
+			t.Fatalf("%s has version %d, want %d, or the retry was executed", name, a.Live, wantHead)
+		}
+	}
+	send("a", 1)
+	send("a", 1)
+	q.see(func(v *fsm.View) error {
+		head, state, err := v.Materialise(agentID("a"), 0)
+		if len(state) != 0 || head.Instance != "sender" {
+			t.Errorf("created %+v with state %q", head, state)
+		}
+		return err
+	})
+	lease := q.newLease()
+	q.do(&claim.OpenLease{Lease: lease, Instance: "owner", TTL: time.Minute})
+	q.do(&claim.Acquire{Resource: claim.Of(agentID("b")), Lease: lease})
+	send("b", 0)
+	q.stamp++
+	q.do(q.saving("b"))
+	q.do(&history.Delete{Agent: agentID("b"), Request: q.request("b"), Fence: q.fence("b")})
+	send("b", 3)
+
+	q.do(&quota.SetLimits{Limited: quota.Limited{Namespace: hawser.DefaultNamespace, Limits: hawser.Limits{Agents: 3}}})
+	q.do(&quota.Count{Namespace: hawser.DefaultNamespace})
+	s := q.saving("a")
+	s.Emit = []inbox.Emission{{Agent: agentID("c"), Create: true}, {Agent: agentID("d"), Create: true}}
+	if res := q.try(s); !errors.Is(res.Err, hawser.ErrStorageFull) || q.m.Info().Agents != 2 {
+		t.Errorf("a save that creates two agents above the quota: %v, and %d agents exist", res.Err, q.m.Info().Agents)
+	}
+	s.Emit[1].Agent = agentID("c")
+	if q.do(s); len(q.messages("c")) != 2 {
+		t.Errorf("the new agent has the messages %v", q.messages("c"))
+	}
+	fsm.CheckStore(t, q.m)
+}
