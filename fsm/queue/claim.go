@@ -258,9 +258,11 @@ func (x Index) advanceFronts(of ID) error {
 	if err != nil {
 		return err
 	}
-	advance := func(family byte, front *int64) error {
+	advance := func(family byte, front *slot) error {
 		s, err := x.first(of.key(family), *front, x.State.Time)
-		*front = max(*front, min(s.time, x.State.Time+1))
+		if s.lowerTo(slot{time: x.State.Time + 1}); front.isBefore(s) {
+			*front = s
+		}
 		return err
 	}
 	if err := cmp.Or(advance(familyTimeline, &q.front), advance(familyTimer, &q.timerFront)); err != nil {

@@ -245,7 +245,8 @@ func (x Index) add(id hawser.AgentID, e *entry, granted int64) error {
 	case e.isRunning:
 		q.running++
 	case e.isTimer:
-		q.timers, q.timerFront = q.timers+1, min(q.timerFront, e.time)
+		q.timers++
+		q.timerFront.lowerTo(s)
 		x.PutListed(s.in(of.key(familyTimer)), table.Encode(nil, e.timer()))
 	default:
 		q.ready++
@@ -274,7 +275,7 @@ func (x Index) finishAdd(of ID, q *queueRecord, e *entry, s slot) {
 
 // list puts an agent on the timeline of a queue. The caller must store q.
 func (x Index) list(of ID, q *queueRecord, s slot) {
-	q.front = min(q.front, s.time)
+	q.front.lowerTo(s)
 	x.PutListed(s.in(of.key(familyTimeline)), marker())
 	if scope := (hawser.AgentID{Namespace: of.Namespace, Name: of.Prefix}); !slices.Contains(x.Scheduled, scope) {
 		x.Scheduled = append(x.Scheduled, scope)

@@ -93,7 +93,7 @@ func (x Index) scanQueues(namespace, prefix string, yield func(ID, *queueRecord)
 func (x Index) describe(of ID, q *queueRecord, now int64) (hawser.Queue, error) {
 	out := hawser.Queue{Namespace: of.Namespace, Prefix: of.Prefix, Topic: of.Topic, Running: q.running, Sleeping: q.timers}
 	woken, byLimit := uint64(0), map[string]uint64{}
-	err := x.scanList(of.key(familyTimer), slot{time: q.timerFront}, now, func(s slot, value []byte) (bool, error) {
+	err := x.scanList(of.key(familyTimer), q.timerFront, now, func(s slot, value []byte) (bool, error) {
 		var t timer
 		if table.Decode(value, &t) != nil {
 			return false, damaged(s.in(of.key(familyTimer)))

@@ -47,6 +47,13 @@ func (s slot) isBefore(other slot) bool {
 	return s.time < other.time || s.time == other.time && s.name < other.name
 }
 
+// lowerTo moves the bound s down to other, if other is before it.
+func (s *slot) lowerTo(other slot) {
+	if other.isBefore(*s) {
+		*s = other
+	}
+}
+
 // in returns the key of s in the list whose keys begin with list.
 func (s slot) in(list []byte) []byte {
 	return append(binary.BigEndian.AppendUint64(list[:len(list):len(list)], uint64(s.time)), s.name...)
@@ -66,11 +73,11 @@ func (x Index) scanList(list []byte, from slot, until int64, yield func(s slot, 
 	})
 }
 
-// first returns the first slot of a list whose time is in [from, until]. Its time is never if there
-// is no such slot.
-func (x Index) first(list []byte, from, until int64) (slot, error) {
+// first returns the first slot that [Index.scanList] would yield. Its time is never if there is no
+// such slot.
+func (x Index) first(list []byte, from slot, until int64) (slot, error) {
 	found := slot{time: never}
-	err := x.scanList(list, slot{time: from}, until, func(s slot, _ []byte) (bool, error) {
+	err := x.scanList(list, from, until, func(s slot, _ []byte) (bool, error) {
 		found = s
 		return false, nil
 	})
@@ -101,20 +108,21 @@ type queueRecord struct {
 	// ready counts the unclaimed agents that were due when they were indexed, and timers counts the
 	// other unclaimed agents. laned counts those of either kind that are in a lane.
 	ready, timers, laned, running uint64
-	// front and timerFront are lower bounds on the first times of the timeline and of the timers.
+	// front and timerFront are lower bounds on the first slots of the timeline and of the timers.
 	// Scans begin there, so that they skip the engine's tombstones of earlier keys.
-	front, timerFront int64
+	front, timerFront slot
 }
 
 // Fields implements [table.Record].
 func (q *queueRecord) Fields(f *table.Fields) {
 	f.Format()
 	f.Uint(&q.ready, &q.timers, &q.laned, &q.running)
-	f.Int63(&q.front, &q.timerFront)
+	f.Int63(&q.front.time, &q.timerFront.time)
+	f.String(&q.front.name, &q.timerFront.name)
 }
 
 func (x Index) queue(id ID) (*queueRecord, error) {
-	q := &queueRecord{front: never, timerFront: never}
+	q := &queueRecord{front: slot{time: never}, timerFront: slot{time: never}}
 	_, err := x.load(id.key(familyQueue), q)
 	return q, err
 }
