@@ -11,6 +11,7 @@ import (
 	"net/http"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/prometheus/client_golang/prometheus/testutil/promlint"
 
@@ -48,8 +49,11 @@ func TestMetrics_Conventions(t *testing.T) {
 			if _, err := c.Client().Agent("writer").Save(t.Context(), []byte("x"), client.Overwrite()); err != nil {
 				return err
 			}
+			if _, err := c.Client().Agent("mail/a").Save(t.Context(), []byte("x"), client.Overwrite(), client.WakeAt("mail", time.Time{})); err != nil {
+				return err
+			}
 			page := string(metricsOf(t, c.Node(c.Leader()), ""))
-			wanted := []string{`hawser_agent_save_rate{agent="default/writer"}`}
+			wanted := []string{`hawser_agent_save_rate{agent="default/writer"}`, `hawser_queue_due{queue="default/mail",topic=""} 1`}
 			for i := range 3 {
 				if i != c.Leader() {
 					wanted = append(wanted, fmt.Sprintf("hawser_member_lag_entries{member=%q}", c.Node(i).ID()))

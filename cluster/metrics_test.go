@@ -26,6 +26,9 @@ func TestMetrics_AreDocumented(t *testing.T) {
 	for _, v := range alertValues {
 		rows[v.name+"{name}"] = v.help
 	}
+	for _, v := range queueValues {
+		rows[v.name+"{queue,topic}"] = v.help
+	}
 	rows[writeSecondsName+"{stage}"] = writeSecondsHelp
 	for name, help := range rows {
 		if row := "| `" + name + "` | " + help + " |"; !strings.Contains(string(guide), row) {

@@ -201,3 +201,13 @@ async function call(method: string, route: string, body: unknown, token = ""): P
   assert.ok(answer.ok, `${method} ${route}: ${answer.status}`);
   return answer;
 }
+
+// Claim: the first screen shows how many agents of a queue are due, and treats its topic as text.
+test("queues are shown", async () => {
+  const labels = { "hawser.queue": "mail", "hawser.topic": "<b>news</b>", "hawser.wake": "0" };
+  for (const name of ["mail/a", "mail/b"]) await hawser.agent(name).save({}, { labels });
+  const { page, faults } = await openConsole(browser, hawser.url);
+  const row = page.getByRole("region", { name: "Queues" }).getByRole("row", { name: "mail: <b>news</b>" });
+  await row.getByRole("cell", { name: "2", exact: true }).waitFor();
+  assert.deepEqual(faults, []);
+});

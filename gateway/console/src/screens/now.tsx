@@ -13,6 +13,7 @@ import { bytes, capitalize, command, count, countItems, digits, inWords, targetA
 import { useEvents, useLoad } from "../hooks";
 import { around, load as loadPast, type Moment, orphans, summarize } from "../moments";
 import { Namespaces } from "../namespaces";
+import { Queues } from "../queues";
 import { href, type Place } from "../route";
 import { type Known, useWaiting } from "../waiting";
 
@@ -63,7 +64,7 @@ export function Now({ place }: { place: Place }) {
       <LoadNotice error={cluster.error ?? health.error ?? waiting.error} canReadAll={canReadAll} />
       {needs.length > 0 && (
         <section aria-labelledby="needs">
-          <h2 id="needs">AlertList attention</h2>
+          <h2 id="needs">Needs attention</h2>
           <AlertList needs={needs} />
         </section>
       )}
@@ -77,6 +78,7 @@ export function Now({ place }: { place: Place }) {
           </p>
         )}
       </section>
+      <Queues namespace={namespace} />
       <Charts members={cluster.data.members} />
       <Namespaces current={namespace} />
     </>

@@ -1,0 +1,60 @@
+// Copyright 2026 The Hawser Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package cluster
+
+import (
+	"cmp"
+	"slices"
+
+	"github.com/prometheus/client_golang/prometheus"
+
+	"github.com/hawserdb/hawser"
+)
+
+// maxQueueMetrics limits the queues that have metrics, because users choose the names of queues.
+const maxQueueMetrics = 200
+
+// queueMetrics collects the depth and the oldest wait of each queue. Only the leader exports them.
+type queueMetrics struct{ node *Node }
+
+// queueValues lists the metrics that are exported per queue.
+var queueValues = []struct {
+	name, help string
+	read       func(hawser.Queue) float64
+}{
+	{"hawser_queue_due", "Number of agents that are due and wait for a worker.", func(q hawser.Queue) float64 { return float64(q.Due) }},
+	{"hawser_queue_oldest_wait_seconds", "Time for which the oldest due agent has waited, in seconds.", func(q hawser.Queue) float64 { return q.OldestWait.Seconds() }},
+	{"hawser_queue_running", "Number of agents that a worker has claimed.", func(q hawser.Queue) float64 { return float64(q.Running) }},
+	{"hawser_queue_limited", "Number of agents that wait for a concurrency limit or a rate limit.", func(q hawser.Queue) float64 { return float64(q.Limited) }},
+	{"hawser_queue_sleeping", "Number of agents with a wake time in the future.", func(q hawser.Queue) float64 { return float64(q.Sleeping) }},
+}
+
+func queueDesc(name, help string) *prometheus.Desc {
+	return prometheus.NewDesc(name, help, []string{"queue", "topic"}, nil)
+}
+
+// Describe implements prometheus.Collector.
+func (queueMetrics) Describe(descs chan<- *prometheus.Desc) {
+	for _, v := range queueValues {
+		descs <- queueDesc(v.name, v.help)
+	}
+}
+
+// Collect implements prometheus.Collector. If there are too many queues, it prefers those with the
+// oldest waits.
+func (c queueMetrics) Collect(metrics chan<- prometheus.Metric) {
+	queues, err := c.node.dispatcher.Queues("", "")
+	if err != nil {
+		return // the node is not the leader
+	}
+	slices.SortStableFunc(queues, func(a, b hawser.Queue) int { return cmp.Compare(b.OldestWait, a.OldestWait) })
+	for _, q := range queues[:min(len(queues), maxQueueMetrics)] {
+		for _, v := range queueValues {
+			// The constructor fails only for a topic that is not valid UTF-8.
+			if m, err := prometheus.NewConstMetric(queueDesc(v.name, v.help), prometheus.GaugeValue, v.read(q), q.Namespace+"/"+q.Prefix, q.Topic); err == nil {
+				metrics <- m
+			}
+		}
+	}
+}
