@@ -20,6 +20,10 @@ type Retention struct {
 	// versions, versions in cuts, effects that are open or newer than the head, or an open
 	// transaction. Expiry requires nodes newer than 0.0.1.
 	ExpireAfter time.Duration
+	// ExpireFinishedAfter is like ExpireAfter, but deletes only finished agents, such as durable
+	// runs that are done or cancelled. Unread messages do not keep a finished agent. It requires
+	// feature level 4.
+	ExpireFinishedAfter time.Duration
 }
 
 // DefaultRetention returns the retention of agents that no policy covers.
@@ -28,7 +32,9 @@ func DefaultRetention() Retention {
 }
 
 // KeepsAll reports whether r keeps every version of an agent that has not expired.
-func (r Retention) KeepsAll() bool { return r == Retention{ExpireAfter: r.ExpireAfter} }
+func (r Retention) KeepsAll() bool {
+	return r == Retention{ExpireAfter: r.ExpireAfter, ExpireFinishedAfter: r.ExpireFinishedAfter}
+}
 
 // Policy sets the retention of all agents in a namespace whose names start with the segments of
 // Prefix. If several policies match, the one with the longest prefix applies.

@@ -462,9 +462,16 @@ func TestImport_Refuses(t *testing.T) {
 
 // A policy that expires agents is restored, but only into a cluster whose members all support it.
 func TestImport_ExpiringPolicy(t *testing.T) {
-	policy := hawser.Policy{Namespace: "default", Prefix: "threads", Retention: hawser.Retention{KeepLast: 3, ExpireAfter: time.Hour}}
+	checkPolicyNeedsLevel(t, hawser.Retention{KeepLast: 3, ExpireAfter: time.Hour}, table.Level2)
+	checkPolicyNeedsLevel(t, hawser.Retention{ExpireFinishedAfter: time.Hour}, table.Level4)
+	checkPolicyNeedsLevel(t, hawser.Retention{ExpireAfter: time.Hour, ExpireFinishedAfter: time.Minute}, table.Level4)
+}
+
+func checkPolicyNeedsLevel(t *testing.T, rules hawser.Retention, needed uint32) {
+	t.Helper()
+	policy := hawser.Policy{Namespace: "default", Prefix: "threads", Retention: rules}
 	item := snapshot.AppendItem(nil, &snapshot.Policy{Policy: policy})
-	for level, refused := range map[uint32]bool{table.Level1: true, table.Level2: false} {
+	for level, refused := range map[uint32]bool{needed - 1: true, needed: false} {
 		i := newImporter(t, 1)
 		i.must(&fsm.RaiseLevel{Level: level})
 		i.start()

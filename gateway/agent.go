@@ -293,9 +293,13 @@ func (s *Server) setRetention(ctx context.Context, in *setRetentionRequest) (*js
 	if err != nil {
 		return nil, invalid("expire_after", "must be a duration such as 720h")
 	}
+	expireFinished, err := time.ParseDuration(cmp.Or(in.Rules.ExpireFinishedAfter, "0s"))
+	if err != nil {
+		return nil, invalid("expire_finished_after", "must be a duration such as 720h")
+	}
 	p, err := in.client.SetRetention(ctx, in.Prefix, hawser.Retention{
 		KeepLast: in.Rules.KeepLast, KeepWithin: within, KeepHourly: in.Rules.KeepHourly, KeepDaily: in.Rules.KeepDaily, KeepWeekly: in.Rules.KeepWeekly,
-		ExpireAfter: expire,
+		ExpireAfter: expire, ExpireFinishedAfter: expireFinished,
 	}, in.options()...)
 	return new(jsonview.OfPruning(p, in.DryRun)), err
 }

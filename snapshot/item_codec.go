@@ -29,9 +29,13 @@ func (p *Policy) fields(f *fields) {
 	f.Uint(&r.KeepLast)
 	f.Int63((*int64)(&r.KeepWithin))
 	f.Uint(&r.KeepHourly, &r.KeepDaily, &r.KeepWeekly)
-	if f.More(r.ExpireAfter != 0) {
+	if f.More(r.ExpireAfter != 0 || r.ExpireFinishedAfter != 0) {
 		f.Int63((*int64)(&r.ExpireAfter))
-		f.check(r.ExpireAfter != 0, "it has a rule that says nothing")
+		if f.More(r.ExpireFinishedAfter != 0) {
+			f.Int63((*int64)(&r.ExpireFinishedAfter))
+			f.check(r.ExpireFinishedAfter != 0, "its rule for finished agents is empty")
+		}
+		f.check(r.ExpireAfter != 0 || r.ExpireFinishedAfter != 0, "it has a rule that says nothing")
 	}
 	f.check(p.Prefix == "" || validName(p.Prefix) && !strings.HasSuffix(p.Prefix, "/"), "its prefix is not valid")
 }

@@ -51,6 +51,12 @@ func (r *importer) restore(ctx context.Context, all [][]byte) error {
 		if err != nil {
 			return badImport(fmt.Sprintf("item %d: %v", r.seen, err))
 		}
+		if p, ok := parsed.(*snapshot.Policy); ok && p.Retention.ExpireFinishedAfter != 0 {
+			// Members of earlier releases cannot decode this rule.
+			if err := r.b.awaitLevel(ctx, &history.SetRetention{Rules: &p.Retention}); err != nil {
+				return err
+			}
+		}
 		if !isAccess {
 			items = append(items, item)
 		}

@@ -7,6 +7,8 @@ import (
 	"context"
 	"strings"
 
+	"google.golang.org/protobuf/types/known/durationpb"
+
 	"github.com/hawserdb/hawser"
 	hawserv1 "github.com/hawserdb/hawser/api/hawser/v1"
 	"github.com/hawserdb/hawser/fsm"
@@ -38,11 +40,17 @@ func policyOf(r *hawserv1.SetRetentionRequest) (*history.SetRetention, error) {
 	if r.GetRules() == nil {
 		return policy, nil
 	}
-	if within := r.GetRules().GetKeepWithin(); within != nil && (within.CheckValid() != nil || within.AsDuration() < 0) {
-		return nil, &hawser.Error{Code: hawser.CodeInvalid, Op: "retention", Key: prefix, Msg: "keep-within is negative or malformed"}
-	}
-	if after := r.GetRules().GetExpireAfter(); after != nil && (after.CheckValid() != nil || after.AsDuration() < 0) {
-		return nil, &hawser.Error{Code: hawser.CodeInvalid, Op: "retention", Key: prefix, Msg: "expire-after is negative or malformed"}
+	for _, rule := range []struct {
+		name  string
+		value *durationpb.Duration
+	}{
+		{"keep-within", r.GetRules().GetKeepWithin()},
+		{"expire-after", r.GetRules().GetExpireAfter()},
+		{"expire-finished-after", r.GetRules().GetExpireFinishedAfter()},
+	} {
+		if d := rule.value; d != nil && (d.CheckValid() != nil || d.AsDuration() < 0) {
+			return nil, hawser.Errorf(hawser.CodeInvalid, "retention", prefix, "%s is negative or malformed", rule.name)
+		}
 	}
 	rules := wire.RulesFromProto(r.GetRules())
 	policy.Rules = &rules

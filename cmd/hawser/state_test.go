@@ -190,6 +190,25 @@ func TestProcesses_Retention(t *testing.T) {
 	}
 }
 
+// Claim: the rule for finished agents deletes those, even with unread messages, and no others.
+func TestProcesses_RetentionOfFinishedAgents(t *testing.T) {
+	t.Parallel()
+	f := startCluster(t, 1)
+	f.inProcess = true
+	f.want(t, 0, "x", "state", "save", "runs/sleeps", "--label", "run=sleeping")
+	f.want(t, 0, "x", "state", "save", "runs/done", "--label", "hawser.finished=true")
+	f.want(t, 0, "late", "message", "send", "runs/done")
+	f.want(t, 2, "", "retention", "set", "runs", "--remove", "--expire-finished-after", "1ms")
+	f.want(t, 0, "", "retention", "set", "runs", "--keep-all", "--expire-finished-after", "1ms")
+	if out := f.want(t, 0, "", "retention", "show", "runs").stdout; !strings.Contains(out, "all versions; finished agents expire after 1ms") {
+		t.Errorf("show: %q", out)
+	}
+	eventually(t, func() bool {
+		return len(decode[[]cmdutil.AgentView](t, f.want(t, 0, "", "agent", "list", "runs", "-o", "json").stdout)) < 2
+	})
+	f.want(t, 0, "", "state", "restore", "runs/sleeps")
+}
+
 // eventually waits until done returns true, for at most the timeout of one command.
 func eventually(t *testing.T, done func() bool) {
 	t.Helper()

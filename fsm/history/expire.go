@@ -8,6 +8,7 @@ import (
 
 	"github.com/hawserdb/hawser"
 	"github.com/hawserdb/hawser/fsm/audit"
+	"github.com/hawserdb/hawser/fsm/queue"
 	"github.com/hawserdb/hawser/fsm/table"
 )
 
@@ -22,6 +23,8 @@ type Expire struct {
 	Stamp uint64
 	// Nonce is the random request nonce that is recorded for the delete.
 	Nonce hawser.Nonce
+	// Finished is set if the rule for finished agents applies, which ignores unread messages.
+	Finished bool
 }
 
 // Fields implements [table.Record].
@@ -29,6 +32,18 @@ func (e *Expire) Fields(f *table.Fields) {
 	f.Agent(&e.Agent)
 	f.Uint(&e.Head, &e.Stamp)
 	f.Raw(e.Nonce[:])
+	if f.More(e.Finished) {
+		f.Bool(&e.Finished)
+		f.Check(e.Finished)
+	}
+}
+
+// FieldLevel returns the feature level of the newest field that is set.
+func (e *Expire) FieldLevel() uint32 {
+	if e.Finished {
+		return table.Level4
+	}
+	return 0
 }
 
 // Note implements [audit.Noted].
@@ -59,7 +74,7 @@ func (e *Expire) Apply(tx *table.Tx) (table.Result, error) {
 	if err != nil || head == nil {
 		return table.Result{}, table.DamagedOr(err, "record", e.Agent, a.Live)
 	}
-	needed, err := c.isNeeded(e.Agent, &a.AgentRecord)
+	needed, err := c.isNeeded(e.Agent, &a.AgentRecord, e.Finished)
 	if err != nil {
 		return table.Result{}, err
 	}
@@ -71,11 +86,11 @@ func (e *Expire) Apply(tx *table.Tx) (table.Result, error) {
 }
 
 // isNeeded reports whether anything other than a cut prevents an agent from expiring.
-func (c Histories) isNeeded(id hawser.AgentID, a *table.AgentRecord) (bool, error) {
+func (c Histories) isNeeded(id hawser.AgentID, a *table.AgentRecord, ignoreMessages bool) (bool, error) {
 	if a.Busy || a.Queued > 0 || a.Open > 0 || a.Pins > 0 {
 		return true, nil
 	}
-	if messages, _, err := c.Inboxes.Left(id); err != nil || messages {
+	if messages, _, err := c.Inboxes.Left(id); err != nil || messages && !ignoreMessages {
 		return messages, err
 	}
 	return c.Journals.Unsaved(a)
@@ -89,11 +104,11 @@ func (v *View) Expired(after hawser.AgentID, limit int, now time.Time) (list []E
 	if err != nil {
 		return nil, after, false, err
 	}
-	expires := false
+	mayExpire := false
 	for _, rules := range policies {
-		expires = expires || rules.ExpireAfter > 0
+		mayExpire = mayExpire || expires(rules)
 	}
-	if !expires || v.State.Importing {
+	if !mayExpire || v.State.Importing {
 		return nil, after, false, nil
 	}
 	ids, err := v.AgentsAfter(after, limit)
@@ -107,12 +122,12 @@ func (v *View) Expired(after hawser.AgentID, limit int, now time.Time) (list []E
 			return nil, after, false, err
 		}
 		rules, _ := policies.of(id)
-		expired, err := s.isExpired(id, a, rules)
+		expired, finished, err := s.isExpired(id, a, rules)
 		if err != nil {
 			return nil, after, false, err
 		}
 		if last = id; expired {
-			list = append(list, Expire{Agent: id, Head: a.Live, Stamp: v.State.Retention})
+			list = append(list, Expire{Agent: id, Head: a.Live, Stamp: v.State.Retention, Finished: finished})
 		}
 		if s.reads >= maxScanReads && i+1 < len(ids) {
 			break
@@ -121,22 +136,28 @@ func (v *View) Expired(after hawser.AgentID, limit int, now time.Time) (list []E
 	return list, last, true, nil
 }
 
-// isExpired reports whether the rules require deleting the agent now.
-func (s *retentionScan) isExpired(id hawser.AgentID, a table.AgentRecord, rules hawser.Retention) (bool, error) {
-	if rules.ExpireAfter == 0 {
-		return false, nil
+// isExpired reports whether the rules require deleting the agent now, and whether the rule for
+// finished agents is the reason.
+func (s *retentionScan) isExpired(id hawser.AgentID, a table.AgentRecord, rules hawser.Retention) (expired, finished bool, err error) {
+	if !expires(rules) {
+		return false, false, nil
 	}
 	head, err := s.v.chain(id, a.Live)
-	if err != nil || head.Created >= since(rules.ExpireAfter, s.now) {
-		return false, err
+	if err != nil {
+		return false, false, err
 	}
-	if needed, err := Of(s.v.Tx()).isNeeded(id, &a); err != nil || needed {
-		return false, err
+	isOlder := func(age time.Duration) bool { return age > 0 && head.Created < since(age, s.now) }
+	finished = isOlder(rules.ExpireFinishedAfter) && queue.IsFinished(head)
+	if !finished && !isOlder(rules.ExpireAfter) {
+		return false, false, nil
+	}
+	if needed, err := Of(s.v.Tx()).isNeeded(id, &a, finished); err != nil || needed {
+		return false, false, err
 	}
 	held := false
 	err = s.newestFirst(id, max(a.Floor+1, a.Oldest), a.Head, func(c candidate) bool {
 		held = held || c.pinned // the agent has no pins, so a protected version must belong to a cut
 		return !held
 	})
-	return !held, err
+	return !held, finished, err
 }

@@ -98,7 +98,7 @@ func (m *importer) policy(p *snapshot.Policy) (refusal, err error) {
 	if refusal := m.advance(importPolicies, string(key)); refusal != nil {
 		return refusal, nil
 	}
-	if p.Retention.ExpireAfter != 0 && m.c.State.Level < table.Level2 { // reject the item as older members do, so that replicas stay identical
+	if m.c.State.Level < rulesLevel(&p.Retention) { // reject the item as older members do, so that replicas stay identical
 		return fmt.Errorf("the policy of %q has rules of a later feature level", p.Prefix), nil
 	}
 	return m.c.putPolicy(key, nil, table.Encode(nil, &policyRecord{p.Retention}))

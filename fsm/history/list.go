@@ -205,7 +205,7 @@ func (v *View) hasVersionless(namespace string) (found bool, err error) {
 		if !ok || err != nil {
 			return false, table.DamagedKey("agent", id, 0)
 		}
-		found, err = c.isNeeded(id, rec)
+		found, err = c.isNeeded(id, rec, false)
 		return !found, err
 	})
 	return found, err

@@ -51,18 +51,33 @@ func rulesFields(f *table.Fields, rules *hawser.Retention) {
 	f.Uint(&rules.KeepLast)
 	f.Int((*int64)(&rules.KeepWithin))
 	f.Uint(&rules.KeepHourly, &rules.KeepDaily, &rules.KeepWeekly)
-	if f.More(rules.ExpireAfter != 0) {
+	if f.More(expires(*rules)) {
 		f.Int63((*int64)(&rules.ExpireAfter))
-		f.Check(rules.ExpireAfter != 0)
+		if f.More(rules.ExpireFinishedAfter != 0) {
+			f.Int63((*int64)(&rules.ExpireFinishedAfter))
+			f.Check(rules.ExpireFinishedAfter != 0)
+		}
+		f.Check(expires(*rules))
 	}
 }
 
 // FieldLevel returns the feature level of the newest field that is set.
-func (s *SetRetention) FieldLevel() uint32 {
-	if s.Rules != nil && s.Rules.ExpireAfter != 0 {
-		return table.Level2
+func (s *SetRetention) FieldLevel() uint32 { return rulesLevel(s.Rules) }
+
+// rulesLevel returns the feature level that the rules require, or 0 if every level supports them.
+func rulesLevel(rules *hawser.Retention) uint32 {
+	switch {
+	case rules == nil || !expires(*rules):
+		return 0
+	case rules.ExpireFinishedAfter != 0:
+		return table.Level4
 	}
-	return 0
+	return table.Level2
+}
+
+// expires reports whether the rules can delete agents.
+func expires(rules hawser.Retention) bool {
+	return rules.ExpireAfter != 0 || rules.ExpireFinishedAfter != 0
 }
 
 // policyRecord is the stored form of a retention policy.
@@ -113,6 +128,8 @@ func (s *SetRetention) check() error {
 		return table.Invalid("retention", "keep-within is negative")
 	case s.Rules != nil && s.Rules.ExpireAfter < 0:
 		return table.Invalid("retention", "expire-after is negative")
+	case s.Rules != nil && s.Rules.ExpireFinishedAfter < 0:
+		return table.Invalid("retention", "expire-finished-after is negative")
 	}
 	return nil
 }
@@ -245,6 +262,9 @@ func rulesText(r *hawser.Retention) string {
 	}
 	if r.ExpireAfter > 0 {
 		text = append(text, "expire after "+r.ExpireAfter.String())
+	}
+	if r.ExpireFinishedAfter > 0 {
+		text = append(text, "expire finished after "+r.ExpireFinishedAfter.String())
 	}
 	return "keep " + strings.Join(text, ", ")
 }

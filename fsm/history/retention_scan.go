@@ -198,7 +198,7 @@ func (s *retentionScan) rulesOf(id hawser.AgentID) (rules hawser.Retention, conc
 func (s *retentionScan) due(id hawser.AgentID, a table.AgentRecord, rules hawser.Retention) (p Prunable, err error) {
 	p.Agent = id
 	if s.try != nil {
-		if expired, err := s.isExpired(id, a, rules); err != nil || expired {
+		if expired, _, err := s.isExpired(id, a, rules); err != nil || expired {
 			p.Versions, p.Bytes = a.Versions, a.Stored
 			return p, err
 		}

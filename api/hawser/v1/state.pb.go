@@ -3393,9 +3393,11 @@ type RetentionRules struct {
 	KeepDaily  uint64                 `protobuf:"varint,4,opt,name=keep_daily,json=keepDaily,proto3" json:"keep_daily,omitempty"`
 	KeepWeekly uint64                 `protobuf:"varint,5,opt,name=keep_weekly,json=keepWeekly,proto3" json:"keep_weekly,omitempty"`
 	// Delete agents that have not changed for this duration and are not in use.
-	ExpireAfter   *durationpb.Duration `protobuf:"bytes,6,opt,name=expire_after,json=expireAfter,proto3" json:"expire_after,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	ExpireAfter *durationpb.Duration `protobuf:"bytes,6,opt,name=expire_after,json=expireAfter,proto3" json:"expire_after,omitempty"`
+	// Like expire_after, but only for finished agents. Requires feature level 4.
+	ExpireFinishedAfter *durationpb.Duration `protobuf:"bytes,7,opt,name=expire_finished_after,json=expireFinishedAfter,proto3" json:"expire_finished_after,omitempty"`
+	unknownFields       protoimpl.UnknownFields
+	sizeCache           protoimpl.SizeCache
 }
 
 func (x *RetentionRules) Reset() {
@@ -3466,6 +3468,13 @@ func (x *RetentionRules) GetKeepWeekly() uint64 {
 func (x *RetentionRules) GetExpireAfter() *durationpb.Duration {
 	if x != nil {
 		return x.ExpireAfter
+	}
+	return nil
+}
+
+func (x *RetentionRules) GetExpireFinishedAfter() *durationpb.Duration {
+	if x != nil {
+		return x.ExpireFinishedAfter
 	}
 	return nil
 }
@@ -4063,7 +4072,7 @@ const file_hawser_v1_state_proto_rawDesc = "" +
 	"\n" +
 	"BadVersion\x12\x16\n" +
 	"\x06number\x18\x01 \x01(\x04R\x06number\x12\x16\n" +
-	"\x06reason\x18\x02 \x01(\tR\x06reason\"\x88\x02\n" +
+	"\x06reason\x18\x02 \x01(\tR\x06reason\"\xd7\x02\n" +
 	"\x0eRetentionRules\x12\x1b\n" +
 	"\tkeep_last\x18\x01 \x01(\x04R\bkeepLast\x12:\n" +
 	"\vkeep_within\x18\x02 \x01(\v2\x19.google.protobuf.DurationR\n" +
@@ -4074,7 +4083,8 @@ const file_hawser_v1_state_proto_rawDesc = "" +
 	"keep_daily\x18\x04 \x01(\x04R\tkeepDaily\x12\x1f\n" +
 	"\vkeep_weekly\x18\x05 \x01(\x04R\n" +
 	"keepWeekly\x12<\n" +
-	"\fexpire_after\x18\x06 \x01(\v2\x19.google.protobuf.DurationR\vexpireAfter\"x\n" +
+	"\fexpire_after\x18\x06 \x01(\v2\x19.google.protobuf.DurationR\vexpireAfter\x12M\n" +
+	"\x15expire_finished_after\x18\a \x01(\v2\x19.google.protobuf.DurationR\x13expireFinishedAfter\"x\n" +
 	"\x0fRetentionPolicy\x12\x1c\n" +
 	"\tnamespace\x18\x01 \x01(\tR\tnamespace\x12\x16\n" +
 	"\x06prefix\x18\x02 \x01(\tR\x06prefix\x12/\n" +
@@ -4316,61 +4326,62 @@ var file_hawser_v1_state_proto_depIdxs = []int32{
 	48,  // 90: hawser.v1.VerifyResponse.bad:type_name -> hawser.v1.BadVersion
 	71,  // 91: hawser.v1.RetentionRules.keep_within:type_name -> google.protobuf.Duration
 	71,  // 92: hawser.v1.RetentionRules.expire_after:type_name -> google.protobuf.Duration
-	49,  // 93: hawser.v1.RetentionPolicy.rules:type_name -> hawser.v1.RetentionRules
-	49,  // 94: hawser.v1.SetRetentionRequest.rules:type_name -> hawser.v1.RetentionRules
-	63,  // 95: hawser.v1.SetRetentionResponse.header:type_name -> hawser.v1.Header
-	11,  // 96: hawser.v1.RetentionRequest.read:type_name -> hawser.v1.ReadOptions
-	63,  // 97: hawser.v1.RetentionResponse.header:type_name -> hawser.v1.Header
-	50,  // 98: hawser.v1.RetentionResponse.policies:type_name -> hawser.v1.RetentionPolicy
-	49,  // 99: hawser.v1.RetentionResponse.rules:type_name -> hawser.v1.RetentionRules
-	50,  // 100: hawser.v1.RetentionResponse.source:type_name -> hawser.v1.RetentionPolicy
-	3,   // 101: hawser.v1.State.Save:input_type -> hawser.v1.SaveRequest
-	6,   // 102: hawser.v1.State.SaveParts:input_type -> hawser.v1.SavePartsRequest
-	9,   // 103: hawser.v1.State.SaveAll:input_type -> hawser.v1.SaveAllRequest
-	12,  // 104: hawser.v1.State.Restore:input_type -> hawser.v1.RestoreRequest
-	14,  // 105: hawser.v1.State.Agents:input_type -> hawser.v1.AgentsRequest
-	19,  // 106: hawser.v1.State.Namespaces:input_type -> hawser.v1.NamespacesRequest
-	23,  // 107: hawser.v1.State.Versions:input_type -> hawser.v1.VersionsRequest
-	25,  // 108: hawser.v1.State.Heads:input_type -> hawser.v1.HeadsRequest
-	27,  // 109: hawser.v1.State.Show:input_type -> hawser.v1.ShowRequest
-	29,  // 110: hawser.v1.State.Delete:input_type -> hawser.v1.DeleteRequest
-	30,  // 111: hawser.v1.State.Undelete:input_type -> hawser.v1.UndeleteRequest
-	16,  // 112: hawser.v1.State.DeletedAgents:input_type -> hawser.v1.DeletedAgentsRequest
-	33,  // 113: hawser.v1.State.Outcome:input_type -> hawser.v1.OutcomeRequest
-	35,  // 114: hawser.v1.State.Rollback:input_type -> hawser.v1.RollbackRequest
-	37,  // 115: hawser.v1.State.Fork:input_type -> hawser.v1.ForkRequest
-	39,  // 116: hawser.v1.State.Pin:input_type -> hawser.v1.PinRequest
-	41,  // 117: hawser.v1.State.RemoveVersions:input_type -> hawser.v1.RemoveVersionsRequest
-	43,  // 118: hawser.v1.State.Impact:input_type -> hawser.v1.ImpactRequest
-	46,  // 119: hawser.v1.State.Verify:input_type -> hawser.v1.VerifyRequest
-	51,  // 120: hawser.v1.State.SetRetention:input_type -> hawser.v1.SetRetentionRequest
-	53,  // 121: hawser.v1.State.Retention:input_type -> hawser.v1.RetentionRequest
-	8,   // 122: hawser.v1.State.Save:output_type -> hawser.v1.SaveResponse
-	8,   // 123: hawser.v1.State.SaveParts:output_type -> hawser.v1.SaveResponse
-	10,  // 124: hawser.v1.State.SaveAll:output_type -> hawser.v1.SaveAllResponse
-	13,  // 125: hawser.v1.State.Restore:output_type -> hawser.v1.RestoreResponse
-	15,  // 126: hawser.v1.State.Agents:output_type -> hawser.v1.AgentsResponse
-	22,  // 127: hawser.v1.State.Namespaces:output_type -> hawser.v1.NamespacesResponse
-	24,  // 128: hawser.v1.State.Versions:output_type -> hawser.v1.VersionsResponse
-	26,  // 129: hawser.v1.State.Heads:output_type -> hawser.v1.HeadsResponse
-	28,  // 130: hawser.v1.State.Show:output_type -> hawser.v1.ShowResponse
-	32,  // 131: hawser.v1.State.Delete:output_type -> hawser.v1.DeleteResponse
-	31,  // 132: hawser.v1.State.Undelete:output_type -> hawser.v1.UndeleteResponse
-	18,  // 133: hawser.v1.State.DeletedAgents:output_type -> hawser.v1.DeletedAgentsResponse
-	34,  // 134: hawser.v1.State.Outcome:output_type -> hawser.v1.OutcomeResponse
-	36,  // 135: hawser.v1.State.Rollback:output_type -> hawser.v1.RollbackResponse
-	38,  // 136: hawser.v1.State.Fork:output_type -> hawser.v1.ForkResponse
-	40,  // 137: hawser.v1.State.Pin:output_type -> hawser.v1.PinResponse
-	42,  // 138: hawser.v1.State.RemoveVersions:output_type -> hawser.v1.RemoveVersionsResponse
-	44,  // 139: hawser.v1.State.Impact:output_type -> hawser.v1.ImpactResponse
-	47,  // 140: hawser.v1.State.Verify:output_type -> hawser.v1.VerifyResponse
-	52,  // 141: hawser.v1.State.SetRetention:output_type -> hawser.v1.SetRetentionResponse
-	54,  // 142: hawser.v1.State.Retention:output_type -> hawser.v1.RetentionResponse
-	122, // [122:143] is the sub-list for method output_type
-	101, // [101:122] is the sub-list for method input_type
-	101, // [101:101] is the sub-list for extension type_name
-	101, // [101:101] is the sub-list for extension extendee
-	0,   // [0:101] is the sub-list for field type_name
+	71,  // 93: hawser.v1.RetentionRules.expire_finished_after:type_name -> google.protobuf.Duration
+	49,  // 94: hawser.v1.RetentionPolicy.rules:type_name -> hawser.v1.RetentionRules
+	49,  // 95: hawser.v1.SetRetentionRequest.rules:type_name -> hawser.v1.RetentionRules
+	63,  // 96: hawser.v1.SetRetentionResponse.header:type_name -> hawser.v1.Header
+	11,  // 97: hawser.v1.RetentionRequest.read:type_name -> hawser.v1.ReadOptions
+	63,  // 98: hawser.v1.RetentionResponse.header:type_name -> hawser.v1.Header
+	50,  // 99: hawser.v1.RetentionResponse.policies:type_name -> hawser.v1.RetentionPolicy
+	49,  // 100: hawser.v1.RetentionResponse.rules:type_name -> hawser.v1.RetentionRules
+	50,  // 101: hawser.v1.RetentionResponse.source:type_name -> hawser.v1.RetentionPolicy
+	3,   // 102: hawser.v1.State.Save:input_type -> hawser.v1.SaveRequest
+	6,   // 103: hawser.v1.State.SaveParts:input_type -> hawser.v1.SavePartsRequest
+	9,   // 104: hawser.v1.State.SaveAll:input_type -> hawser.v1.SaveAllRequest
+	12,  // 105: hawser.v1.State.Restore:input_type -> hawser.v1.RestoreRequest
+	14,  // 106: hawser.v1.State.Agents:input_type -> hawser.v1.AgentsRequest
+	19,  // 107: hawser.v1.State.Namespaces:input_type -> hawser.v1.NamespacesRequest
+	23,  // 108: hawser.v1.State.Versions:input_type -> hawser.v1.VersionsRequest
+	25,  // 109: hawser.v1.State.Heads:input_type -> hawser.v1.HeadsRequest
+	27,  // 110: hawser.v1.State.Show:input_type -> hawser.v1.ShowRequest
+	29,  // 111: hawser.v1.State.Delete:input_type -> hawser.v1.DeleteRequest
+	30,  // 112: hawser.v1.State.Undelete:input_type -> hawser.v1.UndeleteRequest
+	16,  // 113: hawser.v1.State.DeletedAgents:input_type -> hawser.v1.DeletedAgentsRequest
+	33,  // 114: hawser.v1.State.Outcome:input_type -> hawser.v1.OutcomeRequest
+	35,  // 115: hawser.v1.State.Rollback:input_type -> hawser.v1.RollbackRequest
+	37,  // 116: hawser.v1.State.Fork:input_type -> hawser.v1.ForkRequest
+	39,  // 117: hawser.v1.State.Pin:input_type -> hawser.v1.PinRequest
+	41,  // 118: hawser.v1.State.RemoveVersions:input_type -> hawser.v1.RemoveVersionsRequest
+	43,  // 119: hawser.v1.State.Impact:input_type -> hawser.v1.ImpactRequest
+	46,  // 120: hawser.v1.State.Verify:input_type -> hawser.v1.VerifyRequest
+	51,  // 121: hawser.v1.State.SetRetention:input_type -> hawser.v1.SetRetentionRequest
+	53,  // 122: hawser.v1.State.Retention:input_type -> hawser.v1.RetentionRequest
+	8,   // 123: hawser.v1.State.Save:output_type -> hawser.v1.SaveResponse
+	8,   // 124: hawser.v1.State.SaveParts:output_type -> hawser.v1.SaveResponse
+	10,  // 125: hawser.v1.State.SaveAll:output_type -> hawser.v1.SaveAllResponse
+	13,  // 126: hawser.v1.State.Restore:output_type -> hawser.v1.RestoreResponse
+	15,  // 127: hawser.v1.State.Agents:output_type -> hawser.v1.AgentsResponse
+	22,  // 128: hawser.v1.State.Namespaces:output_type -> hawser.v1.NamespacesResponse
+	24,  // 129: hawser.v1.State.Versions:output_type -> hawser.v1.VersionsResponse
+	26,  // 130: hawser.v1.State.Heads:output_type -> hawser.v1.HeadsResponse
+	28,  // 131: hawser.v1.State.Show:output_type -> hawser.v1.ShowResponse
+	32,  // 132: hawser.v1.State.Delete:output_type -> hawser.v1.DeleteResponse
+	31,  // 133: hawser.v1.State.Undelete:output_type -> hawser.v1.UndeleteResponse
+	18,  // 134: hawser.v1.State.DeletedAgents:output_type -> hawser.v1.DeletedAgentsResponse
+	34,  // 135: hawser.v1.State.Outcome:output_type -> hawser.v1.OutcomeResponse
+	36,  // 136: hawser.v1.State.Rollback:output_type -> hawser.v1.RollbackResponse
+	38,  // 137: hawser.v1.State.Fork:output_type -> hawser.v1.ForkResponse
+	40,  // 138: hawser.v1.State.Pin:output_type -> hawser.v1.PinResponse
+	42,  // 139: hawser.v1.State.RemoveVersions:output_type -> hawser.v1.RemoveVersionsResponse
+	44,  // 140: hawser.v1.State.Impact:output_type -> hawser.v1.ImpactResponse
+	47,  // 141: hawser.v1.State.Verify:output_type -> hawser.v1.VerifyResponse
+	52,  // 142: hawser.v1.State.SetRetention:output_type -> hawser.v1.SetRetentionResponse
+	54,  // 143: hawser.v1.State.Retention:output_type -> hawser.v1.RetentionResponse
+	123, // [123:144] is the sub-list for method output_type
+	102, // [102:123] is the sub-list for method input_type
+	102, // [102:102] is the sub-list for extension type_name
+	102, // [102:102] is the sub-list for extension extendee
+	0,   // [0:102] is the sub-list for field type_name
 }
 
 func init() { file_hawser_v1_state_proto_init() }

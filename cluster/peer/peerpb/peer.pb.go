@@ -172,7 +172,7 @@ type PromiseResponse struct {
 	// Cluster id that the node has promised or belongs to; empty for none.
 	ClusterId []byte `protobuf:"bytes,2,opt,name=cluster_id,json=clusterId,proto3" json:"cluster_id,omitempty"`
 	Granted   bool   `protobuf:"varint,3,opt,name=granted,proto3" json:"granted,omitempty"`
-	// Why not.
+	// The reason for a refusal.
 	Reason string `protobuf:"bytes,4,opt,name=reason,proto3" json:"reason,omitempty"`
 	// The node already has Raft state.
 	HasState      bool     `protobuf:"varint,5,opt,name=has_state,json=hasState,proto3" json:"has_state,omitempty"`

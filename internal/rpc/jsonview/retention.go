@@ -28,12 +28,17 @@ type Rules struct {
 	KeepDaily   uint64 `json:"keep_daily"`
 	KeepWeekly  uint64 `json:"keep_weekly"`
 	ExpireAfter string `json:"expire_after,omitempty" doc:"delete agents that have not changed for this duration, such as 720h"`
+
+	ExpireFinishedAfter string `json:"expire_finished_after,omitempty" doc:"like expire_after, but only for finished agents, such as durable runs that are done or cancelled"`
 }
 
 func ofRules(r hawser.Retention) Rules {
 	view := Rules{KeepLast: r.KeepLast, KeepWithin: r.KeepWithin.String(), KeepHourly: r.KeepHourly, KeepDaily: r.KeepDaily, KeepWeekly: r.KeepWeekly}
 	if r.ExpireAfter > 0 {
 		view.ExpireAfter = r.ExpireAfter.String()
+	}
+	if r.ExpireFinishedAfter > 0 {
+		view.ExpireFinishedAfter = r.ExpireFinishedAfter.String()
 	}
 	return view
 }

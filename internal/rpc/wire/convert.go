@@ -61,6 +61,9 @@ func RulesToProto(r hawser.Retention) *hawserv1.RetentionRules {
 	if r.ExpireAfter != 0 {
 		m.ExpireAfter = durationpb.New(r.ExpireAfter)
 	}
+	if r.ExpireFinishedAfter != 0 {
+		m.ExpireFinishedAfter = durationpb.New(r.ExpireFinishedAfter)
+	}
 	return m
 }
 
@@ -69,7 +72,7 @@ func RulesFromProto(m *hawserv1.RetentionRules) hawser.Retention {
 	return hawser.Retention{
 		KeepLast: m.GetKeepLast(), KeepWithin: max(m.GetKeepWithin().AsDuration(), 0),
 		KeepHourly: m.GetKeepHourly(), KeepDaily: m.GetKeepDaily(), KeepWeekly: m.GetKeepWeekly(),
-		ExpireAfter: max(m.GetExpireAfter().AsDuration(), 0),
+		ExpireAfter: max(m.GetExpireAfter().AsDuration(), 0), ExpireFinishedAfter: max(m.GetExpireFinishedAfter().AsDuration(), 0),
 	}
 }
 

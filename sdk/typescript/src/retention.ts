@@ -21,16 +21,20 @@ export interface RetentionOptions {
   keepAll?: boolean;
   /** Deletes agents that have not changed for this time in ms. */
   expireAfter?: number;
+  /** Deletes only finished agents after this time in ms. */
+  expireFinishedAfter?: number;
   /** Counts the versions that would be removed, and changes nothing. */
   dryRun?: boolean;
 }
 
 /** Validates rules, and returns them as a request body. */
 export function rulesOf(options: RetentionOptions): string {
-  const { keepLast, keepWithin, keepHourly, keepDaily, keepWeekly, keepAll, expireAfter, dryRun: _, ...unknown } = options;
+  const { keepLast, keepWithin, keepHourly, keepDaily, keepWeekly, keepAll, dryRun: _, ...rest } = options;
+  const { expireAfter, expireFinishedAfter, ...unknown } = rest;
   const [misspelt] = Object.keys(unknown); // ignoring a misspelled rule would remove versions
   if (misspelt) throw invalid(`unknown retention rule ${misspelt}`);
-  for (const [name, value] of Object.entries({ keepLast, keepWithin, keepHourly, keepDaily, keepWeekly, expireAfter })) {
+  const numbers = { keepLast, keepWithin, keepHourly, keepDaily, keepWeekly, expireAfter, expireFinishedAfter };
+  for (const [name, value] of Object.entries(numbers)) {
     if (value === undefined || (Number.isSafeInteger(value) && value >= 0)) continue;
     throw invalid(`${name} must be a non-negative integer, not ${value}`);
   }
@@ -39,5 +43,6 @@ export function rulesOf(options: RetentionOptions): string {
   }
   const time = (ms: number | undefined) => (ms ? `${ms}ms` : undefined);
   const counts = { keep_last: keepLast, keep_hourly: keepHourly, keep_daily: keepDaily, keep_weekly: keepWeekly };
-  return JSON.stringify({ ...counts, keep_within: time(keepWithin), expire_after: time(expireAfter) });
+  const expiry = { expire_after: time(expireAfter), expire_finished_after: time(expireFinishedAfter) };
+  return JSON.stringify({ ...counts, ...expiry, keep_within: time(keepWithin) });
 }

@@ -17,8 +17,9 @@ import (
 )
 
 const (
-	flagKeepWithin  = "keep-within"
-	flagExpireAfter = "expire-after"
+	flagKeepWithin          = "keep-within"
+	flagExpireAfter         = "expire-after"
+	flagExpireFinishedAfter = "expire-finished-after"
 )
 
 // RetentionShowCommand returns the "hawser retention show" command.
@@ -58,11 +59,15 @@ not expire while a process owns it or waits for it, or while it is in an open tr
 It also does not expire if it has messages, pinned versions, versions in cuts, or effects
 that are open or newer than the head.
 
+--expire-finished-after deletes only finished agents, such as durable runs that are done or
+cancelled, even if they have unread messages. Runs that sleep, wait or have failed stay.
+
 Examples:
    hawser retention set crew/ --keep-last 10 --keep-daily 7 --dry-run
    hawser retention set crew/ --keep-last 10 --keep-daily 7
    hawser retention set --keep-within 30d
    hawser retention set threads/ --keep-last 100 --expire-after 90d
+   hawser retention set runs/ --keep-all --expire-finished-after 30d
    hawser retention set --keep-all
    hawser retention set crew/ --remove`,
 		Flags: []cli.Flag{
@@ -72,6 +77,7 @@ Examples:
 			&cli.Uint64Flag{Name: "keep-daily", Usage: "keep the newest version of each of the last `N` days that have one"},
 			&cli.Uint64Flag{Name: "keep-weekly", Usage: "keep the newest version of each of the last `N` weeks that have one"},
 			&cli.StringFlag{Name: flagExpireAfter, Usage: "delete agents that have not changed for this `DURATION`; requires a rule or --keep-all"},
+			&cli.StringFlag{Name: flagExpireFinishedAfter, Usage: "delete agents that finished at least this `DURATION` ago; requires a rule or --keep-all"},
 			&cli.BoolFlag{Name: "keep-all", Usage: "keep every version"},
 			&cli.BoolFlag{Name: "remove", Usage: "remove the policy, so that the next wider policy applies"},
 			&cli.BoolFlag{Name: "dry-run", Usage: "show what would be removed, without changing anything"},
@@ -123,8 +129,13 @@ func retentionRules(c *cli.Context) (hawser.Retention, error) {
 	if r.ExpireAfter, err = cmdutil.AgeFromFlag(c, flagExpireAfter); err != nil {
 		return r, err
 	}
-	if c.IsSet(flagExpireAfter) && c.Bool("remove") {
-		return r, cmdutil.UsageErrorf("--expire-after and --remove are mutually exclusive")
+	if r.ExpireFinishedAfter, err = cmdutil.AgeFromFlag(c, flagExpireFinishedAfter); err != nil {
+		return r, err
+	}
+	for _, flag := range []string{flagExpireAfter, flagExpireFinishedAfter} {
+		if c.IsSet(flag) && c.Bool("remove") {
+			return r, cmdutil.UsageErrorf("--%s and --remove are mutually exclusive", flag)
+		}
 	}
 	if cmdutil.CountTrue(!r.KeepsAll(), c.Bool("keep-all"), c.Bool("remove")) != 1 {
 		return r, cmdutil.UsageErrorf("specify exactly one of: rules (such as --keep-last N, with N at least 1), --keep-all, or --remove")
@@ -161,6 +172,9 @@ func rulesText(r hawser.Retention) string {
 	text := keptText(r)
 	if r.ExpireAfter > 0 {
 		text += "; agents expire after " + cmdutil.FormatAge(r.ExpireAfter)
+	}
+	if r.ExpireFinishedAfter > 0 {
+		text += "; finished agents expire after " + cmdutil.FormatAge(r.ExpireFinishedAfter)
 	}
 	return text
 }

@@ -182,6 +182,7 @@ class Hawser:
         keep_weekly: int = 0,
         keep_all: bool = False,
         expire_after: datetime.timedelta | None = None,
+        expire_finished_after: datetime.timedelta | None = None,
         dry_run: bool = False,
     ) -> int:
         """Set which versions of the agents below a prefix are kept.
@@ -197,6 +198,7 @@ class Hawser:
             keep_weekly: The number of weeks for which to keep one version each.
             keep_all: Keep every version. It excludes the other ``keep_`` arguments.
             expire_after: Delete agents that nobody has changed for this time.
+            expire_finished_after: Delete only finished agents after this time, such as runs that are done or cancelled.
             dry_run: Only count the versions, and change nothing.
 
         Returns:
@@ -208,11 +210,10 @@ class Hawser:
         counts = {"keep_last": keep_last, "keep_hourly": keep_hourly, "keep_daily": keep_daily, "keep_weekly": keep_weekly}
         if keep_all == any([*counts.values(), keep_within]):
             raise Invalid("pass either rules, such as keep_last=100, or keep_all=True")
-        times = {"keep_within": keep_within, "expire_after": expire_after}
-        if not all(time is None or isinstance(time, datetime.timedelta) for time in times.values()):
-            raise Invalid(
-                f"keep_within and expire_after must be datetime.timedelta values, not {keep_within!r} and {expire_after!r}"
-            )
+        times = {"keep_within": keep_within, "expire_after": expire_after, "expire_finished_after": expire_finished_after}
+        for name, time in times.items():
+            if not (time is None or isinstance(time, datetime.timedelta)):
+                raise Invalid(f"{name} must be a datetime.timedelta, not {time!r}")
         body = json.dumps({**counts, **{name: f"{time.total_seconds():f}s" for name, time in times.items() if time}}).encode()
         query = {"prefix": prefix, "dry_run": json.dumps(dry_run)}
         return int(self.call("PUT", "retention", query=query, body=body).json()["versions"])
