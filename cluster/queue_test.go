@@ -194,3 +194,19 @@ func TestAccess_Queues(t *testing.T) {
 		t.Error("the audit log does not show who has served the prefix")
 	})
 }
+
+// WakeAt rejects a queue that the cluster would ignore, and normalizes the others as it does names.
+func TestWakeAt_ChecksTheQueue(t *testing.T) {
+	simtest.Run(t, func(t *testing.T) {
+		c := simtest.Start(t)
+		for _, queue := range []string{"", "cha", "other", "chat//"} {
+			if _, err := c.Agent("chat/a").Save(t.Context(), nil, client.WakeAt(queue, time.Time{})); !errors.Is(err, hawser.ErrInvalid) {
+				t.Errorf("queue %q: %v", queue, err)
+			}
+		}
+		saveDue(t, c, "cafe\u0301/a", nil, client.WakeAt("cafe\u0301/", time.Time{}))
+		if claims, err := c.ClaimDue(t.Context(), client.DueRequest{Prefix: "caf\u00e9", Max: 1, Wait: time.Minute}); err != nil || len(claims) != 1 {
+			t.Errorf("got %+v, %v", claims, err)
+		}
+	})
+}
