@@ -31,6 +31,11 @@
 // before the cluster can give the agent to another process. The old owner then waits as a standby,
 // and the cluster refuses its later writes.
 //
+// # Many agents
+//
+// [RunPool] keeps all agents under a prefix running, and spreads them over processes. [Serve] runs
+// an agent only when it has a message or reaches its wake time, so idle agents cost nothing.
+//
 // # What is done again
 //
 // If the process dies before the next save, the step runs again from the last saved state. So make

@@ -93,7 +93,9 @@ func (r *runner[S]) restoreAndRun(ctx, owned context.Context, claim *client.Clai
 	}
 	defer t.tasks.Wait()
 	defer cancel(nil)
-	t.tasks.Go(func() { t.savePeriodically(owned) })
+	if r.served == nil { // Serve saves every step
+		t.tasks.Go(func() { t.savePeriodically(owned) })
+	}
 	if r.cfg.Participant.Prepare != nil {
 		t.tasks.Go(func() { cancel(t.participate(owned)) })
 		defer stepping.Enter(claim.Agent().ID(), t.awaitOwn)()
@@ -127,10 +129,15 @@ func outlast(parent, other context.Context, by time.Duration) (context.Context, 
 	}
 }
 
-// steps runs the agent's steps until a step returns Done or ctx ends. The results of the last steps
-// may still be unsaved when the method returns.
+// steps runs the agent's steps until a step returns Done, ctx ends, or a served agent has no more
+// work. The results of the last steps may still be unsaved when the method returns.
 func (t *ownership[S]) steps(ctx, owned context.Context) error {
 	for ctx.Err() == nil {
+		if t.served != nil {
+			if hasWork, err := t.served.hasWork(owned); !hasWork {
+				return err
+			}
+		}
 		done, err := t.doStep(ctx, owned)
 		switch {
 		case err != nil && ctx.Err() != nil && owned.Err() == nil:
@@ -160,6 +167,9 @@ func (t *ownership[S]) doStep(ctx, owned context.Context) (done bool, err error)
 	t.current = turn
 	err = t.step(watchdog.WithTracker(working, t.tracker), turn)
 	t.current = nil
+	if turn.misuse != nil && (err == nil || isDone(err)) {
+		err = turn.misuse
+	}
 	done = isDone(err)
 	t.tracker.endStep(err == nil || done)
 	if err != nil && !done {
@@ -199,7 +209,7 @@ func (t *ownership[S]) finish(turn *Turn[S], last bool) (due bool, err error) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	f := &t.pending
-	f.state, f.opts, f.load, f.steps = data, append(f.opts, turn.opts...), f.load.add(turn.load), f.steps+1
+	f.state, f.opts, f.load, f.steps = data, slices.Concat(f.opts, t.served.saveOptions(false), turn.opts), f.load.add(turn.load), f.steps+1
 	if last {
 		f.opts = append(f.opts, client.Finish())
 	}
@@ -299,7 +309,7 @@ func (t *ownership[S]) saveNow(ctx context.Context, turn *Turn[S]) (hawser.Versi
 	}
 	defer done()
 	turn.closeOpen()
-	a := &attempt[S]{finished: f, state: data, opts: slices.Concat(f.opts, turn.opts), carried: len(turn.opts), load: turn.load}
+	a := &attempt[S]{finished: f, state: data, opts: slices.Concat(f.opts, t.served.saveOptions(true), turn.opts), carried: len(turn.opts), load: turn.load}
 	v, err := t.save(ctx, a)
 	if t.unsettled == a {
 		turn.open = a
@@ -357,6 +367,7 @@ func (t *ownership[S]) save(ctx context.Context, a *attempt[S]) (hawser.Version,
 		if err == nil {
 			a.executed = true
 			t.keep(v.Number, a.state)
+			t.served.saved(v)
 			t.saved(a.finished, v)
 			return v, nil
 		}
@@ -404,6 +415,9 @@ func (t *ownership[S]) saved(f pendingSave, v hawser.Version) {
 
 // message returns the next message of the inbox. Transactions may change the state while it waits.
 func (t *ownership[S]) message(ctx context.Context, turn *Turn[S]) (hawser.Message, error) {
+	if t.served != nil {
+		return t.served.message(ctx)
+	}
 	t.listen.Do(func() { t.tasks.Go(t.deliver) })
 	select {
 	case d := <-t.inbox:

@@ -250,10 +250,16 @@ func (f *poolRunner[S]) supervise(ctx context.Context, m *pooledAgent) {
 		if f.OnError != nil {
 			f.OnError(name, err)
 		}
-		if !wait(ctx, m.claim, time.After(max(min(firstRetry<<min(failures, 10), maxRetry), transient.RetryAfter(err)))) {
+		if !wait(ctx, m.claim, time.After(failureDelay(err, failures))) {
 			return
 		}
 	}
+}
+
+// failureDelay returns the time until the next attempt of an agent that has failed with err, after
+// the given number of earlier failures.
+func failureDelay(err error, failures int) time.Duration {
+	return max(min(firstRetry<<min(failures, 10), maxRetry), transient.RetryAfter(err))
 }
 
 // wait blocks until the timer channel until fires, ctx ends, or the claim ends. It reports whether

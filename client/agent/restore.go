@@ -26,7 +26,7 @@ type restored[S any] struct {
 // restore returns the newest valid state. If that state is not the head, restore rolls the agent
 // back to it.
 func (r *runner[S]) restore(ctx context.Context, claim *client.Claim) (restored[S], error) {
-	head, err := claim.Restore(ctx, client.WithoutMessages())
+	head, err := r.head(ctx, claim)
 	if errors.Is(err, hawser.ErrNotFound) {
 		r.emit(Event{Kind: Restored})
 		return restored[S]{state: r.cfg.New()}, nil
@@ -35,6 +35,10 @@ func (r *runner[S]) restore(ctx context.Context, claim *client.Claim) (restored[
 	if err == nil && r.isFinished(head.Version) {
 		r.emit(Event{Kind: Finished, Version: head.Version.Number})
 		return restored[S]{finished: true}, nil
+	}
+	if err == nil && r.served != nil && isPlaceholder(head.Version) {
+		r.emit(Event{Kind: Restored, Version: head.Version.Number})
+		return restored[S]{state: r.cfg.New(), version: head.Version.Number, effects: head.Effects}, nil
 	}
 	if err == nil {
 		state, err := decode(r.cfg, head.Version.Number, head.Version.Schema, head.State)
@@ -48,6 +52,21 @@ func (r *runner[S]) restore(ctx context.Context, claim *client.Claim) (restored[
 		return restored[S]{}, bad
 	}
 	return r.walkBack(ctx, claim, bad)
+}
+
+// head returns the agent's newest version. It reads nothing if the grant of the claim contains that
+// version.
+func (r *runner[S]) head(ctx context.Context, claim *client.Claim) (client.Checkpoint, error) {
+	if r.served != nil && r.served.Checkpoint != nil {
+		return *r.served.Checkpoint, nil
+	}
+	return claim.Restore(ctx, client.WithoutMessages())
+}
+
+// isPlaceholder reports whether v holds no state, like the first version of an agent that a message
+// has created.
+func isPlaceholder(v hawser.Version) bool {
+	return v.Size == 0 && v.ContentType == "" && v.Schema == ""
 }
 
 // isDamaged reports whether err is specific to one version, so that an older version may still be

@@ -17,7 +17,6 @@ import (
 	"github.com/hawserdb/hawser/client"
 	"github.com/hawserdb/hawser/client/anomaly"
 	"github.com/hawserdb/hawser/client/health"
-	"github.com/hawserdb/hawser/client/internal/transient"
 	"github.com/hawserdb/hawser/client/internal/watchdog"
 	"github.com/hawserdb/hawser/internal/async"
 	"github.com/hawserdb/hawser/internal/config"
@@ -30,11 +29,14 @@ var Done = errors.New("the agent is done") //nolint:errname,staticcheck // like 
 
 // isDone reports whether err is or wraps [Done] and contains no other error. An error that is
 // joined with Done still counts as a failure.
-func isDone(err error) bool {
+func isDone(err error) bool { return isOnly(err, Done) }
+
+// isOnly reports whether err is or wraps target and contains no other error.
+func isOnly(err, target error) bool {
 	if several, ok := err.(interface{ Unwrap() []error }); ok {
-		return !slices.ContainsFunc(several.Unwrap(), func(e error) bool { return !isDone(e) })
+		return !slices.ContainsFunc(several.Unwrap(), func(e error) bool { return !isOnly(e, target) })
 	}
-	return err == Done || err != nil && isDone(errors.Unwrap(err)) //nolint:errorlint // errors.Is would also match a joined error
+	return err == target || err != nil && isOnly(errors.Unwrap(err), target) //nolint:errorlint // errors.Is would also match a joined error
 }
 
 // Step is the function that an agent runs repeatedly. It modifies t.State and returns nil, [Done]
@@ -229,7 +231,7 @@ func run[S any](ctx context.Context, r *runner[S]) (err error) {
 			return nil
 		case errors.Is(err, errReclaim) && claim == nil:
 			continue
-		case !transient.Lost(err) && !transient.Is(err):
+		case r.served != nil || isPermanent(err):
 			return err
 		case ctx.Err() != nil:
 			return fmt.Errorf("agent %q: stopped before its latest steps were saved: %w", cfg.Name, err)
@@ -258,6 +260,8 @@ type runner[S any] struct {
 	step   Step[S]
 	// claim is the claim that the caller supplied. If nil, the runner acquires its own.
 	claim *client.Claim
+	// served is the work for which [Serve] has claimed the agent. It is nil for Run and RunPool.
+	served *activation
 	// isLater reports whether a version was saved after this process, or its pool, started. The
 	// field is nil until that start time is known.
 	isLater  func(hawser.Version) bool
@@ -288,7 +292,11 @@ func (r *runner[S]) emit(e Event) {
 		}
 		attrs = append(attrs, "error", logged)
 	}
-	r.cfg.Logger.Log(context.Background(), e.Kind.level(), "agent: "+e.Kind.String(), attrs...) //nolint:sloglint // the message is not a constant, but comes from a small fixed set
+	level := e.Kind.level()
+	if r.served != nil && level == slog.LevelInfo { // these events occur for every message
+		level = slog.LevelDebug
+	}
+	r.cfg.Logger.Log(context.Background(), level, "agent: "+e.Kind.String(), attrs...) //nolint:sloglint // the message is not a constant, but comes from a small fixed set
 	if r.cfg.OnEvent != nil {
 		r.cfg.OnEvent(e)
 	}

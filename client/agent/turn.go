@@ -18,6 +18,10 @@ import (
 // it, the step's changes are discarded as after any error, but Run does not fail.
 var ErrStopping = errors.New("the agent is being stopped")
 
+// ErrNoMessage is returned by [Turn.Message] under [Serve] if the inbox is empty. A step that returns
+// it has succeeded, and its changes are saved.
+var ErrNoMessage = errors.New("the inbox is empty")
+
 // Turn gives a step access to the agent. It is valid until the step returns. Only the step's
 // goroutine may use it, except that [Turn.Effect] and [Turn.Ask] may be called concurrently.
 type Turn[S any] struct {
@@ -32,6 +36,8 @@ type Turn[S any] struct {
 	open *attempt[S]
 	// urgent forces a save when the step ends.
 	urgent bool
+	// misuse is an error that fails the step, from a method that cannot return one.
+	misuse error
 	asking asking
 }
 
@@ -115,6 +121,8 @@ func (t *Turn[S]) Effect(
 // While Message waits, a transaction may change the state, as with [Turn.Wait]. Message returns
 // [ErrStopping] if the agent is being stopped. A step may receive at most hawser.MaxConsumed
 // messages.
+//
+// Under [Serve], Message does not wait. It returns [ErrNoMessage] if the inbox is empty.
 func (t *Turn[S]) Message(ctx context.Context) (hawser.Message, error) {
 	if err := t.checkNotWaiting(); err != nil {
 		return hawser.Message{}, err
@@ -130,7 +138,8 @@ func (t *Turn[S]) Message(ctx context.Context) (hawser.Message, error) {
 
 // Send sends a message to another agent, atomically with the next save. A step may send at most
 // hawser.MaxEmitted messages, with a total size of hawser.MaxEmittedBytes. If the other agent has
-// not started yet, the save waits for it, and a [Stalled] event names it.
+// not started yet, the save waits for it, and a [Stalled] event names it. Under [Serve],
+// the step fails instead. [client.CreateRecipient] creates the other agent.
 func (t *Turn[S]) Send(to string, payload []byte, opts ...client.MessageOption) {
 	t.load = t.load.add(load{emitted: 1, bytes: len(payload)})
 	t.opts = append(t.opts, client.Emit(to, slices.Clone(payload), opts...))
@@ -140,4 +149,29 @@ func (t *Turn[S]) Send(to string, payload []byte, opts ...client.MessageOption) 
 // step.
 func (t *Turn[S]) With(opts ...client.SaveOption) {
 	t.opts, t.urgent = append(t.opts, opts...), true
+}
+
+// Woke reports whether the agent's wake time caused this step. The save of the step clears that wake
+// time. Woke is always false outside of [Serve].
+func (t *Turn[S]) Woke() bool { return t.ownership.served != nil && t.ownership.served.isWoken }
+
+// SleepUntil sets the agent's wake time, which is saved with the step. It does not block. The wake
+// time replaces an earlier one, and stays set during steps that only handle messages. The zero time
+// clears the wake time. Outside of [Serve], SleepUntil makes the step fail.
+func (t *Turn[S]) SleepUntil(wake time.Time) {
+	if a := t.ownership.served; a != nil {
+		a.newWake = &wake
+		return
+	}
+	t.misuse = hawser.Errorf(hawser.CodeInvalid, "step", t.ownership.cfg.Name, "SleepUntil and SleepFor require Serve; use a timer under Run and RunPool")
+}
+
+// SleepFor is like [Turn.SleepUntil] for the time d from now, on the cluster's clock. If d is zero or
+// negative, the agent is due again at once.
+func (t *Turn[S]) SleepFor(d time.Duration) {
+	now := time.Now()
+	if a := t.ownership.served; a != nil {
+		now = a.now()
+	}
+	t.SleepUntil(now.Add(d))
 }

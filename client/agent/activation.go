@@ -1,0 +1,240 @@
+// Copyright 2026 The Hawser Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package agent
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"math"
+	"runtime/debug"
+	"strconv"
+	"sync"
+	"time"
+
+	"github.com/hawserdb/hawser"
+	"github.com/hawserdb/hawser/client"
+)
+
+const (
+	// labelUnfinished marks a version that was saved in the middle of a step. After a crash, the next
+	// owner runs a step even if that save consumed the last message.
+	labelUnfinished = "hawser.unfinished"
+	// inboxPage is the max number of messages that an activation reads at once.
+	inboxPage = 100
+)
+
+// keptLabels lists the labels that each save of a served agent copies from the previous version.
+var keptLabels = []string{
+	hawser.LabelQueue, hawser.LabelTopic, hawser.LabelWake, hawser.LabelListen, hawser.LabelLimit, hawser.LabelConcurrency, hawser.LabelRate,
+}
+
+// activation tracks the work for which [Serve] has claimed an agent: its wake time and one page of
+// its inbox. Work that arrives later makes the agent due again after the release, so a busy agent
+// takes turns with the other agents.
+type activation struct {
+	client.DueClaim
+
+	// granted is the local time at which the claim arrived.
+	granted time.Time
+	// labels holds the keptLabels of the newest version. isUnfinished is set if that version has
+	// labelUnfinished.
+	labels       map[string]string
+	isUnfinished bool
+	// isWoken is set until the end of the step that handles the wake time.
+	isWoken bool
+	// newWake is the argument of the step's last call to SleepUntil, or nil.
+	newWake *time.Time
+
+	// inbox holds the messages that no step has taken, and lastRead is the highest number that was
+	// read. answers holds the numbers of the answers to questions, which steps do not take.
+	inbox    []hawser.Message
+	lastRead uint64
+	answers  []uint64
+	// steps counts the steps that have begun, and taken the messages that they took.
+	steps, taken int
+	// isIgnoring is set if a step ran because of a message and took none.
+	isIgnoring bool
+}
+
+func newActivation(due client.DueClaim) *activation {
+	a := &activation{DueClaim: due, granted: time.Now()}
+	a.saved(*due.Head())
+	wake, ok := a.wakeMillis()
+	a.isWoken = ok && wake <= float64(due.Time.UnixMilli())
+	if due.Checkpoint != nil {
+		for _, m := range due.Checkpoint.Messages {
+			a.add(m)
+		}
+	}
+	return a
+}
+
+// now estimates the cluster time.
+func (a *activation) now() time.Time { return a.Time.Add(time.Since(a.granted)) }
+
+// wakeMillis returns the saved wake time, and reports whether the agent has one.
+func (a *activation) wakeMillis() (float64, bool) {
+	millis, err := strconv.ParseFloat(a.labels[hawser.LabelWake], 64)
+	return math.Ceil(millis), err == nil && !math.IsNaN(millis)
+}
+
+// saved records the agent's newest version. It does nothing if a is nil.
+func (a *activation) saved(v hawser.Version) {
+	if a == nil {
+		return
+	}
+	a.labels, a.isUnfinished = map[string]string{}, v.Labels[labelUnfinished] != ""
+	for _, key := range keptLabels {
+		if value, ok := v.Labels[key]; ok {
+			a.labels[key] = value
+		}
+	}
+}
+
+// saveOptions returns the labels for a save in the middle or at the end of a step. It returns nil if a
+// is nil.
+func (a *activation) saveOptions(isMidStep bool) []client.SaveOption {
+	if a == nil {
+		return nil
+	}
+	labels := maps.Clone(a.labels)
+	wake, ok := a.wakeMillis()
+	switch {
+	case a.newWake != nil && !a.newWake.IsZero():
+		labels[hawser.LabelWake] = strconv.FormatInt(max(a.newWake.Add(time.Millisecond-1).UnixMilli(), 0), 10)
+	case a.newWake != nil, a.isWoken && !isMidStep && ok && wake <= float64(a.Time.UnixMilli()):
+		delete(labels, hawser.LabelWake)
+	}
+	if isMidStep {
+		labels[labelUnfinished] = "true"
+	}
+	return []client.SaveOption{client.Labels(labels)}
+}
+
+func (a *activation) add(m hawser.Message) {
+	if a.lastRead = m.Number; client.Answers(m).IsZero() {
+		a.inbox = append(a.inbox, m)
+	} else {
+		a.answers = append(a.answers, m.Number)
+	}
+}
+
+// read reads the next page of the inbox.
+func (a *activation) read(ctx context.Context) error {
+	for m, err := range a.Agent().Messages(ctx) {
+		if err != nil {
+			return err
+		}
+		if m.Number > a.lastRead {
+			a.add(m)
+		}
+		if len(a.inbox) == inboxPage {
+			break
+		}
+	}
+	return nil
+}
+
+// message takes the next message.
+func (a *activation) message(ctx context.Context) (m hawser.Message, err error) {
+	if len(a.inbox) == 0 {
+		if err := a.read(ctx); err != nil {
+			return m, err
+		}
+	}
+	if len(a.inbox) == 0 {
+		return m, ErrNoMessage
+	}
+	m, a.inbox = a.inbox[0], a.inbox[1:]
+	a.taken++
+	return m, nil
+}
+
+// hasWork reports whether the agent needs another step under this claim. The runner calls it before
+// each step.
+func (a *activation) hasWork(ctx context.Context) (bool, error) {
+	isFirst := a.steps == 0
+	a.isWoken, a.newWake = a.isWoken && isFirst, nil
+	switch {
+	case a.isWoken || a.isUnfinished:
+		return true, nil
+	case a.isIgnoring || a.labels[hawser.LabelListen] == "false":
+		return false, nil
+	case isFirst && len(a.inbox) == 0 && (a.Checkpoint == nil || a.Checkpoint.MoreMessages):
+		if err := a.read(ctx); err != nil {
+			return false, err
+		}
+	}
+	return len(a.inbox) > 0 || isFirst && len(a.answers) > 0, nil
+}
+
+// remainingWork reports whether the agent must be postponed although no step has failed, and returns
+// the delay.
+func (a *activation) remainingWork() (time.Duration, bool) {
+	if !a.isIgnoring {
+		return 0, a.isUnfinished
+	}
+	// A delay as long as the age of the unread message doubles with each attempt.
+	now := a.now()
+	delay := min(max(now.Sub(a.inbox[0].SentAt), firstRetry), maxRetry)
+	if wake, ok := a.wakeMillis(); ok {
+		delay = time.Duration(max(min(wake-float64(now.UnixMilli()), float64(delay.Milliseconds())), 0)) * time.Millisecond
+	}
+	return delay, true
+}
+
+// servedStep adapts a step to an activation. If the step hangs, the adapter calls abandon.
+func servedStep[S any](a *activation, step Step[S], abandon func(error)) Step[S] {
+	return func(ctx context.Context, t *Turn[S]) (err error) {
+		a.steps++
+		needsMessage, taken := !a.isWoken && !a.isUnfinished, a.taken
+		if needsMessage && len(a.inbox) == 0 { // no step waits for these answers, and they would keep the agent due
+			t.With(client.Consume(a.answers[:min(len(a.answers), hawser.MaxConsumed)]...))
+			return nil
+		}
+		defer watchStep(t.ownership.tracker, func(problem string) {
+			abandon(&StepError{Agent: t.ownership.cfg.Name, Err: errors.New(problem)})
+		})()
+		defer func() {
+			if p := recover(); p != nil {
+				err = fmt.Errorf("panic: %v\n%s", p, debug.Stack())
+			}
+		}()
+		if err = step(ctx, t); isOnly(err, ErrNoMessage) {
+			err = nil
+		}
+		a.isIgnoring = err == nil && needsMessage && a.taken == taken
+		return err
+	}
+}
+
+// watchStep calls onHang if the running step exceeds its limit before stop is called.
+func watchStep(v *statusTracker, onHang func(problem string)) (stop func()) {
+	stopped := make(chan struct{})
+	var watcher sync.WaitGroup
+	watcher.Go(func() {
+		ticker := time.NewTicker(reportInterval)
+		defer ticker.Stop()
+		for {
+			select {
+			case <-stopped:
+				return
+			case <-ticker.C:
+			}
+			v.mu.Lock()
+			problem := v.overdueLocked()
+			v.mu.Unlock()
+			if problem != "" {
+				onHang(problem)
+				return
+			}
+		}
+	})
+	return func() {
+		close(stopped)
+		watcher.Wait()
+	}
+}

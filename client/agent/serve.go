@@ -1,0 +1,159 @@
+// Copyright 2026 The Hawser Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package agent
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"math/rand/v2"
+	"sync"
+	"time"
+
+	"github.com/hawserdb/hawser"
+	"github.com/hawserdb/hawser/client"
+	"github.com/hawserdb/hawser/internal/async"
+	"github.com/hawserdb/hawser/internal/config"
+)
+
+// Service configures [Serve].
+type Service[S any] struct {
+	// Prefix selects the agents, in whole segments of their names. Required.
+	Prefix string
+	// Concurrency is the max number of agents that this call runs at once. If zero, it is 100.
+	Concurrency int
+	// Config applies to every agent. Name, Every, Anomalies and Participant must be unset. Once,
+	// Interval, Priority, IsTransient and WaitForResolution have no effect. OnEvent and Report are
+	// called concurrently for different agents.
+	Config Config[S]
+	// OnError is called when an agent fails and will be retried. It may be called concurrently, and
+	// must not block. Config.Logger logs the same failures.
+	OnError func(name string, err error)
+}
+
+const (
+	defaultConcurrency = 100
+	// claimWait is the max time for which one claim call waits.
+	claimWait = 20 * time.Second
+)
+
+// Serve runs the agents under a prefix on demand, until ctx ends. When an agent has a message or
+// reaches its wake time, Serve claims the agent, runs and saves its steps, and releases it. An idle
+// agent needs no goroutine, claim or connection. Any number of processes can serve one prefix.
+//
+// A step either handles the wake time ([Turn.Woke]) or takes a message ([Turn.Message]). It sets the
+// next wake time with [Turn.SleepUntil] or [Turn.SleepFor]. After a step returns [Done], the agent
+// never runs again. A message with [client.CreateRecipient] creates an agent, which starts from
+// Config.New. Every save keeps the agent's queue and limit labels, such as hawser.LabelLimit.
+//
+// If a step fails, panics or hangs (see Config.StepLimit), its changes are discarded. The cluster
+// retries the agent after 1 s, with a backoff of up to a minute. A step that leaves all messages
+// unread is saved, and the next step is delayed in the same range.
+//
+// When ctx ends, running steps get Config.Grace to finish, and Serve returns nil. Serve returns an
+// error if the configuration is invalid, or if the cluster permanently refuses to grant claims.
+// While the cluster is unavailable or below feature level 4, Serve logs a warning and retries.
+func Serve[S any](ctx context.Context, c *client.Client, s Service[S], step Step[S]) error {
+	if err := s.withDefaults(step); err != nil {
+		return err
+	}
+	var agents sync.WaitGroup
+	defer agents.Wait()
+	ctx, stop := context.WithCancel(ctx)
+	defer stop()
+	busy := make(chan struct{}, s.Concurrency) // one element for each running agent
+	for {
+		select {
+		case busy <- struct{}{}:
+			<-busy // only this goroutine sends, so the slot stays free
+		case <-ctx.Done():
+			return nil
+		}
+		claims, err := s.claim(ctx, c, min(cap(busy)-len(busy), hawser.MaxDueClaims))
+		if err != nil {
+			return err
+		}
+		for _, due := range claims {
+			busy <- struct{}{}
+			agents.Go(func() {
+				defer func() { <-busy }()
+				s.activate(ctx, c, due, step)
+			})
+		}
+	}
+}
+
+func (s *Service[S]) withDefaults(step Step[S]) error {
+	cfg := &s.Config
+	switch {
+	case s.Prefix == "" || step == nil || s.Concurrency < 0:
+		return hawser.Errorf(hawser.CodeInvalid, "serve", s.Prefix, "Prefix and a step function are required, and Concurrency must not be negative")
+	case cfg.Name != "" || cfg.Every > 1 || cfg.Anomalies != nil || cfg.Participant.Prepare != nil:
+		return hawser.Errorf(hawser.CodeInvalid, "serve", s.Prefix, "Serve does not support Name, Every, Anomalies and Participant in Config; use Run or RunPool")
+	}
+	s.Concurrency = cmp.Or(s.Concurrency, defaultConcurrency)
+	// The cluster schedules all retries, so that a failing agent does not occupy a slot.
+	cfg.Name, cfg.Once, cfg.WaitForResolution, cfg.IsTransient = s.Prefix, true, false, func(error) bool { return false }
+	return cfg.withDefaults()
+}
+
+// claim waits for up to n due agents, and retries after transient errors. It may return no claims.
+func (s *Service[S]) claim(ctx context.Context, c *client.Client, n int) ([]client.DueClaim, error) {
+	var replaced replacement
+	var logged string
+	for pause := firstPause; ctx.Err() == nil; pause = min(2*pause, maxPause) {
+		claims, err := c.ClaimDue(ctx, client.DueRequest{Prefix: s.Prefix, Serve: true, Max: n, TTL: s.Config.TTL, Wait: claimWait})
+		switch {
+		case err == nil:
+			return claims, nil
+		case ctx.Err() != nil:
+		case isPermanent(err):
+			return nil, err
+		case replaced.isFinal(err):
+			return nil, fmt.Errorf("serve %q: %s: %w", s.Prefix, replacedText, err)
+		case err.Error() != logged:
+			logged = err.Error()
+			s.Config.Logger.WarnContext(ctx, "serve: cannot claim agents; retrying", "prefix", s.Prefix, "error", err)
+		}
+		async.Sleep(ctx, pause/2+rand.N(pause))
+	}
+	return nil, nil
+}
+
+// activate runs the steps of a due agent, and releases the agent.
+func (s *Service[S]) activate(ctx context.Context, c *client.Client, due client.DueClaim, step Step[S]) {
+	a, cfg := newActivation(due), s.Config
+	cfg.Name = due.Agent().ID().Name
+	// A hung step may never return, so the first of its watcher and this goroutine ends the claim.
+	var once sync.Once
+	end := func(err error) { once.Do(func() { s.end(ctx, a, err) }) }
+	end(run(ctx, &runner[S]{cfg: &cfg, client: c, step: servedStep(a, step, end), claim: due.Claim, served: a}))
+}
+
+// end releases an agent whose steps ended with err. It first postpones the agent if the agent would
+// otherwise be retried at once.
+func (s *Service[S]) end(ctx context.Context, a *activation, err error) {
+	name := a.Agent().ID().Name
+	var delay time.Duration
+	var isPostponed bool
+	if err == nil {
+		delay, isPostponed = a.remainingWork()
+	} else {
+		delay, isPostponed = failureDelay(err, a.Failures), true
+		if _, isStep := errors.AsType[*StepError](err); !isStep && !isPermanent(err) {
+			delay = firstRetry // an outage of the cluster is not the agent's fault
+		}
+		s.Config.Logger.WarnContext(ctx, "serve: agent failed", "agent", name, "retry_in", delay, "error", config.RedactError(err.Error()))
+		if s.OnError != nil {
+			s.OnError(name, err)
+		}
+	}
+	if isPostponed {
+		ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), releaseTimeout)
+		defer cancel()
+		_ = a.Postpone(ctx, delay) // if this fails, unread messages and the wake time still make the agent due
+	}
+	releaseClaim(ctx, a.Claim)
+}
