@@ -240,10 +240,11 @@ def test_the_guide_runs(hawser: testing.Server, monkeypatch: pytest.MonkeyPatch,
     """Run the guide's commands, with the worker in a separate process."""
     monkeypatch.setenv("HAWSER_URL", hawser.url)
     monkeypatch.setenv("HAWSER_NAMESPACE", "guide")
-    guide = (pathlib.Path(__file__).parents[3] / "docs/durable.md").read_text()
+    docs = pathlib.Path(__file__).parents[3] / "docs"
+    guide = (docs / "approvals.md").read_text() + (docs / "reference/durable.md").read_text()
     program, *_ = re.findall(r"```python\n(.*?)```", guide, re.DOTALL)
     (tmp_path / "orders.py").write_text(program)
-    [work, start, show, reply, *steering] = re.findall(r"(?m)^python (.*)$", guide)
+    [work, start, show, reply, *steering] = re.findall(r"(?m)^(?:\$ )?python (.*)$", guide)
     mine = Hawser().agent("runs/order-17")
 
     def run(line: str) -> str:
@@ -262,5 +263,5 @@ def test_the_guide_runs(hawser: testing.Server, monkeypatch: pytest.MonkeyPatch,
         finally:
             worker.kill()
     assert mine.load()["result"] == "parcel 17"
-    assert told == ["run 'order-17' of orders:order is done\n", '"parcel 17"\n', "order-17\torder\tdone\t\n", "", ""]
+    assert told == ['"parcel 17"\n', "run 'order-17' of orders:order is done\n", "order-17\torder\tdone\t\n", "", ""]
     assert (durable.status("order-18").state, durable.status("order-18").reason) == ("cancelled", "mistake")

@@ -417,8 +417,8 @@ def test_a_run_of_a_later_format_is_not_changed(db):
 
 
 def test_the_guide_runs(db, capsys):
-    guide = (pathlib.Path(__file__).parents[3] / "docs/durable.md").read_text()
-    _, decorated, cleanup, *_ = re.findall(r"```python\n(.*?)```", guide, re.DOTALL)
+    guide = (pathlib.Path(__file__).parents[3] / "docs/reference/durable.md").read_text()
+    decorated, cleanup, *_ = re.findall(r"```python\n(.*?)```", guide, re.DOTALL)
     definitions, application = decorated.split("handle = ")
     names = {"durable": durable, "__name__": "guide", "reserve": lambda: "room 7", "release": calls.append}
     exec(definitions + cleanup, names)

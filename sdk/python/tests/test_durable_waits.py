@@ -381,9 +381,9 @@ def test_a_sleep_refuses_what_is_no_time(db: Hawser, wrong: Any) -> None:
 
 
 def test_the_guide_runs(db: Any) -> None:
-    guide = (pathlib.Path(__file__).parents[3] / "docs/durable.md").read_text()
+    guide = (pathlib.Path(__file__).parents[3] / "docs/timers.md").read_text()
     names: dict[str, Any] = {"durable": durable, "__name__": "guide"}
-    for block in re.findall(r"```python\n(.*?)```", guide[guide.index("## Waits") : guide.index("## Agents")], re.DOTALL):
+    for block in re.findall(r"```python\n(.*?)```", guide, re.DOTALL):
         exec(block, names)
     series, report = names["report"]._series["nightly"], names["report"]
     for day in (25, 26):

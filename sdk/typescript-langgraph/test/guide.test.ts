@@ -18,9 +18,10 @@ export { ConcurrentRun };
 `;
 
 it("has a guide whose programs have the right types, and run", async () => {
-  const guide = readFileSync(`${root}/../../docs/langgraph.md`, "utf8");
+  const pages = ["langgraph", "frameworks/langgraph-memory", "reference/langgraph"];
+  const guide = pages.map((page) => readFileSync(`${root}/../../docs/${page}.md`, "utf8")).join("");
   const blocks = Array.from(guide.matchAll(/```ts\n(.*?)```/gs), ([, block]) => block);
-  expect(blocks).toHaveLength(3);
+  expect(blocks).toHaveLength(5);
   mkdirSync(`${root}/dist/guide`, { recursive: true });
   writeFileSync(`${root}/dist/guide/guide.ts`, [start, ...blocks, end].join("\n"));
   const options = "--ignoreConfig --strict --target es2022 --module nodenext --types node --skipLibCheck".split(" ");

@@ -42,8 +42,8 @@ function worker(t: TestContext, prefix: string, did: string[] = [], env = {}) {
 }
 
 test("the guide's program has the right types, and runs", async () => {
-  const page = readFileSync(`${root}/../../docs/frameworks.md`, "utf8");
-  const [, program] = page.match(/\n## Mastra\n.*?```ts\n(.*?)```/s) as string[];
+  const page = readFileSync(`${root}/../../docs/frameworks/mastra.md`, "utf8");
+  const [, program] = page.match(/```ts\n(.*?)```/s) as string[];
   mkdirSync(`${root}/dist/guide`, { recursive: true });
   writeFileSync(`${root}/dist/guide/guide.ts`, `import { guide, order } from "../test/app.js";\n${program}`);
   const options = "--ignoreConfig --strict --target es2022 --module nodenext --types node --skipLibCheck".split(" ");

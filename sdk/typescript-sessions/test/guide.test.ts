@@ -22,7 +22,7 @@ if (result.finalOutput !== "once" || (await session.getItems()).length !== 2) th
 `;
 
 test("the guide's programs have the right types, and run", async () => {
-  const guide = readFileSync(`${root}/../../docs/frameworks.md`, "utf8").split("\n## Workflow SDK\n")[0] ?? "";
+  const guide = ["openai", "claude"].map((page) => readFileSync(`${root}/../../docs/frameworks/${page}.md`, "utf8")).join("");
   const blocks = Array.from(guide.matchAll(/```ts\n(.*?)```/gs), ([, block]) => block);
   assert.equal(blocks.length, 2);
   mkdirSync(`${root}/dist/guide`, { recursive: true });

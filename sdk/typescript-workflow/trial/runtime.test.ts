@@ -20,8 +20,7 @@ const times = (line: string) => printed.filter((other) => other === line).length
 
 beforeAll(() => {
   expect(process.env.HAWSER_URL, "run this by npm test").toBeTruthy();
-  const page = readFileSync("../../../docs/frameworks.md", "utf8");
-  const guide = page.split("\n## ").find((section) => section.startsWith("Workflow SDK")) as string;
+  const guide = readFileSync("../../../docs/frameworks/workflow-sdk.md", "utf8");
   const [workflow, startup] = Array.from(guide.matchAll(/```ts\n(.*?)```/gs), ([, block]) => block as string);
   writeFileSync("workflows/order.ts", workflow as string);
   writeFileSync("guide.ts", startup as string);

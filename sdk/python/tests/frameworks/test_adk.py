@@ -319,7 +319,7 @@ def test_the_example_remembers(hawser: testing.Server) -> None:
 
 
 def test_the_services_file_of_the_guide_works(hawser: testing.Server, monkeypatch: pytest.MonkeyPatch) -> None:
-    registry, guide = ServiceRegistry(), (EXAMPLE.parents[3] / "docs/frameworks.md").read_text()
+    registry, guide = ServiceRegistry(), (EXAMPLE.parents[3] / "docs/frameworks/adk.md").read_text()
     _register_services_from_yaml_config(yaml.safe_load(guide.partition("```yaml")[2].partition("```")[0]), registry)
     monkeypatch.setenv("HAWSER_URL", hawser.url)
     for uri, namespace in ("hawser://", "default"), (hawser.url.replace("http", "hawser") + "/web", "web"):

@@ -103,7 +103,7 @@ def test_the_guides_run(hawser: testing.Server, monkeypatch: pytest.MonkeyPatch)
     """Run the programs of the manual with the agents of the examples."""
     monkeypatch.setenv("HAWSER_URL", hawser.url)
     monkeypatch.setenv("HAWSER_NAMESPACE", "guides")
-    guide = (EXAMPLES.parents[2] / "docs/durable.md").read_text()
+    guide = (EXAMPLES.parents[2] / "docs/durable-agents.md").read_text()
     programs = re.findall(r"```python\n(.*?)```", guide, re.DOTALL)
     for framework in ("langchain", "pydantic_ai"):
         example = runpy.run_path(str(EXAMPLES / f"durable_{framework}.py"))

@@ -7,6 +7,7 @@ import pathlib
 import re
 
 ROOT = pathlib.Path(__file__).parents[4]
+PAGE = "docs/reference/adapters.md"
 MANIFESTS = (
     "sdk/python/pyproject.toml",
     "sdk/typescript-langgraph/package.json",
@@ -15,14 +16,15 @@ MANIFESTS = (
     "sdk/typescript-mastra/package.json",
     "sdk/eino/go.mod",
 )
-LINK = re.compile(r"\[(\d+)\]\(\.\./(.*?)\)")
+LINK = re.compile(r"\[(\d+)\]\(\.\./\.\./(.*?)\)")
 TEST = re.compile(r"(?m)^(?:(?:async )?def test_|func Test|(?:it|test)\()")
 
 
 def test_the_page_says_what_is_tested() -> None:
     """The numbers in the manual's table match the numbers that the suites check, and the number of our own tests."""
     manifests = re.sub(r'[":]', "", "".join((ROOT / file).read_text() for file in MANIFESTS))
-    rows = [line.split("|")[1:-1] for line in (ROOT / "docs/frameworks.md").read_text().splitlines() if line.startswith("| ")]
+    table = (ROOT / PAGE).read_text().partition("## Releases and tests")[2]
+    rows = [line.split("|")[1:-1] for line in table.splitlines() if line.startswith("| ")]
     assert len(rows) > 10
     for _, _, release, suite, ours in rows[1:]:
         assert release.strip(" `") in manifests
@@ -33,4 +35,4 @@ def test_the_page_says_what_is_tested() -> None:
         assert LINK.search(ours)
         for number, file in LINK.findall(ours):
             found = len(TEST.findall((ROOT / file).read_text()))
-            assert found >= int(number), f"docs/frameworks.md says that {file} has {number} tests; it has {found}"
+            assert found >= int(number), f"{PAGE} says that {file} has {number} tests; it has {found}"

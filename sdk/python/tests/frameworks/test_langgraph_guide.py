@@ -3,36 +3,68 @@
 
 from __future__ import annotations
 
+import itertools
+import json
 import operator
 import pathlib
-import re
+import types
+import urllib.request
 from typing import Annotated, Any, TypedDict
 
 import pytest
 from langgraph.graph import START, StateGraph
+from langgraph.types import interrupt
+from pages import blocks, check_transcript
 
 from hawserdb import testing
-
-GUIDE = pathlib.Path(__file__).parents[4] / "docs/langgraph.md"
+from hawserdb.langgraph import HawserSaver
 
 
 class State(TypedDict):
     messages: Annotated[list[str], operator.add]
 
 
-def test_the_guide_runs(hawser: testing.Server, monkeypatch: pytest.MonkeyPatch) -> None:
-    """Run all programs of the guide with a graph that answers, one after the other."""
+def builder_of(node: Any) -> Any:
+    return StateGraph(State).add_node("answer", node).add_edge(START, "answer")
+
+
+def test_the_agent_survives_its_crash(hawser: testing.Server, monkeypatch: pytest.MonkeyPatch, tmp_path: pathlib.Path) -> None:
+    monkeypatch.setenv("HAWSER_URL", hawser.url)
+    monkeypatch.setenv("HAWSER_NAMESPACE", "crash")
+    (_, program, _), [transcript] = blocks("langgraph.md", "python"), blocks("langgraph.md", "console")
+    (tmp_path / "agent.py").write_text(program)
+    check_transcript(transcript, tmp_path, monkeypatch)
+
+
+def test_an_owned_thread_resumes_after_its_answer(hawser: testing.Server) -> None:
+    saver, config = HawserSaver(hawser, prefix="asking"), {"configurable": {"thread_id": "a"}}
+    graph = builder_of(lambda _: {"messages": [interrupt("Send it?")]}).compile(checkpointer=saver)
+    with saver.own("a"):
+        graph.invoke({"messages": []}, config)
+    body = json.dumps({"version": hawser.agent("asking/a").show().head, "answer": "yes"}).encode()
+    request = urllib.request.Request(f"{hawser.url}/v1/answers/asking/a", body, {"Content-Type": "application/json"})
+    urllib.request.urlopen(request, timeout=60).close()
+    one_answer = types.SimpleNamespace(own=saver.own, answered=lambda: itertools.islice(saver.answered(), 1))
+    exec(blocks("langgraph.md", "python")[-1], {"saver": one_answer, "graph": graph})
+    assert graph.get_state(config).values["messages"] == ["yes"]
+
+
+def test_the_other_samples_run(hawser: testing.Server, monkeypatch: pytest.MonkeyPatch) -> None:
+    """Run the samples with a graph that answers, one after the other."""
     monkeypatch.setenv("HAWSER_URL", hawser.url)
     monkeypatch.setenv("LANGGRAPH_AES_KEY", "0123456789abcdef")
-    builder = StateGraph(State)
-    builder.add_node("answer", lambda state: {"messages": [f"answer {len(state['messages'])}"]})
-    builder.add_edge(START, "answer")
-    names: dict[str, Any] = {"builder": builder}
-    blocks = re.findall(r"```python\n(.*?)```", GUIDE.read_text(), re.DOTALL)
-    assert len(blocks) > 4
-    for block in blocks:
-        if "saver.answered()" not in block:  # that block waits for a person's answer
-            exec(compile(block, GUIDE.name, "exec"), names)
+    config = {"configurable": {"thread_id": "thread-1"}}
+    names: dict[str, Any] = {
+        "builder": builder_of(lambda state: {"messages": [f"answer {len(state['messages'])}"]}),
+        "saver": HawserSaver(),
+        "config": config,
+        "charge": lambda order, idempotency_key: f"receipt of {order}",
+    }
+    exec(blocks("langgraph.md", "python")[0], names)
+    names["graph"].invoke({"messages": ["hello"]}, config)
+    for page in ("frameworks/langgraph-memory.md", "reference/langgraph.md"):
+        for block in blocks(page, "python"):
+            exec(compile(block, page, "exec"), names)
     assert names["store"].stop_ttl_sweeper()
-    state = names["graph"].get_state({"configurable": {"thread_id": "thread-1"}})
-    assert state.values["messages"][:3] == ["hello", "answer 1", "hello"]
+    assert names["pay"]({}) == {"messages": ["receipt of order-1"]}
+    assert names["graph"].get_state(config).values["messages"][:3] == ["hello", "answer 1", "hello"]

@@ -39,7 +39,7 @@ from hawserdb import durable, testing
 from hawserdb.durable.run import Stopped
 from hawserdb.openai import HawserSession, run_agent, run_agent_streamed
 
-GUIDE = pathlib.Path(__file__).parents[4] / "docs/durable.md"
+GUIDE = pathlib.Path(__file__).parents[4] / "docs/durable-agents.md"
 GOOD = ("Good?", "yes")
 
 

@@ -27,12 +27,13 @@ def test_the_guide_runs(hawser: testing.Server, monkeypatch: pytest.MonkeyPatch)
     agents.set_tracing_disabled(True)
     openai, adk = (runpy.run_path(str(ROOT / f"sdk/python/examples/{name}_session.py")) for name in ("openai", "adk"))
     names: dict[str, Any] = {"agent": agents.Agent(name="counter", model=openai["Counter"]())}
-    blocks = re.findall(r"```python\n(.*?)```", (ROOT / "docs/frameworks.md").read_text(), re.DOTALL)
+    pages = [(ROOT / f"docs/frameworks/{name}.md").read_text() for name in ("openai", "claude", "adk", "pydantic-ai", "a2a")]
+    blocks = re.findall(r"```python\n(.*?)```", "".join(pages), re.DOTALL)
     assert len(blocks) == 5
     for block in blocks:
         if "google.adk" in block:
             names["agent"] = LlmAgent(name="counter", model=adk["Counter"]())
-        result = eval(compile(block, "frameworks.md", "exec", ast.PyCF_ALLOW_TOP_LEVEL_AWAIT), names)
+        result = eval(compile(block, "guide", "exec", ast.PyCF_ALLOW_TOP_LEVEL_AWAIT), names)
         if inspect.iscoroutine(result):
             asyncio.run(result)
     assert names["result"].final_output == "You have asked 1 times."
