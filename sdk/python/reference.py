@@ -42,7 +42,17 @@ APART = {
     "testing": ("testing",),
     "dev": ("dev",),
 }
-BUILT = ("Hawser", "AsyncHawser", "CallPolicy")  # the classes that users construct directly
+# The framework adapters, each with the files that define its public names.
+ADAPTERS = {
+    "langgraph": tuple(f"langgraph/{name}" for name in ("__init__", "saver", "store", "_migrate")),
+    "openai": tuple(f"openai/{name}" for name in ("__init__", "session", "runs")),
+    "claude": ("claude",),
+    "adk": ("adk",),
+    "pydantic_ai": tuple(f"pydantic_ai/{name}" for name in ("__init__", "conversations", "durability")),
+    "langchain": ("langchain",),
+    "a2a": ("a2a",),
+}
+BUILT = ("Hawser", "AsyncHawser", "CallPolicy")  # the classes that users construct directly, besides the adapters
 
 SECTION = re.compile(r"(Args|Returns|Yields|Raises):\n(.*)", re.DOTALL)
 
@@ -59,15 +69,19 @@ def page() -> str:
                 parts += of_class(node, "##", "")
             elif isinstance(node, ast.FunctionDef) and node.name in names:
                 parts.append(f"## {node.name}\n\n{of_function(node)}")
-    for module, files in APART.items():
+    for module, files in (APART | ADAPTERS).items():
         parts.append(f"## hawserdb.{module}\n\n{about(parse(files[0]))}")
         names = exported(files[0]) if len(files) > 1 else set()
-        for node in (node for file in files for node in parse(file).body):
-            if not isinstance(node, (ast.ClassDef, Function)) or (names and node.name not in names):
+        nodes = [node for file in files for node in parse(file).body if isinstance(node, (ast.ClassDef, Function))]
+        private = {node.name: node for node in nodes if node.name.startswith("_")}
+        for node in nodes:
+            if node.name in private or (names and node.name not in names):
                 continue
             if isinstance(node, ast.ClassDef):
+                if module in ADAPTERS:  # a private base class may define the constructor
+                    node.body += [item for base in map(ast.unparse, node.bases) if base in private for item in private[base].body]
                 parts += of_class(node, "###", f"{module}.")
-            elif not node.name.startswith("_") and node.name != "main" and not is_marked(node, "overload"):
+            elif node.name != "main" and not is_marked(node, "overload"):
                 parts.append(f"### {module}.{node.name}\n\n{of_function(node)}")
     return link("\n".join(parts))
 
@@ -87,14 +101,24 @@ def of_class(node: ast.ClassDef, level: str, module: str) -> Iterator[str]:
     """Yield the parts of the page about a class."""
     functions = [item for item in node.body if isinstance(item, Function) and not is_marked(item, "overload")]
     begin = [f for f in functions if f.name == "__init__"]
-    call = "".join(f"`{node.name}{signature(f)}`\n\n" for f in begin if node.name in BUILT)
+    is_built = node.name in BUILT or (module.removesuffix(".") in ADAPTERS and node.name.startswith("Hawser"))
+    call = f"`{node.name}{signature(begin[0])}`\n\n" if begin and is_built else ""
     yield f"{level} {module}{node.name}\n\n{call}{about(node)}"
     fields = [*attributes(node), *(field for f in begin for field in attributes(f) if field[1])]
     if fields:
         yield "".join(f"- `{name}`{': ' if text else ''}{text}\n" for name, text in fields)
+    if wrapped := [f":meth:`{name}`" for name in async_wrappers(node)]:
+        yield f"It also has async versions of {', '.join(wrapped)}.\n"
     for f in functions:
         if ast.get_docstring(f) and not f.name.startswith("_") and not is_marked(f, "classmethod"):
             yield f"{level}# {module}{node.name}.{f.name}\n\n{of_function(f)}"
+
+
+def async_wrappers(node: ast.ClassDef) -> Iterator[str]:
+    """Yield the blocking methods that a class wraps, as in ``save = _awaited(Agent.save)``."""
+    for item in node.body:
+        if isinstance(item, ast.Assign) and (found := re.fullmatch(r"_(?:awaited|iterated)\((.*)\)", ast.unparse(item.value))):
+            yield found[1]
 
 
 def of_function(node: Function) -> str:
@@ -140,7 +164,7 @@ def about(node: ast.Module | ast.ClassDef | Function) -> str:
 
 def markdown(docstring: str) -> str:
     """Convert a docstring to Markdown, with one line per paragraph and its examples as code blocks."""
-    parts = docstring.replace("``", "`").split("\n\n")
+    parts = docstring.replace("``", "`").replace("::\n\n", ":\n\n").split("\n\n")
     return "\n\n".join(map(paragraph, parts))
 
 
@@ -148,6 +172,8 @@ def paragraph(text: str) -> str:
     """Return one paragraph of a docstring as Markdown. A section such as ``Args:`` becomes a list."""
     if text.startswith(">>>"):
         return f"```pycon\n{text}\n```"
+    if text.startswith("    "):
+        return f"```python\n{textwrap.dedent(text)}\n```"
     if not (section := SECTION.fullmatch(text)):
         return " ".join(line.strip() for line in text.splitlines())
     title, body = section[1], textwrap.dedent(section[2])
@@ -164,13 +190,17 @@ def paragraph(text: str) -> str:
 
 def link(page: str) -> str:
     """Turn the references of docstrings into links to headings."""
-    headings = re.findall(r"(?m)^#+ (\S+)$", page)
+    headings = {found[1]: found.start() for found in re.finditer(r"(?m)^#+ (\S+)$", page)}
 
     def to(reference: re.Match[str]) -> str:
         name = reference[1]
-        if name not in headings:
+        # A name is absolute, or relative to the enclosing class or module.
+        scope = [heading for heading, start in headings.items() if start < reference.start()][-1].split(".")
+        candidates = [name, *(".".join([*scope[:depth], name]) for depth in range(len(scope), 0, -1))]
+        target = next((found for found in candidates if found in headings), None)
+        if target is None:
             sys.exit(f"a docstring refers to {name}, which is not in the reference")
-        return f"[`{name}`](#{name.lower().replace('.', '')})"
+        return f"[`{name}`](#{target.lower().replace('.', '')})"
 
     return re.sub(r":(?:class|meth|func):`([\w.]+)`", to, page)
 
