@@ -16,7 +16,8 @@ const HoldUntilFinished = monitor.HoldUntilFinished
 
 // remainingHold returns how much longer this node prevents the cluster from raising its feature
 // level (--hold-upgrade). Each node counts from its own start, so that neither a wrong clock nor a
-// new leader ends a hold early.
+// new leader ends a hold early. The hold is not replicated, because nodes of the previous release
+// must be able to apply every entry, and may not know such a command.
 func (n *Node) remainingHold() time.Duration {
 	if n.cfg.HoldUpgrade == HoldUntilFinished {
 		return HoldUntilFinished

@@ -12,9 +12,10 @@ import (
 
 // breaker is the circuit breaker of one target. It is safe for concurrent use.
 //
-// It uses failsafe-go only to measure the failure rate, and implements the states itself, for two
-// reasons. The library cannot cancel a half-open breaker's trial without a result. It also counts
-// attempts that never started, or that the caller canceled, as successes.
+// It uses failsafe-go only to measure the failure rate, and implements the states itself, for
+// three reasons. The library cannot cancel a half-open breaker's trial without a result. It counts
+// attempts that never started, or that the caller canceled, as successes. And it stays open for one
+// fixed delay, whereas another instance of the agent may supply the end of the delay.
 type breaker struct {
 	cfg    *Config
 	target string

@@ -100,6 +100,10 @@ func (c *Child) takeOver(ctx context.Context) {
 
 // endOrphans stops the processes that dead supervisors of the agent left behind, because those
 // processes are unsupervised and may own the agent. Each process gets the usual grace period.
+//
+// Adopting an orphan is impossible, because only its parent receives its exit code and standard
+// error. PR_SET_PDEATHSIG would stop the agent even if no supervisor returns, and would miss the
+// orphan's children. A process that has cleared its environment is not found.
 func (c *Child) endOrphans(ctx context.Context) {
 	const interval = 20 * time.Millisecond
 	asked := map[int]bool{}

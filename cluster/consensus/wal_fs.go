@@ -89,6 +89,10 @@ const (
 // prezeroFile is a preallocated file that one goroutine appends to. After a short append it writes
 // zeros into the following space, which reads as zeros anyway. Later appends then overwrite written
 // blocks, so their fsync does not wait for the file system's journal and takes half as long.
+//
+// A short entry thus costs the disk twice its size, and copy-on-write file systems gain nothing.
+// Zeroing a whole file would slow down the first start. Reusing old files is unsafe, because
+// raft-wal would mistake their old entries for new ones.
 type prezeroFile struct {
 	disk.File
 	size int64

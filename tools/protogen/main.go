@@ -3,6 +3,9 @@
 
 // Command protogen compiles .proto files and runs the two Go plugins on them.
 // It stands in for protoc, so that the whole tool chain is pinned by go.mod.
+// protoc is a C++ program that go.mod cannot pin, and buf would add about a hundred modules, so
+// protogen uses only buf's compiler library, protocompile. The generated code is committed, because
+// "go install" needs it.
 //
 //	protogen -out DIR -I ROOT [-I ROOT] FILE.proto...
 package main

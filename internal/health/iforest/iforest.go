@@ -5,6 +5,17 @@
 // 2008) that client/anomaly and the leader use to detect anomalous metric vectors. It has no clock
 // or goroutine. The same seed and vectors give the same forest on machines of the same
 // architecture.
+//
+// It differs from the paper in these ways:
+//   - Path lengths use exact harmonic numbers.
+//   - A split uses only a metric that varies within the node.
+//   - A value is novel if its distance from the training range exceeds the width of that range. A
+//     vector with a novel value is always an anomaly, because no tree splits on a constant metric.
+//   - The threshold comes from out-of-bag scores, because training vectors score too low in their
+//     own trees.
+//   - A metric is a cause of an anomaly if replacing its value with the median lowers the score.
+//
+// Splits are parallel to the axes, so regions between two clusters of vectors can look normal.
 package iforest
 
 import (
