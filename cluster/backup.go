@@ -150,7 +150,7 @@ func (n *Node) backupRank() (before int, eligible bool) {
 		return cmp.Or(int(boolToFloat(a.ID == leader)-boolToFloat(b.ID == leader)), cmp.Compare(a.ID, b.ID))
 	})
 	before = slices.IndexFunc(servers, func(s membership.Server) bool { return s.ID == n.id })
-	awaitsRestore := n.cfg.AwaitArchive && info.Revision == 0 // an empty archive would become the newest
+	awaitsRestore := n.cfg.AwaitArchive && info.Revision == 0 // a backup before the restore would make an empty archive the newest archive
 	return before, before >= 0 && leader != "" && info.Generation != 0 && !info.Importing && !awaitsRestore
 }
 

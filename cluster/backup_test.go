@@ -28,7 +28,7 @@ func TestBackup_Schedule(t *testing.T) {
 			cfg.Backup = cluster.Backup{To: place, Every: 2 * time.Second}
 		}))
 		saves := 0
-		// holds waits for an archive that contains every earlier save.
+		// holds saves an agent, and then waits for an archive that contains every save so far.
 		holds := func(what string) {
 			t.Helper()
 			if _, err := c.Client().Agent("a").Save(t.Context(), fmt.Append(nil, saves), client.Overwrite()); err != nil {

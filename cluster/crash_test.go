@@ -39,7 +39,8 @@ var crashPoints = flag.Int("crash.points", 0, "crash a node at so many points of
 // crash describes how a node crashes, and whether it crashes again at its next start.
 type crash struct {
 	losses []simdisk.Loss
-	// isInStart is true if the second crash happens during the start, and not after it.
+	// isInStart is true if the second crash happens while the node is restarting, and false if it
+	// happens after the restart.
 	isInStart bool
 }
 
@@ -55,7 +56,8 @@ var crashes = []crash{
 type point struct {
 	disk   *simdisk.Disk
 	change string
-	// saved is the newest version that was acknowledged before the change.
+	// saved is the newest version number that was acknowledged before this modification of the
+	// disk.
 	saved uint64
 }
 
@@ -103,7 +105,7 @@ func (l *crashRun) watchDisk(d *simdisk.Disk, points *[]point) {
 	d.Watch(func(change string) {
 		l.mu.Lock()
 		defer l.mu.Unlock()
-		saved := l.saved.Load() // read before the disk is cloned
+		saved := l.saved.Load() // read the acknowledged version first, so that the cloned disk must contain it
 		*points = append(*points, point{d.Clone(), filepath.ToSlash(strings.Replace(change, root, "", 1)), saved})
 	})
 }

@@ -140,8 +140,8 @@ func TestEffects_LateOutcome(t *testing.T) {
 		}
 		return own
 	}
-	// pay runs an effect. While the effect is running, pay ends the agent's claim the given number
-	// of times.
+	// pay runs the payment effect id. While the effect is running, pay ends the agent's claim as
+	// many times as the parameter claims specifies.
 	pay := func(id string, claims int, outcome error) ([]byte, error) {
 		own := claim()
 		defer func() { _ = own.Release(t.Context()) }()

@@ -145,7 +145,7 @@ func (e *encrypter) rescan() {
 	}
 	select {
 	case e.wake <- struct{}{}:
-	default: // a search is already pending
+	default: // a search for files to encrypt is already pending
 	}
 }
 

@@ -55,7 +55,8 @@ func (n *Node) followGossipAddress(ctx context.Context) error {
 		if err := n.openGossip(ctx); err != nil {
 			return err
 		}
-		// Repeat the updates that the old pool may have received in the meantime.
+		// Pass the current metadata and keys to the new pool again, because an update in the
+		// meantime may have gone to the old pool.
 		pool := n.pool.Load()
 		pool.Update(n.gossipMeta())
 		if err := pool.SetKeys(n.secret.gossipKeys()); err != nil {

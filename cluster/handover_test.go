@@ -31,8 +31,8 @@ func TestStand(t *testing.T) {
 		if now, _ := cluster.Term(c.Node(leader)); now != term || c.Leader() != leader {
 			t.Fatalf("node %d leads in term %d, it was %d in %d", c.Leader(), now, leader, term)
 		}
-		// The voter loses the election if the leader has just written an entry, so the test repeats
-		// the request in each term.
+		// The voter loses the election if the leader has just written an entry. The test therefore
+		// asks the voter to campaign again in each new term.
 		var asked uint64
 		c.Eventually("the one that was asked leads", func() error {
 			l := c.Leader()

@@ -135,7 +135,7 @@ func TestNode_HostileCalls(t *testing.T) {
 		path string
 		more []string
 		data []byte
-		want string // the acceptable statuses and endings
+		want string // the gRPC statuses, or the ways of ending without a status, that the test accepts
 	}
 	calls := map[string]call{
 		"as it should be":  {show, nil, good, notFound},

@@ -41,8 +41,9 @@ func (n *Node) prepareMembership() error {
 			return err
 		}
 		if err != nil && len(n.cfg.Join) > 0 {
-			// --join may list this member under another name. New nodes with the same list join only
-			// if the member reports that list.
+			// --join may list this member under another name, so use the --join addresses as the
+			// initial peers. New nodes that were started with the same list join only if this
+			// member reports that list.
 			bootstrapCfg.InitialPeers, _ = membership.NewInitialPeers(n.cfg.BootstrapExpect, n.cfg.Join[0], n.cfg.Join)
 		}
 	}

@@ -34,7 +34,7 @@ func (n *slowLink) serve(t *testing.T, outside, addr string) {
 		t.Skipf("SKIPPED: this system has no second loopback address: %v", err)
 	}
 	t.Cleanup(func() { _ = l.Close() })
-	var there, back sync.Mutex // held while bytes are in transit
+	var there, back sync.Mutex // one lock per direction of the link, held while bytes are in transit
 	go func() {
 		for {
 			from, err := l.Accept()

@@ -57,7 +57,7 @@ type Node struct {
 	// bootID is a random number that identifies this run of the node.
 	bootID uint64
 
-	// Storage.
+	// The following fields belong to the node's storage.
 
 	dir     *datadir.Directory
 	machine *fsm.Machine
@@ -69,7 +69,7 @@ type Node struct {
 	// storageFull caches the result of the last disk check, because every save needs it.
 	storageFull atomic.Bool
 
-	// Ports and servers.
+	// The following fields belong to the node's ports and servers.
 
 	clientAddr, peerAddr, httpAddr string
 	secret                         *secret
@@ -125,8 +125,8 @@ type Node struct {
 	gate *scrub.Gate
 	// dispatcher gives due agents to waiting workers while the node leads.
 	dispatcher dispatch.Dispatcher
-	// While the node leads, alerts raises signals and webhook posts those signals to the configured
-	// URL.
+	// While the node leads, the field alerts raises signals, and the field webhook posts those
+	// signals to the configured URL.
 	alerts  alert.Finder
 	webhook alert.Sender
 
@@ -143,7 +143,7 @@ type Node struct {
 	// backups is nil if no backup destination is configured.
 	backups *backup.Schedule
 
-	// Monitoring.
+	// The following fields monitor the node.
 
 	// board holds the current conditions: problems that do not stop the node.
 	board *condition.Board
@@ -152,7 +152,7 @@ type Node struct {
 	writes    *writeTimes
 	trend     *monitor.Recorder
 
-	// Lifecycle.
+	// The following fields track the node's lifecycle.
 
 	// built is set when openComponents has succeeded. The peer port and Raft run before that, so
 	// their callbacks must check built before they use a component that may not exist yet.

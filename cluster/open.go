@@ -82,10 +82,10 @@ func (n *Node) open(ctx context.Context) error {
 	if err := n.openMachine(); err != nil {
 		return errors.Join(err, ports.Close())
 	}
-	if err := n.openPort(ports); err != nil { //nolint:contextcheck // its goroutines run until Close
+	if err := n.openPort(ports); err != nil { //nolint:contextcheck // the port's goroutines run until Close, so they must outlive ctx
 		return errors.Join(err, ports.Close())
 	}
-	if err := n.serve(ports); err != nil { //nolint:contextcheck // its goroutines run until Close
+	if err := n.serve(ports); err != nil { //nolint:contextcheck // the servers' goroutines run until Close, so they must outlive ctx
 		return errors.Join(err, ports.Close())
 	}
 	n.recovering.Store(n.hasRecoveryToken())
@@ -230,7 +230,7 @@ func (n *Node) startServing(ctx context.Context) error {
 		return err
 	}
 	n.requireAccess()
-	n.startMemberComponents() //nolint:contextcheck // its goroutines run until Close
+	n.startMemberComponents() //nolint:contextcheck // the components' goroutines run until Close, so they must outlive ctx
 	close(n.joined)
 	return nil
 }

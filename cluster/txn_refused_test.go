@@ -69,7 +69,8 @@ func (v *voter) tryBegin(id string, deadline time.Time, names ...string) error {
 	return err
 }
 
-// vote votes yes with an unchanged state, or no.
+// vote casts the vote of the agent name in transaction id. It votes yes if yes is set, and no
+// otherwise. The vote carries no new state for the agent.
 func (v *voter) vote(id, name string, yes bool, fence uint64) error {
 	_, err := hawserv1.NewTransactionsClient(v.conn).Vote(v.t.Context(), &hawserv1.VoteRequest{Id: txnOf(id), Agent: agentOf(name), Yes: yes, Fence: fence})
 	return wire.FromStatus(err)

@@ -110,7 +110,7 @@ func TestTransact_CommitsOrAborts(t *testing.T) {
 			if revisions[0] != revisions[1] || revisions[0] != info.Revision {
 				t.Errorf("revisions %v, decided at %d", revisions, info.Revision)
 			}
-			if i == 1 { // the handles continue from the transaction's versions
+			if i == 1 { // check that the agents' client handles advance to the versions that the transaction created
 				for name, own := range owns {
 					waitFor(t, name+" goes on", func() bool {
 						return own.Agent().Head() == info.Participants[map[string]int{"a": 0, "b": 1}[name]].Version

@@ -39,7 +39,7 @@ func TestUndelete(t *testing.T) {
 	if _, err := c.Agent("a").Restore(ctx); !errors.Is(err, hawser.ErrNotFound) {
 		t.Fatalf("restored while it was deleted: %v", err)
 	}
-	for range 2 { // a repetition is harmless
+	for range 2 { // a second Undelete returns the same version
 		if v, err := a.Undelete(ctx); err != nil || v.Number != 70 {
 			t.Fatalf("%+v %v", v, err)
 		}
@@ -49,7 +49,7 @@ func TestUndelete(t *testing.T) {
 			t.Errorf("version %d: %q %v", number, got.State, err)
 		}
 	}
-	if v, err := a.Save(ctx, []byte("goes on")); err != nil || v.Number != 72 { // the delete used number 71
+	if v, err := a.Save(ctx, []byte("goes on")); err != nil || v.Number != 72 { // the deletion used version number 71
 		t.Errorf("%+v %v", v, err)
 	}
 

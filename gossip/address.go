@@ -84,7 +84,7 @@ func advertised(ctx context.Context, cfg *Config, bound netip.AddrPort, current 
 	ips, port, err := resolveAll(ctx, func(ctx context.Context, network, host string) ([]netip.Addr, error) {
 		isName = true
 		ips, err := cfg.Resolver.LookupNetIP(ctx, network, host)
-		if err != nil && !current.IsValid() && !bound.Addr().IsUnspecified() { // do not delay the start until the name is published
+		if err != nil && !current.IsValid() && !bound.Addr().IsUnspecified() { // advertise the bound address, so that the start does not wait until the name is in the DNS
 			return []netip.Addr{bound.Addr()}, nil
 		}
 		return ips, err

@@ -18,8 +18,8 @@ type keys struct {
 	useOther func() bool
 
 	mu         sync.Mutex // guards all below, and changes of ring
-	key, other []byte     // other may be nil
-	used       []byte     // key or other
+	key, other []byte     // the main key, and the second accepted key or nil
+	used       []byte     // the key that encrypts outgoing messages; it equals one of the two keys above
 }
 
 // keyring returns memberlist's keyring and the selector that manages it.

@@ -25,7 +25,7 @@ const (
 	Left
 )
 
-// String returns the name of the state.
+// String returns the name of the liveness state.
 func (l Liveness) String() string {
 	switch l {
 	case Alive:
@@ -186,7 +186,7 @@ func (t *table) list() []Member {
 	members := make([]Member, 0, len(t.members))
 	for _, r := range t.members {
 		m := r.Member
-		if m.Answered = 1; m.ID != t.self { // members are probed round-robin
+		if m.Answered = 1; m.ID != t.self { // members are probed in turn, so the interval between probes of one member grows with the number of members
 			m.Answered = r.answered(now, time.Duration(alive-1)*probeInterval)
 		}
 		members = append(members, m)

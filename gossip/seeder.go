@@ -20,7 +20,7 @@ type seeder struct {
 	seeds func() []string
 	every time.Duration
 	log   *slog.Logger
-	// own are the addresses of this node.
+	// own lists this node's own addresses.
 	own []string
 }
 

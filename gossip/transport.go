@@ -139,7 +139,7 @@ func (t *transport) FinalAdvertiseAddr(ip string, port int) (net.IP, int, error)
 
 // WriteTo implements memberlist.Transport.
 func (t *transport) WriteTo(b []byte, addr string) (time.Time, error) {
-	t.keys.choose() // affects the next packet; this one is already encrypted
+	t.keys.choose() // the choice of key affects only the next packet, because b is already encrypted
 	if !t.delivers(addr) {
 		return time.Now(), nil
 	}

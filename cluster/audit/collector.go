@@ -22,7 +22,8 @@ import (
 const (
 	// maxFacts is the maximum number of events that are queued for the cluster's history.
 	maxFacts = 256
-	// maxKinds is the maximum number of distinct call keys that are counted between two flushes.
+	// maxKinds is the maximum number of groups of similar calls (see callKey) that the Collector
+	// counts separately between two flushes.
 	maxKinds = 64
 	// minFlushInterval and maxFlushInterval bound the time between flushes.
 	minFlushInterval = time.Second
@@ -58,12 +59,14 @@ type Collector struct {
 	reads atomic.Bool
 
 	mu sync.Mutex
-	// counts has at most maxKinds entries, and order lists their keys in order of arrival. more
-	// counts all other calls. They are guarded by mu.
+	// counts holds the number of calls in each group of similar calls, for at most maxKinds groups.
+	// The field order lists the groups in order of arrival, and the field more counts the calls
+	// that did not fit in counts. All three fields are guarded by mu.
 	counts map[callKey]uint64
 	order  []callKey
 	more   uint64
-	// facts queues at most maxFacts facts, and drops the oldest. It is guarded by mu.
+	// facts queues at most maxFacts events for the cluster's history, and drops the oldest event
+	// when it is full. It is guarded by mu.
 	facts []audit.Fact
 }
 
@@ -77,8 +80,8 @@ func Start(cfg Config) *Collector {
 // Close stops the Collector and waits for its goroutine. Unsent data is lost.
 func (g *Collector) Close() { g.tasks.Close() }
 
-// run sends the queued facts every second. It sends the aggregated notes at a separate interval,
-// which doubles after each flush that had notes to send.
+// run sends the queued events of the cluster's history every second. It sends the aggregated audit
+// notes at a separate interval, which doubles after each flush that had notes to send.
 func (g *Collector) run(ctx context.Context) {
 	facts, notes := time.NewTicker(minFlushInterval), time.NewTimer(minFlushInterval)
 	defer facts.Stop()
@@ -113,7 +116,7 @@ func (g *Collector) queueLocked(facts []audit.Fact) {
 	g.facts = facts[max(len(facts)-maxFacts, 0):]
 }
 
-// sendFacts sends the queued facts, and requeues them if that fails.
+// sendFacts sends the queued events of the cluster's history, and requeues them if that fails.
 func (g *Collector) sendFacts(ctx context.Context) {
 	g.mu.Lock()
 	facts := g.facts
@@ -132,7 +135,7 @@ func (g *Collector) sendFacts(ctx context.Context) {
 	}
 }
 
-// flush sends the aggregated notes, and reports whether there were any.
+// flush sends the aggregated audit notes, and reports whether there were any.
 func (g *Collector) flush(ctx context.Context) bool {
 	order, counts, more := g.take()
 	if len(order) == 0 {

@@ -37,10 +37,11 @@ func RecordMembers(members func() []audit.Member, level func() uint32) leader.Jo
 	}
 }
 
-// expiryInterval is the interval at which the leader checks for expired entries.
+// expiryInterval is the interval at which the leader checks for expired audit log entries.
 const expiryInterval = time.Minute
 
-// ExpireEntries is the [leader.Job] that removes expired entries, even if no new ones are written.
+// ExpireEntries is the [leader.Job] that removes expired audit log entries, even if no new entries
+// are written.
 func ExpireEntries(ctx context.Context, t leader.Term) {
 	async.Every(ctx, expiryInterval, func() {
 		stale, err := isStale(t)

@@ -21,7 +21,7 @@ import (
 	"github.com/hawserdb/hawser/internal/rpc/wire"
 )
 
-// maxText is the maximum length of a text in a note. Names have their own limits.
+// maxText is the maximum length of a text in an audit note. Names have their own limits.
 const maxText = 512
 
 // Of returns the audit note for a command, or nil if the command is not audited. The caller is
@@ -107,7 +107,8 @@ var recorded = map[string]bool{
 	hawserv1.Archive_Export_FullMethodName: true, hawserv1.Archive_Import_FullMethodName: true,
 }
 
-// SourceFor returns a context that carries the caller's details, if the command can have a note.
+// SourceFor returns a context that carries the caller's details, if command c can be recorded in
+// the audit log.
 func SourceFor(ctx context.Context, c fsm.Command) context.Context {
 	if _, isNoted := c.(audit.Noted); !isNoted || ctx.Value(instanceKey{}) != nil {
 		return ctx

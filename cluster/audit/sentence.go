@@ -23,7 +23,7 @@ func Sentence(m *audit.Moment, members ...string) string {
 	if m.Kind.IsOfAgent() {
 		return describeAgentEvent(m)
 	}
-	switch m.Kind { //nolint:exhaustive // the others concern agents, or come from a later version
+	switch m.Kind { //nolint:exhaustive // the remaining event kinds describe agents, or were added by a later release
 	case hawser.MomentLeaderElected:
 		return describeElection(m, node)
 	case hawser.MomentNodeStarted:
@@ -93,7 +93,7 @@ func describeAgentEvent(m *audit.Moment) string {
 		agent = m.Agent.String()
 	}
 	who := cmp.Or(m.Instance, "somebody")
-	switch m.Kind { //nolint:exhaustive // the others concern nodes
+	switch m.Kind { //nolint:exhaustive // the remaining event kinds describe nodes, not agents
 	case hawser.MomentClaimLost:
 		why := m.Reason
 		if why == claim.ReasonExpired {

@@ -29,8 +29,8 @@ type caller struct {
 	isDirect bool
 	// isInternal is set for a call that the node's HTTP API makes on behalf of no client.
 	isInternal bool
-	// fault describes a problem with the headers, or is empty. isUnsure is set if the token is
-	// unknown locally and the cluster could not be asked.
+	// fault describes a problem with the call's authentication headers, or is empty. isUnsure is
+	// set if this node does not know the caller's token and could not ask the cluster about it.
 	fault    string
 	isUnsure bool
 

@@ -177,7 +177,7 @@ func (g *Guard) admit(ctx context.Context, c *caller, method string, req any) (*
 			return p, err
 		}
 	}
-	if c.policy == nil { // the call's first request
+	if c.policy == nil { // this is the first request of the call
 		c.policy, c.row, c.request = p, row, req
 	}
 	switch {

@@ -215,7 +215,7 @@ func (q *permissionCheck) partly(namespace, prefix string) {
 	}
 }
 
-// advise appends advice to a denial.
+// advise appends text to the error message, if the check has failed with a permission error.
 func (q *permissionCheck) advise(text string) {
 	if refusal, ok := errors.AsType[*hawser.Error](q.err); ok && refusal.Code == hawser.CodePermissionDenied {
 		refusal.Msg += "; " + text

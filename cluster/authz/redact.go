@@ -216,8 +216,8 @@ func (e *redactor) reads(namespace, prefix string) bool {
 
 func (e *redactor) readsAgent(a *hawserv1.Agent) bool { return e.reads(a.GetNamespace(), a.GetName()) }
 
-// strip returns the visible items. If erase is not set, it returns all items and only records
-// whether any is hidden.
+// strip returns the items that the caller may see. If e.erase is not set, strip returns all items,
+// and only sets e.found if an item is hidden from the caller.
 func strip[T any](e *redactor, items []T, visible func(T) bool) []T {
 	if !e.erase {
 		e.found = e.found || slices.ContainsFunc(items, func(x T) bool { return !visible(x) })
@@ -242,7 +242,8 @@ func (e *redactor) versions(versions ...*hawserv1.Version) {
 	}
 }
 
-// cut removes the unreadable agents from a cut and from its counts.
+// cut removes the agents that the caller may not read from cut c, and from the counts of agents in
+// c.
 func (e *redactor) cut(c *hawserv1.Cut) {
 	if c.GetByPrefix() && !e.reads(c.GetName().GetNamespace(), c.GetPrefix()) {
 		if e.found = true; e.erase { // make the cut look as if it had been created from a list of agents, not from a prefix
@@ -257,7 +258,8 @@ func (e *redactor) cut(c *hawserv1.Cut) {
 	}
 }
 
-// text removes the participant that voted no from a transaction's message, if it is unreadable.
+// text edits a transaction's message. It removes the participant that voted no, if the caller may
+// not read that participant.
 func (e *redactor) text(namespace string, text *string) {
 	if shown := e.policy.withoutVote(e.identity, namespace, *text); shown != *text {
 		if e.found = true; e.erase {
@@ -266,7 +268,7 @@ func (e *redactor) text(namespace string, text *string) {
 	}
 }
 
-// transactions removes the unreadable participants.
+// transactions removes from the transactions the participants that the caller may not read.
 func (e *redactor) transactions(transactions ...*hawserv1.Transaction) {
 	for _, t := range transactions {
 		if t != nil {
@@ -294,7 +296,7 @@ func (e *redactor) namespaces(m *hawserv1.NamespacesResponse) {
 	if e.found = true; !e.erase {
 		return
 	}
-	sizes := map[string]*hawserv1.NamespaceSize{} // the service counts only what the caller may read
+	sizes := map[string]*hawserv1.NamespaceSize{} // the service has already limited these sizes to the agents that the caller may read
 	for _, info := range m.GetNamespaces() {
 		sizes[info.GetName()] = info.GetSize()
 	}

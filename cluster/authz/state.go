@@ -182,7 +182,7 @@ func Owner(ctx context.Context) string { return auth.From(ctx).Identity }
 func (g *Guard) Foreign(ctx context.Context, leases []hawser.LeaseID) (map[hawser.LeaseID]bool, error) {
 	c := callerOf(ctx)
 	if c == nil || !g.Enforced() {
-		return nil, nil //nolint:nilnil // nil is the empty set
+		return nil, nil //nolint:nilnil // a nil map means that no lease belongs to another identity
 	}
 	var foreign map[hawser.LeaseID]bool
 	err := g.withView(func(view *fsm.View) error {

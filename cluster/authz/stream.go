@@ -52,7 +52,7 @@ func (s *guardedStream) refusal() error {
 	return nil
 }
 
-// refused is the cause of a context that a Guard canceled.
+// refused is the cancellation cause of a stream's context when the Guard has ended the stream.
 type refused struct{ error }
 
 // RecvMsg implements grpc.ServerStream.

@@ -20,30 +20,34 @@ type Row struct {
 	Method string
 	// Action is the user-facing name of the call, such as "save-all".
 	Action string
-	// Role is the role required for the call's subject, or [auth.None] if the call is open to all.
+	// Role is the role that the caller needs for the objects that the call concerns, or [auth.None]
+	// if any caller may make the call.
 	Role auth.Role
 	// Whole is set if the role is required for the whole cluster.
 	Whole bool
 	// On describes the agents for which the role is required, and any other requirements.
 	On string
 
-	// some is used for calls that name no agent. It specifies a set of agents, and the caller needs
-	// the role for at least one of them.
+	// some is set for calls that name no agent. It selects a set of agents, and the caller needs
+	// the required role for at least one agent in that set.
 	some scope
 	ask  func(*permissionCheck, any)
 }
 
-// scope is a set of agents. A caller needs the role for only one agent in the set.
+// scope selects a set of agents for a permission check. The check passes if the caller has the
+// required role for at least one agent in the set.
 type scope uint8
 
 const (
-	// ofNone means that the call needs the role for all of its subjects.
+	// ofNone means that the caller needs the required role for every agent that the call concerns.
 	ofNone scope = iota
-	// ofNamespace is the agents of the call's namespace.
+	// ofNamespace means that the caller needs the required role for at least one agent in the
+	// call's namespace.
 	ofNamespace
-	// ofAll is the agents of all namespaces.
+	// ofAll means that the caller needs the required role for at least one agent in any namespace.
 	ofAll
-	// ofBelow is the agents under the call's prefix.
+	// ofBelow means that the caller needs the required role for at least one agent under the call's
+	// prefix.
 	ofBelow
 )
 
@@ -54,7 +58,7 @@ func (r Row) forSome(s scope) Row {
 
 func (r *Row) isOpen() bool { return r.Role == auth.None }
 
-// on returns a table row for a method whose requests have type R.
+// on returns a row of the access table for a method whose requests have type R.
 func on[R any](method string, role auth.Role, about string, ask func(*permissionCheck, R)) Row {
 	return Row{Method: method, Action: actionOf(method), Role: role, On: about, ask: func(q *permissionCheck, req any) {
 		r, ok := req.(R)
@@ -66,12 +70,12 @@ func on[R any](method string, role auth.Role, about string, ask func(*permission
 	}}
 }
 
-// whole returns a row for a method that concerns the whole cluster.
+// whole returns a row of the access table for a method that concerns the whole cluster.
 func whole(method string, role auth.Role, about string) Row {
 	return Row{Method: method, Action: actionOf(method), Role: role, Whole: true, On: about, ask: func(q *permissionCheck, _ any) { q.need(role, "", "") }}
 }
 
-// open returns a row for a method that needs no identity.
+// open returns a row of the access table for a method that needs no identity.
 func open(method, about string) Row { return Row{Method: method, Action: actionOf(method), On: about} }
 
 // actionOf returns the user-facing name of a gRPC method, such as "save-all" for ".../SaveAll".
@@ -94,11 +98,12 @@ const (
 	ofPrefix  = "all agents under the prefix"
 	ofPart    = "some agents under the prefix; shows the agents that the caller may read"
 	ofCluster = "the whole cluster"
-	// ofClaim describes a requirement that checkState enforces.
+	// ofClaim describes the additional role that a forced write needs. [Guard.checkState] enforces
+	// this requirement.
 	ofClaim = "operate to end the claim of another identity (--force)"
 )
 
-// agentRow returns a row for a method that concerns one agent.
+// agentRow returns a row of the access table for a method that concerns one agent.
 func agentRow[R interface{ GetAgent() *hawserv1.Agent }](method string, role auth.Role) Row {
 	return on(method, role, ofAgent, func(q *permissionCheck, r R) { q.agent(role, r.GetAgent()) })
 }
@@ -113,8 +118,9 @@ func prefixRow[R prefixed](method string, role auth.Role) Row {
 	return on(method, role, ofPrefix, func(q *permissionCheck, r R) { q.within(role, r.GetNamespace(), r.GetPrefix()) })
 }
 
-// listRow returns a row for a method that lists or watches the agents under a prefix, or one named
-// agent. Its handler must filter by [Guard.Parts] or [Guard.Sees].
+// listRow returns a row of the access table for a method that lists or watches the agents under a
+// prefix, or one named agent. The method's handler must filter its results by [Guard.Parts] or
+// [Guard.Sees].
 func listRow[R prefixed](method string) Row {
 	return on(method, auth.Read, ofPart, func(q *permissionCheck, r R) {
 		if one, ok := any(r).(interface{ GetName() string }); ok && one.GetName() != "" {
@@ -343,15 +349,15 @@ func checkKeepAlive(q *permissionCheck, r *hawserv1.KeepAliveRequest) {
 	}
 }
 
-// transactionRow returns a row for a method that names a transaction. Its participants are checked
-// later, against the state.
+// transactionRow returns a row of the access table for a method that names a transaction. The Guard
+// checks the transaction's participants later, against the state.
 func transactionRow[R interface {
 	GetId() *hawserv1.TransactionID
 }](method string, role auth.Role, about string) Row {
 	return on(method, role, about, func(q *permissionCheck, r R) { q.somewhere(role, inNamespace(r.GetId().GetNamespace())) })
 }
 
-// cutRow returns a row for a method that names a cut.
+// cutRow returns a row of the access table for a method that names a cut.
 func cutRow[R interface{ GetName() *hawserv1.Agent }](method string, role auth.Role, about string) Row {
 	return on(method, role, about, func(q *permissionCheck, r R) { q.agent(role, r.GetName()) })
 }

@@ -132,8 +132,8 @@ func TestSchedule_Unchanged(t *testing.T) {
 		s.set(func() { s.idle = true })
 		time.Sleep(day)
 		want("idle again", 1)
-		// The trailer's SHA-256 does not match the other header. Only a full verification detects
-		// that.
+		// Replace the header of the newest archive, so that the SHA-256 in its trailer no longer
+		// matches. Only a full verification detects that damage.
 		s.set(func() { copy(s.files[nodes[0].Status().Newest.Name].Bytes(), otherHeader) })
 		time.Sleep(7 * time.Hour)
 		want("damaged", 2)

@@ -86,8 +86,8 @@ func (s *Schedule) prune(ctx context.Context, l listing, grace time.Duration) er
 
 // upload is the observed progress of an unfinished archive.
 type upload struct {
-	// size is the last observed size, and since is when it was first observed. grew is set if an
-	// earlier size was smaller.
+	// size is the last observed size of the unfinished archive, and since is when the node first
+	// observed that size. grew is set if the node has observed a smaller size before.
 	size  int64
 	since time.Time
 	grew  bool

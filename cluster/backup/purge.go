@@ -34,9 +34,9 @@ type purgeRound struct {
 	begun   time.Time
 	count   uint64             // number of purges when the round began
 	left    []backupstore.File // archives not yet checked, newest first
-	// clean maps an archive's name to the purge count at which it was found free of purged agents.
-	// stuck maps each archive that still contains purged agents to the error that prevented the
-	// rewrite.
+	// clean maps an archive's name to the total number of purges at the time when the archive was
+	// found to contain no purged agents. stuck maps each archive that still contains purged agents
+	// to the error that prevented its rewrite.
 	clean map[string]uint64
 	stuck map[string]error
 }
@@ -97,7 +97,7 @@ func (s *Schedule) purgeNextArchive(ctx context.Context, l listing, isCurrent bo
 	switch {
 	case ctx.Err() != nil:
 		return false, err
-	case errors.Is(err, fs.ErrNotExist), errors.Is(err, fs.ErrExist): // another node is rewriting it, or it was removed as too old
+	case errors.Is(err, fs.ErrNotExist), errors.Is(err, fs.ErrExist): // another node is rewriting the archive, or the archive was removed as too old
 	case err != nil:
 		r.stuck[f.Name] = err
 		s.cfg.Logger.Warn("archive still has purged agents", "to", s.cfg.To.String(), "name", f.Name, "error", err)

@@ -38,7 +38,7 @@ func (s *memLocation) holding(t *testing.T) (n int) {
 	for _, f := range complete {
 		a, done, err := backupstore.Open(t.Context(), s, f.Name, nil)
 		if err != nil {
-			continue // damaged
+			continue // skip a damaged archive
 		}
 		if a.Summary().Deleted == 2 {
 			n++

@@ -98,7 +98,8 @@ type Schedule struct {
 
 	mu     sync.Mutex
 	status Status
-	// current is status.Current on the monotonic clock. Initially it is the schedule's start time.
+	// current is the latest time, on the monotonic clock, at which the newest archive contained all
+	// data; see status.Current. Initially it is the schedule's start time.
 	current time.Time
 }
 

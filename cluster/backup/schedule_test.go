@@ -56,13 +56,13 @@ type memLocation struct {
 	// broken, if set, is returned by every call.
 	broken error
 	purges uint64
-	every  time.Duration // 6 hours if it is 0
+	every  time.Duration // interval between backups; 0 means 6 hours
 	// ahead is the offset of the cluster's clock from the nodes' clocks.
 	ahead time.Duration
 	// idle means that the newest archive contains all of the cluster's data.
 	idle bool
-	// stuck means that unfinished files cannot be removed. If unmeasured is set, their growth
-	// cannot be observed.
+	// stuck makes the removal of unfinished files fail. If the field unmeasured is set, the
+	// location does not report the sizes of unfinished files.
 	stuck      bool
 	unmeasured error
 }
@@ -87,7 +87,8 @@ func (s *memLocation) has(name string) (there bool) {
 	return there
 }
 
-// purges is a purge count. The first purge removed the agent "purged" at revision 15.
+// purges is a fake view of the purged agents, and its value is the number of purges. The first
+// purge removed the agent named "purged" at revision 15.
 type purges uint64
 
 func (p purges) Purges() (uint64, error) { return uint64(p), nil }
@@ -182,8 +183,9 @@ func (content) Close() error { return nil }
 // node is a member with a schedule.
 type node struct {
 	*backup.Schedule
-	// before is the node's rank; a negative rank means that it cannot write. takes is the time that
-	// it needs for an archive.
+	// The field before is the number of nodes that get the chance to write an archive before this
+	// node. A negative value means that this node cannot write. The field takes is the time that
+	// this node needs to write an archive.
 	mu     sync.Mutex
 	before int
 	takes  time.Duration

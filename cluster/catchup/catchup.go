@@ -122,7 +122,7 @@ func (c *CatchUp) OnOffer() (adopted bool) {
 	case c.busy:
 		return false
 	case c.adopted != 0 && applied == c.adopted && c.skips < maxSkips:
-		c.skips++ // the leader does not know of the checkpoint yet
+		c.skips++ // the leader does not know yet that this node has installed a checkpoint
 		return true
 	}
 	select {
@@ -212,7 +212,7 @@ func (c *CatchUp) catchUp(ctx context.Context, offered bool) {
 		}
 		c.cfg.Logger.Warn("failed to fetch the state of another member", "failures", failures, "error", err)
 		if failures >= maxAttempts {
-			c.cleanUp() // the leader's next offer starts a new fetch
+			c.cleanUp() // give up for now; the leader's next snapshot offer starts a new fetch
 			return
 		}
 		if !async.Sleep(ctx, backoff) {

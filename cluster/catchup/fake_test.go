@@ -98,14 +98,14 @@ func (c content) same(t *testing.T, dir string) {
 type net struct {
 	t  *testing.T
 	mu sync.Mutex
-	// states and logs are by node; a node without a source is down.
+	// states, sources and logs are keyed by node ID. A node that has no entry in sources is down.
 	states  map[string]content
 	sources map[string]*Source
 	logs    map[string]Log
 	asked   []LogRequest
-	// chunk may modify or reject a chunk before it is sent.
+	// chunk is a test hook that may modify or reject a chunk of a file before the chunk is sent.
 	chunk func(node, file string, offset int64, b []byte) ([]byte, error)
-	// manifest may modify a manifest before it is sent.
+	// manifest is a test hook that may modify a checkpoint's manifest before the manifest is sent.
 	manifest func(*Manifest)
 }
 

@@ -163,7 +163,8 @@ func (s *Source) Manifest(ctx context.Context, id string, minIndex uint64, onPro
 
 var errStopping = &hawser.Error{Code: hawser.CodeUnavailable, Op: "checkpoint", Msg: "this node is stopping"}
 
-// find returns a suitable offer, and starts a new one if necessary.
+// find returns the checkpoint with the given ID, or another checkpoint that can serve minIndex. It
+// starts to prepare a new checkpoint if necessary.
 func (s *Source) find(id string, minIndex uint64) (*offer, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -191,7 +192,8 @@ func (s *Source) find(id string, minIndex uint64) (*offer, error) {
 	return o, nil
 }
 
-// mayServe reports whether the offer has reached index, or is still being prepared.
+// mayServe reports whether the checkpoint is still being prepared, or includes the log entries up
+// to index.
 func (o *offer) mayServe(index uint64) bool {
 	return !isClosed(o.done) || o.err == nil && o.manifest.Meta.Index >= index
 }

@@ -89,7 +89,8 @@ type state struct {
 	seen time.Time
 	// reported is set once the condition has lasted for Kind.After and has been logged.
 	reported bool
-	// absent is set while the condition is absent but has not yet ended.
+	// absent is set while the latest check has not found the condition, but the condition has not
+	// been absent for long enough to end.
 	absent bool
 }
 

@@ -112,7 +112,8 @@ func createBolt(files disk.FS, path string, fill func(*boltDB) error) error {
 // each Set writes the pages through to the simulated file.
 type boltDB struct {
 	*raftboltdb.BoltStore
-	// file and scratch are nil on the operating system's file system.
+	// file is the file on a simulated disk, and scratch is the real temporary copy that bbolt
+	// opens. Both are nil on the operating system's file system.
 	file    disk.File
 	scratch *os.File
 }
@@ -136,7 +137,7 @@ func (b *boltDB) openCopy(files disk.FS, path string) (err error) {
 	if b.file, err = files.OpenFile(path, os.O_RDWR|os.O_CREATE, 0o600); err != nil {
 		return err
 	}
-	if b.scratch, err = os.CreateTemp("", "hawser-bolt-"); err != nil { //nolint:forbidigo // see boltDB
+	if b.scratch, err = os.CreateTemp("", "hawser-bolt-"); err != nil { //nolint:forbidigo // bbolt needs a real file, which it can memory-map
 		return err
 	}
 	if _, err := io.Copy(b.scratch, b.file); err != nil {

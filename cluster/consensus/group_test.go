@@ -120,8 +120,8 @@ type member struct {
 	leadership []Leadership
 	results    int
 	conf       Configuration
-	// offered is set when a leader has offered its state, and adopted when the member has fetched
-	// it.
+	// offered is set when a leader has offered its state to this member. adopted is set when the
+	// member has fetched that state.
 	offered, adopted atomic.Bool
 }
 

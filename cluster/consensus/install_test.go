@@ -277,7 +277,8 @@ func TestReplica_HoldKeepsTheLog(t *testing.T) {
 	}
 }
 
-// The log is kept from a held entry on, up to the limit, until the hold expires.
+// A hold keeps the log entries from a given index on, until the hold expires. The lowest held index
+// applies.
 func TestHolds(t *testing.T) {
 	var h holds
 	now := time.Now()
@@ -311,7 +312,8 @@ func header(id string) raft.RPCHeader {
 	return raft.RPCHeader{ProtocolVersion: 3, ID: []byte(id), Addr: []byte(id)}
 }
 
-// stale leaves B's uncommitted entries [2, to] of term 2 on A.
+// stale makes member A store the uncommitted entries 2 through to, which the previous leader B
+// sends in term 2.
 func (s *script) stale(to uint64) {
 	s.t.Helper()
 	var logs []*raft.Log

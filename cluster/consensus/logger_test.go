@@ -27,7 +27,7 @@ func TestRaftLog_MemberDown(t *testing.T) {
 	var b bytes.Buffer
 	l := newRaftLogHandler(slog.NewTextHandler(&b, nil))
 	now := time.Unix(1, 0)
-	for i := range 100 { // 20 s
+	for i := range 100 { // 100 messages, 200 ms apart, span 20 s
 		at := now.Add(time.Duration(i) * 200 * time.Millisecond)
 		handle(t, l, at, slog.LevelError, "failed to heartbeat to", "peer", "n2")
 	}

@@ -10,8 +10,8 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// After any sequence of additions and removals, the cache returns either the same entry as a map or
-// a miss, and stays within its size limit.
+// After any sequence of additions and removals, a cache lookup either misses or returns the same
+// entry as a reference map. The cache also stays within its size limit.
 func TestLogCache_MatchesModel(t *testing.T) {
 	rng := rand.New(rand.NewPCG(1, 2))
 	tl := &logCache{max: 20 * (entryOverhead + 10)}
@@ -62,7 +62,8 @@ func TestLogCache_MatchesModel(t *testing.T) {
 	}
 }
 
-// The entries from the returned index on total at least the requested size, and not much more.
+// The log entries from the index that sizeIndex.from returns have at least the requested total
+// size, and not much more.
 func TestSizeIndex_From(t *testing.T) {
 	s := &sizeIndex{step: 1000}
 	s.reset(1, 100, 10_000) // 100 entries of 100 bytes each, covered by one sample

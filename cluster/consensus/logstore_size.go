@@ -57,7 +57,7 @@ func (s *sizeIndex) removePrefix(index uint64) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	i, _ := slices.BinarySearchFunc(s.points, index, func(p sizeSample, x uint64) int { return cmpIndex(p.index, x) })
-	// Keep one earlier sample as a baseline.
+	// Keep one sample before index, so that sizes can still be interpolated from it.
 	if i > 1 {
 		s.points = slices.Delete(s.points, 0, i-1)
 	}
@@ -75,14 +75,15 @@ func (s *sizeIndex) removeSuffix(index uint64) {
 	s.points = append(s.points[:i], sizeSample{index - 1, total})
 }
 
-// total returns the bytes counted up to and including entry index.
+// total returns the cumulative size in bytes of the log entries up to and including entry index.
 func (s *sizeIndex) total(index uint64) int64 {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return s.totalLocked(index)
 }
 
-// totalLocked interpolates between the points around index.
+// totalLocked estimates the log's cumulative size at index, by interpolating between the samples
+// before and after index.
 func (s *sizeIndex) totalLocked(index uint64) int64 {
 	i, exact := slices.BinarySearchFunc(s.points, index, func(p sizeSample, x uint64) int { return cmpIndex(p.index, x) })
 	switch {
@@ -98,8 +99,8 @@ func (s *sizeIndex) totalLocked(index uint64) int64 {
 	return a.total + int64(part*float64(b.total-a.total))
 }
 
-// from returns the index at which the newest bytes of the log begin, approximately, for the given
-// number of bytes. It returns 0 if the whole log is not larger than that.
+// from returns the approximate index of the first entry that must be kept to retain the given
+// number of bytes at the end of the log. It returns 0 if the whole log is not larger than that.
 func (s *sizeIndex) from(bytes int64) uint64 {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -119,7 +120,8 @@ func (s *sizeIndex) from(bytes int64) uint64 {
 		}
 		return 0
 	})
-	// The previous sample is at or below want, so at least the requested size follows it.
+	// The log's cumulative size at the previous sample is at most want, so the entries after that
+	// sample contain at least the requested number of bytes.
 	return s.points[max(i-1, 0)].index + 1
 }
 

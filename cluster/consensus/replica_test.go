@@ -80,7 +80,7 @@ func TestReplica_CutOffLeaderRejoins(t *testing.T) {
 	old := g.leader()
 	g.propose(old, 5, 100)
 	g.hub.isolate(old.id, true)
-	for i := range uint64(20) { // until its lease ends, it accepts entries that it can never commit
+	for i := range uint64(20) { // until its leader lease ends, the isolated leader accepts entries that it can never commit
 		_ = old.replica.Propose(command(t, "lost", 1<<40+i, 100))
 	}
 	next := g.leader(old.id)

@@ -23,7 +23,7 @@ import (
 )
 
 const (
-	// sendDir contains the checkpoints that the leader offers.
+	// sendDir contains the checkpoints that the leader offers to lagging members.
 	sendDir = "send/raft"
 	// installDir is where older releases stored received checkpoints.
 	installDir = "install"
@@ -211,7 +211,7 @@ const maxHolds = 256
 // concurrent use, and the zero value is ready to use.
 type holds struct {
 	mu   sync.Mutex
-	held map[string]hold // by member
+	held map[string]hold // keyed by member ID
 }
 
 type hold struct {

@@ -273,7 +273,7 @@ func CheckQuarantine(files disk.FS, dir string) error {
 	}
 	why := strings.TrimSpace(string(text))
 	for _, reason := range []halt.Reason{halt.RolledBack, halt.Contradicted, halt.Superseded} {
-		if rest, ok := strings.CutPrefix(why, reason.String()+": "); ok { // the text already includes a hint
+		if rest, ok := strings.CutPrefix(why, reason.String()+": "); ok { // the stored reason already includes advice for the operator
 			return &halt.Error{Reason: reason, Where: path, Err: fmt.Errorf("quarantined earlier: %s", rest)}
 		}
 	}

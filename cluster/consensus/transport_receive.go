@@ -18,7 +18,8 @@ type receiver interface {
 	Term() uint64
 	// Holds reports whether the log contains the entry.
 	Holds(id entryID) bool
-	// Emptied returns the last entry of the snapshot if the log is empty, and zero otherwise.
+	// Emptied returns the index and term of the snapshot's last entry if the log is empty.
+	// Otherwise it returns the zero entryID.
 	Emptied() entryID
 	// Applied returns the state machine's applied index.
 	Applied() uint64
@@ -155,7 +156,7 @@ func (t *transport) answerOffer(rpc raft.RPC, req *raft.InstallSnapshotRequest) 
 		answer.Success = true
 	case offered.index <= t.receiver.Applied():
 		err = fmt.Errorf("the snapshot at index %d is behind the state machine at index %d", offered.index, t.receiver.Applied())
-	case t.receiver.Offered() && req.Size == 0: // if data was sent, the leader would record a success as a log match
+	case t.receiver.Offered() && req.Size == 0: // never report success for a request with snapshot data, because the leader would then assume that the logs match
 		answer.Success = true
 	default:
 		err = errFetching

@@ -10,7 +10,8 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// Claim: a request keeps the entries after the snapshot, and commits nothing if no entry is left.
+// Claim: skipCovered leaves only the entries after the snapshot in an AppendEntries request. If no
+// entry is left, the request commits nothing.
 func TestSkipCovered(t *testing.T) {
 	request := func(previous entryID, last, commit uint64) raft.AppendEntriesRequest {
 		return raft.AppendEntriesRequest{

@@ -297,7 +297,8 @@ func heartbeatRace(t *testing.T, h *hub, a raft.Transport) (applied, committed *
 	go func() {
 		heartbeat <- c.AppendEntries("A", "A", &raft.AppendEntriesRequest{RPCHeader: head, Term: term}, &raft.AppendEntriesResponse{})
 	}()
-	// With the fast path the heartbeat is answered now. Without it, only after A resumes.
+	// With raft's heartbeat fast path, node A answers the heartbeat now. Without the fast path, A
+	// answers only after it resumes.
 	select {
 	case <-heartbeat:
 		heartbeat <- nil

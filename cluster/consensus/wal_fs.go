@@ -134,7 +134,7 @@ func (f *prezeroFile) WriteAt(p []byte, off int64) (int, error) {
 	return n, nil
 }
 
-// zeros must not be modified.
+// zeros is a shared page of zero bytes. It must not be modified.
 var zeros [pageBytes]byte
 
 // Sync implements types.WritableFile.

@@ -20,8 +20,9 @@ import (
 // defaults the cluster uses. The zero value means no cluster.
 type ClusterID [16]byte
 
-// safeBit is set in the ordering bytes of clusters with safe defaults. No timestamp reaches this
-// bit.
+// safeBit marks the ID of a cluster that requires access control by default; see
+// [ClusterID.HasSafeDefaults]. The bit is in the last 8 bytes of the ID, which hold a timestamp. No
+// timestamp is large enough to set it.
 const safeBit = 1 << 63
 
 // HasSafeDefaults reports whether the cluster was bootstrapped by a release that requires access
@@ -29,8 +30,8 @@ const safeBit = 1 << 63
 // bootstrap promise.
 func (c ClusterID) HasSafeDefaults() bool { return c.order()&safeBit != 0 }
 
-// NewClusterID returns a new ID that is greater than floor. isSafe marks a cluster with safe
-// defaults.
+// NewClusterID returns a new ID that is greater than floor. If isSafe is set, the ID marks the
+// cluster as one that requires access control by default; see [ClusterID.HasSafeDefaults].
 func NewClusterID(now time.Time, floor ClusterID, isSafe bool) (ClusterID, error) {
 	order := uint64(max(now.UnixMilli(), 1))
 	if isSafe {

@@ -258,7 +258,7 @@ func syncParents(files disk.FS, dir string) error {
 		return err
 	}
 	for at := parent; at != filepath.Dir(at); at = filepath.Dir(at) {
-		_ = disk.SyncDir(files, filepath.Dir(at)) // it may belong to another user, or not support syncs
+		_ = disk.SyncDir(files, filepath.Dir(at)) // ignore errors: an ancestor directory may belong to another user, or may not support syncs
 	}
 	return nil
 }

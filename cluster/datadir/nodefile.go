@@ -62,7 +62,7 @@ type NodeFile struct {
 
 	mu     sync.Mutex // held during writes, which are rare and must stay in order
 	state  State
-	dirty  bool  // the disk was full, so the file lacks some addresses of state
+	dirty  bool  // the disk was full, so some addresses are in memory but not yet in the file
 	broken error // a write failed: disk and memory may differ
 }
 

@@ -131,7 +131,7 @@ func OpenStopped(files disk.FS, path string) (*Stopped, error) {
 		return nil, err
 	}
 	lock, err := lockDirectory(files, path)
-	if err != nil && !errors.Is(err, syscall.EROFS) { // no node can run on a read-only disk
+	if err != nil && !errors.Is(err, syscall.EROFS) { // a read-only disk needs no lock, because no node can run on it
 		return nil, err
 	}
 	return &Stopped{Path: path, State: state, lock: lock}, nil

@@ -114,11 +114,12 @@ func (m *PeerProgress) Save() error {
 	return nil
 }
 
-// Close saves the marks and closes the file.
+// Close saves the recorded progress of the other members and closes the file.
 func (m *PeerProgress) Close() error { return errors.Join(m.Save(), m.file.Close()) }
 
-// encodeMarks returns a header line with the checksum and the length, followed by the JSON body.
-// Readers ignore any trailing bytes left by an earlier, longer write.
+// encodeMarks encodes the recorded progress of the other members. It returns a header line with the
+// checksum and the length, followed by the JSON body. Readers ignore any trailing bytes left by an
+// earlier, longer write.
 func encodeMarks(known map[string]Mark) ([]byte, error) {
 	body, err := json.Marshal(known)
 	return fmt.Appendf(nil, "%s %d\n%s\n", checksum(body), len(body), body), err

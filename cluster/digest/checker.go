@@ -71,8 +71,9 @@ type Checker struct {
 	// no open mismatch. sound is the highest index at which a majority confirmed this node's
 	// digest.
 	suspect, sound uint64
-	// adopted is the last index of an unconfirmed state that was installed from another replica, or
-	// 0. confirmations counts the consecutive polls in which no voter contradicted that state.
+	// adopted is the last log index of a state that this node copied from another replica and that
+	// the voters have not confirmed yet, or 0 if there is no such state. confirmations counts the
+	// consecutive polls in which no voter contradicted that state.
 	adopted       uint64
 	confirmations int
 }
@@ -284,7 +285,7 @@ func (c *Checker) pollVoters(ctx context.Context, try int) (undecidedYet bool) {
 func (c *Checker) digestToPoll(try int) (own fsm.Mark, suspect uint64) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if c.suspect == 0 || len(c.marks) == 0 { // the state was replaced
+	if c.suspect == 0 || len(c.marks) == 0 { // a checkpoint has replaced this node's state in the meantime
 		return fsm.Mark{}, 0
 	}
 	own = c.marks[len(c.marks)-1]

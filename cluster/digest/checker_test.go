@@ -116,7 +116,8 @@ func (g *group) close() {
 	}
 }
 
-// apply applies one entry on all replicas, each with its own effect.
+// apply applies one entry on all replicas. The string effect represents the entry's change to the
+// state. A non-empty others[i] replaces effect on replica i, so that this replica diverges.
 func (g *group) apply(effect string, check *fsm.CheckDigest, others ...string) {
 	defer g.lock()()
 	g.index++

@@ -21,7 +21,8 @@ const (
 	minUncontestedPolls = 10
 )
 
-// confirm polls the other voters about an installed state that is not yet confirmed.
+// confirm polls the other voters about a state that this node copied from another replica, if the
+// voters have not confirmed that state yet.
 func (c *Checker) confirm(ctx context.Context) {
 	if own, adopted := c.unconfirmed(); adopted != 0 {
 		c.confirmed(adopted, c.count(ctx, own))
@@ -60,7 +61,8 @@ func (c *Checker) count(ctx context.Context, own fsm.Mark) (n answers) {
 	return n
 }
 
-// confirmed records the result of a poll about an installed state.
+// confirmed records the voters' answers about a state that this node copied from another replica.
+// adopted is the last log index of that state.
 func (c *Checker) confirmed(adopted uint64, got answers) {
 	c.mu.Lock()
 	defer c.mu.Unlock()

@@ -15,9 +15,10 @@ type verdict uint8
 const (
 	// undecided means that no majority is known to agree on a digest.
 	undecided verdict = iota
-	// consistent means that a majority has this node's digest.
+	// consistent means that a majority of the voters has the same digest as this node.
 	consistent
-	// diverged means that a majority has a different digest.
+	// diverged means that a majority of the voters agrees on a digest that differs from this node's
+	// digest.
 	diverged
 )
 

@@ -40,7 +40,7 @@ func TestByMajority(t *testing.T) {
 	}
 }
 
-// The digests of the newest maxMarks checks can be looked up.
+// A node can look up the digests of its newest maxMarks digest checks.
 func TestMarks(t *testing.T) {
 	var m marks
 	for i := range uint64(3 * maxMarks) {

@@ -36,7 +36,8 @@ const (
 // from several goroutines.
 type Config struct {
 	Self string
-	// Alone means that the cluster has no other node, so a node that leads rarely needs a check.
+	// Alone means that the cluster has no other node. While this node is the leader, the detector
+	// then runs its checks less often.
 	Alone bool
 	// These functions return this node's Raft status, its last log entry, and the voters of its
 	// latest configuration.
@@ -73,7 +74,7 @@ type Detector struct {
 	watched   target
 	closeConn context.CancelFunc // stops maintaining the liveness connection
 	since     time.Time          // start of the suspicion, or zero
-	agreed    time.Time          // when a majority began to agree, or zero
+	agreed    time.Time          // when a majority began to agree that the leader is dead, or zero
 	jitter    float64
 	stage     policy.Move // the last policy.Move that was logged
 

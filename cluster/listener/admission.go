@@ -178,7 +178,7 @@ func (a *Admission) Stream(srv any, stream grpc.ServerStream, info *grpc.StreamS
 			p.arrived()
 			p.release() // a long-lived stream no longer counts as a call
 			if info.FullMethod == hawserv1.Calls_Exchange_FullMethodName {
-				p.ended() // the connection is busy only while multiplexed calls are in flight
+				p.ended() // count the connection as busy only while multiplexed calls are in flight, not while their stream is open
 			}
 		})})
 	}

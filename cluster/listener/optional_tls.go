@@ -90,7 +90,7 @@ func (c *optionalTLSConn) sniff() error {
 		return nil
 	}
 	secure := tls.Server(replayConn{c.Conn, c}, c.listener.config)
-	if err := secure.Handshake(); err != nil { //nolint:noctx // the read deadline limits it
+	if err := secure.Handshake(); err != nil { //nolint:noctx // the connection's read deadline limits the handshake
 		return err
 	}
 	state := secure.ConnectionState()

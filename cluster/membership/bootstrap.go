@@ -87,7 +87,7 @@ func NewBootstrapper(cfg BootstrapConfig) (*Bootstrapper, error) {
 	if err := datadir.CheckAddress(cfg.Self); err != nil {
 		return nil, err
 	}
-	isMember := !cfg.Store.State().ClusterID.IsZero() // a member only reports the list, which may contain another name for it
+	isMember := !cfg.Store.State().ClusterID.IsZero() // an existing member only reports the initial peers, which may list the member under another name
 	if len(cfg.InitialPeers) > 0 && !isMember && !slices.Contains(cfg.InitialPeers, cfg.Self.Peer) {
 		return nil, hawser.Errorf(hawser.CodeInvalid, "bootstrap-expect", "", "the initial peers %s do not include this node's address %s", cfg.InitialPeers, cfg.Self.Peer)
 	}

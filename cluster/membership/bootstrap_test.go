@@ -325,7 +325,7 @@ func randomBootstrap(t *testing.T, seed uint64) bool {
 	s.note("seed %d", seed)
 	returning := rng.Perm(n)[:n/2] // only a minority of the disks may return
 	if rng.IntN(2) == 0 {
-		returning[0] = 0 // usually the coordinator's disk returns
+		returning[0] = 0 // in half of the runs, force the coordinator's disk to be one that returns
 	}
 	var back []string
 	for _, i := range returning {
@@ -389,7 +389,7 @@ func interleave(t *testing.T, seed uint64) bool {
 	rng := rand.New(rand.NewPCG(seed, 2))
 	s := newSim(t, 2+rng.IntN(2))
 	s.note("seed %d", seed)
-	faulty := 1 + rng.IntN(15) // percent
+	faulty := 1 + rng.IntN(15) // probability of a fault, in percent
 	a := s.addrs[0]
 	var tasks []*task
 	for range 50 + rng.IntN(250) {

@@ -42,7 +42,7 @@ type Controller struct {
 	tasks async.Group
 	last  atomic.Pointer[policy.Action]
 
-	// Owned by the loop.
+	// Only the controller's loop uses the following fields.
 	term          uint64 // term in which the node leads, or 0
 	leaderSince   time.Time
 	caughtUpSince map[string]time.Time

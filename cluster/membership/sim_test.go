@@ -333,7 +333,8 @@ func (s *sim) majority(conf []string, is func(*simDisk) bool) bool {
 	return n > len(conf)/2
 }
 
-// inService reports whether id's disk is in use, or waits at its address for a restart.
+// inService reports whether the disk of node id satisfies the predicate is. It considers only disks
+// that a process is using, or that a crashed process has left at its address.
 func (s *sim) inService(id string, is func(*simDisk) bool) bool {
 	for _, p := range s.procs {
 		if p.d.id == id && is(p.d) {

@@ -37,7 +37,7 @@ type Tracker struct {
 	tasks async.Group
 
 	mu       sync.Mutex
-	term     uint64 // the term that the maps below belong to
+	term     uint64 // the Raft term in which the following maps were filled
 	known    map[string]Follower
 	inFlight map[string]bool
 }

@@ -54,8 +54,8 @@ type Snapshot struct {
 
 	// Certificate is the validity period of the certificate for clients. It is zero without TLS.
 	Certificate condition.Lifetime
-	// Tokens lists the expiring tokens that have no successor, and Now is the cluster's time. Both
-	// are set only on the leader.
+	// Tokens lists the expiring access tokens that have no replacement, and Now is the cluster's
+	// time. Both are set only on the leader.
 	Tokens []condition.Token
 	Now    time.Time
 	// WebhookFailure is the reason why the leader cannot post alerts to the webhook, or "".

@@ -96,8 +96,8 @@ func TestRecorder_BadFile(t *testing.T) {
 	})
 }
 
-// Claim: merging the points of several nodes adds up their saves, and takes the worst value of the
-// other fields.
+// Claim: merging the trend points of several nodes adds up their saves, and takes the worst value
+// of the other fields.
 func TestMerge_WorstNode(t *testing.T) {
 	now := time.Now().Unix()
 	got := monitor.Merge(

@@ -29,7 +29,8 @@ type Upgrade struct {
 
 	// older lists the members that run an earlier version.
 	older []string
-	// holders lists the members that hold the upgrade, and left is the longest remaining hold.
+	// holders lists the members that prevent the cluster from raising its feature level, and left
+	// is the longest time for which one of them will still do so.
 	holders []string
 	left    time.Duration
 }

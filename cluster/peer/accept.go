@@ -157,7 +157,7 @@ type handshakeLimiter struct {
 	slots chan struct{}
 
 	mu      sync.Mutex
-	pending list.List // of net.Conn, oldest first
+	pending list.List // the net.Conn of each handshake in progress, oldest first
 }
 
 func newHandshakeLimiter(limit int) *handshakeLimiter {

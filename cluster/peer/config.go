@@ -16,7 +16,7 @@ import (
 	"github.com/hawserdb/hawser"
 )
 
-// Limits of a port.
+// These constants are the limits of a peer port.
 const (
 	// defaultHandshakeTimeout limits a whole handshake, on either side.
 	defaultHandshakeTimeout = 5 * time.Second

@@ -120,7 +120,7 @@ func (p *Port) connect(ctx context.Context, d dialParams) (*authConn, error) {
 		}
 		return nil, err
 	}
-	if !stop() { // ctx ended meanwhile: raw is closed or about to be
+	if !stop() { // ctx ended during the handshake, so the raw connection is closed or about to be closed
 		_ = c.Close()
 		return nil, dialError(hawser.CodeUnavailable, d.addr, "handshake timed out", context.Cause(ctx))
 	}

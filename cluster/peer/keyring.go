@@ -14,7 +14,7 @@ import (
 // derive from the same file.
 type keyring struct {
 	mu           sync.Mutex // guards all below
-	value, other []byte     // other may be nil
+	value, other []byte     // the cluster secret, and the second accepted secret or nil
 	// last holds the secret of the last successful handshake with each node.
 	last map[string][]byte
 	// refusing holds the nodes that rejected every secret at the last dial.

@@ -91,7 +91,7 @@ func (s *RaftStreams) Dial(nodeID string, timeout time.Duration) (net.Conn, erro
 	if err != nil {
 		return nil, err
 	}
-	if s.in.isClosed() { // closed during the dial, possibly without closing c
+	if s.in.isClosed() { // the stream layer was closed during the dial, possibly without closing c
 		_ = c.NetConn().Close()
 		_ = c.Close()
 		return nil, dialError(hawser.CodeUnavailable, nodeID, "", ErrClosed)

@@ -26,7 +26,8 @@ const (
 	proofSize = sha256.Size
 )
 
-// role separates the two proofs of a handshake.
+// role identifies the side of a handshake, dialer or acceptor, that a proof belongs to. It makes
+// the two sides' proofs of the secret differ.
 type role string
 
 const (

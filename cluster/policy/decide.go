@@ -24,7 +24,7 @@ const (
 	Left
 )
 
-// String returns the name of the state.
+// String returns the name of the liveness state.
 func (l Liveness) String() string {
 	switch l {
 	case Alive:
@@ -63,7 +63,7 @@ type Node struct {
 // Input is the input to [Decide].
 type Input struct {
 	Nodes []Node
-	// Settled is set if the latest configuration is committed.
+	// Settled is set if the latest Raft configuration is committed.
 	Settled bool
 	// LeaderFor is the time for which the node has led continuously.
 	LeaderFor time.Duration
@@ -83,7 +83,7 @@ type Input struct {
 // Kind is the type of an [Action].
 type Kind uint8
 
-// The kinds of action.
+// These constants are the kinds of membership action.
 const (
 	// None means no change for now.
 	None Kind = iota

@@ -23,11 +23,11 @@ func nodes(short ...string) []Node {
 			switch word {
 			case "standby":
 				n.Voter = false
-			case "dead": // Raft and gossip agree
+			case "dead": // both Raft and gossip consider the node dead
 				n.Silent, n.Gossip, n.CloseFor = time.Minute, Dead, 0
 			case "forgotten": // dead, and no longer listed by gossip
 				n.Silent, n.Gossip, n.CloseFor = 2*time.Minute, Unknown, 0
-			case "silent": // no raft contact
+			case "silent": // the leader has no Raft contact with the node
 				n.Silent, n.CloseFor = time.Minute, 0
 			case "rebooting":
 				n.Silent, n.Gossip, n.CloseFor = 20*time.Second, Dead, 0

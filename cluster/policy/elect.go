@@ -73,9 +73,9 @@ type ElectionInput struct {
 // Move is the next step to take about a suspected leader.
 type Move uint8
 
-// The values of [Move].
+// These constants are the values of [Move].
 const (
-	// Stay means do nothing.
+	// Stay means that the node takes no action against the leader.
 	Stay Move = iota
 	// Ask means poll the other voters and then decide again.
 	Ask

@@ -42,7 +42,7 @@ func started(e *ElectionInput) {
 	e.Leader, e.Line, e.Gossip, e.Heard, e.Silent = "", ConnNone, Unknown, false, 0
 }
 
-// answered adds an answer in term 7.
+// answered returns a function that adds a voter's answer for term 7 to an ElectionInput.
 func answered(voter string, suspects bool, log Log) func(*ElectionInput) {
 	return answeredBy(Answer{Voter: voter, Term: 7, Suspects: suspects, Log: log, MayLead: true, Reason: "sees what it sees"})
 }
@@ -51,7 +51,7 @@ func answeredBy(a Answer) func(*ElectionInput) {
 	return func(e *ElectionInput) { e.Asked, e.Answers = true, append(e.Answers, a) }
 }
 
-// five sets five voters.
+// five sets the voters to the five nodes a to e.
 func five(e *ElectionInput) { e.Voters = []string{"a", "b", "c", "d", "e"} }
 
 func attempted(ago time.Duration) func(*ElectionInput) {
@@ -101,7 +101,7 @@ func TestElect(t *testing.T) {
 		},
 		"started alone": {changes: changes{started, set(func(e *ElectionInput) { e.Asked = true })}, note: "1 of 3 voters"},
 
-		// Gossip and Raft disagree, or one node is slow.
+		// In these cases gossip and Raft disagree about the leader, or one node is slow.
 		"gossip cut, raft has contact":         {changes: changes{set(func(e *ElectionInput) { e.Gossip = Dead })}, note: "but raft had contact"},
 		"gossip cut, raft slow, ping answered": {changes: changes{frozen, set(func(e *ElectionInput) { e.Mute = 0 })}, note: "it is asked directly"},
 		"raft cut, gossip alive":               {changes: changes{frozen, set(func(e *ElectionInput) { e.Gossip = Alive })}, note: "raft's own timeout decides"},
@@ -109,14 +109,15 @@ func TestElect(t *testing.T) {
 		"nobody gossips, raft silent":          {changes: changes{frozen, set(func(e *ElectionInput) { e.Gossip = Unknown })}, note: "raft's own timeout decides"},
 		"never heard of, gossip has forgotten": {changes: changes{set(func(e *ElectionInput) { e.Heard, e.Gossip = false, Unknown })}},
 
-		// The leader loses packets, alone or together with other nodes.
+		// In these cases the leader's network loses packets. In some of them, the networks of other
+		// nodes do too.
 		"poor":                          {changes: changes{poor, answered("c", true, same)}, move: Campaign, note: "it has answered 60 % of the probes"},
 		"poor, the other sees it well":  {changes: changes{poor, answered("c", false, same)}, note: "1 of 3 voters"},
 		"not that poor":                 {changes: changes{poor, set(func(e *ElectionInput) { e.Answered = 0.7 })}},
 		"short of processor":            {changes: changes{poor, set(func(e *ElectionInput) { e.Falters = false })}},
 		"poor, as the other voters are": {changes: changes{poor, set(func(e *ElectionInput) { e.OthersAnswer = false })}},
 
-		// Asymmetric partitions: only this node cannot reach the leader.
+		// These cases are asymmetric partitions, in which only this node cannot reach the leader.
 		"cut off alone": {changes: changes{frozen, answered("c", false, same)}, note: "1 of 3 voters take the leader for gone, 2 are needed: c sees what it sees"},
 		"cut off alone, of five": {
 			changes: changes{frozen, five, answered("c", false, same), answered("d", false, same), answered("e", true, same)},
@@ -127,7 +128,7 @@ func TestElect(t *testing.T) {
 			move:    Campaign, note: "dead",
 		},
 
-		// Two voters suspect the leader at once.
+		// In these cases two voters suspect the leader at the same time.
 		"the other's log goes further, in index": {changes: changes{refused, answered("c", true, Log{7, 101})}, note: "goes further than its own"},
 		"the other's log goes further, in term":  {changes: changes{refused, answered("c", true, Log{8, 1})}, note: "goes further than its own"},
 		"the other's log ends before":            {changes: changes{refused, answered("c", true, Log{6, 900})}, move: Campaign, note: "refused"},
@@ -150,7 +151,7 @@ func TestElect(t *testing.T) {
 			changes: changes{refused, answered("x", true, same), answered("b", true, same)}, note: "1 of 3 voters",
 		},
 
-		// Nodes that never campaign.
+		// In these cases the node is not eligible to campaign.
 		"a standby":                  {changes: changes{refused, set(func(e *ElectionInput) { e.Self = "s" }), answered("c", true, same)}, note: "not a voter"},
 		"a removed node":             {changes: changes{refused, set(func(e *ElectionInput) { e.Voters = []string{"a", "c", "d"} }), answered("c", true, same)}, note: "not a voter"},
 		"it fetches the state":       {changes: changes{refused, set(func(e *ElectionInput) { e.Fetching = true }), answered("c", true, same)}, note: "receiving the state"},

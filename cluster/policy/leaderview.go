@@ -33,7 +33,7 @@ const (
 // ConnState is the state of a node's idle connection to the leader.
 type ConnState uint8
 
-// The states of the connection.
+// These constants are the states of the connection to the leader.
 const (
 	// ConnNone means that there is no connection, or that it was closed and is being redialled.
 	ConnNone ConnState = iota
@@ -50,7 +50,7 @@ const (
 // Role is a node's Raft role.
 type Role uint8
 
-// The roles. Follower includes a node without a leader.
+// These constants are a node's Raft roles. Follower includes a node that knows no leader.
 const (
 	Follower Role = iota
 	Candidate

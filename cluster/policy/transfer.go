@@ -41,9 +41,9 @@ type Successor struct {
 	Contact time.Duration
 	// Alive is set if gossip sees the voter.
 	Alive bool
-	// LastIndex is the last index of its log.
+	// LastIndex is the index of the last entry in the member's log.
 	LastIndex uint64
-	// Append is the append latency of its log.
+	// Append is the append latency of the node's log.
 	Append time.Duration
 }
 

@@ -27,8 +27,8 @@ func (q *quickRaft) Term() uint64   { return 1 }
 func (q *quickRaft) IsLeader() bool { return true }
 func (q *quickRaft) Info() fsm.Info { return fsm.Info{Level: table.Level1} }
 
-// Propose reads only the ID and the command count from the batch, because decoding it is a cost of
-// the state machine.
+// Propose reads only the ID and the command count from the batch. It does not decode the commands,
+// because the benchmark must not measure the state machine's work.
 func (q *quickRaft) Propose(data []byte) error {
 	n := int(data[25])
 	if n >= 128 {

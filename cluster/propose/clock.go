@@ -80,7 +80,7 @@ func (c *Clock) Observe(voter string, wall time.Time) {
 	}
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	c.advanceLocked(voters) // advance first, so that the elapsed time is corrected with the previous samples
+	c.advanceLocked(voters) // advance the clock before storing the new sample, so that only the earlier samples correct the elapsed time
 	for id := range c.samples {
 		if !slices.Contains(voters, id) {
 			delete(c.samples, id)

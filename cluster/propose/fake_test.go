@@ -33,7 +33,7 @@ type rig struct {
 	log    []entry                  // entries that raft accepted, in order
 	refuse func(fsm.Batch) error    // called before an entry is accepted
 	took   func(index int, e entry) // called after an entry is accepted
-	next   int                      // the position last returned by applies
+	next   int                      // the log position that the method applies returned last
 }
 
 type entry struct {

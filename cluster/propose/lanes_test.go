@@ -87,7 +87,7 @@ func TestLanes_SavesComeFirst(t *testing.T) {
 	})
 }
 
-// applies returns the position of the next entry to apply.
+// applies returns the log position of the next entry to apply.
 func (r *rig) applies() int {
 	r.next++
 	return r.next

@@ -36,8 +36,8 @@ type termStart struct {
 // if there is none.
 func (p *Proposer) ReadyTerm() uint64 { return p.ready.Load() }
 
-// AwaitTerm waits until the ready term differs from known, and returns it. It returns 0 if ctx is
-// done first.
+// AwaitTerm waits until the result of [Proposer.ReadyTerm] differs from known, and returns the new
+// result. It returns 0 if ctx is done first.
 func (p *Proposer) AwaitTerm(ctx context.Context, known uint64) uint64 {
 	for {
 		p.mu.Lock()
@@ -165,8 +165,8 @@ func (p *Proposer) postpone(term uint64, by time.Duration, samples int) {
 	}
 }
 
-// startedLocked sets the ready term if the applied entry is the LeaderStart that this process
-// proposed for its current term. It reports whether it set the ready term.
+// startedLocked marks this node as a leader that is ready to serve, if the applied entry is the
+// LeaderStart that this process proposed for its current term. It reports whether it did so.
 func (p *Proposer) startedLocked(a *fsm.Applied) bool {
 	if !p.startingLocked() || a.ID != p.mu.start.id || a.Term != p.mu.term {
 		return false
@@ -193,7 +193,7 @@ func (p *Proposer) Pause(ctx context.Context) error {
 		p.mu.idle = make(chan struct{})
 	}
 	idle := p.mu.idle
-	p.maybeWakeLocked(time.Now()) // stop waiting for callers that would be rejected
+	p.maybeWakeLocked(time.Now()) // end the pacer's wait for more commands, because new commands are now rejected
 	p.signalIdleLocked()
 	p.mu.Unlock()
 	select {

@@ -110,7 +110,7 @@ func TestProposer_LosesLeadershipBeforeHandOver(t *testing.T) {
 	for name, regain := range map[string]bool{"lost": false, "lost and regained": true} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
-				var between func() // called while the entry is stamped
+				var between func() // a hook that runs while the Proposer reads the clock for the entry's timestamp
 				r := newRig(t, func(c *Config) {
 					c.Clock = NewClock(ClockConfig{Self: "a", Voters: func() []string {
 						if f := between; f != nil {
@@ -279,7 +279,8 @@ func TestProposer_SamplesClocksBeforeLeaderStart(t *testing.T) {
 				if got := len(r.entries()) > 0; got != c.starts {
 					t.Errorf("started: %v, want %v", got, c.starts)
 				}
-				// An unapplied LeaderStart is repeated with new clock samples.
+				// If a LeaderStart is not applied, the leader samples the voters' clocks again and
+				// repeats it.
 				if got := asked.Load(); got < c.attempts || !c.starts && got != c.attempts {
 					t.Errorf("asked %d times, want %d", got, c.attempts)
 				}
@@ -288,8 +289,8 @@ func TestProposer_SamplesClocksBeforeLeaderStart(t *testing.T) {
 	}
 }
 
-// Claim: the LeaderStart carries the step to the voters' median. Later entries continue from the
-// state machine's time, using the monotonic clock.
+// Claim: the timestamp of the LeaderStart entry moves machine time forward to the median of the
+// voters' clocks. Later entries continue from the state machine's time, using the monotonic clock.
 func TestProposer_Stamps(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r := newRig(t, nil)

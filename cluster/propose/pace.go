@@ -17,7 +17,8 @@ const (
 	// up to maxCredit. At zero the pacer stops waiting. Waiting therefore continues as long as one
 	// wait in five is useful.
 	gain, firstCredit, maxCredit = 4, 6, 32
-	// unpacedEntries is the number of entries proposed without waiting after the credit is used up.
+	// unpacedEntries is the number of entries that are proposed without waiting for callers, once
+	// too many waits have been useless.
 	unpacedEntries = 96
 )
 
@@ -30,12 +31,12 @@ type pacer struct {
 	answered, arrived int
 	until             time.Time
 	// probe is the agent that one caller of the previous entry saved, or zero. isProbeBack is set
-	// when another command for that agent arrives. That shows that callers submit again after they
+	// when another command for that agent arrives, which shows that callers submit again after they
 	// get their results.
 	probe       hawser.AgentID
 	isProbeBack bool
-	// earned is the credit relative to firstCredit. skip is the number of remaining entries that do
-	// not wait.
+	// earned is the pacer's credit for useful waits, minus firstCredit. skip is the number of
+	// upcoming entries that are proposed without waiting for callers.
 	earned, skip int
 }
 
@@ -45,13 +46,13 @@ func (p *pacer) answer(proposals []*proposal, took time.Duration, now time.Time)
 	switch {
 	case p.skip > 0:
 		p.skip--
-	case len(proposals) > 1: // a single caller never waits and is never waited for
+	case len(proposals) > 1: // never wait for the caller of an entry that had only one command
 		p.answered, p.probe = p.answered+len(proposals), proposals[0].agent
 		p.until = now.Add(min(took, maxPace))
 	}
 }
 
-// arrive counts a command.
+// arrive counts command c if it was submitted while the pacer is waiting for callers.
 func (p *pacer) arrive(c *proposal) {
 	if p.answered > 0 && c.since.Before(p.until) {
 		p.arrived++
@@ -59,22 +60,24 @@ func (p *pacer) arrive(c *proposal) {
 	}
 }
 
-// waits reports whether the next entry waits for callers.
+// waits reports whether the next entry must still wait for the previous entry's callers to submit
+// again.
 func (p *pacer) waits(now time.Time) bool { return !p.areBack() && now.Before(p.until) }
 
-// areBack reports whether at least seven eighths of the callers have submitted again.
+// areBack reports whether at least seven eighths of the previous entry's callers have submitted
+// another command.
 func (p *pacer) areBack() bool { return p.arrived >= p.answered*7/8 }
 
-// leave ends the wait when an entry is proposed, and updates the credit. queued is the number of
-// queued commands.
+// leave ends the wait for callers when an entry is proposed. It also updates the credit, which
+// decides whether later entries wait. queued is the number of queued commands.
 //
-// The wait counts as useful in two cases. Either a command for the probe agent arrived, or many
-// commands arrived during the wait and few before it. The second case excludes callers that submit
-// without waiting for results, because their commands arrive at a constant rate.
+// The wait counts as useful in two cases. Either another command arrived for the agent in p.probe,
+// or many commands arrived during the wait and few before it. The second case excludes callers that
+// submit without waiting for results, because their commands arrive at a constant rate.
 func (p *pacer) leave(queued int, now time.Time) {
 	switch {
-	case p.answered == 0, p.waits(now): // there was no wait, or the entry is full
-	case queued == 1: // a single command may have waited in vain
+	case p.answered == 0, p.waits(now): // leave the credit unchanged: the pacer did not wait, or a full entry ended the wait early
+	case queued == 1: // no second command arrived, so the wait may have delayed the only command for nothing
 		p.earned -= gain
 	case p.isProbeBack, p.areBack() && queued-p.arrived <= p.answered/4:
 		p.earned = min(p.earned+gain, maxCredit-firstCredit)

@@ -30,7 +30,8 @@ type Proposer struct {
 	proposals sync.Pool // holds *proposal values for reuse
 	// wake has capacity 1. A pending value makes the loop run again.
 	wake chan struct{}
-	// ready is the ready term. It is written under mu and read without it.
+	// ready is the term in which this node is the leader and is ready to serve, or 0. It is written
+	// under mu and read without it.
 	ready atomic.Uint64
 	// encoded holds the commands of the entry being built. Only the loop uses it.
 	encoded [][]byte
@@ -44,9 +45,10 @@ type Proposer struct {
 		// 0. Invariant: ready is term or 0, and the queues are empty while ready is 0.
 		term  uint64
 		start termStart
-		// readyChanged is closed and replaced when the ready term changes.
+		// readyChanged is closed and replaced when the result of [Proposer.ReadyTerm] changes.
 		readyChanged chan struct{}
-		// normal and bulk are the lanes; see [table.Traits].
+		// normal and bulk are the two lanes, which are separate queues of commands. The bulk lane
+		// carries the parts of large contents; see [table.Traits].
 		normal, bulk queue
 		// registered holds the unapplied batches by ID, at most maxInFlight per lane. bulkOut
 		// counts the bulk batches among them.
@@ -66,7 +68,8 @@ type Proposer struct {
 
 // Stats holds a Proposer's cumulative counters and current queue sizes.
 type Stats struct {
-	// Batches and Commands count what was passed to raft, and EntryBytes is their total size.
+	// Batches and Commands count the batches and commands that were passed to raft. EntryBytes is
+	// the total size of those batches.
 	Batches, Commands, EntryBytes uint64
 	// Unknown is the number of commands whose outcome stayed unknown.
 	Unknown uint64

@@ -20,7 +20,8 @@ type proposal struct {
 	err    error
 	// delayable is set if the command may wait to share an entry; see voteTracker.
 	delayable bool
-	// agent is the agent that the command saves, or zero; see pacer.
+	// agent is the agent that the command saves, or zero. The pacer uses it to detect callers that
+	// submit again after each result.
 	agent hawser.AgentID
 
 	// in is the queue that holds the proposal, or nil. since is the time when the proposal was
@@ -40,7 +41,7 @@ type queue struct {
 	first, last *proposal
 	count       int
 	bytes       int
-	// delayable counts the delayable proposals.
+	// delayable counts the queued proposals that may wait to share a log entry with later commands.
 	delayable int
 }
 
@@ -92,7 +93,7 @@ func (q *queue) drain() []*proposal {
 // owns it from then on.
 type batch struct {
 	proposals []*proposal
-	// bulk is set if the proposals came from the bulk lane.
+	// bulk is set if the batch's proposals came from the queue for bulk commands.
 	bulk     bool
 	deadline time.Time
 	// queued is the time that the first proposal spent in the queue.

@@ -27,7 +27,8 @@ type voteTracker struct {
 	missing map[hawser.TxnID]int // guarded by mu
 }
 
-// canDelay records a command, and reports whether it may wait for other commands.
+// canDelay updates the counts of outstanding votes for command c, and reports whether c may wait to
+// share a log entry with other commands.
 func (b *voteTracker) canDelay(c fsm.Command) bool {
 	switch c := c.(type) {
 	case *twophase.BeginTxn:

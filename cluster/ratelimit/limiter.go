@@ -27,7 +27,7 @@ type Machine interface {
 	View() (*fsm.View, error)
 }
 
-// subject is an identity or a namespace.
+// subject is the identity or the namespace to which a set of rate limits applies.
 type subject struct{ identity, namespace string }
 
 // Limiter enforces the rate limits of a node's callers. It is safe for concurrent use.
@@ -79,7 +79,8 @@ func (k *Limiter) metersFor(ctx context.Context, method string, req any) ([]*met
 	return found, nil
 }
 
-// loadLocked reloads the limits. A subject whose limits are unchanged keeps its meter.
+// loadLocked reloads the limits. An identity or namespace whose limits are unchanged keeps its
+// meter.
 func (k *Limiter) loadLocked(stamp uint64) error {
 	v, err := k.machine.View()
 	if err != nil {

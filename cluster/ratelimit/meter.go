@@ -23,7 +23,7 @@ const minBurst = 8 << 20
 // meter tracks the usage of an identity, or of the callers of a namespace. It is safe for
 // concurrent use.
 type meter struct {
-	// name identifies the subject in errors.
+	// name identifies the limited identity or namespace in errors.
 	name              string
 	limits            hawser.Limits
 	requests, traffic *rate.Limiter
@@ -81,7 +81,7 @@ func take(meters []*meter, bytes int) error {
 	return nil
 }
 
-// refund undoes the request count of take.
+// refund undoes the counting of a request by the function take.
 func refund(meters []*meter) {
 	for _, m := range meters {
 		if m.requests != nil {
@@ -170,8 +170,9 @@ func refundSaves(meters []*meter, req any) {
 	}
 }
 
-// countSaves counts n saves for each agent of a request, or for none of them. An agent may burst up
-// to one second's worth of saves. Votes are exempt, because a late vote blocks other agents.
+// countSaves counts n saves for each agent of a request. If one agent exceeds its limit, countSaves
+// counts nothing for any agent. An agent may burst up to one second's worth of saves. Votes are
+// exempt, because a late vote blocks other agents.
 func (m *meter) countSaves(req any, n int) error {
 	if m.limits.Saves == 0 {
 		return nil

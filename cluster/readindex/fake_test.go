@@ -103,7 +103,7 @@ func (c *cluster) answers(voter string) int {
 	return c.answered[voter]
 }
 
-// change changes a voter.
+// change calls f on the fake node of a voter while holding the lock.
 func (c *cluster) change(voter string, f func(*node)) {
 	c.mu.Lock()
 	defer c.mu.Unlock()

@@ -13,7 +13,7 @@ import (
 	"github.com/hawserdb/hawser/internal/async"
 )
 
-// Answer is a voter's description of itself.
+// Answer is a voter's reply to the leader's poll.
 type Answer struct {
 	// Node is the responder's ID. An answer from a node other than the one polled is ignored.
 	Node string

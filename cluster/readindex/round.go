@@ -147,7 +147,7 @@ type poller struct {
 	mu       sync.Mutex
 	round    *round              // current round, or nil
 	inFlight map[string]struct{} // voters with a request in flight
-	quick    string              // last voter that answered within its round
+	quick    string              // the last voter that answered before its round of polling ended
 }
 
 // round is one poll of the voters. Its channel can buffer one reply per voter, so senders never

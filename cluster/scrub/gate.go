@@ -33,7 +33,8 @@ type Gate struct{ token chan struct{} }
 // NewGate returns a Gate.
 func NewGate() *Gate { return &Gate{token: make(chan struct{}, 1)} }
 
-// enter waits for the token, or until ctx is done.
+// enter waits for exclusive access to the gate, or until ctx is done. The caller must call leave to
+// release the gate.
 func (g *Gate) enter(ctx context.Context) (leave func(), err error) {
 	if ctx.Err() != nil {
 		return nil, context.Cause(ctx)
@@ -138,9 +139,9 @@ type GateView interface {
 	Verify(id hawser.AgentID, from, to uint64, yield func(history.Verdict) bool) (next uint64, err error)
 }
 
-// numbers returns the first live version numbers in from..to, where a to of 0 means the head. It
-// also returns the number to continue from, or 0 at the end. It skips long ranges of removed
-// versions in exponentially growing steps.
+// numbers returns the first batch of live version numbers in the range from..to. If to is 0, the
+// range ends at the agent's head. It also returns the version number to continue from, or 0 at the
+// end of the range. It skips long ranges of removed versions in exponentially growing steps.
 func numbers(v GateView, id hawser.AgentID, from, to uint64) (live []uint64, next uint64, err error) {
 	if from == to && to != 0 { // common case: listing would cost more than the verification
 		if _, _, err := v.Path(id, to); err == nil {
@@ -242,7 +243,8 @@ func splitBatches(v GateView, id hawser.AgentID, numbers []uint64) (all [][]uint
 	return append(all, numbers[begin:]), nil
 }
 
-// sizeAt returns the size of the state that a content produces.
+// sizeAt returns the size of the state that results from the keyframe or delta stored at the given
+// place.
 func sizeAt(v GateView, at table.Place) (int64, error) {
 	content, _, err := v.ContentAt(at.Segment, at.Position)
 	if err != nil || content.Kind == record.Keyframe {

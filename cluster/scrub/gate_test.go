@@ -268,8 +268,8 @@ func (s *sparse) Versions(id hawser.AgentID, before uint64, limit int) (versions
 	return versions, nil
 }
 
-// Claim: continuing from the returned number finds every live version once, however far apart they
-// are.
+// Claim: repeated calls of numbers, each starting at the version number that the previous call
+// returned, find every live version once, however far apart the versions are.
 func TestNumbers(t *testing.T) {
 	live := []uint64{3, 64, 65, 66, 1000, 1_000_000, 1_000_001, 40_000_000}
 	for number := range uint64(200) {

@@ -136,7 +136,7 @@ func TestScrubber_HangingVoterDelaysNoHead(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		suspects := map[hawser.AgentID]Report{}
 		for i := range 5 {
-			suspects[agentID(fmt.Sprint("suspect", i))] = Report{Sums: []history.Sum{{Segment: 2}}} // different bytes, also invalid
+			suspects[agentID(fmt.Sprint("suspect", i))] = Report{Sums: []history.Sum{{Segment: 2}}} // the other voter has different bytes, which also fail verification
 		}
 		h, s := startHanging(t, suspects)
 		saved := map[hawser.AgentID]time.Time{}

@@ -146,8 +146,8 @@ func (s *Scrubber) markBad(ctx context.Context, version hawser.VersionRef, sha h
 	s.handleError("scan for duplicates of a bad version", s.view(func(v View) error { return s.suspectRepeats(ctx, v, version, sha) }))
 }
 
-// suspectRepeats queues the versions that share the content of a bad version: its origin, and the
-// rollbacks and forks that copy it.
+// suspectRepeats queues for investigation the versions that have the same content as a bad version.
+// These are the version that it was copied from, and the rollbacks and forks that copy it.
 func (s *Scrubber) suspectRepeats(ctx context.Context, v View, bad hawser.VersionRef, sha hawser.Hash) error {
 	affected, _, err := v.Impact(ctx, bad, maxAffected)
 	if err != nil {
@@ -257,20 +257,24 @@ func (r Report) sameBytes(other Report) bool {
 type verdict uint8
 
 const (
-	// undecided means that the voters must be asked again later.
+	// undecided means that the voters' answers do not yet show why the version fails verification,
+	// so the node must ask again later.
 	undecided verdict = iota
-	// bad means that the stored bytes are the saved bytes, but the client supplied a wrong hash.
+	// bad means that this node stores the bytes that the client saved, but the client supplied a
+	// wrong hash.
 	bad
-	// altered means that this node's bytes differ from the saved bytes.
+	// altered means that the bytes that this node stores differ from the bytes that the client
+	// saved.
 	altered
-	// broken means that this node's record of the version differs from the saved record.
+	// broken means that this node's record of the version differs from the record that was
+	// originally saved.
 	broken
 )
 
-// diagnose compares this node's copy, which fails verification, with the reports of the other
-// voters. voters is the total number of voters, and voting is set if this node is one of them. For
-// the verdict altered, diagnose also returns a node with the correct bytes. A single such node is
-// enough, because the hash proves its bytes correct.
+// diagnose compares this node's copy of a version, which fails verification, with the reports of
+// the other voters. voters is the total number of voters, and voting is set if this node is one of
+// them. If diagnose concludes that this node's bytes were altered, it also returns a node with the
+// correct bytes. A single such node is enough, because the hash proves its bytes correct.
 func diagnose(own Report, others map[string]Report, voters int, voting bool) (verdict, string) {
 	nodes := slices.Sorted(maps.Keys(others))
 	majority := voters/2 + 1

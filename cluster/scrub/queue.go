@@ -22,8 +22,9 @@ type task struct {
 	agent    hawser.AgentID
 	from, to uint64
 	due      time.Time
-	// shorts holds the newest consecutive versions of the range that can be verified without their
-	// records (see [short]). It has at most newVersions elements.
+	// shorts holds the locations and hashes of the task's newest consecutive versions that are
+	// small enough to be verified without reading their version records (see [short]). It has at
+	// most newVersions elements.
 	shorts []short
 }
 
@@ -34,7 +35,8 @@ type short struct {
 	sha hawser.Hash
 }
 
-// add records the task's next version. v is zero if that version does not qualify as [short].
+// add records the location and hash of the task's next version. v is zero if that version cannot be
+// verified without its version record (see [short]).
 func (t *task) add(v short) {
 	switch {
 	case v == short{}:
@@ -71,8 +73,8 @@ func (a *taskQueue) add(id hawser.AgentID, number uint64, now time.Time) {
 	a.addShort(id, number, short{}, now)
 }
 
-// addShort is like add, but also records v, the location and hash of a [short] version. v is zero
-// for other versions.
+// addShort is like add, but also records v, the location and hash of a version that can be verified
+// without its version record (see [short]). v is zero for other versions.
 func (a *taskQueue) addShort(id hawser.AgentID, number uint64, v short, now time.Time) {
 	a.mu.Lock()
 	defer a.mu.Unlock()

@@ -223,7 +223,7 @@ func (r *replicas) sameEverywhere() {
 	}
 }
 
-// peers asks the other replicas.
+// peers implements [Peers] by calling the test's other replicas directly.
 type peers struct{ r *replicas }
 
 var errDown = errors.New("down")

@@ -148,8 +148,8 @@ func (s *Scrubber) OnApplied(applied []fsm.Applied) {
 	}
 }
 
-// shortOf returns the location and hash of a version if r created the version and it qualifies as
-// [short]. Otherwise it returns the zero value.
+// shortOf returns the location and hash of a version if r created the version and the version can
+// be verified without its version record (see [short]). Otherwise it returns the zero value.
 func shortOf(r *fsm.Result, id hawser.AgentID, number uint64) short {
 	v := &r.Version
 	if v.Agent != id || v.Number != number || r.Place == (table.Place{}) || r.Chain.Deltas != int(r.Place.Position) ||
@@ -253,9 +253,10 @@ func pauseAfter(took time.Duration, done work, share int) time.Duration {
 	return max(time.Duration(share)*took, byRate, time.Millisecond)
 }
 
-// verifyDue verifies t and the next tasks that are due at start, for one step. It adds the cost to done.
+// verifyDue verifies task t, and then further tasks that were due at the time start, until it has
+// done one step's worth of work. It adds the cost to done.
 func (s *Scrubber) verifyDue(ctx context.Context, v View, t task, start time.Time, done *work) error {
-	var contents *history.Contents // opened for the first short version
+	var contents *history.Contents // opened when the first version is verified without its version record
 	for n, ok := 1, true; ok; n++ {
 		if contents == nil && len(t.shorts) > 0 {
 			var err error
@@ -279,11 +280,11 @@ func (s *Scrubber) verifyDue(ctx context.Context, v View, t task, start time.Tim
 	return contents.Close()
 }
 
-// first returns the lowest version number of the task that gets verified.
+// first returns the lowest version number that the task verifies.
 func (t task) first() uint64 { return max(t.from, t.to-min(t.to, newVersions-1)) }
 
-// matches reports whether every version that the task verifies is of type [short] and matches its
-// hash. It adds the cost to done.
+// matches reports whether every version of the task can be verified without its version record (see
+// [short]) and matches its hash. It adds the cost to done.
 func (t task) matches(contents *history.Contents, done *work) bool {
 	if uint64(len(t.shorts)) != t.to-t.first()+1 {
 		return false

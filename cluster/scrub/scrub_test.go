@@ -36,7 +36,9 @@ func TestScrubber_WrongHashIsMarkedBad(t *testing.T) {
 			version := hawser.VersionRef{Agent: id, Number: lie}
 			r.scrubbers[finder].Start()
 			if finder != 0 {
-				// The leader detects it too when it is asked to check.
+				// The leader also detects the wrong hash when a follower asks it to check the
+				// version. Delay the leader's own verification, so that it does not find the
+				// version first.
 				r.scrubbers[0].queue = newTaskQueue(time.Hour)
 				r.scrubbers[0].Start()
 			}

@@ -51,8 +51,8 @@ func (s *suspects) add(version hawser.VersionRef, now time.Time) bool {
 	return true
 }
 
-// next returns the most overdue version. It also schedules a retry, in case the version is not
-// resolved.
+// next returns the suspect version whose investigation is the most overdue. It also schedules a
+// retry, in case the investigation reaches no verdict.
 func (s *suspects) next(now time.Time) (hawser.VersionRef, bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -70,7 +70,7 @@ func (s *suspects) next(now time.Time) (hawser.VersionRef, bool) {
 	return first.version, true
 }
 
-// settle removes a version.
+// settle removes a version from the queue of suspects.
 func (s *suspects) settle(version hawser.VersionRef) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -82,7 +82,8 @@ func (s *suspects) settle(version hawser.VersionRef) {
 	}
 }
 
-// repaired records an ineffective repair and returns the version's total.
+// repaired records a repair after which the version still fails verification, and returns the total
+// number of such repairs of that version.
 func (s *suspects) repaired(version hawser.VersionRef) int {
 	s.mu.Lock()
 	defer s.mu.Unlock()

@@ -146,7 +146,8 @@ func (s *Service) Continue(ctx context.Context, r *hawserv1.ContinueRequest) (*h
 		return nil, &hawser.Error{Code: hawser.CodeInvalid, Op: "continue", Msg: "the cluster id must have 16 bytes"}
 	}
 	c := &fsm.Continue{Cluster: id}
-	// Check here too, because an older leader does not know this method.
+	// Check the feature level before forwarding the call, because a leader of an earlier release
+	// does not know this method.
 	if err := fsm.CheckLevel(c, b.Machine.Info().Level); err != nil {
 		return nil, err
 	}

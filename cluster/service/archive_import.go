@@ -52,7 +52,8 @@ func (r *importer) restore(ctx context.Context, all [][]byte) error {
 			return badImport(fmt.Sprintf("item %d: %v", r.seen, err))
 		}
 		if p, ok := parsed.(*snapshot.Policy); ok && p.Retention.ExpireFinishedAfter != 0 {
-			// Members of earlier releases cannot decode this rule.
+			// Wait for the feature level that supports ExpireFinishedAfter, because members of
+			// earlier releases cannot decode that retention rule.
 			if err := r.b.awaitLevel(ctx, &history.SetRetention{Rules: &p.Retention}); err != nil {
 				return err
 			}

@@ -95,8 +95,8 @@ func (s *Service) claimAny(ctx context.Context, b *Backend, c claimAny) (*hawser
 type claimCandidates struct {
 	free   []string
 	agents int
-	// held lists all claims of the lease. It is set only if the caller's count of its claims is
-	// wrong.
+	// held lists the claims of the lease, at most maxListedClaims of them. It is set only if the
+	// request states a different number of claims than the lease has.
 	held []table.Claimed
 }
 

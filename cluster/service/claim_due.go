@@ -159,8 +159,8 @@ func (b *Backend) relayDue(ctx context.Context, conn *grpc.ClientConn, r *hawser
 	return relayError(err)
 }
 
-// renewRepeated renews the leases that earlier attempts opened, so that the caller can count their
-// TTLs from this attempt. It returns the claims whose leases are still open.
+// renewRepeated renews the leases that earlier attempts of the same call opened, so that the caller
+// can count their TTLs from the current attempt. It returns the claims whose leases are still open.
 func (b *Backend) renewRepeated(ctx context.Context, claims []table.DueClaim) ([]table.DueClaim, error) {
 	var leases []hawser.LeaseID
 	for _, c := range claims {
@@ -236,7 +236,7 @@ func dueToProto(view *fsm.View, c table.DueClaim, withContent bool) *hawserv1.Du
 		return m
 	}
 	if _, state, err := view.Materialise(c.Agent, head.Number); err == nil {
-		m.State, m.Chain, m.Effects = append([]byte{}, state...), wire.ChainToProto(path.Chain), effects // an empty state must not be nil
+		m.State, m.Chain, m.Effects = append([]byte{}, state...), wire.ChainToProto(path.Chain), effects // the copy makes an empty state non-nil
 	}
 	return m
 }

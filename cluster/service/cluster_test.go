@@ -49,7 +49,7 @@ func TestService_RefusesCallsForAnotherCluster(t *testing.T) {
 	}
 }
 
-// Continue is rejected while the cluster may have nodes of an earlier release.
+// The service rejects a Continue call while the cluster may have nodes of an earlier release.
 func TestService_ContinueNeedsTheLevel(t *testing.T) {
 	s, l := start(t)
 	before := wire.ClusterID{5}

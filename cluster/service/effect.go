@@ -67,7 +67,7 @@ func (s *Service) FinishEffect(ctx context.Context, r *hawserv1.FinishEffectRequ
 			if c.Piece != nil {
 				return nil, tooLarge(op, key, "the result has %d bytes, the limit is %d until all nodes are upgraded", c.Piece.Size, hawser.MaxEffectResult)
 			}
-			return &effect.FinishEffect{Agent: agent, End: c.End, Fence: c.Fence, Generation: c.Generation}, nil // fall back to the form without a nonce, which requires a live claim
+			return &effect.FinishEffect{Agent: agent, End: c.End, Fence: c.Fence, Generation: c.Generation}, nil // fall back to the older command, which has no nonce and requires a live claim
 		},
 		answer: func(h *hawserv1.Header, res fsm.Result) *hawserv1.FinishEffectResponse {
 			e := wire.EffectToProto(*res.Effect)
@@ -97,7 +97,7 @@ func finishCommand(agent hawser.AgentID, r *hawserv1.FinishEffectRequest) (*effe
 			return nil, invalid(op, key, "a piece must include the SHA-256 of the whole result")
 		}
 		c.Piece = &effect.Piece{Offset: piece.GetOffset(), Size: piece.GetSize(), SHA256: hawser.Hash(piece.GetSha256())}
-		end = &hawserv1.EffectEnd{Id: end.GetId(), Failed: end.GetFailed(), Reason: end.GetReason()} // omit the result, because the state machine validates the piece
+		end = &hawserv1.EffectEnd{Id: end.GetId(), Failed: end.GetFailed(), Reason: end.GetReason()} // omit the result here, because the state machine validates each piece of a long result
 	}
 	ends, err := effectEnds(op, agent, []*hawserv1.EffectEnd{end})
 	if err != nil {

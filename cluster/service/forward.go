@@ -50,17 +50,20 @@ type leaderCall[T proto.Message] struct {
 	// size is the number of bytes used to compute an attempt's timeout. 0 means the size of
 	// request.
 	size int
-	// kind is set if the state machine deduplicates the call by its ID. A rejected retry can then
-	// prove that earlier attempts were not executed either; see wire.Settles.
+	// kind is the type of the request, and is set only if the state machine deduplicates the call
+	// by its request ID. A rejected retry can then prove that earlier attempts were not executed
+	// either; see wire.Settles.
 	kind hawser.RequestKind
-	// settles reports whether err proves that earlier attempts were not executed either. It is
-	// meant for a call without a kind, and may be nil.
+	// settles reports whether err, the rejection of a retry, proves that the call's earlier
+	// attempts were not executed either. It is meant for a call that the state machine does not
+	// deduplicate by request ID. It may be nil.
 	settles func(err error) bool
 	// budget limits the total time of all attempts. 0 means routeBudget.
 	budget time.Duration
-	// once is set if the call is neither idempotent nor deduplicated.
+	// once is set if the call is neither idempotent nor deduplicated, and so must not be executed
+	// twice.
 	once bool
-	// unknown returns the error to report if the outcome remains unknown.
+	// unknown returns the error to report if it remains unknown whether the call was executed.
 	unknown func(cause error) error
 }
 
@@ -137,8 +140,8 @@ type command[T proto.Message] struct {
 	// for the regular command. If older is nil, the request is rejected in that case.
 	older  func() (fsm.Command, error)
 	answer func(*hawserv1.Header, fsm.Result) T
-	// settles reports whether err proves that earlier attempts were not executed either. It may be
-	// nil.
+	// settles reports whether err, the rejection of a retry, proves that the command's earlier
+	// attempts were not executed either. It may be nil.
 	settles func(err error) bool
 	// advice is the error message for an unknown outcome. By default, the message says that a retry
 	// is safe.

@@ -121,7 +121,7 @@ func remoteRenewal(ctx context.Context, conn *grpc.ClientConn) (renewal, error) 
 // renew handles a request on this node, which believes that it is the leader.
 func (b *Backend) renew(ctx context.Context, r *hawserv1.KeepAliveRequest) (*hawserv1.KeepAliveResponse, error) {
 	info := b.Machine.Info()
-	if info.Generation == 0 { // a new leader that has not applied its log yet
+	if info.Generation == 0 { // this node is a new leader that has not applied its log yet
 		return nil, errNoState()
 	}
 	if g := r.GetGeneration(); g != 0 && g != uint64(info.Generation) {

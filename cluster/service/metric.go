@@ -47,17 +47,18 @@ func (s *Service) ObserveMetrics(ctx context.Context, r *hawserv1.ObserveMetrics
 	})
 }
 
-// observeMetrics evaluates and stores sets on this node, which believes that it is the leader.
+// observeMetrics evaluates and stores an agent's sets of metrics on this node, which believes that
+// it is the leader.
 func (s *Service) observeMetrics(ctx context.Context, b *Backend, agent hawser.AgentID, sets []map[string]float64) (*hawserv1.ObserveMetricsResponse, error) {
-	if err := b.Reads.Wait(ctx); err != nil { // a new leader may not have applied the earlier sets yet
+	if err := b.Reads.Wait(ctx); err != nil { // a new leader may not have applied the agent's earlier metrics yet
 		return nil, err
 	}
-	if b.Machine.Info().Level < table.Level2 { // a new cluster is about to raise its level
+	if b.Machine.Info().Level < table.Level2 { // a new cluster is about to raise its feature level, so wait briefly
 		levelCtx, cancel := context.WithTimeout(ctx, bootstrapLevelTimeout)
 		defer cancel()
 		_ = b.awaitLevel(levelCtx, &metric.Observe{}) // the level is checked below
 	}
-	if b.Machine.Info().Level < table.Level3 { // an agent's step must not wait for an upgrade
+	if b.Machine.Info().Level < table.Level3 { // fail at once, because an agent's step must not wait for an upgrade
 		return nil, &hawser.Error{Code: hawser.CodeUnimplemented, Op: "observe", Key: agent.String(), Msg: "anomaly detection for metrics is available once all nodes are upgraded"}
 	}
 	view, err := b.Machine.View()

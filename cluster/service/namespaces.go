@@ -87,7 +87,7 @@ func (s *sizeCache) of(
 	return size, now, err
 }
 
-// endCount lets the next caller count.
+// endCount ends the current count of a namespace's size, so that the next caller can start a count.
 func (s *sizeCache) endCount() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -96,7 +96,8 @@ func (s *sizeCache) endCount() {
 }
 
 // await returns the cached size of a namespace. If no size is cached, await waits until no other
-// caller is counting, so that its caller may count.
+// goroutine is counting a namespace, and then returns false. The caller may then count the
+// namespace itself.
 func (s *sizeCache) await(ctx context.Context, namespace string) (c cachedSize, ok bool, err error) {
 	for ctx.Err() == nil {
 		s.mu.Lock()

@@ -24,11 +24,12 @@ const (
 
 // notifier wakes a stream when the state that it reports may have changed.
 type notifier struct {
-	// sub delivers change events.
+	// sub delivers the events that indicate a change of the watched state.
 	sub *watch.Subscription
 	// pollInterval is the interval for rereading the state when no event arrives.
 	pollInterval time.Duration
-	// txn restricts events to one transaction, unless it is "". event is the newest matching event.
+	// txn restricts the watched events to one transaction, unless txn is "". The field event holds
+	// the newest matching event.
 	txn   string
 	event hawser.Event
 	// busy is set while the participant is working on a transaction. Newly begun transactions queue

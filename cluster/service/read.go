@@ -163,7 +163,8 @@ func queryAgent[T any](
 	return query(ctx, s, o, func(q reader) (*T, error) { return read(q, agent) })
 }
 
-// agentView parses the agent in m, and returns it with a view to read it from.
+// agentView parses the agent's name in m, and returns the agent's ID with a view from which to read
+// the agent.
 func (s *Service) agentView(ctx context.Context, m *hawserv1.Agent, o *hawserv1.ReadOptions) (hawser.AgentID, *Backend, *fsm.View, error) {
 	agent, err := wire.AgentFromProto(m)
 	if err != nil {

@@ -85,12 +85,12 @@ type restoreSender struct {
 	view *fsm.View
 	ref  hawser.VersionRef
 	send func(*hawserv1.RestoreResponse) error
-	// more is set if the view is still needed after the contents are sent.
+	// more is set if the view is still needed after the version's keyframe and deltas are sent.
 	more bool
 }
 
-// all sends the contents that are stored at slots, starting with message m. If whole is set, the
-// first content is a keyframe. All other contents are deltas.
+// all sends the keyframe and deltas that are stored at the places listed in slots, starting with
+// message m. If whole is set, the first place holds a keyframe. All other places hold deltas.
 func (r restoreSender) all(slots []table.Place, whole bool, m *hawserv1.RestoreResponse) error {
 	size := 0
 	for i, at := range slots {
@@ -127,7 +127,8 @@ func (r restoreSender) all(slots []table.Place, whole bool, m *hawserv1.RestoreR
 	return r.send(m)
 }
 
-// damaged adds the version to a corruption error, and returns other errors unchanged.
+// damaged adds the agent and version number to a corruption error, and returns other errors
+// unchanged.
 func (r restoreSender) damaged(err error) error {
 	if !errors.Is(err, hawser.ErrCorrupt) {
 		return err

@@ -21,7 +21,7 @@ type slow struct {
 	sent[hawserv1.RestoreResponse]
 
 	begin  runtime.MemStats
-	before []uint64 // bytes allocated since the start
+	before []uint64 // for each message, the bytes that were allocated before it was sent
 	sizes  []int
 }
 

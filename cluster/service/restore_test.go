@@ -66,7 +66,7 @@ func TestRestore_DeltasAndBases(t *testing.T) {
 		name    string
 		version uint64
 		base    *hawserv1.Base
-		held    []byte // the state of the base
+		held    []byte // the state of the base version, which the caller already has
 		deltas  int    // deltas sent; a keyframe precedes them unless the base is used
 		used    bool
 	}{

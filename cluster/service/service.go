@@ -88,8 +88,8 @@ type Backend struct {
 	// Service adds the header.
 	Describe func() *hawserv1.StatusResponse
 
-	// [Service.Start] sets these fields. staging counts the bytes that multi-part saves have
-	// announced.
+	// [Service.Start] sets the following fields. The field staging counts the bytes that multi-part
+	// saves have announced that they will upload.
 	leaderTimeouts *leaderTimeouts
 	scheduler      *uploadScheduler
 	staging        *flowcontrol.FairSemaphore

@@ -24,7 +24,8 @@ const (
 	minStreamRate = 8 << 10
 )
 
-// streaming lists the streaming methods that have a wait budget.
+// streaming lists the streaming methods that may wait only a limited time for the other side; see
+// maxStreamWait.
 var streaming = map[string]bool{
 	hawserv1.State_SaveParts_FullMethodName: true,
 	hawserv1.State_Restore_FullMethodName:   true,
@@ -47,7 +48,7 @@ func Tap(ctx context.Context, call *tap.Info) (context.Context, error) {
 
 // streamContext is the context of a stream. When a Send fails, gRPC reports the context's Err to
 // the other side, so Err must expose a timeout as context.DeadlineExceeded.
-type streamContext struct{ context.Context } //nolint:containedctx // it is a context itself
+type streamContext struct{ context.Context } //nolint:containedctx // the type wraps a context in order to implement context.Context
 
 // Err implements context.Context.
 func (e streamContext) Err() error {
@@ -65,7 +66,7 @@ type timedStream struct {
 	ctx     context.Context //nolint:containedctx // grpc.ServerStream must return its context
 	end     context.CancelCauseFunc
 	in, out waitBudget
-	// first is the first request.
+	// first is the first request of the stream.
 	first any
 }
 

@@ -56,7 +56,7 @@ func (s *Service) Transact(r *hawserv1.TransactRequest, stream grpc.ServerStream
 		return wire.FromStatus(stream.Send(begun))
 	}
 	if hawser.TxnState(begun.GetTransaction().GetState()) == hawser.TxnPrepared {
-		notifyAt = time.Now() // the transaction is waiting for its initiator
+		notifyAt = time.Now() // notify the initiator at once, because the transaction is waiting for the initiator's decision
 	}
 	return s.streamDecision(stream, command, begun, notifyAt)
 }
@@ -120,7 +120,7 @@ func (b *Backend) begin(ctx context.Context, r *hawserv1.TransactRequest, comman
 			return &hawserv1.TransactResponse{Header: b.headerAfter(result), Transaction: wire.TxnToProto(*result.Txn)}, nil
 		},
 		stream: func(ctx context.Context, conn *grpc.ClientConn) (*hawserv1.TransactResponse, error) {
-			ctx, cancel := context.WithCancel(ctx) // only the leader's first message is needed
+			ctx, cancel := context.WithCancel(ctx) // cancel the stream on return, because only the leader's first message is needed
 			defer cancel()
 			stream, err := hawserv1.NewTransactionsClient(conn).Transact(ctx, r)
 			if err != nil {

@@ -152,7 +152,7 @@ func (s *Service) admit(from partsSender) (*uploadSlot, error) {
 
 func (u *uploadSlot) close() { u.release() }
 
-// next returns the sender's next message.
+// next returns the next message of the multi-part save from its sender.
 func (u *uploadSlot) next() (*hawserv1.SavePartsRequest, error) {
 	if u.isSlow {
 		return u.from.Recv()
@@ -339,7 +339,7 @@ func (b *Backend) repeatedSaveResponse(view *fsm.View, outcome history.Outcome) 
 		Header: b.header(view.Info(), outcome.Revision), Version: wire.VersionToProto(outcome.Version), Repeated: true,
 	}
 	_, path, err := view.Path(outcome.Version.Agent, outcome.Number)
-	switch hawser.CodeOf(err) { //nolint:exhaustive // the codes for a saved version that is no longer readable
+	switch hawser.CodeOf(err) { //nolint:exhaustive // tolerate only the codes for a saved version that is no longer readable
 	case hawser.CodeOK:
 		resp.Chain = wire.ChainToProto(path.Chain)
 	case hawser.CodeNotFound, hawser.CodeVersionGone, hawser.CodeCorrupt:

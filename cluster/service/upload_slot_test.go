@@ -36,8 +36,8 @@ func TestUpload_SlowSendersReleaseSlots(t *testing.T) {
 		synctest.Test(t, func(t *testing.T) {
 			s := New(nil)
 			var senders sync.WaitGroup
-			// wave fills all slots with senders of 100 parts, and returns how many of them are
-			// rejected later.
+			// wave starts maxUploads saves that send 100 parts each. It returns the number of these
+			// saves that the service admits at first but rejects later.
 			wave := func(after time.Duration) (refused int) {
 				ended := make(chan error, maxUploads)
 				for range maxUploads {

@@ -18,11 +18,12 @@ import (
 	"github.com/hawserdb/hawser/internal/rpc/wire"
 )
 
-// collector receives and verifies the parts of one content. It verifies a keyframe in constant
-// memory, and buffers a delta, which is short.
+// collector receives and verifies the parts of one keyframe or delta. It verifies a keyframe in
+// constant memory. It buffers a delta, because deltas are short.
 type collector struct {
 	command *history.Save
-	// vote is set if a delta must also be applied and the result hashed.
+	// vote is set if the save belongs to a transaction vote. A delta must then also be applied to
+	// its base, and the result hashed.
 	vote bool
 	// announced is the number of parts that the sender announced, or 0 if unknown.
 	announced uint32

@@ -22,10 +22,11 @@ type Filter struct {
 	Lease hawser.LeaseID
 }
 
-// matcher is a compiled Filter. Its scope determines the subscription's wait list.
+// matcher is a compiled Filter. The set of names that it selects determines in which of the hub's
+// wait lists the subscription waits.
 type matcher struct {
 	scope scope
-	kinds uint64 // a bit for each kind
+	kinds uint64 // one bit for each event kind
 	lease hawser.LeaseID
 }
 
@@ -33,7 +34,7 @@ type matcher struct {
 type scope struct {
 	breadth   breadth
 	namespace string
-	// name is an agent, or a prefix.
+	// name is an agent's name or a name prefix.
 	name string
 }
 

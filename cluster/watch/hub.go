@@ -52,8 +52,8 @@ type Hub struct {
 	ring   ring
 	// head is the newest revision that was seen.
 	head hawser.Revision
-	// waiting maps each scope to the list of subscriptions that wait for its next event. prefixes
-	// counts the waiting subscriptions whose scope is a name prefix.
+	// waiting maps each set of watched names to the list of subscriptions that wait for the next
+	// event about those names. prefixes counts the waiting subscriptions that watch a name prefix.
 	waiting  map[scope]*Subscription
 	prefixes int
 	open     int

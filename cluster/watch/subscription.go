@@ -31,8 +31,9 @@ type Subscription struct {
 	// found is the revision of the first matching event that has not been delivered, or 0 if that
 	// revision is unknown.
 	found hawser.Revision
-	// seen is the value of ring.added at the subscription's position. It is used to measure how far
-	// the subscriber is behind, and is valid only while live is set.
+	// seen is the number of events that had been added to the hub's ring buffer at the
+	// subscription's position. It measures how far the subscriber is behind, and is valid only
+	// while the field live is set.
 	seen uint64
 	live bool
 	// listed is set while the subscription is caught up and in its wait list. The fields previous

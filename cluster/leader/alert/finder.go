@@ -47,7 +47,7 @@ type Finder struct {
 
 	mu         sync.Mutex
 	changed    map[hawser.AgentID]bool // nil unless Run is running
-	overflowed bool                    // an agent was dropped because changed was full
+	overflowed bool                    // set if a changed agent was not recorded, because the map changed was full
 }
 
 // term is the Finder's state during one term.
@@ -167,7 +167,8 @@ func (s *term) due(now time.Time) (ids []hawser.AgentID) {
 	return ids
 }
 
-// scheduleCheck schedules the next check of an agent, unless a sweep will reach the agent much earlier.
+// scheduleCheck schedules the next check of an agent's signals, unless the periodic sweep over all
+// agents will reach the agent much earlier.
 func (s *term) scheduleCheck(id hawser.AgentID, at, now time.Time) {
 	delete(s.later, id)
 	switch {
@@ -276,7 +277,7 @@ func mayAsk(command fsm.Command) bool {
 
 // affectsSignals reports whether an event may change the signals of an agent.
 func affectsSignals(e *hawser.Event, mayAsk bool) bool {
-	switch e.Kind { //nolint:exhaustive // the other kinds change no signal
+	switch e.Kind { //nolint:exhaustive // events of the remaining kinds never change a signal
 	case hawser.EventVersionSaved:
 		return mayAsk || strings.HasPrefix(e.Name.Name, alert.Runs) || strings.HasPrefix(e.Name.Name, alert.Records)
 	case hawser.EventMessageSent:
@@ -284,7 +285,7 @@ func affectsSignals(e *hawser.Event, mayAsk bool) bool {
 	case hawser.EventClaimGranted:
 		return strings.HasPrefix(e.Name.Name, alert.Runs)
 	case hawser.EventEffectBegun:
-		return e.Token == 0 // without a claim, no EventClaimEnded will follow
+		return e.Token == 0 // the effect began without a claim, so no EventClaimEnded will trigger a later check
 	case hawser.EventClaimEnded, hawser.EventEffectResolved, hawser.EventAgentDeleted:
 		return true
 	}

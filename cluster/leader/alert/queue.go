@@ -21,9 +21,11 @@ const queuePoll = 5 * time.Second
 // queueWatch finds the queues that have a due agent and no worker, from feature level 4 on.
 type queueWatch struct {
 	next time.Time
-	// since holds the time at which each such queue was first found.
+	// since maps each queue that has a due agent and no worker to the time when a check first found
+	// the queue in that state.
 	since map[queue.ID]time.Time
-	// signals holds the signals that are due, by the oldest agent of their queue.
+	// signals holds the signals that should be open for queues without a worker. The key is the
+	// oldest agent of the queue.
 	signals map[hawser.AgentID]alert.Signal
 }
 
@@ -56,8 +58,9 @@ func (w *queueWatch) step(tx *table.Tx, now time.Time) (changed []hawser.AgentID
 	return changed, nil
 }
 
-// check records a queue if it has no worker. The queue gets a signal after a grace period of
-// [alert.Poll], in which a worker can restart. earlier is the field since of the previous check.
+// check records queue b if the queue has no worker. The queue gets a signal after a grace period of
+// [alert.Poll], in which a worker can restart. earlier maps the queues that had no worker at the
+// previous check to the time when each was first found without one.
 func (w *queueWatch) check(tx *table.Tx, b queue.Backlog, earlier map[queue.ID]time.Time, now time.Time) error {
 	text, err := missingWorker(tx, b)
 	if err != nil || text == "" {

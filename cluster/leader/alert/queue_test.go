@@ -13,8 +13,8 @@ import (
 	"github.com/hawserdb/hawser/fsm/table"
 )
 
-// A workflow without a worker has one signal, whether a run or a series is due. The signal survives
-// an election, and ends when a worker takes the workflow's lock.
+// A workflow without a worker has one signal, whether a single run or a recurring series of runs is
+// due. The signal survives an election, and ends when a worker takes the workflow's lock.
 func TestFinder_WorkflowWithoutWorker(t *testing.T) {
 	const text = ` worker-missing: no worker knows the workflow "shop:order", so its runs wait`
 	l := newTestLeader(t, table.Level4)

@@ -60,7 +60,7 @@ func (s *term) addServiceWait(id hawser.AgentID, found *alert.Found, now time.Ti
 	text := fmt.Sprintf("the agent has waited %.0f s for a service: %s", health.LongWait.Seconds(), cmp.Or(reason, "the owner's log has the error"))
 	found.Due = append(found.Due, alert.Signal{Key: key, Text: text})
 	again := now.Add(alert.Poll)
-	if state == health.WaitUndecided { // changedWaits does not report the end of such a wait
+	if state == health.WaitUndecided { // check again soon, because changedWaits does not report when an undecided wait ends
 		again = now.Add(time.Second)
 	}
 	if found.Again.IsZero() || again.Before(found.Again) {

@@ -25,15 +25,16 @@ const (
 
 // sweep iterates over the open signals and then over all agents. The zero value starts immediately.
 type sweep struct {
-	next       time.Time // when the next sweep begins, if this one has ended by then
+	next       time.Time // start time of the next sweep, provided that the current sweep has ended by then
 	generation uint64
 	level      uint32
-	// revision is the revision at which the sweep began. isNeeded is set if a check was left to the
-	// next sweep. Without such a check, a sweep of the same revision would find nothing new.
+	// revision is the revision at which the sweep began. isNeeded is set if the Finder has
+	// postponed the check of an agent until the next sweep. Unless isNeeded is set, another sweep
+	// at the same revision would find nothing new.
 	revision uint64
 	isNeeded bool
-	// from is the key at which the sweep resumes. It refers to a signal while inSignals is set, and
-	// to an agent afterwards.
+	// from is the key at which the sweep resumes. It is the key of a signal while inSignals is set,
+	// and the key of an agent afterwards.
 	from                []byte
 	inSignals, inAgents bool
 }

@@ -18,10 +18,12 @@ import (
 const (
 	// maxLines is the max number of signals in the text of a message.
 	maxLines = 10
-	// maxLinesLength is the max number of characters in those lines. Discord rejects more than 2,000,
-	// and other chats split a long message, possibly within a code span.
+	// maxLinesLength is the max total number of characters in the lines of a message that describe
+	// signals. Discord rejects more than 2,000, and other chats split a long message, possibly
+	// within a code span.
 	maxLinesLength = 1900
-	// maxCodeLength is the max number of characters of one name or text, so that one line always fits.
+	// maxCodeLength is the max number of characters of a name or text in a code span. It ensures
+	// that one signal's description always fits in a message.
 	maxCodeLength = 600
 )
 

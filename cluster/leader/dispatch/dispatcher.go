@@ -31,7 +31,7 @@ type Dispatcher struct {
 // term is the Dispatcher's state during one term.
 type term struct {
 	leader.Term
-	ctx context.Context //nolint:containedctx // ends the groups, which calls start
+	ctx context.Context //nolint:containedctx // calls start goroutines that must end with the term, not with the call
 	// backfills signals that a backfill may be pending.
 	backfills chan struct{}
 	running   sync.WaitGroup
@@ -39,11 +39,12 @@ type term struct {
 	groups map[hawser.AgentID]*group
 }
 
-// Request is a call of a worker.
+// Request is a worker's request to claim due agents.
 type Request struct {
 	// Claim needs at least one lease, and may have any number of topics.
 	Claim queue.Claim
-	// Serve, if not nil, is applied first.
+	// Serve, if not nil, is a command that registers a prefix of agents as a queue. The Dispatcher
+	// applies it before it claims any agent.
 	Serve *queue.Serve
 	// Wait is the max time to wait for a due agent.
 	Wait time.Duration
@@ -55,8 +56,8 @@ type Request struct {
 // Grants is the result of a [Request].
 type Grants struct {
 	Claims []table.DueClaim
-	// Proposed is a local time before the TTLs of the new leases began. Time is the cluster time of
-	// the grants.
+	// Proposed is a time on this node's clock that precedes the start of the new leases' TTLs. Time
+	// is the cluster time at which the claims were granted.
 	Proposed, Time time.Time
 }
 
@@ -112,8 +113,9 @@ func (d *Dispatcher) Claim(ctx context.Context, r Request) (Grants, error) {
 	}
 }
 
-// serve registers a served prefix if necessary. It also runs the first step of the backfill, so that
-// even a call that does not wait finds the agents of a small prefix.
+// serve registers the prefix in r.Serve as a queue, if necessary. It also runs the first step of
+// the backfill, which adds the prefix's existing agents to the queue. Even a call that does not
+// wait therefore finds the agents of a small prefix.
 func (t *term) serve(ctx context.Context, r Request) error {
 	v, err := t.View()
 	if err != nil {
@@ -156,7 +158,7 @@ func (d *Dispatcher) enqueue(t *term, c *call) (*group, error) {
 	return g, nil
 }
 
-// OnApplied wakes the groups and the backfills that the entries concern.
+// OnApplied wakes the waiting calls and the backfills that the applied entries may affect.
 func (d *Dispatcher) OnApplied(applied []fsm.Applied) {
 	d.mu.Lock()
 	defer d.mu.Unlock()

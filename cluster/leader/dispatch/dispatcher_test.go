@@ -100,7 +100,8 @@ func (l *testLeader) request() Request {
 	}
 }
 
-// ask starts a call, and returns once it has ended or waits.
+// ask starts a Claim call in a new goroutine, and returns once that call has either finished or
+// blocked.
 func (l *testLeader) ask(ctx context.Context, r Request) <-chan outcome {
 	done := make(chan outcome, 1)
 	go func() {

@@ -19,26 +19,29 @@ import (
 )
 
 const (
-	// horizon is the time for which a round searches ahead for the next wake time, and the max
-	// time between rounds.
+	// horizon limits how far ahead the Dispatcher searches for the next agent that becomes due. It
+	// is also the max time between two attempts to serve the waiting calls.
 	horizon = time.Minute
 	// submitTimeout is the timeout of a proposal.
 	submitTimeout = 5 * time.Second
-	// minPause is the min time between two rounds that no event separates.
+	// minPause is the min time between two attempts to serve the waiting calls, unless an event
+	// triggers the second attempt.
 	minPause = time.Millisecond
 )
 
 // call is a waiting [Request].
 type call struct {
 	Request
-	ctx      context.Context //nolint:containedctx // the group serves the call in its own goroutine
+	ctx      context.Context //nolint:containedctx // another goroutine serves the call, and needs the caller's context
 	deadline time.Time
-	// done is unbuffered, so that the group knows whether the caller has received its claims.
+	// done delivers the call's outcome. It is unbuffered, so that the sender knows whether the
+	// caller has received its claims.
 	done chan outcome
 	// isReplaced is set if a retry of the call has arrived.
 	isReplaced atomic.Bool
-	// isChecked is set once a round has searched for the grants of earlier attempts. isFinished is
-	// set once the call has its outcome. Only the group uses these fields.
+	// isChecked is set once the Dispatcher has searched for claims that were granted to earlier
+	// attempts of this call. isFinished is set once the call has its outcome. Only the code that
+	// serves the call's prefix uses these fields.
 	isChecked, isFinished bool
 }
 
@@ -67,7 +70,7 @@ func (c *call) finish(ctx context.Context, o outcome) bool {
 	return false
 }
 
-// group holds the waiting calls of one prefix.
+// group holds the calls that wait for due agents under one prefix.
 type group struct {
 	term   *term
 	prefix hawser.AgentID
@@ -77,7 +80,7 @@ type group struct {
 	calls []*call
 }
 
-// run serves the group until it has no calls, or ctx ends.
+// run serves the group's waiting calls until none is left or ctx ends.
 func (g *group) run(ctx context.Context) {
 	timer := time.NewTimer(horizon)
 	defer timer.Stop()
@@ -96,7 +99,8 @@ func (g *group) run(ctx context.Context) {
 	}
 }
 
-// removeFinished removes the finished calls, and reports whether the group has ended.
+// removeFinished removes the finished calls from the group. If no call is left, it unregisters the
+// group and returns true.
 func (g *group) removeFinished() (isEmpty bool) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
@@ -107,7 +111,8 @@ func (g *group) removeFinished() (isEmpty bool) {
 	return true
 }
 
-// round serves the calls once, and returns the time until the next round.
+// round makes one attempt to claim agents for the waiting calls, and returns the time until the
+// next attempt.
 func (g *group) round(ctx context.Context) (pause time.Duration) {
 	g.mu.Lock()
 	calls := slices.Clone(g.calls)
@@ -127,20 +132,21 @@ func (g *group) round(ctx context.Context) (pause time.Duration) {
 		}
 	}
 	if proposing.Wait(); len(p.commands) > 0 {
-		return 0 // the state machine may have decided differently than the plan
+		return 0 // retry at once, because the state machine may have granted other claims than the plan predicted
 	}
 	return p.pause
 }
 
 // plan predicts which calls can claim agents.
 type plan struct {
-	// scratch holds the state after the commands that are planned so far.
+	// scratch is a temporary view of the queues, with the commands that are planned so far already
+	// applied.
 	scratch queue.Index
 	now     int64
 	// next caches the time at which each topic has a due agent.
 	next     map[string]int64
 	commands map[*call]*queue.Claim
-	// pause is the time until the next wake time that a call waits for.
+	// pause is the time until the next agent becomes due in a topic that a call waits for.
 	pause time.Duration
 }
 
@@ -160,7 +166,8 @@ func (g *group) plan(calls []*call) (*plan, error) {
 	return p, errors.Join(err, v.Close())
 }
 
-// add plans the command of a call, unless that command would change and return nothing.
+// add plans the command for call c. It plans no command if the command would neither change the
+// state nor return a claim.
 func (p *plan) add(c *call) error {
 	topics, err := p.dueTopics(c)
 	if err != nil || len(topics) == 0 && c.isChecked {
@@ -177,7 +184,8 @@ func (p *plan) add(c *call) error {
 	return err
 }
 
-// dueTopics returns the call's preferred topics that have a due agent, as many as fit in a command.
+// dueTopics returns those topics of call c that have a due agent, in order of preference. It
+// returns only as many topics as fit in one command.
 func (p *plan) dueTopics(c *call) (topics []queue.Topic, err error) {
 	var due []queue.Candidate
 	for _, t := range c.Claim.Topics {
@@ -222,7 +230,7 @@ func (g *group) propose(ctx context.Context, c *call, command *queue.Claim) {
 	}
 	var releasing sync.WaitGroup
 	for _, due := range res.Due {
-		if !due.Repeated { // the caller of an earlier attempt may have received the claim
+		if !due.Repeated { // keep a claim from an earlier attempt, because the caller of that attempt may have received it
 			releasing.Go(func() { g.release(ctx, due) })
 		}
 	}

@@ -13,7 +13,8 @@ const (
 	// idleScanFactor is the interval between scans of an unchanged state, as a multiple of the time
 	// that a scan takes. It matters only above about 10,000 agents.
 	idleScanFactor = 2000
-	// maxIdleInterval limits that interval, because versions and agents also expire by age.
+	// maxIdleInterval is the max interval between scans of an unchanged state. The limit is needed
+	// because versions and agents also expire by age.
 	maxIdleInterval = time.Hour
 )
 
@@ -24,8 +25,9 @@ type scanCost struct {
 	took     time.Duration
 }
 
-// interval returns the min time between that scan and the next. While nothing is written, long scans
-// run less often, so that a million sleeping agents do not keep the leader busy.
+// interval returns the min time between the scan that c describes and the next scan. While nothing
+// is written, long scans run less often, so that a million sleeping agents do not keep the leader
+// busy.
 func (c scanCost) interval(current hawser.Revision) time.Duration {
 	if current != c.revision {
 		return passInterval

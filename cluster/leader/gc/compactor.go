@@ -160,14 +160,14 @@ type compactTrigger struct {
 	deletes uint64
 	// pending counts the deletes since the last known flush.
 	pending uint64
-	// left is the garbage that the last compaction could not free, because a reader still held it
-	// or because the estimate is wrong.
+	// left is the amount of garbage that the last compaction could not free, either because a
+	// reader still used the data or because the engine's estimate is wrong.
 	left uint64
 }
 
 // next records the store's metrics and returns the next action.
 func (s *compactTrigger) next(m engine.Metrics) action {
-	if m.Deletes < s.deletes { // the store was replaced
+	if m.Deletes < s.deletes { // the counter was reset, so the store was replaced
 		*s = compactTrigger{}
 	}
 	fresh := m.Deletes - s.deletes

@@ -29,7 +29,8 @@ type eraseScan struct {
 	// ended is when the previous scan ended. after is the cursor of the current scan.
 	ended time.Time
 	after table.Place
-	// freed is set if the scan freed a run, which may make other runs erasable.
+	// freed is set if the scan has erased a sequence of removed versions, which may make other such
+	// sequences erasable.
 	freed bool
 	// stuck holds, by segment, the runs of removed versions that cannot be erased. Erasing a run
 	// replaces it with one delta, and for these runs that delta would be too large.
@@ -79,8 +80,8 @@ func (j *Janitor) erase(ctx context.Context) bool {
 	return scan.freed || scan.after != (table.Place{})
 }
 
-// markStuck records that a run of removed versions cannot be erased, so that scans skip the run
-// until it changes.
+// markStuck records that the sequence of removed versions in e cannot be erased, so that scans skip
+// the sequence until it changes.
 func (l *eraseScan) markStuck(e history.Erasure) {
 	if len(l.stuck) >= maxStuck || l.stuck == nil {
 		l.stuck = make(map[uint64]history.Erasure)

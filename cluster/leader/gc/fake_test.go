@@ -29,8 +29,12 @@ type fakeMachine struct {
 	mu    sync.Mutex
 	level uint32
 	stamp uint64
-	// garbage maps agents to their remaining reclaim steps. due holds the version numbers that
-	// retention does not keep. dead holds the worthwhile rewrites, and states holds their contents.
+	// These maps are keyed by agent:
+	//
+	//   - garbage holds the number of reclaim commands that a deleted agent still needs.
+	//   - due holds the version numbers that retention does not keep.
+	//   - dead describes a segment with unused bytes that the janitor may rewrite.
+	//   - states holds the state from which the janitor builds the keyframe for that rewrite.
 	garbage map[hawser.AgentID]int
 	due     map[hawser.AgentID][]history.NumberRange
 	dead    map[hawser.AgentID]history.Rewrite
@@ -38,7 +42,7 @@ type fakeMachine struct {
 	uploads []history.Upload
 	// idle holds the expired agents.
 	idle map[hawser.AgentID]bool
-	// erasures lists the runs that removals left behind.
+	// erasures lists the sequences of removed versions whose bytes are still stored.
 	erasures []history.Erasure
 	refused  int // counts the erasures that failed because the delta was too large
 	tombs    []hawser.AgentID
@@ -249,7 +253,8 @@ func (v fakeView) Rewrites(id hawser.AgentID, before uint64) (list []history.Rew
 	return list, 0, nil
 }
 
-// tooLong is the version number that ends the one run that the fake refuses to erase.
+// tooLong is the last version number of the only sequence of removed versions that the fake machine
+// refuses to erase.
 const tooLong = 65
 
 func (v fakeView) Erasures(table.Place) (list []history.Erasure, last table.Place, _ error) {

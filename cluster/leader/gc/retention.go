@@ -34,9 +34,10 @@ const (
 type pass struct {
 	started time.Time
 	running bool
-	// stamp identifies the retention policies that the pass uses.
+	// stamp is the version of the retention policies that the pass uses.
 	stamp uint64
-	// last is the cursor. due lists the versions that the pass has found but not yet removed.
+	// last is the last agent that the pass has scanned. due lists the versions that the pass has
+	// found to be removable but has not yet removed.
 	last hawser.AgentID
 	due  []history.Prunable
 	// ending is set once the pass has scanned the last agent.
@@ -66,7 +67,7 @@ func (j *Janitor) prune(ctx context.Context) bool {
 		j.counts.pruned.Add(int64(res.Pruned))
 	}
 	switch {
-	case refused: // a policy has changed
+	case refused: // a retention policy has changed, so discard the current pass
 		j.pass = pass{}
 	case !ok:
 		// A proposal failed, for example because the queue is full. Continue with the next agents

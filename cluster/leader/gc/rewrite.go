@@ -130,7 +130,7 @@ func (j *Janitor) replace(ctx context.Context, r history.Rewrite, idle time.Dura
 	if !async.Sleep(ctx, j.pace.observe(time.Since(start))) {
 		return false
 	}
-	if err != nil { // usually the segment has changed; a later check finds it again
+	if err != nil { // usually the segment has changed in the meantime; a later check finds the segment again
 		j.term.Logger.Debug("failed to rewrite a segment", "agent", r.Agent, "error", err)
 		return hawser.CodeOf(err) == hawser.CodeRefused
 	}

@@ -33,7 +33,8 @@ type sweeper struct {
 	term leader.Term
 	// open returns a view of the latest state.
 	open func() (dueView, error)
-	// checks counts the checks. No transaction is due before swept.
+	// checks counts the checks for due transactions. swept is a time before which no transaction is
+	// due, so a check can start there.
 	checks int
 	swept  time.Time
 }

@@ -178,9 +178,9 @@ func detectCallLoop(h History) (hawser.Finding, bool) {
 	for _, e := range recent {
 		f := fingerprint{e.Description, e.Input}
 		if f == (fingerprint{}) {
-			continue // the call cannot be identified
+			continue // the effect has neither a description nor an input to compare
 		}
-		if counts[f]++; counts[f] == loopCalls { // report the first call to reach the limit, newest first
+		if counts[f]++; counts[f] == loopCalls { // search from the newest effect, and report the first call that occurs loopCalls times
 			oldest := recent[len(recent)-1]
 			return hawser.Finding{
 				Detector: hawser.DetectorLoop, Since: oldest.BegunAt,

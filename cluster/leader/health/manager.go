@@ -257,7 +257,7 @@ func (m *Manager) List(namespace, prefix, after string, limit int) []hawser.Inst
 		if limit == 0 {
 			break
 		}
-		if found := m.table.describe(hawser.AgentID{Namespace: namespace, Name: name}, now, false); len(found) > 0 { // otherwise the agent was dropped since the first page
+		if found := m.table.describe(hawser.AgentID{Namespace: namespace, Name: name}, now, false); len(found) > 0 { // an agent without instances was dropped after the first page was listed
 			list = append(list, found...)
 			limit--
 		}
@@ -358,7 +358,7 @@ func (m *Manager) forEachBatch(f func(t *table, agents []hawser.AgentID)) {
 	}
 }
 
-// flush proposes changes, and reports whether there may be more.
+// flush proposes the pending health changes, and reports whether there may be more.
 func (m *Manager) flush(ctx context.Context, term leader.Term) (more bool) {
 	m.mu.Lock()
 	t := m.table
@@ -386,7 +386,8 @@ func (m *Manager) flush(ctx context.Context, term leader.Term) (more bool) {
 	return m.table == t && due
 }
 
-// omitReplicated omits the changes that are already replicated, as happens after a leader change.
+// omitReplicated omits the health changes that are already replicated, as happens after a leader
+// change.
 func (m *Manager) omitReplicated(changes []claim.HealthChange) []claim.HealthChange {
 	view, err := m.cfg.View()
 	if err != nil {

@@ -26,7 +26,7 @@ import (
 type fakeMachine struct {
 	mu       sync.Mutex
 	holdings map[hawser.AgentID]*hawser.Holding
-	// The replicated changes, formatted as "agent state (reason)".
+	// This field lists the replicated health changes, formatted as "agent state (reason)".
 	told    []string
 	ended   []claim.EndClaim
 	refuse  error
@@ -175,14 +175,15 @@ func expect(t *testing.T, f *fakeMachine, want ...string) {
 	}
 }
 
-// Claim: only changes are replicated. Three consecutive failures make an owner unhealthy
-// immediately, ten good results make it healthy, and an unchanged state is not replicated again.
+// Claim: the leader replicates a health state only when it changes. Three consecutive failures make
+// an owner unhealthy immediately, ten good results make the owner healthy, and an unchanged state
+// is not replicated again.
 func TestManager_ReplicatesChanges(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		m, f := start(t)
 		f.own("a")
 		one := func(problem string) []Report { return []Report{report("a", problem)} }
-		m.each(".........", one) // nine good results are not enough to become healthy
+		m.each(".........", one) // nine good results are not enough to make the owner healthy
 		expect(t, f)
 		m.each(".", one)
 		expect(t, f, "a healthy")
@@ -192,7 +193,7 @@ func TestManager_ReplicatesChanges(t *testing.T) {
 		expect(t, f, "a degrading")
 		m.each("x", one)
 		expect(t, f, "a unhealthy (3 failures in a row: broken)")
-		m.each(".", one) // the tenth is enough, but an improvement is replicated after a delay
+		m.each(".", one) // the tenth good result makes the owner healthy, but the leader replicates an improvement only after a delay
 		expect(t, f)
 		m.each(".....", one)
 		expect(t, f, "a healthy")
@@ -234,8 +235,8 @@ func TestManager_NewLeaderKnowsNothing(t *testing.T) {
 	})
 }
 
-// Claim: a leader that steps down while a change is being recorded records nothing more. When it
-// leads again, it evaluates from scratch.
+// Claim: a leader that steps down while a health change is being recorded records nothing more.
+// When it leads again, it evaluates all instances from scratch.
 func TestManager_StepsDownInTheMiddle(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		m, f := start(t)
@@ -324,7 +325,7 @@ func TestManager_Progress(t *testing.T) {
 // instance, and never to an unhealthy one. A recent sign of life vetoes the transfer.
 func TestManager_HandsOver(t *testing.T) {
 	for name, c := range map[string]struct {
-		results  string // the owner's results
+		results  string // the owner's reports: "." is a success and "x" is a failure
 		passive  string // the problem that the waiting instance reports
 		yield    bool
 		stalled  bool

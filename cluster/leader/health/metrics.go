@@ -18,18 +18,18 @@ import (
 )
 
 const (
-	// The leader needs at least 50 sets of metrics before it scores an agent. It retrains the
-	// agent's forest after every 25 sets.
+	// The leader needs at least 50 sets of metrics from an agent before it scores that agent's
+	// metrics. It retrains the agent's isolation forest after every 25 sets.
 	minSets, retrainInterval = 50, 25
-	// These constants determine the size of one forest, which takes 64 KiB, and the number of
-	// cached forests.
+	// These constants determine the size of one isolation forest, which takes 64 KiB, and the
+	// number of cached forests.
 	trees, subsample, maxForests = 32, 64, 512
-	// contamination is the expected fraction of anomalous sets. It is low, so that a healthy agent
-	// is not reported.
+	// contamination is the expected fraction of an agent's sets of metrics that are anomalous. It
+	// is low, so that a healthy agent is not reported.
 	contamination = 0.001
-	// lasting sets the threshold for a permanent change in an agent's metrics. If the fraction of
-	// anomalous sets reaches 1/lasting, they are treated as the new normal and included in
-	// training.
+	// lasting is the threshold for a permanent change in an agent's metrics. If at least 1/lasting
+	// of the agent's sets of metrics are anomalous, those sets are treated as the new normal and
+	// included in training.
 	lasting = 10
 	// tail and extreme define outliers. A metric's normal range excludes the lowest and highest
 	// 1/tail of its values. A value is an outlier if it lies outside that range by more than
@@ -45,15 +45,17 @@ type Forests struct {
 	cache map[hawser.AgentID]cachedForest
 }
 
-// cachedForest is a cached forest. It records the Begun and Count fields of the series that the
-// forest was trained on.
+// cachedForest is an agent's trained isolation forest. It also records the start time and the
+// length of the series of metrics that the forest was trained on, so that an outdated forest can be
+// detected.
 type cachedForest struct {
 	forest *iforest.Forest
 	begun  int64
 	count  uint64
 }
 
-// Evaluate returns a verdict for each set, and the command that stores the sets.
+// Evaluate scores each set of an agent's metrics for anomalies. It returns one verdict per set, and
+// the command that stores the sets.
 func (f *Forests) Evaluate(view *stored.Tx, agent hawser.AgentID, sets []map[string]float64) ([]hawser.MetricVerdict, *metric.Observe, error) {
 	forest, err := f.forestFor(view, agent)
 	if err != nil {
@@ -74,8 +76,9 @@ func (f *Forests) Evaluate(view *stored.Tx, agent hawser.AgentID, sets []map[str
 	return verdicts, c, nil
 }
 
-// severity returns the severity of an anomaly: the relative deviation of its first cause from the
-// median. It returns the bits of the float, which for positive numbers sort in numeric order.
+// severity returns the severity of an anomaly. It takes the first metric that v lists as a cause,
+// and computes that metric's relative deviation from its median. It returns the bits of the float,
+// which for positive numbers sort in numeric order.
 func severity(v iforest.Verdict) uint64 {
 	if len(v.Causes) == 0 {
 		return 0
@@ -84,7 +87,8 @@ func severity(v iforest.Verdict) uint64 {
 	return math.Float64bits(math.Abs((c.Value - c.Median) / cmp.Or(c.Median, 1)))
 }
 
-// forestFor returns the forest of an agent, or nil if the agent has too few sets.
+// forestFor returns the isolation forest of an agent, or nil if the agent has reported too few sets
+// of metrics.
 func (f *Forests) forestFor(view *stored.Tx, agent hawser.AgentID) (*iforest.Forest, error) {
 	series, err := metric.Of(view, agent)
 	if err != nil || series.Count < minSets {
@@ -110,7 +114,7 @@ func (f *Forests) forestFor(view *stored.Tx, agent hawser.AgentID) (*iforest.For
 	return m.forest, nil
 }
 
-// keep caches a forest. If the cache is full, it evicts an arbitrary forest.
+// keep caches an agent's isolation forest. If the cache is full, it evicts an arbitrary forest.
 func (f *Forests) keep(agent hawser.AgentID, m cachedForest) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -127,8 +131,9 @@ func (f *Forests) keep(agent hawser.AgentID, m cachedForest) {
 	f.cache[agent] = m
 }
 
-// Usual returns the training sets of an agent, oldest first. It omits rare anomalous sets, because
-// one outlier would otherwise mask the next. A lasting change becomes the new normal.
+// Usual returns the sets of metrics on which an agent's isolation forest is trained, oldest first.
+// It omits anomalous sets while they are rare, because one outlier would otherwise mask the next.
+// It includes them once they are frequent, so that a lasting change becomes the new normal.
 func Usual(view *stored.Tx, agent hawser.AgentID) ([]map[string]float64, error) {
 	sets, err := metric.Sets(view, agent)
 	var all, usual []map[string]float64
@@ -145,8 +150,8 @@ func Usual(view *stored.Tx, agent hawser.AgentID) ([]map[string]float64, error) 
 }
 
 // extremes returns a predicate that reports whether a set of metrics is an extreme outlier, such as
-// a slow first call. It is used for the early sets that were stored before a forest existed to
-// score them.
+// a slow first call. The predicate is needed for an agent's first sets, which were stored before an
+// isolation forest existed to score them.
 func extremes(sets []metric.Set) func(metric.Set) bool {
 	sorted := map[string][]float64{}
 	for _, set := range sets {

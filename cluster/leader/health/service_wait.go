@@ -25,7 +25,9 @@ func IsServiceWait(waitsFor string) bool {
 type WaitState uint8
 
 const (
-	// WaitUndecided means that the leader has too few reports, as after an election. A signal neither begins nor ends.
+	// WaitUndecided means that the leader has too few health reports to know whether the owner
+	// waits for a service, as after an election. In this state, the leader neither raises nor
+	// clears the signal for the wait.
 	WaitUndecided WaitState = iota
 	// WaitNone means that the owner is not in a long wait for a service. The owner has made
 	// progress since any earlier wait.
@@ -34,16 +36,19 @@ const (
 	WaitLong
 )
 
-// serviceWait follows the reports of one owner.
+// serviceWait uses the health reports of an agent's owner to track whether the owner is waiting for
+// an external service.
 type serviceWait struct {
-	// since is the time of the first report of the current wait, zero if there is none.
+	// since is the time of the first health report that showed the current wait for a service, or
+	// zero if the owner is not waiting.
 	since time.Time
-	// last is the time of the newest report of the wait, or of the owner's first report.
+	// last is the time of the newest health report that showed the wait for a service. Without such
+	// a report, it is the time of the owner's first report or of its latest progress.
 	last   time.Time
 	reason string
 	steps  uint64
-	// isShown is set if the newest report contained the wait. isLong is set if the wait had already
-	// lasted for [LongWait] at the time of that report.
+	// isShown is set if the newest health report showed a wait for a service. isLong is set if that
+	// wait had already lasted for [LongWait] at the time of the report.
 	isShown, isLong bool
 	// hasContinued is set once a report has shown that the owner is not stuck.
 	hasContinued bool
@@ -78,7 +83,8 @@ func (w *serviceWait) state(now time.Time) WaitState {
 	return WaitUndecided
 }
 
-// ownerWait returns the wait of an agent's owner, which is zero if the owner has not reported.
+// ownerWait returns the state of the wait for a service by an agent's owner. It returns the zero
+// value if the owner has sent no health report.
 func (t *table) ownerWait(agent hawser.AgentID) serviceWait {
 	for _, e := range t.agents[agent] {
 		if e.token != 0 {

@@ -17,7 +17,8 @@ import (
 const (
 	// memoryBudget is the max size of the table, in bytes.
 	memoryBudget = 64 << 20
-	// minKept and maxKept bound the number of results kept per instance.
+	// minKept and maxKept bound the number of recent health check results that the leader keeps per
+	// instance.
 	minKept, maxKept = 10, 100
 	// entrySize is the approximate size of an instance in bytes, excluding results and texts.
 	entrySize = 700
@@ -27,8 +28,8 @@ const (
 	// An instance that stops reporting becomes unknown after unknownAfter, and is dropped after
 	// dropAfter.
 	unknownAfter, dropAfter = 10 * time.Second, time.Minute
-	// minChangeInterval is the min time between two replicated changes of an agent, unless its health gets
-	// worse.
+	// minChangeInterval is the min time between two replicated health changes of an agent, unless
+	// the agent's health gets worse.
 	minChangeInterval = 5 * time.Second
 	// handoverPause is the min time between two attempts to take an agent from its owner.
 	handoverPause = 10 * time.Second
@@ -99,7 +100,8 @@ func (t *table) find(agent hawser.AgentID, lease hawser.LeaseID) *entry {
 	return nil
 }
 
-// record records a report. For a new instance, token is its claim's token, or 0 if it waits.
+// record records a health report. For a new instance, token is the fencing token of the instance's
+// claim, or 0 if the instance is waiting for the agent.
 func (t *table) record(r *Report, token uint64, now time.Time) {
 	e := t.find(r.Agent, r.Lease)
 	if e == nil {
@@ -156,7 +158,7 @@ func (t *table) add(r *Report, token uint64) *entry {
 	return e
 }
 
-// resize recomputes the size of an entry.
+// resize recomputes the memory size of entry e, and updates the table's total.
 func (t *table) resize(e *entry) {
 	size := entrySize + e.evaluator.Size() + len(e.report.Problem) + len(e.report.LastOdd) + len(e.report.WaitsFor) + len(e.wait.reason)
 	for _, m := range e.report.Metrics {
@@ -208,7 +210,7 @@ func (t *table) takeChanges(now time.Time, limit int) (changes []claim.HealthCha
 	return changes, false
 }
 
-// isDue reports whether a change may be written now.
+// isDue reports whether a change of the instance's health state may be replicated now.
 func (e *entry) isDue(now time.Time) bool {
 	return !e.known || e.replicated.Worse(e.state) != e.replicated || now.Sub(e.replicatedAt) >= minChangeInterval
 }
@@ -221,7 +223,7 @@ func (e *entry) reason(now time.Time) string {
 	return truncateReason(strings.Join(e.evaluator.Verdict(now).Reasons, "; "))
 }
 
-// markReplicated records that the changes were replicated.
+// markReplicated records that the health changes were replicated.
 func (t *table) markReplicated(changes []claim.HealthChange, now time.Time) {
 	for i := range changes {
 		for _, e := range t.agents[changes[i].Agent] {
@@ -246,7 +248,8 @@ func (t *table) reevaluate(agents []hawser.AgentID, now time.Time) {
 	}
 }
 
-// fit adjusts the number of results kept per instance to the memory budget.
+// fit adjusts the number of health check results kept per instance, so that the table stays within
+// its memory budget.
 func (t *table) fit() {
 	switch {
 	case t.used > memoryBudget*9/10:
@@ -339,9 +342,9 @@ func (t *table) dueTransfers(agents []hawser.AgentID, now time.Time) []claimTran
 	return list
 }
 
-// isRecovering reports whether an unhealthy instance shows a sign of recovery. The newest report must be
-// good. If the instance is unhealthy for lack of steps, it must also have saved since its last
-// step.
+// isRecovering reports whether an unhealthy instance shows a sign of recovery. The instance's
+// newest health report must show no problem. If the instance is unhealthy because it has completed
+// no step for too long, it must also have saved since its last step.
 func (e *entry) isRecovering(now time.Time) bool {
 	v := e.evaluator.Verdict(now)
 	switch {

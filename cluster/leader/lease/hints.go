@@ -11,8 +11,9 @@ import (
 )
 
 const (
-	// maxHints and maxLeaseHints limit the number of hints that the leader records, in total and
-	// per lease. Waiters without a recorded hint are ranked by how long they have waited.
+	// maxHints and maxLeaseHints limit how many records the leader keeps of the newest version that
+	// a waiter has seen, in total and per lease. Waiters without such a record are ranked by how
+	// long they have waited.
 	maxHints      = 1 << 20
 	maxLeaseHints = 1000
 )
@@ -31,7 +32,8 @@ func newHints() hints {
 	}
 }
 
-// set records that lease has followed agent up to version.
+// set records that the standby that holds lease has seen the agent's versions up to the given
+// version number.
 func (h *hints) set(lease hawser.LeaseID, agent hawser.AgentID, version uint64) {
 	of := h.versions[agent]
 	if _, known := of[lease]; !known {
@@ -48,7 +50,8 @@ func (h *hints) set(lease hawser.LeaseID, agent hawser.AgentID, version uint64) 
 	of[lease] = version
 }
 
-// forget drops the hint of a lease that no longer waits for agent.
+// forget drops the recorded version number that the holder of lease has seen for agent. Call it
+// when the lease no longer waits for the agent.
 func (h *hints) forget(lease hawser.LeaseID, agent hawser.AgentID) {
 	if _, known := h.versions[agent][lease]; !known {
 		return
@@ -69,7 +72,7 @@ func (h *hints) forget(lease hawser.LeaseID, agent hawser.AgentID) {
 	h.agents[lease] = agents
 }
 
-// forgetLease drops all hints of a lease.
+// forgetLease drops all recorded version numbers that the holder of lease has seen.
 func (h *hints) forgetLease(lease hawser.LeaseID) {
 	for _, agent := range h.agents[lease] {
 		h.remove(lease, agent)
@@ -85,8 +88,9 @@ func (h *hints) remove(lease hawser.LeaseID, agent hawser.AgentID) {
 	h.count--
 }
 
-// rank orders waiters by priority, then by health, then by followed version, and then by their
-// queue order. It returns nil if the result equals the queue order.
+// rank orders waiters by priority, then by health, then by the newest version of the agent that
+// each waiter has seen, and then by their queue order. It returns nil if the result equals the
+// queue order.
 func (h *hints) rank(agent hawser.AgentID, waiters []hawser.Waiter, states map[hawser.LeaseID]hawser.HealthState) []hawser.LeaseID {
 	versions := h.versions[agent]
 	order := func(a, b hawser.Waiter) int {

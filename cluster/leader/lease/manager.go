@@ -143,7 +143,7 @@ func (m *Manager) work(ctx context.Context, term leader.Term) {
 	}
 }
 
-// scheduleRetry schedules a retry of a job.
+// scheduleRetry schedules a retry of the failed proposal j.
 func (m *Manager) scheduleRetry(j job) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -173,8 +173,8 @@ func (m *Manager) propose(ctx context.Context, term leader.Term, j job) {
 	m.scheduleRetry(j)
 }
 
-// rankings returns rankings for the resources that a lease holds. It omits resources whose waiters
-// should be served in queue order.
+// rankings returns, for each resource that a lease holds, the order in which to serve the
+// resource's waiters. It omits resources whose waiters should be served in queue order.
 func (m *Manager) rankings(lease hawser.LeaseID) []claim.Ranking {
 	view, err := m.cfg.View()
 	if err != nil {
@@ -195,8 +195,8 @@ func (m *Manager) rankings(lease hawser.LeaseID) []claim.Ranking {
 }
 
 // Ranking returns a resource's waiters in the order in which to serve them: by priority, then by
-// health, then by followed version, and then by age. The result is empty if that equals the queue
-// order.
+// health, then by the newest version of the agent that each waiter has seen, and then by waiting
+// time. The result is empty if that order equals the queue order.
 func (m *Manager) Ranking(name hawser.Resource) []hawser.LeaseID {
 	if name.Kind != hawser.ResourceClaim {
 		return nil
@@ -299,7 +299,7 @@ func (m *Manager) load(ctx context.Context, term leader.Term, t *table) {
 		if err == nil {
 			return
 		}
-		term.Logger.DebugContext(ctx, "leases: failed to load", "err", err) // fails while an archive is being restored
+		term.Logger.DebugContext(ctx, "leases: failed to load", "err", err) // loading fails while an archive is being restored
 		async.Sleep(ctx, retryPause)
 		m.mu.Lock()
 		stale := m.table != t

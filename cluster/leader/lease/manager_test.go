@@ -35,8 +35,9 @@ type cluster struct {
 	ended   []claim.EndedHold
 	waiters []hawser.Waiter
 	health  map[hawser.LeaseID]hawser.HealthState
-	// submitted records the commands and their arrival times. fail is the error that submit returns
-	// for them. more is the More flag that the next command to end a lease returns.
+	// submitted records the submitted commands and their arrival times. The field fail is the error
+	// that each submission returns. The field more is the value of Result.More for the next command
+	// that ends a lease.
 	submitted []submission
 	fail      error
 	more      bool
@@ -429,7 +430,8 @@ func TestManager_EndsInPieces(t *testing.T) {
 	})
 }
 
-// Waiters are ranked by priority, then by health, then by followed version, and then by age.
+// Waiters are ranked by priority, then by health, then by the newest version of the agent that each
+// waiter has seen, and then by waiting time.
 func TestManager_Ranking(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := start(t)

@@ -10,8 +10,8 @@ import (
 	"github.com/hawserdb/hawser/fsm/claim"
 )
 
-// Followed reports how far a standby has followed an agent. It holds the newest version of the
-// agent that the standby has seen.
+// Followed holds the number of the newest version of an agent that a standby instance of that agent
+// has seen.
 type Followed struct {
 	Lease   hawser.LeaseID
 	Agent   hawser.AgentID
@@ -51,8 +51,8 @@ func (m *Manager) Renew(ctx context.Context, leases []hawser.LeaseID, followed [
 
 var errNotLeader error = &hawser.Error{Code: hawser.CodeNotLeader, Op: "keep alive"}
 
-// receive extends the deadlines of the leases, and records the versions that standbys have
-// followed.
+// receive extends the deadlines of the leases, and records the newest version of each agent that a
+// standby instance has seen.
 func (m *Manager) receive(leases []hawser.LeaseID, followed []Followed) (*table, error) {
 	term := m.cfg.ReadyTerm()
 	m.mu.Lock()
@@ -89,8 +89,8 @@ func (m *Manager) confirm(ctx context.Context, t *table, leases []hawser.LeaseID
 	}
 }
 
-// status returns the status of the leases. If a lease is closing, it instead returns a channel to
-// wait on before retrying.
+// status returns the status of the leases. If the leader is proposing to end one of the leases,
+// status instead returns a channel to wait on before retrying.
 func (m *Manager) status(t *table, leases []hawser.LeaseID) (r Renewed, outcome <-chan struct{}, err error) {
 	m.mu.Lock()
 	defer m.mu.Unlock()

@@ -20,12 +20,12 @@ type table struct {
 	wheel   wheel
 	hints   hints
 
-	// loaded is closed once the table contains the leases that were open before the term. loading
-	// is set once the load has started.
+	// loaded is closed once the table contains the leases that were open before this leader's term.
+	// loading is set once the table has started to load those leases.
 	loaded  chan struct{}
 	loading bool
-	// gone and settled record the leases and holds that were removed before the load finished. Both
-	// are nil afterwards.
+	// gone records the leases, and settled the revoked holds, that were removed while the table was
+	// still loading. Both maps are nil once the table is loaded.
 	gone    map[hawser.LeaseID]struct{}
 	settled map[holdKey]struct{}
 }
@@ -39,7 +39,7 @@ type lease struct {
 	// outcome is closed once the leader knows whether a closing lease has ended. It is nil while no
 	// caller waits for that result.
 	outcome chan struct{}
-	// ended lists the lease's entries in table.endings.
+	// ended lists the revoked holds of this lease, which are also in table.endings.
 	ended []*revokedHold
 }
 
@@ -50,7 +50,8 @@ const (
 	open leaseState = iota
 	// closing means that the deadline has passed, and the lease's end is being proposed.
 	closing
-	// remaining means that the lease has ended, but still has holds to release.
+	// remaining means that the lease has ended, but the leader has not yet released all of the
+	// lease's claims and locks.
 	remaining
 )
 
@@ -59,7 +60,7 @@ type holdKey struct {
 	lease    hawser.LeaseID
 }
 
-// revokedHold is a hold that a third party has revoked.
+// revokedHold is a claim or lock that someone other than its holder has revoked.
 type revokedHold struct {
 	holdKey
 
@@ -91,7 +92,8 @@ func (t *table) open(id hawser.LeaseID, ttl, now time.Duration) {
 	t.wheel.add(&l.timer)
 }
 
-// end records that a log entry ended a lease. more means that the lease still has holds to release.
+// end records that a log entry ended a lease. more means that some of the lease's claims and locks
+// are not released yet.
 func (t *table) end(id hawser.LeaseID, more bool, now time.Duration) {
 	t.drop(id)
 	if !t.isLoaded() {
@@ -105,7 +107,8 @@ func (t *table) end(id hawser.LeaseID, more bool, now time.Duration) {
 	}
 }
 
-// drop removes a lease, its revoked holds and its hints.
+// drop removes a lease, its revoked holds, and the recorded version numbers that its holder has
+// seen.
 func (t *table) drop(id hawser.LeaseID) {
 	l := t.leases[id]
 	if l == nil {
@@ -150,7 +153,8 @@ func (t *table) addEnding(l *lease, key holdKey, token uint64, reason string, du
 	t.wheel.add(&e.timer)
 }
 
-// settle removes a revoked hold that is resolved.
+// settle stops tracking a revoked claim or lock, because the leader no longer needs to wait for its
+// old holder.
 func (t *table) settle(key holdKey) {
 	if !t.isLoaded() {
 		t.settled[key] = struct{}{}
@@ -206,7 +210,8 @@ func (t *table) load(ended []claim.EndedHold, now time.Duration) {
 	close(t.loaded)
 }
 
-// job is a pending proposal for either a lease or a revoked hold.
+// job is a pending proposal, either to end a lease or to stop waiting for the old holder of a
+// revoked claim or lock.
 type job struct {
 	term   uint64
 	lease  *lease
@@ -224,7 +229,8 @@ func (t *table) due(now time.Duration, jobs []job) []job {
 	return jobs
 }
 
-// retry reschedules a job, unless a log entry has resolved it in the meantime.
+// retry reschedules the failed proposal j, unless a log entry has made the proposal unnecessary in
+// the meantime.
 func (t *table) retry(j job, now time.Duration) {
 	m := j.timer()
 	if j.term == t.term && !m.dropped {

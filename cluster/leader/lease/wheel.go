@@ -21,7 +21,8 @@ type timer struct {
 	due time.Duration
 	// dropped marks a canceled timer, which leaves the wheel when its slot is reached.
 	dropped bool
-	// Exactly one of lease and ending is set.
+	// A timer belongs to either a lease or a revoked hold, so exactly one of the fields lease and
+	// ending is set.
 	lease  *lease
 	ending *revokedHold
 }
@@ -29,7 +30,7 @@ type timer struct {
 // wheel is a timing wheel that uses the table's clock. The zero value is empty.
 type wheel struct {
 	slots [slots][]*timer
-	// at is the last processed slot, counted from time 0.
+	// at is the number of the last tick that the wheel has processed, counted from time 0.
 	at int64
 	// held counts the timers, including dropped ones.
 	held int
