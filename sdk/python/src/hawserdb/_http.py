@@ -12,10 +12,12 @@ import json
 import math
 import os
 import random
+import socket
 import ssl
+import threading
 import time
 import weakref
-from collections.abc import Mapping
+from collections.abc import Callable, Iterator, Mapping
 from dataclasses import dataclass
 from typing import Any
 from urllib.parse import quote, urlencode, urlsplit
@@ -34,6 +36,7 @@ IDLE_TIMEOUT = 30.0  # seconds that an idle connection is kept; nodes close idle
 MIN_BACKOFF, MAX_BACKOFF = 0.05, 1.0
 OVERRUN = 0.25  # an attempt that overruns its timeout by this many seconds shows that this process was paused
 _NAME_MISMATCH = (62, 64)  # OpenSSL's codes for a certificate that lacks the host name or IP address
+HANG_UP_TIMEOUT = 1.0  # seconds for which an interrupted call waits for a response that may be on its way
 
 
 @dataclass(frozen=True)
@@ -48,6 +51,46 @@ class Answer:
     def json(self) -> Any:
         """Return the body as JSON."""
         return json.loads(self.body) if self.body else None
+
+
+class Interrupt:
+    """Lets another thread end a waiting call early. The call still returns a response that the node had already sent."""
+
+    def __init__(self, clock: Callable[[], float]) -> None:
+        self._clock, self._lock = clock, threading.Lock()
+        self._socket: socket.socket | None = None
+        self.fired = threading.Event()
+        self.sent_at = clock()
+        """When the last attempt of the call began."""
+
+    def fire(self) -> None:
+        """End the call, or prevent it."""
+        if not self.fired.is_set():
+            self.fired.set()
+            if self._shut_down(socket.SHUT_WR):  # the node cancels a request when its sender hangs up
+                timer = threading.Timer(HANG_UP_TIMEOUT, self._shut_down, [socket.SHUT_RDWR])
+                timer.daemon = True
+                timer.start()
+
+    @contextlib.contextmanager
+    def attempt(self, connection: socket.socket) -> Iterator[None]:
+        """Make one attempt interruptible for the duration of a block."""
+        with self._lock:
+            if self.fired.is_set():
+                raise ConnectionAbortedError("the call was interrupted")
+            self._socket, self.sent_at = connection, self._clock()
+        try:
+            yield
+        finally:
+            with self._lock:
+                self._socket = None
+
+    def _shut_down(self, how: int) -> bool:
+        with self._lock, contextlib.suppress(OSError):
+            if self._socket:
+                socket.socket.shutdown(self._socket, how)  # the method of a TLS socket would stop decrypting
+                return True
+        return False
 
 
 class Endpoint:
@@ -143,13 +186,14 @@ class Transport:
         timeout: float | None = None,
         attempt: float = FIRST_ATTEMPT,
         stream: float = 0,
+        interrupt: Interrupt | None = None,
     ) -> Answer:
         """Send a request, and return the node's response or raise its error.
 
         ``wait`` is the time for which the node may hold the request. ``write`` means that the request has an
         Idempotency-Key: its retries are counted in a header, and a lost response is an unknown outcome. ``attempt``
         is the time after which another endpoint is tried. A nonzero ``stream`` leaves the body unread, and is the
-        timeout of each read by the caller.
+        timeout of each read by the caller. An interrupted call without a response raises the error of its last attempt.
 
         An explicit ``timeout`` is a deadline. Without it, time spent transferring a state does not count, and the
         timeout is extended once if this process was paused.
@@ -178,7 +222,7 @@ class Transport:
             if is_transfer:
                 all_headers["Progress-Id"] = os.urandom(16).hex()
             latest = math.inf if timeout is None else max(end, time.monotonic() + limit)
-            exchange = _Exchange(self._endpoints[index], limit, stream, latest)
+            exchange = _Exchange(self._endpoints[index], limit, stream, latest, interrupt)
             error = exchange.run(method, target, body, all_headers)
             expected += limit + exchange.duration
             if timeout is None:  # a failed transfer still uses up part of the timeout, or the call could retry forever
@@ -186,7 +230,7 @@ class Transport:
             self._has_response |= isinstance(error, Answer) or error.__cause__ is None
             if isinstance(error, Answer):
                 return error
-            if error.retry == "never":
+            if error.retry == "never" or (interrupt and interrupt.fired.is_set()):
                 raise error
             sent += exchange.sent and error.retry == "same-id"
             attempts += 1
@@ -274,8 +318,10 @@ def _close(endpoints: list[Endpoint]) -> None:
 class _Exchange:
     """One request and its response. ``sent`` is true if the node may have received the request."""
 
-    def __init__(self, endpoint: Endpoint, limit: float, stream: float = 0, end: float = math.inf) -> None:
-        self._endpoint, self._limit, self._stream, self._end = endpoint, limit, stream, end
+    def __init__(
+        self, endpoint: Endpoint, limit: float, stream: float = 0, end: float = math.inf, interrupt: Interrupt | None = None
+    ) -> None:
+        self._endpoint, self._limit, self._stream, self._end, self._interrupt = endpoint, limit, stream, end, interrupt
         self._transfer: Transfer | None = None
         self.sent = False
         self.delay = 0.0  # seconds that an error response asks the caller to wait
@@ -311,14 +357,15 @@ class _Exchange:
             if "Progress-Id" in headers:
                 self._transfer = Transfer(connection.sock, self._limit, self._end, lambda limit: self._idle_time(headers, limit))
                 connection.response_class = self._transfer.response  # type: ignore[assignment]
-            # A node that rejects a request may respond and close the connection before it has read the whole body.
-            with contextlib.suppress(BrokenPipeError, ConnectionResetError):
-                if self._transfer and body and len(body) > CHUNK_SIZE:
-                    connection.request(method, target, None, {**headers, "Content-Length": str(len(body))})
-                    self._transfer.send(body)
-                else:
-                    connection.request(method, target, body, dict(headers))
-            response = connection.getresponse()
+            with self._interrupt.attempt(connection.sock) if self._interrupt else contextlib.nullcontext():
+                # A node that rejects a request may respond and close the connection before it has read the whole body.
+                with contextlib.suppress(BrokenPipeError, ConnectionResetError):
+                    if self._transfer and body and len(body) > CHUNK_SIZE:
+                        connection.request(method, target, None, {**headers, "Content-Length": str(len(body))})
+                        self._transfer.send(body)
+                    else:
+                        connection.request(method, target, body, dict(headers))
+                response = connection.getresponse()
             if self._stream and response.status == 200:
                 if connection.sock:
                     connection.sock.settimeout(self._stream)
@@ -331,7 +378,10 @@ class _Exchange:
             if self._transfer:
                 self._transfer.close()
                 connection.response_class = http.client.HTTPResponse
-        self._endpoint.release(connection)
+        if self._interrupt and self._interrupt.fired.is_set():
+            connection.close()
+        else:
+            self._endpoint.release(connection)
         return answer
 
     def _idle_time(self, headers: Mapping[str, str], limit: float) -> float | None:

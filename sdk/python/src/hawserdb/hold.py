@@ -11,7 +11,7 @@ import math
 import os
 import secrets
 import threading
-from collections.abc import Callable, Iterator
+from collections.abc import Callable, Iterator, Mapping
 from typing import TYPE_CHECKING, Any
 
 from ._hang import HangDetector
@@ -251,7 +251,16 @@ class Hold:
         self._db._transport.call(
             "PUT", "leases/" + self.lease, query={"ttl_ms": int(1000 * self.ttl), "instance": self._instance or self._db.instance}
         )
-        self._slot = renewer.add(sent, sent + QUEUE_TIMEOUT)
+        self._start_renewals(sent + QUEUE_TIMEOUT)
+
+    def _adopt(self, grant: Mapping[str, Any], since: float) -> None:
+        """Take over a claim that the cluster has granted under a new lease, whose TTL began at ``since`` or later."""
+        self._confirmed, self.lease = since, grant["lease"]
+        self._grant, self.fence, self._seen = grant, grant["fence"], grant["seen"]
+        self._start_renewals(self._due)
+
+    def _start_renewals(self, due: float) -> None:
+        self._slot = renewer.add(self._confirmed, due)
         self._sync_report()
         self._db._keeper.add(self)
 
