@@ -90,9 +90,9 @@ def output(process: subprocess.Popen[str]) -> str:
 
 
 @contextlib.contextmanager
-def working(hawser: testing.Server, *workflows: WorkflowFunction) -> Iterator[None]:
+def working(hawser: testing.Server, *workflows: WorkflowFunction, threads: int = 2) -> Iterator[None]:
     """Run a worker in this process during a block."""
-    worker = Worker(hawser, {found.name: found for found in workflows}, threads=2, ttl=30)
+    worker = Worker(hawser, {found.name: found for found in workflows}, threads=threads, ttl=30)
     thread = threading.Thread(target=worker.run)
     thread.start()
     try:

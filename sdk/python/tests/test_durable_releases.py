@@ -134,3 +134,15 @@ def test_a_new_run_cleans_up_after_an_old_cancel(db, releases):
         for run in ("a", "never begun"):
             until(lambda run=run: "cleaned" in db.agent(f"runs/{run}").show().version.labels)
     assert releases.calls() == ["a0", "b0", "undone"]
+
+
+def test_an_old_cancel_reaches_children(db, releases):
+    child = durable.workflow(name="waiting child")(lambda run: run.receive())
+    parent = durable.workflow(name="parent")(lambda run: run.call(child))
+    for run in ("cancelled", "orphaned"):
+        advance(db, parent, run)
+    [other] = [run.id for run in durable.list("orphaned") if run.id != "orphaned"]
+    assert releases.old(f"durable.cancel('cancelled'); durable.cancel({other!r})") == ""
+    with working(db, parent, child):
+        until(lambda: not list(durable.list("cancelled")))
+        assert "was cancelled" in idle_in("orphaned", "failed").reason

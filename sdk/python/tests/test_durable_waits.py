@@ -12,7 +12,6 @@ import math
 import pathlib
 import re
 import threading
-import time
 from typing import Any
 
 import pytest
@@ -24,8 +23,6 @@ from hawserdb import Hawser, Invalid, NotFound, durable
 from hawserdb.calls import in_thread
 from hawserdb.durable import execution, inspection
 from hawserdb.durable.__main__ import work
-from hawserdb.durable.backlog import Backlog
-from hawserdb.durable.journal import labels_of
 from hawserdb.durable.worker import Worker
 
 DAY = datetime.timedelta(1)
@@ -132,67 +129,6 @@ def test_runs_that_wait_for_a_retry_make_room(db: Any, monkeypatch: pytest.Monke
     assert re.fullmatch(
         r"waits until .* UTC; attempt 1 has failed: ConnectionError: no mail server", durable.status("a").steps["send"]
     )
-
-
-def test_the_backlog_keeps_priorities_and_limits() -> None:
-    bulk, other, urgent = (durable.workflow(**more)(str) for more in ({"limit": 2}, {}, {"priority": 1}))  # type: ignore[call-overload]
-    backlog = Backlog([bulk, other, urgent], 6, lambda: pytest.fail("no run was dropped"))
-    backlog.add("tomorrow", urgent, math.inf)
-    for name in ("b1", "b2", "b3", "o1", "o2", "u1", "u2"):
-        backlog.add(name, {"b": bulk, "o": other, "u": urgent}[name[0]])
-    assert [backlog.take()[0] for _ in range(6)] == ["u1", "u2", "b1", "o1", "b2", "o2"]  # type: ignore[index]
-    assert [backlog.is_blocking_others(name) for name in ("b1", "o1")] == [True, False]
-    backlog.add("o1", other)  # the run is listed again while a thread executes it
-    for name in ("u1", "o1"):
-        backlog.finish(name, again=False)
-    assert backlog.take()[0] == "o1"  # type: ignore[index]
-    backlog.finish("b1", again=False)
-    assert backlog.take()[0] == "b3"  # type: ignore[index]
-    with pytest.raises(Invalid, match="limit"):
-        durable.workflow(limit=0)(str)
-
-
-def test_the_backlog_is_bounded_and_asks_for_what_it_has_dropped(monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr("hawserdb.durable.backlog.MAX_RUNS", 2)
-    bulk, other = (durable.workflow(str) for _ in range(2))
-    looks: list[None] = []
-    backlog = Backlog([bulk, other], 8, lambda: looks.append(None))
-    for number in range(50):
-        backlog.add(f"due {number}", bulk)
-        backlog.add(f"asleep {number}", other, time.time() + (100 - number) * 86400)
-        assert len(backlog._later) <= len(backlog._wakes) <= 4
-    assert "asleep 49" in backlog._later
-    assert backlog.take()[0] == "due 0"  # type: ignore[index]
-    backlog.add("late", bulk)
-    backlog.add("other", other)
-    assert ({backlog.take()[0] for _ in range(2)}, looks) == ({"due 1", "other"}, [])  # type: ignore[index]
-    assert (backlog.is_blocking_others("due 1"), looks) == (False, [None])
-
-
-def test_new_runs_do_not_keep_a_dropped_run_asleep() -> None:
-    nap = durable.workflow(str)
-    looks: list[None] = []
-    backlog = Backlog([nap], 8, lambda: looks.append(None))
-    backlog.add("a", nap)
-    backlog._drop(time.time() - 1, nap)
-    backlog.add("b", nap)
-    backlog.take()
-    assert (backlog.is_blocking_others("a"), looks) == (False, [None])
-
-
-@pytest.mark.parametrize("asleep", [False, True])
-def test_a_worker_does_more_runs_than_its_backlog_holds(db: Any, monkeypatch: pytest.MonkeyPatch, asleep: bool) -> None:
-    monkeypatch.setattr("hawserdb.durable.backlog.MAX_RUNS", 1)
-    name = durable.workflow(lambda run: run.id)
-    runs = list("abcde")
-    for run in runs:
-        name.start(run)
-    if asleep:
-        wake = time.time() + 1
-        for agent in (db.agent(f"runs/{run}") for run in runs):
-            agent.save(agent.load(), labels=labels_of(name.full_name, "sleeping", wake))
-    with working(db, name):
-        assert [name.result(run, timeout=120) for run in runs] == runs
 
 
 def test_a_worker_needs_a_thread() -> None:

@@ -52,6 +52,19 @@ async def research(run: durable.AsyncRun, topic: str) -> list[str]:
     return assert_type(await search(topic, limit=3), list[str])
 
 
+@durable.workflow(limit=durable.Limit(5, key=lambda number: number))
+def parent(run: durable.Run, number: int) -> str:
+    run.call(order, "17")  # type: ignore[arg-type]
+    assert_type(run.spawn(parcel, number).result(), float)
+    return assert_type(run.call(order, number, gift=True), str)
+
+
+@durable.workflow
+async def async_parent(run: durable.AsyncRun) -> float:
+    assert_type(await (await run.spawn(order, 17)).result(), str)
+    return assert_type(await run.call(parcel, 17), float)
+
+
 async def application() -> None:
     handle = await research.start_async("a", "ropes")
     assert_type(await handle.result(), list[str])

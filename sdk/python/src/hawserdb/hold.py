@@ -52,7 +52,7 @@ class Hold:
         self.name = name
         self.ttl = checked_ttl(ttl)
         self._instance = ""  # overrides the process's instance name for this lease
-        self.lease = ""
+        self.lease = self._ended_lease = ""
         self.fence = ""
         """The fencing token, which proves ownership to other systems. A later owner has a higher token."""
         self._grant: Any = None
@@ -267,9 +267,10 @@ class Hold:
     def _close(self) -> None:
         """End the lease, if there is one."""
         self._db._keeper.remove(self)
-        if self.lease:
+        if (lease := self.lease) and lease != self._ended_lease:
             with contextlib.suppress(HawserError):  # on failure, the lease expires after its TTL
-                self._db._transport.call("DELETE", "leases/" + self.lease, timeout=self.ttl)
+                self._db._transport.call("DELETE", "leases/" + lease, timeout=self.ttl)
+                self._ended_lease = lease
 
     def release(self) -> None:
         """Release the agent or the lock. If another thread is still waiting for it, end that wait."""

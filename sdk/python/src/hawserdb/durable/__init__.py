@@ -17,17 +17,31 @@ searching ropes
 'FACTS ABOUT ROPES'
 """
 
-from .aio import answer_async, cancel_all_async, cancel_async, list_async, result_async, retry_all_async, retry_async, status_async
-from .control import answer, cancel, cancel_all, retry, retry_all
+from .aio import (
+    answer_async,
+    cancel_all_async,
+    cancel_async,
+    list_async,
+    result_async,
+    retry_all_async,
+    retry_async,
+    send_async,
+    status_async,
+)
+from .control import answer, cancel, cancel_all, retry, retry_all, send
 from .decorator import step
 from .handle import AsyncRunHandle, RunHandle
 from .inspection import RunCancelled, RunFailed, RunStatus, list, result, status  # noqa: A004
-from .run import AsyncRun, Run
+from .limit import Limit
+from .run import AsyncChildRun, AsyncRun, ChildRun, Run
 from .workflow import WorkflowFunction, workflow
 
 __all__ = [
+    "AsyncChildRun",
     "AsyncRun",
     "AsyncRunHandle",
+    "ChildRun",
+    "Limit",
     "Run",
     "RunCancelled",
     "RunFailed",
@@ -48,6 +62,8 @@ __all__ = [
     "retry_all",
     "retry_all_async",
     "retry_async",
+    "send",
+    "send_async",
     "status",
     "status_async",
     "step",

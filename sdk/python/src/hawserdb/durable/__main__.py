@@ -62,11 +62,14 @@ def parser() -> argparse.ArgumentParser:
     result = commands.add_parser("result", help="wait until a run is done, and print its result as JSON")
     result.add_argument("--timeout", type=float, help="maximum time to wait, in seconds")
     answer = commands.add_parser("answer", help="answer an open question of a run")
-    for command in (status, result, answer):
+    send = commands.add_parser("send", help="send a message to a run")
+    for command in (status, result, answer, send):
         command.add_argument("run", help="the run id")
     answer.add_argument("answer", help="a string, or JSON with --json")
     answer.add_argument("--question", default="", help="the question or its first words; required if several are open")
     answer.add_argument("--json", action="store_true", help="parse the answer as JSON")
+    send.add_argument("message", help="a string, or JSON with --json")
+    send.add_argument("--json", action="store_true", help="parse the message as JSON")
     retry = commands.add_parser("retry", help="retry a failed run, or all failed runs under a prefix")
     cancel = commands.add_parser("cancel", help="permanently cancel a run, or all runs under a prefix")
     cancel.add_argument("--reason", default="", help="a reason to show in the run's status")
@@ -91,11 +94,9 @@ def run(arguments: argparse.Namespace) -> None:
             json.dumps(Hawser().agent(PREFIX + arguments.run).load()["result"]) + "\n"
         )  # print the stored JSON, without restoring its types
     elif arguments.command == "answer":
-        try:
-            value = json.loads(arguments.answer) if arguments.json else arguments.answer
-        except json.JSONDecodeError as error:
-            sys.exit(f"the answer is not valid JSON ({error}); omit --json to send a string")
-        control.answer(arguments.run, value, question=arguments.question)
+        control.answer(arguments.run, value_of(arguments.answer, "answer", is_json=arguments.json), question=arguments.question)
+    elif arguments.command == "send":
+        control.send(arguments.run, value_of(arguments.message, "message", is_json=arguments.json))
     elif arguments.command == "retry" and arguments.run is None:
         report(control.retry_each(arguments.prefix, Hawser()), f"no failed runs under {arguments.prefix!r}")
     elif arguments.command == "retry":
@@ -104,6 +105,14 @@ def run(arguments: argparse.Namespace) -> None:
         report(control.cancel_each(arguments.prefix, arguments.reason, Hawser()), f"no active runs under {arguments.prefix!r}")
     else:
         control.cancel(arguments.run, reason=arguments.reason)
+
+
+def value_of(text: str, what: str, *, is_json: bool) -> object:
+    """Return the value of an answer or a message on the command line."""
+    try:
+        return json.loads(text) if is_json else text
+    except json.JSONDecodeError as error:
+        sys.exit(f"the {what} is not valid JSON ({error}); omit --json to send a string")
 
 
 def report(run_ids: Iterator[str], if_none: str) -> None:

@@ -46,6 +46,11 @@ async def answer_async(id: str, value: Any, *, question: str = "", hawser: AnyHa
     await await_thread(lambda _: control.answer(id, value, question=question, hawser=sync_client(hawser)))
 
 
+async def send_async(id: str, value: Any, *, hawser: AnyHawser = None) -> None:  # noqa: A002
+    """Send a message to a run. See :func:`durable.send` for parameters and errors."""
+    await _call(functools.partial(control.send, id, value, hawser=sync_client(hawser)))
+
+
 async def retry_async(id: str, *, hawser: AnyHawser = None) -> None:  # noqa: A002
     """Continue a failed run. See :func:`durable.retry` for parameters and errors."""
     await await_thread(lambda _: control.retry(id, hawser=sync_client(hawser)))

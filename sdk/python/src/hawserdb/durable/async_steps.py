@@ -23,7 +23,7 @@ import math
 import weakref
 from collections.abc import Awaitable, Callable
 from concurrent.futures import Future
-from typing import Any
+from typing import Any, TypeVar
 
 from ..aio import _call
 from ..calls import in_thread
@@ -34,6 +34,8 @@ from .replay import GRACE
 from .shared_loop import current_tenant
 from .steps import Ended, Step, StepCall
 from .stopped import Unwound
+
+T = TypeVar("T")
 
 SETTLE_ITERATIONS = 16  # loop iterations after a delivery; each level of gather or wait_for needs about two
 
@@ -170,13 +172,13 @@ class AsyncStep(Step):
         if not self._outer:
             await self._settle()  # the other side of a race sets its timer
             self._execution.timers.note_pause()
-            await self._idle(0)
+            await self._idle(0, Future())
         await super()._pause(due)
 
-    async def _idle(self, seconds: float) -> None:
+    async def _idle(self, seconds: float, until: Future[None]) -> None:
         if not self._outer:  # the run may have been suspended, or a test may have skipped time
             await self._advance_clock(self._execution.timers.resume(self._execution.clock()))
-        await self._wait(Future(), seconds)
+        await self._wait(until, seconds)
 
     def _blocks_other_branches(self) -> bool:
         return False
@@ -252,6 +254,11 @@ class AsyncStep(Step):
                 mark = {"cancelled": math.ceil(self._replay.elapsed()), **self._stamp()}
                 self._base |= mark
                 self._journal.put(self.key, self._base | without(record, "after") | mark, last=True)
+        if self._call.wait and not execution.is_unwinding(self._outer):
+            with self._journal.changing:
+                if record := self._record or {}:
+                    is_unseen = "unseen" in record or self.key in self._scheduler.undelivered
+                    self._journal.put(self.key, self._call.wait.on_cancel(record, is_unseen=is_unseen))
         if self._call_task and self._attempt and self.is_interruptible():
             self._attempt.is_over = True
             self._call_task.cancel()
@@ -305,5 +312,5 @@ class AsyncStep(Step):
                 raise
             self._deferred = error
 
-    async def _block(self, function: Callable[[], None]) -> None:
-        await _call(function)
+    async def _block(self, function: Callable[[], T]) -> T:
+        return await _call(function)

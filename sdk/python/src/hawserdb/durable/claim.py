@@ -10,13 +10,14 @@ import logging
 import math
 import random
 import threading
-from collections.abc import Mapping
+from collections.abc import Mapping, Sequence
 from concurrent.futures import Future, wait
 
 from .. import _state
 from ..agent import Owned
 from ..errors import Busy, Conflict, Fenced, HawserError, OwnershipLost
 from ..hold import Hold, now
+from ..message import NO_MESSAGES, Messages
 from ..version import Version
 from .futures import fire
 
@@ -41,17 +42,17 @@ class Claim:
         self._sent = ""  # the SHA-256 of the last state that was sent
         self._due = math.inf
 
-    def save(self, data: bytes, labels: Mapping[str, str]) -> None:
+    def save(self, data: bytes, labels: Mapping[str, str], messages: Messages = NO_MESSAGES) -> None:
         """Save a state, however long the cluster is unavailable. Raise OwnershipLost if another process has taken the run."""
         with self._lock:
             self._sent = hashlib.sha256(data).hexdigest()
-            self._retry(data, labels)
+            self._retry(data, labels, messages)
 
     def confirm(self) -> None:
         """Return when this process surely owns the run, or raise OwnershipLost."""
         if self.over.done() or self.own.hold.left <= 0:
             with self._lock:
-                self._retry(None, {})
+                self._retry(None, {}, NO_MESSAGES)
 
     def limit(self, due: float) -> None:
         """Stop renewing the claim one TTL after ``due``, even if this process then hangs with the interpreter lock."""
@@ -63,7 +64,7 @@ class Claim:
         fire(self.over)
         self.own.hold.release()
 
-    def _retry(self, data: bytes | None, labels: Mapping[str, str]) -> None:
+    def _retry(self, data: bytes | None, labels: Mapping[str, str], messages: Messages) -> None:
         """Retry until this process owns the run and has saved the data, if there is any."""
         pause, is_fenced, began = MIN_PAUSE, False, now()
         while not self.over.done():
@@ -72,7 +73,7 @@ class Claim:
                     self._reclaim()
                     is_fenced = False
                 if data is not None and not self.over.done():
-                    self.own._save_encoded(data, _state.JSON, labels=labels)
+                    self._write(data, labels, messages)
                     return
                 if self.own.hold.left > 0:
                     return
@@ -85,6 +86,26 @@ class Claim:
             wait([self.over], pause * random.uniform(0.5, 1))  # noqa: S311
             pause = min(2 * pause, MAX_PAUSE)
         raise OwnershipLost(f"{self.own.name!r} is no longer owned by this process")
+
+    def _write(self, data: bytes, labels: Mapping[str, str], messages: Messages) -> None:
+        """Save a state, without the messages that are gone or cannot be delivered. A parent also polls its children."""
+        try:
+            self.own._save_encoded(data, _state.JSON, labels=labels, messages=messages)
+        except HawserError as error:
+            if error.code == "message_gone" and (present := self._in_inbox(messages.consume)) != messages.consume:
+                self._write(data, labels, Messages(present, messages.send))
+            elif messages.send and (error.code in ("not_found", "permission_denied") or "inbox is full" in error.detail):
+                log.warning("%r cannot notify its parent, which will notice the end later: %s", self.own.name, error)
+                self._write(data, labels, Messages(messages.consume))
+            else:
+                raise
+
+    def _in_inbox(self, numbers: Sequence[int]) -> list[int]:
+        """Return the numbers of those messages that are still in the inbox."""
+        present = [min(numbers) - 1]
+        while present[-1] < max(numbers) and (page := self.own._inbox(present[-1], 0)):
+            present += [message.number for message in page]
+        return [number for number in numbers if number in present]
 
     def _reclaim(self) -> None:
         """Claim the run again if no other process has changed it. Otherwise give it up.

@@ -1,11 +1,12 @@
 # Copyright 2026 The Hawser Authors
 # SPDX-License-Identifier: Apache-2.0
 
-"""Changes runs from outside: answers, retries and cancellation."""
+"""Changes runs from outside: answers, messages, retries and cancellation."""
 
 from __future__ import annotations
 
 import contextlib
+import json
 import secrets
 from collections.abc import Callable, Iterable, Iterator, Mapping
 from typing import Any
@@ -17,7 +18,22 @@ from ..errors import Busy, HawserError, Invalid, NotFound, OwnershipLost
 from ..hold import TTL, Hold, now
 from . import inspection
 from .claim import log
-from .journal import CANCELLED, CANCELLING, DONE, STATUS, Journal, agent_of, check_is_run, values_of
+from .journal import (
+    CANCELLED,
+    CANCELLING,
+    CLEANED,
+    DONE,
+    FORMAT,
+    PREFIX,
+    STATUS,
+    TYPED,
+    Journal,
+    agent_of,
+    check_is_run,
+    children_of,
+    is_failure,
+    values_of,
+)
 
 ABOVE_OWNERS = 2  # the priority of a claim that cancels; an owner that has lost its claim comes back with 1
 SAVE_TIMEOUT = 10  # seconds after which the caller gets the error of an outage
@@ -81,6 +97,33 @@ def _answer(run_id: str, value: Any, hawser: Hawser | None, choose: Callable[[Qu
         journal.save()
 
 
+def send(id: str, value: Any, *, hawser: Hawser | None = None) -> None:  # noqa: A002
+    """Send a message to a run, which reads it with :meth:`durable.Run.receive`. The call does not wait for the run.
+
+    Args:
+        id: The id of the run.
+        value: The message, of up to 64 KiB. It keeps its types, as the result of a step does.
+        hawser: The client; by default one for ``$HAWSER_URL``.
+
+    Raises:
+        NotFound: There is no such run.
+        Invalid: The run has ended, or the value cannot be recorded.
+        TooLarge: The message exceeds its limit.
+        HawserError: With the code ``"overloaded"``, if the run's inbox is full.
+    """
+    agent = agent_of(id, hawser)
+    payload = json.dumps(values_of(FORMAT).pack("result", value, "the message"), ensure_ascii=False, separators=(",", ":"))
+    labels = inspection.newest(agent)[0].labels
+    if labels[STATUS] in (DONE, CANCELLED):
+        raise Invalid(f"run {id!r} is {labels[STATUS]} and receives no more messages")
+    try:
+        agent.send(payload.encode(errors="backslashreplace"), labels={TYPED: "true"})
+    finally:
+        if hawser is None:  # the cluster limits the sessions of senders, and this client will not use its session again
+            with contextlib.suppress(HawserError):
+                agent._db.call("DELETE", "sessions/" + agent._db._sender._session, timeout=1)
+
+
 def retry(id: str, *, hawser: Hawser | None = None) -> None:  # noqa: A002
     """Continue a failed run. Only the step that raised the error is repeated.
 
@@ -95,7 +138,7 @@ def retry(id: str, *, hawser: Hawser | None = None) -> None:  # noqa: A002
 
     def choose(questions: Questions) -> str:
         for text, record in questions.items():
-            if inspection.is_failure(text, record.get("choices", ())):
+            if is_failure(text, record.get("choices", ())):
                 return text
         raise Invalid(f"run {id!r} has not failed, so there is nothing to retry")
 
@@ -106,6 +149,7 @@ def cancel(id: str, *, reason: str = "", hawser: Hawser | None = None) -> None: 
     """End a run permanently. When this call returns, no further step begins, except those of :meth:`durable.Run.on_cancel`.
 
     Running steps are cancelled if they are coroutines without ``once``. The others finish, and are recorded.
+    The run's children are cancelled too, and so are their children.
 
     Args:
         id: The id of the run. Cancelling it twice is harmless.
@@ -117,17 +161,70 @@ def cancel(id: str, *, reason: str = "", hawser: Hawser | None = None) -> None: 
         Invalid: The run is done.
     """
     agent = agent_of(id, hawser)
+    children = _cancel_one(agent, reason, cancel_children)
+    if inspection.newest(agent)[0].labels[STATUS] == DONE:
+        raise Invalid(f"run {id!r} is done and cannot be cancelled")
+    cancel_trees(agent._db, children, _inherited(id, reason))  # an earlier call may have died halfway
+
+
+def _cancel_one(agent: Agent, reason: str, while_owned: Callable[[Journal], None] = lambda _: None) -> list[str]:
+    """Cancel a run unless it has ended, and return its children that may still be active."""
     while (labels := inspection.newest(agent)[0].labels)[STATUS] not in (DONE, CANCELLED) and CANCELLING not in labels:
         with contextlib.suppress(OwnershipLost), _claimed(agent) as own, contextlib.closing((journal := Journal(own)).claim):
             if "result" not in journal.about:
-                if "cancelled" not in journal.about:
-                    for question in journal.open_questions():
-                        journal.forget(question)
-                journal.about.setdefault("cancelled", printable(reason))
                 journal.claim.linger = SAVE_TIMEOUT
-                journal.save()
-    if labels[STATUS] == DONE:
-        raise Invalid(f"run {id!r} is done and cannot be cancelled")
+                _mark_cancelled(journal, reason)
+                while_owned(journal)
+                return journal.children_to_cancel
+    state = {} if CLEANED in labels else agent.load()
+    return children_of(agent.name.removeprefix(PREFIX), state)
+
+
+def _mark_cancelled(journal: Journal, reason: str) -> None:
+    if "cancelled" not in journal.about:
+        for question in journal.open_questions():
+            journal.forget(question)
+    journal.about.setdefault("cancelled", printable(reason))
+    journal.save()
+
+
+def _inherited(parent: str, reason: str) -> str:
+    return f"run {parent!r} was cancelled{': ' if reason else ''}{reason}"
+
+
+def cancel_trees(hawser: Hawser, run_ids: Iterable[str], reason: str) -> None:
+    """Cancel some runs and all their descendants, parents first. Runs that are done or do not exist are skipped."""
+    pending = [*run_ids]
+    seen = set(pending)
+    while pending:
+        with contextlib.suppress(NotFound, Invalid):
+            children = [child for child in _cancel_one(agent_of(pending.pop(), hawser), reason) if child not in seen]
+            seen.update(children)
+            pending += children
+
+
+def cancel_children(journal: Journal) -> None:
+    """Cancel the descendants of a cancelled run that this process owns, and record that."""
+    if children := journal.children_to_cancel:
+        cancel_trees(journal.claim.own._db, children, _inherited(journal.id, journal.about["cancelled"]))
+        del journal.about["children"]
+        journal.save()
+
+
+def propagate_cancellation(journal: Journal) -> None:
+    """Cancel a run that this process owns if its parent is cancelled, and then the run's descendants.
+
+    A parent records a child before it starts the child. So either the canceller finds the child, or the child finds
+    the cancellation here, before its first step.
+    """
+    if (parent := journal.parent) and "started_at" in parent and not journal.about.keys() & {"result", "cancelled"}:
+        agent = agent_of(parent["id"], journal.claim.own._db)
+        with contextlib.suppress(NotFound, Invalid):
+            labels = inspection.newest(agent)[0].labels
+            state = agent.load() if labels[STATUS] == CANCELLED or CANCELLING in labels else {}
+            if "cancelled" in state and state.get("started_at", 0) == parent["started_at"]:  # the id may have been reused
+                _mark_cancelled(journal, _inherited(parent["id"], state["cancelled"]))
+    cancel_children(journal)
 
 
 def retry_all(prefix: str, *, hawser: Hawser | None = None) -> list[str]:

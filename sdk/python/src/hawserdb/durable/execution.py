@@ -20,10 +20,12 @@ from typing import Any, NoReturn, TypeVar
 from .._values import printable
 from ..errors import HawserError, Invalid, OwnershipLost
 from ..hold import now
+from .claim import MAX_PAUSE, log
 from .failure import members_of
 from .futures import fire
 from .handle import handle_as_none
 from .journal import FAILED, Journal, values_of
+from .mailbox import MESSAGES, Mailbox, Wait
 from .policy import MAX_CAUSES, is_final
 from .replay import Replay
 from .stopped import Stopped
@@ -107,6 +109,9 @@ class Execution:
         self.has_raised_stopped = False  # Stopped was raised at any time, even in an abandoned branch
         self.is_waiting = False  # the run waits for a person
         self.wake = math.inf  # when the run is to continue by itself
+        self.mailbox = Mailbox(journal)
+        self.awaited: dict[str, int] = {}  # the sources that continue the suspended run, each with its count
+        self.run_child: Callable[[Any, str], None] | None = None  # executes a child in this process, if there is no worker
         self.clock = Clock()
         self.is_blocking_others: Callable[[], bool] = lambda: False  # whether other runs need this run's thread
         self.is_abandoned = False  # the run was given up while the workflow or a step was running
@@ -121,6 +126,7 @@ class Execution:
         self._replay = Replay(records, "", self.now)
         self.attempts: set[Attempt] = set()
         self._pauses: dict[str, float] = {}  # the end of the pause, by key of each pausing step
+        self._waits: dict[str, Wait] = {}  # by key of each pausing step that also waits for a source
         self._transitions = 0  # counts the ends of steps, and the starts and ends of pauses
 
     def now(self) -> float:
@@ -179,6 +185,22 @@ class Execution:
             self.journal.claim.close()
             self.stop(None if isinstance(error, OwnershipLost) else error)
 
+    def persist(self, call: Callable[[], T]) -> T:
+        """Make a call to the cluster, and repeat it during an outage until the execution ends."""
+        while True:
+            try:
+                return call()
+            except HawserError as error:
+                if isinstance(error, OwnershipLost) or self.journal.claim.over.done():
+                    self.stop()
+                if error.retry == "never" and error.code not in ("storage_full", "busy"):
+                    raise
+                if self.draining.done():
+                    self.stop()
+                log.warning("run %r cannot reach the cluster, retrying shortly: %s", self.id, error)
+            concurrent.futures.wait([self.journal.claim.over], MAX_PAUSE)
+            self.check()
+
     def check(self) -> None:
         """Stop if no more steps are to begin."""
         if self.closed.done() or self.journal.claim.over.done():
@@ -191,13 +213,18 @@ class Execution:
             self._transitions += 1
             self.lock.notify_all()
 
-    def pause(self, key: str, due: float) -> Generator[float, None, None]:
-        """Yield the seconds for which a step is to sleep, until a time or a shutdown. Stop if the run is idle for long."""
+    def pause(self, key: str, due: float, wait: Wait | None = None) -> Generator[float, None, None]:
+        """Yield the seconds for which a step is to sleep, until a time, a shutdown or a ready wait.
+
+        Stop if the run is idle for long.
+        """
         with self.lock:
             self._pauses[key], self._transitions = due, self._transitions + 1
+            self._waits |= {key: wait} if wait else {}
         try:
             seen = None  # _transitions at the last check, if all steps were pausing then
-            while (left := due - self.clock()) > 0:
+            since = now()  # when that was first seen
+            while (left := due - self.clock()) > 0 and not (wait and wait.is_ready()):
                 self.check()
                 if self.draining.done():
                     return
@@ -206,26 +233,35 @@ class Execution:
                         one for one in self.running if self.clock.skips and any(k.startswith(f"{one} / ") for k in self._pauses)
                     }
                     last, seen = seen, None if self.running - self._pauses.keys() - outer else self._transitions
-                    if seen is not None and seen == last:
+                    if seen is None or seen != last:
+                        since = now()
+                    elif now() - since >= self.clock.tick / 2:
                         self._suspend(min(self._pauses.values()))
                 yield min(left, self.clock.tick)
             self.check()
         finally:
             with self.lock:
                 del self._pauses[key]
+                self._waits.pop(key, None)
                 self._transitions += 1
 
     def _suspend(self, wake: float) -> None:
-        """Suspend the run until a time to free its thread, if that justifies the cost of a replay."""
+        """Suspend the run until a time, a message or the end of a child, if its thread justifies the cost of a replay."""
         since = self.clock()
         left = min(wake - since, self.timers.seconds_left())
         wake = min(wake, since + left)
-        if self.clock.skips:
+        waits = self._waits.values()
+        if any(wait.is_ready() for wait in waits):
+            return
+        if self.clock.skips and wake < math.inf and all(wait.source == MESSAGES for wait in waits):
             self.timers.suspend(since, wake)
             self.clock.skip_to(wake)
-        elif left > LONG or (left > SHORT and self.is_blocking_others()):
+        elif waits and self.run_child:  # the caller of the run blocks anyway
+            return
+        elif left > LONG or (left > SHORT and (waits or self.is_blocking_others())):
             self.timers.suspend(since, wake)
             self.wake = min(self.wake, wake)
+            self.awaited |= {wait.source: wait.seen for wait in waits}
             self.stop()
 
     def ask(

@@ -53,6 +53,10 @@ class RunHandle(_Handle, Generic[R]):
         """Answer one question of the run. See :func:`durable.answer` for parameters and errors."""
         control.answer(self.id, value, question=question, hawser=self._hawser)
 
+    def send(self, value: Any) -> None:
+        """Send a message to the run. See :func:`durable.send` for parameters and errors."""
+        control.send(self.id, value, hawser=self._hawser)
+
     def cancel(self, *, reason: str = "") -> None:
         """End the run permanently. See :func:`durable.cancel` for parameters and errors."""
         control.cancel(self.id, reason=reason, hawser=self._hawser)
@@ -72,6 +76,10 @@ class AsyncRunHandle(_Handle, Generic[R]):
     async def answer(self, value: Any, *, question: str = "") -> None:
         """Answer one question of the run. See :func:`durable.answer` for parameters and errors."""
         await aio.answer_async(self.id, value, question=question, hawser=self._hawser)
+
+    async def send(self, value: Any) -> None:
+        """Send a message to the run. See :func:`durable.send` for parameters and errors."""
+        await aio.send_async(self.id, value, hawser=self._hawser)
 
     async def cancel(self, *, reason: str = "") -> None:
         """End the run permanently. See :func:`durable.cancel` for parameters and errors."""

@@ -28,19 +28,21 @@ from .claim import log
 from .journal import (
     CANCELLED,
     CANCELLING,
-    DIED,
     DONE,
     FAILED,
     OPEN,
     PREFIX,
+    SLEEPING,
     STATUS,
     WAITING,
     WORKFLOW,
     agent_of,
     display_name,
     has_outcome,
+    is_failure,
     wake_of,
 )
+from .parking import parked
 from .stopped import Stopped
 
 MAX_TIMER = 60.0  # seconds between two checks of the wall clock, which may jump
@@ -71,8 +73,8 @@ class RunStatus:
     id: str
     workflow: str
     state: str
-    """``"open"``, ``"sleeping"`` until a time, ``"waiting"`` for a person, ``"failed"``, ``"done"`` or ``"cancelled"``.
-    A cancelled run whose cleanup steps have not ended is ``"cancelling"``."""
+    """``"open"``, ``"sleeping"`` until a time, a message or the end of a child, ``"waiting"`` for a person, ``"failed"``,
+    ``"done"`` or ``"cancelled"``. A cancelled run whose cleanup steps have not ended is ``"cancelling"``."""
     owner: str
     """The process that executes it, empty for none."""
     updated_at: datetime.datetime
@@ -209,20 +211,25 @@ def wait_for(agent: Agent, remaining: Callable[[Version, str], float], stop: Fut
             watch.close()
 
     stop.add_done_callback(close)
-    while not stop.done():
-        with agent._db.watch(agent.name, kinds=["VERSION_SAVED", "AGENT_DELETED"]) as events:
-            watches[:] = [events]
-            while not stop.done():
-                if (seconds := remaining(*newest(agent))) <= 0:
-                    return
-                timer = threading.Timer(min(seconds, MAX_TIMER), events.close)
-                timer.daemon = True
-                timer.start()
-                try:
-                    if next(events, None) is None:
-                        break
-                finally:
-                    timer.cancel()
+    is_parked = False
+    with contextlib.ExitStack() as stack:
+        while not stop.done():
+            with agent._db.watch(agent.name, kinds=["VERSION_SAVED", "AGENT_DELETED"]) as events:
+                watches[:] = [events]
+                while not stop.done():
+                    if (seconds := remaining(*newest(agent))) <= 0:
+                        return
+                    if not is_parked:
+                        is_parked = True
+                        stack.enter_context(parked())
+                    timer = threading.Timer(min(seconds, MAX_TIMER), events.close)
+                    timer.daemon = True
+                    timer.start()
+                    try:
+                        if next(events, None) is None:
+                            break
+                    finally:
+                        timer.cancel()
     raise Stopped
 
 
@@ -240,6 +247,8 @@ def newest(agent: Agent) -> tuple[Version, str]:
 def _status(agent: Agent, version: Version, owner: str) -> RunStatus:
     state, wake = version.labels[STATUS], wake_of(version.labels)
     found = {} if state == DONE else agent.load()
+    if state == SLEEPING and "waits" in found:  # the label may hold the time at which the run polls its children
+        wake = found["waits"].get("until", math.inf)
     questions = {text: asked.get("choices", []) for text, asked in found.get("questions", {}).items() if "answer" not in asked}
     steps = {key: step for key, step in found.get("steps", {}).items() if "began" in step or state != CANCELLED}
     failures = [text for text, choices in questions.items() if is_failure(text, choices)] if state == WAITING else []
@@ -250,25 +259,33 @@ def _status(agent: Agent, version: Version, owner: str) -> RunStatus:
         owner=owner,
         updated_at=version.created_at,
         wakes_at=_moment(wake) if 0 < wake < math.inf else None,
-        reason=failures[0].removeprefix(FAILED).removesuffix(". Try it again?") if failures else found.get("cancelled", ""),
+        reason=reason_of(failures[0]) if failures else found.get("cancelled", ""),
         questions=questions,
         steps={key: _describe(record) for key, record in steps.items() if _is_in_progress(record)},
     )
 
 
-def is_failure(question: str, choices: Sequence[Any]) -> bool:
-    """Report whether a question asks whether to retry a failed run."""
-    return (question.startswith(FAILED) or question == DIED) and [*choices] == ["again"]
+def reason_of(failure: str) -> str:
+    """Return the error in the question of a failed run."""
+    return failure.removeprefix(FAILED).removesuffix(". Try it again?")
 
 
 def _is_in_progress(record: Mapping[str, Any]) -> bool:
-    return not has_outcome(record) and bool(record.keys() & {"began", "next", "unkept"}) and "cancelled" not in record
+    return (
+        not has_outcome(record)
+        and bool(record.keys() & {"began", "next", "unkept", "child", "receives"})
+        and "cancelled" not in record
+    )
 
 
 def _describe(record: Mapping[str, Any]) -> str:
     """Return the state of a step without an outcome."""
     if "began" in record:
         return f"has begun attempt {record.get('failures', 0) + 1}"
+    if "child" in record:
+        return f"waits for run {record['child']!r}"
+    if "receives" in record:
+        return "waits for a message"
     waits = f"waits until {_moment(record['next']):%Y-%m-%d %H:%M:%S} UTC" if record.get("next", 0) > time.time() else "is due"
     return f"{waits}; attempt {record['failures']} has failed: {record['last']}" if "last" in record else waits
 

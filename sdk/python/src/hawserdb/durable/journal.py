@@ -5,6 +5,8 @@
 
 from __future__ import annotations
 
+import contextlib
+import hashlib
 import json
 import math
 import secrets
@@ -12,10 +14,12 @@ import threading
 from collections.abc import Callable, Iterable, Mapping, Sequence
 from typing import Any
 
+from .._queue import LISTEN, RATE
 from .._values import Values
 from ..agent import Agent, Owned
 from ..client import Hawser, client_of
-from ..errors import Invalid
+from ..errors import HawserError, Invalid, NotFound
+from ..message import Messages
 from ..version import FINISHED
 from .claim import Claim
 
@@ -32,6 +36,10 @@ MAX_DEATHS = 5  # consecutive processes that died while a run made no progress
 DIED = f"The run was set aside: {MAX_DEATHS} processes in a row died or hung at the same place in it. Try it again?"
 CANCELLING = "cancelling"  # the label of a cancelled run whose cleanup has not ended
 CLEANED = "cleaned"  # the label of a cancelled run that has no cleanup left; the cancel of 0.2.0 does not set it
+NOTICE = "hawser.run-ended"  # the label of the message with which a child tells its parent that it has ended or failed
+TYPED = "hawser.run-value"  # the label of a message whose payload is a recorded value with its types
+MAX_PARENT_ID = 300  # bytes of a parent's id in the id of its child
+MAX_BUFFERED = 200  # messages that move from the inbox into the state before the workflow receives them
 
 
 def agent_of(id: str, hawser: Hawser | None) -> Agent:  # noqa: A002
@@ -99,6 +107,30 @@ def check_is_run(name: str, state: Any) -> None:
         )
 
 
+def is_failure(question: str, choices: Sequence[Any]) -> bool:
+    """Report whether a question asks whether to retry a failed run."""
+    return (question.startswith(FAILED) or question == DIED) and [*choices] == ["again"]
+
+
+def child_prefix(parent: str) -> str:
+    """Return how the ids of a run's children begin. A long id is shortened, so that children can nest to any depth."""
+    name = parent.encode(errors="replace")
+    if len(name) > MAX_PARENT_ID:
+        return f"{name[: MAX_PARENT_ID - 17].decode(errors='ignore')}-{hashlib.sha256(name).hexdigest()[:16]}/"
+    return parent + "/"
+
+
+def children_of(run_id: str, state: Mapping[str, Any]) -> list[str]:
+    """Return the runs that are cancelled together with a run. Those that a fork has inherited, or a cleanup started, are not."""
+    children = () if "cleaning" in state else state.get("children", ())
+    return [child for child in [*children] if child.rpartition("/")[0] + "/" == child_prefix(run_id)]
+
+
+def limit_labels(state: Mapping[str, Any]) -> dict[str, str]:
+    """Return the labels of a run's limit. The rate applies only until the run has started."""
+    return {name: value for name, value in state.get("limit", {}).items() if name != RATE or "starts" not in state}
+
+
 def has_outcome(record: Mapping[str, Any]) -> bool:
     """Report whether a step has ended."""
     return "result" in record or "error" in record
@@ -126,9 +158,9 @@ class Journal:
     is in flight are combined. Nodes and older clients answer questions in it, so ``questions`` keeps its form.
     """
 
-    def __init__(self, own: Owned) -> None:
+    def __init__(self, own: Owned, load: Callable[[], Any] | None = None) -> None:
         self.claim = Claim(own)
-        found = own.load()
+        found = (load or own.load)()
         check_is_run(own.name, found)
         self._steps = {key: (step, _encode(key) + b":" + _encode(step)) for key, step in found.pop("steps").items()}
         self.questions: dict[str, dict[str, Any]] = found.pop("questions")
@@ -138,7 +170,14 @@ class Journal:
         self.format = format_of(found)
         """The stored format, which a run keeps for life."""
         self.workflow_name = display_name(found["workflow"])
-        self._changing, self._saving = threading.Lock(), threading.Lock()
+        self.id = own.name.removeprefix(PREFIX)
+        self.changing = threading.RLock()
+        """Held during changes that a save must contain either all or none of."""
+        self.consumed: list[int] = []
+        """The messages that have moved from the inbox into the state. The next save consumes them."""
+        self.last_message = 0  # the number of the last message that has moved
+        self._saving = threading.Lock()
+        self._has_notified = False
         self._changes = self._saved = 0
         self._status = OPEN, math.inf
 
@@ -147,6 +186,22 @@ class Journal:
         """Whether the run was cancelled, and its cleanup steps have not all ended."""
         return "cancelled" in self.about and bool(self.about.get("cleanup"))
 
+    @property
+    def children_to_cancel(self) -> list[str]:
+        """The children of a cancelled run that may not have been cancelled yet."""
+        return children_of(self.id, self.about) if "cancelled" in self.about else []
+
+    @property
+    def parent(self) -> Mapping[str, Any] | None:
+        """The record of the run that started this run as its child. A fork of a child has no parent."""
+        parent = self.about.get("parent")
+        return parent if parent and parent["child"] == self.id else None
+
+    @property
+    def is_buffer_full(self) -> bool:
+        """Whether further messages have to stay in the inbox."""
+        return len(self.about.get("inbox", ())) >= MAX_BUFFERED
+
     def step(self, key: str) -> dict[str, Any] | None:
         """Return the record of a step. Do not change it."""
         found = self._steps.get(key)
@@ -154,13 +209,13 @@ class Journal:
 
     def steps(self) -> dict[str, dict[str, Any]]:
         """Return all records, in the order in which the steps ended."""
-        with self._changing:
+        with self.changing:
             return {key: step for key, (step, _) in self._steps.items()}
 
     def put(self, key: str, step: dict[str, Any], *, last: bool = False) -> None:
         """Replace the record of a step. With ``last`` it moves to the end."""
         data = _encode(key) + b":" + _encode(step)
-        with self._changing:
+        with self.changing:
             replaced = self._steps[key][0].get("attached") if key in self._steps else None
             if replaced is not None and replaced != step.get("attached"):  # the attachments of other steps may refer to it
                 self.about["detached"] = [*self.about.get("detached", ()), replaced]
@@ -170,7 +225,7 @@ class Journal:
 
     def move_to_end(self, keys: Iterable[str]) -> None:
         """Move the records of some steps to the end."""
-        with self._changing:
+        with self.changing:
             for key in keys:
                 self._steps[key] = self._steps.pop(key)
 
@@ -181,7 +236,7 @@ class Journal:
 
     def ask(self, question: str, choices: Sequence[Any]) -> dict[str, Any]:
         """Return the record of a question, and add it if it is new. Its id distinguishes it from earlier ones with its text."""
-        with self._changing:
+        with self.changing:
             if question not in self.questions:
                 self.questions[question] = {"id": secrets.token_hex(4), **({"choices": list(choices)} if choices else {})}
             return self.questions[question]
@@ -192,13 +247,13 @@ class Journal:
 
     def note(self, question: str, known: dict[str, Any]) -> dict[str, Any]:
         """Replace the record of a question, and return the new record."""
-        with self._changing:
+        with self.changing:
             self.questions[question] = known
             return known
 
     def forget(self, question: str) -> None:
         """Remove a question, so that it can be asked again."""
-        with self._changing:
+        with self.changing:
             self.questions.pop(question, None)
 
     def open_questions(self) -> dict[str, Sequence[Any]]:
@@ -209,22 +264,45 @@ class Journal:
         """Save all changes so far, and a new status. The call waits for the cluster, as Claim.save does."""
         if "cancelled" in self.about and not self.needs_cleanup:  # also after a late outcome
             status = CANCELLED
-        with self._changing:
+        with self.changing:
             self._changes += 1
             change, self._status = self._changes, (status, wake) if status else self._status
         with self._saving:
             if self._saved >= change:
                 return
-            with self._changing:
-                change, data, labels = self._changes, self._data(), self._labels()
-            self.claim.save(data, labels)
-            self._saved = change
+            with self.changing:
+                change, data, labels, consumed = self._changes, self._data(), self._labels(), [*self.consumed]
+                has_failed = labels[STATUS] == WAITING and any(is_failure(*asked) for asked in self.open_questions().items())
+            notices = self._notices() if has_failed or FINISHED in labels else []
+            self.claim.save(data, labels, Messages(consumed, notices))
+            with self.changing:
+                del self.consumed[: len(consumed)]
+            self._saved, self._has_notified = change, self._has_notified or bool(notices)
+
+    def _notices(self) -> list[tuple[str, bytes, Mapping[str, str]]]:
+        """Return the message that wakes the parent. A finished parent gets none, because retention keeps agents with messages."""
+        if not self.parent or self._has_notified:
+            return []
+        parent = agent_of(self.parent["id"], self.claim.own._db)
+        with contextlib.suppress(HawserError):
+            try:
+                version = parent.show().version
+            except NotFound:
+                return []
+            if not version or FINISHED in version.labels:
+                return []
+        return [(parent.name, b"", {NOTICE: self.id})]
 
     def _labels(self) -> dict[str, str]:
         status, wake = self._status
         labels = labels_of(self.about["workflow"], status, wake)
         labels |= {CANCELLING: "true"} if self.needs_cleanup else {}
-        if status == WAITING:
+        labels |= {} if FINISHED in labels else limit_labels(self.about)
+        if self.children_to_cancel:
+            labels.pop(CLEANED, None)  # the run stays due, so that a worker finishes the cancellation if its canceller dies
+        if status == SLEEPING and "waits" in self.about and not self.is_buffer_full:
+            labels[LISTEN] = "true"
+        elif status == WAITING:
             labels[QUESTION] = line_of(" | ".join(self.open_questions()))
         elif status == OPEN and (
             running := {key: step for key, (step, _) in self._steps.items() if "began" in step and "cancelled" not in step}

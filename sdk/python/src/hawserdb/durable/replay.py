@@ -26,7 +26,7 @@ def settled(records: Mapping[str, Mapping[str, Any]]) -> set[str]:
     """Return the steps that must not be called again under another key, and the steps around them."""
     found: set[str] = set()
     for key, record in records.items():
-        if has_outcome(record) or record.keys() & {"once", "unkept", "cancelled"} or record.get("began") is True:
+        if has_outcome(record) or record.keys() & {"once", "unkept", "cancelled", "child"} or record.get("began") is True:
             step: Any = key
             while step in records and step not in found:
                 found.add(step)

@@ -17,8 +17,9 @@ import time
 from collections.abc import Callable, Iterator
 from typing import Any
 
-from ..errors import OwnershipLost, TooLarge
+from ..errors import HawserError, OwnershipLost, TooLarge
 from ..hold import now
+from .children import cancel_abandoned
 from .claim import log
 from .execution import TICK, Execution
 from .failure import describe
@@ -57,8 +58,12 @@ def resume(
     while True:
         execution = Execution(journal)
         on_begin(execution)
+        if execution.run_child or journal.needs_cleanup or journal.open_questions():
+            journal.about.pop("waits", None)
+        elif execution.mailbox.keeps_waiting(execution.clock()):
+            raise Stopped
         try:
-            with _counted(execution), monitored(execution):
+            with _counted(execution), _with_mailbox(execution), monitored(execution):
                 result = invoke(function, execution, runner)
             return _succeed(execution, result)
         except BaseException as error:
@@ -82,10 +87,13 @@ def resume(
         if execution.draining.done():
             break
     with contextlib.suppress(OwnershipLost):
-        journal.save(WAITING if execution.is_waiting else SLEEPING if execution.wake < math.inf else OPEN, execution.wake)
+        if execution.awaited and not execution.is_waiting:
+            execution.mailbox.suspend(execution.awaited, execution.wake)
+        else:
+            journal.save(WAITING if execution.is_waiting else SLEEPING if execution.wake < math.inf else OPEN, execution.wake)
         if execution.is_waiting:
             log.info("run %r is waiting for an answer: %s", execution.id, " | ".join(journal.open_questions()))
-        elif execution.wake < math.inf:
+        elif execution.wake < math.inf and not execution.awaited:
             log.info("run %r is sleeping for %.0f s", execution.id, execution.wake - execution.clock())
     raise execution.error or Stopped
 
@@ -136,7 +144,8 @@ def _reopen(journal: Journal, retry: bool) -> None:
         journal.drop_fields(key := keys.pop(), "cancelled")
         record = journal.step(key) or {}
         if "error" in record and (is_answered or "once" not in record):
-            journal.put(key, {name: record[name] for name in ("args", "lead", "in") if name in record})
+            kept = {name: record[name] for name in ("args", "lead", "in", "child", "started") if name in record}
+            journal.put(key, kept | ({"again": True} if "child" in record else {}))
             keys += record.get("inner", ())
 
 
@@ -161,6 +170,20 @@ def _counted(execution: Execution) -> Iterator[None]:
         fire(execution.progressed)
 
 
+@contextlib.contextmanager
+def _with_mailbox(execution: Execution) -> Iterator[None]:
+    """Stop listening at the end of a block, and cancel the children for which the workflow has stopped waiting."""
+    try:
+        yield
+    finally:
+        execution.mailbox.close()
+        if "children" in execution.journal.about and not execution.journal.claim.over.done():
+            try:
+                cancel_abandoned(execution)
+            except HawserError as error:
+                log.warning("run %r cannot cancel a child for which it no longer waits: %s", execution.id, error)
+
+
 def _isolate(execution: Execution, timeout: float) -> None:
     """Wait until no other suspect runs in this process, and keep other suspects waiting until this run makes progress."""
     end = now() + timeout
@@ -176,6 +199,9 @@ def _isolate(execution: Execution, timeout: float) -> None:
 
 def _succeed(execution: Execution, result: Any) -> None:
     journal = execution.journal
+    if "called_at" in journal.about:
+        with contextlib.suppress(HawserError):
+            execution.mailbox.fetch()  # retention would keep a run that has notices in its inbox
     if journal.needs_cleanup:
         journal.about["cleanup"] = False
         return journal.save(CANCELLED)

@@ -14,26 +14,30 @@ import math
 import sys
 import weakref
 from collections.abc import Awaitable, Callable, Coroutine, Sequence
-from typing import TYPE_CHECKING, Any, ParamSpec, TypeVar, cast, overload
+from typing import TYPE_CHECKING, Any, Generic, ParamSpec, TypeVar, cast, overload
 
 from .._values import printable
 from ..errors import Invalid
 from .async_steps import AsyncStep, Scheduler
+from .children import ChildCall, ChildStart, ChildWait
 from .claim import log
 from .execution import TICK, Execution, previous
 from .futures import wait_for_future
 from .journal import FORMAT
 from .keys import MAX_DURATION, SleepId, short_digest
+from .mailbox import Receive, Wait
 from .policy import PAUSE, Policy
-from .steps import Step, StepCall
+from .steps import Step, StepCall, flatten
 from .stopped import Stopped, Unwound
 
 if TYPE_CHECKING:
     from typing_extensions import TypeVarTuple, Unpack  # type checkers bundle this module
 
+    from .workflow import AnyWorkflow, WorkflowFunction
+
     Ts = TypeVarTuple("Ts")
 
-__all__ = ["AsyncRun", "Run", "Stopped"]
+__all__ = ["AsyncChildRun", "AsyncRun", "ChildRun", "Run", "Stopped"]
 
 P = ParamSpec("P")
 T = TypeVar("T")
@@ -208,6 +212,78 @@ class Run:
         execution = self._execution
         return execution.is_unwinding(execution.scope()[1]) and not execution.journal.is_answered(question)
 
+    def receive(self, *, timeout: When | None = None, default: Any = None) -> Any:
+        """Wait for the run's next message, and return it. While the run waits, it needs no process.
+
+        Each message is received once, in the order of arrival, and a replay gets the same messages.
+        :func:`durable.send` sends one.
+
+        Args:
+            timeout: How long to wait, given as for :meth:`durable.Run.sleep`. It counts from when the
+                run first reached this call.
+            default: The result after the timeout.
+
+        Returns:
+            The value that was sent. The payload of any other client is decoded as JSON, or else as text, or stays bytes.
+
+        Raises:
+            Invalid: The default cannot be recorded, or ``timeout`` is out of range.
+        """
+        return self._perform(self._receive(timeout, default))
+
+    def _receive(self, timeout: When | None, default: Any) -> StepCall:
+        execution = self._execution
+        due = math.inf if timeout is None or timeout == math.inf else self._time_of(timeout)
+        fallback = execution.values.pack("result", default, "the default")
+        return _waiting("(receive)", (), Receive(execution.mailbox, due, fallback, execution.clock))
+
+    def call(self, workflow: WorkflowFunction[P, T], /, *args: P.args, **kwargs: P.kwargs) -> T:
+        """Start a child run exactly once, wait for it, and return its result. While the run waits, it needs no process.
+
+        Any worker of the workflow executes the child. Cancelling this run cancels the child. If an error of
+        this call fails the run, :func:`durable.retry` continues a failed child, and replaces any other child.
+
+        Args:
+            workflow: The child's workflow. A replay finds the child by the workflow's name and the arguments.
+            *args: The arguments of the workflow.
+            **kwargs: The keyword arguments of the workflow.
+
+        Returns:
+            The result of the child.
+
+        Raises:
+            RunFailed: The child has failed.
+            RunCancelled: The child was cancelled.
+            NotFound: The child was deleted.
+            TypeError: The workflow cannot take the arguments.
+            Invalid: An argument cannot be recorded.
+        """
+        return cast("T", self._perform(self._call(_child_call(workflow, args, kwargs))))
+
+    def _call(self, call: ChildCall) -> StepCall:
+        return _waiting(f"(call {call.workflow.name})", flatten(call.args, call.kwargs), ChildWait(self._execution, call))
+
+    def spawn(self, workflow: WorkflowFunction[P, T], /, *args: P.args, **kwargs: P.kwargs) -> ChildRun[T]:
+        """Start a child run as :meth:`durable.Run.call` does, but do not wait for it.
+
+        Args:
+            workflow: The child's workflow.
+            *args: The arguments of the workflow.
+            **kwargs: The keyword arguments of the workflow.
+
+        Returns:
+            The child, whose ``result()`` waits for it.
+
+        Raises:
+            TypeError: The workflow cannot take the arguments.
+            Invalid: An argument cannot be recorded.
+        """
+        call = _child_call(workflow, args, kwargs)
+        return ChildRun(self, call, self._perform(self._spawn(call)))
+
+    def _spawn(self, call: ChildCall) -> StepCall:
+        return _waiting(f"(spawn {call.workflow.name})", flatten(call.args, call.kwargs), ChildStart(self._execution, call))
+
     def on_cancel(
         self,
         key: str,
@@ -255,6 +331,44 @@ class Run:
     def _is_in_old_part(self) -> bool:
         """Report whether steps that 0.1.0 recorded are still to come. Until then adapters record only what 0.1.0 did."""
         return self._execution.scope()[0].is_in_old_part()
+
+
+def _waiting(name: str, args: Sequence[Any], wait: Wait) -> StepCall:
+    """Return a step without a key that waits for a message or a child."""
+    return StepCall(name, lambda: None, args, Policy(), is_keyless=True, wait=wait)
+
+
+def _child_call(workflow: AnyWorkflow, args: Sequence[Any], kwargs: dict[str, Any]) -> ChildCall:
+    if not hasattr(workflow, "_tagged_name"):
+        raise TypeError(f"a child run needs a function that is decorated with @durable.workflow, not {workflow!r}")
+    workflow._check_call("a child run", args, kwargs)
+    return ChildCall(workflow, *workflow._normalize(args, kwargs))
+
+
+class _Child:
+    def __init__(self, run: Run, call: ChildCall, id: str) -> None:  # noqa: A002
+        self._run, self._call = run, call
+        self.id = id
+        """The id of the child run."""
+
+    def _step(self) -> StepCall:
+        return _waiting(f"(result {self.id.rpartition('/')[2]})", (), ChildWait(self._run._execution, self._call, self.id))
+
+
+class ChildRun(_Child, Generic[T]):
+    """A child that :meth:`durable.Run.spawn` has started. ``id`` is the id of its run."""
+
+    def result(self) -> T:
+        """Wait for the child, and return its result. See :meth:`durable.Run.call` for errors."""
+        return cast("T", self._run._perform(self._step()))
+
+
+class AsyncChildRun(_Child, Generic[T]):
+    """A child that :meth:`durable.AsyncRun.spawn` has started. ``id`` is the id of its run."""
+
+    async def result(self) -> T:
+        """Wait for the child, and return its result. See :meth:`durable.Run.call` for errors."""
+        return cast("T", await self._run._perform_async(self._step()))
 
 
 def _seconds_of(when: When) -> float:
@@ -348,6 +462,25 @@ class AsyncRun:
                 await wait_for_future(turn, TICK)
             await self.sync._scheduler().await_delivery(wait_for_future)
             raise
+
+    async def receive(self, *, timeout: When | None = None, default: Any = None) -> Any:
+        """Wait for the run's next message, while other steps continue. See :meth:`durable.Run.receive`.
+
+        If asyncio cancels the caller, no message is lost.
+        """
+        return await self.sync._perform_async(self.sync._receive(timeout, default))
+
+    async def call(self, workflow: WorkflowFunction[P, T], /, *args: P.args, **kwargs: P.kwargs) -> T:
+        """Start a child run, and return its result. See :meth:`durable.Run.call` for parameters and errors.
+
+        If asyncio cancels the caller, as ``wait_for`` does, the child is cancelled.
+        """
+        return cast("T", await self.sync._perform_async(self.sync._call(_child_call(workflow, args, kwargs))))
+
+    async def spawn(self, workflow: WorkflowFunction[P, T], /, *args: P.args, **kwargs: P.kwargs) -> AsyncChildRun[T]:
+        """Start a child run, but do not wait for it. See :meth:`durable.Run.spawn` for parameters and errors."""
+        call = _child_call(workflow, args, kwargs)
+        return AsyncChildRun(self.sync, call, await self.sync._perform_async(self.sync._spawn(call)))
 
     def on_cancel(
         self,

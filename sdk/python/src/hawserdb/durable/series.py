@@ -62,6 +62,15 @@ class Series:
         self._waiting_since: datetime.datetime | None = None  # when this worker began to wait for the owner
         self._seen: tuple[str, datetime.datetime] | None = None  # another workflow that owns the series, and its last period
 
+    @property
+    def is_foreign(self) -> bool:
+        """Whether another workflow owned the series at the last call of :meth:`advance`."""
+        return self._seen is not None
+
+    def period_after(self, moment: datetime.datetime) -> datetime.datetime:
+        """Return the beginning of the first period after a time."""
+        return self._begin(self._first_after(moment))
+
     def advance(self, hawser: Hawser, start: Start, now: datetime.datetime) -> datetime.datetime:
         """Start the run of one due period, and return when to call again.
 

@@ -13,6 +13,8 @@
     ended     result or error,  ready only by a person's answer
               failures
 
+A step that waits for a message or a child makes no attempts: it goes from new to ended; see :mod:`.mailbox`.
+
 Each state is saved before the program acts on it. The machine is written once, as coroutines.
 Step waits by blocking, so its coroutines never suspend. AsyncStep waits on the event loop.
 """
@@ -29,21 +31,26 @@ import threading
 from collections.abc import Callable, Mapping, Sequence
 from concurrent.futures import Future
 from dataclasses import dataclass, field
-from typing import Any
+from typing import Any, TypeVar
 
 from .._values import printable
 from ..calls import in_thread
 from ..errors import Invalid, TooLarge
+from .children import cancel_abandoned
 from .claim import log
 from .execution import LIMIT, TICK, Attempt, Execution, previous
 from .failure import describe, message_of, pack_error, unpack_error
 from .journal import CHANGED, FORMAT, TIMED, has_outcome, in_doubt, is_old_record, without
 from .keys import Origin, SleepId
 from .late import record_outcome
+from .mailbox import MESSAGES, Wait
+from .parking import parked
 from .policy import FAILURES, Policy, is_final
 from .replay import GRACE
 from .shared_loop import current_tenant
 from .stopped import Stopped, Unwound
+
+T = TypeVar("T")
 
 MAX_SHOWN = 3  # keys in a question
 
@@ -63,6 +70,7 @@ class StepCall:
     compared: Sequence[Any] | None = None  # the values that a replay compares, if they are not the arguments as given
     origin: Origin | None = None  # distinguishes calls whose compared arguments are equal
     sleep: SleepId | None = None  # identifies a sleep without a key
+    wait: Wait | None = None  # replaces the function
 
     def __post_init__(self) -> None:
         if not callable(self.function):
@@ -193,6 +201,9 @@ class Step:
             if execution.decide(_changed_arguments(self.key), ["keep", "again"]) == "keep":
                 self._journal.put(self.key, {**record, **self._base})
                 return False
+        elif "child" in record and not self._has_same_arguments(record):
+            is_kept = execution.decide(_changed_arguments(self.key), ["keep", "again"]) == "keep"
+            self._journal.put(self.key, {**record, **self._base} if is_kept else dict(self._base))
         elif doubt := self._in_doubt_question(record):
             result = execution.decide(doubt, error=Invalid(record["unkept"]) if "unkept" in record else None)
             if not (isinstance(result, str) and result == "again"):
@@ -311,6 +322,8 @@ class Step:
 
     async def work(self) -> None:
         """Make attempts until the step has an outcome or is cancelled, and record that."""
+        if self._call.wait:
+            return await self._await_source(self._call.wait)
         execution, policy = self._execution, self.policy
         record = self._record or {}
         failures = 0 if has_outcome(record) else record.get("failures", 0)
@@ -344,18 +357,52 @@ class Step:
                 execution.is_to_replay = True
                 execution.stop()
 
+    async def _await_source(self, wait: Wait) -> None:
+        """Wait for a message or a child until the step has an outcome or is cancelled, and record that."""
+        execution, ended = self._execution, None
+        try:
+            record = self._record or {}
+            fields = await self._ask_cluster(lambda: wait.prepare(record))
+            self._base |= fields
+            is_new = "again" in record or any(record.get(name) != fields[name] for name in fields)
+            if is_new and not self._is_cancelled and not (wait.source == MESSAGES and wait.is_ready()):
+                await self._save(dict(self._base))
+            if not self._is_cancelled:
+                fields = await self._ask_cluster(wait.begin)
+                self._base |= fields
+                self._journal.put(self.key, {**(self._record or self._base), **fields})
+            with parked() if self._outer else contextlib.nullcontext():  # the step around this one keeps its thread
+                while not (ended or self._is_cancelled):
+                    await self._pause(wait.due)
+                    await self._ask_cluster(wait.poll)
+                    with self._journal.changing:
+                        if not self._is_cancelled and (result := wait.take()):
+                            self._journal.put(self.key, ended := {**self._ended(None, None, {}), **result}, last=True)
+        except Exception as error:
+            self._error, ended = error, None if self._is_cancelled else self._ended(None, error, {})
+        if ended is None:
+            await self._ask_cluster(lambda: cancel_abandoned(execution, [self.key]))
+        await self._save(ended or self._record or self._base)
+        if not self._is_cancelled and (doubt := self._in_doubt_question(self._record or {})):
+            execution.decide(doubt)
+
+    async def _ask_cluster(self, call: Callable[[], T]) -> T:
+        return await self._block(lambda: self._execution.persist(call))
+
     async def _pause(self, due: float) -> None:
         if self._is_cancelled:
             return
-        with contextlib.closing(self._execution.pause(self.key, due)) as pause:
+        wait = self._call.wait
+        with contextlib.closing(self._execution.pause(self.key, due, wait)) as pause:
             for seconds in pause:
-                await self._idle(seconds)
+                with wait.mailbox.watching(wait) if wait else contextlib.nullcontext(Future[None]()) as changed:
+                    await self._idle(seconds, changed)
                 if self._is_cancelled:
                     return
         await self._check(is_interrupted=due > self._execution.clock())
 
-    async def _idle(self, seconds: float) -> None:
-        await self._wait(Future(), seconds)
+    async def _idle(self, seconds: float, until: Future[None]) -> None:
+        await self._wait(until, seconds)
 
     async def _stop_if_interrupted(self, error: BaseException, *, is_last: bool) -> None:
         """Stop without an outcome if a shutdown may have caused an error. The next owner treats the attempt as after a crash."""
@@ -486,5 +533,5 @@ class Step:
     async def _wait(self, future: Future[Any], seconds: float | None) -> None:
         concurrent.futures.wait([future], seconds)
 
-    async def _block(self, function: Callable[[], None]) -> None:
-        function()
+    async def _block(self, function: Callable[[], T]) -> T:
+        return function()

@@ -1,12 +1,11 @@
 # Copyright 2026 The Hawser Authors
 # SPDX-License-Identifier: Apache-2.0
 
-"""The worker, which executes new runs and continues runs that have no owner."""
+"""The worker, which claims due runs from the cluster's queues and executes them."""
 
 from __future__ import annotations
 
 import concurrent.futures
-import datetime
 import functools
 import math
 import threading
@@ -14,37 +13,35 @@ import time
 from collections.abc import Callable, Mapping
 from concurrent.futures import Future
 
-from ..agent import Agent
+from .. import _state
+from .._queue import CONCURRENCY, LIMIT, LISTEN, RATE, Claimer, Grant, postpone
 from ..calls import in_thread
 from ..client import Hawser
-from ..errors import Busy, HawserError, Invalid, NotFound, OwnershipLost
-from ..hold import TTL, checked_ttl, now
-from ..version import AgentInfo
-from ..watch import Watch
-from .backlog import Backlog
+from ..errors import HawserError, Invalid, OwnershipLost
+from ..hold import TTL, now
+from ..version import FINISHED
+from .capacity import Capacity, Job
 from .claim import log
+from .control import cancel_children
 from .execution import Execution
 from .futures import fire
-from .inspection import RunCancelled
-from .journal import CANCELLED, CHANGED, OPEN, PREFIX, STATUS, WAITING, WORKFLOW, Journal, display_name, is_old, wake_of
+from .journal import CANCELLED, CHANGED, OPEN, PREFIX, STATUS, WAITING, Journal, limit_labels, values_of, wake_of
 from .loops import run_on_new_loop
+from .mailbox import SKEW
+from .parking import run_counter, worker_counters
 from .presence import Presence
-from .series import EPOCH, UTC, Series
+from .series_timer import TIMERS, SeriesTimer
 from .stopped import Stopped
 from .workflow import AnyWorkflow
 
-MAX_FOREIGN = 1000  # max workflows of other workers that are logged
 MAX_DECLINED = 100_000  # runs that the worker remembers having left to other workers
 PAUSE = 1.0  # seconds before a retry
+MIN_DELAY, MAX_DELAY = 0.2, 60.0  # seconds for which a run is postponed; half as long again each time
 GRACE = 60.0  # seconds for which a stopped worker lets its running steps finish
 LINGER = 30.0  # seconds for which a stopped worker waits for the cluster to record its outcomes
 RELEASE_TIMEOUT = 5.0  # seconds for which a worker waits for the cluster after the grace period
 DECLINE = 600.0  # seconds for which a run with unknown classes or fields is left to other workers
 YIELD = 3.0  # seconds for which a run of 0.1.0 is left to a worker with the same source file that started it
-
-
-class _Declined(Exception):
-    """The worker's code does not accept the arguments of a run."""
 
 
 class Worker:
@@ -63,68 +60,56 @@ class Worker:
     ) -> None:
         if not grace >= 0:
             raise Invalid(f"grace must be a non-negative number of seconds, not {grace!r}")
-        self._hawser, self._workflows, self._ttl = hawser, list(workflows.values()), checked_ttl(ttl)
+        self._hawser, self._workflows = hawser, list(workflows.values())
         self._grace, self._signal_delay, self._runner = grace, signal_delay, run_on_new_loop if loop_per_run else None
-        self._backlog = Backlog(self._workflows, threads, self._end_watch)
-        self._threads = [threading.Thread(target=self._work, name=f"run {i}", daemon=True) for i in range(threads)]
-        self._threads.append(threading.Thread(target=self._maintain, name="series", daemon=True))
+        self._claimer = Claimer(hawser, PREFIX[:-1], ttl)
+        self._capacity = Capacity(hawser, self._workflows, threads, self._claimer.interrupt)
         self._started_at = time.time()
         self._stopped = threading.Event()
         self._draining: Future[None] = Future()
         self._deadline = math.inf  # the end of the grace period
-        self._executions: dict[str, Execution] = {}
-        self._declined: dict[str, tuple[int, float]] = {}  # runs, each with its version and the time of the next try
-        self._foreign: set[str] = set()  # workflows of other workers that were already logged
-        self._events: Watch | None = None
+        self._declined: dict[str, tuple[int, float]] = {}  # runs, each with its version and when it was first left to others
+        self._timers = [
+            SeriesTimer(hawser, workflow, series, self._stopped.is_set)
+            for workflow in self._workflows
+            for series in workflow._series.values()
+        ]
         self.has_left_threads = False
         """Whether the worker gave up a run whose code is still running."""
 
     def run(self) -> None:
         """Work until another thread calls stop, and then until the running steps have ended or the grace period is over."""
-        for thread in self._threads:
-            thread.start()
-        search = in_thread(self._search)  # it may wait for the cluster, which must not delay the end
-        search.add_done_callback(lambda _: self.stop())
+        worker_counters.add(count_waits := functools.partial(self._capacity.park, None))
+        maintenance, claims = in_thread(self._maintain), in_thread(self._claim)
+        claims.add_done_callback(lambda _: self.stop())
         try:
             self._stopped.wait()
         finally:
             self.stop()
-            if not self._join(self._deadline):
+            worker_counters.discard(count_waits)
+            if not self._capacity.join(self._deadline):
                 self.has_left_threads = True
-                for execution in list(self._executions.values()):
-                    in_thread(_release, execution)
-                self._join(now() + RELEASE_TIMEOUT)
-        if concurrent.futures.wait([search], PAUSE).done:
-            search.result()
+                for job in self._capacity.jobs():
+                    if job.execution:
+                        in_thread(_release, job.execution)
+                self._capacity.join(now() + RELEASE_TIMEOUT)
+        for ended in concurrent.futures.wait([claims, maintenance], RELEASE_TIMEOUT).done:  # the cluster may be down
+            ended.result()
 
     def stop(self) -> None:
         """Take no new work. Running steps finish and are recorded, and then their runs are released."""
         self._deadline = min(self._deadline, now() + self._grace)
         fire(self._draining)
         self._stopped.set()
-        self._backlog.close()
-        for execution in list(self._executions.values()):
-            execution.journal.claim.linger = LINGER
-        self._end_watch()
-
-    def _join(self, deadline: float) -> bool:
-        """Wait for the threads, and report whether all have ended by a deadline."""
-        for thread in self._threads:
-            thread.join(min(max(deadline - now(), 0), threading.TIMEOUT_MAX))
-        return not any(thread.is_alive() for thread in self._threads)
-
-    def _search(self) -> None:
-        while not self._stopped.is_set():
-            try:
-                self._find()
-            except HawserError as error:
-                log.warning("the worker cannot poll for runs, retrying shortly: %s", error)
-                self._stopped.wait(PAUSE)
+        self._capacity.close()
+        self._claimer.stop()
+        for job in self._capacity.jobs():
+            if job.claim:
+                job.claim.linger = LINGER
 
     def _maintain(self) -> None:
-        """Hold the locks that show the workflows of this worker, and start the runs of their series."""
+        """Hold the locks that show the workflows of this worker, and keep the timers of their series set."""
         presence = Presence(self._hawser, (name for one in self._workflows for name in (one.full_name, one._tagged_name)))
-        due = {(workflow, series): EPOCH for workflow in self._workflows for series in workflow._series.values()}
         logged: dict[str, str] = {}  # the last error of each job
 
         def attempt(job: str, call: Callable[[], object]) -> None:
@@ -137,171 +122,176 @@ class Worker:
                     log.warning("the worker cannot %s, retrying: %s", job, error)
                 logged[job] = error.code
 
-        def advance(workflow: AnyWorkflow, series: Series) -> None:
-            start = functools.partial(workflow.start, hawser=self._hawser)
-            while not self._stopped.is_set() and due[workflow, series] <= (moment := datetime.datetime.now(UTC)):
-                due[workflow, series] = series.advance(self._hawser, start, moment)
-
         try:
             while not self._stopped.is_set():
                 attempt("announce its workflows", presence.renew)
-                for workflow, series in due:
-                    attempt(f"start the series {series.name!r}", functools.partial(advance, workflow, series))
-                self._stopped.wait(PAUSE - time.time() % PAUSE)  # periods begin at whole seconds
+                for timer in self._timers:
+                    attempt(f"start the series {timer.series.name!r}", timer.check)
+                self._stopped.wait(PAUSE - (time.time() + PAUSE / 2) % PAUSE)  # timers fire first, at whole seconds
         finally:
             presence.close()
 
-    def _end_watch(self) -> None:
-        """End the watch of ``_find``, which restarts unless the worker is stopped."""
-        if self._events:
-            self._events.close()
-
-    def _find(self) -> None:
-        """Find runs that have no owner: first all, then those that become free."""
-        with self._hawser.watch(PREFIX[:-1], kinds=["VERSION_SAVED", "CLAIM_ENDED"]) as events:
-            self._events = events
-            for agent in self._hawser.agents(PREFIX[:-1]):
-                if self._stopped.is_set():
-                    return
-                self._enqueue_if_eligible(agent)
-            while not self._stopped.is_set() and (event := next(events, None)):
-                if event.kind == "CLAIM_ENDED" or event.number == 1 or event.reason:  # an undelete has a reason
-                    try:
-                        self._enqueue_if_eligible(self._hawser.agent(event.name).show())
-                    except NotFound:
-                        self._backlog.forget(event.name)
-
-    def _enqueue_if_eligible(self, agent: AgentInfo) -> None:
-        """Add a run to the backlog if this worker can execute it, now or at a known time."""
-        labels = agent.version.labels if agent.version and not agent.owner else {}
-        name = labels.get(WORKFLOW, ":")
-        wake = wake_of(labels)
-        if wake == math.inf and labels.get(STATUS) == WAITING and is_old(name):
-            wake = 0  # _choose_old decides
-        if (declined := self._declined.get(agent.name)) and agent.version:
-            if declined[0] == agent.version.number:
-                wake = max(wake, declined[1])
-            else:
-                self._declined.pop(agent.name, None)
-        if wake == math.inf:
-            self._backlog.forget(agent.name)
-        elif found := self._known_as(name):
-            self._backlog.add(agent.name, found[0], wake)
-        elif name not in self._foreign and len(self._foreign) < MAX_FOREIGN:
-            self._foreign.add(name)
-            log.info("leaving run %r, and all other runs of workflow %r, to other workers", agent.name, display_name(name))
+    def _claim(self) -> None:
+        """Claim due runs whenever the worker has capacity, and start a thread for each."""
+        while offer := self._capacity.offer():
+            try:
+                grants = self._claimer.claim(*offer)
+            except HawserError as error:
+                log.warning("the worker cannot claim runs, retrying shortly: %s", error)
+                self._stopped.wait(PAUSE)
+                continue
+            for grant in grants:
+                job = Job(grant.own.name, self._known_as(grant.topic)[0])
+                if self._capacity.add(job):
+                    in_thread(self._work, job, grant)
+                else:
+                    grant.release()
 
     def _known_as(self, name: str) -> list[AnyWorkflow]:
         return [workflow for workflow in self._workflows if name in workflow._names]
 
-    def _work(self) -> None:
-        """Execute runs from the backlog, one at a time."""
-        while found := self._backlog.take():
-            is_due = self._try(*found)
-            self._executions.pop(found[0], None)
-            self._backlog.finish(found[0], again=is_due)
-
-    def _try(self, name: str, since: float) -> bool:
-        """Execute a run, and report whether to try it again."""
+    def _work(self, job: Job, grant: Grant) -> None:
+        """Handle a due agent, and release it."""
+        run_counter.set(functools.partial(self._capacity.park, job))
         try:
-            if not self._stopped.is_set():
-                self._execute(self._hawser.agent(name), since)
-        except (Busy, NotFound, OwnershipLost, RunCancelled, Stopped):
+            delay = self._fire_timer(job, grant) if job.name.startswith(TIMERS) else self._continue(job, grant)
+            if delay:
+                postpone(grant.own, delay)
+        except (OwnershipLost, Stopped):
             pass
-        except BaseException as error:  # raised by the workflow
-            is_outage = isinstance(error, HawserError) and error.retry != "never"
-            if self._stopped.is_set() and isinstance(error, KeyboardInterrupt):
-                log.warning("run %r was interrupted by the shutdown", name)
-            elif is_outage:
-                log.warning("retrying run %r shortly: %s", name, error)
-            else:
-                log.exception("run %r failed", name)
-            if isinstance(error, HawserError):
-                self._stopped.wait(PAUSE)  # avoid a busy loop on a run that cannot be saved
-            return is_outage
-        return False
+        except BaseException as error:  # raised by the workflow, or by the cluster
+            self._report(job, grant, error)
+        finally:
+            if job.claim:
+                job.claim.close()
+            grant.release()
+            self._capacity.remove(job)
 
-    def _execute(self, agent: Agent, since: float) -> None:
-        """Execute a run, unless it has ended, waits for a person or a time, or has an owner."""
-        version = agent.show().version
-        workflow = self._choose(agent, version.labels, since) if version else None
-        if not version or not workflow:
-            return None
-        declined_version, next_try = self._declined.get(agent.name, (0, 0))
-        was_declined = declined_version == version.number
-        if was_declined and time.time() < next_try:
-            return self._backlog.add(agent.name, workflow, next_try)
-        with agent.claim(ttl=self._ttl, timeout=0) as own:
-            if own.head != version.number:
-                return None  # the end of this claim reports the run again
-            if version.labels[STATUS] == CANCELLED and not (journal := Journal(own)).needs_cleanup:
-                return journal.save()  # 0.2.0 has cancelled it; the new labels show that nothing is left to do
-            abandoned: Future[None] = Future()
+    def _report(self, job: Job, grant: Grant, error: BaseException) -> None:
+        """Log an error, and avoid a busy loop on a run that cannot be loaded or saved."""
+        if self._stopped.is_set() and isinstance(error, KeyboardInterrupt):
+            log.warning("run %r was interrupted by the shutdown", job.name)
+        elif isinstance(error, HawserError) and error.retry != "never":
+            log.warning("retrying run %r shortly: %s", job.name, error)
+        else:
+            log.error("run %r failed", job.name, exc_info=error)
+        if job.claim and job.claim.over.done():
+            self._stopped.wait(PAUSE if isinstance(error, HawserError) else 0)
+        elif grant.own.head == grant.version.number:
+            postpone(grant.own, max(_backoff(grant), PAUSE))
 
-            def on_begin(execution: Execution) -> None:
-                if reason := self._reason_to_decline(workflow, execution, was_declined=was_declined):
-                    raise _Declined(reason)
-                self._executions[agent.name] = execution
-                execution.is_blocking_others = lambda: self._backlog.is_blocking_others(agent.name)
-                execution.draining, execution.signal_delay = self._draining, self._signal_delay
-                execution.journal.claim.over.add_done_callback(lambda _: fire(abandoned) if execution.is_abandoned else None)
-                if self._stopped.is_set():
-                    execution.journal.claim.linger = LINGER
+    def _fire_timer(self, job: Job, grant: Grant) -> float:
+        """Start the due runs of a series. Finish the timer of an unknown series; any worker that has the series sets it again."""
+        for timer in self._timers:
+            if timer.name == job.name:
+                return timer.fire(grant)
+        grant.own.save({}, labels={FINISHED: "true"})
+        return 0
 
-            # Use a separate thread, because a hung step may block its thread forever.
-            ended = in_thread(workflow._continue, own, on_begin, self._runner)
-            concurrent.futures.wait([ended, abandoned], return_when=concurrent.futures.FIRST_COMPLETED)
-            if not ended.done():
-                self.has_left_threads = True
-            elif isinstance(error := ended.exception(), _Declined):
-                log.warning("leaving run %r to workers with different code: %s", agent.name.removeprefix(PREFIX), error)
-                self._decline(agent.name, version.number, workflow)
-            else:
-                ended.result()
-        return None
+    def _continue(self, job: Job, grant: Grant) -> float:
+        """Execute a run if it is due and this worker is the right one. Otherwise return the seconds to postpone it."""
+        if any(other.name == job.name and other.claim and not other.claim.over.done() for other in self._capacity.jobs()):
+            return PAUSE  # the claim has expired in an outage, and the execution in this process will claim the run again
+        labels = grant.version.labels
+        journal = Journal(grant.own, lambda: grant.load(_state.decode))
+        job.claim = journal.claim
+        if labels.get(STATUS) == CANCELLED and not journal.needs_cleanup:  # by 0.2.0, or by a process that died halfway
+            cancel_children(journal)
+            journal.save()
+            return 0
+        if (left := wake_of(labels) - time.time()) > SKEW and LISTEN not in labels and not _has_stopped_for_file(journal):
+            # The cluster offers each waiting run of 0.1.0 for that check, and its clock may be ahead.
+            return left if grant.reason == "wake" and (journal.is_old or left < math.inf) else 0
+        found = self._known_as(grant.topic)
+        same = [workflow for workflow in found if not journal.is_old or workflow._code == journal.about.get("code")]
+        workflow = (same or found)[0]
+        if self._declines(grant, journal, workflow) or not (same or self._seconds_declined(grant) >= YIELD):
+            return _backoff(grant)
+        self._declined.pop(job.name, None)
+        if _is_within_limit(grant, journal, workflow):
+            self._execute(job, journal, workflow)
+        return 0
 
-    def _reason_to_decline(self, workflow: AnyWorkflow, execution: Execution, *, was_declined: bool) -> str:
-        """Return why this worker's code cannot take the arguments of a run, or an empty string.
+    def _execute(self, job: Job, journal: Journal, workflow: AnyWorkflow) -> None:
+        abandoned: Future[None] = Future()
+
+        def on_begin(execution: Execution) -> None:
+            job.execution = execution
+            execution.is_blocking_others = lambda: self._capacity.is_blocking_others(job)
+            execution.draining, execution.signal_delay = self._draining, self._signal_delay
+            journal.claim.over.add_done_callback(lambda _: fire(abandoned) if execution.is_abandoned else None)
+            if self._stopped.is_set():
+                journal.claim.linger = LINGER
+
+        if self._stopped.is_set():
+            return
+        # Use a separate thread, because a hung step may block its thread forever.
+        ended = in_thread(functools.partial(workflow._resume, journal, on_begin, self._runner, retry=False))
+        concurrent.futures.wait([ended, abandoned], return_when=concurrent.futures.FIRST_COMPLETED)
+        if ended.done():
+            ended.result()
+        else:
+            self.has_left_threads = True
+
+    def _declines(self, grant: Grant, journal: Journal, workflow: AnyWorkflow) -> bool:
+        """Report whether this worker's code cannot take the arguments of a run, and log that once.
 
         An unknown class or field may be new, or a deploy may have removed it. The worker assumes the latter
         if the run was in progress before the worker started, or if no other worker has taken the run for long.
         """
-        state = execution.journal.about
-        if reason := workflow._refusal_of(state):
-            return f"workflow {workflow.name!r} does not accept the run's arguments: {reason}"
-        if was_declined or ("starts" in state and state.get("started_at", 0) < self._started_at):
-            return ""
-        try:
-            for name in state.keys() & {"input", "keywords"}:
-                execution.values.check_restorable(name, state)
-        except Invalid as error:
-            return f"the run's input{error.detail}"
-        return ""
+        state, reason = journal.about, ""
+        if refusal := workflow._refusal_of(state):
+            reason = f"workflow {workflow.name!r} does not accept the run's arguments: {refusal}"
+        elif "starts" not in state or state.get("started_at", 0) >= self._started_at:
+            try:
+                for name in state.keys() & {"input", "keywords"}:
+                    values_of(journal.format).check_restorable(name, state)
+            except Invalid as error:
+                reason = f"the run's input{error.detail}"
+        if not reason:
+            return False
+        if not (seconds := self._seconds_declined(grant)):
+            log.warning("leaving run %r to workers with different code: %s", journal.id, reason)
+        return bool(refusal) or seconds < DECLINE
 
-    def _decline(self, name: str, version: int, workflow: AnyWorkflow) -> None:
+    def _seconds_declined(self, grant: Grant) -> float:
+        """Return for how long this worker has left the current version of a run to other workers, or 0 the first time."""
+        version, since = self._declined.get(grant.own.name, (0, 0))
+        if version == grant.version.number:
+            return max(now() - since, MIN_DELAY)
         if len(self._declined) >= MAX_DECLINED:
             self._declined.clear()
-        self._declined[name] = version, (next_try := time.time() + DECLINE)
-        self._backlog.add(name, workflow, next_try)
+        self._declined[grant.own.name] = grant.version.number, now()
+        return 0
 
-    def _choose(self, agent: Agent, labels: Mapping[str, str], since: float) -> AnyWorkflow | None:
-        """Return the workflow with which to continue a run now."""
-        name, is_due = labels.get(WORKFLOW, ":"), wake_of(labels) <= time.time()
-        found = self._known_as(name)
-        if found and is_old(name) and (is_due or labels.get(STATUS) == WAITING):
-            return self._choose_old(agent, found, not is_due, since)
-        return found[0] if found and is_due else None
 
-    def _choose_old(self, agent: Agent, found: list[AnyWorkflow], is_waiting: bool, since: float) -> AnyWorkflow | None:
-        """Return the workflow for a run of 0.1.0. A run that has stopped for a changed file is checked again."""
-        state = agent.load()
-        has_stopped_for_file = "starts" not in state and any(text.startswith(CHANGED) for text in state["questions"])
-        if is_waiting and not has_stopped_for_file:
-            return None
-        same = [workflow for workflow in found if workflow._code == state.get("code")]
-        if not same:
-            self._stopped.wait(since + YIELD - now())
-        return (same or found)[0]
+def _backoff(grant: Grant) -> float:
+    """Return the seconds for which to postpone a run. They begin short, because a postponement hides the run from all workers."""
+    return min(MIN_DELAY * 1.5 ** min(grant.failures, 100), MAX_DELAY)
+
+
+def _has_stopped_for_file(journal: Journal) -> bool:
+    """Report whether a worker of 0.1.0 has stopped a run because the program's file had changed. Such a run is checked again."""
+    return journal.is_old and "starts" not in journal.about and any(text.startswith(CHANGED) for text in journal.questions)
+
+
+def _is_within_limit(grant: Grant, journal: Journal, workflow: AnyWorkflow) -> bool:
+    """Report whether the cluster has granted a run under its workflow's limit. Otherwise save the labels, and queue it again.
+
+    The starter may have had no limit or another one, and 0.2.0 drops the labels. Workers with different limits
+    accept each other's labels, or they would pass the run back and forth.
+    """
+    about = journal.about
+    granted = {name: value for name, value in grant.version.labels.items() if name in (LIMIT, CONCURRENCY, RATE)}
+    is_accepted = about.pop("limit_by_worker", False) and granted == limit_labels(about)
+    about.pop("limit", None)
+    if limit := workflow._limit_of(about, strict=False):
+        about["limit"] = limit
+        if not is_accepted and granted != limit_labels(about):
+            about["limit_by_worker"] = True
+            journal.save(OPEN)
+            return False
+    return True
 
 
 def _release(execution: Execution) -> None:

@@ -6,7 +6,9 @@
 from __future__ import annotations
 
 import asyncio
+import concurrent.futures
 import contextlib
+import contextvars
 import datetime
 import functools
 import hashlib
@@ -18,17 +20,20 @@ from concurrent.futures import Future
 from typing import Any, Concatenate, Generic, ParamSpec, Protocol, TypeVar, cast, overload
 
 from .._names import program_of
+from .._queue import LISTEN
 from .._values import Values
 from ..agent import Agent, Owned
 from ..aio import _call
+from ..calls import in_thread
 from ..client import Hawser, client_of
 from ..errors import Busy, Conflict, Fenced, HawserError, Invalid, OwnershipLost
 from ..hold import TTL
 from ..version import Version
 from .aio import AnyHawser, sync_client
 from .claim import log
+from .control import propagate_cancellation
 from .execution import Clock, Execution
-from .futures import await_thread
+from .futures import await_thread, fire
 from .handle import AsyncRunHandle, RunHandle
 from .inspection import RunCancelled, await_result, wait_for
 from .journal import (
@@ -48,6 +53,7 @@ from .journal import (
     values_of,
     wake_of,
 )
+from .limit import Limit
 from .loops import LoopRunner, run_on_default_loop, run_on_new_loop, runner_of
 from .policy import PAUSE
 from .resume import resume
@@ -71,7 +77,7 @@ class WorkflowFunction(Generic[P, R]):
         function: Callable[..., Any],
         name: str | None = None,
         priority: int = 0,
-        limit: int | None = None,
+        limit: int | Limit | None = None,
         loop_per_run: bool = False,
     ) -> None:
         if not callable(function):
@@ -80,9 +86,11 @@ class WorkflowFunction(Generic[P, R]):
             )
         if name is not None and not (isinstance(name, str) and name):
             raise Invalid(f"the workflow name must be a non-empty string, not {name!r}")
-        if not isinstance(priority, int) or not (limit is None or (isinstance(limit, int) and limit > 0)):
-            raise Invalid(f"priority must be an integer and limit a positive integer, not {priority!r} and {limit!r}")
-        self._priority, self._limit, self._loop_per_run = priority, limit, loop_per_run
+        if not isinstance(priority, int) or not (isinstance(limit, Limit | None) or (isinstance(limit, int) and limit > 0)):
+            raise Invalid(f"priority must be an integer and limit a positive integer or a Limit, not {priority!r} and {limit!r}")
+        self._priority, self._loop_per_run = priority, loop_per_run
+        self._max_per_worker = limit if isinstance(limit, int) else None
+        self._limit = limit if isinstance(limit, Limit) else None
         self.__doc__ = function.__doc__
         self.name: str = name or function.__name__
         self.full_name = f"{program_of(str(function.__module__))}:{self.name}" if name is None else name
@@ -122,16 +130,39 @@ class WorkflowFunction(Generic[P, R]):
             Invalid: The id belongs to a run with another workflow or other arguments, or an argument cannot be recorded.
         """
         agent = agent_of(id, hawser)
-        if kwargs:  # positional and keyword forms compare equal
-            bound = inspect.signature(self._function).bind(None, *args, **kwargs)
-            args, kwargs = bound.args[1:], dict(sorted(bound.kwargs.items()))
+        args, kwargs = self._normalize(args, kwargs)
         if (found := self._create(agent, args, kwargs)) is not None:
             self._check_is_same(agent, found, args, kwargs)
         return RunHandle._of(id, hawser)
 
-    def _create(self, agent: Agent, args: Sequence[Any], kwargs: Mapping[str, Any]) -> Any:
+    def _normalize(self, args: Sequence[Any], kwargs: dict[str, Any]) -> tuple[tuple[Any, ...], dict[str, Any]]:
+        """Return arguments in a form in which positional and keyword arguments compare equal."""
+        if not kwargs:
+            return tuple(args), kwargs
+        bound = inspect.signature(self._function).bind(None, *args, **kwargs)
+        return bound.args[1:], dict(sorted(bound.kwargs.items()))
+
+    def _limit_of(self, state: Mapping[str, Any], *, strict: bool = True) -> dict[str, str]:
+        """Return the labels of the limit for a run's input. Unless ``strict``, runs whose key cannot be computed share one key."""
+        if not self._limit:
+            return {}
+        try:
+            key = self._limit._key_of(self._function, *_unpack_input(state)) if self._limit.key else ""
+        except Exception as error:
+            if strict:
+                raise
+            log.warning("the limit key of workflow %r has failed, so the run counts as one without a key: %r", self.name, error)
+            key = ""
+        return self._limit._labels(self.full_name, key)
+
+    def _create(self, agent: Agent, args: Sequence[Any], kwargs: Mapping[str, Any], parent: Mapping[str, Any] | None = None) -> Any:
         """Save the first version of a run. If the agent has a state, return that instead."""
-        state = {"format": FORMAT, "workflow": self._tagged_name, "started_at": time.time()}
+        state: dict[str, Any] = {
+            "format": FORMAT,
+            "workflow": self._tagged_name,
+            "started_at": time.time(),
+            **({"parent": parent} if parent else {}),
+        }
         state |= _pack_input(values_of(FORMAT), args, kwargs)
         if not _refusal(self._function, args, kwargs, follow_wrapped=True):
             state["binds"] = True  # no decorator changes the arguments, so workers can check them against the inner function
@@ -139,10 +170,11 @@ class WorkflowFunction(Generic[P, R]):
         labels = labels_of(self._tagged_name, OPEN)
         if (found := agent.load(default=None)) is None:  # the console would show a refused save as an incident
             self._check_call(f"run {agent.name.removeprefix(PREFIX)!r}", args, kwargs)
+            if self._limit:
+                state["limit"] = self._limit_of(state)
+                labels |= state["limit"]
             with contextlib.suppress(Conflict, Fenced):
-                if agent.save(state, labels=labels).number > 1:  # workers notice first versions, and claims that end
-                    with contextlib.suppress(Busy), agent.claim(timeout=0):
-                        pass
+                agent.save(state, labels=labels)
                 return None
         while found is None and (found := agent.load(default=None)) is None:  # a deleted run accepts saves only from an owner
             with contextlib.suppress(Busy, OwnershipLost), agent.claim(timeout=1) as own:
@@ -223,7 +255,7 @@ class WorkflowFunction(Generic[P, R]):
 
         If another process has the run, the call waits and takes over when that process dies. While the run
         waits for a person or a time, so does the call. A run that had failed is retried, except that a step
-        with ``once`` is not repeated.
+        with ``once`` is not repeated. The run's children are executed in this process too, unless a worker takes them.
 
         Args:
             id: The id of the run, as for :meth:`durable.WorkflowFunction.start`.
@@ -277,36 +309,52 @@ class WorkflowFunction(Generic[P, R]):
     def _execute(
         self, agent: Agent, ttl: float, clock: Clock, runner: LoopRunner | None = None, stop: Future[None] | None = None
     ) -> Any:
-        """Continue a run whenever it is due, until it ends. Raise Stopped when ``stop`` is done."""
+        """Continue a run whenever it is due, until it ends, and execute its children on other threads.
+
+        Raise Stopped when ``stop`` is done.
+        """
         executions = 0
+        ended: Future[None] = Future()
+        children: dict[str, Future[Any]] = {}
+
+        def run_child(workflow: AnyWorkflow, child: str) -> None:
+            if child not in children or children[child].done():
+                execute = functools.partial(workflow._execute, agent_of(child, agent._db), ttl, Clock(skips=clock.skips))
+                children[child] = contextvars.Context().run(in_thread, execute, runner, ended)
 
         def on_begin(execution: Execution) -> None:
             nonlocal executions
             executions += 1
             execution.clock, execution.draining = clock, stop or execution.draining
+            execution.run_child = run_child
 
         def remaining(version: Version, _: str) -> float:
-            return 0 if version.labels.get(STATUS) in (DONE, CANCELLED) else wake_of(version.labels) - clock()
+            is_due = version.labels.get(STATUS) in (DONE, CANCELLED) or LISTEN in version.labels  # it waits in this process
+            return 0 if is_due else wake_of(version.labels) - clock()
 
-        is_first = True
-        while not (stop and stop.done()):
-            before = executions
-            try:
-                if not is_first:
-                    wait_for(agent, remaining, stop)
-                with contextlib.suppress(Stopped, OwnershipLost), contextlib.ExitStack() as stack:
-                    try:
-                        own = stack.enter_context(agent.claim(ttl=ttl, timeout=PAUSE if stop else None))
-                    except Busy:
-                        continue
-                    is_first = False
-                    return self._continue(own, on_begin, runner, retry=not executions)
-            except HawserError as error:
-                if error.retry == "never" or executions != before:  # otherwise it is an outage, not the workflow's error
-                    raise
-                log.warning("retrying run %r shortly: %s", agent.name.removeprefix(PREFIX), error)
-                time.sleep(PAUSE)
-        raise Stopped
+        try:
+            is_first = True
+            while not (stop and stop.done()):
+                before = executions
+                try:
+                    if not is_first:
+                        wait_for(agent, remaining, stop)
+                    with contextlib.suppress(Stopped, OwnershipLost), contextlib.ExitStack() as stack:
+                        try:
+                            own = stack.enter_context(agent.claim(ttl=ttl, timeout=PAUSE if stop else None))
+                        except Busy:
+                            continue
+                        is_first = False
+                        return self._continue(own, on_begin, runner, retry=not executions)
+                except HawserError as error:
+                    if error.retry == "never" or executions != before:  # otherwise it is an outage, not the workflow's error
+                        raise
+                    log.warning("retrying run %r shortly: %s", agent.name.removeprefix(PREFIX), error)
+                    time.sleep(PAUSE)
+            raise Stopped
+        finally:
+            fire(ended)  # children that are still active finish their steps, and are left to a worker or a later call
+            concurrent.futures.wait(children.values())
 
     def result(self, id: str, *, timeout: float | None = None, hawser: Hawser | None = None) -> R:  # noqa: A002
         """Wait until a run is done, and return its result. See :func:`durable.result` for parameters and errors.
@@ -338,14 +386,18 @@ class WorkflowFunction(Generic[P, R]):
         retry: bool = False,
     ) -> Any:
         """Execute the rest of a run that this process owns, and return the result."""
-        journal = Journal(own)
-        runner = run_on_new_loop if self._loop_per_run else runner or run_on_default_loop
-        with contextlib.closing(journal.claim):
-            if journal.needs_cleanup or not journal.about.keys() & {"result", "cancelled"}:
-                resume(self._function, journal, on_begin, runner, retry=retry)
-            if "cancelled" in journal.about:
-                raise RunCancelled.of(own.name.removeprefix(PREFIX), journal.about)
+        with contextlib.closing((journal := Journal(own)).claim):
+            self._resume(journal, on_begin, runner, retry=retry)
+        if "cancelled" in journal.about:
+            raise RunCancelled.of(journal.id, journal.about)
         return Values().unpack("result", journal.about, strict=False)
+
+    def _resume(self, journal: Journal, on_begin: Callable[[Execution], object], runner: LoopRunner | None, *, retry: bool) -> None:
+        """Execute a run until it is done or has cleaned up. Otherwise raise its error, or Stopped."""
+        propagate_cancellation(journal)
+        if journal.needs_cleanup or not journal.about.keys() & {"result", "cancelled"}:
+            runner = run_on_new_loop if self._loop_per_run else runner or run_on_default_loop
+            resume(self._function, journal, on_begin, runner, retry=retry)
 
 
 def _refusal(function: Callable[..., Any], args: Sequence[Any], kwargs: Mapping[str, Any], *, follow_wrapped: bool) -> str:
@@ -383,7 +435,7 @@ def workflow(
     *,
     name: str | None = None,
     priority: int = 0,
-    limit: int | None = None,
+    limit: int | Limit | None = None,
     loop_per_run: bool = False,
 ) -> WorkflowFunction[P, R]: ...
 @overload
@@ -392,17 +444,19 @@ def workflow(
     *,
     name: str | None = None,
     priority: int = 0,
-    limit: int | None = None,
+    limit: int | Limit | None = None,
     loop_per_run: bool = False,
 ) -> WorkflowFunction[P, R]: ...
 @overload
-def workflow(*, name: str | None = None, priority: int = 0, limit: int | None = None, loop_per_run: bool = False) -> Marker: ...
+def workflow(
+    *, name: str | None = None, priority: int = 0, limit: int | Limit | None = None, loop_per_run: bool = False
+) -> Marker: ...
 def workflow(
     function: Callable[..., Any] | None = None,
     *,
     name: str | None = None,
     priority: int = 0,
-    limit: int | None = None,
+    limit: int | Limit | None = None,
     loop_per_run: bool = False,
 ) -> WorkflowFunction[..., Any] | Marker:
     """Mark a function of a module as a workflow, which is run durably.
@@ -427,7 +481,8 @@ def workflow(
         name: The name by which workers know the workflow, wherever the function moves. By default they
             know it by its module and its name.
         priority: A worker gives its next free thread to the workflow with the highest priority.
-        limit: The most runs of this workflow that one worker executes at a time.
+        limit: The max number of runs of this workflow that one worker executes at a time, or a
+            :class:`durable.Limit`, which holds across all workers.
         loop_per_run: Give each run an event loop of its own, instead of the loop that the worker's runs
             share. Use it for a coroutine function that blocks, and that shares no async client with other runs.
 

@@ -1,0 +1,145 @@
+# Copyright 2026 The Hawser Authors
+# SPDX-License-Identifier: Apache-2.0
+
+"""Counts the runs that a worker executes, and tells the cluster which further runs the worker can take."""
+
+from __future__ import annotations
+
+import collections
+import contextlib
+import math
+import threading
+from collections.abc import Callable, Mapping, Sequence
+from dataclasses import dataclass
+from typing import Any
+
+from .._queue import Topic
+from ..calls import in_thread
+from ..client import Hawser
+from ..errors import HawserError
+from ..hold import now
+from .claim import Claim
+from .execution import Execution
+from .journal import PREFIX
+from .workflow import AnyWorkflow
+
+MAX_PARKED = 500  # runs of one workflow that wait inside a step for other runs; each has several threads
+MAX_PRIORITY = 2**31 - 1
+REFRESH, MAX_AGE = 0.5, 5.0  # seconds after which the depths of the queues are read again, and no longer used
+
+
+@dataclass(eq=False)
+class Job:
+    """An agent that the cluster has given to this worker."""
+
+    name: str
+    workflow: AnyWorkflow
+    claim: Claim | None = None
+    execution: Execution | None = None
+    waits: int = 0  # for other runs; a job that waits does not count against the threads
+
+
+class Capacity:
+    """The jobs of a worker."""
+
+    def __init__(self, hawser: Hawser, workflows: Sequence[AnyWorkflow], threads: int, on_new_topics: Callable[[], None]) -> None:
+        self._hawser, self._workflows, self._threads, self._on_new_topics = hawser, workflows, threads, on_new_topics
+        self._changed = threading.Condition()  # guards all below
+        self._jobs: set[Job] = set()
+        self._other_waits = 0  # on threads that belong to no known job
+        self._offered: set[AnyWorkflow] | None = None  # the workflows in the claim call that is waiting
+        self._is_closed = False
+        self._queues: Mapping[str, Mapping[str, Any]] = {}
+        self._asked_at = self._answered_at = -math.inf
+
+    def jobs(self) -> list[Job]:
+        """Return the current jobs."""
+        with self._changed:
+            return list(self._jobs)
+
+    def offer(self) -> tuple[int, list[Topic]] | None:
+        """Wait until the worker can take runs, and return how many and of which queues. Return None after :meth:`close`."""
+        with self._changed:
+            self._offered = None
+            self._changed.wait_for(lambda: self._is_closed or (self._free() > 0 and self._room()))
+            if self._is_closed:
+                return None
+            room, running = self._room(), collections.Counter(job.workflow for job in self._jobs)
+            self._offered = set(room)
+            topics = {
+                name: Topic(name, min(room[one], self._free()), max(min(one._priority, MAX_PRIORITY), -MAX_PRIORITY), running[one])
+                for one in room
+                for name in sorted(one._names)
+            }
+            return self._free(), list(topics.values())
+
+    def add(self, job: Job) -> bool:
+        """Add a job unless its workflow has no room. One call can exceed a limit, because each name is a queue of its own."""
+        with self._changed:
+            self._offered = None
+            if has_room := not self._is_closed and job.workflow in self._room():
+                self._jobs.add(job)
+            return has_room
+
+    def remove(self, job: Job) -> None:
+        """Record that a job has ended."""
+        with self._changed:
+            self._jobs.discard(job)
+            self._notify()
+
+    def park(self, job: Job | None, change: int) -> None:
+        """Record that a wait for another run begins or ends."""
+        with self._changed:
+            if job:
+                job.waits += change
+            else:
+                self._other_waits += change
+            self._notify()
+
+    def close(self) -> None:
+        """Take no more jobs."""
+        with self._changed:
+            self._is_closed = True
+            self._changed.notify_all()
+
+    def join(self, deadline: float) -> bool:
+        """Wait until all jobs have ended, and report whether they did by a deadline."""
+        with self._changed:
+            return self._changed.wait_for(lambda: not self._jobs, min(max(deadline - now(), 0), threading.TIMEOUT_MAX))
+
+    def is_blocking_others(self, job: Job) -> bool:
+        """Report whether a due run waits for a job's thread, or for its place in a limit. The call does not block."""
+        with self._changed:
+            room, own = self._room(), job.workflow
+            rivals = [*(room if self._free() <= 0 else ()), *([] if own in room else [own])]
+            if not (rivals or own._limit):
+                return False
+            if now() >= self._asked_at + REFRESH:
+                self._asked_at = math.inf
+                in_thread(self._read_queues)
+            queues = self._queues if now() < self._answered_at + MAX_AGE else {}
+        sharing = queues if own._limit and own._limit.name else own._names if own._limit else ()
+        is_limited = any(queues.get(name, {}).get("limited") for name in sharing)
+        return is_limited or any(queues.get(name, {}).get("due") for one in rivals for name in one._names)
+
+    def _read_queues(self) -> None:
+        with contextlib.suppress(HawserError):
+            found = self._hawser.call("GET", "queues", query={"prefix": PREFIX[:-1]}).json()["queues"]
+            self._queues, self._answered_at = {queue["topic"]: queue for queue in found}, now()
+        self._asked_at = now()
+
+    def _free(self) -> int:
+        busy = sum(not job.waits for job in self._jobs)
+        return self._threads - max(busy - min(self._other_waits, MAX_PARKED), 0)
+
+    def _room(self) -> dict[AnyWorkflow, int]:
+        """Return the workflows of which the worker may take more runs, each with their number."""
+        running = collections.Counter(job.workflow for job in self._jobs)
+        room = {one: min(one._max_per_worker or math.inf, self._threads + MAX_PARKED) - running[one] for one in self._workflows}
+        return {one: int(count) for one, count in room.items() if count > 0}
+
+    def _notify(self) -> None:
+        self._changed.notify_all()
+        if self._offered is not None and self._room().keys() - self._offered:
+            self._offered = None
+            self._on_new_topics()

@@ -1,0 +1,74 @@
+# Copyright 2026 The Hawser Authors
+# SPDX-License-Identifier: Apache-2.0
+
+"""The timer of a series: an agent in the workflow's queue that is due when the next period begins.
+
+The timer is not the agent that records the last period. Workers of 0.2.0 save that agent without a claim, which
+the cluster refuses once the agent has been claimed, and they drop its labels.
+"""
+
+from __future__ import annotations
+
+import contextlib
+import datetime
+import functools
+import time
+from collections.abc import Callable, Mapping
+
+from .._queue import LISTEN, QUEUE, TOPIC, WAKE, Grant, wake_label
+from ..agent import Owned
+from ..client import Hawser
+from ..errors import Busy, NotFound, OwnershipLost
+from .journal import PREFIX
+from .series import EPOCH, UTC, Series
+from .workflow import AnyWorkflow
+
+TIMERS = PREFIX + ".series/"
+MAX_CHECK = datetime.timedelta(minutes=10)  # the longest time between two checks of a timer
+
+
+class SeriesTimer:
+    """Starts the runs of one series when its timer is due, and keeps the timer set."""
+
+    def __init__(self, hawser: Hawser, workflow: AnyWorkflow, series: Series, is_stopped: Callable[[], bool]) -> None:
+        self._hawser, self._workflow, self.series, self._is_stopped = hawser, workflow, series, is_stopped
+        self.name = TIMERS + series.name
+        self._check_at = EPOCH
+
+    def fire(self, grant: Grant) -> float:
+        """Start the runs that are due, and set the timer. Return the seconds to postpone it, if the cluster's clock is ahead."""
+        due = self._advance()
+        self._set(grant.own, due)
+        return max(due.timestamp() - time.time(), 0) if due.timestamp() <= grant.time else 0
+
+    def check(self) -> None:
+        """Start the due runs and set the timer, if the cluster has not had that done since the last period began.
+
+        The timer may be new or deleted, follow another schedule, or wait for a worker that has a free thread.
+        """
+        moment = datetime.datetime.now(UTC)
+        if moment < self._check_at:
+            return
+        agent, coming, labels = self._hawser.agent(self.name), self.series.period_after(moment), dict[str, str]()
+        with contextlib.suppress(NotFound):
+            labels |= version.labels if (version := agent.show().version) else {}
+        if self._check_at == EPOCH or labels != self._labels(coming):
+            coming = self._advance()
+            wake = int(labels.get(WAKE, 0)) / 1000 if labels.get(TOPIC) == self._workflow._tagged_name else 0
+            if not (self.series.is_foreign or moment.timestamp() < wake <= coming.timestamp()):
+                with contextlib.suppress(Busy, OwnershipLost), agent.claim(timeout=0) as own:
+                    self._set(own, coming)
+        self._check_at = min(coming, moment + MAX_CHECK)
+
+    def _advance(self) -> datetime.datetime:
+        """Start the runs that are due, and return when the next one is."""
+        start, due = functools.partial(self._workflow.start, hawser=self._hawser), EPOCH
+        while not self._is_stopped() and due <= (moment := datetime.datetime.now(UTC)):
+            due = self.series.advance(self._hawser, start, moment)
+        return due
+
+    def _labels(self, due: datetime.datetime) -> Mapping[str, str]:
+        return {QUEUE: PREFIX[:-1], TOPIC: self._workflow._tagged_name, LISTEN: "false", **wake_label(due.timestamp())}
+
+    def _set(self, own: Owned, due: datetime.datetime) -> None:
+        own.save({"series": self.series.name}, labels=self._labels(due))

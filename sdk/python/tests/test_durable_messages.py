@@ -1,0 +1,122 @@
+# Copyright 2026 The Hawser Authors
+# SPDX-License-Identifier: Apache-2.0
+
+"""Messages to runs."""
+
+from __future__ import annotations
+
+import asyncio
+import datetime
+import secrets
+
+import pytest
+from outside import command, output, working
+from runs import advance, idle_in
+from wait import until
+
+from hawserdb import Agent, Invalid, OutcomeUnknown, durable
+from hawserdb.durable.async_steps import Scheduler
+
+DAY = datetime.timedelta(days=1)
+
+
+@durable.workflow
+def collect(run, count):
+    return [run.receive() for _ in range(count)]
+
+
+def test_a_run_receives_each_message_once_and_needs_no_thread_meanwhile(db):
+    with working(db, collect, threads=1):
+        handle = collect.start("a", 6)
+        assert idle_in("a", "sleeping").steps == {"(receive)": "waits for a message"}
+        assert collect.start("b", 0).result(timeout=120) == []
+        handle.send({DAY})
+        until(lambda: "(receive) #2" in idle_in("a", "sleeping").steps)
+        asyncio.run(durable.send_async("a", None))
+        output(command("send", "a", "17"))
+        for payload in ({"from": "another client"}, b"text", b"\xff"):
+            db.agent("runs/a").send(payload)
+        assert handle.result(timeout=120) == [{DAY}, None, "17", {"from": "another client"}, "text", b"\xff"]
+    assert db.agent("runs/a").receive(timeout=0) is None
+    with pytest.raises(Invalid, match="is done and receives no more messages"):
+        handle.send(1)
+
+
+def test_a_run_receives_more_messages_than_one_save_consumes(db, monkeypatch):
+    monkeypatch.setattr("hawserdb.durable.journal.MAX_BUFFERED", 110)
+    handle = collect.start("a", 120)
+    for number in range(120):
+        durable.send("a", number, hawser=db)
+    with working(db, collect):
+        assert handle.result(timeout=120) == list(range(120))
+
+
+def test_a_large_run_receives(db):
+    large = durable.workflow(lambda run: [len(run.step("large", secrets.token_hex, 1 << 20)), run.receive(timeout=0)])
+    large.start("a").send("hello")
+    assert large.run("a") == [2 << 20, "hello"]
+
+
+def test_a_timeout_keeps_its_first_deadline(db):
+    chat = durable.workflow(lambda run: [run.receive(timeout=2 * DAY, default="nobody"), run.receive()])
+    first = advance(db, chat, "a")
+    assert round((first.wakes_at - first.updated_at) / DAY) == 2
+    assert advance(db, chat, "a", 1).wakes_at == first.wakes_at
+    assert advance(db, chat, "a", 3).wakes_at is None
+    durable.send("a", "late")
+    assert advance(db, chat, "a") == ["nobody", "late"]
+    assert durable.workflow(lambda run: run.receive(timeout=DAY, default=7)).run("b", skip_time=True) == 7
+
+
+def test_a_lost_response_neither_repeats_nor_loses_a_message(db, monkeypatch):
+    save, lost = Agent._save_encoded, []
+
+    def lose_claim_and_response(self, *args, **options):
+        version = save(self, *args, **options)
+        if options.get("messages") and not lost:
+            lost.append(self.hold._lose("an outage"))
+            self.head -= 1
+            raise OutcomeUnknown("no response")
+        return version
+
+    monkeypatch.setattr(Agent, "_save_encoded", lose_claim_and_response)
+    chat = durable.workflow(lambda run: [run.receive(timeout=0) for _ in range(3)])
+    handle = chat.start("a")
+    handle.send(1)
+    handle.send(2)
+    assert (chat.run("a", ttl=60), len(lost)) == ([1, 2, None], 1)
+
+
+def test_a_message_whose_receiver_is_cancelled_goes_to_the_next_receiver(db, monkeypatch):
+    deliver, victims = Scheduler.await_delivery, []
+
+    async def cancel_before_delivery(self, wait):
+        if victims:
+            victims.pop().cancel()
+            await asyncio.sleep(0)
+        await deliver(self, wait)
+
+    @durable.workflow
+    async def chat(run):
+        victims.append(task := asyncio.ensure_future(run.receive()))
+        await asyncio.wait([task])
+        return [task.cancelled(), await run.receive(), await run.receive(timeout=0)]
+
+    monkeypatch.setattr(Scheduler, "await_delivery", cancel_before_delivery)
+    chat.start("a").send("hello")
+    assert chat.run("a") == [True, "hello", None]
+
+
+def test_a_message_wins_a_race_against_a_sleep_in_every_replay(db):
+    @durable.workflow
+    async def race(run):
+        tasks = [asyncio.ensure_future(run.receive()), asyncio.ensure_future(run.sleep(DAY))]
+        done, pending = await asyncio.wait(tasks, return_when=asyncio.FIRST_COMPLETED)
+        pending.pop().cancel()
+        return [done.pop().result(), await run.ask("Sure?")]
+
+    assert advance(db, race, "a").state == "sleeping"
+    durable.send("a", "hello")
+    assert advance(db, race, "a").state == "waiting"
+    durable.answer("a", "yes")
+    assert advance(db, race, "a", 2) == ["hello", "yes"]

@@ -1,0 +1,225 @@
+# Copyright 2026 The Hawser Authors
+# SPDX-License-Identifier: Apache-2.0
+
+"""How workers take runs from the cluster's queues, and limits across workers."""
+
+from __future__ import annotations
+
+import collections
+import contextlib
+import datetime
+import itertools
+import pathlib
+import re
+import threading
+
+import pytest
+from outside import working
+from runs import advance, idle_in
+from wait import until
+
+from hawserdb import Hawser, HawserError, Invalid, _queue, durable
+from hawserdb._http import Transport
+from hawserdb._queue import Claimer
+from hawserdb.calls import in_thread
+from hawserdb.durable import execution
+
+SECOND = datetime.timedelta(seconds=1)
+
+
+def total(db, count):
+    return sum(queue[count] for queue in db.call("GET", "queues").json()["queues"])
+
+
+class Gate:
+    """A step that blocks until the end of a block, and records who has entered."""
+
+    def __init__(self):
+        self.entered, self._open = [], threading.Event()
+
+    def __call__(self, name):
+        self.entered.append(name)
+        assert self._open.wait(120)
+
+    def __enter__(self):
+        return self
+
+    def __exit__(self, *_):
+        self._open.set()
+
+
+def test_a_worker_keeps_priorities_and_its_own_limit(db):
+    gate = Gate()
+    bulk, other, urgent = (
+        durable.workflow(name=name, **options)(lambda run: run.step("work", gate, run.id))
+        for name, options in [("bulk", {"limit": 2}), ("other", {}), ("urgent", {"priority": 1})]
+    )
+    runs = ["b1", "b2", "b3", "b4", "o1", "o2", "o3", "o4", "u1", "u2"]
+    for run in runs:
+        {"b": bulk, "o": other, "u": urgent}[run[0]].start(run)
+    with working(db, bulk, other, urgent, threads=7):
+        with gate:
+            until(lambda: len(gate.entered) == 7)
+            assert sorted(gate.entered) == ["b1", "b2", "o1", "o2", "o3", "u1", "u2"]
+        for run in runs:
+            durable.result(run, timeout=120)
+
+
+def test_a_run_follows_at_once_when_a_workflow_is_below_its_limit_again(db, monkeypatch):
+    monkeypatch.setattr(Claimer.claim, "__defaults__", ((), 60))
+    single, idle = durable.workflow(name="single", limit=1)(lambda run: run.id), durable.workflow(name="idle")(lambda run: None)
+    handles = [single.start(run) for run in "abcde"]
+    with working(db, single, idle):
+        assert [handle.result(timeout=50) for handle in handles] == list("abcde")
+
+
+def test_a_stopped_claim_call_takes_nothing(db):
+    claimer = Claimer(db, "runs", 60)
+    waiting = in_thread(claimer.claim, 1, [_queue.Topic("v3::job")], 60)
+    until(lambda: total(db, "waiting_workers"))
+    claimer.stop()
+    assert waiting.result(30) == []
+    until(lambda: not total(db, "waiting_workers"))
+    assert durable.workflow(name="job")(lambda run: None).start("a").status().owner == ""
+
+
+def test_a_cluster_that_is_too_old_is_logged_once(db, monkeypatch, caplog):
+    def refuse(*_, **__):
+        raise HawserError("this node has no such route", code="unimplemented")
+
+    monkeypatch.setattr(db, "call", refuse)
+    monkeypatch.setattr(_queue, "PAUSE", 0)
+    claimer = Claimer(db, "runs", 60)
+    assert claimer.claim(1) == claimer.claim(1) == []
+    assert caplog.text.count("upgrade all nodes") == 1
+
+
+def test_more_workers_make_no_more_calls(db, monkeypatch):
+    calls, call = collections.Counter(), Transport.call
+    job = durable.workflow(lambda run: [run.step(f"step {number}", int) for number in range(3)])
+
+    def counted(self, method, path, **options):
+        if self is not db._transport and path != "renew":  # renewals depend on time
+            calls[method, path.partition("/")[0]] += 1
+        return call(self, method, path, **options)
+
+    def calls_with(workers):
+        with contextlib.ExitStack() as stack:
+            for _ in range(workers):
+                stack.enter_context(working(Hawser(), job))
+            until(lambda: len(db.call("GET", "locks/runs/workflows/" + job._tagged_name).json()["holders"]) == workers)
+            until(lambda: total(db, "waiting_workers") >= len(job._names) * workers)
+            calls.clear()
+            for number in range(10):
+                job.start(f"{workers}/{number}", hawser=db).result(timeout=120)
+            return calls.copy()
+
+    monkeypatch.setattr(Transport, "call", counted)
+    monkeypatch.setattr(Claimer.claim, "__defaults__", ((), 60))
+    one, many = calls_with(1), calls_with(4)
+    assert one["PUT", "state"] == many["PUT", "state"] == 80
+    assert many.total() <= 1.1 * one.total()
+
+
+def test_a_limit_holds_across_workers_and_workflows_and_delays_no_other_key(db):
+    gate, limit = Gate(), durable.Limit(2, key=lambda tenant: tenant, name="model")
+    first = durable.workflow(name="first", limit=limit)(lambda run, number, tenant: run.step("work", gate, tenant))
+    second = durable.workflow(name="second", limit=limit)(lambda run, *, tenant="busy": run.step("work", gate, tenant))
+    unaware = durable.workflow(name="first")(lambda run, number, tenant: None)  # a starter without the limit
+    handles = [first.start("a", 1, "busy"), second.start("b"), second.start("c", tenant="busy"), unaware.start("d", 1, "busy")]
+    handles += [unaware.start("e", 1, "busy"), first.start("f", 1, "quiet")]
+    with working(db, first, second, threads=3), working(db, first, second, threads=3):
+        with gate:
+            until(lambda: total(db, "limited") == 3 and len(gate.entered) >= 3)
+            assert sorted(gate.entered) == ["busy", "busy", "quiet"]
+        for handle in handles:
+            handle.result(timeout=120)
+
+
+def test_a_limit_holds_after_an_answer_that_drops_the_labels(db):
+    gate = Gate()
+    job = durable.workflow(limit=durable.Limit(1))(lambda run: [run.ask("Go?"), run.step("work", gate, run.id)])
+    for run in "ab":
+        advance(db, job, run)
+        with db.agent(f"runs/{run}").claim() as own:  # as the answer of 0.2.0 does
+            own.save(own.load() | {"questions": {"Go?": {"answer": 1}}}, labels={"run": "open", "workflow": job._tagged_name})
+    with working(db, job):
+        with gate:
+            until(lambda: total(db, "limited") == 1 and gate.entered)
+            assert len(gate.entered) == 1
+        assert [durable.result(run, timeout=120) for run in "ab"] == [[1, None]] * 2
+
+
+def test_a_rate_counts_starts_and_not_continuations(db):
+    job = durable.workflow(limit=durable.Limit(rate=1, per=datetime.timedelta(hours=1)))(lambda run: run.ask("Go?"))
+    first, second = job.start("a"), job.start("b")
+    with working(db, job):
+        idle_in("a", "waiting")
+        first.answer("yes")
+        assert first.result(timeout=120) == "yes"
+        assert (second.status().state, total(db, "limited")) == ("open", 1)
+
+
+def test_workers_with_different_limits_do_not_pass_a_run_back_and_forth(db):
+    old, new = (durable.workflow(name="job", limit=durable.Limit(1, name=name))(lambda run: 7) for name in ("old", "new"))
+    with working(db, old), working(db, new):
+        assert durable.workflow(name="job")(lambda run: 7).start("a").result(timeout=120) == 7
+    assert db.agent("runs/a").show().head == 4
+
+
+def test_a_short_sleep_gives_way_to_a_run_that_the_limit_holds_back(db, monkeypatch):
+    monkeypatch.setattr(execution, "LONG", 7200)
+    job = durable.workflow(limit=durable.Limit(1))(lambda run, seconds: run.sleep(seconds))
+    job.start("a", 3600)
+    with working(db, job):
+        job.start("b", 0).result(timeout=120)
+
+
+@pytest.mark.parametrize(
+    "options", [{}, {"concurrency": 0}, {"rate": 1.5}, {"rate": 1, "per": 0}, {"rate": 1, "key": "tenant"}, {"rate": 1, "name": ""}]
+)
+def test_mistakes_in_a_limit_are_refused(options):
+    with pytest.raises(Invalid):
+        durable.Limit(**options)
+
+
+def test_keys_are_valid_labels_and_stay_distinct(db):
+    job = durable.workflow(limit=durable.Limit(1, key=lambda value: value))(lambda run, key, other=0: None)
+    keys = ["a", "a ", "ü" * 999, "ü" * 999 + "x", "\n", ("a", 1), 1, None]
+    for number, key in enumerate(keys):
+        job.start(str(number), key)
+    assert len({agent.version.labels["hawser.limit"] for agent in db.agents("runs")}) == len(keys)
+    with pytest.raises(Invalid, match="the limit key"):
+        job.start("set", {1})
+
+
+def test_a_series_is_due_in_the_cluster_until_a_worker_without_it_ends_it(db):
+    periods = []
+    tick, without = (durable.workflow(name="tick")(lambda run, period: periods.append(period)) for _ in range(2))
+    tick.every("tick", SECOND, catch_up=True)
+    timer = db.agent("runs/.series/tick")
+    with working(db, tick):
+        until(lambda: periods)
+        with contextlib.suppress(HawserError):  # a worker may own the timer at this moment
+            timer.delete()
+        until(lambda: len(periods) > 2)
+    db.agent("runs/tick").save(db.agent("runs/tick").load(), overwrite=True)  # 0.2.0 saves without a claim, and without labels
+    assert {later - earlier for earlier, later in itertools.pairwise(sorted(periods))} == {SECOND}
+    until(lambda: total(db, "due"))
+    with working(db, without):
+        until(lambda: "hawser.finished" in timer.show().version.labels)
+
+
+def test_a_series_continues_while_all_threads_are_busy(db):
+    gate = Gate()
+    tick = durable.workflow(lambda run, period: run.step("work", gate, run.id))
+    tick.every("tick", SECOND)
+    with working(db, tick, threads=1), gate:
+        until(lambda: len(list(durable.list("tick"))) >= 3)
+
+
+@pytest.mark.parametrize("page", ["queues.md", "child-runs.md"])
+def test_the_samples_of_the_manual_run(db, page):
+    blocks = re.findall(r"```python\n(.*?)```", (pathlib.Path(__file__).parents[3] / "docs" / page).read_text(), re.DOTALL)
+    exec("\n".join(blocks), {"__name__": "manual"})
+    assert list(durable.list(ended=True))
