@@ -37,7 +37,8 @@ EXPORTED = (
 )
 APART = {
     "durable": tuple(
-        f"durable/{name}" for name in ("__init__", "workflow", "decorator", "run", "handle", "inspection", "control", "aio")
+        f"durable/{name}"
+        for name in ("__init__", "workflow", "decorator", "limit", "run", "handle", "inspection", "control", "aio")
     ),
     "testing": ("testing",),
     "dev": ("dev",),
