@@ -4,6 +4,7 @@
 package agent
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -19,9 +20,11 @@ import (
 )
 
 const (
-	// labelUnfinished marks a version that was saved in the middle of a step. After a crash, the next
-	// owner runs a step even if that save consumed the last message.
+	// labelUnfinished marks a version that was saved in the middle of a step. Such a version has the
+	// wake time 0, so that the step is repeated after a failure even if the inbox is empty. The label
+	// holds the real wake time, or noWake. The Python and TypeScript packages use the same format.
 	labelUnfinished = "hawser.unfinished"
+	noWake          = "none"
 	// inboxPage is the max number of messages that an activation reads at once.
 	inboxPage = 100
 )
@@ -92,6 +95,11 @@ func (a *activation) saved(v hawser.Version) {
 			a.labels[key] = value
 		}
 	}
+	if wake := v.Labels[labelUnfinished]; wake == noWake {
+		delete(a.labels, hawser.LabelWake)
+	} else if a.isUnfinished {
+		a.labels[hawser.LabelWake] = wake
+	}
 }
 
 // saveOptions returns the labels for a save in the middle or at the end of a step. It returns nil if a
@@ -109,7 +117,7 @@ func (a *activation) saveOptions(isMidStep bool) []client.SaveOption {
 		delete(labels, hawser.LabelWake)
 	}
 	if isMidStep {
-		labels[labelUnfinished] = "true"
+		labels[labelUnfinished], labels[hawser.LabelWake] = cmp.Or(labels[hawser.LabelWake], noWake), "0"
 	}
 	return []client.SaveOption{client.Labels(labels)}
 }
@@ -171,19 +179,15 @@ func (a *activation) hasWork(ctx context.Context) (bool, error) {
 	return len(a.inbox) > 0 || isFirst && len(a.answers) > 0, nil
 }
 
-// remainingWork reports whether the agent must be postponed although no step has failed, and returns
-// the delay.
-func (a *activation) remainingWork() (time.Duration, bool) {
-	if !a.isIgnoring {
-		return 0, a.isUnfinished
-	}
+// unreadDelay returns the delay before the next step of an agent that ignores its messages.
+func (a *activation) unreadDelay() time.Duration {
 	// A delay as long as the age of the unread message doubles with each attempt.
 	now := a.now()
 	delay := min(max(now.Sub(a.inbox[0].SentAt), firstRetry), maxRetry)
 	if wake, ok := a.wakeMillis(); ok {
 		delay = time.Duration(max(min(wake-float64(now.UnixMilli()), float64(delay.Milliseconds())), 0)) * time.Millisecond
 	}
-	return delay, true
+	return delay
 }
 
 // servedStep adapts a step to an activation. If the step hangs, the adapter calls abandon.

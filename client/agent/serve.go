@@ -49,8 +49,8 @@ const (
 // Config.New. Every save keeps the agent's queue and limit labels, such as hawser.LabelLimit.
 //
 // If a step fails, panics or hangs (see Config.StepLimit), its changes are discarded. The cluster
-// retries the agent after 1 s, with a backoff of up to a minute. A step that leaves all messages
-// unread is saved, and the next step is delayed in the same range.
+// retries the agent after 1 s, with a backoff of up to a minute. Repeated crashes add the same
+// delays. A step that leaves all messages unread is saved, and the next step is delayed likewise.
 //
 // When ctx ends, running steps get Config.Grace to finish, and Serve returns nil. Serve returns an
 // error if the configuration is invalid, or if the cluster permanently refuses to grant claims.
@@ -124,6 +124,10 @@ func (s *Service[S]) claim(ctx context.Context, c *client.Client, n int) ([]clie
 
 // activate runs the steps of a due agent, and releases the agent.
 func (s *Service[S]) activate(ctx context.Context, c *client.Client, due client.DueClaim, step Step[S]) {
+	if due.Reason == hawser.DueExpired && due.Failures > 1 { // a step that kills its process must not stay first in line
+		releaseFor(ctx, due.Claim, failureDelay(nil, due.Failures-2))
+		return
+	}
 	a, cfg := newActivation(due), s.Config
 	cfg.Name = due.Agent().ID().Name
 	// A hung step may never return, so the first of its watcher and this goroutine ends the claim.
@@ -132,28 +136,32 @@ func (s *Service[S]) activate(ctx context.Context, c *client.Client, due client.
 	end(run(ctx, &runner[S]{cfg: &cfg, client: c, step: servedStep(a, step, end), claim: due.Claim, served: a}))
 }
 
-// end releases an agent whose steps ended with err. It first postpones the agent if the agent would
-// otherwise be retried at once.
+// end releases an agent whose steps ended with err. It first postpones an agent that would otherwise be
+// retried at once.
 func (s *Service[S]) end(ctx context.Context, a *activation, err error) {
-	name := a.Agent().ID().Name
 	var delay time.Duration
-	var isPostponed bool
-	if err == nil {
-		delay, isPostponed = a.remainingWork()
-	} else {
-		delay, isPostponed = failureDelay(err, a.Failures), true
+	if err != nil {
+		delay = failureDelay(err, a.Failures)
 		if _, isStep := errors.AsType[*StepError](err); !isStep && !isPermanent(err) {
 			delay = firstRetry // an outage of the cluster is not the agent's fault
 		}
+		name := a.Agent().ID().Name
 		s.Config.Logger.WarnContext(ctx, "serve: agent failed", "agent", name, "retry_in", delay, "error", config.RedactError(err.Error()))
 		if s.OnError != nil {
 			s.OnError(name, err)
 		}
+	} else if a.isIgnoring {
+		delay = a.unreadDelay()
 	}
-	if isPostponed {
+	releaseFor(ctx, a.Claim, delay)
+}
+
+// releaseFor releases a claim. If delay is positive, the agent is due after that delay.
+func releaseFor(ctx context.Context, claim *client.Claim, delay time.Duration) {
+	if delay > 0 {
 		ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), releaseTimeout)
 		defer cancel()
-		_ = a.Postpone(ctx, delay) // if this fails, unread messages and the wake time still make the agent due
+		_ = claim.Postpone(ctx, delay) // if this fails, the agent is retried earlier
 	}
-	releaseClaim(ctx, a.Claim)
+	releaseClaim(ctx, claim)
 }

@@ -15,6 +15,10 @@ import (
 	"testing"
 	"time"
 
+	"google.golang.org/grpc"
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
+
 	"github.com/hawserdb/hawser"
 	"github.com/hawserdb/hawser/client"
 	"github.com/hawserdb/hawser/client/agent"
@@ -206,7 +210,7 @@ func TestServe_Retries(t *testing.T) {
 }
 
 // Claim: a hung step loses its agent, and its context ends. The next step runs even though the hung
-// step has already consumed the only message with a save.
+// step has already consumed the only message with a save. That save keeps the wake time.
 func TestServe_HungStep(t *testing.T) {
 	simtest.Run(t, func(t *testing.T) {
 		c := simtest.Start(t)
@@ -221,6 +225,7 @@ func TestServe_HungStep(t *testing.T) {
 			if err := hear(ctx, t); err != nil {
 				return err
 			}
+			t.SleepFor(12 * time.Second)
 			_, err := t.Save(ctx)
 			isCanceled.Store(!async.Sleep(ctx, time.Hour))
 			<-resume
@@ -231,6 +236,44 @@ func TestServe_HungStep(t *testing.T) {
 		if expectIdle(t, c, "chat/a", 1, "one"); !isCanceled.Load() {
 			t.Error("the context of the hung step has not ended")
 		}
+		time.Sleep(3 * time.Second)
+		expectIdle(t, c, "chat/a", 3, "one")
+	})
+}
+
+// Claim: an agent whose owners have died twice runs only after a delay.
+func TestServe_RepeatedCrashes(t *testing.T) {
+	simtest.Run(t, func(t *testing.T) {
+		cluster := simtest.StartCluster(t, 1, simtest.InMemory)
+		c := cluster.Client()
+		post(t, c, "chat/a", "one")
+		var claims []client.DueClaim
+		for range 2 {
+			var isDead atomic.Bool
+			doomed, err := simtest.Client(client.Config{Endpoints: []string{cluster.Endpoint(0)}, DialOptions: []grpc.DialOption{grpc.WithChainUnaryInterceptor(
+				func(ctx context.Context, method string, req, reply any, cc *grpc.ClientConn, invoke grpc.UnaryInvoker, opts ...grpc.CallOption) error {
+					if isDead.Load() {
+						return status.Error(codes.InvalidArgument, "the process is dead")
+					}
+					return invoke(ctx, method, req, reply, cc, opts...)
+				})}})
+			if err == nil {
+				claims, err = doomed.ClaimDue(t.Context(), client.DueRequest{Prefix: "chat", Serve: true, Max: 1, TTL: time.Second, Wait: time.Minute})
+			}
+			if err != nil || len(claims) != 1 {
+				t.Fatalf("got the claims %v (%v)", claims, err)
+			}
+			isDead.Store(true)
+			_ = doomed.Close()
+		}
+		time.Sleep(3 * time.Second)
+		serve(t, c, agent.Service[tally]{}, hear)
+		time.Sleep(500 * time.Millisecond)
+		if a, err := c.Agent("chat/a").Show(t.Context()); err != nil || a.Head != 1 {
+			t.Errorf("the agent has run at once: %+v, %v", a, err)
+		}
+		time.Sleep(time.Second)
+		expectIdle(t, c, "chat/a", 0, "one")
 	})
 }
 
