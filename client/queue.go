@@ -28,7 +28,7 @@ type DueRequest struct {
 	// registration lasts until [Client.Unserve].
 	Serve bool
 	// WakeLabel, with Serve, names a label that holds the wake time of agents without
-	// hawser.LabelWake.
+	// hawser.LabelWake. Claims from such a prefix only reserve its agents, and do not fence writes.
 	WakeLabel string
 	// Topics selects the queues of the prefix. An empty list selects the empty topic.
 	Topics []Topic

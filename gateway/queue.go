@@ -26,7 +26,7 @@ type dueRequest struct {
 	Due struct {
 		Prefix    string     `json:"prefix" required:"true" exact:"true" doc:"the prefix of the queues, in whole path segments"`
 		Serve     bool       `json:"serve,omitempty" doc:"register the prefix as served: its agents are then in its queue without the label hawser.queue"`
-		WakeLabel string     `json:"wake_label,omitempty" doc:"with serve: a label that holds the wake time of agents without the label hawser.wake"`
+		WakeLabel string     `json:"wake_label,omitempty" doc:"with serve: a label that holds the wake time of agents without the label hawser.wake. Claims from such a prefix only reserve its agents, and do not fence writes"`
 		Queues    []dueTopic `json:"queues,omitempty" doc:"up to 4096 topics; default: the empty topic"`
 		Leases    []nonce    `json:"leases" required:"true" doc:"one new id of 32 random hex digits for each agent that the caller can take, 1 to 64. A retry with the same ids returns the same claims and renews their leases"`
 		TTL       uint32     `json:"ttl_ms,omitempty" doc:"how long each lease lasts without a renewal: 500 to 3600000; default: 3000"`

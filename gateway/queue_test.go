@@ -128,6 +128,15 @@ func TestQueues_ServeAndPostpone(t *testing.T) {
 	}
 }
 
+// Programs that predate the index write without claims, so a prefix with a wake label is not fenced.
+func TestQueues_WakeLabelDoesNotFence(t *testing.T) {
+	c := hawsertest.StartCluster(t, 1)
+	a := serve(t, c, 0)
+	a.call("PUT", "/v1/state/chat/job", "state", "Hawser-Label: due=0").want(t, 201, "")
+	a.claimDue(dueBody(1, `, "serve": true, "wake_label": "due"`), 1)
+	a.call("PUT", "/v1/state/chat/job", "taken", `If-Match: "1"`).want(t, 201, "")
+}
+
 // A caller that hangs up stops waiting, and gets no agent.
 func TestQueues_CallerHangsUp(t *testing.T) {
 	c := hawsertest.StartCluster(t, 1)

@@ -180,9 +180,21 @@ func (s *selection) repeat(lease claim.LeaseInfo) error {
 
 // grant claims an agent under a lease, unless the lease already holds it, and records the grant.
 func (s *selection) grant(id hawser.AgentID, lease hawser.LeaseID, isRepeated bool) error {
+	a, err := s.Agent(id)
+	if err != nil {
+		return err
+	}
+	wasFenced := a.Fenced
 	res, err := (&claim.ClaimFree{Lease: lease, Namespace: id.Namespace, Names: []string{id.Name}}).Apply(s.Tx)
 	if err != nil || len(res.Claims) != 1 {
 		return table.DamagedOr(err, "index entry", id, 0)
+	}
+	served, err := s.servedAbove(id)
+	if err != nil {
+		return err
+	}
+	if served != nil && served.prefix == s.command.Prefix.Name && served.wakeLabel != "" {
+		a.Fenced = wasFenced // see [Serve].WakeLabel
 	}
 	if err := s.Refresh(); err != nil {
 		return err

@@ -71,6 +71,9 @@ type Serve struct {
 	Prefix hawser.AgentID
 	// WakeLabel names a label that holds the wake time if [hawser.LabelWake] is missing. An empty
 	// WakeLabel keeps the registered one.
+	//
+	// Such a prefix belongs to programs that predate the index and write without claims. A [Claim]
+	// therefore only reserves its agents, and does not make their writes require a fence.
 	WakeLabel string
 }
 

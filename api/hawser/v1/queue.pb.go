@@ -88,6 +88,7 @@ type ClaimDueRequest struct {
 	// Registers the prefix as served: its agents are then in its queue without a label.
 	Serve bool `protobuf:"varint,3,opt,name=serve,proto3" json:"serve,omitempty"`
 	// With serve, a label that holds the wake time of agents without the label hawser.wake.
+	// Claims from a prefix with such a label only reserve its agents, and do not fence writes.
 	WakeLabel string `protobuf:"bytes,4,opt,name=wake_label,json=wakeLabel,proto3" json:"wake_label,omitempty"`
 	// Up to 4,096 topics. An empty list selects the empty topic.
 	Topics []*Topic `protobuf:"bytes,5,rep,name=topics,proto3" json:"topics,omitempty"`
