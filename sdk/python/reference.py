@@ -23,6 +23,7 @@ EXPORTED = (
     "client",
     "agent",
     "run",
+    "serve",
     "message",
     "several",
     "votes",

@@ -4,7 +4,7 @@
 """Hawser keeps the state of agents when processes, machines and networks fail."""
 
 from .agent import Agent, Owned
-from .aio import AsyncAgent, AsyncHawser, AsyncOwned, AsyncTransaction, AsyncTurn, AsyncWatch
+from .aio import AsyncAgent, AsyncHawser, AsyncOwned, AsyncServeTurn, AsyncTransaction, AsyncTurn, AsyncWatch
 from .calls import CallPolicy
 from .client import Hawser
 from .errors import (
@@ -34,6 +34,7 @@ from .hold import Hold
 from .message import Message
 from .registry import AsyncService, Instance, Service
 from .run import Done, Turn
+from .serve import ServeTurn
 from .several import Transaction
 from .version import AgentInfo, Change, Diff, Version
 from .votes import TxnRequest
@@ -48,6 +49,7 @@ __all__ = [
     "AsyncAgent",
     "AsyncHawser",
     "AsyncOwned",
+    "AsyncServeTurn",
     "AsyncService",
     "AsyncTransaction",
     "AsyncTurn",
@@ -78,6 +80,7 @@ __all__ = [
     "OutcomeUnknown",
     "Owned",
     "OwnershipLost",
+    "ServeTurn",
     "Service",
     "TooLarge",
     "Transaction",

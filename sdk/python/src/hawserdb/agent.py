@@ -7,6 +7,7 @@ from __future__ import annotations
 
 import base64
 import contextlib
+import datetime
 import hashlib
 import json
 import logging
@@ -18,6 +19,7 @@ from typing import TYPE_CHECKING, Any, Literal, SupportsFloat, TypeVar, overload
 
 from . import _delta, _hang, _state
 from ._http import BYTES_PER_SECOND
+from ._wake import wake_labels
 from .effect import Policy, Scalar, bind, resolution_of, run_once
 from .errors import Conflict, Corrupt, HawserError, Invalid, NotFound, OutcomeUnknown
 from .hold import LONG_POLL, TTL, Hold, held, now
@@ -112,6 +114,7 @@ class Agent:
         overwrite: bool = False,
         consume: Iterable[Message] = (),
         send: Iterable[tuple[str, Any]] = (),
+        wake: tuple[str, datetime.datetime | datetime.timedelta] | None = None,
     ) -> Version:
         """Save a state as the next version. The save, ``consume`` and ``send`` are one atomic change.
 
@@ -125,6 +128,8 @@ class Agent:
             overwrite: Save even if another writer has saved since the last load.
             consume: Messages to remove from the agent's inbox.
             send: Messages to send, as pairs of an agent's name and a payload.
+            wake: A prefix of the agent's name, and the time or delay at which :meth:`Hawser.serve` of that prefix runs
+                a step. A later save replaces or removes the wake time.
 
         Returns:
             The new version.
@@ -132,11 +137,13 @@ class Agent:
         Raises:
             Conflict: Another writer has saved since the last load, and ``overwrite`` is not set.
             Fenced: Another process owns the agent.
-            Invalid: The state cannot be stored as JSON.
+            Invalid: The state cannot be stored as JSON, or ``wake`` is not valid for this agent.
             TooLarge: The state or a message exceeds its limit.
             OutcomeUnknown: The response was lost, and the state may have been saved.
         """
         data, content_type = _state.encode(state)
+        if wake is not None:
+            labels = {**(labels or {}), **wake_labels(self.name, wake)}
         messages = Messages([m.number for m in consume], [(to, _state.encode(payload)[0], {}) for to, payload in send])
         return self._save_encoded(data, content_type, labels=labels, schema=schema, overwrite=overwrite, messages=messages)
 
@@ -483,21 +490,22 @@ class Agent:
         """
         return Diff.of(self._db.call("GET", "diff/" + self.name, query={"from": old, "to": new}).json())
 
-    def send(self, payload: Any, *, labels: Mapping[str, str] | None = None) -> int:
+    def send(self, payload: Any, *, labels: Mapping[str, str] | None = None, create: bool = False) -> int:
         """Send a message to the agent. The message stays in the inbox until a save consumes it.
 
         Args:
             payload: The content of the message.
             labels: Labels for the message.
+            create: Create the agent if it does not exist. Its first step then gets the ``start`` state.
 
         Returns:
             The number of the message in the inbox.
 
         Raises:
-            NotFound: The agent does not exist.
+            NotFound: The agent does not exist, and ``create`` is not set.
             TooLarge: The message exceeds its limit.
         """
-        return self._db._sender.send(self.name, payload, labels)
+        return self._db._sender.send(self.name, payload, labels, create)
 
     def receive(self, *, timeout: float | None = None) -> Message | None:
         """Wait for the agent's next message.

@@ -19,6 +19,7 @@ from typing import TYPE_CHECKING, Any, Concatenate, Generic, ParamSpec, TypeVar,
 
 from ._aio_effect import LoopCall
 from ._receipt import GRACE_PERIOD
+from ._worker import GRACE, STEP_LIMIT, Worker
 from .agent import Agent, Owned
 from .client import ASKER_TTL, Hawser
 from .effect import Policy, Scalar, bind
@@ -29,6 +30,7 @@ from .message import Message
 from .question import Questions
 from .registry import AsyncService, Registration
 from .run import Runner, Turn, is_transient, require_functions
+from .serve import ServeTurn
 from .several import Transaction
 from .version import Version
 from .votes import TIMEOUT, TxnRequest
@@ -42,6 +44,7 @@ T = TypeVar("T")
 S = TypeVar("S")
 
 MAX_WORKERS = 32  # concurrent short calls; further calls are queued
+CONCURRENCY = 100  # the default of serve
 
 
 @functools.lru_cache(maxsize=1)
@@ -85,8 +88,8 @@ async def _wait(function: Callable[[], T], stop: Callable[[], object], *, leave:
 class _LoopBridge:
     """Calls user functions from a thread of this package, and runs their coroutines on the user's event loop."""
 
-    def __init__(self) -> None:
-        self.loop = asyncio.get_running_loop()
+    def __init__(self, loop: asyncio.AbstractEventLoop | None = None) -> None:
+        self.loop = loop or asyncio.get_running_loop()
         self._running: concurrent.futures.Future[Any] | None = None
         self._closed = False
 
@@ -437,6 +440,23 @@ class AsyncTurn(Generic[S]):
         await _wait(self.sync.save, lambda: None)  # a cancelled step must not run again while its save is in flight
 
 
+class AsyncServeTurn(AsyncTurn[S]):
+    """The argument of a step of :meth:`AsyncHawser.serve`; see :class:`ServeTurn`."""
+
+    sync: ServeTurn[S]
+
+    def __init__(self, turn: ServeTurn[S]) -> None:
+        super().__init__(turn)
+        self.woke = turn.woke
+        """Whether the agent's wake time has come. The save after this step clears that wake time."""
+        self.sleep_until = turn.sleep_until
+        self.sleep_for = turn.sleep_for
+
+    async def receive(self, *, timeout: float | None = None) -> Message | None:
+        """Return the agent's next message, by default without waiting. See :meth:`ServeTurn.receive`."""
+        return None if self.sync._is_full() else await super().receive(timeout=timeout or 0)
+
+
 class AsyncWatch:
     """A :class:`Watch` for ``async for``. It ends when the task that waits for it is cancelled."""
 
@@ -656,3 +676,37 @@ class AsyncHawser:
             callback_bridge.close()
 
         return await _wait(runner.run, stop)
+
+    async def serve(
+        self,
+        prefix: str,
+        step: Callable[[AsyncServeTurn[S]], Awaitable[object]],
+        *,
+        start: S,
+        concurrency: int | None = None,
+        ttl: float = TTL,
+        step_limit: float | None = STEP_LIMIT,
+        schema: str = "",
+        migrations: Mapping[str, Callable[[Any], Any]] | None = None,
+        check: Callable[[S], object] | None = None,
+        stop: asyncio.Event | None = None,
+        grace: float = GRACE,
+    ) -> None:
+        """Run a coroutine step whenever an agent below a prefix is due. See :meth:`Hawser.serve`.
+
+        A step is cancelled when it loses its claim or exceeds ``step_limit``. ``stop`` lets the running steps finish,
+        and cancelling this call cancels them at once.
+        """
+        require_functions(step=step, check=check)
+        loop = asyncio.get_running_loop()
+
+        def on_thread(turn: ServeTurn[S]) -> object:
+            bridge = _LoopBridge(loop)
+            turn.agent.hold.on_lost = bridge.close
+            turn.check()
+            return bridge.call(step, AsyncServeTurn(turn))
+
+        options: dict[str, Any] = {"start": start, "limit": step_limit, "schema": schema, "migrations": migrations or {}}
+        options["check"] = check and (lambda state: _LoopBridge(loop).call(check, state))
+        worker = Worker(self.sync, prefix, on_thread, CONCURRENCY if concurrency is None else concurrency, ttl, grace, **options)
+        await _wait(functools.partial(worker.run, (stop or asyncio.Event()).is_set), worker.abort)

@@ -10,6 +10,7 @@ import json
 import os
 import secrets
 import socket
+import threading
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from contextlib import AbstractContextManager, contextmanager
 from typing import TYPE_CHECKING, Any, TypeVar
@@ -19,6 +20,7 @@ from ._credentials import Credentials, environment
 from ._folder import Folder, is_folder
 from ._http import DEFAULT_URL, Answer, Transport
 from ._setting import parse_addresses
+from ._worker import GRACE, STEP_LIMIT, Worker
 from .agent import Agent
 from .calls import CallPolicy
 from .errors import Invalid
@@ -28,6 +30,7 @@ from .message import Message, Sender
 from .question import Questions
 from .registry import Registration, Service
 from .run import Runner, Turn, is_transient
+from .serve import ServeTurn
 from .several import Saving, Transaction, save_all
 from .version import AgentInfo, Version
 from .votes import TIMEOUT, TxnRequest, transact
@@ -38,6 +41,7 @@ if TYPE_CHECKING:
 
 S = TypeVar("S")
 ASKER_TTL = 30.0  # seconds for which a program may be paused without losing its answer
+CONCURRENCY = 8  # the default of serve
 
 
 class Hawser:
@@ -349,6 +353,58 @@ class Hawser:
         health = HealthMonitor(self.agent(name), checks, failover, step_limit)
         options: dict[str, Any] = {"check": check, "prepare": prepare, "health": health, "wait_for_resolution": wait_for_resolution}
         return Runner(self, name, step, start, ttl, once, step_limit, transient, schema, migrations or {}, **options).run()
+
+    def serve(
+        self,
+        prefix: str,
+        step: Callable[[ServeTurn[S]], object],
+        *,
+        start: S,
+        concurrency: int | None = None,
+        ttl: float = TTL,
+        step_limit: float | None = STEP_LIMIT,
+        schema: str = "",
+        migrations: Mapping[str, Callable[[Any], Any]] | None = None,
+        check: Callable[[S], object] | None = None,
+        stop: threading.Event | None = None,
+        grace: float = GRACE,
+    ) -> None:
+        """Run a step whenever an agent below a prefix gets a message or reaches its wake time. Idle agents need no process.
+
+        >>> import threading
+        >>> stop = threading.Event()
+        >>> def step(turn):
+        ...     turn.state.append(turn.receive().json())
+        ...     stop.set()
+        >>> number = hawser.agent("chat/ada").send("hello", create=True)
+        >>> hawser.serve("chat", step, start=[], stop=stop)
+        >>> hawser.agent("chat/ada").load()
+        ['hello']
+
+        Call it in any number of processes. Each agent runs one step at a time, which is saved as in :meth:`Hawser.run`.
+        A step that raises is logged, and retried after a delay that grows to a minute.
+
+        Args:
+            prefix: The first segments of the agents' names.
+            step: The function that does one step. It gets a :class:`ServeTurn`, and is called on several threads.
+            start: The state of an agent that a message has created.
+            concurrency: The number of agents that this call runs at a time. The default is 8, or 100 for async steps.
+            ttl: The seconds after the death of this process until another process repeats its steps.
+            step_limit: The seconds that a step may show no progress before it loses the agent and is repeated.
+                None sets no limit.
+            schema: The name of the state's format, which is stored with each version.
+            migrations: A function for each older schema, which converts a state to ``schema``.
+            check: Validates a restored state, as in :meth:`Hawser.run`.
+            stop: Set this event to stop. ``KeyboardInterrupt`` stops in the same way, and is then raised.
+            grace: The seconds that running steps get to finish after a stop.
+
+        Raises:
+            Invalid: An argument is out of range, or ``start`` cannot be stored.
+            HawserError: The cluster permanently refuses to hand out the agents, for example without a permission.
+        """
+        options = {"start": start, "limit": step_limit, "schema": schema, "migrations": migrations or {}, "check": check}
+        worker = Worker(self, prefix, step, CONCURRENCY if concurrency is None else concurrency, ttl, grace, **options)
+        worker.run((stop or threading.Event()).is_set)
 
     def transact(self, payloads: Mapping[str, Any], *, timeout: float = TIMEOUT) -> dict[str, int]:
         """Ask the owners of agents to change them atomically.

@@ -74,6 +74,8 @@ class Messages:
     consume: Sequence[int] = ()
     send: Sequence[tuple[str, bytes, Mapping[str, str]]] = ()
     """The recipient, payload and labels of each message."""
+    create: frozenset[str] = frozenset()
+    """The recipients to create if they do not exist."""
 
     def __bool__(self) -> bool:
         return bool(self.consume or self.send)
@@ -108,7 +110,7 @@ class Sender:
         self._pid, self._lock = os.getpid(), threading.Lock()
         self._session, self._sequence = secrets.token_hex(16), 0
 
-    def send(self, agent: str, payload: Any, labels: Mapping[str, str] | None) -> int:
+    def send(self, agent: str, payload: Any, labels: Mapping[str, str] | None, create: bool = False) -> int:
         """Send a message, and return its number in the inbox."""
         data, _ = _state.encode(payload)
         headers = {"Hawser-Instance": self._db.instance, **header_of(labels)}
@@ -117,15 +119,15 @@ class Sender:
         with self._lock:
             is_old = self._sequence > 0
             try:
-                return self._next(agent, data, headers)
+                return self._next(agent, data, headers, create)
             except HawserError as error:
                 if error.code != "request_expired" or not is_old:
                     raise
-            return self._next(agent, data, headers)  # a session expires after a day without use
+            return self._next(agent, data, headers, create)  # a session expires after a day without use
 
-    def _next(self, agent: str, data: bytes, headers: Mapping[str, str]) -> int:
+    def _next(self, agent: str, data: bytes, headers: Mapping[str, str], create: bool) -> int:
         """Send a message with the session's next sequence number. A rejected message does not use up a number."""
-        query = {"session": self._session, "sequence": self._sequence + 1}
+        query = {"session": self._session, "sequence": self._sequence + 1, **({"create": "true"} if create else {})}
         try:
             answer = self._db.call("POST", "messages/" + agent, query=query, headers=headers, body=data, write=True)
         except BaseException as error:

@@ -6,6 +6,7 @@
 from __future__ import annotations
 
 import contextlib
+import dataclasses
 import functools
 import inspect
 import logging
@@ -65,6 +66,11 @@ def _generation(seen: str | None) -> int:
     return int((seen or "0").partition(".")[0])
 
 
+def _is_blank(version: Version) -> bool:
+    """Report whether a version is the empty one with which a message has created the agent."""
+    return not version.size and not version.content_type
+
+
 class Turn(Generic[S]):
     """The argument of a step of :meth:`Hawser.run`: the agent's state, messages and effects. It is valid until the step returns."""
 
@@ -82,6 +88,7 @@ class Turn(Generic[S]):
         self._save = save
         self._consumed: list[int] = []
         self._sent: list[tuple[str, bytes, Mapping[str, str]]] = []
+        self._created: set[str] = set()
         self._questions = Questions(own, ensure_version)
         self._voter: Voter | None = None
         own._taken = 0  # redeliver the messages that no save has consumed
@@ -196,14 +203,17 @@ class Turn(Generic[S]):
         """Mark a message as consumed by the next save."""
         self._consumed.append(message.number)
 
-    def send(self, agent: str, payload: Any) -> None:
+    def send(self, agent: str, payload: Any, *, create: bool = False) -> None:
         """Send a message to another agent, atomically with the save after this step.
 
         Args:
             agent: The name of the recipient. If that agent has not started yet, the save waits for it.
             payload: The content of the message.
+            create: Create the recipient if it does not exist. Its first step then gets the ``start`` state.
         """
         self._sent.append((agent, _state.encode(payload)[0], {}))
+        if create:
+            self._created.add(agent)
 
     def ask(self, agent: str, question: Any, *, timeout: float | None = None) -> Message | None:
         """Send a question to another agent, and wait for the answer.
@@ -239,11 +249,11 @@ class Turn(Generic[S]):
 
     def _messages(self) -> Messages:
         """Return the messages that the next save consumes and sends."""
-        return Messages(self._questions.settle(self._consumed), list(self._sent))
+        return Messages(self._questions.settle(self._consumed), list(self._sent), frozenset(self._created))
 
     def _forget(self) -> None:
         """Clear the messages and questions after a save."""
-        self._consumed, self._sent = [], []
+        self._consumed, self._sent, self._created = [], [], set()
         self._questions.close()
 
     def save(self) -> None:
@@ -485,12 +495,14 @@ class Runner(Generic[S]):
 
     def _restore(self, own: Owned, newest: Version) -> bytes:
         """Return the newest usable state. If that is an older version, roll the agent back to it."""
+        if _is_blank(newest):
+            return self._initial
         try:
             return self._load(own, newest)
         except (Corrupt, Invalid) as error:
             bad = error
         for version in own.versions():
-            if version.number == newest.number:
+            if version.number == newest.number or _is_blank(version):
                 continue
             try:
                 data = self._load(own, version)
@@ -505,7 +517,7 @@ class Runner(Generic[S]):
 
     def _load(self, own: Owned, version: Version) -> bytes:
         """Load a version, migrate it to the current schema, and validate it."""
-        data = own.load(as_=bytes, version=None if version.number == own.head else version.number)
+        data = self._read(own, version)
         if self._schema and version.schema != self._schema:
             if version.schema not in self._migrations:
                 raise HawserError(
@@ -516,6 +528,9 @@ class Runner(Generic[S]):
             data, _ = _state.encode(self._migrations[version.schema](_state.decode(data, version.content_type)))
         self._state_schema.verify(data)
         return data
+
+    def _read(self, own: Owned, version: Version) -> bytes:
+        return own.load(as_=bytes, version=None if version.number == own.head else version.number)
 
     def _check(self, own: Owned) -> None:
         try:
@@ -561,7 +576,7 @@ class Runner(Generic[S]):
                 self._check(own)
                 others = [sent for sent in messages.send if ANSWERS not in sent[2] or sent[0] != error.agent]
                 if len(others) < len(messages.send):
-                    messages = Messages(messages.consume, others)  # drop the answers to an agent that no longer exists
+                    messages = dataclasses.replace(messages, send=others)  # drop the answers to an agent that no longer exists
                 elif error.agent and self._transient(error):
                     self._back_off(error)
                 else:

@@ -53,7 +53,15 @@ class Saving:
         if self.messages:
             name_of = self.agent._db._name_of
             head["consume"] = self.messages.consume
-            head["send"] = [{"agent": name_of(to), "labels": labels, **part_of(data)} for to, data, labels in self.messages.send]
+            head["send"] = [
+                {
+                    "agent": name_of(to),
+                    "labels": labels,
+                    **part_of(data),
+                    **({"create": True} if to in self.messages.create else {}),
+                }
+                for to, data, labels in self.messages.send
+            ]
         return head
 
 

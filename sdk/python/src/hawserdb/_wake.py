@@ -1,0 +1,47 @@
+# Copyright 2026 The Hawser Authors
+# SPDX-License-Identifier: Apache-2.0
+
+"""Wake times, and the labels that store them."""
+
+from __future__ import annotations
+
+import datetime
+import math
+import time
+import unicodedata
+
+from .errors import Invalid
+
+QUEUE, WAKE = "hawser.queue", "hawser.wake"
+
+
+def finite_seconds(value: object, expected: str) -> float:
+    """Return a number of seconds, or raise Invalid with a description of the ``expected`` values."""
+    if isinstance(value, bool) or not isinstance(value, (int, float)) or not math.isfinite(value):
+        raise Invalid(f"expected {expected}, but got {value!r}")
+    return value
+
+
+def millis(seconds: float) -> int:
+    """Convert a time in seconds since 1970 to the unit of the wake label."""
+    return max(math.ceil(1000 * seconds), 0)
+
+
+def checked_prefix(prefix: str) -> str:
+    """Return the prefix of a queue as the cluster stores it."""
+    if not isinstance(prefix, str) or not prefix.rstrip("/"):
+        raise Invalid(f"the prefix must be the first segments of the agents' names, such as 'chat', not {prefix!r}")
+    return unicodedata.normalize("NFC", prefix.rstrip("/"))
+
+
+def wake_labels(agent: str, wake: tuple[str, datetime.datetime | datetime.timedelta]) -> dict[str, str]:
+    """Return the labels for the option ``wake`` of a save."""
+    if not (isinstance(wake, tuple) and len(wake) == 2 and isinstance(wake[1], (datetime.datetime, datetime.timedelta))):
+        raise Invalid(f"wake must be a pair of a prefix and a datetime or timedelta, not {wake!r}")
+    prefix, when = checked_prefix(wake[0]), wake[1]
+    if not unicodedata.normalize("NFC", agent + "/").startswith(prefix + "/"):
+        raise Invalid(f"cannot wake agent {agent!r} in the queue {prefix!r}: the queue must be a prefix of the agent's name")
+    if isinstance(when, datetime.datetime):
+        return {QUEUE: prefix, WAKE: str(millis(when.timestamp()))}
+    seconds = when.total_seconds()
+    return {QUEUE: prefix, WAKE: str(millis(time.time() + seconds) if seconds > 0 else 0)}

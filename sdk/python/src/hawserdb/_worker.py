@@ -1,0 +1,159 @@
+# Copyright 2026 The Hawser Authors
+# SPDX-License-Identifier: Apache-2.0
+
+"""Claims due agents for :meth:`Hawser.serve`, and gives each a thread."""
+
+from __future__ import annotations
+
+import concurrent.futures
+import contextvars
+import inspect
+import threading
+from collections.abc import Callable
+from typing import TYPE_CHECKING, Any
+
+from . import _state
+from ._queue import Claimer, Grant, postpone
+from ._scrub import scrub
+from ._takeover import log_loss
+from ._wake import checked_prefix
+from .calls import in_thread
+from .errors import Invalid
+from .health import HealthMonitor
+from .run import log, require_functions
+from .serve import MAX_DELAY, DueRunner, retry_delay
+from .transient import is_transient, retry_after
+
+if TYPE_CHECKING:
+    from .client import Hawser
+
+STEP_LIMIT, GRACE = 600.0, 30.0  # defaults, in seconds
+POLL = 0.1  # seconds between two checks for a stop; a signal handler must not set an event on which its own thread waits
+# A step that continues after the loss of its claim is stuck. Python cannot end its thread, so such threads are limited.
+MAX_STUCK, MAX_STUCK_PER_AGENT = 1000, 3
+
+
+class Worker:
+    """One call of :meth:`Hawser.serve`. ``options`` are passed to :class:`DueRunner`."""
+
+    def __init__(
+        self, db: Hawser, prefix: str, step: Callable[[Any], object], concurrency: int, ttl: float, grace: float, **options: Any
+    ) -> None:
+        require_functions(step=step, check=options["check"])
+        for what, function in (("the step", step), ("check", options["check"])):
+            if inspect.iscoroutinefunction(function):
+                raise TypeError(f"{what} is a coroutine function; use AsyncHawser.serve")
+        if not isinstance(concurrency, int) or concurrency < 1:
+            raise Invalid(f"concurrency must be a whole number of at least 1, not {concurrency!r}")
+        if options["limit"] is not None and not options["limit"] > 0:
+            raise Invalid(f"step_limit must be above 0 or None, not {options['limit']!r}")
+        if not grace >= 0:
+            raise Invalid(f"grace must be at least 0, not {grace!r}")
+        _state.encode(options["start"])
+        prefix = checked_prefix(prefix)
+        self._step, self._concurrency, self._grace, self._options = step, concurrency, min(grace, threading.TIMEOUT_MAX), options
+        self._claimer = Claimer(db, prefix, ttl, serve=True)
+        self._health = HealthMonitor(db.agent(prefix), failover=False)  # makes an idle worker ready
+        self._changed = threading.Condition()
+        self._running: set[Grant] = set()
+        self._stuck: set[Grant] = set()
+        self._is_stopped = False
+
+    def run(self, should_stop: Callable[[], bool]) -> None:
+        """Serve until ``should_stop`` or an interrupt, and then wait for the running steps. A second interrupt ends the wait."""
+        with self._health.running():
+            claiming = in_thread(contextvars.copy_context().run, self._claim_all)
+            try:
+                while not (should_stop() or concurrent.futures.wait([claiming], POLL).done):
+                    pass
+            finally:
+                self._stop()
+                try:
+                    with self._changed:
+                        self._changed.wait_for(lambda: not self._running, self._grace)
+                    concurrent.futures.wait([claiming], self._grace)
+                finally:
+                    self.abort()
+            if claiming.done():
+                claiming.result()
+
+    def _stop(self) -> None:
+        with self._changed:
+            self._is_stopped = True
+            self._changed.notify_all()
+        self._claimer.stop()
+
+    def abort(self) -> None:
+        """Stop claiming, and release the agents whose steps are still running."""
+        self._stop()
+        with self._changed:
+            running = list(self._running)
+        for grant in running:
+            grant.own.hold._lose("serve has stopped")
+        concurrent.futures.wait([in_thread(grant.release) for grant in running])  # in parallel, because each may time out
+
+    def _free(self) -> int:
+        return self._concurrency - len(self._running) - max(len(self._stuck) - MAX_STUCK, 0)
+
+    def _claim_all(self) -> None:
+        while True:
+            with self._changed:
+                self._changed.wait_for(lambda: self._is_stopped or self._free() > 0)
+                if self._is_stopped:
+                    return
+                free = self._free()
+            for grant in self._claimer.claim(free):
+                self._start(grant)
+
+    def _start(self, grant: Grant) -> None:
+        """Serve an agent on a new thread, or return it to the queue."""
+        own = grant.own
+        own.hold._log_loss = lambda reason: self._on_loss(grant, reason)
+        with self._changed:
+            is_declined = sum(other.own.name == own.name for other in self._stuck) >= MAX_STUCK_PER_AGENT
+            is_accepted = not (self._is_stopped or is_declined or own.hold._reason)
+            if is_accepted:
+                self._running.add(grant)
+        if is_accepted:
+            in_thread(contextvars.copy_context().run, self._serve, grant)
+            return
+        if is_declined:
+            log.error("agent %r has %d steps that hang in this process; restart the process", own.name, MAX_STUCK_PER_AGENT)
+            postpone(own, MAX_DELAY)
+        grant.release()
+
+    def _on_loss(self, grant: Grant, reason: str) -> None:
+        """Free the slot of an agent whose claim is lost, because its step may never return."""
+        log_loss(grant.own.hold, reason)
+        with self._changed:
+            if grant in self._running:
+                self._running.remove(grant)
+                self._stuck.add(grant)
+                self._changed.notify_all()
+
+    def _serve(self, grant: Grant) -> None:
+        try:
+            if (delay := self._run_steps(grant)) is not None:
+                postpone(grant.own, delay)
+        finally:
+            grant.release()
+            with self._changed:
+                self._running.discard(grant)
+                self._stuck.discard(grant)
+                self._changed.notify_all()
+
+    def _run_steps(self, grant: Grant) -> float | None:
+        """Return the seconds to postpone the agent, or None."""
+        runner = None
+        try:
+            runner = DueRunner(grant, self._step, **self._options)
+            return runner.serve(lambda: self._is_stopped)
+        except BaseException as error:  # not even sys.exit() in a step may stop the other agents
+            if grant.own.hold._reason:
+                return None
+            delay = retry_delay(grant.failures + (runner.retries if runner else 0))
+            is_outage = isinstance(error, Exception) and is_transient(error)
+            delay = max(delay, retry_after(error)) if isinstance(error, Exception) else delay
+            reason = scrub(f"{type(error).__name__}: {error}")
+            log.warning("agent %r will retry in %.1f s: %s", grant.own.name, delay, reason, exc_info=not is_outage)
+            return delay

@@ -1,0 +1,220 @@
+# Copyright 2026 The Hawser Authors
+# SPDX-License-Identifier: Apache-2.0
+
+"""Runs the steps of one due agent, for :meth:`Hawser.serve`."""
+
+from __future__ import annotations
+
+import datetime
+import functools
+import math
+import random
+from collections.abc import Callable, Mapping
+from typing import Any, TypeVar
+
+from ._lease import now
+from ._queue import CONCURRENCY, LIMIT, LISTEN, RATE, TOPIC, Grant
+from ._takeover import log_takeover
+from ._wake import QUEUE, WAKE, finite_seconds, millis
+from .agent import Owned
+from .health import HealthMonitor
+from .message import ANSWERS, NO_MESSAGES, Message, Messages
+from .question import MAX_CONSUMED
+from .run import Runner, Turn, log
+from .version import FINISHED, Version
+
+S = TypeVar("S")
+
+MIN_DELAY, MAX_DELAY = 0.5, 60.0  # seconds before a step is retried
+TIME_SLICE = 1.0  # seconds after which a claim starts no further step, so that a busy agent does not starve the others
+KEPT_LABELS = (QUEUE, TOPIC, LISTEN, LIMIT, CONCURRENCY, RATE)
+# A save in the middle of a step keeps the agent due with the wake time 0. This label then holds the real wake time, or "none".
+# Go writes "true", and leaves the wake time unchanged.
+UNFINISHED = "hawser.unfinished"
+# The number of consecutive claims that saved without finishing any work. Saves reset the cluster's own count of failures.
+RETRIES = "hawser.retries"
+
+
+def retry_delay(failures: int) -> float:
+    """Return the seconds before the next attempt, after a number of earlier failures."""
+    return float(min(MIN_DELAY * 2 ** min(failures, 10), MAX_DELAY) * random.uniform(0.5, 1))  # noqa: S311
+
+
+def _number(label: str | None) -> float | None:
+    """Parse a numeric label. Like the cluster, ignore a malformed one."""
+    try:
+        number = float(label or "")
+    except ValueError:
+        return None
+    return number if math.isfinite(number) else None
+
+
+class ServeTurn(Turn[S]):
+    """The argument of a step of :meth:`Hawser.serve`: a :class:`Turn` with a wake time."""
+
+    woke: bool = False
+    """Whether the agent's wake time has come. The save after this step clears that wake time."""
+    _wake: float | None  # the next wake time, in ms since 1970
+    _clock: Callable[[], float]
+
+    def sleep_until(self, time: datetime.datetime | float | None) -> None:
+        """Set the time of the agent's next step, and replace any earlier wake time. It is saved with this step.
+
+        The call returns at once. Messages still cause steps before that time.
+
+        Args:
+            time: A ``datetime``, or seconds since 1970. None cancels the wake time.
+
+        Raises:
+            Invalid: ``time`` is not a time.
+        """
+        if isinstance(time, datetime.datetime):
+            time = time.timestamp()
+        self._wake = None if time is None else millis(finite_seconds(time, "a datetime, seconds since 1970 or None"))
+
+    def sleep_for(self, duration: datetime.timedelta | float) -> None:
+        """Set the wake time relative to the cluster's clock. See :meth:`ServeTurn.sleep_until`.
+
+        Args:
+            duration: A ``timedelta``, or seconds.
+
+        Raises:
+            Invalid: ``duration`` is not a duration.
+        """
+        if isinstance(duration, datetime.timedelta):
+            duration = duration.total_seconds()
+        self.sleep_until(self._clock() + finite_seconds(duration, "a timedelta or seconds"))
+
+    def receive(self, *, timeout: float | None = None) -> Message | None:
+        """Return the agent's next message, which the save after this step consumes.
+
+        Args:
+            timeout: The seconds to wait for a message. By default the call does not wait.
+
+        Returns:
+            The message. None if the inbox is empty, or if the step has taken the 100 messages that one save can consume.
+        """
+        return None if self._is_full() else super().receive(timeout=timeout or 0)
+
+    def _is_full(self) -> bool:
+        return len(self._consumed) >= MAX_CONSUMED
+
+
+class _DueAgent(Owned):
+    """An owned agent that reads the messages of its grant without a request."""
+
+    def __init__(self, grant: Grant) -> None:
+        super().__init__(grant.own._db, grant.own.hold)
+        self._unread = grant.messages
+
+    def _inbox(self, after: int, wait: float) -> list[Message]:
+        self.check()
+        return [message for message in self._unread if message.number > after] or super()._inbox(after, wait)
+
+    def _save_encoded(self, data: bytes, content_type: str, *, messages: Messages = NO_MESSAGES, **options: Any) -> Version:
+        version = super()._save_encoded(data, content_type, messages=messages, **options)
+        self._unread = [message for message in self._unread if message.number not in messages.consume]
+        return version
+
+    def _first_unread(self) -> int:
+        """Return the number of the oldest known message that is not an answer, or 0."""
+        return next((message.number for message in self._unread if ANSWERS not in message.labels), 0)
+
+
+class DueRunner(Runner[S]):
+    """Runs steps under one claim that :meth:`Hawser.serve` has got from the queue."""
+
+    def __init__(
+        self,
+        grant: Grant,
+        step: Callable[[Any], object],
+        *,
+        start: S,
+        limit: float | None,
+        schema: str,
+        migrations: Mapping[str, Callable[[Any], Any]],
+        check: Callable[[Any], object] | None,
+    ) -> None:
+        grant.own = self._own = own = _DueAgent(grant)
+        health = HealthMonitor(own, failover=False, limit=limit)  # an agent has no standby, so only the limit ends a hang
+        options: dict[str, Any] = {"check": check, "health": health}
+        super().__init__(own._db, own.name, step, start, own.hold.ttl, False, limit, lambda _: False, schema, migrations, **options)
+        self._grant, self._began, self._hold = grant, now(), own.hold
+        labels = grant.version.labels
+        self._kept = {name: labels[name] for name in KEPT_LABELS if name in labels}
+        self._wake = _number(labels.get(WAKE if labels.get(UNFINISHED, "true") == "true" else UNFINISHED))
+        self._is_unfinished = UNFINISHED in labels
+        self.retries = max(int(_number(labels.get(RETRIES)) or 0), 0)
+
+    def serve(self, is_stopped: Callable[[], bool]) -> float | None:
+        """Run steps while the agent has work. Return the seconds to postpone the agent, or None. Raise the error of a step."""
+        own, failures = self._own, self._grant.failures
+        if self._grant.reason == "expired" and failures > 1:  # a step that keeps hanging or crashing must not stay first in line
+            return retry_delay(failures - 2)
+        own.hold._report = self._report
+        self._health.monitor(own.hold)
+        if self._grant.reason == "expired":
+            log_takeover(own.hold)
+        with self._health.running():
+            own.hold.progress(self._limit)  # the program's check and migrations can hang too
+            self._saved = self._restore(own, self._grant.version)
+            own.hold.progress(None)
+            end = None
+            while not is_stopped() and (end is None or now() < end):
+                end = end or now() + TIME_SLICE
+                woke = self._wake is not None and self._wake <= 1000 * self._clock()
+                first = 0 if self._kept.get(LISTEN) == "false" else own._first_unread()
+                if not (woke or first or self._is_unfinished):
+                    self._drop_answers()
+                    break
+                if self._take_turn(woke, 0 if woke or self._is_unfinished else first):
+                    break
+                if self.retries:
+                    return self._defer_message(first)
+        return None
+
+    def _clock(self) -> float:
+        """Return the cluster's time, in seconds since 1970."""
+        return self._grant.time + now() - self._began
+
+    def _take_turn(self, woke: bool, cause: int) -> bool:
+        """Run and save a step, and report whether it was the last. ``cause`` is the message that alone caused the step, or 0."""
+        own = self._own
+        turn: ServeTurn[S] = ServeTurn(own, self._decode(), functools.partial(self._save_unfinished, self.retries + 1), self._limit)
+        turn.woke, turn._wake, turn._clock = woke, None if woke else self._wake, self._clock
+        try:
+            with self._health.pulse.stepping(is_retry=False):
+                done = self._run_step(turn)
+        finally:
+            turn._has_failed = True  # an effect that the step has left running must not set a deadline
+            own.hold.progress(None)
+        is_ignored = cause and cause == own._first_unread() and cause not in turn._consumed
+        retries = self.retries + 1 if is_ignored else 0
+        self._save(own, turn, {**self._labels(turn._wake, retries), **({FINISHED: "true"} if done else {})})
+        self._wake, self._is_unfinished, self.retries = turn._wake, False, retries
+        return done
+
+    def _save_unfinished(self, retries: int, turn: Any) -> None:
+        """Save in the middle of a step. The step must be repeated after a failure, although its message may be consumed."""
+        wake = self._wake if turn._wake is None and turn.woke else turn._wake
+        self._save(self._own, turn, {**self._labels(0, retries), UNFINISHED: "none" if wake is None else f"{wake:.0f}"})
+
+    def _labels(self, wake: float | None, retries: int) -> dict[str, str]:
+        return {**self._kept, **({} if wake is None else {WAKE: f"{wake:.0f}"}), **({RETRIES: str(retries)} if retries else {})}
+
+    def _defer_message(self, number: int) -> float:
+        """Return the delay for a message that a step did not receive. The delay ends at the wake time."""
+        log.warning("the step of agent %r did not receive message %d, and will run again later", self._own.name, number)
+        delay = retry_delay(self.retries - 1)
+        return delay if self._wake is None else min(delay, self._wake / 1000 - self._clock())
+
+    def _drop_answers(self) -> None:
+        """Consume late answers. No step receives them, so they would keep the agent due."""
+        if late := [message.number for message in self._own._unread if ANSWERS in message.labels][:MAX_CONSUMED]:
+            self._write(self._own, self._saved, self._content_type, self._labels(self._wake, 0), Messages(late))
+
+    def _read(self, own: Owned, version: Version) -> bytes:
+        return self._grant.load(lambda data, _: data) if version.number == own.head else super()._read(own, version)
+
+    def _back_off(self, error: Exception, own: Owned | None = None) -> None:
+        raise error  # the agent waits in the queue instead, where it needs no thread
