@@ -22,6 +22,7 @@ import { answers } from "./question.js";
 import type { IfChanged } from "./recorded.js";
 import { decode, type Encoded, encode, json } from "./state.js";
 import { type AgentInfo, type Diff, labelHeader, labelQuery, lastSave, type Version } from "./version.js";
+import { type Wake, wakeLabels } from "./wake.js";
 
 // A handle caches the last state if its size in bytes is in this range, and sends deltas to remote
 // nodes.
@@ -42,6 +43,8 @@ export interface SaveOptions {
   consume?: Iterable<Message>;
   /** Messages to send atomically with the save, as pairs of recipient and payload. */
   send?: Iterable<readonly [agent: string, payload: unknown]>;
+  /** The time at which `Hawser.serve` runs a step of the agent. A later save replaces or removes it. */
+  wake?: Wake;
 }
 
 /** Options for `Agent.load`. */
@@ -120,7 +123,8 @@ export class Agent {
    * consumed and sent atomically with the save.
    */
   async save(state: unknown, options: SaveOptions = {}): Promise<Version> {
-    const { labels, schema, contentType, overwrite, consume = [], send = [] } = options;
+    const { schema, contentType, overwrite, consume = [], send = [], wake } = options;
+    const labels = wake ? { ...options.labels, ...wakeLabels(this.name, wake) } : options.labels;
     const encoded = encode(state);
     if (contentType) encoded.type = contentType;
     const messages = {
@@ -372,10 +376,11 @@ export class Agent {
 
   /**
    * Sends a message to the agent, and returns the message's number. The message stays in the inbox
-   * until a save consumes it.
+   * until a save consumes it. `create` creates the agent if it does not exist; its first step then
+   * gets the `start` state.
    */
-  async send(payload: unknown, options: { labels?: Record<string, string> } = {}): Promise<number> {
-    return this.db.sender.send(this.name, payload, options.labels);
+  async send(payload: unknown, options: { labels?: Record<string, string>; create?: boolean } = {}): Promise<number> {
+    return this.db.sender.send(this.name, payload, options.labels, options.create);
   }
 
   /** @internal Makes `receive` start again at the oldest message. */

@@ -13,7 +13,7 @@ import { decodeJson, type Encoded, encode, isJson } from "./state.js";
 import type { Version, VersionRef } from "./version.js";
 
 /** A message to another agent. */
-export type Sending = [agent: string, payload: Bytes, labels?: Record<string, string>];
+export type Sending = [agent: string, payload: Bytes, labels?: Record<string, string> | undefined, create?: boolean | undefined];
 
 /** One agent's part of a batch. */
 export interface Saving extends Encoded {
@@ -35,7 +35,12 @@ export async function saveAll(db: Hawser, savings: [Agent, Saving][]): Promise<V
       labels,
       schema,
       consume,
-      send: send?.map(([agent, payload, labels]) => ({ agent: db.nameOf(agent), labels, ...partOf(payload) })),
+      send: send?.map(([agent, payload, labels, create]) => ({
+        agent: db.nameOf(agent),
+        labels,
+        ...(create && { create }),
+        ...partOf(payload),
+      })),
       ...agent.condition(),
     };
     return [new TextEncoder().encode(`${JSON.stringify(head)}\n`), data];

@@ -15,6 +15,7 @@ import { type RegisterOptions, type Registration, register, Service } from "./re
 import { type RetentionOptions, rulesOf } from "./retention.js";
 import { Runner, type RunOptions, type Step } from "./run.js";
 import { variable } from "./runtime.js";
+import { type ServeOptions, type ServeStep, serve } from "./serve.js";
 import { parseAddresses } from "./setting.js";
 import { encode, json } from "./state.js";
 import type { AgentInfo, Version, VersionRef } from "./version.js";
@@ -252,6 +253,16 @@ export class Hawser {
    */
   async run<S>(name: string, step: Step<S>, options: RunOptions<S>): Promise<S> {
     return new Runner(this.agent(name), step, options).run();
+  }
+
+  /**
+   * Runs a step whenever an agent below a prefix gets a message or reaches its wake time, until the
+   * signal aborts. Idle agents need no process. Any number of processes may serve a prefix, and each
+   * agent runs one step at a time, which is saved as in `run`. A step that throws is logged, and
+   * retried after a delay that grows to a minute.
+   */
+  async serve<S>(prefix: string, step: ServeStep<S>, options: ServeOptions<S>): Promise<void> {
+    return serve(this, prefix, step, options);
   }
 
   /** @internal Yields the items of a list in the HTTP API. */

@@ -21,6 +21,8 @@ export type { Changes, IfChanged, Recorded } from "./recorded.js";
 export type { Instance, RegisterOptions, Registration, Service } from "./registry.js";
 export type { RetentionOptions } from "./retention.js";
 export { type Done, done, type RunOptions, type Step, type Turn } from "./run.js";
+export type { ServeOptions, ServeStep, ServeTurn } from "./serve.js";
 export type { AgentInfo, Change, Diff, Version, VersionRef } from "./version.js";
 export { type TransactOptions, type TxnRequest, VoteNo } from "./votes.js";
+export type { Wake } from "./wake.js";
 export type { HawserEvent, Watch, WatchOptions } from "./watch.js";

@@ -2,12 +2,13 @@
 // SPDX-License-Identifier: Apache-2.0
 
 // A job queue for any number of workers. Each job is an agent, and its worker holds the lock of the
-// same name.
+// same name. The cluster reads the label `due`, and reserves each due job for one follower with a
+// claim that does not fence writes.
 
-import { Agenda } from "./agenda.js";
 import type { Agent } from "./agent.js";
 import { random } from "./bytes.js";
 import type { Hawser } from "./client.js";
+import { claimDue, type Grant } from "./due.js";
 import { hasCode } from "./errors.js";
 import { sleep } from "./http.js";
 import { nameOf } from "./lines.js";
@@ -16,8 +17,8 @@ import { retryAfterMs } from "./transient.js";
 
 const pause = 1000; // ms to wait after a cluster error
 const maxBackoff = 300_000;
-const recheck = 30_000; // ms until a worker checks a locked job again, if no event comes first
-const remembered = 10_000;
+const recheck = 250; // ms until a locked job is checked again; the delay doubles up to the TTL
+const defaultTtl = 10_000;
 
 /** A job in a queue. */
 export interface Job<T> {
@@ -40,11 +41,6 @@ export interface JobsOptions {
   ttl?: number | undefined;
   /** The number of jobs that `follow` handles concurrently. Default: 100. */
   concurrency?: number | undefined;
-  /**
-   * @internal The maximum number of due jobs that `follow` keeps in memory. The same limit applies
-   *   separately to jobs that are due later.
-   */
-  remembered?: number | undefined;
   /** Called with each error that causes a retry. */
   onError: (error: unknown) => void;
 }
@@ -110,7 +106,7 @@ export class Jobs<T> {
       await (again === undefined ? agent.delete() : save(agent, { ...job, due: Date.now() + again }));
     };
     try {
-      await this.#hawser.lock(name, attempt, { timeout: 0, ttl: this.#options.ttl ?? 10_000 });
+      await this.#hawser.lock(name, attempt, { timeout: 0, ttl: this.#options.ttl ?? defaultTtl });
     } catch (error) {
       if (!hasCode(error, "busy", "conflict", "not_found")) throw error;
     }
@@ -119,78 +115,29 @@ export class Jobs<T> {
   /**
    * Calls `offer` for each job that is due and not locked, until the signal aborts. `offer` must
    * cause a call of `take`, in any process. `follow` survives cluster outages, and returns when all
-   * calls of `offer` have finished. It keeps at most 20,000 jobs in memory, and finds the others by
-   * listing the queue again.
+   * calls of `offer` have finished. It needs a cluster of 0.3.0 or later.
    */
   async follow(offer: (name: string, job: Job<T>) => Promise<void>, signal: AbortSignal): Promise<void> {
-    const visits = new Map<string, Promise<void>>();
-    const agenda: Agenda = new Agenda(this.#options.remembered ?? remembered, () => {
-      while (!signal.aborted && visits.size < (this.#options.concurrency ?? 100)) {
-        const name = agenda.next(visits);
-        if (name === undefined) return;
-        const visit = this.#visit(name, offer, signal).then((rest) => {
-          visits.delete(name);
-          agenda.plan(name, rest);
-        });
-        visits.set(name, visit);
-      }
-    });
-    const listing = this.#list(agenda, signal);
-    while (!signal.aborted) {
-      try {
-        const kinds = ["VERSION_SAVED", "AGENT_DELETED", "LOCK_ENDED"];
-        const events = await this.#hawser.watch({ prefix: this.#prefix, kinds, signal });
-        try {
-          agenda.reset();
-          for await (const { name } of events) agenda.plan(name, 0);
-        } finally {
-          events.close();
-        }
-      } catch (error) {
-        await this.#pause(error, signal);
-      }
-    }
-    agenda.close();
-    await Promise.all([listing, ...visits.values()]);
+    const { ttl = defaultTtl, concurrency = 100, onError } = this.#options;
+    const handle = (grant: Grant) =>
+      this.#visit(grant, offer).catch(async (error) => {
+        if (!signal.aborted) onError(error);
+        await sleep(Math.max(pause, retryAfterMs(error)), signal).catch(() => {}); // keeps the slot, to spare a failing server
+        return 0; // moves the job behind the others
+      });
+    await claimDue(this.#hawser, { prefix: this.#prefix, wakeLabel: "due", ttl, concurrency, signal, onError, handle });
   }
 
-  /** Lists the queue, a page at a time, whenever the agenda lacks a job that is due. */
-  async #list(agenda: Agenda, signal: AbortSignal): Promise<void> {
-    for (let notBefore = 0; await agenda.missed(notBefore); notBefore = Date.now() + pause) {
-      try {
-        for await (const { agent, version } of this.#hawser.agents({ prefix: this.#prefix, limit: Number.MAX_SAFE_INTEGER })) {
-          if (signal.aborted) return;
-          if (version) await agenda.found(agent, Number(version.labels.due));
-        }
-      } catch (error) {
-        if (!signal.aborted) this.#options.onError(error);
-        agenda.reset();
-      }
-    }
-  }
-
-  /**
-   * Offers a job if it is available. Returns the ms until its next check, or `undefined` if it is
-   * deleted.
-   */
-  async #visit(name: string, offer: (name: string, job: Job<T>) => Promise<void>, signal: AbortSignal) {
-    try {
-      const job = await load<T>(this.#hawser.agent(name));
-      if (!job) return undefined;
-      if (job.due > Date.now()) return job.due - Date.now();
-      const { holders } = (await this.#hawser.call("GET", `locks/${name}`)).json() as { holders: unknown[] };
-      if (holders.length > 0) return recheck;
-      await offer(name, job);
-      return pause;
-    } catch (error) {
-      await this.#pause(error, signal); // wait here, so that no event shortens the delay
-      return 0;
-    }
-  }
-
-  async #pause(error: unknown, signal: AbortSignal): Promise<void> {
-    if (!signal.aborted) this.#options.onError(error);
-    await sleep(Math.max(pause, retryAfterMs(error)), signal).catch(() => {});
+  /** Offers a job if it is available. Returns the ms until its next check, or `undefined` if it has changed. */
+  async #visit({ hold, version, failures }: Grant, offer: (name: string, job: Job<T>) => Promise<void>) {
+    const agent = this.#hawser.agent(hold.name);
+    const job = await load<T>(agent);
+    if (!job) return undefined;
+    if (job.due > Date.now()) return job.due - Date.now();
+    const { holders } = (await this.#hawser.call("GET", `locks/${hold.name}`)).json() as { holders: unknown[] };
+    if (holders.length > 0) return Math.min(recheck * 2 ** failures, hold.ttl);
+    await offer(hold.name, job);
+    return (await agent.newest())?.version === version.version ? pause : undefined;
   }
 }
 

@@ -271,7 +271,7 @@ async function open(db: Hawser, name: string, ttl: number): Promise<Hold> {
 /**
  * Releases a hold, or stops waiting for it. If no node responds, the lease expires after its TTL.
  */
-async function release(db: Hawser, held: Hold): Promise<void> {
+export async function release(db: Hawser, held: Hold): Promise<void> {
   held.lose(releasedReason); // abort the signal before another process can become the owner
   if (!held.lease) return;
   db.keeper.remove(held);

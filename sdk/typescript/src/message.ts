@@ -86,16 +86,16 @@ export class Sender {
   }
 
   /** Sends a message after all earlier ones, and returns its number in the inbox. */
-  async send(agent: string, payload: unknown, labels: Record<string, string> | undefined): Promise<number> {
+  async send(agent: string, payload: unknown, labels: Record<string, string> | undefined, create = false): Promise<number> {
     const { data } = encode(payload);
     const headers = { ...labelHeader(labels), "Hawser-Instance": this.#db.instance };
     const sent = this.#last.then(async () => {
       const isOld = this.#sequence > 0;
       try {
-        return await this.#next(agent, data, headers);
+        return await this.#next(agent, data, headers, create);
       } catch (error) {
         if (!hasCode(error, "request_expired") || !isOld) throw error;
-        return this.#next(agent, data, headers); // a session expires after a day without use
+        return this.#next(agent, data, headers, create); // a session expires after a day without use
       }
     });
     this.#last = sent.catch(() => {});
@@ -103,9 +103,9 @@ export class Sender {
   }
 
   /** Sends the session's next message. A rejected message does not use up a sequence number. */
-  async #next(agent: string, body: Bytes, headers: Record<string, string>): Promise<number> {
+  async #next(agent: string, body: Bytes, headers: Record<string, string>, create: boolean): Promise<number> {
     this.#session ||= random(16);
-    const query = { session: this.#session, sequence: this.#sequence + 1 };
+    const query = { session: this.#session, sequence: this.#sequence + 1, create: create ? "true" : undefined };
     try {
       const answer = await this.#db.call("POST", `messages/${agent}`, { query, headers, body, write: true });
       this.#sequence++;

@@ -15,7 +15,7 @@ export const answerTo = "hawser.answer-to"; // the label of a question: the agen
 export const answers = "hawser.answers"; // the label of an answer: the id of the question
 
 const pollInterval = 5000; // ms between checks that the recipient can still answer
-const maxConsumed = 100; // messages per save
+export const maxConsumed = 100; // messages per save
 
 /**
  * The questions that an agent asks between two saves.

@@ -111,6 +111,11 @@ class OwnershipMoved extends Error {}
 /** Thrown to release the claim, so that an effect that began under the claim can be resolved. */
 class Reclaim extends Error {}
 
+/** Reports whether a version is the empty one with which a message has created the agent. */
+function isBlank({ size, content_type }: Version): boolean {
+  return !size && !content_type;
+}
+
 /** The context of one step. It is valid until the step returns. */
 export class Turn<S> {
   /** The agent, under this process's claim. */
@@ -124,12 +129,13 @@ export class Turn<S> {
    *   progress deadline, which would apply to the pause before the retry.
    */
   hasFailed = false;
+  /** @internal The messages that the next save consumes. */
+  readonly consumed: Message[] = [];
   #announced = 0;
   #state: S;
   readonly #save: (turn: Turn<S>) => Promise<void>;
   readonly #limit: number | undefined;
   readonly #questions: Questions;
-  readonly #consumed: Message[] = [];
   readonly #sent: Sending[] = [];
 
   /** @internal */
@@ -221,7 +227,7 @@ export class Turn<S> {
   receive(options: ReceiveOptions): Promise<Message | undefined>;
   async receive(options: ReceiveOptions = {}): Promise<Message | undefined> {
     const message = await this.#allowTransactions(() => this.#wait("a message", () => this.agent.receive(options)));
-    if (message) this.#consumed.push(message);
+    if (message) this.consumed.push(message);
     return message;
   }
 
@@ -305,10 +311,10 @@ export class Turn<S> {
 
   /**
    * Sends a message to another agent, atomically with the save after this step. If the other agent
-   * has not started yet, the save waits for it.
+   * has not started yet, the save waits for it, or creates it with the option `create`.
    */
-  send(agent: string, payload: unknown): void {
-    this.#sent.push([agent, encode(payload).data]);
+  send(agent: string, payload: unknown, options: { create?: boolean } = {}): void {
+    this.#sent.push([agent, encode(payload).data, undefined, options.create]);
   }
 
   /**
@@ -325,12 +331,12 @@ export class Turn<S> {
    *   the next save.
    */
   async carry(save: (messages: Required<Pick<Saving, "consume" | "send">>) => Promise<void>): Promise<void> {
-    const consumed = this.#consumed.splice(0);
+    const consumed = this.consumed.splice(0);
     const sent = this.#sent.splice(0);
     try {
       await save({ consume: this.#questions.settle(consumed.map((message) => message.number)), send: sent });
     } catch (error) {
-      this.#consumed.unshift(...consumed);
+      this.consumed.unshift(...consumed);
       this.#sent.unshift(...sent);
       throw error;
     }
@@ -342,10 +348,10 @@ export class Turn<S> {
 export class Runner<S> {
   readonly #agent: Agent;
   readonly #step: Step<S>;
-  readonly #options: RunOptions<S>;
-  readonly #monitor: HealthMonitor;
+  protected readonly options: RunOptions<S>;
+  protected readonly monitor: HealthMonitor;
   /** The last saved state. */
-  #saved: Encoded;
+  protected saved: Encoded;
   #pause = minBackoff;
   #steps = 0;
   #lastFailure = "";
@@ -362,38 +368,38 @@ export class Runner<S> {
     }
     this.#agent = agent;
     this.#step = step;
-    this.#options = options;
-    this.#monitor = new HealthMonitor(agent, options);
-    this.#saved = encode(options.start);
+    this.options = options;
+    this.monitor = new HealthMonitor(agent, options);
+    this.saved = encode(options.start);
   }
 
   /** Runs steps, or stands by while another process runs them, until the agent is done. */
   run(): Promise<S> {
-    return this.#monitor.running(() => this.#run());
+    return this.monitor.running(() => this.#run());
   }
 
   /** Attaches health reporting to a claim, including while it waits. */
-  readonly #onHold = (held: Hold): void => {
-    this.#monitor.monitor(held);
+  protected readonly onHold = (held: Hold): void => {
+    this.monitor.monitor(held);
     held.report = () => {
       const waitsFor = held.waitsFor || this.#lastFailure;
       const steps = { steps: this.#steps, waiting: waitsFor !== "", waits_for: waitsFor };
-      return { namespace: this.#agent.db.namespace, agent: this.#agent.name, ...steps, ...this.#monitor.report() };
+      return { namespace: this.#agent.db.namespace, agent: this.#agent.name, ...steps, ...this.monitor.report() };
     };
   };
 
   async #run(): Promise<S> {
-    const { signal } = this.#options;
+    const { signal } = this.options;
     const before = await this.#begin();
     for (;;) {
       signal?.throwIfAborted();
       try {
-        return await this.#agent.claim((own) => this.#work(own, before), { ...this.#options, onHold: this.#onHold });
+        return await this.#agent.claim((own) => this.#work(own, before), { ...this.options, onHold: this.onHold });
       } catch (error) {
         signal?.throwIfAborted();
         if (error instanceof Reclaim) this.#log("claiming the agent again so that its effect can be resolved");
         else if (error instanceof OwnershipMoved) this.#log(`waiting to claim the agent again: ${error.message}`);
-        else if (error instanceof HawserError && this.#isTransient(error)) await this.#backOff(error);
+        else if (error instanceof HawserError && this.#isTransient(error)) await this.backOff(error);
         else throw error;
       }
     }
@@ -430,21 +436,21 @@ export class Runner<S> {
    */
   async #work(own: Owned, before: number): Promise<S> {
     this.#checkCluster(own);
-    if (this.#options.signal) own.stop = AbortSignal.any([own.signal, this.#options.signal]);
-    logLoss(own, this.#warn);
-    await logTakeover(own, this.#warn);
+    if (this.options.signal) own.stop = AbortSignal.any([own.signal, this.options.signal]);
+    logLoss(own, this.warn);
+    await logTakeover(own, this.warn);
     const newest = own.hold.version;
-    this.#saved = newest ? await this.#restore(own, newest) : encode(this.#options.start);
-    if (newest && this.#isFinished(newest, before)) return this.#state();
-    const { detector } = this.#monitor;
+    this.saved = newest ? await this.restore(own, newest) : encode(this.options.start);
+    if (newest && this.#isFinished(newest, before)) return this.state();
+    const { detector } = this.monitor;
     detector.own(own.hold.epoch, newest?.epoch ?? 0);
     this.#voter = await this.#vote(own);
     for (;;) {
       await this.#betweenSteps(own, async () => {});
-      this.#options.signal?.throwIfAborted();
+      this.options.signal?.throwIfAborted();
       let firstSave: Promise<void> | undefined; // the save of the first version, shared by all questions of the step
       const found = () => (firstSave ??= this.#ensureVersion(own));
-      const turn = new Turn(own, this.#state(), (turn) => this.#save(own, turn), this.#options.stepLimit, found);
+      const turn = new Turn(own, this.state(), (turn) => this.save(own, turn), this.options.stepLimit, found);
       turn.voter = this.#voter;
       let isLast: boolean;
       try {
@@ -455,24 +461,24 @@ export class Runner<S> {
         this.#check(own); // the loss of the claim may have caused the error
         turn.hasFailed = true;
         own.hold.progress(); // stepLimit does not apply to the pause
-        const unknown = this.#options.waitForResolution ? unknownEffect(error) : undefined;
+        const unknown = this.options.waitForResolution ? unknownEffect(error) : undefined;
         if (!unknown && (!this.#isTransient(error) || this.#isCancelled(error))) throw error;
-        await this.#betweenSteps(own, () => (unknown ? this.#awaitResolution(own, unknown) : this.#backOff(error, own)));
+        await this.#betweenSteps(own, () => (unknown ? this.#awaitResolution(own, unknown) : this.backOff(error, own)));
         continue;
       } finally {
         turn.voter = undefined;
         own.hold.progress();
         own.rewindInbox(); // redeliver the messages that no save has consumed
       }
-      await this.#save(own, turn, isLast);
+      await this.save(own, turn, isLast ? { [finished]: "true" } : {});
       detector.saved();
-      if (isLast) return this.#state();
+      if (isLast) return this.state();
     }
   }
 
   /** Starts a voter, if the program has a `prepare` function. */
   async #vote(own: Owned): Promise<Voter | undefined> {
-    const { prepare, schema } = this.#options;
+    const { prepare, schema } = this.options;
     if (!prepare) return undefined;
     await this.#ensureVersion(own);
     const change = async (before: Encoded, request: TxnRequest) => {
@@ -483,7 +489,7 @@ export class Runner<S> {
       }
       return this.#verify(encode(result === undefined ? state : result));
     };
-    return new Voter(own, this.#saved, {
+    return new Voter(own, this.saved, {
       change,
       decode: (state) => this.#decode(state),
       log: (text) => this.#log(text),
@@ -496,7 +502,7 @@ export class Runner<S> {
     if (!this.#voter) return rest();
     own.hold.progress();
     try {
-      this.#saved = await this.#voter.betweenSteps(rest);
+      this.saved = await this.#voter.betweenSteps(rest);
     } catch (error) {
       this.#check(own);
       throw error;
@@ -504,7 +510,8 @@ export class Runner<S> {
   }
 
   /** Returns the newest usable state, and rolls back to it if it is not the newest version. */
-  async #restore(own: Owned, newest: Version): Promise<Encoded> {
+  protected async restore(own: Owned, newest: Version): Promise<Encoded> {
+    if (isBlank(newest)) return encode(this.options.start);
     const unusable = (error: unknown) => {
       if (!hasCode(error, "corrupt", "invalid", "version_gone")) throw error;
       return error;
@@ -512,7 +519,7 @@ export class Runner<S> {
     const found = await this.#load(own, newest).catch(unusable);
     if (!(found instanceof Error)) return found;
     for await (const version of own.versions()) {
-      if (version.version === newest.version) continue;
+      if (version.version === newest.version || isBlank(version)) continue;
       const older = await this.#load(own, version).catch(unusable);
       if (older instanceof Error) continue;
       this.#log(`rolling back from version ${newest.version} to ${version.version}: ${scrub(found.message)}`);
@@ -526,7 +533,7 @@ export class Runner<S> {
 
   /** Loads, migrates and validates a version. */
   async #load(own: Owned, { version, schema }: Version): Promise<Encoded> {
-    const { schema: wanted, migrations = {}, start } = this.#options;
+    const { schema: wanted, migrations = {}, start } = this.options;
     const { data, type } = await own.read(version === own.head ? {} : { version });
     let state: Encoded = { data, type: encode(start).type };
     if (wanted && schema !== wanted) {
@@ -544,7 +551,7 @@ export class Runner<S> {
   async #verify(encoded: Encoded): Promise<Encoded> {
     const state = this.#decode(encoded);
     try {
-      if ((await this.#options.check?.(state)) !== false) return encoded;
+      if ((await this.options.check?.(state)) !== false) return encoded;
     } catch (cause) {
       if (!isTransient(cause)) throw invalid(`the check rejected the state: ${cause}`, cause);
       const detail = `the state check could not finish: ${cause}`; // the state itself may be valid
@@ -554,14 +561,14 @@ export class Runner<S> {
   }
 
   /** Returns the saved state, as any other process would restore it. */
-  #state(): S {
-    return this.#decode(this.#saved);
+  protected state(): S {
+    return this.#decode(this.saved);
   }
 
   #decode({ data, type }: Encoded): S {
     const state = decode(data, type);
     try {
-      return this.#options.parse ? this.#options.parse(state) : (state as S);
+      return this.options.parse ? this.options.parse(state) : (state as S);
     } catch (cause) {
       const detail = `the stored state is invalid: ${(cause as Error).message}`;
       throw new HawserError({ code: "invalid", retry: "never", detail }, { cause });
@@ -573,7 +580,7 @@ export class Runner<S> {
    * `once`, an earlier finish also counts.
    */
   #isFinished({ labels, origin, version }: Version, before: number): boolean {
-    return finished in labels && !origin && (this.#options.once || version > before);
+    return finished in labels && !origin && (this.options.once || version > before);
   }
 
   /**
@@ -581,14 +588,14 @@ export class Runner<S> {
    * disappears with its process, and answers to it would be dropped.
    */
   async #ensureVersion(own: Owned): Promise<void> {
-    if (!own.head) await this.#write(own, { ...this.#saved, send: [] });
+    if (!own.head) await this.write(own, { ...this.saved, send: [] });
   }
 
   /** Saves the step's state. The turn keeps its messages if the save fails. */
-  async #save(own: Owned, turn: Turn<S>, isLast = false): Promise<void> {
+  protected async save(own: Owned, turn: Turn<S>, labels: Record<string, string> = {}): Promise<void> {
     const state = encode(turn.state);
-    await turn.carry((messages) => this.#write(own, { ...state, ...messages, labels: isLast ? { [finished]: "true" } : {} }));
-    this.#saved = state;
+    await turn.carry((messages) => this.write(own, { ...state, ...messages, labels }));
+    this.saved = state;
     if (this.#voter) this.#voter.saved = state;
     this.#pause = minBackoff;
     this.#steps++;
@@ -596,10 +603,10 @@ export class Runner<S> {
   }
 
   /** Saves, and retries transient errors until the claim is lost. */
-  async #write(own: Owned, saving: Saving & Required<Pick<Saving, "send">>): Promise<void> {
+  protected async write(own: Owned, saving: Saving & Required<Pick<Saving, "send">>): Promise<void> {
     for (;;) {
       try {
-        await own.write({ ...saving, schema: this.#options.schema });
+        await own.write({ ...saving, schema: this.options.schema });
         return;
       } catch (error) {
         if (hasCode(error, "conflict") && error.version?.txn) own.hold.lose(overtaken(error.head));
@@ -613,7 +620,7 @@ export class Runner<S> {
         }
         const isRetryable = isAbsent(error) ? this.#isTransient(error) : error instanceof HawserError && error.retry !== "never";
         if (!isRetryable && !hasCode(error, "txn_locked")) throw error;
-        await this.#backOff(error);
+        await this.backOff(error);
       }
     }
   }
@@ -633,17 +640,17 @@ export class Runner<S> {
   #isCancelled(error: unknown): boolean {
     const before = this.#aborted;
     this.#aborted = causes(error).findLast((cause) => cause.name === "AbortError");
-    return !this.#options.isTransient && before !== undefined && before === this.#aborted;
+    return !this.options.isTransient && before !== undefined && before === this.#aborted;
   }
 
   #isTransient(error: unknown): boolean {
-    return (this.#options.isTransient ?? isTransient)(error);
+    return (this.options.isTransient ?? isTransient)(error);
   }
 
   /**
    * Waits before a retry, with exponential backoff, and at least as long as the service requests.
    */
-  async #backOff(error: unknown, own?: Owned): Promise<void> {
+  protected async backOff(error: unknown, own?: Owned): Promise<void> {
     // Remove secrets, because the reason goes into the health report, and from there to signals and
     // the webhook.
     const reason = scrub(error instanceof Error ? String(error.message || error.name) : String(error));
@@ -662,7 +669,7 @@ export class Runner<S> {
   /** Sleeps, and throws if the run is stopped or the claim is lost. */
   async #sleep(ms: number, own?: Owned): Promise<void> {
     try {
-      await sleep(ms, own?.stop ?? this.#options.signal);
+      await sleep(ms, own?.stop ?? this.options.signal);
     } finally {
       if (own) this.#check(own);
     }
@@ -671,7 +678,7 @@ export class Runner<S> {
   /** Waits until an effect with an unknown outcome is resolved. */
   async #awaitResolution(own: Owned, effect: UnknownEffect): Promise<void> {
     const awaited = `the resolution of effect ${JSON.stringify(effect.id)}`;
-    this.#warn(`waiting for ${awaited}, whose outcome is unknown; record the outcome with \`hawser effect resolve\``);
+    this.warn(`waiting for ${awaited}, whose outcome is unknown; record the outcome with \`hawser effect resolve\``);
     this.#lastFailure = awaited.slice(0, maxReason);
     for (let pause = this.#nextPause(); ; pause = pollEvery) {
       await this.#sleep(pause, own);
@@ -683,12 +690,12 @@ export class Runner<S> {
   }
 
   #log(message: string): void {
-    this.#options.log?.(`agent ${this.#agent.name}: ${message}`);
+    this.options.log?.(`agent ${this.#agent.name}: ${message}`);
   }
 
   /** Logs a message that the user needs even without the option `log`. */
-  readonly #warn = (message: string): void => {
-    if (this.#options.log) this.#log(message);
+  protected readonly warn = (message: string): void => {
+    if (this.options.log) this.#log(message);
     else console.warn(`hawserdb: agent ${this.#agent.name}: ${message}`);
   };
 }

@@ -5,7 +5,6 @@ import assert from "node:assert/strict";
 import { getEventListeners } from "node:events";
 import { after, before, test } from "node:test";
 import { runInNewContext } from "node:vm";
-import { Agenda } from "../src/agenda.js";
 import { Hawser } from "../src/index.js";
 import { decodeRow, encodeRow, type Job, Jobs, Rows } from "../src/records.js";
 import { type Server, startServer } from "../src/testing.js";
@@ -24,13 +23,8 @@ after(async () => {
 const ttl = 600_000; // long enough that no lock expires on a busy machine
 
 /** Works on a queue until the end of the tests. */
-function worker<T>(
-  prefix: string,
-  work: (job: Job<T>) => Promise<number | undefined>,
-  concurrency?: number,
-  remembered?: number,
-) {
-  const jobs = new Jobs<T>(new Hawser(hawser.url), prefix, { ttl, concurrency, remembered, onError: () => {} });
+function worker<T>(prefix: string, work: (job: Job<T>) => Promise<number | undefined>, concurrency?: number) {
+  const jobs = new Jobs<T>(new Hawser(hawser.url), prefix, { ttl, concurrency, onError: () => {} });
   const stop = new AbortController();
   const following = jobs.follow((name) => jobs.take(name, work), stop.signal);
   stops.push(() => {
@@ -77,30 +71,14 @@ test("two workers do each job once, and a key joins jobs that wait", async () =>
   assert.deepEqual(done.sort(), [0, 1, 2, 3, 4, 5, 6, 7]);
 });
 
-test("an agenda is bounded, keeps the earliest jobs, and asks for a list when it lacks a due job", async (t) => {
-  t.mock.timers.enable({ apis: ["setTimeout", "Date"] });
-  const agenda = new Agenda(10, () => {});
-  for (let i = 1000; i > 0; i--) agenda.plan(`later ${i}`, i);
-  assert.ok(agenda.size <= 10);
-  t.mock.timers.tick(2);
-  assert.deepEqual([agenda.next(new Set(["later 1"])), agenda.next(new Set())], ["later 2", "later 1"]);
-  const missed = agenda.missed(0);
-  t.mock.timers.tick(10);
-  assert.ok(await missed);
-  for (let i = 0; i < 1000; i++) agenda.plan(`now ${i}`, 0);
-  assert.equal(agenda.size, 10);
-  assert.ok(await agenda.missed(0));
-  agenda.close();
-});
-
-test("a worker does more jobs than it remembers", async () => {
+test("a worker does the jobs that were added before and after its start", async () => {
   const jobs = new Jobs<number>(hawser, "long", { onError: assert.ifError });
   const add = async (from: number, delay: number) => {
     for (let i = from; i < from + 6; i++) await jobs.add(i, { delay });
   };
   await Promise.all([add(100, 2 ** 32), add(0, 0), add(6, 1000)]);
   const done: number[] = [];
-  worker<number>("long", async (job) => void done.push(job.payload), 1, 2);
+  worker<number>("long", async (job) => void done.push(job.payload), 1);
   await Promise.all([add(12, 0), add(18, 500)]);
   await until(async () => (await new Rows(hawser, "long").list()).length === 6);
   assert.deepEqual(
@@ -143,7 +121,7 @@ test("a worker gets the job of one whose lease has ended, and the first cannot f
   assert.deepEqual([attempts, await isEmpty("lost")], [[2], false]);
 });
 
-test("a worker outlasts a cluster that refuses it, and forgets the watches that failed", async () => {
+test("a worker outlasts a cluster that refuses it, and removes the listeners of the calls that failed", async () => {
   await using relay = await relayTo(hawser.url);
   relay.faults.push({ code: "permission_denied", retry: "never" });
   const errors: unknown[] = [];
@@ -156,4 +134,18 @@ test("a worker outlasts a cluster that refuses it, and forgets the watches that 
     stop.abort();
   }, stop.signal);
   assert.deepEqual([errors.length > 0, listeners], [true, 1]);
+});
+
+test("a writer without a claim, such as 0.2.0, can take and add a job that a follower has reserved", async () => {
+  const jobs = new Jobs<string>(hawser, "mixed", { ttl, onError: assert.ifError });
+  const id = await jobs.add("first", { key: "k" });
+  const stop = new AbortController();
+  await jobs.follow(async (name) => {
+    stop.abort();
+    assert.equal((await hawser.agent(name).show()).owner, hawser.instance);
+    assert.equal(await jobs.add("again", { key: "k" }), id);
+    await jobs.take(name, async () => undefined);
+  }, stop.signal);
+  assert.ok(await isEmpty("mixed"));
+  assert.notEqual(await jobs.add("second", { key: "k" }), id);
 });

@@ -1,0 +1,134 @@
+// Copyright 2026 The Hawser Authors
+// SPDX-License-Identifier: Apache-2.0
+
+// Claims due agents from the cluster's queues, for `serve` and for jobs.
+
+import { fromBase64, random } from "./bytes.js";
+import { unlessAborted } from "./calls.js";
+import type { Hawser } from "./client.js";
+import { hasCode } from "./errors.js";
+import { sleep } from "./http.js";
+import { Hold, longPoll, release } from "./lease.js";
+import { now } from "./lease-times.js";
+import { Message } from "./message.js";
+import type { Encoded } from "./state.js";
+import { retryAfterMs } from "./transient.js";
+import type { Version } from "./version.js";
+
+const maxClaims = 64; // agents per call
+const maxDelay = 366 * 86_400_000;
+const pause = 1000; // ms before a failed call is repeated
+
+/** A due agent that this process has claimed. */
+export interface Grant {
+  hold: Hold;
+  version: Version;
+  reason: "wake" | "message" | "expired";
+  /** The number of postponements and expired claims since the agent's last save. */
+  failures: number;
+  /** The state, unless it is large. */
+  state: Encoded["data"] | undefined;
+  /** The oldest messages of the inbox. */
+  messages: Message[];
+  /** Returns the cluster's time, in ms since 1970. */
+  clock(): number;
+}
+
+/** A claim in the HTTP API's format. */
+interface WireClaim extends Pick<Grant, "version" | "reason" | "failures"> {
+  agent: string;
+  lease: string;
+  fence: string;
+  seen: string;
+  state_base64?: string;
+  messages: ConstructorParameters<typeof Message>[0][];
+}
+
+/** Options for `claimDue`. */
+export interface DueOptions {
+  prefix: string;
+  /** A label that holds the wake time. Claims below a prefix with such a label do not fence writes. */
+  wakeLabel?: string;
+  ttl: number;
+  concurrency: number;
+  signal: AbortSignal | undefined;
+  /** The time in ms that running handlers get after a stop. Default: no limit. */
+  grace?: number;
+  /** Called when a claim call fails. The call is repeated, unless this function throws. */
+  onError(error: unknown): void;
+  /** Handles an agent, and returns the ms to postpone it. It must not throw. */
+  handle(grant: Grant): Promise<number | undefined>;
+}
+
+/** Handles the due agents below a prefix until the signal aborts, and waits for the running handlers. */
+export async function claimDue(db: Hawser, options: DueOptions): Promise<void> {
+  const { concurrency, signal, grace } = options;
+  const running = new Map<Hold, Promise<void>>();
+  let onFree = () => {};
+  try {
+    while (!signal?.aborted) {
+      try {
+        if (running.size >= concurrency) {
+          const free = new Promise<void>((resolve) => {
+            onFree = resolve;
+          });
+          await (signal ? unlessAborted(free, signal) : free);
+        }
+        for (const grant of await claim(db, options, Math.ceil(concurrency - running.size))) {
+          const handled = handle(db, options, grant).finally(() => {
+            running.delete(grant.hold);
+            onFree();
+          });
+          running.set(grant.hold, handled);
+        }
+      } catch (error) {
+        if (signal?.aborted) break;
+        if (hasCode(error, "unimplemented"))
+          error.message += "; queues need feature level 4, so upgrade all nodes to 0.3.0 or later";
+        options.onError(error);
+        await sleep(Math.max(pause, retryAfterMs(error)), signal).catch(() => {});
+      }
+    }
+  } finally {
+    const abandon = () => {
+      for (const hold of running.keys()) hold.lose("serve has stopped");
+    };
+    const timer = grace !== undefined && grace < 2 ** 31 ? setTimeout(abandon, grace) : undefined;
+    await Promise.allSettled(running.values());
+    clearTimeout(timer);
+  }
+}
+
+/** Claims up to `count` due agents, and waits if none is due. */
+async function claim(db: Hawser, { prefix, wakeLabel, ttl, signal }: DueOptions, count: number): Promise<Grant[]> {
+  const leases = Array.from({ length: Math.min(count, maxClaims) }, () => random(16));
+  const request = { prefix, serve: true, wake_label: wakeLabel, leases, ttl_ms: ttl, wait_ms: longPoll, instance: db.instance };
+  const [steady, wall] = now();
+  const answer = await db.call("POST", "queues/claim", { body: JSON.stringify(request), wait: longPoll, signal });
+  const received = performance.now();
+  const { claims, waited_ms, time_ms } = answer.json() as { claims: WireClaim[]; waited_ms: number; time_ms: number };
+  return claims.map(({ agent, lease, fence, seen, version, reason, failures, state_base64, messages }) => {
+    const hold = Object.assign(new Hold(agent, ttl), { lease, fence, seen, version });
+    hold.renewed([steady + waited_ms, wall + waited_ms]);
+    db.keeper.add(hold);
+    const state = state_base64 === undefined ? undefined : fromBase64(state_base64);
+    const clock = () => time_ms + performance.now() - received;
+    return { hold, version, reason, failures, state, messages: messages.map((message) => new Message(message)), clock };
+  });
+}
+
+async function handle(db: Hawser, options: DueOptions, grant: Grant): Promise<void> {
+  const { hold } = grant;
+  try {
+    const delay = options.signal?.aborted || hold.left <= 0 ? undefined : await options.handle(grant);
+    if (delay === undefined || hold.left <= 0) return;
+    const body = JSON.stringify({
+      agent: hold.name,
+      fence: hold.fence,
+      delay_ms: Math.ceil(Math.min(Math.max(delay, 0), maxDelay)),
+    });
+    await db.call("POST", "queues/postpone", { body, timeout: hold.ttl }).catch(() => {}); // on failure, the agent is due sooner
+  } finally {
+    if (hold.times.end !== "stalled") await release(db, hold); // a stalled claim expires, which counts as a failure
+  }
+}

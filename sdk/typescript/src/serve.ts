@@ -1,0 +1,272 @@
+// Copyright 2026 The Hawser Authors
+// SPDX-License-Identifier: Apache-2.0
+
+// Runs a step whenever an agent gets a message or reaches its wake time.
+
+import { type LoadOptions, Owned, type ReceiveOptions } from "./agent.js";
+import type { Saving } from "./batch.js";
+import { hex, sha256 } from "./bytes.js";
+import { unlessAborted } from "./calls.js";
+import type { Hawser } from "./client.js";
+import { claimDue, type Grant } from "./due.js";
+import { HawserError, hasCode, invalid } from "./errors.js";
+import { HealthMonitor } from "./health.js";
+import type { Message } from "./message.js";
+import { answers, maxConsumed } from "./question.js";
+import { type Done, done, Runner, type RunOptions, type Step, Turn } from "./run.js";
+import { scrub } from "./scrub.js";
+import { type Encoded, encode } from "./state.js";
+import { logLoss, logTakeover } from "./takeover.js";
+import { isTransient, retryAfterMs } from "./transient.js";
+import { finished, type Version } from "./version.js";
+import { checkedPrefix, millis, queueLabel, wakeLabel } from "./wake.js";
+
+/** The context of one step of `Hawser.serve`: a `Turn` with a wake time. */
+export interface ServeTurn<S> extends Omit<Turn<S>, "receive"> {
+  /** Whether the agent's wake time has come. The save after this step clears that wake time. */
+  readonly woke: boolean;
+  /**
+   * Returns the agent's next message, which the save after this step consumes. It returns
+   * `undefined` if the inbox is empty, or if the step has taken the 100 messages that one save can
+   * consume. Without a `timeout` it does not wait.
+   */
+  receive(options?: ReceiveOptions): Promise<Message | undefined>;
+  /**
+   * Sets the time of the agent's next step, as a date or in ms since 1970, and returns at once. The
+   * time is saved with this step, and replaces any earlier wake time. `null` cancels it. Messages
+   * still cause steps before that time.
+   */
+  sleepUntil(time: Date | number | null): void;
+  /** Sets the wake time to `ms` from now, by the cluster's clock. */
+  sleepFor(ms: number): void;
+}
+
+/** One step of a served agent. It changes `turn.state`, and may return `done` to finish the agent. */
+export type ServeStep<S> = (turn: ServeTurn<S>) => ReturnType<Step<S>>;
+
+/** Options for `Hawser.serve`. */
+export interface ServeOptions<S> extends Pick<RunOptions<S>, "start" | "parse" | "check" | "schema" | "migrations" | "ttl"> {
+  /** The number of agents that this call runs at a time. Default: 100. */
+  concurrency?: number;
+  /**
+   * The time in ms that a step may show no progress before it loses the agent and is repeated.
+   * Default: 600,000.
+   */
+  stepLimit?: number;
+  /** Called with a message when a step fails or the cluster is unavailable. Default: `console.warn`. */
+  log?: (message: string) => void;
+  /** Stops serving. The call returns when the running steps have finished. */
+  signal?: AbortSignal;
+  /** The time in ms that running steps get to finish after a stop. Default: 30,000. */
+  grace?: number;
+}
+
+const minDelay = 500; // ms before a step is retried
+const maxDelay = 60_000;
+const timeSlice = 1000; // ms after which a claim starts no further step, so that a busy agent does not starve the others
+const listenLabel = "hawser.listen";
+const keptLabels = [queueLabel, "hawser.topic", listenLabel, "hawser.limit", "hawser.concurrency", "hawser.rate"];
+/**
+ * A save in the middle of a step keeps the agent due with the wake time 0. This label then holds the
+ * real wake time, or "none". Go writes "true", and leaves the wake time unchanged.
+ */
+const unfinishedLabel = "hawser.unfinished";
+/** The number of consecutive claims that saved without finishing any work. Saves reset the cluster's own count of failures. */
+const retriesLabel = "hawser.retries";
+
+/** Serves the agents below a prefix until the signal aborts. */
+export async function serve<S>(db: Hawser, given: string, step: ServeStep<S>, options: ServeOptions<S>): Promise<void> {
+  const { concurrency = 100, ttl = 3000, grace = 30_000, stepLimit = 600_000, signal } = options;
+  const { log = (message) => console.warn(`hawserdb: ${message}`) } = options;
+  const prefix = checkedPrefix(given);
+  if (typeof step !== "function") throw new TypeError("the step must be a function");
+  if (options.check && typeof options.check !== "function") throw new TypeError("check must be a single function");
+  if (!(concurrency >= 1)) throw invalid(`concurrency must be at least 1, not ${concurrency}`);
+  if (!(stepLimit > 0 && grace >= 0))
+    throw invalid(`stepLimit must be above 0 and grace at least 0, not ${stepLimit} and ${grace}`);
+  if (!(ttl >= 500)) throw invalid(`ttl must be at least 500 ms, not ${ttl}`);
+  encode(options.start);
+  let logged = "";
+  const onError = (error: unknown) => {
+    const isPassing = hasCode(error, "unimplemented", "storage_full", "busy", "lease_expired");
+    if (!(error instanceof HawserError) || (error.retry === "never" && !isPassing)) throw error;
+    if (logged !== error.code) log(`cannot claim work under ${prefix}, retrying: ${error.message}`);
+    logged = error.code;
+  };
+  // An agent has no standby, so only stepLimit ends a hang.
+  const runOptions = { ...options, stepLimit, log, failover: false, isTransient: () => false };
+  const handle = (grant: Grant) => {
+    logged = "";
+    return new DueRunner(new DueAgent(db, grant), grant, step, runOptions).serve();
+  };
+  const idle = new HealthMonitor(db.agent(prefix), { failover: false }); // makes an idle worker ready
+  await idle.running(() => claimDue(db, { prefix, ttl, concurrency, signal, grace, onError, handle }));
+}
+
+function retryDelay(failures: number): number {
+  return Math.min(minDelay * 2 ** failures, maxDelay) * (0.5 + Math.random() / 2);
+}
+
+/** Parses a numeric label. Like the cluster, it ignores a malformed one. */
+function numberOf(label: string | undefined): number | null {
+  return label && Number.isFinite(Number(label)) ? Number(label) : null;
+}
+
+/** An owned agent that reads the state and the messages of its grant without a request. */
+class DueAgent extends Owned {
+  unread: Message[];
+  readonly #grant: Grant;
+
+  constructor(db: Hawser, grant: Grant) {
+    super(db, grant.hold);
+    this.unread = grant.messages;
+    this.#grant = grant;
+  }
+
+  /** The number of the oldest known message that is not an answer, or 0. */
+  get firstUnread(): number {
+    return this.unread.find(({ labels }) => !(answers in labels))?.number ?? 0;
+  }
+
+  override async read(options: LoadOptions<unknown> = {}): Promise<Encoded> {
+    const { state, version, hold } = this.#grant;
+    const isGranted = state && this.head === version.version && options.version === undefined && !options.labels;
+    if (!isGranted || hex(await sha256(state)) !== version.sha256) return super.read(options);
+    this.setBase(this.head, hold.seen, state);
+    return { data: state, type: version.content_type };
+  }
+
+  override async inbox(after: number, ms: number, signal?: AbortSignal): Promise<Message[]> {
+    this.check();
+    const known = this.unread.filter(({ number }) => number > after);
+    return known.length > 0 ? known : super.inbox(after, ms, signal);
+  }
+
+  override async write(saving: Saving, overwrite = false): Promise<Version> {
+    const version = await super.write(saving, overwrite);
+    this.unread = this.unread.filter(({ number }) => !saving.consume?.includes(number));
+    return version;
+  }
+}
+
+/** Runs steps under one claim from the queue. */
+class DueRunner<S> extends Runner<S> {
+  readonly #own: DueAgent;
+  readonly #grant: Grant;
+  readonly #step: ServeStep<S>;
+  readonly #kept: Record<string, string>;
+  #wake: number | null;
+  #isUnfinished: boolean;
+  #retries: number;
+
+  constructor(own: DueAgent, grant: Grant, step: ServeStep<S>, options: RunOptions<S>) {
+    super(own, () => {}, options);
+    const { labels } = grant.version;
+    this.#own = own;
+    this.#grant = grant;
+    this.#step = step;
+    this.#kept = Object.fromEntries(Object.entries(labels).filter(([name]) => keptLabels.includes(name)));
+    this.#wake = numberOf(labels[(labels[unfinishedLabel] ?? "true") === "true" ? wakeLabel : unfinishedLabel]);
+    this.#isUnfinished = unfinishedLabel in labels;
+    this.#retries = Math.max(numberOf(labels[retriesLabel]) ?? 0, 0);
+  }
+
+  /**
+   * Runs steps while the agent has work, and returns the ms to postpone the agent. It returns at
+   * the loss of the claim, because a step that hangs may never end.
+   */
+  async serve(): Promise<number | undefined> {
+    const own = this.#own;
+    const { reason, failures } = this.#grant;
+    // A step that keeps hanging or crashing must not stay first in line.
+    if (reason === "expired" && failures > 1) return retryDelay(failures - 2);
+    this.onHold(own.hold);
+    logLoss(own, this.warn);
+    try {
+      return await unlessAborted(
+        this.monitor.running(() => this.#work()),
+        own.signal,
+      );
+    } catch (error) {
+      if (own.signal.aborted) return undefined;
+      const delay = Math.max(retryDelay(failures + this.#retries), retryAfterMs(error));
+      const text = error instanceof Error && !isTransient(error) ? (error.stack ?? error) : error;
+      this.warn(`will retry in ${(delay / 1000).toFixed(1)} s: ${scrub(String(text))}`);
+      return delay;
+    }
+  }
+
+  async #work(): Promise<number | undefined> {
+    const own = this.#own;
+    const { reason, version, clock } = this.#grant;
+    if (reason === "expired") await logTakeover(own, this.warn);
+    own.hold.progress(this.options.stepLimit); // the program's check can hang too
+    this.saved = await this.restore(own, version);
+    own.hold.progress();
+    for (const end = clock() + timeSlice; !this.options.signal?.aborted && clock() < end; ) {
+      const woke = this.#wake !== null && this.#wake <= clock();
+      const first = this.#kept[listenLabel] === "false" ? 0 : own.firstUnread;
+      if (!(woke || first || this.#isUnfinished)) return this.#dropAnswers();
+      if ((await this.#takeTurn(woke, woke || this.#isUnfinished ? 0 : first)) === done) break;
+      if (this.#retries === 0) continue;
+      this.warn(`the step did not receive message ${first}, and will run again later`);
+      return Math.min(retryDelay(this.#retries - 1), (this.#wake ?? Number.POSITIVE_INFINITY) - clock());
+    }
+    return undefined;
+  }
+
+  /** Runs and saves a step. `cause` is the message that alone caused the step, or 0. */
+  async #takeTurn(woke: boolean, cause: number): Promise<Done | undefined> {
+    const own = this.#own;
+    let wake = woke ? null : this.#wake;
+    // After a failure the step must be repeated, although this save may consume its message.
+    const saveUnfinished = (turn: Turn<S>) => {
+      const pending = wake ?? (woke ? this.#wake : null);
+      return this.save(own, turn, { ...this.#labels(0, this.#retries + 1), [unfinishedLabel]: String(pending ?? "none") });
+    };
+    const turn = new Turn(own, this.state(), saveUnfinished, this.options.stepLimit);
+    const receive = turn.receive.bind(turn);
+    const served: ServeTurn<S> = Object.assign(turn, {
+      woke,
+      receive: async (options: ReceiveOptions = {}) =>
+        turn.consumed.length < maxConsumed ? receive({ ...options, timeout: options.timeout ?? 0 }) : undefined,
+      sleepUntil: (time: Date | number | null) => {
+        wake = time === null ? null : millis(time);
+      },
+      sleepFor: (ms: number) => served.sleepUntil(this.#grant.clock() + millis(ms)),
+    });
+    let isLast: boolean;
+    try {
+      isLast = (await this.monitor.detector.stepping(false, () => this.#step(served))) === done;
+    } finally {
+      turn.hasFailed = true; // an effect that the step has left running must not set a deadline
+      own.hold.progress();
+      own.rewindInbox();
+    }
+    const isIgnored = cause > 0 && cause === own.firstUnread && !turn.consumed.some(({ number }) => number === cause);
+    const retries = isIgnored ? this.#retries + 1 : 0;
+    await this.save(own, turn, { ...this.#labels(wake, retries), ...(isLast && { [finished]: "true" }) });
+    [this.#wake, this.#isUnfinished, this.#retries] = [wake, false, retries];
+    return isLast ? done : undefined;
+  }
+
+  #labels(wake: number | null, retries: number): Record<string, string> {
+    return {
+      ...this.#kept,
+      ...(wake !== null && { [wakeLabel]: String(wake) }),
+      ...(retries > 0 && { [retriesLabel]: String(retries) }),
+    };
+  }
+
+  /** Consumes late answers. No step receives them, so they would keep the agent due. */
+  async #dropAnswers(): Promise<undefined> {
+    const consume = this.#own.unread.flatMap(({ number, labels }) => (answers in labels ? [number] : [])).slice(0, maxConsumed);
+    if (consume.length > 0)
+      await this.write(this.#own, { ...this.saved, labels: this.#labels(this.#wake, 0), consume, send: [] });
+    return undefined;
+  }
+
+  protected override backOff(error: unknown): Promise<void> {
+    throw error; // the agent waits in the queue instead, where it needs no slot
+  }
+}

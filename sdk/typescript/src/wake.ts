@@ -1,0 +1,40 @@
+// Copyright 2026 The Hawser Authors
+// SPDX-License-Identifier: Apache-2.0
+
+// Wake times, and the labels that store them.
+
+import { invalid } from "./errors.js";
+
+export const queueLabel = "hawser.queue";
+export const wakeLabel = "hawser.wake";
+
+/** A wake time, for `Agent.save`. */
+export interface Wake {
+  /** The prefix that `Hawser.serve` serves. It must be a prefix of the agent's name. */
+  queue: string;
+  /** The time, as a date or in ms since 1970. 0 means now. */
+  at: Date | number;
+}
+
+/** Converts a time to the unit of the wake label. */
+export function millis(time: Date | number): number {
+  const ms = time?.valueOf();
+  if (!Number.isFinite(ms)) throw invalid(`a wake time must be a valid date or a finite number of ms, not ${time}`);
+  return Math.max(Math.ceil(ms), 0);
+}
+
+/** Returns the prefix of a queue as the cluster stores it. */
+export function checkedPrefix(prefix: string): string {
+  const trimmed = typeof prefix === "string" && prefix.replace(/\/$/, "").normalize();
+  if (trimmed) return trimmed;
+  throw invalid(`the prefix must be the first segments of the agents' names, such as "chat", not ${JSON.stringify(prefix)}`);
+}
+
+/** Returns the labels for the option `wake` of a save. */
+export function wakeLabels(agent: string, { queue, at }: Wake): Record<string, string> {
+  const prefix = checkedPrefix(queue);
+  if (!`${agent.normalize()}/`.startsWith(`${prefix}/`)) {
+    throw invalid(`cannot wake agent ${agent} in the queue ${prefix}: the queue must be a prefix of the agent's name`);
+  }
+  return { [queueLabel]: prefix, [wakeLabel]: String(millis(at)) };
+}
