@@ -34,7 +34,12 @@ function unpack(recording: string, folder: string): string[] {
   const entries: string[] = [];
   while (parts.length > 0) {
     const [file, isEntry] = (parts.shift() as string).split(" ") as [string, string?];
-    writeFileSync(join(folder, file), parts.shift() as string);
+    const text = parts.shift() as string;
+    // A program passes a client of the current package to released functions, so a new method of the client breaks nothing.
+    writeFileSync(
+      join(folder, file),
+      isEntry ? text.replace(/^(import .* from )"\.\/client\.js"/m, '$1"../now/client.js"') : text,
+    );
     if (isEntry) entries.push(basename(file, ".d.ts"));
   }
   return entries;
