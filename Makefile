@@ -99,6 +99,9 @@ frameworks: ## test the adapters for agent frameworks, also while leaders are ki
 console: ## check the web console, and test it in Chromium
 	bash .ci/console
 
+docs: ## build the manual's site into dist/site (needs Python and Node.js)
+	bash .ci/docs '$(PYTHON_DIR)'
+
 # Without a PostgreSQL they fail, unless HAWSER_SKIP_POSTGRES=1. With -v, so that what
 # was skipped says so; they mostly wait for a time to live, so some at once.
 examples: ## test the example with PostgreSQL, and the benchmark

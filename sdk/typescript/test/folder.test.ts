@@ -117,7 +117,7 @@ test("errors name the cause, and the program is found in the npm package", async
     process.chdir(cwd);
   });
   process.env.HAWSER_BINARY = "/nonexistent/hawser";
-  await assert.rejects(load(), { code: "invalid", message: /cannot run the hawser program.*install the package/ });
+  await assert.rejects(load(), { code: "invalid", message: /cannot run the hawser program.*install the packages/ });
   process.env.HAWSER_BINARY = "false";
   await assert.rejects(load(), { code: "invalid", message: /needs hawser 0.3.0 or later/ });
   writeFileSync(join(bin, "hawser"), "");
