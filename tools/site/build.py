@@ -54,10 +54,10 @@ class Site:
     def __init__(self, folder: Path, contents: Contents) -> None:
         """Prepare to write the pages of a table of contents, and all other pages in docs, to a folder."""
         self.folder = folder
-        self.errors: list[str] = []
         listed = {path for section in contents.values() for _, path in section}
         unlisted = {path.relative_to(ROOT).as_posix() for path in (ROOT / "docs").rglob("*.md")} - listed - {"docs/SUMMARY.md"}
-        self._pages = listed | unlisted
+        self._pages = {path for path in listed | unlisted if (ROOT / path).exists()}
+        self.errors = [f"docs/SUMMARY.md lists {path}, which does not exist" for path in sorted(listed - self._pages)]
         for path in sorted(unlisted):  # a page of a few lines only keeps an old address alive
             if not path.startswith("docs/decisions/") and len((ROOT / path).read_text(encoding="utf-8").split()) > 60:
                 self.errors.append(f"{path} is missing from docs/SUMMARY.md")
