@@ -154,7 +154,9 @@ func (a *Agent) newRequestID(kind hawser.RequestKind, o *writeOptions) hawser.Re
 	id := hawser.RequestID{Nonce: hawser.NewNonce(), Kind: kind, Agent: a.id, Generation: p.generation, Seen: p.seen}
 	latest := hawser.Generation(a.client.generation.Load())
 	if p.generation == 0 || o.condition != conditionHandle && latest != p.generation {
-		// The handle has seen no version, or only versions of another generation.
+		// The handle has seen no version, or has seen only versions from another generation of the
+		// cluster. Its version numbers are then meaningless, so the ID uses the latest generation
+		// and 0 as the highest number seen.
 		id.Generation, id.Seen = latest, 0
 	}
 	switch o.condition {
@@ -307,7 +309,7 @@ func (a *Agent) Follow(ctx context.Context) iter.Seq2[Checkpoint, error] {
 			case f.stopped:
 				return
 			case errors.Is(err, hawser.ErrCompacted), errors.Is(err, hawser.ErrOverloaded), errors.Is(err, hawser.ErrWrongGeneration):
-				continue // the next restore covers the missed events
+				continue // the next restore reads the newest state, so the missed events do not matter
 			}
 			yield(Checkpoint{}, err)
 			return

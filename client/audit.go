@@ -46,7 +46,8 @@ type AuditEntry struct {
 	Detail   string
 	// Code is the reason for a rejection, or hawser.CodeOK if the call succeeded.
 	Code hawser.Code
-	// Count is the number of calls that the entry represents.
+	// Count is the number of calls that this audit entry records. One entry may combine several
+	// calls.
 	Count uint64
 }
 
@@ -122,7 +123,7 @@ type AuditSettings struct {
 	// total size, and is at least 1 MiB.
 	MaxAge   time.Duration
 	MaxBytes uint64
-	// Reads also records restores, aggregated by caller and agent.
+	// Reads is true if the audit log also records restores, aggregated by caller and agent.
 	Reads bool
 }
 

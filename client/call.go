@@ -29,8 +29,8 @@ type call struct {
 	id hawser.RequestID
 	// repeat is set if this or another process has already sent a request with the same id.
 	repeat bool
-	// settledBy is an optional error that proves that no attempt was executed. If the call's final
-	// error matches settledBy, the outcome is not unknown.
+	// settledBy is optional. If the call's final error matches settledBy, that error proves that no
+	// attempt was executed, so the call reports a failure instead of an unknown outcome.
 	settledBy error
 	// amend is optional. It may modify the request after a node has rejected it with err, and
 	// reports whether it did.
@@ -74,7 +74,7 @@ type callShape uint8
 
 const (
 	unary     callShape = iota // one request and one response, within a deadline
-	transfers                  // a state is streamed in several messages, and the timeout pauses while they arrive
+	transfers                  // a state is streamed in several messages, and the timeout is suspended while messages keep arriving
 	listens                    // a stream without a time limit once it has begun
 )
 

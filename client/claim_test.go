@@ -24,7 +24,7 @@ import (
 type testCluster struct {
 	t       *testing.T
 	cluster *hawsertest.Cluster
-	// shared is set if each member holds everything under one lease.
+	// shared is true if each test client holds all of its claims and locks under one lease.
 	shared bool
 }
 
@@ -36,8 +36,9 @@ type member struct {
 	lease  *client.Lease
 }
 
-// under returns the option that selects the lease for a new claim or lock: a dedicated lease, or
-// the member's shared lease. The first call opens the shared lease with the given TTL.
+// under returns the option that selects the lease for a new claim or lock: either a dedicated
+// lease, or the lease that all of this client's claims and locks share. The first call opens the
+// shared lease with the given TTL.
 func (m *member) under(t *testing.T, ttl time.Duration) client.HoldOption {
 	t.Helper()
 	if !m.shared {
@@ -49,7 +50,8 @@ func (m *member) under(t *testing.T, ttl time.Duration) client.HoldOption {
 	return client.Under(m.lease)
 }
 
-// bothForms runs a test with one lease per hold, and again with one lease per member.
+// bothForms runs a test twice: with one lease for each claim or lock, and with one shared lease for
+// each client.
 func bothForms(t *testing.T, test func(t *testing.T, c testCluster)) {
 	t.Helper()
 	for name, shared := range map[string]bool{"a lease each": false, "one lease": true} {
@@ -276,7 +278,7 @@ func claimHandover(t *testing.T, c testCluster) {
 		t.Errorf("the old fence: %v", err)
 	}
 	close(returned)
-	if err := own.Release(t.Context()); err != nil { // renewals are 10 s apart, so do not wait for one
+	if err := own.Release(t.Context()); err != nil { // release explicitly instead of waiting for the next renewal, which may be 10 s away
 		t.Error(err)
 	}
 	if who := <-granted; who != "carol" {

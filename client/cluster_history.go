@@ -17,7 +17,8 @@ import (
 // Moment is an entry in the cluster's history: an event of a node or an agent that no caller
 // requested. Kind determines which fields are set.
 type Moment struct {
-	// Sequence orders the moments. The sequence may have gaps.
+	// Sequence is the entry's position in the cluster's history. The sequence numbers may have
+	// gaps.
 	Sequence uint64
 	// Time is the cluster time of the event, and Revision is the revision after it.
 	Time     time.Time
@@ -45,15 +46,15 @@ type Moment struct {
 	Until time.Time
 }
 
-// HistoryQuery selects moments; the zero value selects all.
+// HistoryQuery selects entries of the cluster's history. The zero value selects all entries.
 type HistoryQuery struct {
-	// After selects moments with a higher Sequence.
+	// After selects the entries whose Sequence is higher than this value.
 	After uint64
 	// Since and Before bound the time.
 	Since, Before time.Time
-	// Namespace selects the moments of the agents in a namespace. Agent selects those of one agent
-	// or, if it ends with a slash, of all agents under that prefix. If only Agent is set, the
-	// client's namespace is used.
+	// Namespace selects the entries about the agents in a namespace. Agent selects the entries
+	// about one agent or, if it ends with a slash, about all agents under that prefix. If only
+	// Agent is set, the client's namespace is used.
 	Namespace, Agent string
 }
 

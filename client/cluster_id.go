@@ -272,7 +272,7 @@ func nodeStatus(ctx context.Context, e *endpoint) (*hawserv1.StatusResponse, err
 // client's cluster.
 func (c *conn) checkCluster(e *endpoint, h *hawserv1.Header) error {
 	moved, own, isNew := c.router.checkCluster(e, h)
-	if moved { // the new cluster's generation continues from the replaced cluster's
+	if moved { // the client has switched to a replacement cluster, so adopt that cluster's generation
 		c.generation.Store(h.GetGeneration())
 	}
 	if own.IsZero() {

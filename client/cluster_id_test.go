@@ -122,7 +122,7 @@ func TestIdentity_FirstContact(t *testing.T) {
 		"most are its own":         {foreign: 1},
 		"one of its own is down":   {foreign: 1, down: 1},
 		"as many of either":        {foreign: 2, want: hawser.ErrWrongCluster},
-		"as many of either answer": {foreign: 1, down: 2}, // the client's own cluster lists the silent endpoints as members
+		"as many of either answer": {foreign: 1, down: 2}, // the tie is broken because the client's own cluster lists the unresponsive endpoints as members
 	} {
 		t.Run(name, func(t *testing.T) {
 			bubble(t, func(t *testing.T) {

@@ -49,8 +49,8 @@ func (c *conn) unconfirmedFor(ctx context.Context) *unconfirmedCluster {
 	return nil
 }
 
-// unconfirmedError returns an error that explains why the call must wait, and records it as the call's last
-// error.
+// unconfirmedError returns an error that explains that the call must wait because the client may be
+// using the wrong cluster. It also records that error as the call's last error.
 func (cl *call) unconfirmedError(d *unconfirmedCluster) error {
 	var others []string
 	if len(d.silent) > 0 {
@@ -131,9 +131,9 @@ func (c *conn) confirmCluster() {
 	}
 }
 
-// updateConfirmation updates the confirmation state from the latest responses of all endpoints. The client
-// switches to another cluster only if that cluster has more endpoints than the current cluster was
-// known to have.
+// updateConfirmation uses the latest responses of all endpoints to decide whether the client is
+// using the right cluster. The client switches to another cluster only if that cluster has more
+// endpoints than the current cluster was known to have.
 func (c *conn) updateConfirmation(b *clusterPoll) {
 	before, own := c.router.unconfirmed.Load(), c.router.cluster()
 	first, votes, second := b.count()

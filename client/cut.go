@@ -58,7 +58,8 @@ func (c *Client) EnsureCut(ctx context.Context, name string, opts ...CutOption) 
 	if err != nil {
 		return cut, false, err
 	}
-	// Report existed as false if an earlier attempt of this same call may have created the cut.
+	// Report that the cut already existed only if this was the first attempt. Otherwise an earlier
+	// attempt of this call may have created the cut.
 	return wire.CutFromProto(resp.GetCut()), resp.GetRepeated() && cl.attempts == 1, nil
 }
 
@@ -135,7 +136,8 @@ func (c *Client) RollbackTo(ctx context.Context, name string, opts ...RollbackOp
 	return c.sendRollbackTo(ctx, request, repeat, &o)
 }
 
-// rollbackID returns the request id from the options, or a new id for the cut's current state.
+// rollbackID returns the request id from the options, if there is one. Otherwise it reads the cut
+// and returns a new id that includes the cut's revision.
 func (c *Client) rollbackID(ctx context.Context, name hawser.AgentID, o *rollbackOptions) (id hawser.RequestID, repeat bool, err error) {
 	if o.id != nil {
 		if o.id.Kind != hawser.RequestCutRollback || o.id.Agent != name || o.id.Expect == nil {

@@ -16,8 +16,9 @@ import (
 // markInterval is the number of bytes between two intermediate checksums of a state.
 const markInterval = 64 << 10
 
-// marks holds the intermediate checksums of a state, one after every markInterval bytes. A state
-// with the same prefix can be hashed starting from a clone of a mark. Marks are immutable.
+// marks holds the intermediate checksums of a state, one after every markInterval bytes. To hash
+// another state that begins with the same bytes, digest resumes from a copy of one of these
+// checksums. The checksums are immutable.
 type marks []mark
 
 type mark struct {
@@ -25,8 +26,9 @@ type mark struct {
 	crc uint32
 }
 
-// digest returns the SHA-256, the CRC-32C and the marks of a state, in one pass. It does not hash the
-// beginning that the state shares with base, so appending to a long state is cheap. base may be nil.
+// digest returns the SHA-256, the CRC-32C and the intermediate checksums of a state, in one pass.
+// It does not hash the beginning that the state shares with base, so appending to a long state is
+// cheap. base may be nil.
 func digest(state []byte, base *cachedState) (hawser.Hash, uint32, *marks) {
 	if len(state) < markInterval {
 		return sha256.Sum256(state), record.Checksum(state), nil

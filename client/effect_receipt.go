@@ -17,24 +17,29 @@ const (
 	// recordTimeout limits how long [Agent.Effect] tries to record an outcome while the cluster is
 	// unavailable.
 	recordTimeout = 5 * time.Minute
-	// maxReceipts and maxReceiptBytes bound the receipts of a client.
+	// maxReceipts and maxReceiptBytes limit the number and total size of the receipts that a client
+	// keeps. A receipt holds what the client knows about an effect but the cluster's journal does
+	// not.
 	maxReceipts     = 10_000
 	maxReceiptBytes = 64 << 20
 )
 
-// receiptStage describes how far the cluster's journal lags behind what the client knows about an
-// effect. Losing a receipt of a higher stage does more harm.
+// receiptStage describes what the client knows about an effect that the cluster's journal does not.
+// The stages are ordered: the higher the stage, the more harm is done if the client forgets it.
 type receiptStage uint8
 
 const (
-	// nothingKnown means that the journal is up to date.
+	// nothingKnown means that the client knows nothing about the effect that the cluster's journal
+	// lacks.
 	nothingKnown receiptStage = iota
-	// notKept means that the effect is recorded without its result.
+	// notKept means that the journal records the effect as finished, but does not contain its
+	// result.
 	notKept
 	// notCalled means that the journal may show the effect as begun, although the effect's function
 	// has not run.
 	notCalled
-	// notRecorded means that the function has run, but the journal may lack its outcome.
+	// notRecorded means that the effect's function has run, but the cluster's journal may lack its
+	// outcome.
 	notRecorded
 )
 
@@ -43,11 +48,11 @@ const (
 // receipt.
 type receipt struct {
 	stage receiptStage
-	// nonce is the nonce that began the effect. end is its outcome, or nil before the function has
-	// run.
+	// nonce is the nonce of the request that began the effect. end is the effect's outcome, or nil
+	// if the effect's function has not run yet.
 	nonce hawser.Nonce
 	end   *hawserv1.EffectEnd
-	// age is a sequence number that orders a client's receipts, oldest first.
+	// age is a sequence number that orders a client's records of effects, oldest first.
 	age uint64
 }
 
@@ -59,7 +64,7 @@ func (r *receipt) begin(ctx context.Context, a *Agent, id string, policy hawser.
 		}
 	}
 	if o.nonce == (hawser.Nonce{}) {
-		if o.nonce = r.nonce; r.stage != notCalled { // in the stage notCalled, reuse the nonce so that the journal sees a retry
+		if o.nonce = r.nonce; r.stage != notCalled { // if an earlier request may have begun the effect without running it, reuse its nonce so that the cluster sees a retry
 			o.nonce = hawser.NewNonce()
 		}
 	}
@@ -85,7 +90,8 @@ func (r *receipt) record(ctx context.Context, a *Agent, end *hawserv1.EffectEnd,
 	return err
 }
 
-// finish sends the outcome to the journal. A result that is too long is recorded as not kept.
+// finish sends the effect's outcome to the cluster's journal. If the result is too long, finish
+// records hawser.EffectResultNotKept instead.
 func (r *receipt) finish(ctx context.Context, a *Agent, o effectOptions) error {
 	o.nonce = r.nonce
 	e, err := a.finishEffect(ctx, r.end, o)
@@ -96,12 +102,13 @@ func (r *receipt) finish(ctx context.Context, a *Agent, o effectOptions) error {
 	case err == nil && e.ResultGone:
 		r.stage = notKept
 	case err == nil, errors.Is(err, hawser.ErrRequestMismatch), errors.Is(err, hawser.ErrNotFound), errors.Is(err, hawser.ErrInvalid):
-		*r = receipt{} // the journal has an outcome, or will never accept this one
+		*r = receipt{} // the cluster's journal has an outcome for the effect, or will never accept this outcome
 	}
 	return err
 }
 
-// receipts stores the receipts of a client, keyed by agent and effect.
+// receipts stores what a client knows about effects but the cluster's journal does not, keyed by
+// agent and effect.
 type receipts struct {
 	mu    sync.Mutex
 	kept  map[string]*receipt // guarded by mu
@@ -109,7 +116,8 @@ type receipts struct {
 	age   uint64              // sequence number of the newest receipt; guarded by mu
 }
 
-// take removes the receipt of an effect and returns it, or an empty receipt.
+// take removes the client's record of an effect and returns it. It returns an empty record if there
+// is none.
 func (s *receipts) take(effect string) *receipt {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -126,9 +134,9 @@ func (s *receipts) takeLocked(effect string) *receipt {
 	return r
 }
 
-// put stores r unless it is empty. At the size limits, put evicts the oldest receipt of the lowest
-// stage. The next call for an evicted effect follows its policy for unknown outcomes, as after a
-// crash.
+// put stores the receipt r unless it is empty. If a size limit is exceeded, put evicts the oldest
+// of the receipts whose loss does the least harm (see [receiptStage]). The next call for an evicted
+// effect follows the effect's policy for unknown outcomes, as after a crash.
 func (s *receipts) put(effect string, r *receipt) {
 	if r.stage == nothingKnown {
 		return

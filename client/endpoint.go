@@ -57,7 +57,7 @@ type endpoint struct {
 	// listeners counts the receive-only streams to the node. probeCtx is canceled when the node
 	// stops responding; it is nil while the node is not being probed.
 	listeners int
-	probeCtx  context.Context //nolint:containedctx // one context notifies all streams
+	probeCtx  context.Context //nolint:containedctx // one context notifies all streams that the node has stopped responding
 	// verifySem is a lock that is held while the node's cluster id is being checked.
 	verifySem chan struct{}
 }
@@ -83,8 +83,8 @@ func (e *endpoint) close() {
 	e.mux.Wait()
 }
 
-// dialFunc creates a gRPC connection to an address. The connection records its traffic in the
-// parameter seen, and multiplexes short calls over the parameter line.
+// dialFunc creates a gRPC connection to an address. The connection records its traffic in seen. It
+// multiplexes short calls over the mux client that is passed as line.
 type dialFunc func(address string, seen *traffic, line *mux.Client, own ...grpc.DialOption) (*grpc.ClientConn, error)
 
 func (e *endpoint) ready() bool { return e.conn.GetState() == connectivity.Ready }
@@ -161,7 +161,8 @@ const maxAddresses = 8
 // the first address that accepts a connection, even if that node is frozen.
 type host struct {
 	name, port string
-	// index selects the address. Each endpoint of the name has a different index.
+	// index selects one of the addresses to which the host name resolves. Endpoints that share a
+	// host name have different indexes.
 	index int
 	// onResolve is called for each new connection, with the number of addresses to which the name
 	// resolved. It reports whether it added endpoints.

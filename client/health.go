@@ -126,8 +126,8 @@ func (a *Agent) Note(ctx context.Context, kind hawser.EventKind, version uint64,
 const (
 	// reportInterval is the maximum interval between renewals that carry reports.
 	reportInterval = time.Second
-	// maxReports and maxReported limit the number and the total bytes of the reports in one
-	// message.
+	// maxReports and maxReported limit the number and the total bytes of the health reports in one
+	// renewal message.
 	maxReports  = 1024
 	maxReported = 256 << 10
 )
@@ -187,8 +187,8 @@ func (r *Reporter) take() hawser.HealthReport {
 	return r.report
 }
 
-// Reports sends the reports of r while the claim is queued or held. A reporter serves one claim at
-// a time. Locks ignore this option.
+// Reports makes the client send the health reports of r while it waits for or holds the claim. A
+// reporter can be used with only one claim at a time. Locks ignore this option.
 func Reports(r *Reporter) HoldOption { return func(o *holdOptions) { o.reporter = r } }
 
 // agentReporter associates a reporter with its agent.
@@ -197,7 +197,8 @@ type agentReporter struct {
 	reporter *Reporter
 }
 
-// report sends the reports of r with the lease's renewals, until stop is called or the hold ends.
+// report sends the health reports of r with the lease's renewals, until stop is called or the claim
+// ends.
 func (h *hold) report(r *Reporter) (stop func()) {
 	if r == nil || h.lease == nil {
 		return func() {}
@@ -225,14 +226,15 @@ func (h *hold) report(r *Reporter) (stop func()) {
 // the [Reports] option.
 func (c *Claim) Report(r *Reporter) (stop func()) { return c.report(r) }
 
-// hasReporters reports whether the lease has any reporter.
+// hasReporters reports whether any [Reporter] sends health reports with the lease's renewals.
 func (l *lease) hasReporters() bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	return len(l.reporting) > 0
 }
 
-// addReports adds the lease's unsent reports to a renewal, and reports whether all of them fit.
+// addReports adds the lease's unsent health reports to a renewal request, and reports whether all
+// of them fit.
 func (l *lease) addReports(req *hawserv1.KeepAliveRequest, size *int) (all bool) {
 	l.mu.Lock()
 	defer l.mu.Unlock()

@@ -55,9 +55,9 @@ type hold struct {
 	lease    *lease
 	resource hawser.Resource
 	grant    *hawserv1.AcquireResponse
-	// ctx is canceled, with a cause, when the hold ends. Unless the lease is shared, ctx and cancel
-	// are those of the lease.
-	ctx    context.Context //nolint:containedctx // signals the end of the hold
+	// ctx is canceled, with a cause, when the claim or lock ends. If the claim or lock has a lease
+	// of its own, ctx and cancel are those of that lease.
+	ctx    context.Context //nolint:containedctx // is canceled when the claim or lock ends
 	cancel context.CancelCauseFunc
 	// gone is closed when the lease no longer holds the resource or waits for it.
 	gone chan struct{}
@@ -65,8 +65,9 @@ type hold struct {
 	mu sync.Mutex
 	// token is the fencing token, or 0 before the grant.
 	token uint64
-	// active counts the functions that are running under this hold, if its lease is shared. ack is
-	// set if the cluster must be notified of the hold's end when the last function returns.
+	// active counts the functions that are running under this claim or lock. It is used only if the
+	// lease is shared. ack is true if the client must notify the cluster that the claim or lock has
+	// ended when the last function returns.
 	active int
 	ack    bool
 	// outcomeUnknown is set if the cluster may have executed the last acquire request, or may still
@@ -102,7 +103,7 @@ func (c *Client) acquire(ctx context.Context, name hawser.Resource, o holdOption
 	}
 	if name.Kind == hawser.ResourceClaim {
 		defer l.await(name.Name)()
-		_ = h.report(o.reporter) // no need to call stop, because reporting ends with the hold
+		_ = h.report(o.reporter) // no need to call the returned stop function, because reporting ends with the claim
 	}
 	if err := h.wait(waiting, o); err != nil {
 		if h.ctx.Err() != nil && ctx.Err() == nil {
@@ -114,7 +115,8 @@ func (c *Client) acquire(ctx context.Context, name hawser.Resource, o holdOption
 	return h, nil
 }
 
-// leaseFor returns the shared lease in o, or opens a lease for the resource.
+// leaseFor returns the lease that the caller passed with [Under]. Without that option, it opens a
+// new lease for this resource alone.
 func (c *Client) leaseFor(ctx context.Context, name hawser.Resource, o holdOptions) (*lease, error) {
 	if o.under == nil {
 		return c.openLease(ctx, o.ttl, &name)
@@ -224,11 +226,11 @@ func (h *hold) Err() error {
 	return h.lost(context.Cause(h.ctx))
 }
 
-// live reports whether the hold is still valid.
+// live reports whether the claim or lock is still valid.
 func (h *hold) live() bool { return (h.lease == nil || h.lease.live()) && h.ctx.Err() == nil }
 
-// lose ends the hold locally. If functions are running under it, the cluster is notified when the
-// last one returns.
+// lose ends the claim or lock locally. If functions are running under it, the client notifies the
+// cluster when the last function returns.
 func (h *hold) lose(why string) {
 	if h.lease.holds == nil {
 		h.lease.lose(why)
@@ -242,7 +244,8 @@ func (h *hold) lose(why string) {
 	}
 }
 
-// enter registers a function that runs under the hold. The caller must call leave afterward.
+// enter registers a function that runs under the claim or lock. The caller must call leave
+// afterward.
 func (h *hold) enter() error {
 	if err := h.lease.enter(); err != nil {
 		return err

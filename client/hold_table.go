@@ -22,31 +22,33 @@ const (
 	lateAcquireWindow = 5 * time.Second
 )
 
-// holdTable lists the holds of a shared lease. It contains the holds that are granted, the holds
-// that are waiting, and the holds whose release the cluster has not confirmed yet. A resource has
-// at most one hold at a time.
+// holdTable lists the claims and locks that share one lease. It contains those that are granted,
+// those that are still queued, and those whose release the cluster has not confirmed yet. The table
+// has at most one entry for each resource.
 type holdTable struct {
 	lease *lease
 
 	mu         sync.Mutex
 	byResource map[hawser.Resource]*hold
-	// pending holds the pending releases. One goroutine retries them while there are any.
+	// pending lists the releases that the cluster has not confirmed yet. One goroutine retries them
+	// while there are any.
 	pending   []pendingRelease
 	releasing bool
-	// removed holds the fencing tokens of the holds that were removed since the last ClaimAny
-	// began.
+	// removed holds the fencing tokens of the claims and locks that were removed from the table
+	// since the last ClaimAny call began.
 	removed map[hawser.Resource]uint64
 }
 
-// pendingRelease is a release that the client must retry. The client keeps retrying until the
-// cluster confirms the release at or after the time until.
+// pendingRelease is a request to release a claim or lock that the client must retry. The client
+// stops retrying only when the cluster has confirmed the release at or after the time in the field
+// until.
 type pendingRelease struct {
 	*hold
 
 	until time.Time
 }
 
-// find returns the hold with the given resource and token, or nil.
+// find returns the table's claim or lock with the given resource and fencing token, or nil.
 func (t *holdTable) find(name hawser.Resource, token uint64) *hold {
 	t.mu.Lock()
 	h := t.byResource[name]
@@ -57,7 +59,7 @@ func (t *holdTable) find(name hawser.Resource, token uint64) *hold {
 	return h
 }
 
-// add waits until the table has no hold for h's resource, and then adds h.
+// add waits until the table has no other claim or lock on h's resource, and then adds h.
 func (t *holdTable) add(ctx context.Context, h *hold, noWait bool) error {
 	for {
 		t.mu.Lock()
@@ -98,7 +100,8 @@ func (t *holdTable) remove(h *hold) {
 	}
 }
 
-// beginClaimAny counts the claims under prefix, and starts recording removed holds.
+// beginClaimAny returns the number of claims that the table holds under prefix. From then on, the
+// table records in t.removed each claim or lock that is removed from it.
 func (t *holdTable) beginClaimAny(prefix string) (known int) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -117,15 +120,16 @@ func isUnderPrefix(name, prefix string) bool {
 	return prefix == "" || name == prefix || strings.HasPrefix(name, root+"/")
 }
 
-// adopt adds and returns a hold for a claim that the cluster reported for the lease. It returns nil
-// if the claim is already in the table, or was released while the request was in flight.
+// adopt adds a claim that the cluster has granted to the lease to the table, and returns the new
+// entry. It returns nil if the claim is already in the table, or was released while the request was
+// in flight.
 func (t *holdTable) adopt(name hawser.Resource, grant *hawserv1.AcquireResponse) *hold {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	known := t.removed[name]
 	if h := t.byResource[name]; h != nil {
 		token := h.fence()
-		if token == 0 { // the lease is only queued; the pending acquire call will receive the grant
+		if token == 0 { // another call is still waiting for this claim, and will receive the grant itself
 			return nil
 		}
 		known = max(known, token)
@@ -139,14 +143,14 @@ func (t *holdTable) adopt(name hawser.Resource, grant *hawserv1.AcquireResponse)
 	return h
 }
 
-// release releases a hold. If that fails, it retries in the background for as long as the lease
-// lasts.
+// release releases a claim or lock. If that fails, it retries in the background for as long as the
+// lease lasts.
 func (t *holdTable) release(ctx context.Context, h *hold) error {
 	h.lose("the claim or lock was released")
 	h.mu.Lock()
 	h.ack = false
 	h.mu.Unlock()
-	if !t.lease.live() { // the hold ends with the lease
+	if !t.lease.live() { // the claim or lock ends with the lease, so no request is needed
 		t.remove(h)
 		return nil
 	}
@@ -158,7 +162,7 @@ func (t *holdTable) release(ctx context.Context, h *hold) error {
 	return nil
 }
 
-// releaseLater queues a hold to be released in the background.
+// releaseLater queues a claim or lock to be released in the background.
 func (t *holdTable) releaseLater(h *hold) {
 	g := pendingRelease{hold: h}
 	if h.outcomeUnknown {
@@ -199,7 +203,8 @@ func (t *holdTable) releaseLoop() {
 	}
 }
 
-// releaseOnce attempts each release once, and returns those that need another attempt.
+// releaseOnce makes one attempt to release each of the given claims and locks. It returns the
+// releases that need another attempt.
 func (t *holdTable) releaseOnce(round []pendingRelease) (left []pendingRelease) {
 	for _, g := range round {
 		ctx, cancel := context.WithTimeout(t.lease.ctx, endTimeout)
@@ -221,7 +226,8 @@ func (h *hold) fence() uint64 {
 	return h.token
 }
 
-// sendRelease asks the cluster to release the hold, or to remove it from the wait queue.
+// sendRelease asks the cluster to release the claim or lock, or to remove the lease from its wait
+// queue.
 func (h *hold) sendRelease(ctx context.Context) error {
 	req := &hawserv1.ReleaseRequest{
 		Resource: wire.ResourceToProto(h.resource), Lease: h.lease.id[:], Token: h.fence(), Generation: h.lease.generation,

@@ -191,8 +191,8 @@ func (r *keepAliveStream) timeout(leases []*lease) time.Duration {
 	return max(renewTimeout, min(renewTimeout<<min(r.late/2, 10), limit))
 }
 
-// renew renews leases, and opens a stream if necessary. It returns the leases whose reports did not
-// all fit into the message.
+// renew renews leases, and opens a stream if necessary. It returns the leases whose health reports
+// did not all fit into the renewal message.
 func (r *keepAliveStream) renew(ctx context.Context, leases []*lease) (again []*lease, err error) {
 	timeout := r.timeout(leases)
 	if r.stream == nil {
@@ -219,7 +219,8 @@ func (r *keepAliveStream) renew(ctx context.Context, leases []*lease) (again []*
 		}
 		asked = append(asked, l)
 		req.Leases = append(req.Leases, l.id[:]...)
-		// The cached versions are only hints, so omit any that would make the message too large.
+		// The renewal reports which version of each awaited agent this process has cached. These
+		// numbers are only hints, so omit any that would make the message too large.
 		for id, version := range l.cachedVersions {
 			if len(req.GetFollowed()) == maxFollowed {
 				break
@@ -253,8 +254,8 @@ func (r *keepAliveStream) renew(ctx context.Context, leases []*lease) (again []*
 	return again, nil
 }
 
-// apply applies a renewal response. It ends the expired leases and the revoked holds, and confirms
-// the other leases.
+// apply processes a renewal response. It ends the leases that have expired and the claims and locks
+// that were revoked, and records the other leases as renewed.
 func (r *keepAliveStream) apply(resp *hawserv1.KeepAliveResponse, asked []*lease, sent time.Duration) {
 	expired := make(map[hawser.LeaseID]bool)
 	const size = len(hawser.LeaseID{})
@@ -296,7 +297,7 @@ func (r *keepAliveStream) open(ctx context.Context, timeout time.Duration) error
 		if !guard.Stop() {
 			r.late++
 		} else if way != e {
-			r.late = 0 // do not dial a spare connection, because the node may be at its connection limit
+			r.late = 0 // the spare connection failed; do not dial another, because the node may be at its connection limit
 		}
 		r.cancel()
 		r.client.router.failed(e)

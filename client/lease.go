@@ -62,7 +62,7 @@ func (l *Lease) Err() error {
 // Release ends the lease and releases all claims and locks under it.
 func (l *Lease) Release(ctx context.Context) error { return l.lease.release(ctx) }
 
-// maxHolds is the maximum number of holds under one lease.
+// maxHolds is the maximum number of claims and locks under one lease.
 const maxHolds = 10_000
 
 // ClaimAny claims up to n free agents under prefix, using this lease. An agent is free if it has a
@@ -144,15 +144,15 @@ type lease struct {
 	ack    bool
 	// awaited is the set of agents that this process is waiting for under the lease.
 	awaited map[hawser.AgentID]struct{}
-	// holds is the table of a shared lease. It is nil for a lease that is dedicated to one hold and
-	// ends with that hold.
+	// holds lists the claims and locks that share this lease. It is nil if the lease belongs to a
+	// single claim or lock and ends with it.
 	holds *holdTable
 	// reporting lists the reporters whose reports are sent with the renewals.
 	reporting []*agentReporter
 }
 
 // openLease opens a lease and starts renewing it. If a resource is given, the lease is dedicated to
-// that resource. If the resource is nil, many holds may share the lease.
+// that resource. If the resource is nil, many claims and locks may share the lease.
 func (c *Client) openLease(ctx context.Context, ttl time.Duration, of *hawser.Resource) (*lease, error) {
 	if ttl < hawser.MinTTL || ttl > hawser.MaxTTL {
 		return nil, hawser.Errorf(hawser.CodeInvalid, "open lease", "", "the TTL is %s, but must be between %s and %s", ttl, hawser.MinTTL, hawser.MaxTTL)
@@ -163,8 +163,8 @@ func (c *Client) openLease(ctx context.Context, ttl time.Duration, of *hawser.Re
 		l.holds = &holdTable{lease: l, byResource: make(map[hawser.Resource]*hold)}
 	}
 	req := &hawserv1.OpenLeaseRequest{Lease: l.id[:], Ttl: durationpb.New(ttl), Instance: c.cfg.Instance}
-	// Count the TTL from the first attempt. The cluster may have executed that one, even if a later
-	// attempt got the response.
+	// Count the TTL from the first attempt. The cluster may have executed the first attempt, even
+	// if only a later attempt got a response.
 	var sent time.Duration
 	cl := c.change("open lease", l.id.String())
 	if of != nil {
@@ -191,7 +191,8 @@ func (c *Client) openLease(ctx context.Context, ttl time.Duration, of *hawser.Re
 	return l, nil
 }
 
-// start starts renewing a lease that the cluster opened after the time sent.
+// start starts renewing a newly opened lease. sent is a time on the bootNow clock at which the
+// cluster had not opened the lease yet, and the TTL is counted from that time.
 func (l *lease) start(sent time.Duration) error {
 	l.mu.Lock()
 	l.deadline = sent + l.ttl - l.ttl/10
@@ -280,7 +281,7 @@ func (l *lease) cachedVersions(yield func(id hawser.AgentID, version uint64) boo
 	}
 }
 
-// ended records that the cluster has revoked one of the lease's holds.
+// ended records that the cluster has revoked one of the claims or locks under the lease.
 func (l *lease) ended(resource hawser.Resource, token uint64, why string) {
 	if l.holds == nil {
 		l.lose(why)
@@ -346,7 +347,7 @@ func (l *lease) leave() {
 	}
 }
 
-// release ends the lease and all its holds, both locally and in the cluster.
+// release ends the lease and all claims and locks under it, both locally and in the cluster.
 func (l *lease) release(ctx context.Context) error {
 	l.mu.Lock()
 	if l.ctx.Err() == nil {

@@ -18,9 +18,9 @@ import (
 	"github.com/hawserdb/hawser/internal/testutil/lossy"
 )
 
-// Claim: each hold under a shared lease has its own fence and ends separately. Releasing or
-// revoking one leaves the others and the lease intact. The cluster learns when the functions under
-// a revoked hold have returned, without an explicit release.
+// Claim: each claim or lock under a shared lease has its own fence and ends separately. Releasing
+// or revoking one leaves the others and the lease intact. When the functions running under a
+// revoked claim or lock have returned, the cluster learns that without an explicit release.
 func TestLease_HoldsEndOneByOne(t *testing.T) {
 	c := newTestCluster(t)
 	c.shared = true

@@ -38,7 +38,7 @@ func TestSave_AgentRateLimitDoesNotSlowOthers(t *testing.T) {
 				crew.Go(func() { _, _ = c.Agent(fmt.Sprint(i)).Save(ctx, nil) })
 			}
 			synctest.Wait()
-			if got := arrived.Load(); got > want || got < want-1 { // allow one fewer, because a save weighs slightly more than callWeight
+			if got := arrived.Load(); got > want || got < want-1 { // allow one save fewer, because each save occupies slightly more than callWeight in the congestion window
 				t.Errorf("after refusals of %q the client sends %d saves at once, want %d", op, got, want)
 			}
 			cancel()

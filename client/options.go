@@ -66,7 +66,7 @@ type condition uint8
 
 const (
 	conditionHandle  condition = iota // the head that the handle last observed
-	conditionVersion                  // the number in expect
+	conditionVersion                  // the version number in writeOptions.expect
 	conditionNone
 )
 
@@ -90,7 +90,7 @@ type saveOptions struct {
 	emit        []emission
 	effects     []*hawserv1.EffectEnd
 	readBase    bool
-	queue       *string     // the argument of WakeAt
+	queue       *string     // the queue name that was passed to WakeAt, or nil
 	sha         hawser.Hash // the expected hash; zero disables the check
 }
 
@@ -310,8 +310,9 @@ func From(rest *string) ListOption {
 }
 
 // Looked reports the progress of a list that is sorted by name. It is meant for [Client.Waiting],
-// which may scan many agents between two items. After each page except the last, the list calls
-// more with the last name scanned. If more returns false, the list stops, and [From] can resume it.
+// which may scan many agents between two items. After each page except the last, the list calls the
+// callback more with the last name scanned. If the callback returns false, the list stops, and
+// [From] can resume it.
 func Looked(more func(to string) bool) ListOption {
 	return listOption(func(o *readOptions) { o.onProgress = more })
 }

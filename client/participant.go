@@ -141,12 +141,13 @@ func keyOf(t hawser.TxnInfo) txnKey { return txnKey{t.ID.ID, t.BegunAt.UnixNano(
 // stagedState is the state that a vote has staged.
 type stagedState struct {
 	txn string
-	// askedRevision is the revision of the update that requested the vote. At that revision, the
-	// transaction was first in the agent's queue.
+	// askedRevision is the revision at which the cluster asked the agent to vote. At that revision,
+	// the transaction was first in the agent's queue.
 	askedRevision uint64
 	state         []byte
-	at            versionMeta // the version number is not known until the commit
-	// answered is set once the cluster has responded to the vote. Only then is at.chain valid.
+	at            versionMeta // describes the staged state; its version number is unknown until the commit
+	// answered is true once the cluster has responded to the vote. The delta chain information in
+	// at.chain is valid only after that response.
 	answered bool
 }
 
@@ -187,8 +188,9 @@ func (w *participantRunner) run(ctx context.Context) error {
 	}
 }
 
-// adopt moves the handle to the version that a commit created from the staged state. It discards
-// the staged state if the transaction ended without creating that version.
+// adopt makes the version that a committed transaction created the agent handle's head, if that
+// version has the state that this participant sent with its vote. If the transaction ended without
+// creating such a version, adopt discards that state.
 func (w *participantRunner) adopt(ctx context.Context, m *hawserv1.ParticipateResponse) error {
 	if w.staged == nil {
 		return nil

@@ -9,9 +9,9 @@ import (
 	hawserv1 "github.com/hawserdb/hawser/api/hawser/v1"
 )
 
-// Claim: a participant keeps the state that it staged with a yes vote only while the transaction
-// may still commit. An update that names another transaction discards the state, unless a lagging
-// node sent that update from before the vote.
+// Claim: a participant keeps the state that it sent with a yes vote only while the transaction may
+// still commit. It discards that state when the cluster reports that another transaction is first
+// in the agent's queue, unless the report comes from a lagging node and predates the vote.
 func TestParticipantRunner_DiscardsStagedState(t *testing.T) {
 	update := func(revision uint64, turn string) *hawserv1.ParticipateResponse {
 		m := &hawserv1.ParticipateResponse{Header: &hawserv1.Header{Revision: revision}, Head: &hawserv1.Version{Number: 3, Txn: "before"}}

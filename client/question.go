@@ -88,8 +88,8 @@ type Questions struct {
 	scanSem chan struct{}
 
 	mu sync.Mutex // guards the fields below
-	// scanned is set once the inbox was scanned. found holds the answers that the scan found, and
-	// newest is the number of the last message that it saw.
+	// scanned is true once the inbox has been searched for answers. found holds the answers that
+	// the search found. newest is the number of the last message that the search read.
 	scanned bool
 	found   map[hawser.MessageID]hawser.Message
 	newest  uint64
@@ -253,12 +253,13 @@ func (q *Questions) wait(ctx context.Context, to hawser.AgentID, id hawser.Messa
 // After that save, the questions are forgotten; create a new Questions for the next ones.
 func (q *Questions) Settle() SaveOption { return settlement{q} }
 
-// settlement is a save option that [Agent.Save] applies after all other options.
+// settlement is the save option that [Questions.Settle] returns. [Agent.Save] applies it after all
+// other options.
 type settlement struct{ *Questions }
 
 func (settlement) applySave(*saveOptions) {}
 
-// settlements returns the questions that a save settles.
+// settlements returns the Questions of every [Questions.Settle] option in opts.
 func settlements(opts []SaveOption) (all []*Questions) {
 	for _, opt := range opts {
 		if s, ok := opt.(settlement); ok {
@@ -286,7 +287,7 @@ func (q *Questions) addAnswers(to []uint64) []uint64 {
 	return to
 }
 
-// closeSessions closes the sessions of the questions in the background.
+// closeSessions closes, in the background, the message sessions in which the questions were sent.
 func (q *Questions) closeSessions() {
 	q.mu.Lock()
 	sessions := slices.Collect(maps.Keys(q.sessions))
@@ -340,7 +341,7 @@ func (c *Client) checkRecipient(ctx context.Context, to hawser.AgentID) error {
 		why = "the agent has finished, and no process runs it"
 	}
 	if err == nil && !Finished(head) || err != nil && !errors.Is(err, hawser.ErrNotFound) {
-		return nil // the check is repeated later
+		return nil // the agent may still answer; the caller checks again later
 	}
 	owner, err := a.Owner(ctx)
 	if err != nil || len(owner.Holders) > 0 || owner.Waiting > 0 {

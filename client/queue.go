@@ -24,13 +24,14 @@ import (
 type DueRequest struct {
 	// Prefix is the prefix of the queues, in whole segments.
 	Prefix string
-	// Serve registers Prefix as served: its agents are then in its queue without a label. The
-	// registration lasts until [Client.Unserve].
+	// Serve registers Prefix as served. Every agent under the prefix then belongs to the prefix's
+	// queue, even if the agent has no queue label. The registration lasts until [Client.Unserve].
 	Serve bool
 	// WakeLabel, with Serve, names a label that holds the wake time of agents without
 	// hawser.LabelWake. Claims from such a prefix only reserve its agents, and do not fence writes.
 	WakeLabel string
-	// Topics selects the queues of the prefix. An empty list selects the empty topic.
+	// Topics selects, by topic, the queues under Prefix from which agents are claimed. An empty
+	// list selects the queue whose topic is the empty string.
 	Topics []Topic
 	// Max is the max number of agents to claim, from 1 to hawser.MaxDueClaims.
 	Max int
@@ -88,7 +89,7 @@ func (c *Client) ClaimDue(ctx context.Context, r DueRequest) ([]DueClaim, error)
 		case ctx.Err() != nil:
 			return nil, waitEnded("claim due", r.Prefix, context.Cause(ctx))
 		case len(messages) == 0 || !isRetryable(err) || time.Since(end) > c.cfg.RequestTimeout:
-			return nil, err // without a message, the call has already used up its retries
+			return nil, err // if no message arrived, askDue has already used up its retries
 		}
 	}
 }
@@ -121,7 +122,7 @@ func (c *Client) dueRequest(r DueRequest) (*hawserv1.ClaimDueRequest, error) {
 
 // askDue returns the messages of one ClaimDue stream, and the time at which its request was sent.
 func (c *Client) askDue(ctx context.Context, req *hawserv1.ClaimDueRequest) (messages []*hawserv1.ClaimDueResponse, sent time.Duration, err error) {
-	cl := c.read("claim due", req.GetPrefix(), readOptions{}) // a repeated request is harmless, and its lost claims expire
+	cl := c.read("claim due", req.GetPrefix(), readOptions{}) // a retry is harmless, because the claims in a lost response expire
 	cl.risk.creates = req.GetServe()
 	open := func(ctx context.Context, req *hawserv1.ClaimDueRequest, opts ...grpc.CallOption) (grpc.ServerStreamingClient[hawserv1.ClaimDueResponse], error) {
 		sent = bootNow()
@@ -142,17 +143,18 @@ func (c *Client) askDue(ctx context.Context, req *hawserv1.ClaimDueRequest) (mes
 	return messages, sent, err
 }
 
-// adoptDue starts renewing the leases of the claims in messages, which answer a request that was sent
-// at the given time.
+// adoptDue turns the responses to a ClaimDue request into claims, and starts renewing their leases.
+// sent is the time at which the request was sent.
 func (c *Client) adoptDue(messages []*hawserv1.ClaimDueResponse, sent, ttl time.Duration) (claims []DueClaim, err error) {
 	for _, resp := range messages {
 		for _, m := range resp.GetClaims() {
 			l := &lease{client: c, ttl: ttl, generation: resp.GetHeader().GetGeneration()}
 			copy(l.id[:], m.GetLease())
 			l.ctx, l.cancel = context.WithCancelCause(context.Background())
-			// The node's clock may run faster than this one, so the leases cannot be younger than now.
+			// Estimate when the leases began from the time that the node waited. The node's clock
+			// may run faster than the local clock, so cap the estimate at the current time.
 			if err := l.start(min(sent+resp.GetWaited().AsDuration(), bootNow())); err != nil {
-				return nil, err // the client is closed, and has ended the other leases
+				return nil, err // the client was closed, which has already ended the other leases
 			}
 			head := wire.VersionFromProto(m.GetHead())
 			h := l.newHold(claimOf(head.Agent))

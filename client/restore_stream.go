@@ -32,12 +32,12 @@ type restoreReceiver struct {
 	// messages are the unconsumed messages in the agent's inbox.
 	messages     []hawser.Message
 	moreMessages bool
-	// chain is a keyframe and the deltas after it. If based is set, chain has only the deltas after
-	// the version that the client named as its base.
+	// chain holds a keyframe and the deltas after it. If the field based is true, the client
+	// already has an earlier version, and chain holds only the deltas after that version.
 	chain []record.Content
 	based bool
-	// last is the index in chain of the newest content that arrives in parts. left is the number of
-	// its parts that have not arrived yet.
+	// Large keyframes and deltas arrive in several parts. last is the index in chain of the newest
+	// such keyframe or delta, and left is the number of its parts that have not arrived yet.
 	last int
 	left uint32
 	// effects are the effects that the node sent with the version.
@@ -45,7 +45,8 @@ type restoreReceiver struct {
 	// err is set if the response is malformed, or no memory is available for it. A retry would
 	// not help.
 	err error
-	// room reserves memory for the state; nil means no limit. done releases the reservation.
+	// room is the budget from which the restore reserves memory for the state, or nil for no limit.
+	// The function done releases the reservation.
 	room flowcontrol.MemoryBudget
 	done func(keeps bool)
 }
@@ -96,7 +97,7 @@ func (in *restoreReceiver) begin(m *hawserv1.RestoreResponse) {
 func (in *restoreReceiver) memory() (state, work int) {
 	state, work = int(min(in.version.Size, hawser.MaxStateSize)), int(in.stored.DeltaBytes)
 	if in.stored.Deltas > 1 {
-		work += state // deltas are applied from one buffer into another
+		work += state // applying several deltas needs a second buffer for the state
 	}
 	if in.based {
 		return state, work
@@ -111,8 +112,8 @@ func (in *restoreReceiver) memory() (state, work int) {
 	return state, work + max(int(min(keyframe.Size, hawser.MaxStateSize))-state, 0)
 }
 
-// end releases the reserved memory. If keeps is set, the memory for the state stays reserved for
-// the caller. The receiver may be nil.
+// end releases the memory that was reserved for the restore. If keeps is true, the memory for the
+// state itself stays reserved for the caller. end may be called on a nil pointer.
 func (in *restoreReceiver) end(keeps bool) {
 	if in != nil && in.done != nil {
 		in.done(keeps)
@@ -136,7 +137,8 @@ func (in *restoreReceiver) add(m *hawserv1.RestoreResponse) {
 	}
 }
 
-// content appends a payload to the chain. The payload may announce up to maxParts parts.
+// content appends a keyframe or delta to in.chain. The payload p either contains the data, or
+// announces up to maxParts parts that will follow.
 func (in *restoreReceiver) content(kind record.Kind, p *hawserv1.Payload, maxParts uint32) {
 	switch {
 	case in.left > 0:
@@ -158,7 +160,7 @@ func (in *restoreReceiver) content(kind record.Kind, p *hawserv1.Payload, maxPar
 	in.chain = append(in.chain, c)
 }
 
-// part appends the next part to the newest content that has parts.
+// part appends a received part to the keyframe or delta that is currently arriving in parts.
 func (in *restoreReceiver) part(part []byte) {
 	if in.left == 0 || len(part) > record.PartSize || in.left > 1 && len(part) < record.PartSize {
 		in.failf("unexpected part of %d bytes with %d parts remaining", len(part), in.left)

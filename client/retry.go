@@ -89,7 +89,8 @@ type attempt struct {
 	// limits the time for which the stream may make no progress.
 	countdown    *countdown
 	stallTimeout time.Duration
-	// unlisten stops [conn.listen]. It is nil unless the attempt is a receive-only stream.
+	// unlisten cancels the monitoring of the node that [conn.listen] started, and reports whether
+	// the node stopped responding. It is nil unless the attempt is a receive-only stream.
 	unlisten func() (silenced bool)
 }
 
@@ -133,7 +134,8 @@ func (cl *call) do(ctx context.Context, f sendFunc) error {
 	return err
 }
 
-// queue waits for a permit from the window, if the call needs one.
+// queue waits until the client's congestion window has room for the call. Calls that are large or
+// not throttled do not wait.
 func (cl *call) queue(ctx context.Context) callState {
 	err := ctx.Err()
 	if err == nil && cl.throttled && cl.bytes <= record.MaxInline {
@@ -161,13 +163,13 @@ func (cl *call) check(ctx context.Context) callState {
 	if _, lasts := errors.AsType[*permanentError](err); lasts {
 		cl.verdict.retry = hawser.RetryNever
 	} else if cl.verdict.retry != hawser.RetryNever {
-		cl.verdict.retry = hawser.RetryBackoff // back off instead of trying another endpoint, because all of them were queried
+		cl.verdict.retry = hawser.RetryBackoff // back off instead of trying another endpoint, because the cluster check has already queried all endpoints
 	}
 	return callFailed
 }
 
-// send makes one attempt on the endpoint that the router picks. Only send reports the result of an
-// attempt to the window, the router and the endpoint's adaptive timeout.
+// send makes one attempt on the endpoint that the router picks. No other method reports the result
+// of an attempt to the congestion window, the router or the endpoint's adaptive timeout.
 func (cl *call) send(budget *countdown, f sendFunc) callState {
 	c := cl.conn
 	defer cl.permit.release()
@@ -182,7 +184,7 @@ func (cl *call) send(budget *countdown, f sendFunc) callState {
 	header, met, err := cl.exchange(budget, f)
 	cl.at = nil
 	cl.attempts++
-	took := time.Since(began) - cl.workTime - transferTime(cl.bytes) // the node's delay, without the expected work
+	took := time.Since(began) - cl.workTime - transferTime(cl.bytes) // the node's latency, excluding the time expected for the call's work and data transfer
 	silenced := at.unlisten != nil && at.unlisten()
 	if err == nil {
 		cl.done, cl.permit.answered = true, true
@@ -240,7 +242,7 @@ func (cl *call) exchange(budget *countdown, f sendFunc) (h *hawserv1.Header, met
 		}
 	}
 	if cl.kind != readOnly && (cl.kind != deduplicated || cl.id.Kind == hawser.RequestDelete || cl.id.Kind == hawser.RequestRollback) {
-		ctx = wire.WithInstance(ctx, c.cfg.Instance) // for the audit log
+		ctx = wire.WithInstance(ctx, c.cfg.Instance) // the audit log records the caller's instance name
 	}
 	h, err = f(wire.ForCluster(ctx, c.router.cluster()))
 	switch {
@@ -310,7 +312,7 @@ func (cl *call) result(ctx context.Context) error {
 	}
 	msg := fmt.Sprintf("not executed in %d attempts", cl.attempts)
 	if foreign, _ := cl.conn.router.foreignEndpoints(); len(foreign) > 0 {
-		code = hawser.CodeUnavailable // the other endpoints do not respond
+		code = hawser.CodeUnavailable // the endpoints of the client's own cluster do not respond
 		msg += "; skipped endpoints of another cluster: " + strings.Join(foreign, ", ")
 	} else if !cl.responded && code == hawser.CodeUnavailable {
 		msg = "no node answers; is the cluster running? The call was " + msg
@@ -359,7 +361,7 @@ func classify(err error, sent bool) errorClass {
 	switch {
 	case v.answered && (code == hawser.CodeOutcomeUnknown || code == hawser.CodeInternal): // an internal error may occur after the execution
 		v.retry, v.executed = code.Retry(), true
-	case v.answered && (code == hawser.CodeDeadline || code == hawser.CodeCanceled): // the attempt timed out, not the call
+	case v.answered && (code == hawser.CodeDeadline || code == hawser.CodeCanceled): // only this attempt timed out, so the call may be retried
 		v.retry = hawser.RetryBackoff
 	case v.answered:
 		v.retry = code.Retry()

@@ -230,7 +230,7 @@ func TestSave_WrongGeneration(t *testing.T) {
 		v, err = a.Save(t.Context(), []byte("2"))
 		wantNumber(t, v, err, 2)
 
-		cluster.NewGeneration() // writes that depend on no old version number succeed
+		cluster.NewGeneration() // after a new generation begins, a write still succeeds unless it depends on an old version number
 		v, err = c.Agent("b").Save(t.Context(), []byte("1"))
 		wantNumber(t, v, err, 1)
 		cluster.NewGeneration()

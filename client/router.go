@@ -26,7 +26,7 @@ var errClosed error = &hawser.Error{Code: hawser.CodeCanceled, Op: "client", Msg
 // connected, and tries recently failed endpoints last.
 type router struct {
 	dial dialFunc
-	// only is [Config.OnlyEndpoints].
+	// only is true if the router may use only the configured endpoints; see [Config.OnlyEndpoints].
 	only bool
 	// unconfirmed is non-nil while the client has chosen a cluster that too few endpoints have
 	// confirmed.
@@ -224,8 +224,8 @@ func (r *router) failed(e *endpoint) {
 	e.penalize(time.Now())
 }
 
-// lookupLocked returns the endpoint of a node that another node named, and creates it if necessary.
-// It returns nil if the address cannot be used.
+// lookupLocked returns the endpoint of the leader that a node reported, and creates the endpoint if
+// necessary. It returns nil if the leader's address cannot be used.
 func (r *router) lookupLocked(leader wire.Leader) *endpoint {
 	// Prefer a configured endpoint, because an advertised address may not be reachable from this
 	// machine.

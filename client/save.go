@@ -74,7 +74,7 @@ func (a *Agent) Save(ctx context.Context, state []byte, opts ...SaveOption) (haw
 func (o *saveOptions) check(a *Agent, size int) error {
 	agent := a.id
 	for i := range o.emit {
-		if e := &o.emit[i]; !e.answers { // an answer already has the asker's local name
+		if e := &o.emit[i]; !e.answers { // the recipient of an answer is already a name without a namespace
 			e.agent = a.client.local(e.agent)
 		}
 	}
@@ -246,8 +246,8 @@ func (o *outgoingState) choose(c *cache, id hawser.RequestID) {
 	}
 }
 
-// sendWhole makes later attempts send the full state. It returns false if the last attempt already
-// did.
+// sendWhole makes later attempts send the full state instead of a delta. It returns false if the
+// last attempt already sent the full state.
 func (o *outgoingState) sendWhole() bool {
 	changed := o.delta != nil
 	o.whole, o.delta = true, nil
@@ -324,7 +324,7 @@ func (a *Agent) fetchBase(ctx context.Context, o *saveOptions, size int) {
 	defer cancel()
 	if size < minDeltaSize {
 		if o.id == nil {
-			_ = a.refreshSeen(ctx) // best effort; without the highest number, the cluster may not recognize a retry in a long history
+			_ = a.refreshSeen(ctx) // best effort; without the agent's highest version number, the cluster may not recognize a retry if the agent has many versions
 		}
 		return
 	}

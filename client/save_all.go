@@ -87,7 +87,8 @@ type jointSave struct {
 	repeat bool
 	// size is the total size of the states.
 	size int
-	// sizeErr is the error if the states are too large to be sent in full.
+	// sizeErr is set if a node asked for a full state instead of a delta, and the request would
+	// then be too large.
 	sizeErr error
 }
 
@@ -183,7 +184,7 @@ func (j *jointSave) write(ctx context.Context) ([]hawser.Version, error) {
 	}
 	for renewals := 0; ; renewals++ {
 		versions, err := j.send(ctx)
-		if err == nil || renewals == maxReissues*len(j.parts) { // each save may need its own reissues
+		if err == nil || renewals == maxReissues*len(j.parts) { // each agent's save may need up to maxReissues new request ids
 			return versions, err
 		}
 		p := j.partFor(err)
@@ -200,7 +201,7 @@ func (j *jointSave) write(ctx context.Context) ([]hawser.Version, error) {
 	}
 }
 
-// partFor returns the part that err refers to, or nil.
+// partFor returns the save of the agent that err refers to, or nil.
 func (j *jointSave) partFor(err error) *jointPart {
 	var agent string
 	if e, ok := errors.AsType[*hawser.ConflictError](err); ok {

@@ -81,7 +81,7 @@ func (p *partsStream) send(m *hawserv1.SavePartsRequest) error {
 	if errors.Is(err, io.EOF) {
 		var early *hawserv1.SaveResponse
 		early, err = p.stream.CloseAndRecv()
-		if err == nil { // an early response is valid only for a duplicate
+		if err == nil { // a node may respond before the request is complete only if the save is a retry that it has already executed
 			if early.GetRepeated() {
 				p.early = early
 			}

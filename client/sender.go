@@ -35,8 +35,9 @@ type Sender struct {
 	generation uint64
 	// sequence is the number of the last message that was sent.
 	sequence uint64
-	// pending is the digest of the last message if it is unknown whether that message was sent, and
-	// zero otherwise. If it was sent, it consumed the next sequence number.
+	// pending is the digest of the last message if it is unknown whether the cluster accepted that
+	// message, and zero otherwise. If the cluster did accept it, the message used up the next
+	// sequence number.
 	pending hawser.Hash
 }
 

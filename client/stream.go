@@ -76,7 +76,7 @@ func follow[Q, M any, P message[M]](ctx context.Context, cl *call, open opener[Q
 				return nil, unavailableIfEOF(err)
 			}
 			header := P(m).GetHeader()
-			cl.listening() //nolint:contextcheck // one goroutine probes the node for all streams
+			cl.listening() //nolint:contextcheck // the goroutine that probes the node serves all streams, so it cannot use this stream's context
 			for err == nil && !left {
 				if left = !yield(m, nil); !left {
 					m, err = stream.Recv()
@@ -139,7 +139,8 @@ func (c *conn) listen(e *endpoint, end func()) (unlisten func() (silenced bool))
 	}
 }
 
-// probeLoop probes the node at e until it stops responding or has no more listeners.
+// probeLoop probes the node at e until the node stops responding, or until the client has no more
+// receive-only streams to it.
 func (c *conn) probeLoop(e *endpoint, silence context.CancelFunc) {
 	for over := false; !over && async.Sleep(c.ctx, probeInterval); {
 		silent := !c.probe(e)

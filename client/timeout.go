@@ -15,8 +15,8 @@ import (
 const (
 	// statusTimeout is the timeout for an endpoint to report its own status.
 	statusTimeout = 500 * time.Millisecond
-	// responseMargin is the time before its deadline from which a failed attempt counts as timed
-	// out. Nodes give up and respond shortly before an attempt's deadline.
+	// responseMargin lets an attempt that fails this close to its deadline count as timed out. The
+	// margin is needed because nodes give up and respond shortly before an attempt's deadline.
 	responseMargin = 60 * time.Millisecond
 	// bytesPerSecond is the slowest rate at which a client or a node is expected to process a state.
 	bytesPerSecond = 10 << 20
@@ -36,7 +36,8 @@ func (c *conn) budget(ctx context.Context, bytes int) (context.Context, context.
 	return budgetOf(ctx, c.timeout(bytes))
 }
 
-// budgetOf returns a new budget, unless ctx already is the budget of an operation.
+// budgetOf returns a context that limits a whole operation, including its retries, to the given
+// duration. If ctx is already such a context, budgetOf returns it unchanged.
 func budgetOf(ctx context.Context, limit time.Duration) (*countdown, context.CancelFunc) {
 	if outer, ok := ctx.(*countdown); ok {
 		return outer, func() {}
@@ -63,8 +64,10 @@ func (cl *call) attemptContext(budget *countdown) (context.Context, context.Canc
 	case at.alone:
 		limit = left
 	case cl.stalled:
-		// A node acknowledges an upload only every 128 KiB, so on a slow connection every node seems
-		// to stall. Each abandoned attempt also leaves 512 KiB in buffers, which delays the next attempt.
+		// An earlier upload timed out, so give this attempt at least half of the remaining time. A
+		// node acknowledges an upload only every 128 KiB, so on a slow connection every node seems
+		// to stall. Each abandoned attempt also leaves 512 KiB in buffers, which delays the next
+		// attempt.
 		limit = max(limit, left/2)
 	}
 	limit = min(limit, left)
@@ -75,7 +78,7 @@ func (cl *call) attemptContext(budget *countdown) (context.Context, context.Canc
 	at.stallTimeout = min(limit, time.Until(deadline))
 	at.countdown = newCountdown(budget.Context, limit, &at.endpoint.traffic)
 	at.countdown.grace, at.countdown.spare = cl.conn.cfg.RequestTimeout, left-limit
-	budget.extend(forever) // pause the call's budget; the attempt's own countdown applies during the transfer
+	budget.extend(forever) // suspend the timeout of the whole call; the attempt's own timeout applies during the transfer
 	if cl.shape == transfers {
 		cl.conn.router.transfers.Add(1)
 	}
@@ -83,9 +86,9 @@ func (cl *call) attemptContext(budget *countdown) (context.Context, context.Canc
 		if cl.shape == transfers {
 			cl.conn.router.transfers.Add(-1)
 		}
-		// Resume the budget, and credit it with the duration of the transfer minus a quarter of the
-		// timeout. The deduction ensures that a call ends even if every attempt makes progress
-		// before it fails.
+		// Resume the timeout of the whole call, and extend it by the duration of the transfer minus
+		// a quarter of RequestTimeout. The deduction ensures that a call ends even if every attempt
+		// makes progress before it fails.
 		budget.extend(max(at.countdown.progressTime()-cl.conn.cfg.RequestTimeout/4, 0) - forever)
 		at.countdown.stop()
 	}
@@ -111,18 +114,19 @@ func (cl *call) listening() {
 	}
 }
 
-// countdown is a context whose time limit can be extended. It is either the budget of an operation
-// or the limit of a streaming attempt. It starts a timer only when Done is called, so most budgets
-// need no timer.
+// countdown is a context whose time limit can be extended. It limits either one streaming attempt,
+// or a whole operation with its retries, in which case it is called a budget. It starts a timer
+// only when Done is called, so most budgets need no timer.
 type countdown struct {
 	context.Context //nolint:containedctx // countdown implements context.Context
 	began           time.Time
-	// node records the traffic from the attempt's endpoint, and is nil for a budget. Any bytes from
-	// the node count as progress for up to grace after the last message. This is needed because a
+	// node records the bytes received from the node that this attempt calls. It is nil if the
+	// countdown limits a whole call instead of one attempt. After the stream's last message, any
+	// bytes from the node still count as progress for the duration grace. This is needed because a
 	// stream reports nothing while buffers drain or a long message arrives.
 	node  *traffic
 	grace time.Duration
-	// spare is the part of the call's budget that would remain after this attempt times out.
+	// spare is the time that the whole call would have left if this attempt timed out.
 	spare time.Duration
 
 	mu    sync.Mutex // guards the fields below
@@ -131,8 +135,9 @@ type countdown struct {
 	// 0 can mean that there was no message.
 	lastStep time.Duration
 	err      error
-	// The first call of Done sets the fields below. inner ends when the parent ends or cancel is called.
-	inner  context.Context //nolint:containedctx // signals the end of the countdown
+	// The fields below are nil until Done is first called. The context inner ends when the parent
+	// context ends or cancel is called.
+	inner  context.Context //nolint:containedctx // provides the channel that Done returns
 	cancel context.CancelFunc
 	timer  *time.Timer
 }
@@ -228,7 +233,8 @@ func (c *countdown) leftLocked() time.Duration {
 	return c.limit - time.Since(c.began) + moved + min(moved/2, probeTimeout) // allow longer pauses on a slow connection
 }
 
-// step records that a message of a state was sent or received.
+// step records that a stream has sent or received one of the messages that carry a state, which
+// counts as progress.
 func (c *countdown) step() {
 	c.mu.Lock()
 	defer c.mu.Unlock()

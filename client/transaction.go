@@ -220,7 +220,7 @@ func (x *initiator) decide(ctx context.Context, ask func(context.Context, hawser
 		x.info = info
 	}
 	if errors.Is(err, hawser.ErrRefused) || errors.Is(err, hawser.ErrNotFound) {
-		x.info.State, err = hawser.TxnPending, nil // decided concurrently; query the state again
+		x.info.State, err = hawser.TxnPending, nil // the transaction was decided concurrently, so query its state again
 	}
 	return err
 }
@@ -239,8 +239,8 @@ func (x *initiator) failure(ctx context.Context, err error) error {
 	return &hawser.UnknownTxnError{ID: x.id, Err: joinCause(ctx.Err(), err)}
 }
 
-// followsUnattended reports whether the transaction ID is free, or will be free soon. The cluster
-// frees an ID shortly after the deadline if its previous transaction was aborted because a
+// followsUnattended reports whether the transaction ID can be reused now or soon. The cluster frees
+// an ID shortly after the deadline if the previous transaction with that ID was aborted because a
 // participant was not running.
 func (x *initiator) followsUnattended(ctx context.Context) bool {
 	before, err := x.client.showTxn(ctx, x.id.ID, &hawserv1.ShowTransactionRequest{Past: true, Read: &hawserv1.ReadOptions{}})

@@ -409,7 +409,7 @@ func TestClient_Verify(t *testing.T) {
 		if names, _, err = collect(""); err != nil || len(names) != 6 {
 			t.Errorf("repeated before it began: %v: %v", names, err)
 		}
-		cluster.SetFault(fakecluster.Always("Verify", fakecluster.Cut(3))) // the header and two agents
+		cluster.SetFault(fakecluster.Always("Verify", fakecluster.Cut(3))) // cut the stream after the header and two agents
 		names, _, err = collect("")
 		wantError(t, err, hawser.ErrUnavailable)
 		if len(names) != 2 {

@@ -83,7 +83,7 @@ type ballot struct {
 	id         hawser.TxnID
 	req        TxnRequest
 	generation hawser.Generation
-	// askedRevision is the revision of the update that requested the vote.
+	// askedRevision is the revision at which the cluster asked the agent to vote.
 	askedRevision uint64
 	// prepared is set once Prepare has succeeded.
 	prepared bool
@@ -92,9 +92,9 @@ type ballot struct {
 // cast calls Prepare and votes, and retries until the cluster accepts a vote. It returns false and
 // an error if ctx ends first or no vote is possible.
 //
-// Once a vote is sent, cast waits for the response until the context voting ends, even if ctx is
-// canceled. The vote itself often triggers the decision that cancels ctx, and that decision can
-// arrive before the response.
+// Once a vote is sent, cast waits for the response even if ctx is canceled. Only the second
+// context, named voting, ends that wait. The vote itself often triggers the decision that cancels
+// ctx, and that decision can arrive before the response.
 func (b *ballot) cast(ctx, voting context.Context) (bool, error) {
 	b.req.Head = max(b.req.Head, b.w.agent.Head()) // this process may have saved since the update
 	for failures, pauses := 0, 0; ctx.Err() == nil; {
@@ -138,7 +138,8 @@ func (b *ballot) voteNo(ctx context.Context, reason string) error {
 	return retry(ctx, isRetryable, func() error { return b.send(ctx, false, reasonOf(errors.New(reason))) })
 }
 
-// quiet reports whether the participant has nothing to do after the decision.
+// quiet reports whether the participant has neither a Commit nor a Rollback callback, and therefore
+// has nothing to do after the decision.
 func (b *ballot) quiet() bool {
 	return b.w.participant.Commit == nil && b.w.participant.Rollback == nil
 }
@@ -180,7 +181,7 @@ func (b *ballot) voteYes(ctx context.Context, next []byte) error {
 	return nil
 }
 
-// send votes without a state.
+// send sends a yes or no vote that does not change the agent's state.
 func (b *ballot) send(ctx context.Context, yes bool, reason string) error {
 	req := &hawserv1.VoteRequest{
 		Id: wire.TxnIDToProto(b.id), Agent: wire.AgentToProto(b.w.agent.id), Yes: yes, Reason: reason, Fence: b.w.fence,

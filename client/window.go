@@ -11,8 +11,8 @@ import (
 )
 
 const (
-	// callWeight is the fixed cost of a call. A call occupies its size in bytes plus callWeight in
-	// the window.
+	// callWeight is the fixed cost of a call, in bytes. In the congestion window, a call occupies
+	// its own size plus callWeight.
 	callWeight = 16 << 10
 	// A window initially admits 16 small calls. It can shrink to 4 calls, and grow to the maximum
 	// that a node accepts.
@@ -30,12 +30,12 @@ const (
 type window struct {
 	mu         sync.Mutex
 	size, used int64
-	// halvedAt is when the window was last halved.
+	// halvedAt is the time at which the congestion window was last halved.
 	halvedAt time.Time
 	waiting  []*waiter
 }
 
-// waiter is a call that is waiting for capacity in a window.
+// waiter is a call that is waiting for capacity in the congestion window.
 type waiter struct {
 	weight  int64
 	entered chan struct{}
@@ -43,7 +43,8 @@ type waiter struct {
 
 func newWindow() *window { return &window{size: initialWindow} }
 
-// permit is a call's reservation in a window. The zero value is for a call that needs none.
+// permit is the capacity that one call has reserved in the congestion window. A call that needs no
+// reservation has the zero value.
 type permit struct {
 	window *window
 	weight int64
@@ -61,7 +62,7 @@ func (s *permit) release() {
 	}
 }
 
-// acquire waits until the window has capacity for a call of the given size.
+// acquire waits until the congestion window has capacity for a call of the given size.
 func (w *window) acquire(ctx context.Context, bytes int) (permit, error) {
 	weight := int64(bytes) + callWeight
 	if err := w.wait(ctx, weight); err != nil {
@@ -108,7 +109,7 @@ func (w *window) release(s *permit) {
 			growth /= 8
 		}
 		w.size = min(w.size+growth, maxWindow)
-	case s.late && s.began.After(w.halvedAt): // ignore calls that were sent before the last halving
+	case s.late && s.began.After(w.halvedAt): // ignore calls that were sent before the window was last halved
 		w.size, w.halvedAt = max(w.size/2, minWindow), time.Now()
 	}
 	w.admitLocked()

@@ -14,8 +14,9 @@ import (
 	"github.com/hawserdb/hawser/internal/flowcontrol"
 )
 
-// A node serves 1,000 calls per second, and each call initially has half a second. Without a
-// window, only 500 of 4,000 simultaneous calls would finish in time. With a window, most do.
+// A node serves 1,000 calls per second, and each call initially has a timeout of half a second.
+// Without the client's congestion window, only 500 of 4,000 simultaneous calls would finish in
+// time. With the window, most do.
 func TestWindow_FollowsTheNode(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newWindow()
@@ -59,7 +60,7 @@ func TestWindow_FollowsTheNode(t *testing.T) {
 	})
 }
 
-// The window opens quickly for a distant node that can serve all calls at once.
+// The client's congestion window grows quickly for a distant node that can serve all calls at once.
 func TestWindow_Opens(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w, began := newWindow(), time.Now()

@@ -47,9 +47,9 @@ func (a *Agent) write(ctx context.Context, kind hawser.RequestKind, o *writeOpti
 	}
 }
 
-// shouldReissue reports whether to resend a write that failed with err. A resent write gets a new
-// request id or, if the caller supplied the id, an updated Seen field. shouldReissue also refreshes
-// the information from which the id is built.
+// shouldReissue reports whether to resend a write that failed with err. The resent write gets a new
+// request id. If the caller supplied the id, only the id's Seen field (the highest known version
+// number) is updated. shouldReissue also refreshes the information from which the id is built.
 func (a *Agent) shouldReissue(ctx context.Context, kind hawser.RequestKind, o *writeOptions, err error) (bool, error) {
 	if errors.Is(err, hawser.ErrOutcomeUnknown) {
 		return false, nil
@@ -58,7 +58,8 @@ func (a *Agent) shouldReissue(ctx context.Context, kind hawser.RequestKind, o *w
 		return a.shouldReissueGiven(ctx, o, err)
 	}
 	if conflict, ok := errors.AsType[*hawser.ConflictError](err); ok && o.condition == conditionHandle && a.position().pending != nil {
-		// The handle's own unresolved write may have been executed since the last check.
+		// The conflict may come from this handle's own earlier write, whose outcome was unknown and
+		// which may have been executed since the last check.
 		if settleErr := a.resolvePending(ctx, kind.String()); settleErr != nil {
 			return false, err // report the original conflict, not the failed query
 		}
@@ -123,7 +124,7 @@ func (a *Agent) refreshSeen(ctx context.Context) error {
 func (a *Agent) recordSeen(number uint64, generation hawser.Generation) {
 	p := a.position()
 	if p.generation != 0 && generation != p.generation {
-		return // ignore a number from another generation; the next write corrects the position
+		return // ignore a version number from another generation; the next write updates the handle
 	}
 	p.seen, p.generation = max(p.seen, number), generation
 	a.setPosition(p)
@@ -154,8 +155,8 @@ func (a *Agent) resolvePending(ctx context.Context, op string) error {
 	switch {
 	case err == nil:
 	case hawser.CodeOf(err).Retry() == hawser.RetryNever && !isLocalError(err):
-		// The outcome can never be determined, for example because the cluster was restored. Rely
-		// on the condition of the next write.
+		// The outcome can never be determined, for example because the cluster was restored. Forget
+		// the write. If it was executed, the next conditional write detects that as a conflict.
 		a.clearPending()
 		return nil
 	default:
@@ -228,7 +229,7 @@ type Outcome struct {
 	// Version is the version that a save, rollback or fork created. It is zero unless State is
 	// OutcomeDone.
 	Version hawser.Version
-	// Number is the version number that the request used up.
+	// Number is the version number that the cluster assigned to the request.
 	Number uint64
 	// Revision and Generation identify the state that the response reflects.
 	Revision   hawser.Revision

@@ -64,7 +64,7 @@ func (l livenessResult) verdict() string {
 // keep saving and whether their history is consistent. It runs the faults that the plan names, or
 // all of them if the plan names none.
 func liveness(ctx context.Context, plan Plan, hold time.Duration) (code int, err error) {
-	faults, err := lastingFaults(plan.Faults) //nolint:contextcheck // a fault lasts until its Heal, which also runs after ctx has ended
+	faults, err := lastingFaults(plan.Faults) //nolint:contextcheck // a fault lasts until its Heal function is called, which may be after ctx has ended
 	if err != nil {
 		return codeFailed, err
 	}
@@ -194,7 +194,7 @@ func (h *livenessRun) runFault(ctx context.Context, r *testcluster.Cluster, f ne
 // prober runs the probe clients. Each saves its own agent.
 type prober struct {
 	recorder *history.Recorder
-	fault    string // part of the agents' names
+	fault    string // the name of the fault, which is included in the agents' names
 	clients  sync.WaitGroup
 
 	mu    sync.Mutex

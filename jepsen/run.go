@@ -138,7 +138,8 @@ type run struct {
 	recorder *history.Recorder
 	report   *Report
 	runner   *runner.Runner
-	// others holds the verdicts that do not come from the runner.
+	// others holds the results of the checks that this run performs itself, in addition to those of
+	// the runner.
 	others []check.Verdict
 }
 

@@ -25,7 +25,7 @@ const (
 	// holds the real wake time, or noWake. The Python and TypeScript packages use the same format.
 	labelUnfinished = "hawser.unfinished"
 	noWake          = "none"
-	// inboxPage is the max number of messages that an activation reads at once.
+	// inboxPage is the max number of messages that [Serve] reads from an agent's inbox at once.
 	inboxPage = 100
 )
 
@@ -42,23 +42,27 @@ type activation struct {
 
 	// granted is the local time at which the claim arrived.
 	granted time.Time
-	// labels holds the keptLabels of the newest version. isUnfinished is set if that version has
-	// labelUnfinished.
+	// labels holds those labels of the newest version that every save must keep (keptLabels).
+	// isUnfinished is true if that version was saved in the middle of a step (labelUnfinished).
 	labels       map[string]string
 	isUnfinished bool
-	// isWoken is set until the end of the step that handles the wake time.
+	// isWoken is true if the agent's wake time has come and the step that handles this wake-up has
+	// not ended yet.
 	isWoken bool
 	// newWake is the argument of the step's last call to SleepUntil, or nil.
 	newWake *time.Time
 
-	// inbox holds the messages that no step has taken, and lastRead is the highest number that was
-	// read. answers holds the numbers of the answers to questions, which steps do not take.
+	// inbox holds the messages that no step has taken yet. lastRead is the highest message number
+	// that was read from the cluster. answers holds the message numbers of answers to the agent's
+	// questions, which are never passed to a step as messages.
 	inbox    []hawser.Message
 	lastRead uint64
 	answers  []uint64
-	// steps counts the steps that have begun, and taken the messages that they took.
+	// steps counts the steps that have begun. taken counts the messages that those steps took from
+	// the inbox.
 	steps, taken int
-	// isIgnoring is set if a step ran because of a message and took none.
+	// isIgnoring is true if a step ran because a message was waiting, but did not take any message
+	// from the inbox.
 	isIgnoring bool
 }
 
@@ -146,7 +150,8 @@ func (a *activation) read(ctx context.Context) error {
 	return nil
 }
 
-// message takes the next message.
+// message removes the next message from a.inbox and returns it. If a.inbox is empty, it first reads
+// more messages from the cluster.
 func (a *activation) message(ctx context.Context) (m hawser.Message, err error) {
 	if len(a.inbox) == 0 {
 		if err := a.read(ctx); err != nil {
@@ -181,7 +186,8 @@ func (a *activation) hasWork(ctx context.Context) (bool, error) {
 
 // unreadDelay returns the delay before the next step of an agent that ignores its messages.
 func (a *activation) unreadDelay() time.Duration {
-	// A delay as long as the age of the unread message doubles with each attempt.
+	// Wait as long as the oldest unread message has already waited. The delay therefore doubles
+	// with each attempt.
 	now := a.now()
 	delay := min(max(now.Sub(a.inbox[0].SentAt), firstRetry), maxRetry)
 	if wake, ok := a.wakeMillis(); ok {
@@ -190,7 +196,8 @@ func (a *activation) unreadDelay() time.Duration {
 	return delay
 }
 
-// servedStep adapts a step to an activation. If the step hangs, the adapter calls abandon.
+// servedStep wraps a step for an agent that [Serve] has claimed. If the step hangs, the wrapper
+// calls abandon.
 func servedStep[S any](a *activation, step Step[S], abandon func(error)) Step[S] {
 	return func(ctx context.Context, t *Turn[S]) (err error) {
 		a.steps++

@@ -50,7 +50,7 @@ func (t *Turn[S]) Answer(question hawser.Message, payload []byte, opts ...client
 	t.opts = append(t.opts, client.Answer(question, slices.Clone(payload), opts...))
 }
 
-// asking holds the questions of a step.
+// asking tracks the questions that a step has sent to other agents.
 type asking struct {
 	mu sync.Mutex // guards the fields below, and is held while the results of earlier steps are saved
 	// questions holds the questions asked since the last save, or nil.

@@ -20,7 +20,8 @@ const (
 	// because a takeover could do harm then. It also applies to a new owner's first steps, so that
 	// a slow step does not cause endless takeovers.
 	extendedHangLimit = watchdog.Long
-	// maxDoublings caps the extended limit at about a week.
+	// maxDoublings limits how often extendedHangLimit is doubled, which caps the limit at about a
+	// week.
 	maxDoublings = 10
 	// repeatedSteps is the number of steps that a new owner may have to repeat before it reaches
 	// the step at which the previous owner hung.
@@ -32,9 +33,9 @@ const (
 // each owner that saves nothing. Every slow step therefore finishes eventually. statusTracker.mu
 // guards all fields.
 type hangDetector struct {
-	// longest is the longest period without progress from which a step of this process has
-	// recovered. longestCall is the longest such period during an effect or a save, and raises only
-	// the limit for effects and saves.
+	// longest is the longest time that a step of this process has gone without progress and then
+	// continued. longestCall is the same measure for effects and saves. It raises the hang limit
+	// only for effects and saves.
 	longest, longestCall time.Duration
 	// extended is the hang limit during effects and saves. It also applies to all steps until
 	// warmupSteps more steps have been saved.
@@ -62,7 +63,7 @@ func (h *hangDetector) begin(epoch, saved uint64) {
 	if epoch > 1 {
 		h.warmupSteps = repeatedSteps
 	}
-	doublings := h.failedOwnerships // needed because the epoch difference misses owners that saved in the middle of a step
+	doublings := h.failedOwnerships // the difference between the epochs is not enough, because it misses owners that saved in the middle of a step
 	if epoch > saved {
 		doublings = max(doublings, epoch-saved-1)
 	}
@@ -81,9 +82,10 @@ func (v *statusTracker) allowedLocked() time.Duration {
 	return max(v.timeout, v.detector.limit(v.inCallLocked()))
 }
 
-// learnLocked records the length of a period without progress that ended normally. Two kinds of
-// periods are ignored, because they do not predict later ones: a period that the step announced,
-// and a period that ended with the loss of the claim.
+// learnLocked records for how long the step went without progress before it continued, so that the
+// hang limit can adapt. It ignores two kinds of periods, because they do not predict later ones: a
+// period for which the step asked for more time with [Turn.Progress], and a period that ended with
+// the loss of the claim.
 func (v *statusTracker) learnLocked() {
 	if v.detector != nil && v.timeout <= v.limit && v.waiting.IsZero() && !v.began.IsZero() && (v.claim == nil || v.claim.Err() == nil) {
 		longest := &v.detector.longest
@@ -150,7 +152,8 @@ func (r *runner[S]) reportWhileUnowned(ctx context.Context) {
 	}
 }
 
-// inFlight counts the calls that get the extended hang limit. statusTracker.mu guards it.
+// inFlight counts the running effects and saves. While any of them runs, the step gets more time
+// before it counts as hung. statusTracker.mu guards all fields.
 type inFlight struct {
 	effects, saves int
 	// begun holds the effects that the current step began with BeginEffect.
@@ -161,8 +164,9 @@ func (v *statusTracker) inCallLocked() bool {
 	return v.calls.effects+v.calls.saves+len(v.calls.begun) > 0
 }
 
-// track records that the step made progress, and calls change to update the calls in flight. It
-// keeps any limit that the step has announced with [Turn.Progress].
+// track records that the step made progress, and calls change to update the counts of effects and
+// saves in flight. If the step has extended its time limit with [Turn.Progress], that extension
+// stays in force.
 func (v *statusTracker) track(change func(*inFlight)) {
 	v.mu.Lock()
 	defer v.mu.Unlock()

@@ -86,8 +86,8 @@ func TestStatusTracker_DistinguishesHangFromLongWork(t *testing.T) {
 	}
 }
 
-// Claim: a mid-step save gets the same extended hang limit as an owner's first step, because a save
-// can take long on a slow connection.
+// Claim: a save in the middle of a step may take as long as a new owner's first step before it
+// counts as a hang, because a save can take long on a slow connection.
 func TestTurnSave_IsNoHang(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		cfg := Config[int]{Name: "slow"}
@@ -99,7 +99,8 @@ func TestTurnSave_IsNoHang(t *testing.T) {
 		v.detector.extended = extendedHangLimit
 		over, end := context.WithCancel(t.Context())
 		end()
-		// The ownership has no save semaphore, so a save blocks until its context ends.
+		// The saving channel of this ownership value is nil, so a save blocks until its context
+		// ends.
 		owner := &ownership[int]{runner: &runner[int]{cfg: &cfg, tracker: v}, lock: &stateLock{}, ctx: over}
 		turn := &Turn[int]{State: new(int), ownership: owner}
 		v.beginStep()

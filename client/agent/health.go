@@ -177,8 +177,8 @@ func (v *statusTracker) progress(next time.Duration) {
 	v.lastProgress, v.timeout = time.Now(), max(next, v.limit)
 }
 
-// busy describes how long the current step has run, and how much more time the step has announced
-// that it needs.
+// busy describes how long the current step has run. If the step has asked for more time with
+// [Turn.Progress], the description includes how much of that time is left.
 func (v *statusTracker) busy() string {
 	v.mu.Lock()
 	defer v.mu.Unlock()

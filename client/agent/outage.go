@@ -123,7 +123,8 @@ func (t *ownership[S]) stall(ctx, owned context.Context, err error) error {
 // resolutionPoll is the interval at which an unknown effect is polled.
 const resolutionPoll = time.Second
 
-// errReclaim ends an ownership so that the runner can release the claim and acquire a new one.
+// errReclaim makes the runner stop the agent, release its claim and acquire a new claim. The
+// cluster refuses to resolve an effect while the claim that began the effect is held.
 var errReclaim = errors.New("the claim is released so that an effect can be resolved")
 
 // awaitedEffect returns the effect whose unknown outcome caused err, if Run should wait for that
@@ -151,7 +152,7 @@ func (r *runner[S]) awaitResolution(ctx context.Context, claim *client.Claim, ef
 		case err != nil || e.State != hawser.EffectOpen:
 			return // the repeated step will see the effect's outcome, or the same error
 		case journal.ID() == claim.Agent().ID() && e.Epoch == epoch && !e.Inherited && r.reclaimed != token && !r.tracker.hasEffects():
-			r.reclaim, r.reclaimed = true, token // reclaim at most once per claim, because under "hawser agent run" the claim never changes
+			r.reclaim, r.reclaimed = true, token // release and reacquire each claim at most once, because under "hawser agent run" the same claim is returned every time
 			return
 		}
 		if !async.Sleep(ctx, resolutionPoll) {

@@ -278,8 +278,9 @@ type throttledError time.Duration
 func (throttledError) Error() string               { return "429 Too Many Requests" }
 func (e throttledError) RetryAfter() time.Duration { return time.Duration(e) }
 
-// Claim: Run pauses for as long as a service requests. The owner keeps its claim and reports
-// the cause, which makes it degrading but not unhealthy. A stop ends the pause.
+// Claim: Run pauses for as long as a service requests with Retry-After. During the pause the owner
+// keeps its claim and reports the cause, so its health is "degrading" and not "unhealthy". Stopping
+// Run ends the pause.
 func TestRun_HonoursRetryAfter(t *testing.T) {
 	simtest.Run(t, func(t *testing.T) {
 		cluster := simtest.StartCluster(t, 1, simtest.InMemory)

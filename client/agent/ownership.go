@@ -36,7 +36,7 @@ type ownership[S any] struct {
 	inbox  chan delivery
 	listen sync.Once
 	tasks  sync.WaitGroup
-	ctx    context.Context //nolint:containedctx // ends with the ownership, and stops its tasks
+	ctx    context.Context //nolint:containedctx // is canceled when this process stops owning the agent, which stops the goroutines in tasks
 	state  *S              // guarded by lock
 	staged staged[S]       // changes staged by the transaction that holds the lock
 	saving chan struct{}   // a semaphore of size one that serializes saves
@@ -89,7 +89,7 @@ func (r *runner[S]) restoreAndRun(ctx, owned context.Context, claim *client.Clai
 		ctx: owned, quit: cancel, state: found.state, saving: make(chan struct{}, 1), pending: pendingSave{since: time.Now()},
 	}
 	if found.version == 0 { // encode the initial state now: the step may modify it, and Config.New may not return the same state again
-		t.kept.state, _ = t.encode(found.state) // savedState reports the error
+		t.kept.state, _ = t.encode(found.state) // if encoding fails, savedState reports the error later
 	}
 	defer t.tasks.Wait()
 	defer cancel(nil)
@@ -373,7 +373,8 @@ func (t *ownership[S]) save(ctx context.Context, a *attempt[S]) (hawser.Version,
 		}
 		isAbsent := transient.Absent(err) && t.cfg.IsTransient(err) && !isClosed(t.stopping)
 		if unknown, ok := errors.AsType[*hawser.UnknownOutcomeError](err); ok {
-			// Reuse the request ID. A new save would consume and send the messages again.
+			// Retry with the same request ID, because a save with a new ID could consume and send
+			// the messages a second time.
 			a.opts, a.unknown = append(slices.Clip(a.opts), client.WithRequestID(unknown.RequestID)), true
 		} else if !isAbsent && !transient.Is(err) {
 			if a.unknown && ctx.Err() != nil {
@@ -395,8 +396,8 @@ func (t *ownership[S]) save(ctx context.Context, a *attempt[S]) (hawser.Version,
 	}
 }
 
-// saved records that the pending results f were saved as version v. More steps may have completed
-// during the save.
+// saved records that f, the unsaved results of completed steps, was saved as version v. The results
+// of steps that completed during the save remain unsaved.
 func (t *ownership[S]) saved(f pendingSave, v hawser.Version) {
 	t.mu.Lock()
 	now := &t.pending
@@ -445,7 +446,8 @@ func (t *ownership[S]) delivery(ctx context.Context) (delivery, error) {
 	}
 }
 
-// deliver feeds t.inbox, one message at a time, until the ownership ends.
+// deliver sends the agent's messages to the channel t.inbox, one at a time, until this process
+// stops owning the agent.
 func (t *ownership[S]) deliver() {
 	for m, err := range t.claim.Agent().Inbox(t.ctx) {
 		if !client.Answers(m).IsZero() {

@@ -116,8 +116,9 @@ type poolRunner[S any] struct {
 	// began is the earliest known time at which the pool had members, in Unix nanoseconds of the
 	// cluster's clock, or 0 if unknown.
 	began atomic.Int64
-	// level counts the supervisor's requests to shed load, and is reset to 0 once they are applied.
-	// soft is true if this process may exceed Max when the other members are full.
+	// level counts the supervisor's requests to shed load, and is reset to 0 once Max has been
+	// lowered accordingly. soft is true if this process may run more than Max agents when the other
+	// members have no capacity.
 	level int
 	soft  bool
 }
@@ -158,8 +159,9 @@ func (f *poolRunner[S]) isLater(v hawser.Version) bool {
 	return began != 0 && v.CreatedAt.UnixNano() >= began
 }
 
-// recordStart moves the pool's known start time back if another member has an earlier one. It uses
-// the start time that the member advertises, or else the time at which the member joined.
+// recordStart moves the pool's start time back if another member knows an earlier one. advertised
+// is the start time in that member's lock name. If advertised is missing or invalid, recordStart
+// uses joined, the time at which the member joined.
 func (f *poolRunner[S]) recordStart(advertised string, joined time.Time) {
 	at, err := strconv.ParseInt(advertised, 10, 64)
 	if err != nil || at <= 0 {

@@ -71,7 +71,7 @@ func (w *poolMonitor[S]) run(ctx context.Context) error {
 // join holds the lock that identifies this process as a member, until ctx or the lease ends.
 func (w *poolMonitor[S]) join(ctx context.Context) {
 	for ctx.Err() == nil && w.lease.Err() == nil {
-		_, err := w.members(ctx) // listing the members records the pool's start time
+		_, err := w.members(ctx) // called for its side effect, which is to record the pool's start time
 		var lock *client.Lock
 		if err == nil {
 			lock, err = w.client.Lock(harmless.Mark(ctx), w.lockName(), client.Under(w.lease))
@@ -251,7 +251,7 @@ func (w *poolMonitor[S]) existing(ctx context.Context) (map[string]bool, error) 
 	return exists, nil
 }
 
-// listed is like existing, but lists all agents of the pool.
+// listed lists all agents of the pool, and returns for each name whether the agent has a version.
 func (w *poolMonitor[S]) listed(ctx context.Context) (map[string]bool, error) {
 	exists := map[string]bool{}
 	for a, err := range w.client.Agents(ctx, w.Prefix) {

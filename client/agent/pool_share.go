@@ -82,8 +82,9 @@ func (f *poolRunner[S]) shedLoad(ctx context.Context, lease *client.Lease) error
 	return nil
 }
 
-// limitName formats a limit for the name of a member's lock. A soft limit gets a leading 0, which
-// members of older releases parse as the same number.
+// limitName formats a member's limit on agents for use in the name of its lock. A soft limit, which
+// the member may exceed, is marked with a leading 0. Members of older releases ignore that mark and
+// parse the same number.
 func limitName(limit int, soft bool) string {
 	if soft {
 		return "0" + strconv.Itoa(limit)

@@ -75,9 +75,9 @@ func (v *statusTracker) report() (hawser.HealthReport, []health.CheckReport) {
 	r := hawser.HealthReport{
 		Steps: v.status.Steps, Waiting: v.status.State != "active" || !v.waiting.IsZero() || v.refused || v.isStalledLocked(), Limit: v.limit, Problem: v.problem,
 		WaitsFor: v.waitsForLocked(),
-		Yield:    v.detector != nil && !v.refused, // do not yield if the store rejects saves, because another process would be rejected too
+		Yield:    v.detector != nil && !v.refused, // do not offer the agent to another process if the store rejects saves, because the store would reject that process too
 	}
-	if v.byProgress { // the leader sees only whole steps, not progress within them
+	if v.byProgress { // the leader sees only when steps begin and end, so this process must detect a lack of progress itself
 		r.Limit = 0
 		r.Problem = cmp.Or(r.Problem, v.overdueLocked())
 	}

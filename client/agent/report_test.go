@@ -347,7 +347,7 @@ func TestRun_DetectorOutlivesItsProcess(t *testing.T) {
 				if sent += count; count > 1 { // wait for the upload here, because Run waits only briefly for a slow cluster when it ends
 					eventually(t, "the cluster has the sets", func() bool {
 						sets, _ := cluster.Client().Agent("reader").UsualMetrics(ctx)
-						return len(sets) >= min(sent, 80) // expect at most 80 sets, because later sets are scored and anomalous ones are not stored as usual
+						return len(sets) >= min(sent, 80) // expect at most 80 metric sets, because the cluster scores later sets and omits anomalous ones from UsualMetrics
 					})
 				}
 				return agent.Done

@@ -76,7 +76,8 @@ func isDamaged(err error) bool {
 	return own || errors.Is(err, hawser.ErrCorrupt)
 }
 
-// walkBack searches the history for the newest valid version and rolls back to it.
+// walkBack searches the agent's history for the newest valid version, and rolls the agent back to
+// that version.
 func (r *runner[S]) walkBack(ctx context.Context, claim *client.Claim, bad error) (restored[S], error) {
 	a := claim.Agent()
 	var newest uint64

@@ -293,7 +293,7 @@ func (r *runner[S]) emit(e Event) {
 		attrs = append(attrs, "error", logged)
 	}
 	level := e.Kind.level()
-	if r.served != nil && level == slog.LevelInfo { // these events occur for every message
+	if r.served != nil && level == slog.LevelInfo { // under Serve these events occur for every message, so log them at debug level
 		level = slog.LevelDebug
 	}
 	r.cfg.Logger.Log(context.Background(), level, "agent: "+e.Kind.String(), attrs...) //nolint:sloglint // the message is not a constant, but comes from a small fixed set

@@ -27,7 +27,7 @@ import (
 	"github.com/hawserdb/hawser/internal/testutil/simtest"
 )
 
-// tally is a state that counts.
+// tally is the state of a test agent: a counter, and the texts that the agent has received.
 type tally struct {
 	N     int
 	Heard []string

@@ -67,7 +67,7 @@ func Serve[S any](ctx context.Context, c *client.Client, s Service[S], step Step
 	for {
 		select {
 		case busy <- struct{}{}:
-			<-busy // only this goroutine sends, so the slot stays free
+			<-busy // only this goroutine sends to busy, so there is still room for an agent afterward
 		case <-ctx.Done():
 			return nil
 		}
@@ -94,7 +94,8 @@ func (s *Service[S]) withDefaults(step Step[S]) error {
 		return hawser.Errorf(hawser.CodeInvalid, "serve", s.Prefix, "Serve does not support Name, Every, Anomalies and Participant in Config; use Run or RunPool")
 	}
 	s.Concurrency = cmp.Or(s.Concurrency, defaultConcurrency)
-	// The cluster schedules all retries, so that a failing agent does not occupy a slot.
+	// Turn off retries in this process. The cluster schedules all retries, so that a failing agent
+	// does not count against Concurrency while it waits.
 	cfg.Name, cfg.Once, cfg.WaitForResolution, cfg.IsTransient = s.Prefix, true, false, func(error) bool { return false }
 	return cfg.withDefaults()
 }
@@ -130,7 +131,8 @@ func (s *Service[S]) activate(ctx context.Context, c *client.Client, due client.
 	}
 	a, cfg := newActivation(due), s.Config
 	cfg.Name = due.Agent().ID().Name
-	// A hung step may never return, so the first of its watcher and this goroutine ends the claim.
+	// A hung step may never return. The claim is therefore ended by whichever comes first: the
+	// goroutine that detects the hang, or this goroutine when the run returns.
 	var once sync.Once
 	end := func(err error) { once.Do(func() { s.end(ctx, a, err) }) }
 	end(run(ctx, &runner[S]{cfg: &cfg, client: c, step: servedStep(a, step, end), claim: due.Claim, served: a}))

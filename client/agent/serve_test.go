@@ -78,8 +78,9 @@ func expectIdle(t *testing.T, c *client.Client, name string, n int, heard ...str
 	}
 }
 
-// Claim: messages create agents, which handle them in order and are then released. That includes
-// more than one page of messages, and a state that is too large for a grant.
+// Claim: sending a message creates the recipient agent. Serve passes each agent its messages in
+// order, and then releases the agent. This also works with more than one page of messages, and with
+// a state that is too large to arrive together with the claim.
 func TestServe_Messages(t *testing.T) {
 	simtest.Run(t, func(t *testing.T) {
 		c := simtest.Start(t)

@@ -31,7 +31,7 @@ func (r *runner[S]) logTakeover(ctx context.Context, claim *client.Claim) {
 	}
 	granted := holding.Holders[0].Since
 	m, ok := r.firstOwnerChange(ctx, client.HistoryQuery{Since: granted})
-	if ok && m.Kind == hawser.MomentTakenOver { // the previous owner lost the claim in an earlier event
+	if ok && m.Kind == hawser.MomentTakenOver { // the takeover event is not the cause; look for the earlier event in which the previous owner lost the claim
 		m, ok = r.firstOwnerChange(ctx, client.HistoryQuery{Since: m.Since, Before: granted})
 	}
 	if ok {

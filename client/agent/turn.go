@@ -34,21 +34,22 @@ type Turn[S any] struct {
 	load load
 	// open is a mid-step save whose outcome is unknown, or nil.
 	open *attempt[S]
-	// urgent forces a save when the step ends.
+	// urgent is true if the state must be saved as soon as the step ends.
 	urgent bool
 	// misuse is an error that fails the step, from a method that cannot return one.
 	misuse error
 	asking asking
 }
 
-// forget removes from the turn the options that the given save attempt carried. Options that were
-// added later remain.
+// forget removes from the turn the save options that the save attempt a has already sent. Options
+// that were added after that attempt remain.
 func (t *Turn[S]) forget(a *attempt[S]) {
 	t.opts, t.load = t.opts[a.carried:], t.load.sub(a.load)
 }
 
-// closeOpen applies the outcome of t.open, a mid-step save whose outcome was unknown, to the turn.
-// The caller must first call beginSave, which determines that outcome.
+// closeOpen clears t.open, which is a save in the middle of the step whose outcome was unknown. If
+// that save was executed, closeOpen removes its options from the turn, so that they are not sent
+// twice. The caller must first call beginSave, which determines the outcome.
 func (t *Turn[S]) closeOpen() {
 	if t.open != nil && t.open.executed {
 		t.forget(t.open)
@@ -67,7 +68,8 @@ func (l load) sub(m load) load {
 	return load{l.consumed - m.consumed, l.emitted - m.emitted, l.bytes - m.bytes}
 }
 
-// fits reports whether l is within the limits of one save. It does not count labels and names.
+// fits reports whether one save can carry the messages and payload bytes that l counts. The sizes
+// of labels and names are not counted.
 func (l load) fits() bool {
 	return l.consumed <= hawser.MaxConsumed && l.emitted <= hawser.MaxEmitted && l.bytes <= hawser.MaxEmittedBytes/2
 }

@@ -45,7 +45,7 @@ func TestRun_OnlyAnotherClusterAnswers(t *testing.T) {
 				case strings.HasSuffix(address, ".test:1") && !back.Load():
 					return nil, errors.New("connection refused")
 				case !strings.HasSuffix(address, ".test:1"):
-					to = address // an address learned from a node
+					to = address // dial an address that a node advertised unchanged
 				}
 				return simtest.DialContext(ctx, "tcp", to)
 			})},

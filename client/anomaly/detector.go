@@ -100,13 +100,14 @@ type Detector struct {
 	vectors window[[]float64] // a value is missing if it is NaN or lies beyond the vector's length
 	history history
 	forest  *iforest.Forest // nil until there are enough vectors
-	// training is the forest being trained, or nil. The first vector that it will score is chosen
-	// when training starts, so that verdicts do not depend on the machine's speed. The next
-	// training starts after the vector numbered next, and training is always nil by then.
+	// training is the forest being trained, or nil. The first vector that the forest will score is
+	// chosen when training starts, so that verdicts do not depend on the machine's speed. The field
+	// next is the sequence number of the vector after which the next training starts. The current
+	// training has always finished by then.
 	training *training
 	next     uint64
-	// begun counts the trainings that have started. kept is true once Keep has been called. keptAt
-	// is the training count at the time when Keep last stored the vectors.
+	// begun counts the training runs that have started. kept is true once [Detector.Keep] has been
+	// called. keptAt is the value that begun had when Keep last stored the vectors.
 	begun, keptAt uint64
 	kept          bool
 	// unsent counts the newest vectors that Unsent has not returned yet.
@@ -115,7 +116,7 @@ type Detector struct {
 
 // training is a forest that is being trained.
 type training struct {
-	from   uint64 // the first vector that the forest scores
+	from   uint64 // the sequence number of the first vector that the forest will score
 	done   chan struct{}
 	forest *iforest.Forest // valid once done is closed
 }

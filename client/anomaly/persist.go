@@ -53,7 +53,7 @@ func (d *Detector) resumeLocked(learned []byte) error {
 	}
 	isFirst := d.begun == 0
 	if d.learnLocked(metrics, vectors); isFirst {
-		d.keptAt = d.begun // the loaded vectors need not be stored again
+		d.keptAt = d.begun // the loaded vectors are already stored, so they need not be stored again
 	}
 	return nil
 }
@@ -127,7 +127,7 @@ func (d *Detector) learnedLocked() []byte {
 	step := uint64((count + limit - 1) / limit)
 	width := len(d.cfg.Metrics)
 	var vectors []float64
-	number := d.seen - min(d.seen, uint64(count)) // sample by vector number, so that the next call selects the same vectors
+	number := d.seen - min(d.seen, uint64(count)) // sample by the vectors' sequence numbers, so that the next call selects the same vectors
 	for v := range d.vectors.all {
 		if number++; number%step == 0 {
 			vectors = append(vectors, *v...)

@@ -34,15 +34,15 @@ type breaker struct {
 	// ignored.
 	generation  uint64
 	consecutive uint                               // consecutive failures while closed
-	rate        circuitbreaker.CircuitBreaker[any] // failure rate while closed; may be nil
+	rate        circuitbreaker.CircuitBreaker[any] // tracks the failure rate while the breaker is closed; may be nil
 	// pending holds the changes that have not been reported yet. notifying is true while a
 	// goroutine reports them.
 	pending   []notification
 	notifying bool
 }
 
-// notification is a state change. If the change was decided locally, publish is the state to share
-// with other instances.
+// notification is a change of a circuit breaker's state. If this process decided the change, the
+// field publish holds the state to share with other instances.
 type notification struct {
 	change  Change
 	publish *SharedState
@@ -91,7 +91,8 @@ func (b *breaker) refuses() bool {
 	return b.state == Open && time.Now().Before(b.until)
 }
 
-// leave records the result of an attempt that started in the given generation.
+// leave records the result of an attempt. generation is the value that enter returned for the
+// attempt. If the breaker has changed its state since then, leave ignores the result.
 func (b *breaker) leave(generation uint64, v verdict) {
 	b.mu.Lock()
 	defer b.unlock()

@@ -119,7 +119,7 @@ type execution struct {
 	last     error // error of the last failed attempt
 	reason   error // reason for giving up
 	panicked error // the panic of f in a goroutine of the hedge policy
-	// State of the current round.
+	// The fields below describe the current round, which is one attempt and its optional hedge.
 	rounds  int   // number of the round
 	running int   // attempts in flight
 	failure error // error of the last failed attempt, or nil
@@ -219,7 +219,7 @@ func (w *execution) admitAndRun(ctx context.Context, hedge bool) (refused error)
 	if !ok {
 		return ErrOpen
 	}
-	v := undecided // the verdict remains undecided if the attempt panics
+	v := undecided // if the attempt panics, the breaker counts neither a success nor a failure
 	defer func() { t.breaker.leave(generation, v) }()
 	v = w.attempt(ctx)
 	return nil
@@ -258,7 +258,7 @@ func (w *execution) attempt(ctx context.Context) verdict {
 		}
 		return healthy
 	case w.caller.Err() != nil:
-		if !errors.Is(w.ended(), err) { // record err only if it adds to the context's error
+		if !errors.Is(w.ended(), err) { // record err only if the context's error does not already include it
 			w.last = err
 		}
 		return undecided

@@ -212,7 +212,7 @@ func (p *Policy) Class(err error) Class {
 	}
 	class := classOfStatus(err)
 	if marked, ok := errors.AsType[transient.Marked](err); ok && marked.Transient() != (class == ClassTransient) {
-		return ClassUnknown // the error declares itself transient, whatever its status
+		return ClassUnknown // the error's Transient method contradicts its status
 	}
 	return class
 }

@@ -145,9 +145,9 @@ func (c Config) withDefaults(d *Config) Config {
 	return c
 }
 
-// faults lists the invalid settings of a config whose defaults were applied. failsafe-go would
-// panic on settings outside these bounds. Each condition states what must be true, so that NaN
-// fails the condition.
+// faults returns a message for each invalid setting of c, whose defaults must already be applied.
+// The failsafe-go library would panic on such settings. Each check states the valid range instead
+// of the invalid one, so that NaN fails the check.
 func (c Config) faults() []string {
 	var faults []string
 	must := func(holds bool, format string, args ...any) {

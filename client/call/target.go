@@ -62,7 +62,7 @@ type target struct {
 	hedge    failsafe.Policy[any] // nil without hedging
 	last     time.Time            // guarded by the policy's mu
 	inFlight atomic.Int64         // calls in flight; incremented under the policy's mu
-	busy     atomic.Int64         // attempts that hold or wait for a slot; an attempt may outlive its call
+	busy     atomic.Int64         // attempts that count against Config.Concurrent or wait for that limit; an attempt may outlive its call
 	breaker  *breaker
 	slots    bulkhead.Bulkhead[any]
 	rate     ratelimiter.RateLimiter[any] // nil for no limit

@@ -44,7 +44,7 @@ func Dial(ctx context.Context, url string, cfg client.Config) (*client.Client, e
 		}
 		return client.Dial(cfg)
 	}
-	program, err := exec.LookPath(cmp.Or(config.Text(os.Getenv("HAWSER_BINARY")), "hawser")) //nolint:forbidigo // the variable is part of the contract
+	program, err := exec.LookPath(cmp.Or(config.Text(os.Getenv("HAWSER_BINARY")), "hawser")) //nolint:forbidigo // HAWSER_BINARY is a documented setting of this package
 	if err == nil {
 		program, err = filepath.Abs(program)
 	}

@@ -156,7 +156,7 @@ func TestMonitor_Close(t *testing.T) {
 			t.Errorf("%v after %v, ended %t", err, time.Since(begin), ended.Load())
 		}
 		quick := func(ctx context.Context) error { <-ctx.Done(); return ctx.Err() }
-		for i := range 40 { // a run is also due at the moment of Close
+		for i := range 40 { // repeat, because the check's next run is due at the same moment as Close
 			run := []func(context.Context) error{heeds.Run, quick}[i%2]
 			m := start(t, health.Config{Checks: []health.Check{{Name: "a", Interval: time.Second, Timeout: time.Hour, Run: run}}})
 			time.Sleep(10 * time.Second)

@@ -84,7 +84,7 @@ func (m *Monitor) Handler() http.Handler {
 		r.write(w, r.Healthy)
 	})
 	mux.HandleFunc("GET /ready", func(w http.ResponseWriter, req *http.Request) {
-		if req.URL.Query().Has("active") { // a monitor does not know which instance is active
+		if req.URL.Query().Has("active") { // a Monitor does not know which instance owns the agent
 			http.Error(w, "only agent.HealthHandler knows which instance is active", http.StatusBadRequest)
 			return
 		}

@@ -17,8 +17,9 @@ const maxProblem = 512
 type checkRunner struct {
 	Check
 
-	// fastRetry halves the interval after a failed run, until the check passes or is declared
-	// failing. With the defaults, a takeover then happens within 30 s.
+	// fastRetry is true if the interval is halved after a failed run, until the check passes or is
+	// declared failing. With the default settings, another instance then takes over the agent
+	// within 30 s.
 	fastRetry bool
 	monitor   *Monitor
 	evaluator *Judge             // guarded by the monitor's mutex

@@ -72,8 +72,8 @@ type notice struct {
 // verdict holds the checker's findings.
 type verdict struct {
 	Broken []string
-	// Repeats counts requests with an already accepted key, and Old counts requests with a stale
-	// fence.
+	// Repeats counts the requests whose idempotency key was already accepted. Old counts the
+	// requests with a stale fence.
 	Repeats, Old int
 }
 
@@ -170,7 +170,8 @@ func (j *checker) order(_ http.ResponseWriter, r *http.Request) {
 	j.orders[r.FormValue("agent")] = r.FormValue("order")
 }
 
-// verdict also checks the agents' final states in the store.
+// verdict responds with the checker's findings. It first checks the agents' final states in the
+// store.
 func (j *checker) verdict(w http.ResponseWriter, r *http.Request) {
 	c, err := dialStore()
 	if err != nil {

@@ -189,8 +189,8 @@ func (d *drill) inject(ctx context.Context, name string, lots *rand.Rand) error 
 }
 
 // before returns the number of recovery decisions about an agent so far, and the number of the
-// first step that would prove a recovery. That is not the step in flight, which may complete
-// despite the fault.
+// first step whose completion would prove that the agent has recovered. It skips the step in
+// flight, because that step may complete despite the fault.
 func (d *drill) before(name string) (known, next int) {
 	n, _ := d.checker.count(name)
 	d.mu.Lock()
@@ -214,7 +214,7 @@ func (d *drill) awaitRecovery(ctx context.Context, w injection, known, next int,
 			d.wounds = append(d.wounds, w)
 			d.mu.Unlock()
 			return nil
-		case n >= next+bySelf: // for example, an agent that loses its claim restarts its step
+		case n >= next+bySelf: // the agent recovered without its supervisor, as it does after losing its claim, for example
 			d.t.Logf("  %s has got over %s by itself", w.agent, w.fault)
 			return nil
 		case time.Now().After(limit):

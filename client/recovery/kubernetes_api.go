@@ -137,7 +137,8 @@ func withRetryAfter(ctx context.Context, try func() error) error {
 	}
 }
 
-// try sends a request once, unless the hold-off period is still running.
+// try sends a request once. It sends nothing and returns an error if the API server's last
+// Retry-After delay has not passed yet.
 func (a *apiClient) try(ctx context.Context, r request, read func(io.Reader) error) error {
 	err := a.busy.check()
 	if err == nil {
@@ -213,7 +214,8 @@ func (k *Kubernetes) path(group, kind, name string) string {
 	return p
 }
 
-// selected returns the path that lists the deployment's objects of one kind.
+// selected returns the API path that lists the objects of the given kind that match the
+// deployment's label selector.
 func (k *Kubernetes) selected(group, kind string) string {
 	return k.path(group, kind, "") + "?labelSelector=" + url.QueryEscape(k.Selector)
 }

@@ -144,8 +144,9 @@ const (
 // containerRuns records which runs of a container started successfully. A run's number is the
 // number of restarts before it.
 type containerRuns struct {
-	// first is the number of the run that was current when the supervisor first saw the container.
-	// up is the number of the newest run that started successfully, or -1.
+	// first and up identify runs of the container by the number of restarts before them. first is
+	// the run that was current when the supervisor first saw the container. up is the newest run
+	// that started successfully, or -1.
 	first, up int
 }
 
@@ -180,7 +181,7 @@ func (c *containerStatus) ended() (t *terminated, run int) {
 	if c.State.Terminated != nil {
 		return c.State.Terminated, c.RestartCount
 	}
-	if c.State.Waiting != nil { // RestartCount increases only when the container starts again
+	if c.State.Waiting != nil { // RestartCount increases only when the container starts again, so it still numbers the run that terminated
 		return c.LastState.Terminated, c.RestartCount
 	}
 	return c.LastState.Terminated, c.RestartCount - 1

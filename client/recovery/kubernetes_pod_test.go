@@ -21,7 +21,7 @@ func ended(reason string, from, to time.Duration) string {
 	return fmt.Sprintf(`{"terminated":{"exitCode":1,"reason":%q,"startedAt":%q,"finishedAt":%q}}`, reason, at(from), at(to))
 }
 
-// reader returns the status of the agent's container.
+// reader returns the JSON status of the container named "reader", which runs the agent.
 func reader(restarts int, isReady bool, state, last string) string {
 	return fmt.Sprintf(`{"name":"reader","restartCount":%d,"ready":%t,"state":%s,"lastState":%s}`, restarts, isReady, state, last)
 }
@@ -89,7 +89,8 @@ func TestKubernetes_PassiveIsNeverReady(t *testing.T) {
 	}
 }
 
-// see loads a list of pods into the view, and returns the evidence an hour later.
+// see loads a list of pods into the cache, and returns the evidence as of one hour after the pods
+// were created.
 func (v *podView) see(t *testing.T, pods ...string) podEvidence {
 	t.Helper()
 	var list podList

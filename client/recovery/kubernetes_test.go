@@ -178,7 +178,7 @@ func TestKubernetes_RedeploysTheLastGood(t *testing.T) {
 		a.onChange = func() { changed = a.asked }
 		a.onAsked = func() {
 			if len(a.did) == 0 || a.asked < changed+2 {
-				return // Kubernetes applies the change with a delay
+				return // simulate the delay with which Kubernetes applies a change
 			}
 			switch len(a.did) {
 			case 1: // after a rollback, Kubernetes renumbers the old revision and records its earlier number

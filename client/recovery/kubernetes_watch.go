@@ -28,7 +28,7 @@ type podView struct {
 	changed chan struct{}
 
 	mu sync.Mutex
-	// followed is true while a watch keeps the view up to date.
+	// followed is true while a Kubernetes watch keeps the cached pods up to date.
 	followed bool
 	// err is the reason that the pods are currently unknown, or nil.
 	err  error

@@ -83,7 +83,7 @@ type Child struct {
 	changed chan struct{}
 	cancel  context.CancelFunc
 	tasks   sync.WaitGroup
-	// refused holds the states that the program has rejected since its last save.
+	// refused holds the agent states that the supervised program has rejected since its last save.
 	refused Refused
 	// supervisorID identifies this supervisor to its processes. It is "" if unavailable.
 	supervisorID string
@@ -118,8 +118,8 @@ func StartProcess(ctx context.Context, p Process) (*Child, error) {
 		c.tasks.Go(func() { c.probe(watching) })
 	}
 	c.takeOver(ctx)
-	if err := c.start(); err != nil { //nolint:contextcheck // releasing a dead process's claims outlives ctx
-		return nil, errors.Join(err, c.Close()) //nolint:contextcheck // releasing a dead process's claims outlives ctx
+	if err := c.start(); err != nil { //nolint:contextcheck // the release of a dead process's claims must continue after ctx ends
+		return nil, errors.Join(err, c.Close()) //nolint:contextcheck // the release of a dead process's claims must continue after ctx ends
 	}
 	return c, nil
 }
@@ -186,7 +186,7 @@ func (c *Child) Act(ctx context.Context, action Action, _ agent.Decision) error 
 		return nil
 	case RollBack:
 		waited, err := c.awaitOthers(ctx)
-		if err == nil && !waited { // after a wait, the state may have changed
+		if err == nil && !waited { // skip the rollback after waiting for another instance, which may have saved a new state
 			err = c.refused.RollBack(ctx, c.Client.Agent(c.Agent), client.Force())
 		}
 		if err != nil {
@@ -200,7 +200,7 @@ func (c *Child) Act(ctx context.Context, action Action, _ agent.Decision) error 
 		c.mu.Unlock()
 	case Restart, HandOver:
 	}
-	return c.start() //nolint:contextcheck // releasing a dead process's claims outlives ctx
+	return c.start() //nolint:contextcheck // the release of a dead process's claims must continue after ctx ends
 }
 
 // awaitOthers waits until no other process owns the agent, and reports whether it had to wait. The
@@ -275,7 +275,8 @@ type run struct {
 	exit          *Exit
 }
 
-// notStarted returns a run that has already ended.
+// notStarted returns a placeholder for a process that has not been started, or could not be. The
+// placeholder counts as already exited.
 func notStarted() *run {
 	r := &run{began: time.Now(), ended: make(chan struct{})}
 	close(r.ended)
@@ -298,7 +299,7 @@ func (c *Child) start() error {
 	defer c.mu.Unlock()
 	instance, last := newInstance(), &tail{}
 	cmd := c.commandLocked(instance, last)
-	c.failed++ // reset when the process becomes ready
+	c.failed++ // count the start as failed until the process becomes ready
 	if err := cmd.Start(); err != nil {
 		c.run = notStarted()
 		c.run.instance, c.run.exit = instance, &Exit{Code: -1, Tail: err.Error()}

@@ -109,8 +109,8 @@ func playAgent(every int, step agent.Step[work]) error {
 	return agent.Run(ctx, c, cfg, step)
 }
 
-// picky runs an agent that exits unless its newest state has one specific value. It leaves the
-// rollback to its supervisor.
+// picky runs an agent that exits with an error unless its newest state is "good". The agent does
+// not roll back by itself, so its supervisor must do that.
 func picky() error {
 	c, err := dialStore()
 	if err != nil {

@@ -38,7 +38,7 @@ type progressMonitor struct {
 	isReplica bool
 
 	mu          sync.Mutex
-	incarnation incarnation // the incarnation that the fields below describe
+	incarnation incarnation // the run of the process that the fields below describe
 	seen        bool        // the store has listed the process
 	reported    bool        // the process has reported its health
 	well        bool        // the process has completed a step, or the leader considers it healthy
@@ -50,7 +50,7 @@ type progressMonitor struct {
 	idle      time.Duration
 	// hang is the process's own report of a suspected hang, or "".
 	hang string
-	// up is the replica's newest incarnation that started successfully.
+	// up identifies the newest run of the replica's process that started successfully.
 	up incarnation
 }
 
@@ -140,9 +140,10 @@ func belongsTo(name, instance string) bool {
 	return name == instance || strings.HasPrefix(name, instance+"-")
 }
 
-// record updates the monitor with the result of a poll. If the store has no information about the
-// process, the idle period normally restarts. The process still counts as idle in two cases: it has
-// lost the agent and does not request it again, or no process requests the agent at all.
+// record updates the monitor with the result of polling the store. If the store has no information
+// about the supervised process, record normally resets the process's idle time. The idle time keeps
+// growing in two cases: the process has lost the agent and does not wait for it again, or no
+// process owns or waits for the agent at all.
 func (p *progressMonitor) record(of incarnation, s observation, now time.Time) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -158,7 +159,7 @@ func (p *progressMonitor) record(of incarnation, s observation, now time.Time) {
 	switch {
 	case s.reports && strings.Contains(s.problem, watchdog.SeemsToHang):
 		p.hang = s.problem
-	case !isLost: // if the agent was lost, keep the hang: another instance took over, but this process is still stuck
+	case !isLost: // keep the hang if the process lost the agent: another instance took over, but this process is still stuck
 		p.hang = ""
 	}
 	if s.reports {
@@ -167,7 +168,8 @@ func (p *progressMonitor) record(of incarnation, s observation, now time.Time) {
 	p.idle = now.Sub(p.idleSince)
 }
 
-// complete adds the store's observations to the evidence about a process.
+// complete adds to e the information that the monitor has read from the store about the supervised
+// process.
 func (p *progressMonitor) complete(e *Evidence) {
 	p.mu.Lock()
 	defer p.mu.Unlock()

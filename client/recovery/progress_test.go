@@ -21,7 +21,7 @@ func TestProgressMonitor(t *testing.T) {
 	healthy := owns(0)
 	healthy.healthy = true
 	for name, c := range map[string]struct {
-		signs []observation // one per second
+		signs []observation // the results of successive polls, one per second
 		idle  time.Duration
 		well  bool
 	}{

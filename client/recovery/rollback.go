@@ -54,7 +54,7 @@ func (r *Refused) RollBack(ctx context.Context, a *client.Agent, opts ...client.
 	}
 }
 
-// add adds a state, and returns a copy of the set.
+// add adds the hash of a rejected state to the set, and returns a copy of the set.
 func (r *Refused) add(state hawser.Hash) map[hawser.Hash]bool {
 	r.mu.Lock()
 	defer r.mu.Unlock()

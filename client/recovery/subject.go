@@ -76,7 +76,7 @@ func Hook(c *http.Client, url, name string) func(ctx context.Context, action Act
 			return err
 		}
 		err = withRetryAfter(ctx, func() error { return post(ctx, c, url, body) })
-		if _, refused := errors.AsType[*statusError](err); refused { // hide the type, so that this counts as a failed attempt and not as an outage
+		if _, refused := errors.AsType[*statusError](err); refused { // drop the error's type, so that the supervisor counts a failed attempt and not an outage
 			return fmt.Errorf("the hook says %s", err.Error())
 		}
 		return err

@@ -24,7 +24,8 @@ type Config struct {
 	// records. Both are required.
 	Agent  string
 	Client *client.Client
-	// Subject runs the agent. Required.
+	// Subject controls the process that runs the agent, such as a [Child] or a [Kubernetes]
+	// deployment. Required.
 	Subject Subject
 	Limits  Limits
 	// Choose returns the action for a kind of failure. If nil, [For] is used.
@@ -37,8 +38,8 @@ type Config struct {
 	// Pause is the delay before the second attempt (1 s if zero). It doubles for each further
 	// attempt, up to MaxPause (1 minute if zero). The first attempt is immediate.
 	Pause, MaxPause time.Duration
-	// VerifyWithin is the time after an action within which [Evidence].Well must become true. If
-	// zero, it is 30 s.
+	// VerifyWithin limits the time that the supervisor waits after a recovery action for the agent
+	// to be healthy again, as reported by [Evidence].Well. If zero, it is 30 s.
 	VerifyWithin time.Duration
 	// OnDecision is called for each decision, and again with its outcome. It must not block.
 	OnDecision func(agent.Decision)
@@ -47,9 +48,9 @@ type Config struct {
 }
 
 const (
-	// observeInterval is the polling interval for a subject that sends no signal. observeRetryDelay
-	// is the pause after a failed observation, and warnInterval is the minimum time between
-	// warnings about it.
+	// observeInterval is the interval for polling a [Subject] that does not signal its changes.
+	// observeRetryDelay is the pause after a call to Observe fails, and warnInterval is the minimum
+	// time between warnings about such failures.
 	observeInterval, observeRetryDelay, warnInterval = 100 * time.Millisecond, time.Second, time.Minute
 	// recordTimeout limits the time for writing a record.
 	recordTimeout = 2 * time.Second
@@ -79,8 +80,8 @@ func (c *Config) withDefaults() error {
 }
 
 // Supervise monitors and recovers an agent. It returns nil when the agent finishes or ctx ends, and
-// an *agent.QuarantinedError when the agent is quarantined. It does not stop the subject when ctx
-// ends.
+// an *agent.QuarantinedError when the agent is quarantined. It does not stop the supervised process
+// when ctx ends.
 func Supervise(ctx context.Context, cfg Config) error {
 	if err := cfg.withDefaults(); err != nil {
 		return err
@@ -123,9 +124,9 @@ func (s *supervisor) mayWarn() bool {
 	return true
 }
 
-// willRestart reports whether a process that exited with code 0 was only asked to stop, so that the
-// subject will restart it. This is known only for programs that report their health: they use
-// agent.Run, which marks the last version when the agent really finishes.
+// willRestart reports whether a process that exited with code 0 was only asked to stop, so that its
+// platform, such as Kubernetes, will restart it. This is known only for programs that report their
+// health. Such programs use agent.Run, which marks the last version when the agent really finishes.
 func (s *supervisor) willRestart(ctx context.Context) bool {
 	if _, ok := s.Subject.(Finisher); !ok || !s.progress.hasReported() {
 		return false
@@ -136,7 +137,8 @@ func (s *supervisor) willRestart(ctx context.Context) bool {
 	return err != nil || !client.Finished(v)
 }
 
-// finish notifies the subject that the agent has finished, and retries until that succeeds.
+// finish notifies the platform that runs the agent, if it is a [Finisher], that the agent has
+// finished. It retries until that succeeds or ctx ends.
 func (s *supervisor) finish(ctx context.Context) error {
 	f, ok := s.Subject.(Finisher)
 	if !ok {
@@ -161,12 +163,14 @@ type supervisor struct {
 	progress *progressMonitor
 	// incarnation identifies the process run that the newest evidence describes.
 	incarnation incarnation
-	// warned is the time of the last warning about an unresponsive subject.
+	// warned is the time of the last warning that the supervisor could not observe the supervised
+	// process.
 	warned time.Time
 	streak streak
 }
 
-// observe returns the current failure and its evidence.
+// observe returns the kind of failure that the supervised process currently shows, and the evidence
+// for it.
 func (s *supervisor) observe(ctx context.Context) (kind Failure, evidence []string, done bool, err error) {
 	e, err := s.gatherEvidence(ctx)
 	if err != nil {
@@ -177,7 +181,7 @@ func (s *supervisor) observe(ctx context.Context) (kind Failure, evidence []stri
 	return kind, evidence, kind == None && e.Exit != nil, nil
 }
 
-// gatherEvidence combines the evidence of the subject and of the store.
+// gatherEvidence combines what [Subject].Observe and the store report about the supervised process.
 func (s *supervisor) gatherEvidence(ctx context.Context) (Evidence, error) {
 	e, err := s.Subject.Observe(ctx)
 	if err == nil {
@@ -186,7 +190,7 @@ func (s *supervisor) gatherEvidence(ctx context.Context) (Evidence, error) {
 	return e, err
 }
 
-// wait blocks until the subject signals a change, for at most d.
+// wait blocks until the state of the supervised process may have changed, or until d has passed.
 func (s *supervisor) wait(ctx context.Context, d time.Duration) {
 	timer := time.NewTimer(d)
 	defer timer.Stop()
@@ -276,8 +280,8 @@ func (s *supervisor) act(ctx context.Context, action Action, d agent.Decision) {
 	_, _ = s.report(ctx, d, "")
 }
 
-// incarnation identifies one run of a process. Evidence about one incarnation does not apply to the
-// next.
+// incarnation identifies one run of a supervised process. Evidence about one run does not apply to
+// the next.
 type incarnation struct {
 	instance string
 	restarts int
@@ -294,7 +298,7 @@ func (s *supervisor) verify(ctx context.Context, before incarnation) string {
 		if err == nil && (e.Instance == "" || incarnationOf(e) != before) {
 			kind, _ := Classify(e, s.Limits)
 			switch {
-			case kind != None: // the next decision records the evidence
+			case kind != None: // the agent failed again; the supervisor records the evidence with its next decision
 				return "failed: " + kind.String()
 			case e.Well || e.Exit != nil:
 				return "recovered"
@@ -330,7 +334,7 @@ func (s *supervisor) quarantine(ctx context.Context, kind Failure, d agent.Decis
 		async.Sleep(ctx, s.Pause)
 		r, err = s.record(ctx, d, reason)
 	}
-	for transient.Outage(stopErr) && ctx.Err() == nil { // keep retrying, because the platform could restart the agent after its outage
+	for transient.Outage(stopErr) && ctx.Err() == nil { // keep trying to stop the agent, because the platform could restart it after the outage
 		async.Sleep(ctx, s.Pause)
 		stopErr = s.Subject.Act(ctx, Stop, d)
 	}

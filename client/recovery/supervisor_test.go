@@ -22,13 +22,14 @@ import (
 	"github.com/hawserdb/hawser/internal/testutil/simtest"
 )
 
-// fakeSubject is a subject that becomes healthy after a number of actions.
+// fakeSubject is a fake recovery.Subject whose process becomes healthy after a given number of
+// recovery actions.
 type fakeSubject struct {
 	mu      sync.Mutex
 	is      recovery.Evidence
 	acts    []recovery.Action
 	at      []time.Time
-	healsAt int // the number of actions after which the subject is healthy, or 0 for never
+	healsAt int // the number of recovery actions after which the fake process is healthy, or 0 for never
 	vetoes  bool
 	onAct   func() // may be nil
 	ends    bool   // true if Supervise is expected to return on its own

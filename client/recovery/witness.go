@@ -55,7 +55,7 @@ type Witness struct {
 	run                    witnessed
 }
 
-// witnessed holds the observations of one run.
+// witnessed holds what a [Witness] has observed during one run of the supervised program.
 type witnessed struct {
 	pid    int
 	tail   *tail
@@ -72,7 +72,8 @@ type witnessed struct {
 	// active is the last time that the run saved or wrote output. quiet is the last time that the
 	// run saved, wrote output or used the CPU.
 	active, quiet time.Time
-	// used is the run's total CPU time at the last sample, and sampled is the time of that sample.
+	// used is the supervised program's total CPU time at the last sample, and sampled is the time
+	// of that sample.
 	used    time.Duration
 	sampled time.Time
 	polled  time.Time
@@ -250,9 +251,10 @@ func (w *Witness) pollEffect(ctx context.Context, id string) {
 	}
 }
 
-// findEffect searches the journal for an open effect that began after version first. It counts the
-// start and the end of each effect after that version as progress. It ignores open effects that are
-// older than the extended hang limit, because a failed call also leaves its effect open.
+// findEffect searches the agent's journal for an open effect that began after the version whose
+// number is first. It counts the start and the end of each effect after that version as progress.
+// It ignores open effects that are older than the hang limit for effects, because a failed call
+// also leaves its effect open.
 func (w *Witness) findEffect(ctx context.Context, first uint64) {
 	ctx, cancel := context.WithTimeout(ctx, watchdog.Quiet/2)
 	defer cancel()

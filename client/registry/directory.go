@@ -31,7 +31,8 @@ type Instance struct {
 	// cluster's leader.
 	Load  float64
 	State hawser.HealthState
-	// Token is the token of the instance's claim, which distinguishes its registrations.
+	// Token is the fencing token of the instance's claim. It changes each time that the instance
+	// registers.
 	Token uint64
 	// Shed counts how often the instance's supervisor has asked it to shed load after it ran out of
 	// memory. Each request halves the instance's share of the calls.

@@ -229,7 +229,7 @@ func try[T any](ctx context.Context, d *Directory, i Instance, timeout time.Dura
 	case err == nil:
 		d.recordLatency(time.Since(began))
 	case slow != nil && errors.Is(context.Cause(ctx), slow):
-		err = call.Unknown(slow) // replaces the error that f returned when its context ended
+		err = call.Unknown(slow) // report the slow instance instead of the context error that f returned
 	}
 	return result, err
 }

@@ -68,8 +68,8 @@ const (
 	// warning.
 	lateAfter = 2 * time.Second
 	schema    = "hawser.registry/1"
-	// sweepAfter is the age at which an instance's record may be deleted, and sweepTimeout limits
-	// one sweep.
+	// sweepAfter is the age at which the record of a dead instance may be deleted. sweepTimeout is
+	// the timeout for one pass that deletes such records.
 	sweepAfter, sweepTimeout = 24 * time.Hour, 30 * time.Second
 )
 
@@ -101,9 +101,9 @@ func Register(ctx context.Context, c *client.Client, r Registration) error {
 	return nil
 }
 
-// withServiceGrant rewrites the grant command that a node's permission error suggests. The node
-// suggests a grant for one instance, but the next process has another instance name, so the new
-// command covers the whole service.
+// withServiceGrant rewrites the command for granting access that a node suggests in its permission
+// error. The node suggests access for one instance, but the next process has another instance name,
+// so the new command covers the whole service.
 func withServiceGrant(err error, instance string) error {
 	denied, ok := errors.AsType[*hawser.Error](err)
 	if !ok || denied.Code != hawser.CodePermissionDenied {
@@ -191,22 +191,22 @@ func (r *Registration) sweep(ctx context.Context, c *client.Client) {
 	before := time.Now().Add(-sweepAfter)
 	for a, err := range c.Agents(ctx, strings.TrimSuffix(r.Service, "/")+"/", client.Stale()) {
 		if err != nil {
-			return // give up; the next instance to register sweeps again
+			return // give up; the next instance that registers tries again to delete old records
 		}
 		if a.Version == nil || a.Version.Schema != schema || a.Version.CreatedAt.After(before) || a.Owner != "" {
 			continue
 		}
 		claim, err := c.Agent(a.ID.Name).Claim(ctx, client.NoWait())
 		if err != nil {
-			continue // the record's instance is alive again
+			continue // the instance that wrote the record is running again
 		}
 		_ = claim.Delete(ctx)
 		_ = claim.Release(ctx)
 	}
 }
 
-// report returns the health report for the keep-alives. It sets Waiting, because an instance runs
-// no steps.
+// report returns the health report that is sent with the lease's renewals. It sets Waiting, because
+// a registered service instance runs no agent steps and must not count as stuck.
 func (r *Registration) report() hawser.HealthReport {
 	report := hawser.HealthReport{Waiting: true}
 	if r.Load != nil {

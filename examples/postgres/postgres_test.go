@@ -325,7 +325,7 @@ func TestTransfer_SurvivesFailoverToAnOlderCopy(t *testing.T) {
 	r.owned(t, name)
 	var prepared []string
 	if err := r.transact(t, txn, name, 10*time.Second, func(context.Context, hawser.TxnInfo) error {
-		prepared = r.prepared(t, txn) //nolint:contextcheck // prepared uses the test's context
+		prepared = r.prepared(t, txn) //nolint:contextcheck // the helper r.prepared uses the test's context
 		return nil
 	}); err != nil {
 		t.Fatal(err)

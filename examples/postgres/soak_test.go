@@ -111,7 +111,8 @@ func (s *soak) harass(t *testing.T) {
 	}
 }
 
-// rest waits until no transfer is in flight, and checks the total.
+// rest waits until no transfer is in flight, and then checks that the total amount of money is
+// unchanged.
 func (s *soak) rest(t *testing.T) {
 	t.Helper()
 	eventually(t, "all transfers are over", func() bool {

@@ -65,7 +65,7 @@ func serve(ctx context.Context, c *client.Client, pool *pgxpool.Pool, name strin
 				logger.Warn("retrying", "wallet", name, "error", err)
 			}
 			ending, cancel := context.WithTimeout(context.WithoutCancel(ctx), time.Second)
-			_ = claim.Release(ending) // otherwise the claim expires soon
+			_ = claim.Release(ending) // if the release fails, the claim expires soon
 			cancel()
 		}
 		select {

@@ -54,7 +54,7 @@ func TestCalls(t *testing.T) {
 	})
 }
 
-// healthy is an instance of the program "health".
+// healthy is a running process of the example program "health".
 type healthy struct {
 	*fleet.Process
 
@@ -214,9 +214,9 @@ func TestRecovery(t *testing.T) {
 	inEachLanguage(t, "recovery", func(w *world) {
 		supervisor := w.run(nil, slices.Concat(
 			[]string{w.Hawser, "agent", "run", "short/recovery", "--restart", "on-failure", "--", "sh", "-c", `ulimit -d 400000; exec "$@"`, "sh"}, w.program))
-		// survives causes a failure until the supervisor reports it. It retries because a starved
-		// machine may lose the claim first, and the supervisor reports no decision for that
-		// restart.
+		// survives calls cause until the supervisor reports the named failure. It may need several
+		// calls, because on an overloaded machine the process may lose its claim first, and the
+		// supervisor reports no decision for that restart.
 		survives := func(failure string, cause func()) {
 			for isTold := false; !isTold; {
 				w.goesOn("before: "+failure, supervisor)

@@ -35,7 +35,8 @@ func Archives(ops []history.Op, made map[string]map[string]Chain, final Final) V
 	return v
 }
 
-// archive compares one archive with the final state of a node.
+// archive checks that the versions in one archive (holds) match a node's final versions (chains) up
+// to the archive's revision.
 func (v *Verdict) archive(op history.Op, node string, holds, chains map[string]Chain) {
 	for _, agent := range slices.Sorted(maps.Keys(holds)) {
 		if _, ok := chains[agent]; !ok {

@@ -14,11 +14,13 @@ import (
 // Verdict is the result of one checker.
 type Verdict struct {
 	Name string `json:"name"`
-	// Checked is the number of items checked. Zero proves nothing, so the verdict is not good.
+	// Checked is the number of items that the checker examined. If it is zero, the run proved
+	// nothing, and [Verdict.Good] returns false.
 	Checked int `json:"checked"`
 	// Violations describes up to maxViolations violations.
 	Violations []string `json:"violations,omitempty"`
-	// Note describes other observations, which the guarantee allows.
+	// Note describes anything else that the checker observed and that does not violate the
+	// guarantee.
 	Note string `json:"note,omitempty"`
 	// Inconclusive is the reason that the checker could not decide, or "".
 	Inconclusive string `json:"inconclusive,omitempty"`

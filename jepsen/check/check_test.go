@@ -511,7 +511,8 @@ func TestWatches_OfDeletedAgents(t *testing.T) {
 	}
 }
 
-// hold returns a lock operation as recorded by a watcher, a holder or the resource.
+// hold returns an operation of the given kind on a lock, whose epoch is number and whose revision
+// is ten times number.
 func hold(kind history.Kind, client int, number uint64) history.Op {
 	return history.Op{Kind: kind, Client: client, Epoch: number, Revision: 10 * number}
 }
@@ -565,7 +566,8 @@ func TestLocks(t *testing.T) {
 	}
 }
 
-// afterwards gives op a revision after the first two grants.
+// afterwards returns op with revision 30, which is later than the first two lock grants in the test
+// histories.
 func afterwards(op history.Op) history.Op {
 	op.Revision = 30
 	return op

@@ -130,7 +130,8 @@ func (v *Verdict) checkEpochsRise(all claimsByAgent) {
 // observation of each event.
 type claim struct {
 	granted history.Op
-	// ended has revision 0 if no watcher saw the claim end.
+	// ended is the watch event for the end of the claim. Its revision is 0 if no watcher saw the
+	// claim end.
 	ended history.Op
 }
 
@@ -201,8 +202,8 @@ func (t claimsByAgent) endedBy(op history.Op) int {
 	return slices.IndexFunc(t[op.Agent], func(one claim) bool { return one.ended.Reason == reasonOf(op) })
 }
 
-// notBefore returns a lower bound for the time of a revision: the latest call time of an operation
-// that received an earlier revision.
+// notBefore returns a time at which the given revision did not exist yet. That is the latest start
+// time of an operation whose response had an earlier revision.
 func notBefore(ops []history.Op, revision uint64) (last time.Duration) {
 	for _, op := range ops {
 		if op.Outcome == history.OK && op.Revision != 0 && op.Revision < revision && !op.Stale {
@@ -280,8 +281,9 @@ func (t claimsByAgent) mayBeNoOp(ops []history.Op, op history.Op) bool {
 	})
 }
 
-// grantedNext reports whether the lease named in op received the claim directly after claim i. It
-// adds a violation if the lease should have received the claim but did not.
+// grantedNext reports whether the lease in op, the target of a handover, received the agent's next
+// claim after the claim with index i. It adds a violation if that lease should have received the
+// claim but did not.
 func (t claimsByAgent) grantedNext(v *Verdict, op history.Op, i int) bool {
 	list := t[op.Agent]
 	if i+1 == len(list) {

@@ -32,8 +32,9 @@ func TestFencing_HandedOver(t *testing.T) {
 	other := at(4, 4, grantTo("m", 3))
 	taken, back := at(3, 3, ended(-1, 1, handed)), at(7, 7, ended(-1, 3, "released"))
 	ours := at(2, 3, handOver("l"))
-	// turn returns a grant at the given second to instance i, which has reached the front of the
-	// queue. The cases place it before, during and after the handover.
+	// turn returns an event in which instance i gets the claim at the given second, simply because
+	// it is first in the queue. The test cases place this event before, during and after the
+	// handover.
 	turn := func(second int) history.Op {
 		op := at(second, second, grantTo("l", 3))
 		op.To = "i"
@@ -87,7 +88,7 @@ func TestFencing_Unclaimed(t *testing.T) {
 	// A call at second 6 received revision 29, so the second grant came later.
 	early := at(6, 6, restore("x", 0))
 	early.Revision = 29
-	open := at(5, 6, save("z", 0)) // the checker takes its revision from the node
+	open := at(5, 6, save("z", 0)) // the save has no revision, so the checker takes it from the node's final state
 	for name, tt := range map[string]struct {
 		ops      []history.Op
 		revision uint64

@@ -38,7 +38,8 @@ func Cuts(ops []history.Op, final Final) Verdict {
 	return v
 }
 
-// groups holds the information on groups and cuts that comes from the operations alone.
+// groups holds what the recorded operations, without the nodes' final state, show about the groups
+// of agents and their cuts.
 type groups struct {
 	members map[string][]string
 	saves   map[string]history.Op
@@ -190,7 +191,7 @@ func (c *groupChecker) checkDuplicates(ops []history.Op) {
 			seen[made.Value] = true
 		case !done[made.Revision]:
 			j := slices.Index(open, made.Value)
-			if j < 0 { // a rollback to an unknown cut matches any value, so try it last
+			if j < 0 { // "" represents a rollback to an unknown cut, which matches any value, so try it last
 				j = slices.Index(open, "")
 			}
 			if j < 0 {

@@ -58,11 +58,12 @@ func Effects(ops []history.Op, final Final) Verdict {
 	return v
 }
 
-// journals holds the known effects of all agents.
+// journals holds everything that the history shows about the effects of all agents.
 type journals struct {
 	*Verdict
 
-	// effects is keyed by agent and ID, forks by the new agent, and requests by effect key.
+	// effects is keyed by agent name and then by effect ID. forks is keyed by the name of the agent
+	// that the fork created. requests is keyed by the effect's idempotency key.
 	effects  map[string]map[string]*effect
 	forks    map[string]history.Op
 	requests map[string][]history.Op
@@ -107,7 +108,7 @@ func resultOf(op history.Op) string {
 	return op.Value
 }
 
-// index indexes an operation.
+// index adds an operation to the records of effects, forks and payment requests.
 func (j *journals) index(op history.Op) {
 	if op.Kind == history.Fork && op.Outcome == history.OK {
 		j.forks[op.Agent] = op
@@ -201,7 +202,7 @@ func (j *journals) onlyFrom(e *effect, save history.Op) bool {
 	return !isFork && ran == 1 && e.journal != nil && e.journal.Value == save.Values[0]
 }
 
-// check checks one effect.
+// check checks the recorded operations on one effect against the guarantees that [Effects] lists.
 func (j *journals) check(e *effect) {
 	ended := j.ended(e.agent, e.id)
 	for _, op := range e.tries {
@@ -253,8 +254,8 @@ func (j *journals) key(agent, id string) string {
 	return ""
 }
 
-// ended returns the time by which the agent is known to have the effect's result, or never. A fork
-// inherits the results that its source had.
+// ended returns the time by which the agent is known to have the effect's result. If there is no
+// such time, it returns the constant never. A fork inherits the results that its source had.
 func (j *journals) ended(agent, id string) time.Duration {
 	at := never
 	if e := j.effects[agent][id]; e != nil {
@@ -351,8 +352,8 @@ func (j *journals) checkRestores(ops []history.Op) {
 	}
 }
 
-// first returns the time of the first attempt at each effect within a family of forks, keyed by
-// root agent and effect ID.
+// first returns the time at which each effect was first attempted by an agent or any of its forks.
+// The result is keyed by the original agent's name and then by effect ID.
 func (j *journals) first() map[string]map[string]time.Duration {
 	first := map[string]map[string]time.Duration{}
 	for agent, effects := range j.effects {

@@ -31,7 +31,7 @@ func Identities(ops []history.Op, final Final) Verdict {
 		last := who.last(op)
 		isRefused := op.Code == hawser.CodeUnauthenticated || op.Code == hawser.CodePermissionDenied
 		switch {
-		case last.Outcome != history.OK: // the permission is unknown
+		case last.Outcome != history.OK: // it is unknown whether the identity had permission, so there is nothing to check
 		case last.Kind == history.Grant && last.Return <= op.Call:
 			v.Checked++
 			if isRefused {
@@ -124,7 +124,7 @@ func (r *permissions) tookEffect(op, revoked history.Op) bool {
 		return op.Outcome == history.OK || r.stored[op.Value]
 	case history.Restore:
 		return op.Outcome == history.OK && op.Version != 0
-	case history.Saw: // an older event may have been in flight
+	case history.Saw: // an event for a save from before the revocation may still arrive
 		return r.saved[op.Revision] > revoked.Return+revocationDelay
 	}
 	return false
@@ -158,6 +158,6 @@ func (r *permissions) violation(op, revoked history.Op) string {
 	return ""
 }
 
-// minLeaderTime is the time after which a node that knows a leader is expected to act on that
-// knowledge.
+// minLeaderTime is the time for which a node must have known a leader before the checker expects
+// the node to behave accordingly.
 const minLeaderTime = 200 * time.Millisecond

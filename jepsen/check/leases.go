@@ -64,7 +64,8 @@ func Leases(ops []history.Op) Verdict {
 	return v
 }
 
-// leases holds the lease information extracted from a history.
+// leases holds the renewals, grants, ends and Raft terms that the lease checker extracts from a
+// history.
 type leases struct {
 	// renewed is the last confirmed renewal of each lease, by send time.
 	renewed map[string]history.Op
@@ -75,7 +76,8 @@ type leases struct {
 	granted map[grant]history.Op
 	owned   map[grant]history.Op
 	terms   []term
-	// answers holds the times of responses that required a majority.
+	// answers holds the times of responses that needed a majority of the nodes, and so prove that
+	// the cluster was available.
 	answers []time.Duration
 	over    time.Duration // the time at which the history ends
 }
@@ -86,8 +88,8 @@ type term struct {
 	// before is a time at which this term had not started yet: the send time of the last request
 	// that was answered in an earlier term.
 	before time.Duration
-	// first is the time of the first response with this term. seen is a time by which the term had
-	// certainly started. The term started at revision or earlier.
+	// first is the time of the first response with this Raft term. seen is a time by which the term
+	// had certainly started. revision is a revision at or before which the term started.
 	first, seen time.Duration
 	revision    uint64
 }
@@ -134,9 +136,10 @@ func indexLeases(ops []history.Op) *leases {
 	return l
 }
 
-// termStarts estimates the start of each term from the renewals confirmed in it. A response carries the
-// node's current term, which may have changed since the renewal was confirmed. Only a request sent
-// after such a response certainly ran in that term.
+// termStarts estimates when each Raft term started, from the lease renewals that were confirmed in
+// that term. A response carries the node's current term, which may have changed since the renewal
+// was confirmed. A renewal certainly ran in a term only if it was sent after a response had already
+// shown that term.
 func termStarts(confirmed map[uint64][]history.Op) (list []term) {
 	before := time.Duration(0)
 	numbers := make([]uint64, 0, len(confirmed))
@@ -195,7 +198,7 @@ func (l *leases) checkLate(v *Verdict, own history.Op) {
 	}
 	from := died
 	for _, t := range l.terms {
-		if t.first < over { // a new leader restarts the countdown
+		if t.first < over { // a new leader restarts the lease's TTL
 			from = max(from, t.first)
 		}
 	}

@@ -42,7 +42,7 @@ func Messages(ops []history.Op, final Final) Verdict {
 		p.addRemaining(ops)
 		p.checkNoneLost(ops)
 		p.checkOrder(ops, final[node], saves)
-		if i == 0 { // [Replicas] checks that the other nodes match
+		if i == 0 { // check the reads against one node only, because [Replicas] checks that the other nodes match
 			p.checkReads(ops)
 		}
 	}
@@ -126,8 +126,9 @@ func (p *pipeline) setPosition(is messageKey, number uint64) {
 	}
 }
 
-// find returns the message that the operation by observed at inbox position number. If that message
-// cannot exist, find adds a violation and returns nil.
+// find returns the record of a message that an operation saw in an inbox. The parameter by holds
+// the operation, and number is the message's inbox position. If the message cannot exist, find adds
+// a violation and returns nil.
 func (p *pipeline) find(is messageKey, number uint64, by history.Op) *message {
 	m := p.messages[is]
 	switch {

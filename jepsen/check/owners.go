@@ -60,7 +60,7 @@ func (v *Verdict) checkEpochs(ops []history.Op) map[string][]history.Op {
 		}
 		owners[at] = op
 		if op.Paused && op.Sure == 0 {
-			continue // the grant arrived after it had ended, and the client never relied on it
+			continue // the claim had already ended when its grant arrived, and the client never relied on it
 		}
 		owned[op.Agent] = append(owned[op.Agent], op)
 	}

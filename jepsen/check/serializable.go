@@ -30,7 +30,7 @@ func Serializable(ops []history.Op, final Final) Verdict {
 		v.Inconclusive = "there is no node"
 		return v
 	}
-	var none Verdict // Bank reports contradictory decisions
+	var none Verdict // discard violations here, because the Bank checker reports contradictory decisions
 	g := &graph{chains: final[nodes[0]], of: map[string]int{}}
 	g.write(&v, none.transfers(ops), votes(ops))
 	for _, op := range ops {
@@ -115,13 +115,15 @@ func (g *graph) write(v *Verdict, transfers map[string]history.Op, read map[stag
 	}
 }
 
-// writer returns the event of the transfer that created a version.
+// writer returns the graph vertex of the transfer that created the given version of an agent, and
+// reports whether there is one.
 func (g *graph) writer(agent string, number uint64) (int, bool) {
 	event, ok := g.of[g.chains[agent].at(number).Txn]
 	return event, ok
 }
 
-// reads adds the edges for an event that read the given version and not the next one.
+// reads adds two dependency edges for an event that read the given version. The event comes after
+// the transfer that wrote the version, and before the transfer that wrote the next version.
 func (g *graph) reads(event int, agent string, number uint64) {
 	if made, ok := g.writer(agent, number); ok {
 		g.addEdge(made, event, "is read in "+agent+" by")

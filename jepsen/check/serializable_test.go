@@ -20,7 +20,7 @@ func transferred(id string, outcome history.Outcome, call, end int) history.Op {
 	}
 }
 
-// totalled returns a read of the given versions of a and b.
+// totalled returns an operation that reads the accounts "a" and "b" at the given version numbers.
 func totalled(a, b uint64, call, end int) history.Op {
 	return history.Op{
 		Kind: history.Total, Agents: []string{"a", "b"}, Numbers: []uint64{a, b}, Outcome: history.OK, Call: time.Duration(call) * time.Second, Return: time.Duration(end) * time.Second,

@@ -42,7 +42,8 @@ type Task struct {
 	// Site describes the cluster to the clients.
 	Site workload.Site `json:"site"`
 
-	// Begin is the start of the run. The process numbers its values from First+1.
+	// Begin is the start time of the run. The process numbers the unique values that it writes
+	// starting at First+1.
 	Begin time.Duration `json:"begin"`
 	First int64         `json:"first"`
 }

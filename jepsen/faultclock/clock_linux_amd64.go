@@ -88,7 +88,7 @@ func install(pid int, memory *os.File, at, size int64) (done bool, err error) {
 			return false, nil
 		}
 	}
-	// The offset follows the code, and starts as 0.
+	// The clock offset is stored in the 8 bytes after the machine code, and is initially 0.
 	_, err = memory.WriteAt(append(bytes.Clone(code), make([]byte, 8)...), at)
 	return err == nil, err
 }
@@ -101,7 +101,7 @@ func threadAt(pid int, task string) (pc int64, still bool, err error) {
 	}
 	fields := strings.Fields(string(where)) // the system call or -1, its arguments, stack pointer, program counter
 	if len(fields) < 3 {
-		return 0, false, nil // "running"
+		return 0, false, nil // the file contains only "running", so the thread is not stopped
 	}
 	_, err = fmt.Sscanf(fields[len(fields)-1], "0x%x", &pc)
 	return pc, true, err

@@ -255,7 +255,7 @@ func (h *file) Allocate(_ context.Context, offset, length uint64, mode uint32) s
 		}
 		h.disk.state.recordResize(h.f, h.inode, size, end)
 		return fs.ToErrno(h.f.Truncate(end))
-	} else if errno == 0 && mode&^1 == 0 { // the size does not change
+	} else if errno == 0 && mode&^1 == 0 { // the range is within the file, so the file's size does not change
 		return 0
 	}
 	return syscall.ENOTSUP

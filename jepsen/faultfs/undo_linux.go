@@ -26,8 +26,8 @@ type change struct {
 	// oldSize and newSize are the length of the file before and after.
 	oldSize, newSize int64
 	number           uint64
-	// promised is true if a sync reported the change as durable although the file matches
-	// Faults.SyncLies. A power failure keeps such a change.
+	// promised is true if a sync falsely reported the change as durable, because the file matches
+	// Faults.SyncLies. Such a change survives a simulated power failure.
 	promised bool
 }
 
@@ -59,7 +59,7 @@ type undoLog struct {
 
 	files   map[uint64][]change
 	entries map[uint64][]entry
-	// last is the number of the newest change.
+	// last is the sequence number of the newest recorded change.
 	last uint64
 }
 
@@ -72,7 +72,7 @@ func (v *undoLog) recordWrite(f io.ReaderAt, inode uint64, size int64, data []by
 	c := change{at: at, new: slices.Clone(data), oldSize: size, newSize: max(size, at+int64(len(data)))}
 	if at < size {
 		c.old = make([]byte, min(int64(len(data)), size-at))
-		n, _ := f.ReadAt(c.old, at) // unreadable bytes cannot be restored either
+		n, _ := f.ReadAt(c.old, at) // ignore the error, because bytes that cannot be read cannot be restored either
 		c.old = c.old[:n]
 	}
 	v.recordChange(inode, c)
@@ -108,15 +108,16 @@ func (v *undoLog) moveAside(path string) (string, error) {
 	return aside, os.Rename(path, aside)
 }
 
-// synced marks a file's changes up to number upTo as durable.
+// synced marks a file's changes as durable, up to and including the change with the sequence number
+// upTo.
 func (v *undoLog) synced(inode, upTo uint64) {
 	if v.files[inode] = slices.DeleteFunc(v.files[inode], func(c change) bool { return c.number <= upTo }); len(v.files[inode]) == 0 {
 		delete(v.files, inode)
 	}
 }
 
-// promised records that a sync falsely reported a file's changes up to number upTo as durable; see
-// Faults.SyncLies.
+// promised records that a sync falsely reported a file's changes as durable, up to and including
+// the change with the sequence number upTo. See Faults.SyncLies.
 func (v *undoLog) promised(inode, upTo uint64) {
 	for i := range v.files[inode] {
 		if c := &v.files[inode][i]; c.number <= upTo {
@@ -133,12 +134,13 @@ func matches(patterns []string, name string) bool {
 	})
 }
 
-// syncedDir marks a directory's changes up to number upTo as durable.
+// syncedDir marks a directory's changes as durable, up to and including the change with the
+// sequence number upTo.
 func (v *undoLog) syncedDir(inode, upTo uint64) {
 	v.entries[inode] = slices.DeleteFunc(v.entries[inode], func(e entry) bool {
 		if e.number <= upTo && e.kept != "" {
 			v.forget(e.kept)
-			_ = os.RemoveAll(e.kept) // a leftover is invisible through the mount
+			_ = os.RemoveAll(e.kept) // a file that remains after an error is invisible through the mount
 		}
 		return e.number <= upTo
 	})
@@ -183,7 +185,7 @@ func (v *undoLog) lose(rng *rand.Rand) (undone int, err error) {
 	var errs []error
 	for _, inode := range sorted(v.entries) {
 		list := v.entries[inode]
-		kept := 0 // a directory loses its newest changes first
+		kept := 0 // count the oldest changes that survive, because a directory loses its newest changes first
 		for kept < len(list) && rng.Float64() < keep {
 			kept++
 		}
@@ -192,7 +194,7 @@ func (v *undoLog) lose(rng *rand.Rand) (undone int, err error) {
 			errs = append(errs, v.undoEntry(paths, inode, e))
 		}
 	}
-	for inode, list := range v.files { // loseSynced may still undo promised changes
+	for inode, list := range v.files { // keep the changes that the disk falsely reported as synced, because loseSynced may still undo them
 		if list = slices.DeleteFunc(list, func(c change) bool { return !c.promised }); len(list) == 0 {
 			delete(v.files, inode)
 		} else {
@@ -203,8 +205,8 @@ func (v *undoLog) lose(rng *rand.Rand) (undone int, err error) {
 	return undone, errors.Join(errs...)
 }
 
-// loseSynced undoes all changes to the files that match patterns, including promised changes. It
-// returns the number of undone changes.
+// loseSynced undoes all recorded changes to the files that match patterns, including changes that
+// the disk falsely reported as synced. It returns the number of undone changes.
 func (v *undoLog) loseSynced(patterns []string) (undone int, err error) {
 	paths, err := v.paths()
 	if err != nil {
@@ -270,7 +272,7 @@ func undoFile(path string, changes []change, keeps func(change) bool) (undone in
 		}
 	}
 	for _, c := range changes {
-		if c.new == nil { // a new length is kept or lost whole
+		if c.new == nil { // a change of the file's size is either kept or lost, never applied in part
 			if !keeps(c) {
 				undone++
 			} else if err := f.Truncate(c.newSize); err != nil {
@@ -305,7 +307,7 @@ func (v *undoLog) undoEntry(paths map[uint64]string, inode uint64, e entry) erro
 	case renamed:
 		toDir, ok := paths[e.toDir]
 		if !ok {
-			return nil // the entry was lost together with its new directory
+			return nil // the file was moved to a directory that was itself lost
 		}
 		target := filepath.Join(toDir, e.to)
 		if err := os.Rename(target, path); err != nil && !errors.Is(err, fs.ErrNotExist) {

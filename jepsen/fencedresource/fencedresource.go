@@ -77,7 +77,8 @@ func Server(r *history.Recorder, load func(string) (uint64, error), store func(s
 	return &http.Server{Handler: &resource{guard: hawser.Guard{Load: load, Store: store}, recorder: r}, ReadHeaderTimeout: time.Minute}
 }
 
-// resource handles one write at a time.
+// resource is an HTTP handler that accepts or refuses writes by their fencing tokens, one write at
+// a time.
 type resource struct {
 	recorder *history.Recorder
 

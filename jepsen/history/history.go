@@ -61,9 +61,9 @@ const (
 	// Own records that a client held the claim or lock Agent with Epoch from Call to Return. It is
 	// Unknown if the client's process was killed.
 	Own Kind = "own"
-	// Transfer moves money between the accounts Agents, and creates their versions Numbers. Value
-	// is the transaction ID, which retries share. A failed transfer was either aborted, with a
-	// Reason, or never begun.
+	// Transfer moves money between the accounts listed in Agents. Numbers lists the versions that
+	// it created. Value is the transaction ID, which retries share. A failed transfer was either
+	// aborted, with a Reason, or never begun.
 	Transfer Kind = "transfer"
 	// Vote is a yes vote by the owner of Agent in the transaction Value. The owner read version
 	// Number, and staged a state whose SHA-256 is Key.
@@ -82,7 +82,8 @@ const (
 	// Write writes Value to the external resource that is guarded by the lock Agent, with Epoch as
 	// the fencing token. The operation fails if the resource refuses the write.
 	Write Kind = "write"
-	// Decision is the resource's own record of its decision on a write.
+	// Decision records whether the external resource accepted or refused a write, as reported by
+	// the resource itself.
 	Decision Kind = "judged"
 	// Send sends the message Value to the agent; Version is its number in the inbox.
 	Send Kind = "send"
@@ -95,7 +96,8 @@ const (
 	// Run begins Effect, runs it with Key if the cluster permits, and records its result. Value is
 	// the result that it received or recorded.
 	Run Kind = "run"
-	// Begin begins and runs an effect like Run, but leaves the result for a save to record.
+	// Begin begins and runs an effect like Run, but does not record the result. A later save
+	// records it.
 	Begin Kind = "begin"
 	// Finish records Value as the result of an effect.
 	Finish Kind = "finish"
@@ -126,8 +128,8 @@ const (
 	// HandOver transfers the agent's claim to the instance To, which was waiting under Lease. Value
 	// is the suffix of the reason that watchers receive.
 	HandOver Kind = "hand over"
-	// Unclaim ends the agent's claim, if any, and allows saves without a claim. Value is the same
-	// as for HandOver.
+	// Unclaim ends the agent's claim, if any, and allows saves without a claim. Value is the suffix
+	// of the reason that watchers receive.
 	Unclaim Kind = "unclaim"
 	// Grant gives the identity As permission to use Agent.
 	Grant Kind = "grant"
@@ -137,7 +139,8 @@ const (
 	Saw Kind = "saw"
 	// Begun records that the process of Node started, or resumed after a long pause.
 	Begun Kind = "begun"
-	// Semaphore declares that Number clients may hold the lock Agent at once. The default is one.
+	// Semaphore declares how many clients may hold a lock at once. Agent is the lock's name, and
+	// Number is the limit. Without such an operation, the limit is one.
 	Semaphore Kind = "semaphore"
 	// WrongClock records that the wall clock of Node was wrong from Call to Return.
 	WrongClock Kind = "wrong clock"
@@ -194,9 +197,9 @@ type Op struct {
 	Effect string `json:"effect,omitempty"`
 	Key    string `json:"key,omitempty"`
 	// Values holds the messages that an operation read, or that a save consumes. A save that
-	// consumes messages also sends its own Value to Agents. For a restore, Values holds pairs of
-	// effect ID and result. Numbers holds the inbox positions of the messages, or the versions of
-	// Agents.
+	// consumes messages also sends its own Value as a message to the agents in Agents. For a
+	// restore, Values holds pairs of effect ID and result. Numbers holds the inbox positions of the
+	// messages or, for an operation on several agents, the version number of each agent in Agents.
 	Values  []string `json:"values,omitempty"`
 	Numbers []uint64 `json:"numbers,omitempty"`
 

@@ -25,7 +25,7 @@ import (
 type Agent struct {
 	client *Client
 	name   string
-	seen   string // the newest Hawser-Seen
+	seen   string // the Hawser-Seen header of the latest response that had one
 	fence  string // the fence sent with writes, or "" without a claim
 }
 
@@ -35,11 +35,11 @@ func (c *Client) Agent(name string) *Agent { return &Agent{client: c, name: name
 // Name returns the agent's name.
 func (a *Agent) Name() string { return a.name }
 
-// Seen reports whether a response has carried Hawser-Seen for the agent. Until then, writes must be
-// conditional.
+// Seen reports whether the handle has received the agent's highest version number in a Hawser-Seen
+// response header. Until then, writes must be conditional.
 func (a *Agent) Seen() bool { return a.seen != "" }
 
-// Fetch fetches the agent, so that Seen returns true if it exists.
+// Fetch requests the agent's metadata. If the agent exists, [Agent.Seen] returns true afterward.
 func (a *Agent) Fetch(ctx context.Context) error {
 	got, err := a.client.do(ctx, request{method: http.MethodGet, path: "agents/" + a.name})
 	a.learn(got)

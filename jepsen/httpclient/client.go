@@ -28,8 +28,8 @@ const (
 	attemptTimeout = time.Second
 	// retryDelay is the delay between attempts.
 	retryDelay = 20 * time.Millisecond
-	// lossy sets how often the client deliberately drops the response to a write with an
-	// idempotency key: once per lossy responses.
+	// lossy makes the client deliberately drop one in this many responses to writes that have an
+	// idempotency key.
 	lossy = 10
 )
 
@@ -58,7 +58,7 @@ type request struct {
 	header       map[string]string
 	body         []byte
 	wait         time.Duration // how long the node may hold the request
-	sent         int           // earlier attempts with another body
+	sent         int           // the number of earlier attempts that sent this write with a different body
 	// once is true if the request has no key, so a retry would execute it again.
 	once bool
 }

@@ -170,8 +170,8 @@ func corrupt(name string, apply func(path string, rng *rand.Rand) (damage, error
 	}}
 }
 
-// find chooses a node that may lose data, and one of its files of kind k. The path is "" if there
-// is no such file.
+// find chooses a node whose data a fault may destroy, and one of that node's files of kind k. The
+// path is "" if there is no such file.
 func find(r *testcluster.Cluster, k fileKind, rng *rand.Rand) (i int, path string, err error) {
 	nodes := rng.Perm(r.Size())
 	if weak := r.AtRisk(); weak >= 0 {

@@ -60,7 +60,8 @@ func syncError(name string, times int, target chooser) Fault {
 		d.Change(func(f *faultfs.Faults) { f.SyncError, f.SyncErrors = syscall.EIO, times })
 		heal := func(ctx context.Context) error {
 			failed := d.Counts().SyncErrors > before
-			// Another fault may have ended the process, or started the next one.
+			// Wait for the node to exit. Stop waiting if another fault has already ended its
+			// process, or has started a new one.
 			for end := time.Now().Add(exitTimeout); failed && r.Process(i) == p && r.Running(i) && !r.Stuck(i); {
 				if time.Now().After(end) {
 					return &testcluster.BehaviorError{What: names([]int{i}) + " keeps running although a sync failed"}

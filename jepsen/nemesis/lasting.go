@@ -25,10 +25,11 @@ type Lasting struct {
 	Network, Disks bool
 	// Within is the max time until clients make progress, or 0 for the default.
 	Within time.Duration
-	// leaderOutside is true if the leader is outside the core. Otherwise the leader is the core's
-	// first node.
+	// leaderOutside is true if the leader is among the nodes that the fault affects. Otherwise the
+	// leader is the first node of the healthy majority.
 	leaderOutside bool
-	// begin injects the fault into the nodes outside the core.
+	// begin injects the fault. core lists the majority of nodes that stays healthy, and outside
+	// lists the nodes that the fault affects.
 	begin func(r *testcluster.Cluster, core, outside []int) (ActiveFault, error)
 }
 
@@ -42,7 +43,8 @@ func (l Lasting) Begin(ctx context.Context, r *testcluster.Cluster, rng *rand.Ra
 	return l.begin(r, core, outside)
 }
 
-// split divides the shuffled nodes into the core, a bare majority, and the rest.
+// split divides the shuffled nodes into two groups: core, which is the smallest possible majority,
+// and outside, which holds the remaining nodes.
 func (l Lasting) split(nodes []int, leader int) (core, outside []int) {
 	others := slices.DeleteFunc(nodes, func(i int) bool { return i == leader })
 	half := len(others) / 2
@@ -93,7 +95,8 @@ func dead(leaderOutside bool) Lasting {
 	}}
 }
 
-// linkSelector selects the links to degrade for the nodes outside the core.
+// linkSelector selects the network links that a fault degrades. core lists the majority of nodes
+// that stays healthy, and outside lists the other nodes.
 type linkSelector func(r *testcluster.Cluster, core, outside []int) [][2]int
 
 func linkFault(name string, leaderOutside bool, how faultnet.Quality, which linkSelector) Lasting {
@@ -115,8 +118,8 @@ func everyWay(out, in, clients bool) linkSelector {
 	}
 }
 
-// toAllButFirst selects the links between the outside nodes and every core node except the first.
-// The first core node can therefore still reach every node.
+// toAllButFirst selects the links between the minority nodes (outside) and every node of the
+// majority (core) except the first. That first node can therefore still reach every node.
 func toAllButFirst(out, in bool) linkSelector {
 	return func(_ *testcluster.Cluster, core, outside []int) [][2]int { return across(outside, core[1:], out, in) }
 }

@@ -58,13 +58,14 @@ type lyingDisk struct {
 	node         int
 	files        []string // patterns relative to the mount
 	undetectable bool     // the node has no way to detect the loss
-	first        uint64   // the last log index when the false syncs started, or 0 if unknown
+	first        uint64   // the last log index when the disk began to acknowledge syncs without performing them, or 0 if unknown
 	renewals     int
 	lost         int
 	outcome      string
 }
 
-// finish discards the falsely synced data, checks how the node reacts, and replaces the node.
+// finish discards the data that the disk falsely reported as synced, checks how the node reacts,
+// and replaces the node.
 func (l *lyingDisk) finish(ctx context.Context) error {
 	r, disk := l.rig, l.rig.Disks[l.node]
 	defer r.Safe(l.node)
@@ -99,9 +100,9 @@ func (l *lyingDisk) finish(ctx context.Context) error {
 	return r.RestoreMembership(ctx)
 }
 
-// awaitGrowth waits until the log has an entry that was written after the false syncs started, so
-// that the end of the log is certain to be lost. It returns false on timeout, which happens if the
-// clients have stopped.
+// awaitGrowth waits until the log has an entry that was written after the disk began to fake its
+// syncs, so that the end of the log is certain to be lost. It returns false on timeout, which
+// happens if the clients have stopped.
 func (l *lyingDisk) awaitGrowth(ctx context.Context) bool {
 	ctx, cancel := context.WithTimeout(ctx, growTimeout)
 	defer cancel()
@@ -117,7 +118,8 @@ func (l *lyingDisk) awaitGrowth(ctx context.Context) bool {
 	}
 }
 
-// restartAlone starts the node, and waits until it refuses its files or has opened its log.
+// restartAlone starts the node, and waits until the node has either opened its log or exited
+// because it rejects its files.
 func (l *lyingDisk) restartAlone(ctx context.Context) error {
 	if err := l.rig.Start(l.node); err != nil {
 		return err

@@ -75,7 +75,7 @@ func addRemove() Fault {
 			if leads >= 0 {
 				defer r.Safe(leads)
 			}
-			if !done { // other faults blocked the steps
+			if !done { // other faults blocked the membership changes, so try them again
 				later, cancel := context.WithTimeout(ctx, finishTime/3)
 				defer cancel()
 				if err := all.run(later, r); err != nil {
@@ -89,7 +89,8 @@ func addRemove() Fault {
 	}}
 }
 
-// steps changes the membership of a cluster, and stops when ctx is done.
+// steps is a function that makes a sequence of membership changes in a cluster. It stops when ctx
+// is done.
 type steps func(ctx context.Context, cluster *client.Cluster)
 
 // run runs s on a new connection.
@@ -113,8 +114,8 @@ func retry(ctx context.Context, step func() error) bool {
 	return true
 }
 
-// awaitMember waits until the new node in slot i is a member, and returns its ID. It returns "" if ctx
-// is done first.
+// awaitMember waits until the new node at index i is a member, and returns its ID. It returns "" if
+// ctx is done first.
 func awaitMember(ctx context.Context, r *testcluster.Cluster, cluster *client.Cluster, i int) (id string) {
 	retry(ctx, func() error {
 		s, err := r.Status(ctx, i)

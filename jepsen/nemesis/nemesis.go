@@ -145,7 +145,8 @@ func (n *Nemesis) draw(count int) (drawn []int) {
 	for len(drawn) < min(count, len(n.Faults)) {
 		if len(n.deck) == 0 {
 			n.deck = n.Rng.Perm(len(n.Faults))
-			// Upgrade first, so that the other faults run against the version under test.
+			// Run the faults that need the previous release first. They upgrade the cluster, so the
+			// other faults run against the version under test.
 			slices.SortStableFunc(n.deck, func(i, j int) int { return before(n.Faults[i].Previous, n.Faults[j].Previous) })
 		}
 		next := n.deck[0]

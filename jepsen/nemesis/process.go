@@ -37,8 +37,8 @@ var (
 			}
 		}
 	}}
-	// exposed selects a node that may lose data: the node already at risk if there is one, or else
-	// a random node.
+	// exposed selects the node whose data a fault may destroy. If another fault already endangers a
+	// node's data, exposed selects that node. Otherwise it selects a random node.
 	exposed = chooser{"one", func(_ context.Context, r *testcluster.Cluster, rng *rand.Rand) []int {
 		if i := r.AtRisk(); i >= 0 {
 			return []int{i}
@@ -71,7 +71,7 @@ func electable(r *testcluster.Cluster) bool {
 // errNoLeader is returned when a fault targets the leader and no node claims to be the leader.
 var errNoLeader = errors.New("there is no leader")
 
-// node chooses one node.
+// node returns the first node that c selects, or errNoLeader if c selects none.
 func (c chooser) node(ctx context.Context, r *testcluster.Cluster, rng *rand.Rand) (int, error) {
 	nodes := c.choose(ctx, r, rng)
 	if len(nodes) == 0 {

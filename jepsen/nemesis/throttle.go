@@ -20,9 +20,9 @@ const (
 	// narrowLink and narrowDisk are bandwidths in bytes per second.
 	narrowLink = 500 << 10
 	narrowDisk = 1 << 20
-	// narrowFor is the min duration of the disk throttle. It exceeds the ten seconds after which a
-	// node gives up on a stalled write, because a node must not give up on a write that is only
-	// slow.
+	// narrowFor is the minimum time for which disks stay throttled. A node exits if a write is
+	// stalled for ten seconds. narrowFor is longer than that, to test that a node does not exit
+	// when its writes are only slow.
 	narrowFor = 15 * time.Second
 	// followed is the number of log entries that a node must receive over a throttled link, and
 	// followsWithin is the time limit. The number is a few times the size of a Raft batch.

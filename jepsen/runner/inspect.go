@@ -121,8 +121,8 @@ func (t *Runner) awaitRecovery(ctx context.Context) (hawser.Revision, error) {
 		}
 	}
 	for {
-		// Nodes take a moment to notice that their disks have free space again, and the client does
-		// not retry this error.
+		// Retry after ErrStorageFull. Nodes take a moment to notice that their disks have free
+		// space again, and the client does not retry that error itself.
 		last, err := conn.Agent("end").Save(ctx, []byte("of the run"), client.Overwrite())
 		if !errors.Is(err, hawser.ErrStorageFull) || !async.Sleep(ctx, 200*time.Millisecond) {
 			return last.Revision, err
@@ -179,8 +179,8 @@ func (t *Runner) checkDigests(ctx context.Context) (check.Verdict, error) {
 	if err != nil {
 		return v, err
 	}
-	// Each check records the current digest, and compares the digest that the previous check
-	// recorded.
+	// Wait for two consistency checks. Each check records a digest of the current state, but
+	// compares only the digests that the previous check recorded.
 	for range 2 {
 		if err := t.awaitCheck(ctx, conn, newest); err != nil {
 			return v, &BehaviorError{What: "the digests of the nodes", Err: err}

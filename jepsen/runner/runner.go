@@ -43,7 +43,7 @@ type Runner struct {
 	Cluster  Cluster
 	Recorder *history.Recorder
 	Log      *slog.Logger
-	// Site describes the cluster to clients. Work sets the cluster ID.
+	// Site describes the cluster to clients. [Runner.Work] fills in its cluster ID.
 	Site      workload.Site
 	Workloads []workload.Workload
 	// Clients is the number of clients of each workload.

@@ -47,7 +47,7 @@ type options struct {
 	seed            uint64
 	seeds, parallel int
 	pace, order     int
-	// drift is negative if the seed chooses it.
+	// drift is the clock drift in percent. If it is negative, each seed chooses its own drift.
 	drift     int
 	duration  time.Duration
 	workloads []string

@@ -50,8 +50,9 @@ func unsupported(m mutant.Mutant) string {
 	return ""
 }
 
-// extraFaults lists additional kinds of faults that the simulator needs to trigger certain mutants.
-// Jepsen triggers those mutants with its higher load, or with faults that the simulator lacks.
+// extraFaults maps the name of a mutant (a deliberately injected bug) to the additional kinds of
+// faults that the simulator needs to trigger it. Jepsen triggers those mutants with its higher
+// load, or with faults that the simulator lacks.
 var extraFaults = map[string][]string{
 	"repeat-forgotten": {"lost-answers"}, "repeat-forgotten-by-successor": {"lost-answers", "kill-leader"},
 	"message-repeat-forgotten": {"lost-answers"}, "rollback-repeat-forgotten": {"lost-answers"}, "transfer-done-again": {"lost-answers"},
@@ -76,7 +77,8 @@ func detectedBy(m mutant.Mutant, o outcome) string {
 	return ""
 }
 
-// workloadsFor returns the workloads that m names, or else those of its checkers.
+// workloadsFor returns the workloads that the mutant m names. If m names none, workloadsFor returns
+// the workloads whose checkers are expected to detect m.
 func workloadsFor(m mutant.Mutant) []string {
 	named := slices.DeleteFunc(world.Workloads(), func(name string) bool { return !slices.Contains(m.By, name) })
 	switch {
@@ -124,7 +126,7 @@ func runMutants(ctx context.Context, o *options, r *runner, out io.Writer) error
 		if len(o.kinds) == 0 {
 			aimed.kinds = kindsFor(m)
 		}
-		if m.Name == "save-lost" { // an agent reaches its fiftieth version only at full load and without random faults
+		if m.Name == "save-lost" { // this bug needs an agent's fiftieth version, which a run reaches only at full load and without random faults
 			aimed.pace, aimed.isScripted = 1, true
 		}
 		t, found, err := search(ctx, &aimed, r.run, func(got outcome) bool { return detectedBy(m, got) != "" })

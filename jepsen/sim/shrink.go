@@ -35,8 +35,9 @@ func explain(ctx context.Context, failed outcome, runs int, run runFunc, out io.
 	s.smallest = failed
 	if tried > 0 && s.err == nil {
 		printf(out, "it failed again in %d of %d other orders", failures, tried)
-		// Choose the number of tries per candidate from the measured failure rate. A candidate with
-		// the same rate then passes all tries by chance about once in seven times.
+		// Choose how often to run each smaller plan from the measured failure rate. A smaller plan
+		// that fails at the same rate then passes all of its runs by chance about once in seven
+		// times.
 		s.shrink(ctx, int(math.Ceil(2*float64(tried+1)/float64(failures+1)))-1)
 	}
 	if replayCommand(s.smallest.plan) != replayCommand(failed.plan) {

@@ -23,7 +23,7 @@ func (r *Cluster) Panics() (found []string, logs int, err error) {
 	for _, node := range r.Nodes() {
 		lines, err := linesWith(node.Log, panicked)
 		if errors.Is(err, os.ErrNotExist) {
-			continue // no node has run in this slot
+			continue // no node has ever run at this index
 		}
 		errs = append(errs, err)
 		logs++

@@ -29,10 +29,12 @@ const (
 // false if that would put more than a minority at risk.
 func (r *Cluster) Risk(nodes ...int) bool { return r.slots.risk(nodes) }
 
-// Safe releases a reservation made by Risk.
+// Safe records that the fault for which [Cluster.Risk] reserved the nodes no longer endangers their
+// data.
 func (r *Cluster) Safe(nodes ...int) { r.slots.safe(nodes) }
 
-// AtRisk returns a node reserved by Risk, or -1.
+// AtRisk returns the index of a node whose data an active fault may destroy (see [Cluster.Risk]),
+// or -1.
 func (r *Cluster) AtRisk() int { return r.slots.atRisk() }
 
 // Damaged records that a file of node i is damaged. The node is allowed to refuse to run until the
@@ -68,7 +70,7 @@ func (r *Cluster) Damages() []Damage {
 	return list
 }
 
-// Replacements returns the number of nodes that have started in slot i with an empty disk.
+// Replacements returns how often a new node with an empty disk has started at node index i.
 func (r *Cluster) Replacements(i int) int { return r.slots.get(i).renewed }
 
 // Removing records that node i is about to be removed, so it may exit.
@@ -81,11 +83,11 @@ func (r *Cluster) Refuses(i int) bool {
 	return p != nil && !r.Running(i) && r.slots.get(i).refusesWith(p.ExitCode())
 }
 
-// ID returns the ID of the last known voter in slot i.
+// ID returns the ID of the last known voter at node index i.
 func (r *Cluster) ID(i int) string { return r.slots.get(i).id }
 
-// Replace kills node i and starts a new node with an empty disk in its slot. The new node joins the
-// cluster as a standby by itself.
+// Replace kills node i and starts a new node with an empty disk at the same index. The new node
+// joins the cluster as a standby by itself.
 func (r *Cluster) Replace(i int) error {
 	if err := r.clear(i); err != nil {
 		return err
@@ -141,7 +143,7 @@ func (r *Cluster) RestoreMembership(ctx context.Context) error {
 	return r.stopSpare(ctx)
 }
 
-// fillSlots ensures that a node runs in every slot that should have one.
+// fillSlots restarts or replaces nodes until all Size nodes of the cluster are running.
 func (r *Cluster) fillSlots() error {
 	if err := r.Revive(); err != nil {
 		return err
@@ -201,7 +203,7 @@ func (r *Cluster) recordIDs(ctx context.Context) error {
 	return err
 }
 
-// identify fetches the IDs of the nodes in the first Size slots.
+// identify fetches the IDs of the regular nodes, which have the indexes 0 to Size-1.
 func (r *Cluster) identify(ctx context.Context) ([]string, error) {
 	ids := make([]string, r.Size())
 	for i := range ids {
@@ -231,8 +233,8 @@ func (r *Cluster) Status(ctx context.Context, i int) (client.Status, error) {
 	return s, nil
 }
 
-// stopSpare empties the spare slot. If its node was removed from the cluster, stopSpare waits for the
-// node to exit by itself.
+// stopSpare stops the extra node that membership faults add to the cluster. If that node was
+// removed from the cluster, stopSpare waits for it to exit by itself.
 func (r *Cluster) stopSpare(ctx context.Context) error {
 	i := r.Spare()
 	if r.slots.isEmpty(i) {

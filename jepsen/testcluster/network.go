@@ -44,7 +44,8 @@ func port(address string) uint16 {
 	return uint16(n)
 }
 
-// addresses is the number of addresses that a moving node cycles through.
+// addresses is the number of different addresses that a node cycles through when faults move it
+// repeatedly.
 const addresses = 4
 
 // Move assigns new peer ports to node i, starting with its next run. It returns false on loopback,

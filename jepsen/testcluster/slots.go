@@ -30,15 +30,15 @@ type Damage struct{ Begin, End time.Time }
 // slot is a position in the cluster. One node at a time runs in it, and a new node may replace that
 // node.
 type slot struct {
-	// id is the ID of the last known voter in this slot.
+	// id is the ID of the last known voter at this node index.
 	id string
-	// empty is true if the slot should be empty.
+	// empty is true if no node should run at this index.
 	empty bool
 	// removed is true if the node has been, or is being, removed from the cluster.
 	removed bool
 	// damaged counts the corruptions that may still be present in the node's files.
 	damaged int
-	// renewed counts the nodes that have started here with an empty disk.
+	// renewed counts how often a new node has started in this slot with an empty disk.
 	renewed int
 	// risks counts the active faults that may destroy the node's data.
 	risks int
@@ -122,7 +122,7 @@ func (r *slotTable) safe(nodes []int) {
 	}
 }
 
-// atRisk returns a reserved node, or -1.
+// atRisk returns the index of a node whose data an active fault may destroy, or -1.
 func (r *slotTable) atRisk() int {
 	r.mu.Lock()
 	defer r.mu.Unlock()

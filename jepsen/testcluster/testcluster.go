@@ -52,8 +52,9 @@ type Config struct {
 type Cluster struct {
 	*localcluster.Cluster
 
-	// Network connects the nodes and this process, which is host Hosts(). It is nil if the nodes
-	// use loopback. Joined describes the network, with the reason for any fallback.
+	// Network connects the nodes and this process, whose host index is Hosts(). It is nil if the
+	// nodes use loopback. Joined describes how the nodes are connected and, if they fell back to
+	// loopback, why.
 	Network *faultnet.LAN
 	Joined  string
 	// Disks holds the nodes' disks. It is nil if they use the machine's disk, and WithoutDisks then
@@ -191,7 +192,7 @@ func (r *Cluster) unmount() error {
 // Size returns the intended number of nodes.
 func (r *Cluster) Size() int { return len(r.Endpoints()) }
 
-// Spare returns the index of the spare slot.
+// Spare returns the index of the extra node that membership faults may add to the cluster.
 func (r *Cluster) Spare() int { return r.Size() }
 
 // Hosts returns the number of network hosts available to nodes.
@@ -215,7 +216,8 @@ func (r *Cluster) Metric(ctx context.Context, i int, name string) (float64, erro
 // Running reports whether the current process of node i is running.
 func (r *Cluster) Running(i int) bool { return r.Process(i).Running() }
 
-// Start starts node i, unless its slot should be empty.
+// Start starts node i. It does nothing if no node should run at index i, as for the spare node
+// while it is not in use.
 func (r *Cluster) Start(i int) error {
 	if r.slots.isEmpty(i) {
 		return nil
@@ -280,7 +282,7 @@ func explains(began, ended faultfs.Counts, code int) bool {
 	switch code {
 	case halt.Log.ExitCode(), halt.Stable.ExitCode(), halt.Engine.ExitCode():
 		return ended.SyncErrors > began.SyncErrors || ended.Refused > began.Refused
-	case halt.Directory.ExitCode(): // the node could not even record that it uses the directory
+	case halt.Directory.ExitCode(): // the disk refused the write with which the node marks its data directory as in use
 		return ended.Refused > began.Refused
 	case halt.Hung.ExitCode():
 		return ended.SlowSyncs > began.SlowSyncs || ended.HungSyncs > began.HungSyncs
@@ -372,7 +374,7 @@ func (r *Cluster) Paused(i int) bool { return isStopped(r.Process(i).PID()) }
 
 // Resume undoes one Pause. The process continues after the last one.
 func (r *Cluster) Resume(i int) (err error) {
-	r.slots.change(i, func(at *slot) { // under the lock, to exclude a concurrent Pause
+	r.slots.change(i, func(at *slot) { // hold the slot table's lock, to exclude a concurrent Pause
 		if at.stops == 1 {
 			if stood := time.Since(at.since); stood > longPause {
 				at.begun = append(at.begun, time.Now())

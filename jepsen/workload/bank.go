@@ -150,8 +150,8 @@ func (b *Bank) transfer(ctx context.Context, id int, conn, other *client.Client,
 	}
 }
 
-// transact starts or joins a transfer, and records the result. It omits the revision of a retry,
-// which may be old.
+// transact starts a transfer or retries an earlier one, and records the result. For a retry it does
+// not record the revision, because the response may carry an old revision.
 func (b *Bank) transact(ctx context.Context, id int, conn *client.Client, txn client.Txn, timeout time.Duration, again bool) history.Op {
 	op := b.recorder.Begin(history.Op{
 		Client: id, Kind: history.Transfer, Agent: b.Name() + "/", Value: txn.ID, Agents: []string{txn.Participants[0].Agent, txn.Participants[1].Agent},

@@ -21,7 +21,7 @@ import (
 // clients also hand claims over to waiters, and unclaim agents and then save without a claim.
 type Claims struct{ recorder *history.Recorder }
 
-// claimed is the number of agents.
+// claimed is the number of agents for which the workload's clients compete.
 const claimed = 2
 
 // Name implements Workload.

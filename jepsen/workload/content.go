@@ -12,16 +12,17 @@ import (
 	"sync"
 )
 
-// A value that starts with one of these prefixes requests incompressible content of a given size in
-// bytes. Content for newOf differs completely from every other state. Content for sameOf is nearly
-// identical to the agent's other states of that size.
+// A saved value that starts with one of these prefixes, followed by a size in bytes, makes the
+// function content generate an incompressible state of that size. With newOf, the state differs
+// completely from every other state. With sameOf, the state is nearly identical to the agent's
+// other states of that size.
 const (
 	newOf  = "new"
 	sameOf = "same"
 )
 
-// large returns a value prefix that requests large content: sometimes more than fits in one part,
-// and rarely several MiB.
+// large returns a prefix for a saved value that makes the function content generate a large state.
+// The state is sometimes too large for one message, and rarely several MiB.
 func large(rng *rand.Rand) string {
 	how, size := newOf, 130<<10+rng.IntN(300<<10)
 	if rng.IntN(2) == 0 {
@@ -33,7 +34,8 @@ func large(rng *rand.Rand) string {
 	return how + strconv.Itoa(size) + "-"
 }
 
-// sizeOf returns the size that value requests with the prefix how, or 0.
+// sizeOf returns the size in bytes that follows the given prefix (newOf or sameOf) in value. It
+// returns 0 if value lacks that prefix or a valid size.
 func sizeOf(value, how string) int {
 	rest, _ := strings.CutPrefix(value, how)
 	digits, _, _ := strings.Cut(rest, "-")
@@ -57,10 +59,11 @@ func content(agent, value string) []byte {
 	return []byte(b.String() + facts(agent))
 }
 
-// knownFacts caches the result of facts, which takes longer to compute than a save.
+// knownFacts caches the result of the function facts for each agent, because generating that text
+// takes longer than a save.
 var knownFacts sync.Map
 
-// facts returns the part that all small states of an agent share.
+// facts returns pseudorandom filler text that is the same in all small states of an agent.
 func facts(agent string) string {
 	if known, ok := knownFacts.Load(agent); ok {
 		return known.(string)

@@ -37,12 +37,13 @@ type Effects struct {
 }
 
 const (
-	// payers is the initial number of agents. The second half of them are claimed.
+	// payers is the initial number of agents. Clients use the second half of these agents under a
+	// claim, and the first half without one.
 	payers = 4
 	// maxForks is the max number of forks.
 	maxForks = 8
-	// Each agent chooses its effects from a set of IDs, whose size is payments. The agent moves to
-	// a new set after each period of paymentsLast.
+	// Each agent chooses its effects from a small set of IDs. The constant payments is the size of
+	// the set, and paymentsLast is the time after which the agent moves to a new set.
 	paymentsLast = 4 * time.Second
 	payments     = 8
 )
@@ -112,7 +113,8 @@ func (e *Effects) choose(rng *rand.Rand) (name string, owned bool) {
 	return e.agents[i], i >= payers/2 && i < payers
 }
 
-// effect chooses an effect from the current set, or sometimes from an earlier set.
+// effect returns the ID of a random effect. The set of IDs changes every paymentsLast. effect
+// usually chooses from the current set, and sometimes from an earlier set.
 func (e *Effects) effect(agent string, rng *rand.Rand) string {
 	days := int(e.recorder.Now() / paymentsLast)
 	if rng.IntN(5) == 0 {

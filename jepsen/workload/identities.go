@@ -121,7 +121,7 @@ func (p *identity) grantAndRevoke(ctx context.Context, rng *rand.Rand) {
 		return
 	}
 	for out := time.Now().Add(revokedTime); time.Now().Before(out) && ctx.Err() == nil; pause(ctx, rng, 500*time.Millisecond) {
-		Save(ctx, p.recorder, p.id, p.admin.Agent(p.agent)) // the identity must not see this save
+		Save(ctx, p.recorder, p.id, p.admin.Agent(p.agent)) // an administrator saves, and the revoked identity must not see the new version
 	}
 }
 

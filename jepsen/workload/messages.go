@@ -98,7 +98,7 @@ func (m *Messages) send(ctx context.Context, id int, conn *client.Client, sender
 		} else {
 			err = m.try(ctx, op, conn.Sender(), client.WithMessageID(unknown.ID))
 		}
-		if err != nil { // a refused retry does not decide the first attempt
+		if err != nil { // a refused retry does not prove that the first attempt failed
 			op.Outcome, op.Error = history.Unknown, again+"; again: "+op.Error
 		}
 	}
@@ -113,7 +113,7 @@ func (m *Messages) try(ctx context.Context, op *history.Op, sender *client.Sende
 	return err
 }
 
-// work consumes messages of an agent of a stage.
+// work consumes the messages of a random agent in the given stage of the pipeline.
 func (m *Messages) work(ctx context.Context, id int, conn *client.Client, stage int, rng *rand.Rand) {
 	i := rng.IntN(stageAgents)
 	a := conn.Agent(m.agent(stage, i))
@@ -134,8 +134,8 @@ func (m *Messages) work(ctx context.Context, id int, conn *client.Client, stage 
 	_ = release(ctx, own) // on failure, the claim expires with its TTL
 }
 
-// step consumes some pending messages with a save. In the first stage, the save also emits its own
-// value to the second stage.
+// step consumes some pending messages with a save. In the first stage of the pipeline, the same
+// save also sends a message to the second stage.
 func (m *Messages) step(ctx context.Context, id, stage int, a *client.Agent, by worker, rng *rand.Rand) {
 	found, conditional := m.receive(ctx, id, a, by, rng)
 	if len(found.Values) == 0 {

@@ -48,7 +48,7 @@ func own(ctx context.Context, r *history.Recorder, id int, agent string, h held)
 	})
 }
 
-// release releases h, even if ctx is done.
+// release releases the claim or lock h, even if ctx is done.
 func release(ctx context.Context, h held) error {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), callTime)
 	defer cancel()

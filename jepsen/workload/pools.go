@@ -45,7 +45,7 @@ func (p *Pools) Run(ctx context.Context, id int, conn *client.Client, rng *rand.
 	}
 }
 
-// member opens a lease, owns agents under it for a while, and releases it.
+// member opens a lease, owns agents under the lease for a while, and then releases the lease.
 func (p *Pools) member(ctx context.Context, id int, conn *client.Client, rng *rand.Rand) {
 	calling, cancel := context.WithTimeout(ctx, callTime)
 	lease, err := conn.OpenLease(calling, hawser.MinTTL+time.Duration(rng.Int64N(int64(1500*time.Millisecond))))

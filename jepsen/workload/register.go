@@ -24,7 +24,8 @@ import (
 type Register struct{ recorder *history.Recorder }
 
 const (
-	// registers is the number of agents in use at once. They are replaced every registersLast.
+	// registers is the number of agents in use at once. The workload switches to new agents each
+	// time that the duration registersLast has passed.
 	registers     = 4
 	registersLast = 8 * time.Second
 	// SearchTime is the timeout of the linearizability search.
@@ -41,7 +42,8 @@ func (*Register) Name() string { return "register" }
 // Prepare implements Workload.
 func (*Register) Prepare(context.Context, *client.Client) error { return nil }
 
-// seen holds a client's knowledge of an agent.
+// seen holds what a client has observed of an agent: its highest version number and revision, and
+// the values of its versions.
 type seen struct {
 	head, revision uint64
 	values         map[uint64]string

@@ -17,16 +17,18 @@ import (
 	"github.com/hawserdb/hawser/jepsen/check"
 )
 
-// Restored stops reading old versions from a node after sampleTime or sampleBytes.
+// These constants limit the time and the bytes that [Restored] spends on reading old versions from
+// one node.
 const (
 	sampleTime  = 2 * time.Second
 	sampleBytes = 64 << 20
 )
 
-// Restored reads the contents of the versions that a node lists, at the revision at or later. It
-// reads the head of every agent and a random sample of the other versions. most limits the size of
-// the sample, and 0 means no limit. node must come from [DialNode]. Failed reads are part of the
-// result. Restored returns an error only if ctx is done before it has read all heads.
+// Restored reads the contents of the versions that a node lists. The node must have applied the
+// revision given by the parameter at. Restored reads the head of every agent and a random sample of
+// the other versions. The parameter most limits the size of the sample, and 0 means no limit. node
+// must come from [DialNode]. Failed reads are part of the result. Restored returns an error only if
+// ctx is done before it has read all heads.
 func Restored(
 	ctx context.Context, node *client.Client, at hawser.Revision, lists map[string]check.Chain, most int, rng *rand.Rand,
 ) ([]check.Restored, error) {

@@ -108,8 +108,8 @@ func watch(t *testing.T, w *workload.Watcher) {
 	}
 }
 
-// run runs the clients, and calls the function happen halfway through. On a busy machine, it keeps
-// the clients running until the function enough returns true.
+// run runs the workloads' clients, and calls the callback happen halfway through. On a busy
+// machine, it keeps the clients running until the callback enough returns true.
 func run(t *testing.T, all []workload.Workload, conn *client.Client, web []string, happen func(), enough func() bool) {
 	t.Helper()
 	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
@@ -137,7 +137,7 @@ func run(t *testing.T, all []workload.Workload, conn *client.Client, web []strin
 	cancel()
 }
 
-// end returns the history and the final state.
+// end finishes the workloads, and returns the recorded history and the cluster's final state.
 func end(
 	ctx context.Context, all []workload.Workload, conn *client.Client, watcher *workload.Watcher, recorder *history.Recorder,
 ) ([]history.Op, check.Final, error) {

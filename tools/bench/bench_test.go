@@ -170,7 +170,8 @@ func TestTable_SaysWhatIsMissing(t *testing.T) {
 	}
 }
 
-// Claim: the page and the chart in the results directory match the output of "-again".
+// Claim: the committed page and chart in the results directory match what the flag -again
+// regenerates from peers.json.
 func TestAgain_WritesTheManual(t *testing.T) {
 	const manual = "results"
 	dir := t.TempDir()

@@ -36,7 +36,7 @@ type options struct {
 	rounds         int
 	duration       time.Duration
 	again, fsyncs  bool
-	tracer         tracer // set for the turns that count fsyncs
+	tracer         tracer // set for the runs that count fsyncs
 }
 
 func run(ctx context.Context, args []string) error {
@@ -107,9 +107,9 @@ func names[T named](all []T) []string {
 	return ids
 }
 
-// run measures the systems in turn, and writes the results after each turn.
+// run measures the systems one after another, and writes the results after each measurement.
 func (o options) run(ctx context.Context) error {
-	if err := os.MkdirAll(o.out, 0o755); err != nil { // fail now instead of after the first turn
+	if err := os.MkdirAll(o.out, 0o755); err != nil { // fail now instead of after the first measurement
 		return err
 	}
 	r, err := newReport(o)

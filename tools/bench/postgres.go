@@ -39,7 +39,8 @@ const (
 		'v', 4, 'id', $2::text, 'ts', now(), 'channel_versions', jsonb_build_object('messages', $2::text),
 		'versions_seen', jsonb_build_object('model', jsonb_build_object('messages', $2::text))),
 		'{"source": "loop", "step": 1, "parents": {}}')`
-	// selectNewest uses both primary keys, regardless of the planner's statistics.
+	// selectNewest reads the newest checkpoint of a thread and its blob. It is written so that
+	// PostgreSQL uses the primary keys of both tables, regardless of the planner's statistics.
 	selectNewest = `SELECT c.checkpoint, b.blob FROM (
 			SELECT checkpoint FROM checkpoints WHERE thread_id = $1 AND checkpoint_ns = '' ORDER BY checkpoint_id DESC LIMIT 1
 		) c JOIN checkpoint_blobs b ON b.thread_id = $1 AND b.checkpoint_ns = '' AND b.channel = 'messages'

@@ -30,7 +30,8 @@ type report struct {
 	Skipped  map[string]string `json:"skipped"`
 	// Results has one entry per system, workload and round.
 	Results []result `json:"results"`
-	// Traced holds the results of the turns that count fsyncs. Tracing distorts their timings.
+	// Traced holds the results of the separate runs that count fsyncs with strace. Tracing distorts
+	// their timings.
 	Traced []result `json:"traced"`
 }
 

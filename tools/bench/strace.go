@@ -10,9 +10,9 @@ import (
 	"path/filepath"
 )
 
-// tracer uses strace to log the fsyncs of nodes. Tracing slows the nodes, so it runs in a separate
-// turn. It does not need root, because the nodes are children of this process. The zero value
-// traces nothing.
+// tracer uses strace to log the fsyncs of nodes. Tracing slows the nodes, so the benchmark counts
+// fsyncs in a separate run. It does not need root, because the nodes are children of this process.
+// The zero value traces nothing.
 type tracer struct {
 	strace string // the path of the strace executable
 	dir    string // holds one output file per node
@@ -50,7 +50,7 @@ func (t tracer) fsyncs() (int64, error) {
 		if err != nil {
 			return 0, err
 		}
-		count += bytes.Count(text, []byte("sync(")) // excludes "resumed" lines
+		count += bytes.Count(text, []byte("sync(")) // counts each call once, because the pattern does not match strace's "resumed" lines
 	}
 	return int64(count), nil
 }

@@ -65,7 +65,8 @@ const (
 	clientsPerConnection = 64
 	// maxClients is the number of clients in the largest workload.
 	maxClients = 1024
-	// maxState exceeds the size of any state in a history. Lower default limits are raised to it.
+	// maxState is larger than any state that the benchmark saves. If a system's default size limit
+	// is lower, the benchmark raises the limit to maxState.
 	maxState = 8 << 20
 )
 

@@ -9,9 +9,9 @@ import (
 	"strings"
 )
 
-// target is a performance goal for Hawser in one workload. If beside names another system, the goal
-// is a ratio to that system's result in the same run. If beside names a workload, it is a ratio to
-// Hawser's result in that workload.
+// target is a performance goal for Hawser in one workload. If the field beside names another
+// system, the goal is a ratio to that system's result in the same run. If the field names a
+// workload, the goal is a ratio to Hawser's result in that workload.
 type target struct {
 	work, beside string
 	// of is the measured quantity, and limit is the min or max that the target allows.

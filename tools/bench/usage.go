@@ -18,8 +18,8 @@ import (
 // usage holds the CPU time, written bytes and fsyncs of processes since their start.
 type usage struct {
 	nodes, client time.Duration // CPU time
-	written       int64         // bytes to disk, by the nodes
-	fsyncs        int64         // by the nodes, if they are traced
+	written       int64         // bytes that the nodes wrote to disk
+	fsyncs        int64         // fsync calls of the nodes; counted only if the nodes run under strace
 }
 
 func (u usage) since(before usage) usage {

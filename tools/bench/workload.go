@@ -30,7 +30,7 @@ func (w workload) id() string { return w.name }
 type job struct {
 	// prepare runs before the measurement starts. It may be nil.
 	prepare func(ctx context.Context, client int) error
-	// call does the nth call of a client.
+	// call makes the nth call of the given client to the system under test.
 	call func(ctx context.Context, client, n int) error
 	// calls is the number of calls per client, or 0 to run for the full duration.
 	calls int

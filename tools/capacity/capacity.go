@@ -14,8 +14,8 @@ const (
 	// leaderMiB and otherMiB are the additional CPU times per MiB sent.
 	leaderMiB = 45 * time.Millisecond
 	otherMiB  = 26 * time.Millisecond
-	// overhead is the number of bytes that the log and the store add to a save (make costs).
-	// written is the write amplification on a node's disk.
+	// overhead is the number of bytes that the log and the store add to each save, as measured by
+	// "make costs". written is the write amplification factor on a node's disk.
 	overhead = 300
 	written  = 2.5
 	// step is the number of bytes that a save of a real agent sends, 1/89 of its state.

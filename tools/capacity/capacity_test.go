@@ -46,7 +46,7 @@ func TestOverhead(t *testing.T) {
 		path, name string
 		times      int // the number of times that each byte is written
 	}{
-		{"../../cluster/consensus/testdata/costs.txt", "entry of 1 KiB, bytes: ", 2}, // the log is first filled with zeros
+		{"../../cluster/consensus/testdata/costs.txt", "entry of 1 KiB, bytes: ", 2}, // each byte is written twice, because the log file is first filled with zeros
 		{"../../fsm/testdata/costs.txt", "save of 1 KiB, bytes of the engine: ", 1},
 	} {
 		text, err := os.ReadFile(part.path)

@@ -49,7 +49,7 @@ func FuzzCompare(f *testing.F) {
 			return
 		}
 		if !utf8.Valid(from) || !utf8.Valid(to) {
-			return // values are shown as valid UTF-8, which alters them
+			return // the diff replaces invalid UTF-8 in values, so applying it cannot reproduce the state
 		}
 		if got, want := applyChanges(t, decode(t, from), r.Changes), decode(t, to); !reflect.DeepEqual(got, want) {
 			t.Fatalf("%+v make %v, want %v", r.Changes, got, want)

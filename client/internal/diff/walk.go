@@ -58,7 +58,7 @@ func (w *walk) compare(from, to []byte) {
 	}
 }
 
-// coarse reports two containers as changed without comparing their members.
+// coarse reports two JSON objects or arrays as changed without comparing their members.
 func (w *walk) coarse(from, to []byte) {
 	w.result.Truncated = true
 	w.report(Changed, from, to)

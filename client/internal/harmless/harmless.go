@@ -10,7 +10,8 @@ import "context"
 
 type key struct{}
 
-// Mark returns a context that marks all calls made with it as harmless.
+// Mark returns a context that marks all calls made with it as harmless even if the client is
+// connected to the wrong cluster.
 func Mark(ctx context.Context) context.Context { return context.WithValue(ctx, key{}, true) }
 
 // Is reports whether ctx was marked with [Mark].

@@ -58,11 +58,11 @@ type deed int
 
 const (
 	mark   deed = iota // records the action in the agent's state
-	note               // sends the clerk a message
+	note               // sends a message to the clerk agent
 	think              // simulates a slow model call
 	charge             // runs an effect
 	query              // asks the oracle
-	pay                // moves credits to another agent, by a transaction
+	pay                // moves credits to another agent in a transaction
 	deeds
 )
 
@@ -86,7 +86,7 @@ type crew struct {
 	seed, round uint64
 	agents      []string
 	isPooled    bool
-	every       int // Config.Every of the boss
+	every       int // Config.Every of the agent that sends the jobs
 	jobs        []job
 }
 
@@ -97,7 +97,7 @@ func newCrew(seed, round uint64) *crew {
 		c.agents = append(c.agents, fmt.Sprint(pool, "/", i))
 	}
 	policies := []hawser.EffectPolicy{hawser.OnUnknownRetry, hawser.OnUnknownAsk, hawser.OnUnknownSkip}
-	var deck []int // each kind of action occurs once inside and once outside Turn.Wait before any repeats
+	var deck []int // shuffled kinds of actions; each kind occurs once inside and once outside Turn.Wait before any kind repeats
 	for n := range crewJobs {
 		worker := 3 + rng.IntN(len(c.agents)-3)
 		j := job{id: fmt.Sprint("job", n), worker: c.agents[worker]}
@@ -146,12 +146,13 @@ func (c *crew) expected() map[string][]string {
 	return want
 }
 
-// ledger is the state of each agent of a crew.
+// ledger is the state of each agent in the test: its credits and a record of what it has done.
 type ledger struct {
 	Credits int
-	// Steps counts the jobs that the boss has sent, and the messages that the clerk has taken.
+	// Steps counts the jobs sent if the agent is the boss, and the messages received if the agent
+	// is the clerk.
 	Steps int
-	// Entries counts the occurrences of each event at the agent.
+	// Entries counts how often the agent has recorded each event, by the event's description.
 	Entries map[string]int
 	// Receipts holds the result of each effect, or "" if its outcome is unknown.
 	Receipts map[string]string
@@ -182,7 +183,7 @@ func book(_ context.Context, l *ledger, req client.TxnRequest) (*ledger, error) 
 	return l, err
 }
 
-// crewMember is a process of a crew.
+// crewMember is one process of the group of cooperating agents that the test runs.
 type crewMember struct {
 	*crew
 
@@ -279,7 +280,7 @@ func (m *crewMember) think(ctx context.Context) error {
 	}
 }
 
-// lead is the step of the boss.
+// lead is the step function of the boss agent. Each step sends one job to a worker.
 func (m *crewMember) lead(ctx context.Context, t *agent.Turn[ledger]) error {
 	if t.State.Steps == len(m.jobs) {
 		_, err := t.Message(ctx) // no message ever arrives
@@ -293,7 +294,7 @@ func (m *crewMember) lead(ctx context.Context, t *agent.Turn[ledger]) error {
 	return err
 }
 
-// answer is the step of the oracle.
+// answer is the step function of the oracle agent. Each step answers one question.
 func (m *crewMember) answer(ctx context.Context, t *agent.Turn[ledger]) error {
 	q, err := t.Message(ctx)
 	if err != nil {
@@ -305,7 +306,7 @@ func (m *crewMember) answer(ctx context.Context, t *agent.Turn[ledger]) error {
 	return err
 }
 
-// file is the step of the clerk.
+// file is the step function of the clerk agent, which receives the workers' notes and results.
 func (m *crewMember) file(ctx context.Context, t *agent.Turn[ledger]) error {
 	all := 0
 	for _, entry := range m.expected()[clerk] {
@@ -328,7 +329,7 @@ func (m *crewMember) file(ctx context.Context, t *agent.Turn[ledger]) error {
 	return m.maybeFail(ctx)
 }
 
-// work is the step of a worker: it does one job.
+// work is the step function of a worker agent. Each step does one job.
 func (m *crewMember) work(ctx context.Context, t *agent.Turn[ledger]) error {
 	message, err := t.Message(ctx)
 	if err != nil {

@@ -34,7 +34,8 @@ const (
 	// stormFile names a file whose existence makes steps hang or kill their process at random.
 	// bankFile names a file with one line for each external call.
 	stormFile, bankFile = "storm", "bank"
-	// calmLimit is the time that a crew gets to finish after the test has stopped injecting faults.
+	// calmLimit is the time that the agents get to finish their jobs after the test has stopped
+	// injecting faults.
 	calmLimit = 3 * time.Minute
 )
 
@@ -135,20 +136,20 @@ type victim struct {
 	name    string
 	start   func() (*localcluster.Process, error)
 	process *localcluster.Process // nil while none runs
-	// until is when the victim restarts or resumes.
+	// until is the time at which the test restarts or resumes the process.
 	until    time.Time
 	isFrozen bool
 }
 
 func (v *victim) isDown() bool { return v.process == nil || v.isFrozen }
 
-// transfer is a transaction from outside the crew, with the result that its initiator received.
+// transfer is a transaction that the test itself began, with the result that the test received.
 type transfer struct {
 	from, to string
 	err      error
 }
 
-// storm is one run of a crew under faults.
+// storm is one run of a group of cooperating agents under faults.
 type storm struct {
 	*crew
 
@@ -157,7 +158,8 @@ type storm struct {
 	client *client.Client
 	dir    string
 	rng    *rand.Rand
-	// victims lists the nodes first, and then the processes of the crew.
+	// victims lists the processes into which the test injects faults: first the nodes, and then the
+	// processes that run the agents.
 	victims []*victim
 	lives   uint64 // number of crew processes started so far
 	faults  map[string]int
@@ -210,8 +212,8 @@ func (s *storm) check(err error) {
 	}
 }
 
-// cast creates the list of victims. The crew's processes start in random order, and some agents get
-// a second process as a standby.
+// cast lists the processes into which the test injects faults. The agents' processes start in
+// random order, and some agents get a second process as a standby.
 func (s *storm) cast() {
 	for i, node := range s.nodes.Nodes() {
 		s.victims = append(s.victims, &victim{name: node.Name, process: s.nodes.Process(i), start: func() (*localcluster.Process, error) {
@@ -253,7 +255,7 @@ func retry(ctx context.Context, f func(context.Context) error) error {
 	}
 }
 
-// dismiss ends the processes of the crew.
+// dismiss stops the processes that run the test's agents.
 func (s *storm) dismiss() {
 	for _, v := range s.victims[len(s.nodes.Nodes()):] {
 		if v.process == nil {
@@ -265,8 +267,8 @@ func (s *storm) dismiss() {
 	}
 }
 
-// tend restarts or resumes each victim whose downtime is over. It fails the test if a process
-// exited on its own.
+// tend restarts or resumes each node or agent process whose downtime is over. It fails the test if
+// a process exited on its own.
 func (s *storm) tend() {
 	for _, v := range s.victims {
 		if v.process != nil && hasEnded(v.process) {
@@ -297,8 +299,8 @@ func hasEnded(p *localcluster.Process) bool {
 	}
 }
 
-// strike kills, stops or freezes a random victim. The downtime is usually about one TTL, and
-// occasionally much longer.
+// strike kills, stops or freezes a random node or agent process. The downtime is usually about one
+// TTL, and occasionally much longer.
 func (s *storm) strike() {
 	i, how, away := s.rng.IntN(len(s.victims)), s.rng.IntN(5), time.Duration(s.rng.Int64N(int64(2*crewTTL)))
 	if s.rng.IntN(25) == 0 {
@@ -347,7 +349,8 @@ func (s *storm) transact(ctx context.Context) {
 	}
 }
 
-// settle waits until the crew is finished. It gives up early if the test has failed anyway.
+// settle waits until all agents have finished their jobs. It gives up early if the test has already
+// failed.
 func (s *storm) settle() {
 	for began := time.Now(); time.Since(began) < calmLimit; time.Sleep(200 * time.Millisecond) {
 		if s.tend(); s.isFinished(s.t.Context()) || s.t.Failed() && time.Since(began) > calmLimit/6 {
@@ -454,7 +457,8 @@ func (s *storm) checkLedgers() {
 	s.checkEffects(ledgers)
 }
 
-// checkEffects compares the calls that the bank has seen with the policies and the receipts.
+// checkEffects checks the external calls that were logged against each effect's retry policy and
+// against the results that the agents recorded.
 func (s *storm) checkEffects(ledgers map[string]*ledger) {
 	bank, err := os.ReadFile(filepath.Join(s.dir, bankFile))
 	s.check(err)

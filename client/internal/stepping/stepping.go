@@ -26,9 +26,10 @@ type stepper struct {
 // steppers maps the ID of each goroutine that runs steps to its stepper.
 var steppers sync.Map
 
-// Enter records that the calling goroutine runs the steps of an agent, until leave is called. The
-// function aside must call wait, and must let transactions change the agent during that call. aside
-// returns an error if the step cannot continue.
+// Enter records that the calling goroutine runs the steps of an agent, until leave is called.
+// [Wait] later passes its wait function to the callback aside. The callback must call wait, and
+// must let transactions change the agent during that call. The callback returns an error if the
+// step cannot continue.
 func Enter(agent hawser.AgentID, aside func(wait func()) error) (leave func()) {
 	id := goroutine()
 	outer, isNested := steppers.Swap(id, stepper{agent, aside})
@@ -41,8 +42,9 @@ func Enter(agent hawser.AgentID, aside func(wait func()) error) (leave func()) {
 	}
 }
 
-// Wait calls wait. If the caller is a step of one of the given agents, transactions may change that
-// agent during the call. An error then means that the step cannot continue.
+// Wait calls the function wait. If the caller is a step of one of the given agents, transactions
+// may change that agent's state until wait returns. Wait returns an error only if that step cannot
+// continue.
 func Wait(agents []hawser.AgentID, wait func()) error {
 	found, _ := steppers.Load(goroutine())
 	if s, ok := found.(stepper); ok && slices.Contains(agents, s.agent) {

@@ -9,15 +9,16 @@ import (
 	"time"
 )
 
-// SeemsToHang is the suffix of the problem that an instance reports when it exceeds the limit that
-// this package computes. Supervisors match this text, and the Python and TypeScript libraries send
-// it too.
+// SeemsToHang ends the problem text in an instance's health report when the instance has made no
+// progress for longer than [Limit] allows. Supervisors match this text, and the Python and
+// TypeScript libraries send it too.
 const SeemsToHang = "seems to hang"
 
 // Quiet is the shortest time without progress that counts as a hang.
 const Quiet = 20 * time.Second
 
-// Long replaces Quiet while a takeover could do harm, such as during an effect.
+// Long is the shortest time without progress that counts as a hang while a takeover could do harm,
+// such as during an effect. It then applies instead of [Quiet].
 const Long = 10 * time.Minute
 
 // Limit returns the allowed time without progress, given the longest such period that has ended

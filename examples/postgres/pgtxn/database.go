@@ -28,8 +28,9 @@ const (
 	codeDuplicateStatement    = "42P05"
 )
 
-// unnamed sends a statement without a name. By default pgx uses named prepared statements, but a
-// pooler such as PgBouncer may send the next transaction over a connection that lacks them.
+// unnamed is the pgx query mode that uses unnamed prepared statements. By default pgx uses named
+// prepared statements, but a pooler such as PgBouncer may send the next transaction over a
+// connection that lacks them.
 const unnamed = pgx.QueryExecModeExec
 
 // setupLock is the key of an advisory lock that keeps two processes from creating the table at

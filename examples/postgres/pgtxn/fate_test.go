@@ -26,8 +26,9 @@ func stands(state hawser.TxnState, vote hawser.Vote, epoch uint64) hawser.TxnInf
 	}}
 }
 
-// Claim: a prepared transaction follows the decision if its epoch is the one whose vote counted,
-// and is rolled back otherwise. It is left alone while its vote may still count.
+// Claim: a prepared PostgreSQL transaction follows the cluster's decision if it was prepared by the
+// owner whose vote the cluster accepted, and is rolled back otherwise. It is left alone while the
+// cluster may still accept that owner's vote.
 func TestFate(t *testing.T) {
 	const none, yes = hawser.VoteNone, hawser.VoteYes
 	for _, c := range []struct {

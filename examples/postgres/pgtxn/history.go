@@ -26,7 +26,7 @@ func asking(c *client.Client, o owner) func(context.Context, hawser.PreparedID) 
 		}
 		made, err := madeBy(id, c.Agent(o.agent.Name).Versions(ctx, client.Limit(maxVersions)))
 		switch {
-		case errors.Is(err, hawser.ErrNotFound) || err == nil && made == 0: // if the agent does not exist, none of its votes counts
+		case errors.Is(err, hawser.ErrNotFound) || err == nil && made == 0: // the agent does not exist, or none of its versions came from this vote
 			return t, unknown
 		case err != nil:
 			return t, err

@@ -34,7 +34,7 @@ type Config struct {
 	// Pool connects to a database on which [Setup] has run. The participant uses one connection at
 	// a time. Required.
 	Pool *pgxpool.Pool
-	// Work is required.
+	// Work performs the agent's part of each transaction in PostgreSQL. Required.
 	Work Work
 	// Every is the interval between scans for leftover prepared transactions. If zero, it is 10 s.
 	Every time.Duration
@@ -79,9 +79,10 @@ type Participant struct {
 	owner owner
 	// ask returns a transaction's current or final state.
 	ask func(context.Context, hawser.PreparedID) (hawser.TxnInfo, error)
-	// turn is a semaphore of size one that each method holds while it works. A prepared
-	// transaction's state therefore cannot change between checking it and acting on it: this
-	// process prepares nothing in the meantime, and other processes use different names.
+	// turn is a semaphore of size one that each method holds while it works. The state of a
+	// prepared PostgreSQL transaction therefore cannot change between the time that a method checks
+	// it and the time that the method acts on it. This process prepares nothing in the meantime,
+	// and other processes prepare their transactions under different names.
 	turn chan struct{}
 }
 
@@ -102,7 +103,7 @@ func New(ctx context.Context, cfg Config) (*Participant, error) {
 	return &Participant{database: db, cfg: cfg, owner: o, ask: asking(cfg.Client, o), turn: make(chan struct{}, 1)}, nil
 }
 
-// owner identifies the agent and the claim that take part.
+// owner identifies the participating agent, and the claim under which this process owns it.
 type owner struct {
 	cluster    [16]byte
 	agent      hawser.AgentID
@@ -137,8 +138,9 @@ func (p *Participant) Participate(ctx context.Context) error {
 }
 
 // Prepare runs Work and prepares its changes under the name req.Prepared. It implements
-// client.Participant.Prepare. It first rolls back an earlier attempt with the same name, unless the
-// agent has already voted. In that case the earlier attempt counts, and Prepare fails.
+// client.Participant.Prepare. If an earlier call prepared a PostgreSQL transaction with the same
+// name, Prepare first rolls that transaction back. If the agent has already voted, Prepare instead
+// keeps the earlier transaction and returns an error.
 func (p *Participant) Prepare(ctx context.Context, req client.TxnRequest) ([]byte, error) {
 	if !p.owner.made(req.Prepared) {
 		return nil, fmt.Errorf("pgtxn: %s does not belong to this claim", req.Prepared)
@@ -169,9 +171,10 @@ func (p *Participant) Prepare(ctx context.Context, req client.TxnRequest) ([]byt
 	return p.prepare(ctx, p.cfg.Work, req)
 }
 
-// Commit commits the transaction that was prepared under the epoch whose vote counted, and rolls
-// back the others. It implements client.Participant.Commit, and is idempotent. It fails if there is
-// nothing to commit and no earlier commit.
+// Commit commits the PostgreSQL transaction that was prepared by the owner whose vote the cluster
+// accepted. It rolls back any that other owners prepared for the same id. It implements
+// client.Participant.Commit, and is idempotent. It fails if there is nothing to commit and no
+// earlier commit.
 func (p *Participant) Commit(ctx context.Context, id hawser.TxnID, _ uint64) error {
 	if err := p.end(ctx, id); err != nil {
 		return err

@@ -114,12 +114,12 @@ func (p *Participant) fate(ctx context.Context, id hawser.PreparedID) (fate, err
 	case id.Generation != p.owner.generation:
 		return inDoubt, nil
 	case id.Epoch > p.owner.epoch:
-		return pending, nil // leave it to the newer owner
+		return pending, nil // a newer owner prepared the transaction, and will finish it
 	}
 	t, err := p.ask(ctx, id)
 	switch {
 	case errors.Is(err, hawser.ErrNotFound):
-		return toRollBack, nil // if the vote had counted, there would be a record of it
+		return toRollBack, nil // if the agent's vote had counted, the cluster would have a record of the transaction
 	case errors.Is(err, hawser.ErrWrongGeneration):
 		return inDoubt, nil
 	case err != nil:
@@ -136,11 +136,11 @@ func (o owner) fate(id hawser.PreparedID, t hawser.TxnInfo) fate {
 	case me == nil || t.State == hawser.TxnAborted:
 		return toRollBack
 	case me.Vote == hawser.VoteYes && me.Epoch != id.Epoch:
-		return toRollBack // the agent voted under another epoch, and it votes only once
+		return toRollBack // a different owner cast the agent's only vote
 	case t.State == hawser.TxnCommitted:
 		return toCommit
 	case me.Vote == hawser.VoteNone && id.Epoch < o.epoch:
-		return toRollBack // a former owner can no longer vote
+		return toRollBack // a former owner prepared the transaction but did not vote, and can no longer vote
 	}
 	return pending
 }

@@ -39,11 +39,12 @@ func IsLinked() bool { return hooks.seed != nil }
 // Seed reseeds the runtime's random choices.
 func Seed(seed uint64) { hooks.seed(seed) }
 
-// Now returns the bubble's time, whichever group calls it.
+// Now returns the virtual time of the synctest bubble, ignoring the clock of the caller's [Group].
 func Now() time.Time { return time.Unix(0, hooks.now()) }
 
-// Collect runs the garbage collector and then calls [Seed], because a collection depends on real
-// time. Call it while no other goroutine can run, with automatic collection disabled.
+// Collect runs the garbage collector and then calls [Seed]. Reseeding keeps the simulation
+// deterministic, because the course of a collection depends on real time. Call Collect while no
+// other goroutine can run, with automatic collection disabled.
 func Collect(seed uint64) {
 	runtime.GC()
 	Seed(seed)
@@ -51,7 +52,8 @@ func Collect(seed uint64) {
 
 // Group is the goroutines of one simulated process. It needs no lock, because no goroutine is preempted.
 type Group struct {
-	// The runtime reads the first three fields by their offsets.
+	// The patched Go runtime reads the first three fields by their offsets, so their order must not
+	// change.
 	speed, born int64
 	isPaused    bool
 

@@ -16,7 +16,7 @@ import (
 	"strings"
 )
 
-// added is appended to proc.go.
+// added is the source code that [Link] appends to the Go runtime's proc.go.
 //
 //go:embed added.txt
 var added string
@@ -65,7 +65,8 @@ func Link(ctx context.Context, dir, main string, flags ...string) (program strin
 	if err != nil {
 		return "", err
 	}
-	// Without -trimpath the changed files would get other names. These are the Makefile's flags, so the build cache is shared.
+	// Without -trimpath, the compiler would record different file names for the patched runtime
+	// files. The Makefile uses the same flags, so both builds share the build cache.
 	compile := []string{"list", "-export", "-trimpath", "-gcflags=all=-dwarf=false"}
 	changed, err := goCommand(ctx, slices.Concat(compile, []string{"-f", "{{.Export}}", "-overlay", overlay, "runtime"})...)
 	if err != nil {

@@ -15,8 +15,8 @@ import (
 	"github.com/hawserdb/hawser/jepsen/workload"
 )
 
-// clientProcess is a simulated process that runs every second client, and that faults pause and kill. As in
-// jepsen, it runs no clients of workloads that implement workload.Together.
+// clientProcess is a simulated process that runs half of the clients. Faults can pause and kill it.
+// As in jepsen, it runs no clients of workloads that implement workload.Together.
 type clientProcess struct {
 	group  *goruntime.Group
 	host   *simnet.Host

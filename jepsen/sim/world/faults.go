@@ -142,7 +142,7 @@ func (h *injection) flap(ctx context.Context) {
 	}
 }
 
-// unplugClients cuts about every second client off, so that its leases expire.
+// unplugClients cuts about half of the clients off from the nodes, so that their leases expire.
 func (h *injection) unplugClients(ctx context.Context) {
 	lots := h.rng.Uint64()
 	defer h.cutBoth(func(a, b netip.Addr) bool {
@@ -193,8 +193,8 @@ func (h *injection) drift(ctx context.Context) {
 	h.wrongClock(ctx, 0, 2*h.rng.Float64()-1)
 }
 
-// wrongClock skews the victim's wall clock until ctx is done, and records the interval for the
-// checkers.
+// wrongClock skews the wall clock of the fault's target node until ctx is done, and records the
+// interval for the checkers.
 func (h *injection) wrongClock(ctx context.Context, offset time.Duration, drift float64) {
 	defer h.recorder.End(h.recorder.Begin(history.Op{Client: workload.Harness, Kind: history.WrongClock, Node: h.victims[0].String()}))
 	defer h.victims[0].clock.set(offset, drift)()

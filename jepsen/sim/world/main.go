@@ -39,8 +39,9 @@ type Result struct {
 	Virtual time.Duration
 }
 
-// Environment returns the complete environment for a process that calls [Main]. Every additional
-// byte would shift memory addresses, and so change map order.
+// Environment returns the complete environment for a process that calls [Main]. Callers must add
+// nothing, because every additional byte would shift memory addresses, change the order of maps,
+// and so change the simulated run.
 func Environment() []string {
 	// Disable ML-KEM, which would take a twentieth of the run time in TLS handshakes between peers.
 	return []string{"GOMAXPROCS=1", "GOGC=off", "GOMEMLIMIT=3GiB", "GODEBUG=asyncpreemptoff=1,tlsmlkem=0", "TMPDIR=.", "TZ=UTC"}

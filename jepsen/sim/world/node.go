@@ -35,11 +35,12 @@ type node struct {
 	clock clock
 	// speed is the rate of the monotonic clock, in percent.
 	speed int
-	// failing is held by the fault that makes a sync fail.
+	// failing is locked by a fault while it makes a sync fail, so that only one such fault affects
+	// the node at a time.
 	failing sync.Mutex
 
 	mu      sync.Mutex // guards all below
-	changed sync.Cond  // signaled when held decreases
+	changed sync.Cond  // signaled when the field held decreases
 	disk    *simdisk.Disk
 	process *process // nil if no process is running
 	// held counts the faults that keep the node down.
@@ -69,7 +70,8 @@ func nodeIP(i int) netip.Addr { return netip.AddrFrom4([4]byte{127, 77, 0, byte(
 // the runs also keep a short log, so that a node that was down fetches a snapshot.
 func drawTuning(rng *rand.Rand) cluster.Tuning {
 	t := cluster.Tuning{BallastBytes: -1, CacheBytes: 4 << 20, MemTableBytes: 4 << 20}
-	// Raft's default of 10 ms uses most of an idle cluster's CPU time.
+	// Usually choose a longer commit timeout, because Raft's default of 10 ms accounts for most of
+	// an idle cluster's CPU time.
 	t.Raft.Commit = pick(rng, 0, 50*time.Millisecond, 100*time.Millisecond, 200*time.Millisecond)
 	if rng.IntN(2) == 0 {
 		t.Retention = consensus.Retention{SnapshotEvery: 2 * time.Second, KeepBytes: 16 << 10, KeepBehindBytes: 32 << 10, CacheBytes: 64 << 10, SegmentBytes: 128 << 10}
@@ -100,7 +102,7 @@ func newNode(w *world, i int, tuning cluster.Tuning, rng *rand.Rand) *node {
 // String returns the node's name.
 func (n *node) String() string { return n.cfg.Name }
 
-// sends reports whether a link begins at the node.
+// sends reports whether the node is the sender on a network link.
 func (n *node) sends(from, _ netip.Addr) bool { return from == n.ip }
 
 // supervise restarts the node's process until the world ends.

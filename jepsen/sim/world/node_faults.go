@@ -19,8 +19,9 @@ import (
 	"github.com/hawserdb/hawser/jepsen/runner"
 )
 
-// midWrite waits until the first victim's disk freezes during one of its next few changes, or until
-// a second has passed. A crash at a random time would rarely separate a write from its sync.
+// midWrite makes the disk of the fault's first target node freeze during one of its next few
+// changes. It waits until that happens, or until a second has passed. A crash at a random time
+// would rarely fall between a write and its sync.
 func (h *injection) midWrite(ctx context.Context) {
 	d := h.victims[0].currentDisk()
 	d.CrashAfter(h.rng.IntN(1 << h.rng.IntN(7)))
@@ -90,7 +91,7 @@ func (h *injection) operate(do func(*client.Cluster) error) {
 	}
 }
 
-// delayDisk makes the victim's syncs slow until ctx ends.
+// delayDisk makes the syncs of the fault's target node slow until ctx ends.
 func (h *injection) delayDisk(ctx context.Context, most time.Duration) {
 	d := h.victims[0].currentDisk()
 	d.SetDelay(most)

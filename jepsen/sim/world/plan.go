@@ -35,8 +35,8 @@ type Plan struct {
 // DefaultPace makes clients use about as much CPU time as idle nodes.
 const DefaultPace = 8
 
-// MaxDrift is the Drift that half of all seeds use. Leases are safe while clock rates differ by
-// less than 10%.
+// MaxDrift is the largest clock drift in percent; half of all seeds use it as Plan.Drift. Leases
+// are safe while clock rates differ by less than 10%.
 const MaxDrift = 9
 
 // Fault is one scheduled fault. At is its start, relative to the start of the clients, and For is
@@ -88,7 +88,7 @@ func Draw(seed uint64, duration time.Duration, workloads, kindNames []string) Pl
 	draw := func(at time.Duration) Fault {
 		f := Fault{Kind: kindNames[rng.IntN(len(kindNames))], At: at, For: between(rng, 0, 6*time.Second)}
 		if rng.IntN(8) == 0 {
-			f.For *= 4 // long enough to exceed the ten-second timeouts
+			f.For *= 4 // make some faults last longer than the nodes' ten-second timeouts
 		}
 		return f
 	}

@@ -56,7 +56,8 @@ type world struct {
 	log      *slog.Logger
 	// syncTime is the max duration of a sync on a healthy disk.
 	syncTime time.Duration
-	// losing is held by a fault that destroys a node's data, until the membership is restored.
+	// losing is locked by a fault that destroys a node's data, and stays locked until the cluster's
+	// membership is restored.
 	losing  sync.Mutex
 	clients atomic.Pointer[clientProcess]
 
@@ -65,7 +66,7 @@ type world struct {
 	damaged  []check.Span
 }
 
-// run runs a plan in the caller's bubble. An error means that the harness failed.
+// run runs a plan in the caller's synctest bubble. An error means that the harness failed.
 func run(ctx context.Context, plan Plan) (Result, error) {
 	recorder, err := history.CreateWith("history.jsonl", strictClock())
 	if err := errors.Join(err, os.WriteFile(secretFile, []byte(peer.NewSecret()), 0o600)); err != nil {
@@ -185,7 +186,8 @@ func (w *world) inject(ctx context.Context) error {
 	return nil
 }
 
-// report records a failure that the checkers cannot see. A *runner.BehaviorError overrides name.
+// report records a failure that the checkers cannot see, under the given name. If err is a
+// *runner.BehaviorError, its What field is used as the name instead.
 func (w *world) report(name string, err error) {
 	if shown, ok := errors.AsType[*runner.BehaviorError](err); ok {
 		name = shown.What

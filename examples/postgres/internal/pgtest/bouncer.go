@@ -12,7 +12,8 @@ import (
 	"path/filepath"
 )
 
-// bouncerConfig sends each transaction of a client over a different server connection.
+// bouncerConfig is a PgBouncer configuration in which successive transactions of one client use
+// different server connections.
 const bouncerConfig = `[databases]
 * = host=%s user=hawser
 [pgbouncer]
