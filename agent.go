@@ -268,6 +268,6 @@ type DeletedAgent struct {
 	StoredSize int64
 	// DeletedAt is the time of the most recent delete.
 	DeletedAt time.Time
-	// Recreated is set if a new agent has the name.
+	// Recreated is set if a new agent with the same name exists.
 	Recreated bool
 }

@@ -159,7 +159,7 @@ func (c Cursor) String() string {
 	if c.IsZero() {
 		return ""
 	}
-	b := []byte{cursorFormat, 0} // the second byte is the shard
+	b := []byte{cursorFormat, 0} // the second byte is a shard number, which is always 0
 	b = binary.AppendUvarint(b, uint64(c.Generation))
 	b = binary.AppendUvarint(b, uint64(c.Revision))
 	return requestIDEncoding.EncodeToString(binary.BigEndian.AppendUint32(b, crc32.Checksum(b, castagnoli)))

@@ -167,9 +167,9 @@ const (
 	MaxMetricSets = 50
 )
 
-// MetricVerdict is the cluster's evaluation of a set of metrics.
+// MetricVerdict is the cluster's evaluation of one set of metric values that an agent reported.
 type MetricVerdict struct {
-	// Judged is false while the agent has too few earlier sets to compare with.
+	// Judged is false while the agent has reported too few metric sets for a comparison.
 	Judged bool `json:"judged"`
 	// Odd describes the anomaly, such as "latency is 4000, its median 210". It is empty if there is
 	// none.

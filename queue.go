@@ -14,18 +14,21 @@ const (
 	// LabelQueue is the prefix of the agent's queue. It must be whole leading segments of the
 	// agent's name.
 	LabelQueue = "hawser.queue"
-	// LabelTopic selects one of the queues with that prefix. The default is the empty topic.
+	// LabelTopic selects one of the queues that share the prefix in [LabelQueue]. The default is
+	// the empty topic.
 	LabelTopic = "hawser.topic"
 	// LabelWake is the time from which the agent is due, in milliseconds since 1970. 0 means now.
 	LabelWake = "hawser.wake"
 	// LabelListen is "true" or "false", and sets whether an unread message makes the agent due.
 	LabelListen = "hawser.listen"
-	// LabelLimit is the key of a limit, which all queues with the same prefix share.
+	// LabelLimit names a concurrency or rate limit. All agents with the same value share that
+	// limit, across all queues with the same prefix.
 	LabelLimit = "hawser.limit"
-	// LabelConcurrency is the max number of agents with the limit's key that are claimed at once.
+	// LabelConcurrency is the max number of agents with the same [LabelLimit] that may be claimed
+	// at once.
 	LabelConcurrency = "hawser.concurrency"
-	// LabelRate is "N/MS". Claims of agents with this label and the limit's key are at least MS/N
-	// milliseconds apart.
+	// LabelRate sets a rate limit in the form "N/MS". Claims of agents that have this label and the
+	// same [LabelLimit] are at least MS/N milliseconds apart.
 	LabelRate = "hawser.rate"
 )
 

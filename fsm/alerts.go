@@ -36,7 +36,8 @@ func (v *View) MaySignal(from []byte, limit int) (found []hawser.AgentID, next [
 	return append(found, more...), next, err
 }
 
-// maySignalIn scans the agent records in the key family of from, for MaySignal.
+// maySignalIn scans agent records for MaySignal. It starts at the key from, and covers the keys
+// with the same first byte.
 func (v *View) maySignalIn(from []byte, limit int) (found []hawser.AgentID, next []byte, err error) {
 	w := newWaitingScanner(v)
 	err = w.tx.Scan(from, []byte{from[0] + 1}, func(key, value []byte) (bool, error) {
@@ -64,8 +65,8 @@ func (v *View) maySignalIn(from []byte, limit int) (found []hawser.AgentID, next
 	return found, next, errors.Join(err, w.close())
 }
 
-// maySignal reports whether an agent's labels may need a signal. checkRun is false for a run that only
-// the index of due agents must watch.
+// maySignal reports whether an agent's labels may call for an alert. If checkRun is false, it
+// ignores whether a durable run is due, because the index of due agents covers that run.
 func maySignal(name string, labels alert.Labels, checkRun bool) bool {
 	_, asks := labels.Question(name)
 	_, isDue := labels.Due()

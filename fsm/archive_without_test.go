@@ -93,8 +93,8 @@ func checkWithout(t *testing.T, m *fsm.Machine) {
 	}
 }
 
-// checkOthers removes the agents for which gone returns true from the items of archive a, and fails
-// the test unless the archive named less has exactly the remaining items.
+// checkOthers checks that the archive less has exactly the items of archive a, except those of the
+// agents for which gone returns true.
 func checkOthers(t *testing.T, a, less *snapshot.Archive, gone func(hawser.AgentID) bool) {
 	t.Helper()
 	for change, err := range snapshot.Diff(a, less) {
@@ -134,8 +134,8 @@ func checkOthers(t *testing.T, a, less *snapshot.Archive, gone func(hawser.Agent
 	}
 }
 
-// newestNumber returns the highest namespace floor in items. New agents are numbered above their
-// floor.
+// newestNumber returns the highest version number in the Floor items among items. New agents of a
+// namespace are numbered above that number.
 func newestNumber(t *testing.T, items [][]byte) (n uint64) {
 	t.Helper()
 	for _, encoded := range items {

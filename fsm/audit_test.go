@@ -16,7 +16,7 @@ import (
 	"github.com/hawserdb/hawser/fsm/table"
 )
 
-// noted is a command with its note.
+// noted is a command with its note for the audit log.
 type noted struct {
 	Command
 	note *audit.Note

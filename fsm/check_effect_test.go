@@ -12,8 +12,9 @@ import (
 	"github.com/hawserdb/hawser/fsm/table"
 )
 
-// effectChecker collects the stored journal records, whose keys package table describes.
-// checkEffects removes each record that it accounts for.
+// effectChecker collects the stored records of effect journals; package table describes their keys.
+// checkEffects deletes each record from the collection once it has checked it, so that leftovers
+// reveal orphans.
 type effectChecker struct {
 	newest   uint64
 	journals map[uint64]*storedJournal
@@ -22,7 +23,8 @@ type effectChecker struct {
 	rest     map[string]string // results and indexes, by key
 }
 
-// storedJournal and storedEffect decode the counted fields of the records of package effect.
+// storedJournal and storedEffect hold the fields of package effect's stored records that this check
+// verifies.
 type storedJournal struct {
 	owned                                                                                   bool
 	children, parent, position, depth, from, inherited, inheritedBytes, next, shared, count uint64
@@ -90,8 +92,9 @@ func (x *effectChecker) value(key, value []byte) error {
 	return nil
 }
 
-// checkEffects checks that every journal belongs to an agent or is inherited by a fork, and that
-// its counters and state indexes match its effects.
+// checkEffects checks that every effect journal belongs to an agent or is inherited by a fork. It
+// also checks that each journal's counters, and its indexes of open and finished effects, match its
+// effects.
 func (k *checker) checkEffects() {
 	k.t.Helper()
 	x := &k.effects

@@ -270,8 +270,8 @@ func (k *checker) cut(key, value []byte) error {
 	return nil
 }
 
-// checkCuts checks the cut count of each version above the floor, and that every version in a cut
-// exists unless its agent was deleted.
+// checkCuts checks that each undeleted version records the right number of cuts that contain it. It
+// also checks that every version in a cut exists, unless its agent was deleted.
 func (k *checker) checkCuts() {
 	k.t.Helper()
 	k.equal(k.countedCuts, k.cuts, "cuts")
@@ -296,7 +296,7 @@ func (k *checker) equal(got, want any, format string, args ...any) {
 	}
 }
 
-// floor returns the number below which an agent's versions may be removed.
+// floor returns the version number up to which the machine may free an agent's deleted versions.
 func (k *checker) floor(id hawser.AgentID) uint64 {
 	if was, ok := k.graves[id]; ok {
 		return was[0].Floor

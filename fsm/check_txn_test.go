@@ -27,8 +27,8 @@ type txnChecker struct {
 	queued map[hawser.AgentID]uint64
 	asked  map[hawser.AgentID]uint64 // unacknowledged decisions
 	first  map[hawser.AgentID]*table.TxnRecord
-	// past holds the remembered finished transactions. places holds each namespace's slots, which
-	// record the order in which those transactions are evicted.
+	// past holds the remembered finished transactions. places holds each namespace's list of these
+	// transactions, in the order in which they are evicted.
 	past   map[hawser.TxnID]table.TxnRecord
 	places map[string][][]byte
 }
@@ -61,7 +61,7 @@ func newTxnChecker() txnChecker {
 	}
 }
 
-// value records a stored value if it belongs to a transaction.
+// value decodes and collects a stored key-value pair if it belongs to a transaction.
 func (x *txnChecker) value(key, value []byte) (err error) {
 	switch key[0] {
 	case table.PrefixTxn:
@@ -110,7 +110,7 @@ func (k *checker) checkTxns() {
 		tally.past = x.tallies[namespace].past
 		tallies[namespace] = tally
 		k.equal(uint64(len(places)), min(tally.past, 10_000), "%s: places of transactions that are over", namespace)
-		for _, place := range places { // a reused transaction ID has two slots
+		for _, place := range places { // a transaction ID that was reused appears twice in the list
 			if id := (hawser.TxnID{Namespace: namespace, ID: string(place[8:])}); x.past[id].DecidedRev == binary.BigEndian.Uint64(place) {
 				k.equal(x.past[id].State, hawser.TxnCommitted, "%s: state", id)
 				delete(x.past, id)
@@ -140,7 +140,8 @@ func (k *checker) checkTxns() {
 	k.equal(len(x.queues)+len(x.open)+len(x.due)+len(x.payloads), 0, "left: queues %v, open %v, due %v, payloads %q", x.queues, x.open, x.due, x.payloads)
 }
 
-// checkTxn removes the records that belong to one transaction.
+// checkTxn checks the stored records that belong to one transaction, and deletes them from the
+// checker's collection.
 func (k *checker) checkTxn(t *table.TxnRecord) {
 	k.t.Helper()
 	x, begin := &k.txn, &twophase.BeginTxn{ID: t.ID, Manual: t.Manual, Deadline: t.Deadline}
@@ -167,7 +168,7 @@ func (k *checker) checkTxn(t *table.TxnRecord) {
 		}
 		k.checkMade(t, i)
 	}
-	if _, restored, err := k.v.Import(); err != nil || !restored { // archives have no payloads
+	if _, restored, err := k.v.Import(); err != nil || !restored { // skip the check after a restore, because archives omit transaction payloads
 		k.equal(hawser.Hash(sha256.Sum256(table.Encode(nil, begin))), t.Digest, "%s: digest of its beginning, with the payloads", t.ID)
 	}
 	due := string(binary.BigEndian.AppendUint64([]byte{table.PrefixDue}, uint64(t.Deadline))) + t.ID.Namespace + "\x00" + t.ID.ID

@@ -136,7 +136,8 @@ var kinds = func() map[reflect.Type]commandKind {
 
 func kindOf(c Command) commandKind { return kinds[reflect.TypeOf(c)] }
 
-// Treated is implemented by commands whose [table.Traits] are not the default.
+// Treated is implemented by commands that need special handling, which their [table.Traits]
+// describe.
 type Treated interface{ Traits() table.Traits }
 
 // TraitsOf returns the traits of c.

@@ -194,7 +194,7 @@ func TestEvents_ListAndTrim(t *testing.T) {
 	if events, err := view().Events(40, 10); err != nil || len(events) != 10 || events[0].Revision != 41 || events[0].Number != 41 {
 		t.Errorf("%v, %v", events, err)
 	}
-	early, late := time.Unix(0, 0), time.Unix(0, 31) // entry n has the time n
+	early, late := time.Unix(0, 0), time.Unix(0, 31) // log entry n was applied at n nanoseconds
 	for _, c := range []struct {
 		keep   uint64
 		before time.Time

@@ -78,8 +78,8 @@ func (m *Mark) Fields(f *table.Fields) {
 // Marks holds the replica digests that a machine keeps. They are stored and updated atomically with
 // its [Meta].
 type Marks struct {
-	// Applied is the digest after the last command entry. Checked is the digest after the last
-	// entry with a CheckDigest.
+	// Applied is the replica digest after the last log entry that contained commands. Checked is
+	// the replica digest after the last entry that contained a [CheckDigest].
 	Applied, Checked Mark
 }
 

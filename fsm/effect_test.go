@@ -31,15 +31,16 @@ type effectModel struct {
 	// heads holds the highest version number of each deleted agent.
 	heads map[hawser.AgentID]uint64
 	level uint32
-	// first is the lowest of the twelve consecutive effect numbers among which each step chooses.
+	// Each step of the test picks one of twelve consecutive effect numbers. first is the lowest of
+	// them.
 	first int
 }
 
 type effectAgent struct {
 	effects map[string]*modelEffect
 	mine    map[string]bool // effects that this agent has written itself, as opposed to only inherited
-	// versions holds the effects that each version reflects, or nil for a number that is not a
-	// version.
+	// versions maps each version number to the effects whose outcomes that version includes. The
+	// value is nil for a number that did not create a version.
 	versions map[uint64]map[string]bool
 	pending  map[string]bool // effects that finished without a save since the newest version
 	head     uint64
@@ -75,7 +76,7 @@ func TestEffects_Model(t *testing.T) {
 	t.Run("one agent", func(t *testing.T) { testEffectModel(t, table.Level3, names[:1], "begun", "rollback") })
 }
 
-// effectRun is a machine with its model.
+// effectRun holds a state machine under test and the model of its effects.
 type effectRun struct {
 	*effectModel
 
@@ -153,7 +154,7 @@ func (x *effectModel) step(
 	a := x.agents[id]
 	q := history.Request{Nonce: nonce(fmt.Sprint("r", n))}
 	if a == nil && len(x.agents) > 0 && rng.IntN(20) > 0 {
-		return // prefer creating new agents by forking
+		return // skip most of these steps, so that new agents are usually created by forking
 	}
 	if a == nil {
 		a = &effectAgent{effects: map[string]*modelEffect{}, mine: map[string]bool{}, versions: map[uint64]map[string]bool{}, pending: map[string]bool{}}
@@ -384,10 +385,10 @@ func (x *effectModel) compare(t *testing.T, m *fsm.Machine) {
 
 func cmpText(a, b string) int { return slices.Compare([]byte(a), []byte(b)) }
 
-// Below level 3, a journal is bounded (G10) by the number of effects and by the total size of their
-// results. An open effect reserves space for its result. The nesting depth of forks that begin
-// effects is also bounded. Each limit has its own error, and effects that have begun can still
-// finish.
+// Below feature level 3, a journal is limited in the number of effects and in the total size of
+// their results (guarantee G10). An open effect reserves space for its result. The nesting depth of
+// forks that begin effects is also limited. Each limit has its own error, and effects that have
+// begun can still finish.
 func TestEffects_Bounds(t *testing.T) {
 	m := open(t, "state", smallEngine(vfs.NewMem()))
 	index := uint64(0)
@@ -416,7 +417,7 @@ func TestEffects_Bounds(t *testing.T) {
 	if opened != hawser.MaxEffectResults/hawser.MaxEffectResult {
 		t.Errorf("%d effects open at once", opened)
 	}
-	for i := range opened { // space is reserved for a result of any length
+	for i := range opened { // each open effect has reserved space, so it can finish with a result of the maximum length
 		res := apply(&effect.FinishEffect{Agent: agentID("a"), End: effect.EffectEnd{ID: fmt.Sprint(i), Result: large}})
 		if res[0].Err != nil {
 			t.Fatal(res[0].Err)

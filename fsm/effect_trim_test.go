@@ -55,7 +55,7 @@ func TestEffects_ModelWithTrimming(t *testing.T) {
 		r.fill(id, hawser.MaxEffects, 0)
 		r.save(id)
 		r.fill(id, 400, 0)
-		r.follow() // no version has been removed yet
+		r.follow() // the journal must not trim anything yet, because all versions still exist
 		r.retain(id, age%2 == 0)
 		r.fill(id, 400*(age+1), 0)
 		r.follow()
@@ -148,8 +148,9 @@ func (r *effectRun) show(id hawser.AgentID, call string) (hawser.Effect, error) 
 	return v.Journals().Effect(id, call)
 }
 
-// follow updates the model with the effects that the journals have forgotten and the results that
-// they have dropped. It fails the test if a journal had to keep any of them.
+// follow updates the model to match what the machine has trimmed from the journals: removed effects
+// and dropped results. It fails the test if the machine trimmed anything that it was required to
+// keep.
 func (r *effectRun) follow() {
 	r.t.Helper()
 	for id, a := range r.agents {
@@ -160,7 +161,7 @@ func (r *effectRun) follow() {
 				r.forget(id, call)
 			case err != nil || got.State != e.state:
 				r.t.Fatalf("%s %s is %v (%v), want %v", id, call, got.State, err, e.state)
-			case !got.Inherited && !a.mine[call]: // a save carried the inherited effect, so the fork now has its own copy of the result
+			case !got.Inherited && !a.mine[call]: // a save repeated the outcome of an inherited effect, so the fork now has its own copy of the result
 				own := *e
 				own.gone = got.ResultGone
 				a.write(call, own)

@@ -73,8 +73,8 @@ func (t *TrimEvents) Apply(tx *table.Tx) (table.Result, error) {
 	return res, nil
 }
 
-// loggedBelow returns up to maxTrim of the oldest revisions that have events and are less than the
-// argument before. It includes revisions of the current batch.
+// loggedBelow returns up to maxTrim revisions that have events and are older than the revision
+// before, oldest first. It includes revisions of the current batch.
 func loggedBelow(tx *table.Tx, before uint64) ([]table.Logged, error) {
 	var revisions []table.Logged
 	err := table.ScanEvents(tx.Source, tx.State.Trimmed, func(l table.Logged, _ []hawser.Event) bool {
@@ -114,7 +114,7 @@ type Note struct {
 	Agent hawser.AgentID
 	// Kind is [hawser.EventRuntimeStateBad] or [hawser.EventRuntimeRecovery].
 	Kind hawser.EventKind
-	// Number is the version concerned, or 0.
+	// Number is the number of the version that the event concerns, or 0.
 	Number           uint64
 	Instance, Reason string
 	Generation       uint64

@@ -10,7 +10,7 @@ import (
 	"github.com/hawserdb/hawser/internal/storage/engine"
 )
 
-// CountKeys counts the stored keys by family.
+// CountKeys counts the stored keys by their first byte, which identifies the record type.
 func CountKeys(t *testing.T, m *Machine) map[byte]int {
 	t.Helper()
 	v, err := m.View()
@@ -32,13 +32,14 @@ func CountKeys(t *testing.T, m *Machine) map[byte]int {
 	return counts
 }
 
-// PreloadSome preloads the given number of records, even below the minimum number of agents.
+// PreloadSome loads the given number of records into the cache. Unlike Preload, it does so even if
+// the machine has few agents.
 func PreloadSome(m *Machine, records int) error {
 	_, err := m.preload(records)
 	return err
 }
 
-// PretendStaged sets the machine's count of staged bytes.
+// PretendStaged overwrites the machine's count of uploaded bytes that no save has used yet.
 func PretendStaged(m *Machine, bytes uint64) {
 	m.applying.Lock()
 	defer m.applying.Unlock()

@@ -24,7 +24,7 @@ func smallEngine(fs vfs.FS) fsm.Options {
 	return fsm.Options{FS: fs, MemTableBytes: 64 << 10, CacheBytes: 1 << 20}
 }
 
-// prefixes returns the digest of a log's state at every applied index.
+// prefixes applies a log, and returns the digests of the machine's state after each index.
 func prefixes(t *testing.T, log []fsm.Entry) map[uint64]digests {
 	t.Helper()
 	r := newReplica(t, rand.New(rand.NewPCG(0, 0)), log, nil)
@@ -125,8 +125,8 @@ func applyAndFlush(log []fsm.Entry, opts fsm.Options, durable *atomic.Uint64) er
 	return m.Close()
 }
 
-// checkDisk opens the state that a failure left, and checks that it is an exact prefix of the log
-// that includes the durable index.
+// checkDisk opens the store that a failure left on disk. It checks that the store holds the result
+// of applying some prefix of the log, and that this prefix includes the index durable.
 func checkDisk(t *testing.T, disk vfs.FS, digests map[uint64]digests, durable uint64) {
 	t.Helper()
 	m, err := fsm.Open("state", smallEngine(disk))

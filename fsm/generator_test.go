@@ -65,10 +65,11 @@ type generator struct {
 	// states holds every state that a command tried to save.
 	states map[hawser.Hash][]byte
 	sent   []fsm.Command
-	// newer enables commands of level 2. raised is set once the first such command is generated.
+	// newer lets the generator produce commands of feature level 2. raised is set once it has
+	// generated the first such command.
 	newer, raised bool
-	// marks is the number of states that votes have carried. It gives each such state a unique
-	// marker.
+	// marks counts the states that generated votes have carried. The generator uses it to give each
+	// such state a unique marker.
 	marks int
 }
 
@@ -268,7 +269,8 @@ func (g *generator) markBad(id hawser.AgentID, a *modelAgent) *history.MarkBad {
 	return m
 }
 
-// replace builds the keyframe that allows the unused start of a segment to be freed.
+// replace generates a command that replaces a delta with a keyframe, so that the machine can free
+// the unreferenced contents before that delta.
 func (g *generator) replace(id hawser.AgentID, a *modelAgent) []fsm.Command {
 	v, err := g.m.View()
 	if err != nil {
@@ -364,7 +366,7 @@ func (g *generator) save(id hawser.AgentID, a *modelAgent, q history.Request, ex
 func (g *generator) state(base *modelNumber) []byte {
 	if base == nil || len(base.state) == 0 || g.rng.IntN(10) == 0 {
 		state := fmt.Appendf(nil, "%d %s", g.rng.Uint64(), make([]byte, g.rng.IntN(900)))
-		for range 40 + g.rng.IntN(100) { // compresses poorly
+		for range 40 + g.rng.IntN(100) { // append random text, which compresses poorly
 			state = fmt.Appendf(state, "%x", g.rng.Uint64())
 		}
 		if g.rng.IntN(100) == 0 {

@@ -59,7 +59,7 @@ func (g *generator) transact() []fsm.Command {
 			ID: id, Agent: agent, Committed: (t.state == hawser.TxnCommitted) != (g.rng.IntN(15) == 0), Fence: g.fence(agent), Generation: generation,
 		}}
 	}
-	for range 9 { // usually find a participant that may vote now
+	for range 9 { // try a few times to find a participant that may vote now
 		name := g.name()
 		if live := g.model.resource(claimOf(name)).live(); live == nil && g.model.agent(name).fenced && g.rng.IntN(8) > 0 {
 			continue

@@ -88,8 +88,8 @@ func tryImport(t *testing.T, items [][]byte) bool {
 	if res.Err == nil {
 		res = i.apply(end)[0]
 	}
-	// An edit can give an item the type of a work item. The dry run skips those, and FuzzImportWork
-	// covers them.
+	// A fuzzer edit can turn an item into a work item, such as a message. The dry run skips work
+	// items, so its result may then differ. FuzzImportWork covers them.
 	if err := dryRun(items, end); (err == nil) != (res.Err == nil) && !slices.ContainsFunc(items, snapshot.IsWork) {
 		t.Fatalf("the dry run returned %v, but the import returned %v", err, res.Err)
 	}

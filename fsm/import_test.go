@@ -167,14 +167,14 @@ func TestImport_MatchesExport(t *testing.T) {
 		}
 		g.model.coordination = modelCoordination{term: info.LeaderTerm} // archives hold no coordination state
 		clear(g.model.txns)
-		g.model.cuts = nil // archives of agents hold no cuts
+		g.model.cuts = nil // an export of only the agents contains no cuts
 		for _, a := range g.model.agents {
 			for _, n := range a.numbers {
 				n.txn = ""
 			}
 		}
 		for _, a := range g.model.agents {
-			a.trash = nil      // archives have no deleted agents
+			a.trash = nil      // archives do not contain the trash, so nothing can be undeleted
 			if a.head() == 0 { // the agent was claimed but never saved
 				a.epoch = 0
 			}
@@ -241,8 +241,8 @@ func newest(items [][]byte) (at time.Time) {
 
 func (g *generator) stamp(n int) int64 { return int64(1e18) + int64(n)*1e6 }
 
-// run applies n commands other than leader commands, and compares with the model, which ignores
-// policies.
+// run generates and applies n commands, excluding those that only a leader issues, and compares the
+// results with the model. The model ignores retention policies.
 func (g *generator) run(from, n int) {
 	g.t.Helper()
 	v, err := g.m.View()
@@ -355,7 +355,7 @@ func TestExport_SharedSegments(t *testing.T) {
 		i.must(s.parse(line))
 	}
 	items := archived(t, i.m, "", "")
-	// c continues segment 1; b branches from it at position 2.
+	// Agent c appends to segment 1, and agent b starts a new segment from position 2 of segment 1.
 	if got, want := outline(t, items), "a:a s1 c1.0 s2 c2.0 v1 v2 a:b s1 c1.1 c1.2 s3 c3.0 v1 v2 v3 v4 a:c s1 c1.3 v1 v2"; got != want {
 		t.Errorf("exports\n%s, want\n%s", got, want)
 	}

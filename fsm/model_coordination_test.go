@@ -295,7 +295,8 @@ func (m *model) acquire(c *claim.Acquire, res table.Result) hawser.Code {
 	return hawser.CodeOK
 }
 
-// claimFree claims the free agents, and compares them with the claims in the machine's result.
+// claimFree applies a ClaimFree command to the model, and checks that the machine granted the same
+// claims as the model.
 func (m *model) claimFree(c *claim.ClaimFree, res table.Result) hawser.Code {
 	m.t.Helper()
 	if l := m.coordination.leases[c.Lease]; l == nil || l.ended {

@@ -99,7 +99,7 @@ func (m *model) several(c fsm.Command, res table.Result, states map[hawser.Hash]
 		code, repeated = m.saveAll(c, res, states)
 	}
 	if m.revision > before {
-		m.revision = before + 1 // all share one revision
+		m.revision = before + 1 // all changes of the command share one revision
 	}
 	return code, repeated
 }
@@ -207,7 +207,7 @@ func (m *model) rollBack(c *cut.RollbackCut, res table.Result) (hawser.Code, boo
 	return hawser.CodeOK, false
 }
 
-// made checks the versions that a rollback reports.
+// made checks that the versions which a rollback created have the numbers in want.
 func (m *model) made(res table.Result, want []uint64) {
 	m.t.Helper()
 	var got []uint64
@@ -245,7 +245,7 @@ func (m *model) saveAll(c *history.SaveAll, res table.Result, states map[hawser.
 		return hawser.CodeRequestMismatch, false
 	case code != hawser.CodeOK || got == hawser.CodeKeyframeNeeded:
 		if code == hawser.CodeOK {
-			code = got // the model does not track delta chains
+			code = got // accept the machine's request for a keyframe, because the model does not track delta chains
 		}
 		return code, false
 	}

@@ -81,7 +81,8 @@ func (m *messageModel) send(c *inbox.SendMessage) (code hawser.Code, number uint
 	return hawser.CodeOK, s.number
 }
 
-// save returns the expected code for a save whose request is new and whose condition holds.
+// save returns the error code that the model expects from the message checks of save c. It assumes
+// that c is not a retry and that c's expected version matches.
 func (m *messageModel) save(c *history.Save) hawser.Code {
 	a := m.agent(c.Agent.Name)
 	for _, n := range c.Consume {
@@ -298,7 +299,7 @@ func TestMessages_DuringTransaction(t *testing.T) {
 
 	// The inbox is nearly full. A save that sends more messages than fit must send none.
 	sequence := uint64(2)
-	for range 10_000 - 2 { // one message was consumed, and one is still in the inbox
+	for range 10_000 - 2 { // fill the inbox up to one message below its limit; it already holds one message
 		sequence++
 		apply(&inbox.SendMessage{Agent: agentID("a"), ID: hawser.MessageID{Session: session, Sequence: sequence}}, hawser.CodeOK)
 	}

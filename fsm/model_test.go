@@ -67,7 +67,7 @@ type modelNumber struct {
 	sha    hawser.Hash
 	state  []byte
 	txn    string
-	// gone, bad and pinned apply only if the number is a version.
+	// gone, bad and pinned apply only if the request created a version, which a delete does not.
 	gone, bad, pinned bool
 }
 
@@ -113,8 +113,9 @@ func (a *modelAgent) find(q history.Request) uint64 {
 	return 0
 }
 
-// answered models the checks that run before a request is executed. If decided is true, the checks
-// determine the result, which is code and number. Otherwise the request is executed.
+// answered models the checks that run before a request is executed, such as the search for an
+// earlier attempt. If decided is true, the request is not executed, and code and number are its
+// result.
 func (m *model) answered(id hawser.AgentID, kind hawser.RequestKind, q history.Request, fenced hawser.Code, expect *uint64, sha *hawser.Hash) (code hawser.Code, number uint64, decided bool) {
 	if q.Generation != 0 && q.Generation != m.generation {
 		return hawser.CodeWrongGeneration, 0, true
@@ -272,7 +273,9 @@ func (m *model) save(c *history.Save, got hawser.Code, states map[hawser.Hash][]
 	return hawser.CodeOK, a.live
 }
 
-// mayStage returns the expected code for storing the content of a save.
+// mayStage returns the error code that the model expects when the machine stores the content of
+// save c. got is the code that the machine returned, which the model accepts in cases that it
+// cannot predict.
 func (m *model) mayStage(a *modelAgent, c *history.Save, got hawser.Code) hawser.Code {
 	if c.Content.Parts > 0 && got == hawser.CodeInvalid {
 		return got // the model does not track uploads

@@ -22,7 +22,7 @@ type modelTxn struct {
 	begin        *twophase.BeginTxn
 	state        hawser.TxnState
 	participants []modelParticipant
-	// begun and decided are revisions.
+	// begun and decided are the revisions at which the transaction began and was decided.
 	begun, decided uint64
 	kept           bool
 }
@@ -65,8 +65,8 @@ func (m *model) locked(id hawser.AgentID) bool {
 	return len(queue) > 0 && queue[0].participant(id).vote == hawser.VoteYes
 }
 
-// transact applies a command to the model, and returns the expected code and whether the command is
-// a retry. All its changes share one revision.
+// transact applies a transaction command to the model, and returns the expected code and whether
+// the command is a retry. All changes of the command share one revision.
 func (m *model) transact(c fsm.Command, res table.Result) (code hawser.Code, repeated bool) {
 	m.t.Helper()
 	before := m.revision

@@ -19,7 +19,7 @@ import (
 	"github.com/hawserdb/hawser/fsm/queue"
 )
 
-// modelLimits holds the bounds of each limit key in the generated labels.
+// modelLimits holds the concurrency and rate of each limit key that the generated labels use.
 var modelLimits = map[string]struct {
 	concurrency int
 	interval    time.Duration
@@ -33,7 +33,8 @@ var modelLimits = map[string]struct {
 
 // queueModel recomputes the queues from the agents, without reading the index.
 type queueModel struct {
-	// served maps each served prefix to its wake label.
+	// served maps each prefix registered with Serve to the name of the label that holds its agents'
+	// wake time.
 	served map[string]string
 	memory map[string]*dueMemory
 	// rates holds the earliest time of the next claim, by prefix and limit key.
@@ -42,14 +43,15 @@ type queueModel struct {
 	now    int64
 }
 
-// dueMemory holds what the last claim of an agent has left behind.
+// dueMemory models what the index remembers about an agent's last claim, such as whether it expired
+// or was postponed.
 type dueMemory struct {
 	token, version     uint64
 	expired, notBefore int64
 	isPostponed        bool
 }
 
-// dueAgent is an agent in a queue that is claimed or has a due time.
+// dueAgent models an agent of a queue. The agent is either claimed or has a due time.
 type dueAgent struct {
 	queue.ID
 	limit     [2]string
@@ -68,7 +70,8 @@ func (m *queueModel) memoryOf(name string) *dueMemory {
 	return m.memory[name]
 }
 
-// note records the effects of a successful command that the agents do not show.
+// note updates the model after a successful command, with the changes that cannot be read back from
+// the agents, such as served prefixes and postponements.
 func (m *queueModel) note(c fsm.Command, res fsm.Result) {
 	switch c := c.(type) {
 	case *queue.Serve:
@@ -86,7 +89,8 @@ func (m *queueModel) note(c fsm.Command, res fsm.Result) {
 	}
 }
 
-// place returns an agent's queue, its wake time in milliseconds as text, and whether it listens.
+// place returns the prefix and topic of an agent's queue, its wake time in milliseconds as text,
+// and whether an unread message makes the agent due.
 func (m *queueModel) place(name string, labels map[string]string) (prefix, topic, wake string, listens bool) {
 	listens = labels["hawser.listen"] != "false"
 	if prefix = labels["hawser.queue"]; strings.HasPrefix(name, prefix+"/") {
@@ -105,7 +109,7 @@ func (m *queueModel) place(name string, labels map[string]string) (prefix, topic
 	return prefix, "", cmp.Or(labels["hawser.wake"], labels[m.served[prefix]]), listens
 }
 
-// recompute reads the given agents.
+// recompute reads the named agents from the view, and rebuilds the model's queues from them.
 func (m *queueModel) recompute(v *fsm.View, names []string) error {
 	m.agents, m.now = map[string]*dueAgent{}, v.State.Time
 	for _, name := range names {
@@ -180,8 +184,9 @@ func (m *queueModel) allowedAt(a *dueAgent) int64 {
 	return a.time
 }
 
-// queues returns the result that [queue.Index.Stats] must have. A queue with a rate may report a
-// longer wait, if the index has forgotten the rate's last interval.
+// queues returns the result that [queue.Index.Stats] must have. For a queue with a rate limit,
+// Stats may report a longer wait, because the index may have forgotten when the rate last allowed a
+// claim.
 func (m *queueModel) queues() (queues []hawser.Queue) {
 	for _, name := range slices.Sorted(maps.Keys(m.agents)) {
 		a := m.agents[name]
@@ -213,7 +218,7 @@ func (m *queueModel) checkClaim(c *queue.Claim, now int64, claimed []string) err
 		if !ok {
 			return fmt.Errorf("%s cannot be claimed", name)
 		}
-		chosen.Time = a.time // the index may have forgotten a rate whose interval has ended
+		chosen.Time = a.time // ignore the rate limit, which the index may have forgotten after its interval ended
 		for otherName, other := range candidates {
 			if other.Compare(chosen) < 0 {
 				return fmt.Errorf("%s comes before %s", otherName, name)
@@ -228,7 +233,8 @@ func (m *queueModel) checkClaim(c *queue.Claim, now int64, claimed []string) err
 	return nil
 }
 
-// candidates returns the agents that c may claim next. granted counts its earlier claims by topic.
+// candidates returns the agents that command c may claim next. granted counts, by topic, the agents
+// that c has already claimed.
 func (m *queueModel) candidates(c *queue.Claim, now int64, granted map[string]uint32) map[string]queue.Candidate {
 	found := map[string]queue.Candidate{}
 	for _, t := range c.Topics {
@@ -244,7 +250,8 @@ func (m *queueModel) candidates(c *queue.Claim, now int64, granted map[string]ui
 	return found
 }
 
-// isFirstOfLane reports whether no agent with the same queue and limit has been due longer.
+// isFirstOfLane reports whether the named agent has been due longest among the unclaimed agents
+// with the same queue and limit key.
 func (m *queueModel) isFirstOfLane(name string) bool {
 	a := m.agents[name]
 	for otherName, other := range m.agents {

@@ -64,7 +64,8 @@ func pick[T any](rng *rand.Rand, items ...T) T { return items[rng.IntN(len(items
 
 func (g *queueGenerator) name() string { return pick(g.rng, queueAgents...) }
 
-// run applies a command and the backfills that it starts, and checks the index.
+// run applies a command, completes any reindexing that the command starts, and then checks the
+// index of due agents.
 func (g *queueGenerator) run(c fsm.Command) fsm.Result {
 	g.t.Helper()
 	res := g.try(c)
@@ -136,7 +137,7 @@ func (g *queueGenerator) step() {
 	}
 }
 
-// operate applies one of the commands of operators and of the leader.
+// operate applies a random command of a type that only operators or the leader issue.
 func (g *queueGenerator) operate(a *table.Agent) {
 	prefix := agentID(pick(g.rng, "chat", "chat/vip"))
 	switch g.rng.IntN(7) {
@@ -259,8 +260,8 @@ func (g *queueGenerator) checkBatching() {
 	}
 }
 
-// checkImport checks that a restore rebuilds the index. An archive has no claims and no served
-// prefixes.
+// checkImport checks that restoring an archive rebuilds the index of due agents. An archive
+// contains no claims, and no prefixes registered with Serve.
 func (g *queueGenerator) checkImport() {
 	restored := &queueTester{importer: restore(g.t, g.m)}
 	restored.backfill()
@@ -274,7 +275,8 @@ func (g *queueGenerator) checkEmptied() {
 		g.run(&history.Delete{Agent: a.ID, Request: g.request(name)})
 	}
 	for key := range stored(g.t, g.m) {
-		// The counters remain, and so does a rate until a later rate becomes unused.
+		// The index's counters may remain. The record of a rate limit may remain too, because it is
+		// removed only when another limit becomes unused.
 		if key[0] == table.PrefixDueIndex && key[1] != 'm' && key[1] != 'x' && key[1] != 'k' {
 			g.t.Errorf("the key %q remains", key)
 		}

@@ -53,7 +53,8 @@ func (q *queueTester) do(c fsm.Command) fsm.Result {
 	return res
 }
 
-// backfill runs the pending backfills, as the leader does, and returns the number of steps.
+// backfill runs all pending reindexing of agents, as the leader does, and returns the number of
+// steps that it took.
 func (q *queueTester) backfill() (steps int) {
 	for ; ; steps++ {
 		var step *queue.Backfill
@@ -201,7 +202,8 @@ func TestQueues_RetryAndExpiry(t *testing.T) {
 	}
 }
 
-// A limit holds for more topics than it has lanes, and every agent is claimed in the end.
+// A concurrency limit is enforced even if it covers more than maxLanes topics, and every agent is
+// eventually claimed.
 func TestQueues_LimitWithManyTopics(t *testing.T) {
 	const agents = 70
 	q := newQueueTester(t, table.Level4)
@@ -224,7 +226,7 @@ func TestQueues_LimitWithManyTopics(t *testing.T) {
 	}
 }
 
-// The records of rates that no agent uses do not accumulate.
+// The records of rate limits that no agent uses do not accumulate.
 func TestQueues_UnusedRatesAreRemoved(t *testing.T) {
 	q := newQueueTester(t, table.Level4)
 	for i := range 100 {
@@ -259,8 +261,9 @@ func TestQueues_BackfillInSteps(t *testing.T) {
 	})
 }
 
-// A send creates a missing recipient once and within the quota. It leaves the first version to an
-// owner that has not saved yet, but recreates an agent that its owner has deleted.
+// Sending a message creates a missing recipient, only once and only within the quota. If the
+// recipient has an owner that has not saved yet, the send creates no version. If the owner has
+// deleted the agent, the send recreates it.
 func TestSendCreating(t *testing.T) {
 	q := newQueueTester(t, table.Level4)
 	send := func(name string, wantHead uint64) {

@@ -36,7 +36,8 @@ func newReplica(t *testing.T, rng *rand.Rand, log []fsm.Entry, want [][]table.Re
 	return r
 }
 
-// agentBytes returns a cache size that holds all agents, a few, or none.
+// agentBytes returns a random size for the agent cache: enough for all agents, for a few, or for
+// none.
 func agentBytes(rng *rand.Rand) int { return []int{0, 200, 1}[rng.IntN(3)] }
 
 func (r *replica) open() {

@@ -138,7 +138,8 @@ func TestView_PrunableMatchesRules(t *testing.T) {
 	}
 }
 
-// pruneByRules checks and prunes the due versions, and returns their number.
+// pruneByRules checks which versions the retention rules allow to be removed, prunes them, and
+// returns their number.
 func (d *driver) pruneByRules(id hawser.AgentID, rules hawser.Retention) int {
 	d.tb.Helper()
 	now := time.Unix(0, d.now)

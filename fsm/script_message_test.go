@@ -54,7 +54,8 @@ func (p *parser) messages() fsm.Command {
 	return nil
 }
 
-// moved parses the options consume=N,... and emit=AGENT:PAYLOAD of a save.
+// moved parses the options consume=N,... and emit=AGENT:PAYLOAD, which list the messages that a
+// save consumes and sends.
 func (p *parser) moved(save *history.Save) {
 	for _, word := range p.words[1:] {
 		key, value, _ := strings.Cut(word, "=")

@@ -113,7 +113,8 @@ func TestSave_ChainRule(t *testing.T) {
 	for name, step := range map[string]func(*chainWriter) error{
 		"one segment": (*chainWriter).step,
 		"a segment a delta": func(h *chainWriter) error {
-			// First append a delta after the head's content.
+			// Append a delta after the head's content and roll back, so that the next delta must
+			// start a new segment.
 			n := uint64(len(h.states))
 			if err := h.step(); err != nil {
 				return err
@@ -228,8 +229,8 @@ func TestView_Corrupt(t *testing.T) {
 	staged := func(s *history.Save) { s.Content.Parts, s.Content.Upload, s.Content.Data = 1, part.Upload, nil }
 	for name, tc := range map[string]struct {
 		change     func(*history.Save)
-		part       uint32 // added to the part's checksum
-		read, load bool   // whether reading or loading the content already fails
+		part       uint32 // added to the part's checksum in order to corrupt it
+		read, load bool   // whether the corruption is detected when the content is read, or when its parts are loaded
 	}{
 		"fine":                  {change: func(*history.Save) {}},
 		"staged":                {change: staged},

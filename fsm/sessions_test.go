@@ -46,7 +46,7 @@ func TestSessions_CountPerIdentity(t *testing.T) {
 	}
 	d.must(&RaiseLevel{Level: table.Level2})
 	fill()
-	expect("other", true) // below level 3, the result must match that of released nodes
+	expect("other", true) // below level 3, all identities share one session limit, as in released versions
 	d.must(&RaiseLevel{Level: table.Level3})
 	fill()
 	expect("greedy", true)

@@ -86,7 +86,8 @@ type Meta struct {
 // contains only the format and the level, which make older binaries reject the store.
 const appliedKey, configurationKey, stateKey = "mapplied", "mconfiguration", "mstate"
 
-// progress combines a machine's log position, digests and cluster-wide state.
+// progress holds a machine's position in the Raft log, its replica digests and its cluster-wide
+// state.
 type progress struct {
 	Meta
 	Marks

@@ -29,7 +29,7 @@ func TestView_ShowsNothingStaged(t *testing.T) {
 	seed := testutil.Seed(t)
 	g := newGenerator(t, rand.New(rand.NewPCG(seed, 0)))
 	seen, hidden := 0, 0
-	for n := 0; n < 500 || (seen == 0 || hidden == 0) && n < 10_000; n++ { // some histories commit few votes
+	for n := 0; n < 500 || (seen == 0 || hidden == 0) && n < 10_000; n++ { // continue until the test has checked both committed and still undecided votes
 		var told strings.Builder
 		for _, c := range g.commands() {
 			told.WriteString(formatResult(g.apply(g.stamp(n), c)))
@@ -72,7 +72,7 @@ func (g *generator) committedMarks() map[string]bool {
 	return committed
 }
 
-// staged returns the saves of undecided votes.
+// staged returns the saves that yes votes carry in undecided transactions.
 func (g *generator) staged() (staged []*history.Save) {
 	for _, t := range g.model.sortedTxns() {
 		for _, p := range t.participants {

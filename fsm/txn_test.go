@@ -145,8 +145,8 @@ func TestTxn_LongQueue(t *testing.T) {
 	fsm.CheckStore(t, m.m)
 }
 
-// A sweep handles at most 256 transactions and 256 of their participants, and reports whether more
-// remain. Repeated sweeps terminate.
+// One SweepTxns command handles at most 256 transactions and 256 of their participants, and reports
+// whether more remain. Repeating the command eventually handles all of them.
 func TestSweepTxns_InPieces(t *testing.T) {
 	const agents = 20
 	m := newMachine(t)

@@ -357,9 +357,8 @@ func sums(t *testing.T, m *fsm.Machine, id hawser.AgentID) []history.Sum {
 	return list
 }
 
-// The sizes in a Rewrite predict the bytes that a Replace frees, including bytes in the segments
-// before a branch. No unreferenced content remains afterwards, and the remaining versions are
-// unchanged.
+// The sizes in a Rewrite predict the bytes that a Replace frees, including bytes in parent
+// segments. No unreferenced content remains afterwards, and the remaining versions are unchanged.
 func TestView_Rewrites(t *testing.T) {
 	m := open(t, "state", smallEngine(vfs.NewMem()))
 	s, id := newSaver(t, m), agentID("a")

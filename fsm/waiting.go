@@ -21,10 +21,11 @@ import (
 const (
 	// scanWaiting limits the agents that one [View.Waiting] call scans.
 	scanWaiting = 5000
-	// waitingEach limits the items listed per agent and kind.
+	// waitingEach limits how many [hawser.Waiting] items of each kind are listed for one agent.
 	waitingEach = 10
-	// The search for questions reads at most inboxMessages messages and inboxBytes bytes per inbox.
-	// A page ends once allMessages messages have been read.
+	// When searching for messages that expect an answer, View.Waiting reads at most inboxMessages
+	// messages and inboxBytes bytes per inbox. It ends a page once it has read allMessages messages
+	// in total.
 	inboxMessages, inboxBytes, allMessages = 1000, 1 << 20, 10_000
 )
 
@@ -192,7 +193,7 @@ func (w *waitingScanner) labelQuestion(id hawser.AgentID, number uint64) ([]haws
 	}}, nil
 }
 
-// quarantine returns an item if the supervisor has quarantined the agent.
+// quarantine returns a [hawser.Waiting] item if the agent's supervisor has quarantined the agent.
 func (w *waitingScanner) quarantine(id hawser.AgentID) ([]hawser.Waiting, error) {
 	record := hawser.AgentID{Namespace: id.Namespace, Name: alert.Records + id.Name}
 	version, err := w.v.Version(record, 0)
@@ -267,8 +268,9 @@ type nameCursor struct {
 	ok     bool
 }
 
-// open positions the cursor at the first name. A bound is a zero byte followed by a name. An upper
-// bound that starts with another byte includes all names.
+// open positions the cursor at the first name in the range. The bounds lower and upper each consist
+// of a zero byte followed by a name. An upper bound that starts with any other byte includes all
+// names.
 func (c *nameCursor) open(snap *engine.Snapshot, prefix, lower, upper []byte) (err error) {
 	end := table.KeyAfter(prefix)
 	if upper[0] == 0 {

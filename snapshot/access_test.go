@@ -59,7 +59,7 @@ func TestGolden_Access(t *testing.T) {
 		for range a.Encoded() {
 			others++
 		}
-		if others != 1 { // one other item remains: the agent, or after the purge its namespace's floor
+		if others != 1 { // exactly one other item must remain: the agent itself or, after the purge, the namespace's Floor item
 			t.Errorf("%d other items", others)
 		}
 	}

@@ -138,7 +138,7 @@ func (a *Archive) blockAfter(key string) int {
 	return sort.Search(len(a.blocks), func(i int) bool { return a.blocks[i].first > key })
 }
 
-// block reads a block of the table.
+// block reads block i of the archive's agent table.
 func (a *Archive) block(i int) ([]Entry, error) {
 	b, end, after := a.blocks[i], a.trailer.table, ""
 	if i+1 < len(a.blocks) {
@@ -165,7 +165,7 @@ func (a *Archive) Agent(id hawser.AgentID) (Entry, error) {
 		if key(e.ID) == k {
 			return e, nil
 		}
-		break // only the first entry can match
+		break // the scan starts at the requested key, so only its first entry can match
 	}
 	return Entry{}, &hawser.Error{Code: hawser.CodeNotFound, Op: "agent", Key: id.String(), Msg: "the agent is not in this archive"}
 }
@@ -196,7 +196,8 @@ type cachedFrame struct {
 
 func newCache() *cache { return &cache{sections: map[int64][]run{}} }
 
-// frame returns the agent frame at offset, which must not extend past end.
+// frame returns the decompressed frame of agent items that starts at the given file offset. The
+// frame must not extend past the offset end.
 func (c *cache) frame(a *Archive, offset, end int64) (cachedFrame, error) {
 	for _, f := range c.frames {
 		if f.offset == offset && f.next <= end {

@@ -247,7 +247,7 @@ func TestDiff(t *testing.T) {
 	after := newSample()
 	removed, changed := false, false
 	items := after.items[:0]
-	for _, item := range after.items { // remove zed, and change the head of crewman
+	for _, item := range after.items { // remove the agent "zed", and change the head version of the agent "crewman"
 		if a, ok := item.(*Agent); ok {
 			removed, changed = a.ID.Name == "zed", a.ID.Name == "crewman"
 			if a.ID.Name == "crewman" {

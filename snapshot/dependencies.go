@@ -45,7 +45,7 @@ func (s *dependencyTracker) segment(g *Segment) {
 func (s *dependencyTracker) content(c *Content) {
 	last := &s.own[len(s.own)-1]
 	if last.to == 0 && c.Position > last.first {
-		s.want(c.Segment, c.Position-1) // continues a segment from an earlier section
+		s.want(c.Segment, c.Position-1) // the segment's earlier contents are in the section of an earlier agent
 	}
 	if last.to == 0 {
 		last.from = c.Position

@@ -49,7 +49,9 @@ func Diff(from, to *Archive) iter.Seq2[Change, error] {
 	}
 }
 
-// compare consumes the entry with the lower key, or both entries if they describe the same agent.
+// compare performs one step of merging two sorted agent tables. It returns the change for the entry
+// with the lower key, and reports which entries it used. It uses both if they describe the same
+// agent.
 func compare(old Entry, oldOK bool, next Entry, nextOK bool) (c Change, tookOld, tookNew bool) {
 	switch {
 	case !nextOK || oldOK && key(old.ID) < key(next.ID):

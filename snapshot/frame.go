@@ -19,10 +19,10 @@ type frameKind uint8
 const (
 	frameCluster frameKind = iota + 1 // items that belong to no agent
 	frameAgent                        // items of one agent
-	frameTable                        // one block of the table
+	frameTable                        // one block of the agent table
 	frameIndex                        // part of the index of table blocks
 	frameSummary
-	frameWork // work items
+	frameWork // messages, effects, transactions and cuts
 )
 
 const (

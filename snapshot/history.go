@@ -32,7 +32,8 @@ type History struct {
 	cache    *cache
 }
 
-// run indexes consecutive contents of one segment within one section.
+// run holds the file positions of consecutive contents of one segment, all within one agent's
+// section of the archive.
 type run struct {
 	segment, parent uint64
 	parentPosition  uint32
@@ -140,7 +141,8 @@ func (h *History) index(s span, own bool, damaged func(int64, error)) ([]run, er
 	}
 }
 
-// record records an item of the agent's own section.
+// record counts or remembers an item that was read from the agent's own section of the archive, at
+// position p.
 func (h *History) record(item Item, p itemPos) {
 	switch item := item.(type) {
 	case *Agent:
@@ -156,7 +158,7 @@ func (h *History) record(item Item, p itemPos) {
 	}
 }
 
-// runBuilder collects the runs of one section.
+// runBuilder builds the index of the contents in one agent's section of an archive.
 type runBuilder struct {
 	end   int64 // end offset of the section
 	list  []run
@@ -183,10 +185,11 @@ func (r *runBuilder) add(item Item, p itemPos) error {
 	return nil
 }
 
-// content adds c to the last run, or starts a new run if damage has left a gap.
+// content adds c to the last range of consecutive contents, or starts a new range if damage has
+// left a gap.
 func (r *runBuilder) content(c *Content, p itemPos) {
 	if len(r.list) == 0 || r.list[len(r.list)-1].segment != c.Segment {
-		return // the segment item is damaged, so the delta base is unknown
+		return // the Segment item of this content is damaged, so the base of its delta is unknown
 	}
 	last := &r.list[len(r.list)-1]
 	switch {
@@ -202,7 +205,8 @@ func (r *runBuilder) content(c *Content, p itemPos) {
 	last.contents = append(last.contents, p)
 }
 
-// contentsIn estimates the memory that an index uses, in units of one content entry.
+// contentsIn estimates the memory that runs uses, as a number of content entries. Each run counts
+// as segmentWeight entries in addition to its contents.
 func contentsIn(runs []run) int {
 	n := len(runs) * segmentWeight
 	for i := range runs {
@@ -211,7 +215,7 @@ func contentsIn(runs []run) int {
 	return n
 }
 
-// find returns the run that contains the given content.
+// find returns the range of indexed contents that includes the given segment and position.
 func (h *History) find(segment uint64, position uint32) (*run, bool) {
 	i := sort.Search(len(h.runs), func(i int) bool {
 		r := &h.runs[i]

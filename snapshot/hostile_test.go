@@ -157,7 +157,7 @@ func TestVerify_ContinuesPastDamage(t *testing.T) {
 	}
 }
 
-// contentsOf returns the raw keyframes in parts, by segment.
+// contentsOf returns the data of the uncompressed multi-part keyframes in items, by segment.
 func contentsOf(items []Item) map[int][]byte {
 	states, segment := map[int][]byte{}, 0
 	for _, item := range items {
@@ -321,7 +321,7 @@ func TestHostile_Cycles(t *testing.T) {
 		t.Error(err)
 	}
 
-	h := &History{runs: []run{ // built by hand, because a section requires lower IDs for parents
+	h := &History{runs: []run{ // construct the index directly, because the reader would reject this cycle of parents in a file
 		{segment: 1, parent: 2, parentPosition: 1, first: 1, from: 1, contents: []itemPos{1}},
 		{segment: 2, parent: 1, parentPosition: 1, first: 1, from: 1, contents: []itemPos{1}},
 	}}

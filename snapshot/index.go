@@ -9,8 +9,8 @@ import (
 
 // block is the index entry of a table block.
 type block struct {
-	first  string // key of its first entry
-	offset int64  // offset of its frame
+	first  string // key of the block's first entry
+	offset int64  // file offset of the block's frame
 	length int64
 	// sections is the file offset at which the section of the block's first agent begins.
 	sections int64
@@ -92,9 +92,10 @@ func encodeTable(entries []Entry) []byte {
 	return dst
 }
 
-// parseTable decodes table block b. The parameter sections is the offset at which the block's last
-// section ends. The parameter first is the offset of the archive's first section. The parameter
-// after is the first key of the next block, or "" for the last block.
+// parseTable decodes block b of the archive's agent table. The parameter sections is the file
+// offset at which the data of the block's last agent ends. The parameter first is the offset at
+// which the data of the archive's first agent begins. The parameter after is the first key of the
+// next block, or "" for the last block.
 func parseTable(payload []byte, b block, sections, first int64, after string) ([]Entry, error) {
 	f := decoder(payload)
 	n := f.Count(6)

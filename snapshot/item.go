@@ -59,8 +59,8 @@ type Policy struct{ hawser.Policy }
 // prevents the reuse of numbers after the tombstones of deleted agents have been removed.
 type Floor struct {
 	Namespace string
-	// Number and Epoch are the highest number and epoch that any of the removed agents may have
-	// had.
+	// Number and Epoch are the highest version number and the highest epoch of any agent whose
+	// tombstone was removed.
 	Number, Epoch uint64
 }
 

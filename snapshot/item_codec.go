@@ -18,7 +18,8 @@ import (
 const (
 	maxName     = 4096
 	maxPosition = 1 << 31
-	// maxItemParts exceeds record.MaxParts, which a later feature level may raise.
+	// maxItemParts limits the parts of one content in an archive. It is higher than
+	// record.MaxParts, so that a later feature level can raise that limit.
 	maxItemParts = 1 << 12
 )
 

@@ -39,7 +39,8 @@ func (h *History) Materialise(v *Version) ([]byte, error) {
 	return state, nil
 }
 
-// rebuild returns the state at the given content.
+// rebuild returns the state that results from the keyframe or delta at the given segment and
+// position.
 func (h *History) rebuild(segment uint64, position uint32) ([]byte, error) {
 	path, err := h.path(segment, position)
 	if err != nil {
@@ -52,7 +53,7 @@ func (h *History) rebuild(segment uint64, position uint32) ([]byte, error) {
 			break
 		}
 	}
-	h.state = cachedState{} // release the cached state in case it is not the base
+	h.state = cachedState{} // drop the cached state, so that its memory can be freed if the rebuild does not start from it
 	for _, s := range path {
 		state, err := h.apply(at, s)
 		if err != nil {

@@ -59,7 +59,8 @@ func (s *sample) agent(name string, versions int) *Agent {
 	return a
 }
 
-// run adds a segment of states: a keyframe, or deltas after a base.
+// run adds a segment that stores the given states. It encodes a state as a delta if there is a base
+// state, and otherwise as a keyframe.
 func (s *sample) run(segment Segment, base []byte, from uint32, states ...[]byte) {
 	s.add(&segment)
 	for i, state := range states {

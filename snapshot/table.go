@@ -56,7 +56,8 @@ const (
 	maxIndex = 64 << 20
 )
 
-// key returns an agent's sort key. Like items, keys sort by namespace, then name.
+// key returns an agent's sort key. Keys sort by namespace and then by name, which is the order of
+// agents in an archive.
 func key(id hawser.AgentID) string { return id.Namespace + "\x00" + id.Name }
 
 func splitKey(key string) (hawser.AgentID, bool) {
@@ -183,7 +184,7 @@ type tableWriter struct {
 	size    int     // estimated encoded size of entries
 	packed  [][]byte
 	index   [][]byte // payloads of the index frames
-	indexed int      // total size of index
+	indexed int      // total size of the payloads in index
 }
 
 func (t *tableWriter) add(e Entry) {

@@ -144,7 +144,7 @@ func (s *sectionChecker) addVersion(v *Version) error {
 	return nil
 }
 
-// end checks that nothing is missing.
+// end returns an error if any of the agent's items are missing.
 func (s *sectionChecker) end() error {
 	if err := s.endContent(); err != nil {
 		return err
@@ -160,7 +160,8 @@ func (s *sectionChecker) end() error {
 	return s.endSegment()
 }
 
-// orderChecker checks that policies, floors and agents are sorted, and that access items precede them.
+// orderChecker checks that an archive's retention policies, namespace floors and agents are sorted,
+// and that its tokens and access rules precede them.
 type orderChecker struct {
 	stage itemType // type of the last policy, floor or agent
 	last  string   // key of that item

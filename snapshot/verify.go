@@ -80,8 +80,8 @@ func (r *Report) Err() error {
 type verifier struct {
 	shared *verification
 	report Report
-	// unplaced describes the first bad version if no other damage was found before it, and is nil
-	// otherwise.
+	// unplaced describes the first version that could not be rebuilt, if no other damage was found
+	// before it. Otherwise it is nil.
 	unplaced *Damage
 	counted  Summary
 	cache    *cache
@@ -181,7 +181,7 @@ func (v *verifier) work() error {
 	}
 }
 
-// block records an unreadable table block.
+// block records that block b of the agent table is unreadable because of err.
 func (v *verifier) block(b block, err error) error {
 	if hawser.CodeOf(err) == hawser.CodeInternal {
 		return err
@@ -276,8 +276,8 @@ func (v *verifier) version(h *History, version *Version) error {
 	return nil
 }
 
-// badFrom is like [verifier.bad] for an agent whose history is readable. If no damage has been
-// found yet, it also records the agent's section as the location of the damage.
+// badFrom is like [verifier.bad]. The agent's history must be readable. If no damage has been found
+// yet, badFrom also records the agent's section of the archive as the location of the damage.
 func (v *verifier) badFrom(h *History, number, versions uint64, err error) {
 	v.bad(h.entry.ID, number, versions, err)
 	if v.report.First != nil || v.unplaced != nil {

@@ -88,8 +88,8 @@ func newVerifyTask(check func(*verifier) error) *verifyTask {
 	return &verifyTask{check: check, done: make(chan struct{})}
 }
 
-// divide splits the archive into tasks and sends them to the workers. It also sends every task
-// except the first to x.order.
+// divide splits the archive into verification tasks and sends them to the workers. It also sends
+// every task except first to x.order, so that their results are merged in file order.
 func (x *verification) divide(first *verifyTask) {
 	defer close(x.order)
 	defer close(x.tasks)
@@ -117,7 +117,8 @@ func (x *verification) divide(first *verifyTask) {
 	x.add((*verifier).work)
 }
 
-// add dispatches the next task and reports whether to continue.
+// add creates a task that runs check and sends it to the workers. It returns false if verification
+// was canceled.
 func (x *verification) add(check func(*verifier) error) bool {
 	p := newVerifyTask(check)
 	select {

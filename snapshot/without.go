@@ -47,14 +47,14 @@ type remover struct {
 	gone    func(hawser.AgentID) bool
 	removed map[int64]bool // offsets of the removed sections
 
-	// floors and inboxes map each namespace to the number above which its new agents and its new
-	// inboxes start.
+	// floors maps each namespace to the version number above which its new agents start. inboxes
+	// maps each namespace to the message number above which its new inboxes start.
 	floors  map[string]*Floor
 	inboxes map[string]uint64
 
-	// borrowed indexes the contents of removed sections that remaining agents still need. next
-	// holds the first position of those contents that is not written yet. Both maps are keyed by
-	// segment ID.
+	// borrowed indexes the contents that were stored with removed agents and that remaining agents
+	// still need. next holds the first position of those contents that is not written yet. Both
+	// maps are keyed by segment ID.
 	borrowed map[uint64][]run
 	next     map[uint64]uint32
 	source   *History
@@ -94,7 +94,8 @@ func (r *remover) plan(ctx context.Context) error {
 	return nil
 }
 
-// raiseFloorAbove raises the namespace's floor, so that new agents start above the removed agent e.
+// raiseFloorAbove raises the namespace's Floor item, so that new agents start with higher version
+// numbers than the removed agent e had.
 func (r *remover) raiseFloorAbove(e Entry) error {
 	item, p, err := r.a.scan(frameAgent, e.offset, e.offset+e.length).nextItem()
 	if err != nil {
@@ -117,7 +118,8 @@ func (r *remover) raise(to Floor) {
 	floor.Number, floor.Epoch = max(floor.Number, to.Number), max(floor.Epoch, to.Epoch)
 }
 
-// cluster copies the items that belong to no agent. An archive of a prefix has no floors.
+// cluster copies the archive items that belong to no agent. It writes no Floor items if the archive
+// covers only a prefix.
 func (r *remover) cluster(context.Context) error {
 	s := r.a.scan(frameCluster, r.a.begin, r.a.trailer.agents)
 	for {
@@ -196,7 +198,7 @@ func (r *remover) agent(e Entry) error {
 		if err := r.copy(encoded); err != nil {
 			return err
 		}
-		if isSegment && len(segments) > 0 && segments[0] == own.ID { // the agent's own contents follow the copied ones
+		if isSegment && len(segments) > 0 && segments[0] == own.ID { // the agent continues a removed agent's segment, so copy the earlier contents before its own
 			if err := r.copyBorrowed(own.ID, loans[own.ID], false); err != nil {
 				return err
 			}
@@ -219,7 +221,8 @@ func (r *remover) copy(encoded []byte) error {
 	return r.w.AppendEncoded(encoded)
 }
 
-// neededContents returns, by segment, the highest position that agent e needs from removed sections.
+// neededContents returns, for each segment that was stored with a removed agent, the highest
+// position that agent e needs from it.
 func (r *remover) neededContents(e Entry) (map[uint64]uint32, error) {
 	if !slices.ContainsFunc(e.needs, func(s span) bool { return r.removed[s.offset] }) {
 		return nil, nil
@@ -265,8 +268,8 @@ func (r *remover) neededContents(e Entry) (map[uint64]uint32, error) {
 	return loans, nil
 }
 
-// copyBorrowed copies a segment's contents from removed sections, up to and including position to. If begin
-// is set, it first writes the Segment item.
+// copyBorrowed copies the contents of a segment that were stored with removed agents, up to and
+// including position to. If begin is set, it first writes the Segment item.
 func (r *remover) copyBorrowed(segment uint64, to uint32, begin bool) error {
 	runs := r.borrowed[segment]
 	if begin {
@@ -292,7 +295,8 @@ func (r *remover) copyBorrowed(segment uint64, to uint32, begin bool) error {
 	return nil
 }
 
-// contents copies the contents of run at positions [from, to), with their parts.
+// contents copies the keyframes and deltas at positions [from, to) of run to the output archive,
+// including their parts.
 func (r *remover) contents(run run, from, to uint32) error {
 	s, err := r.source.open(chainLink{run.segment, from, run.contents[from-run.from], run.end})
 	if err != nil {

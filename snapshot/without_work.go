@@ -47,7 +47,7 @@ func (r *remover) work(ctx context.Context) error {
 				r.inboxes[item.ID.Namespace] = max(r.inboxes[item.ID.Namespace], item.Last)
 				continue
 			}
-		default: // past the last message and inbox
+		default: // this item follows all messages and inboxes
 			if !inboxes {
 				if err := r.endInboxes(); err != nil {
 					return err
@@ -78,7 +78,8 @@ func (r *remover) work(ctx context.Context) error {
 	return r.endInboxes()
 }
 
-// endInboxes writes each namespace's floor for new inboxes. An archive of a prefix has no floors.
+// endInboxes writes, for each namespace, the message number at which new inboxes start. It writes
+// nothing if the archive covers only a prefix.
 func (r *remover) endInboxes() error {
 	if r.a.header.Prefix != "" {
 		return nil
@@ -95,7 +96,8 @@ func (r *remover) endInboxes() error {
 	return nil
 }
 
-// orphans returns the journals that have no remaining owner, by number.
+// orphans returns the effect journals whose agents are not in the output archive, keyed by journal
+// number.
 func (r *remover) orphans() (map[uint64]*orphan, error) {
 	orphans := map[uint64]*orphan{}
 	s := r.a.scan(frameWork, r.a.work, r.a.trailer.summary)
@@ -128,8 +130,9 @@ func (r *remover) orphans() (map[uint64]*orphan, error) {
 	}
 }
 
-// inherited writes the journal with the given number and its ancestors, oldest first, if their
-// agents were removed. The fork that is written next inherits from these journals.
+// inherited writes the effect journal with the given number and its ancestors, oldest first, if
+// their agents were removed from the archive. It is called just before writing the journal of a
+// fork that inherits from them.
 func (r *remover) inherited(orphans map[uint64]*orphan, number uint64) error {
 	var chain []*orphan
 	for o := orphans[number]; o != nil && !o.done; o = orphans[o.parent] {
@@ -144,7 +147,7 @@ func (r *remover) inherited(orphans map[uint64]*orphan, number uint64) error {
 	return nil
 }
 
-// orphan writes a journal and the effects that forks read.
+// orphan writes the journal of a removed agent, with only the effects that forks inherit.
 func (r *remover) orphan(o *orphan) error {
 	s, begun := r.a.scan(frameWork, o.at.frame(), r.a.trailer.summary), false
 	for {

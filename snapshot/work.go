@@ -46,12 +46,14 @@ type Journal struct {
 	Number uint64
 	// Owner is the journal's agent, or zero if the journal is kept only for forks.
 	Owner hawser.AgentID
-	// Parent is the journal that this one inherits from, or 0. Effects with a sequence below
-	// Position are inherited. From is the version at which the parent's agent was forked.
+	// Parent is the journal that this journal inherits effects from, or 0. It inherits the effects
+	// whose sequence numbers are less than Position. From is the version at which the parent's
+	// agent was forked.
 	Parent, Position, From uint64
 	// Inherited counts the inherited effects, and InheritedBytes is the size of their results.
 	Inherited, InheritedBytes uint64
-	// Rewinds are the rollbacks that determine which effects a version reflects.
+	// Rewinds lists the agent's rollbacks, which determine which effect outcomes each version
+	// includes.
 	Rewinds []Rewind
 }
 
@@ -65,8 +67,8 @@ type Effect struct {
 	// KiB, or [hawser.EffectResultNotKept] if the result was dropped.
 	hawser.Effect
 	Journal, Sequence uint64
-	// Nonce identifies the last call that began the effect. Since is the first version that could
-	// reflect the outcome, or 0 if the effect is unfinished.
+	// Nonce identifies the last call that began the effect. Since is the first version whose state
+	// could include the outcome, or 0 if the effect is unfinished.
 	Nonce hawser.Nonce
 	Since uint64
 	// Continues is set if the item describes the same effect as the previous item, and carries the
@@ -86,7 +88,7 @@ type Transaction struct {
 	Digest hawser.Hash
 	// Begun, Deadline and Decided are unix nanoseconds.
 	Begun, Deadline, Decided int64
-	// BegunAt and DecidedAt are revisions.
+	// BegunAt and DecidedAt are the revisions at which the transaction began and was decided.
 	BegunAt, DecidedAt uint64
 	Reason             string
 	Participants       []Participant
@@ -147,7 +149,8 @@ func (*Effect) itemType() itemType      { return typeEffect }
 func (*Transaction) itemType() itemType { return typeTransaction }
 func (*Cut) itemType() itemType         { return typeCut }
 
-// IsWork reports whether encoded is a work item.
+// IsWork reports whether encoded is a work item: an item that describes messages, sessions,
+// effects, transactions or cuts.
 func IsWork(encoded []byte) bool {
 	return len(encoded) > 0 && itemType(encoded[0]) >= typeInbox && itemType(encoded[0]) <= typeCut
 }

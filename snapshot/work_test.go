@@ -90,8 +90,8 @@ func TestGolden_Work(t *testing.T) {
 	}
 }
 
-// An archive may hold only work items. The writer rejects work items in format 1 or before an
-// agent.
+// An archive may hold only work items (messages, effects, transactions and cuts) and no agents. The
+// writer rejects a work item in a format 1 archive, and a work item that precedes an agent.
 func TestWriter_Work(t *testing.T) {
 	message := workItems()[2]
 	if _, err := packWork(t, message); err != nil {

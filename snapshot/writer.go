@@ -31,7 +31,7 @@ type Writer struct {
 	order   orderChecker
 	section *sectionChecker // validates the current agent; nil before the first
 	deps    *dependencyTracker
-	indexed int   // index weight of the current section; see maxContents
+	indexed int   // estimated index entries that a reader needs for the current agent; see maxContents
 	entry   Entry // table entry of the current agent
 	table   tableWriter
 	trailer trailer
@@ -149,7 +149,8 @@ func (w *Writer) record(item Item) error {
 	return nil
 }
 
-// index adds n to the section's index weight, and fails if readers would reject the section.
+// index adds n to the estimated number of entries that a reader must index for the current agent.
+// It fails if that number exceeds the limit that readers accept.
 func (w *Writer) index(n int) error {
 	if w.indexed += n; w.indexed > maxContents {
 		return corruptItem("%s has "+tooManyInIndex+", which readers would reject", w.entry.ID, maxContents, segmentWeight)

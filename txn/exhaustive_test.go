@@ -53,8 +53,9 @@ const minWorlds = 800_000
 
 // shapes returns the test configurations to explore, each with automatic and with manual commit. A
 // configuration is either one transaction of one to three agents, or a pair of transactions whose
-// agents are shared, crossed, overlapping or disjoint. Single transactions cover all combinations
-// of quiet, restarting and missing agents. Pairs cover only some, to bound the state space.
+// agents are the same, in opposite order, overlapping or disjoint. Single transactions cover all
+// combinations of agents that need not acknowledge, that restart, and that are resolved by an
+// operator. Pairs cover only some combinations, to bound the state space.
 func shapes() (all []shape) {
 	for _, agents := range []string{"a", "ab", "abc"} {
 		for _, manual := range []bool{false, true} {
@@ -139,17 +140,18 @@ func (e *explorer) checkRepeatsOf(number int) {
 	for _, q := range asked {
 		a := e.answer(q)
 		if a.err == nil {
-			e.checkNothingDone(q, q, a.txn) // case (a) of the proof
+			e.checkNothingDone(q, q, a.txn) // an immediate retry must have no effect
 		}
 		for _, before := range taken {
 			if a.txn != number && before.clock <= q.clock {
-				e.checkNothingDone(q, before, a.txn) // case (b) of the proof
+				e.checkNothingDone(q, before, a.txn) // an input without an effect must still have none after another step
 			}
 		}
 	}
 }
 
-// asked returns the inputs that were tried on a transaction.
+// asked returns the inputs, with their times, that the explorer has tried on the transaction state
+// with the given number.
 func (e *explorer) asked(number int) (all []question) {
 	for i, a := range e.answers[number] {
 		if a != nil {
@@ -161,8 +163,8 @@ func (e *explorer) asked(number int) (all []question) {
 
 func (e *explorer) answer(q question) *answer { return e.answers[q.txn][q.input*len(clock)+q.clock] }
 
-// checkNothingDone fails the test if retrying an input after a step has an effect, at the same time
-// or at any later time.
+// checkNothingDone retries the input asked after the input after has been applied. It fails the
+// test if the retry has an effect, at the same time or at any later time.
 func (e *explorer) checkNothingDone(after, asked question, number int) {
 	t := &e.txns[number]
 	i := 0
@@ -181,8 +183,8 @@ func (e *explorer) checkNothingDone(after, asked question, number int) {
 	}
 }
 
-// checkReached fails unless the exploration reached every possible outcome of the shape's
-// transactions, so that the test cannot pass vacuously.
+// checkReached fails the test unless the exploration reached every possible outcome of each
+// transaction, so that the test cannot pass vacuously.
 func (e *explorer) checkReached() {
 	type fate struct {
 		id    string
@@ -203,7 +205,7 @@ func (e *explorer) checkReached() {
 		if p.quiet != p.agents {
 			want = append(want, fate{state: hawser.TxnCommitted}, fate{state: hawser.TxnCommitted, done: true, kept: true})
 		}
-		if p.quiet != p.agents && (p.manual || len(p.agents) > 1) { // in all other cases, the only yes vote commits the transaction immediately
+		if p.quiet != p.agents && (p.manual || len(p.agents) > 1) { // otherwise the sole participant's yes vote commits at once, so no abort is left to acknowledge
 			want = append(want, fate{state: hawser.TxnAborted})
 		}
 		for _, f := range want {

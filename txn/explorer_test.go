@@ -37,7 +37,8 @@ type answer struct {
 	err     error
 }
 
-// move is a transition between worlds: an input to a transaction, or an event in the environment.
+// move is a transition between two states of the model: an input to a transaction, or an event in
+// the environment.
 type move struct {
 	kind  moveKind
 	which int8 // index of the transaction or agent that the move applies to
@@ -54,7 +55,8 @@ const (
 	agree // every agent that may vote votes yes; the resulting model state is checked but not explored further
 )
 
-// origin records how a world was reached, so that a failure can print its trace.
+// origin records the previous model state and the move that led from it, so that a failure can
+// print the whole sequence of moves.
 type origin struct {
 	from world
 	move move

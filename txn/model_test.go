@@ -36,12 +36,12 @@ func (p plan) String() string {
 	return s
 }
 
-// shape is one or two transactions to explore. The first is begun at once, the
-// second at any time before its deadline.
+// shape is a test configuration: one or two transactions to explore. The first transaction begins
+// at once, and the second at any time before its deadline.
 type shape struct {
 	plans []plan
-	// restarts lists the agents whose owner may restart with a new epoch. gone lists the agents
-	// that an operator may resolve.
+	// restarts lists the agents whose owner may restart with a new epoch. gone lists the agents for
+	// which an operator may acknowledge the decision.
 	restarts, gone string
 }
 
@@ -112,8 +112,8 @@ func (w *world) enqueue(txn int, letters string) {
 	}
 }
 
-// do performs the actions of a step. It returns an error for an action that is impossible in this
-// world.
+// do performs the actions of a step on the model. It returns an error for an action that is
+// impossible in the current model state.
 func (w *world) do(number int, actions []txn.Action) error {
 	for _, a := range actions {
 		if err := w.act(number, a); err != nil {

@@ -22,7 +22,8 @@ const (
 // modify its argument.
 type Txn struct {
 	ID hawser.TxnID
-	// Manual leaves the decision to the initiator once all have voted yes.
+	// Manual disables the automatic commit when all participants have voted yes. The initiator then
+	// decides.
 	Manual bool
 	// Begun is the start time, and always precedes Deadline. Any input at or after Deadline aborts
 	// an undecided transaction.

@@ -14,7 +14,8 @@ import (
 // Kind is the reason why a person is needed. The values are stored, so only append.
 type Kind uint8
 
-// These are the kinds of signals. The comment on each kind gives the meaning of [Key.Number].
+// These are the kinds of signals (alerts). The comment on each kind gives the meaning of
+// [Key.Number].
 const (
 	Question   Kind = iota + 1 // Key.Number is the first version that asks the question
 	Message                    // Key.Number is the number of the question in the inbox
@@ -25,7 +26,7 @@ const (
 	kindCount                  // marks the end of the kinds that [table.Level3] supports
 )
 
-// The kinds of [table.Level4].
+// These signal kinds were added in [table.Level4].
 const (
 	UnknownEffect = kindCount + iota // Key.Number is the revision at which the effect began
 	ServiceWait                      // Key.Number is the epoch of the owner's claim
@@ -126,7 +127,8 @@ func (c *Counts) Fields(f *table.Fields) {
 	for k := Question; k < kindCount; k++ {
 		f.Uint(&c.Open[k], &c.Begun[k])
 	}
-	// The record keeps its level 3 encoding until a level 4 signal has begun.
+	// Omit the counters of the signal kinds added in feature level 4 until such a signal has
+	// occurred, so that the record keeps its level 3 encoding until then.
 	hasLevel4 := func() bool { return c.Begun[UnknownEffect]+c.Begun[ServiceWait] > 0 }
 	if f.More(hasLevel4()) {
 		f.Uint(&c.Open[UnknownEffect], &c.Begun[UnknownEffect], &c.Open[ServiceWait], &c.Begun[ServiceWait])
@@ -160,7 +162,8 @@ func Of(tx *table.Tx, id hawser.AgentID) (open []Signal, err error) {
 	return open, nil
 }
 
-// Unsent returns up to limit open signals that the webhook has not accepted, ordered by agent.
+// Unsent returns up to limit open signals (alerts) that have not been delivered to the webhook yet,
+// ordered by agent.
 func Unsent(tx *table.Tx, limit int) (found []Signal, err error) {
 	lower := []byte{table.PrefixSignal, unsent}
 	_, err = scan(tx, lower, table.KeyAfter(lower), func(s *Signal) bool {
@@ -183,7 +186,8 @@ func Agents(tx *table.Tx, from []byte, limit int) (found []hawser.AgentID, next 
 	return found, next, err
 }
 
-// scan calls yield with signals. If yield ends the scan, next is the key at which to resume.
+// scan calls yield with each signal whose key is in [lower, upper). If yield ends the scan, next is
+// the key at which to resume.
 func scan(tx *table.Tx, lower, upper []byte, yield func(*Signal) bool) (next []byte, err error) {
 	err = tx.Scan(lower, upper, func(key, value []byte) (bool, error) {
 		s, err := table.Parse[Signal](value)

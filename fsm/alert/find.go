@@ -21,15 +21,15 @@ const (
 	// Poll is the interval between checks of an agent whose signals can change without the leader
 	// being notified.
 	Poll = 30 * time.Second
-	// maxVersionsBetween limits the versions that are read to determine whether an agent's question
-	// is new or still the same question.
+	// maxVersionsBetween limits how many versions are read to decide whether an agent is asking a
+	// new question or still asking the same one.
 	maxVersionsBetween = 100
-	// The search for questions reads at most inboxMessages messages and inboxBytes bytes of an
-	// inbox.
+	// inboxMessages and inboxBytes limit how much of an inbox is read when searching it for
+	// messages that expect an answer.
 	inboxMessages, inboxBytes = 1000, 1 << 20
 	// maxUnknownEffects is the max number of signals for the effects of one agent.
 	maxUnknownEffects = 10
-	// unquoted is the placeholder for a question's text.
+	// unquoted is the text that events show instead of the text of a question.
 	unquoted = "a question waits for an answer"
 )
 
@@ -37,8 +37,8 @@ const (
 type Found struct {
 	// Open lists the agent's stored signals, and Due lists the signals that it should have.
 	Open, Due []Signal
-	// Lock is set if a signal of kind [NoWorker] is due. It names the workflow's lock, which no
-	// worker holds.
+	// Lock is set if the agent needs a [NoWorker] signal. It names the lock that workers of the
+	// run's workflow would hold.
 	Lock string
 	// Owner is the holder of the agent's claim, or nil if the agent has no owner.
 	Owner *claim.Holder
@@ -46,7 +46,7 @@ type Found struct {
 	Again time.Time
 }
 
-// Find checks an agent for signals at cluster time now.
+// Find checks an agent for conditions that need an alert at cluster time now.
 func Find(tx *table.Tx, id hawser.AgentID, now time.Time) (found Found, err error) {
 	f := finder{claims: claim.Claims{Tx: tx}, id: id, now: now}
 	if f.Open, err = Of(tx, id); err != nil {
@@ -107,10 +107,10 @@ func (f *finder) open(kind Kind) *Signal {
 	return nil
 }
 
-// lasting adds a signal for a condition that can last across several versions. The function text
-// computes the signal's text from a version's labels. If every version since an open signal began
-// has the same text, that signal continues. Otherwise a person has responded in between, and a new
-// signal begins.
+// lasting adds a signal for a condition that can last across several versions, such as a question.
+// The function text computes the signal's text from a version's labels. An open signal continues if
+// every version since it began has the same text. Otherwise a person has responded in between, and
+// a new signal begins.
 func (f *finder) lasting(kind Kind, id hawser.AgentID, head *table.VersionRecord, text func(Labels) string) error {
 	due := Clip(text(head.Labels))
 	if due == "" {
@@ -135,7 +135,7 @@ func (f *finder) lasting(kind Kind, id hawser.AgentID, head *table.VersionRecord
 
 func (f *finder) question(head *table.VersionRecord, _ *claim.Holder) error {
 	if _, asks := head.Labels[hawser.LabelAsks]; asks {
-		f.recheckAt(f.now.Add(Poll)) // poll, because a person answers with an ordinary save
+		f.recheckAt(f.now.Add(Poll)) // check again later, because a person's answer is an ordinary save that does not notify the leader
 	}
 	return f.lasting(Question, f.id, head, func(l Labels) string {
 		if text, asks := l.Question(f.id.Name); asks {
@@ -191,13 +191,14 @@ func (f *finder) effects(_ *table.VersionRecord, owner *claim.Holder) error {
 		f.recheckAt(next)
 	}
 	for _, e := range unknown {
-		f.recheckAt(f.now.Add(Poll)) // poll, because the leader is not notified when an effect finishes
+		f.recheckAt(f.now.Add(Poll)) // check again later, because the leader is not notified when an effect finishes
 		f.add(UnknownEffect, uint64(e.Revision), fmt.Sprintf("effect %q has an unknown outcome, and must be resolved", e.ID))
 	}
 	return err
 }
 
-// run finds a durable run that hangs, or that has no worker.
+// run adds a signal if the agent is a durable run that makes no progress, or that has no worker to
+// execute it.
 func (f *finder) run(head *table.VersionRecord, owner *claim.Holder) error {
 	labels := Labels(head.Labels)
 	due, isDue := labels.Due()
@@ -207,7 +208,7 @@ func (f *finder) run(head *table.VersionRecord, owner *claim.Holder) error {
 		if labels.MayHang() {
 			f.hang(head, owner)
 		}
-	case f.claims.State.Level >= table.Level4: // the leader checks the run's queue instead
+	case f.claims.State.Level >= table.Level4: // from level 4 on, the leader detects missing workers from the run's queue instead
 	case f.now.Before(due):
 		f.recheckAt(due)
 	case labels.WorkersLock() != "":

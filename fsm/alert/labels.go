@@ -77,7 +77,8 @@ func (l Labels) Workflow() string {
 	return strings.TrimPrefix(name, ":")
 }
 
-// NoWorkerText returns the text of the signal that a run's workflow has no worker.
+// NoWorkerText returns the text of the alert for a durable run whose workflow no worker can
+// execute.
 func (l Labels) NoWorkerText() string {
 	return fmt.Sprintf("no worker knows the workflow %q, so its runs wait", l.Workflow())
 }

@@ -19,7 +19,8 @@ const (
 	MaxText = 400
 )
 
-// Set opens and closes signals, and marks those that the webhook has accepted. It is idempotent.
+// Set is the command that opens and closes signals (alerts), and records which of them were
+// delivered to the webhook. It is idempotent.
 type Set struct {
 	Begin     []Signal
 	End, Sent []Key
@@ -41,7 +42,8 @@ func (s *Set) Fields(f *table.Fields) {
 // Len returns the number of changes.
 func (s *Set) Len() int { return len(s.Begin) + len(s.End) + len(s.Sent) }
 
-// FieldLevel returns [table.Level4] if the command contains a kind of that level, and otherwise 0.
+// FieldLevel returns [table.Level4] if the command contains a signal kind that was added in that
+// level, and otherwise 0.
 func (s *Set) FieldLevel() uint32 {
 	isNew := func(k Key) bool { return k.Kind >= kindCount && k.Kind < kindEnd }
 	if slices.ContainsFunc(s.End, isNew) || slices.ContainsFunc(s.Sent, isNew) || slices.ContainsFunc(s.Begin, func(b Signal) bool { return isNew(b.Key) }) {
@@ -84,8 +86,8 @@ func (s *Set) Apply(tx *table.Tx) (table.Result, error) {
 	return tx.Result(), nil
 }
 
-// stored returns the key prefix (unsent or sent) and the stored value of a signal. family is 0 if
-// the signal is not open.
+// stored returns the stored value of a signal. The result family is the signal's key prefix, unsent
+// or sent, or 0 if the signal is not open.
 func stored(tx *table.Tx, k Key) (family byte, value []byte, err error) {
 	for _, family := range []byte{unsent, sent} {
 		if value, err = tx.Get(k.in(family)); err != nil || value != nil {
@@ -106,7 +108,7 @@ func (c *Counts) begin(tx *table.Tx, s Signal) error {
 	s.Serial, s.Since = c.serial, tx.State.Time
 	tx.PutListed(s.in(unsent), table.Encode(nil, &s))
 	if tx.State.Revision == 0 {
-		return nil // advancing the revision would prevent restoring an archive into an unused cluster
+		return nil // emit no event, because an archive can be restored only into a cluster at revision 0
 	}
 	event := hawser.Event{Kind: hawser.EventSignal, Name: s.Agent, Reason: s.reason()}
 	if s.Kind <= NoWorker { // these kinds are keyed by a version or message number
@@ -121,7 +123,7 @@ func (c *Counts) begin(tx *table.Tx, s Signal) error {
 // because purging an agent does not remove its events.
 func (s *Signal) reason() string {
 	text := s.Text
-	switch s.Kind { //nolint:exhaustive // the other kinds quote only names and errors
+	switch s.Kind { //nolint:exhaustive // the text of other signal kinds contains only names and errors, so it is safe to include
 	case Question:
 		text = unquoted
 	case Message:

@@ -8,14 +8,14 @@ import (
 	"github.com/hawserdb/hawser/fsm/table"
 )
 
-// Note describes a request and its caller. The leader creates it.
+// Note describes a request and its caller for the audit log. The leader creates it.
 type Note struct {
 	// Identity is the caller's name, or empty. Proof is the authentication method.
 	Identity, Proof string
 	// Address is the caller's address without the port. It is empty for the cluster's own actions.
 	// Instance is the instance name that the caller reported.
 	Address, Instance string
-	// Node is the node that created the note.
+	// Node is the node that recorded the request for the audit log.
 	Node string
 	// Action names the requested operation in a few words.
 	Action string
@@ -28,11 +28,11 @@ type Note struct {
 	// Detail is additional text, which may come from users.
 	Detail string
 	// Code is the error code of a rejected call, or 0. For a command, the machine sets it. Count is
-	// the number of similar calls that the note represents; 0 means one.
+	// the number of similar calls that this audit note represents; 0 means one.
 	Code  hawser.Code
 	Count uint64
-	// Aside puts the entry in the secondary queue, which holds rejected calls, reads and the work
-	// of retention.
+	// Aside stores the entry in the audit log's secondary queue, so that it cannot evict entries
+	// about changes. That queue holds rejected calls, reads, and removals by retention.
 	Aside bool
 }
 
@@ -61,7 +61,8 @@ type Noted interface {
 	Note() *Note
 }
 
-// WithReason returns a note's detail, with the caller's reason appended if there is one.
+// WithReason returns the detail text for an audit entry: what, followed by the caller's reason if
+// there is one.
 func WithReason(what, reason string) string {
 	if reason == "" {
 		return what

@@ -11,8 +11,8 @@ import (
 	"github.com/hawserdb/hawser/fsm/table"
 )
 
-// coalesceWindow is the period over which an instance's rejected writes to an agent are combined into one
-// moment. It is frozen at [table.Level2].
+// coalesceWindow is the period over which an instance's rejected writes to an agent are combined
+// into one event of the cluster history. It is frozen at [table.Level2].
 const coalesceWindow = time.Hour
 
 // Fact is an event in the cluster history that no caller requested. Its Kind determines which
@@ -28,7 +28,8 @@ type Fact struct {
 	Instance, Other string
 	// Name is the name of a condition, or the version of a node's binary.
 	Name string
-	// Number is a term, a feature level or a version.
+	// Number is a Raft term, a feature level or a version number, depending on the kind of the
+	// fact.
 	Number uint64
 	// Since is the start of the period that the fact ends or describes, in Unix nanoseconds.
 	// Examples of periods are a node's condition, an owner's silence, and the time without an
@@ -42,7 +43,7 @@ type Fact struct {
 }
 
 // Fields implements [table.Record]. Count and Until have a fixed length, so that updating them does
-// not change a moment's size.
+// not change the size of the stored event.
 func (x *Fact) Fields(f *table.Fields) {
 	f.Byte((*byte)(&x.Kind))
 	f.String(&x.Node)
@@ -61,7 +62,8 @@ func (x *Fact) Fields(f *table.Fields) {
 	}
 }
 
-// Moment is a fact with its time.
+// Moment is a stored event of the cluster history: a [Fact] with its sequence number, time and
+// revision.
 type Moment struct {
 	header
 	Fact
@@ -74,12 +76,12 @@ func (m *Moment) Fields(f *table.Fields) {
 }
 
 // openKey returns the storage key that tracks the period which the fact begins or ends, such as a
-// time without an owner. It returns nil for an instantaneous fact. The stored value is the
-// position, in the agent queue, of the moment that began the period.
+// time without an owner. It returns nil if the fact neither begins nor ends a period. The value
+// under that key is the number of the cluster history event that began the period.
 func (x *Fact) openKey() []byte {
 	var what byte
 	var instance string
-	switch x.Kind { //nolint:exhaustive // the other kinds are instantaneous
+	switch x.Kind { //nolint:exhaustive // the other kinds neither begin nor end a period
 	case hawser.MomentClaimLost, hawser.MomentTakenOver:
 		what = 'c'
 	case hawser.MomentUnhealthy, hawser.MomentHealthy:
@@ -93,17 +95,19 @@ func (x *Fact) openKey() []byte {
 	return append(key, instance...)
 }
 
-// begins reports whether the fact begins a period, which a later fact may end or add an occurrence
-// to.
+// begins reports whether the fact begins a period, such as a time without an owner. A later fact
+// may end that period, or be counted as another occurrence within it.
 func (x *Fact) begins() bool {
 	return x.Kind == hawser.MomentClaimLost && x.Other == "" || x.Kind == hawser.MomentUnhealthy || x.Kind == hawser.MomentWriteRefused
 }
 
-// ends reports whether the fact ends a period that an earlier fact began.
+// ends reports whether the fact ends a period that an earlier fact began: a time without an owner,
+// or with an unhealthy owner.
 func (x *Fact) ends() bool { return x.Kind == hawser.MomentTakenOver || x.Kind == hawser.MomentHealthy }
 
-// open returns the moment that began the period stored under key, and its number. The moment is nil
-// if there is none.
+// open returns the cluster history event that began an ongoing period, such as a time without an
+// owner, and the event's number. key comes from [Fact.openKey]. The event is nil if no such period
+// is ongoing.
 func (r getter) open(key []byte) (*Moment, uint64, error) {
 	value, err := r(key)
 	if err != nil || value == nil {
@@ -162,9 +166,10 @@ func AddFacts(tx *table.Tx, facts ...Fact) error {
 	return nil
 }
 
-// shouldStore reports whether m must be stored as a new moment. If m ends a period, shouldStore
-// completes the fields of m. If m is a rejected write that already has a moment, shouldStore counts
-// m in that moment instead.
+// shouldStore reports whether m must be stored as a new event in the cluster history. If m ends a
+// period, such as a time without an owner, shouldStore fills in m's remaining fields. If m is a
+// rejected write and a matching event already exists, shouldStore increments that event's count
+// instead.
 func (m *Moment) shouldStore(tx *table.Tx) (bool, error) {
 	counts := m.Kind == hawser.MomentWriteRefused
 	if !m.ends() && !counts {
@@ -191,7 +196,9 @@ func (m *Moment) shouldStore(tx *table.Tx) (bool, error) {
 	return true, nil
 }
 
-// closePeriod removes the open period of a moment that is being evicted from the agent queue.
+// closePeriod is called when an event is evicted from the cluster history. If that event began a
+// period that is still ongoing, such as a time without an owner, closePeriod removes the key that
+// tracks the period.
 func closePeriod(tx *table.Tx, number uint64, value []byte) error {
 	m, err := table.Parse[Moment](value)
 	if err != nil {

@@ -23,7 +23,8 @@ const (
 	maxTrimmed = 64
 	// overhead is the approximate size of an entry in addition to its value.
 	overhead = 32
-	// nodeBytes and agentBytes are the sizes of the two queues of moments.
+	// nodeBytes and agentBytes limit the size of the cluster history: nodeBytes for events about
+	// nodes, and agentBytes for events about agents.
 	nodeBytes, agentBytes = 8 << 20, 32 << 20
 )
 
@@ -39,11 +40,11 @@ const (
 
 // Settings configures the audit log.
 type Settings struct {
-	// MaxAge is the age at which entries and moments expire. MaxBytes is the combined size of the
-	// two queues of entries.
+	// MaxAge is the age at which audit entries and cluster history events expire. MaxBytes limits
+	// the total size of the audit entries.
 	MaxAge   time.Duration
 	MaxBytes uint64
-	// Reads makes the nodes also record restores of states.
+	// Reads makes the nodes also add an audit entry when a client restores a state.
 	Reads bool
 }
 
@@ -114,9 +115,10 @@ func (r getter) metadata() (*metadata, error) {
 	return b, err
 }
 
-// header is the common header of entries and moments.
+// header is the common header of audit entries and cluster history events.
 type header struct {
-	// Sequence orders the entries and moments, starting at 1. Removed ones leave gaps.
+	// Sequence orders the audit entries and cluster history events, starting at 1. Removed records
+	// leave gaps.
 	Sequence uint64
 	// Time is the cluster time in Unix nanoseconds, and Revision is the revision after the event.
 	Time     int64
@@ -130,7 +132,8 @@ func (s *header) fields(f *table.Fields) {
 	f.Uint(&s.Revision)
 }
 
-// valueAndHeader returns a value that must exist in a queue, and its header.
+// valueAndHeader returns the encoded record with the given number in one of the log's queues, and
+// its decoded header. The record must exist.
 func (r getter) valueAndHeader(queue int, number uint64) (value []byte, s header, err error) {
 	if value, err = r(entryKey(queue, number)); err != nil {
 		return nil, s, err
@@ -142,7 +145,8 @@ func (r getter) valueAndHeader(queue int, number uint64) (value []byte, s header
 	return value, s, err
 }
 
-// add appends an entry or a moment to a queue, and returns its number in that queue.
+// add appends an audit entry or a cluster history event to one of the log's queues, and returns its
+// number in that queue.
 func (b *metadata) add(tx *table.Tx, queue int, r table.Record) (number uint64) {
 	value := table.Encode(nil, r)
 	s := &b.queues[queue]
@@ -153,14 +157,15 @@ func (b *metadata) add(tx *table.Tx, queue int, r table.Record) (number uint64) 
 	return number
 }
 
-// next returns the header of the next entry or moment.
+// next assigns the next sequence number, and returns a header for a new audit entry or cluster
+// history event.
 func (b *metadata) next(tx *table.Tx) header {
 	b.sequence++
 	return header{b.sequence, tx.State.Time, tx.State.Revision}
 }
 
-// Add stores a command's note with its outcome. It skips a retry, because the first attempt already
-// has an entry.
+// Add stores an audit entry with a command's note and its result. It skips a retry, because the
+// first attempt already has an entry.
 func Add(tx *table.Tx, n *Note, res *table.Result) error {
 	if res.Repeated {
 		return nil
@@ -238,5 +243,6 @@ func (b *metadata) trim(tx *table.Tx, limit int) (more bool, err error) {
 	return more, nil
 }
 
-// expired reports whether an entry or moment is older than MaxAge.
+// expired reports whether the audit entry or cluster history event with header s is older than
+// MaxAge.
 func (b *metadata) expired(s header, now int64) bool { return now-s.Time > int64(b.MaxAge) }

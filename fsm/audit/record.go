@@ -11,8 +11,8 @@ import (
 	"github.com/hawserdb/hawser/fsm/table"
 )
 
-// maxNotes limits the notes, the facts and the members in one [Record]. It is frozen at
-// [table.Level2].
+// maxNotes limits each of the three lists in one [Record]: audit notes, cluster history facts and
+// members. It is frozen at [table.Level2].
 const maxNotes = 256
 
 // minFact is the minimum encoded size of a fact.
@@ -46,8 +46,8 @@ func (r *Record) Fields(f *table.Fields) {
 // Traits implements fsm.Treated.
 func (r *Record) Traits() table.Traits { return table.Traits{DuringImport: true} }
 
-// Apply adds entries and moments. They are not part of the users' state, so the revision does not
-// change.
+// Apply adds audit entries and cluster history events. They are not part of the users' state, so
+// the revision does not change.
 func (r *Record) Apply(tx *table.Tx) (table.Result, error) {
 	if max(len(r.Notes), len(r.Facts), len(r.Members)) > maxNotes {
 		return tx.Refuse(table.Invalid("record", fmt.Sprintf("more than %d notes, facts or members", maxNotes)))

@@ -33,7 +33,7 @@ func Of(src table.Source) (*Log, error) {
 // Settings returns the log's settings.
 func (l *Log) Settings() Settings { return l.meta.Settings }
 
-// Stale reports whether any entry or moment is expired at cluster time now.
+// Stale reports whether any audit entry or cluster history event has expired at cluster time now.
 func (l *Log) Stale(now int64) (bool, error) {
 	for i, s := range l.meta.queues {
 		if s.first == s.next {
@@ -46,7 +46,7 @@ func (l *Log) Stale(now int64) (bool, error) {
 	return false, nil
 }
 
-// Query selects entries; zero fields select all.
+// Query selects audit entries. A zero field matches all entries.
 type Query struct {
 	// After selects the entries with a higher sequence number. Since and Before bound the time, in
 	// Unix nanoseconds.
@@ -98,16 +98,17 @@ func (l *Log) Read(q Query, limit int) (entries []*Entry, last uint64, more bool
 	return entries, last, more, err
 }
 
-// MomentQuery selects moments; zero fields select all.
+// MomentQuery selects events of the cluster history. A zero field matches all events.
 type MomentQuery struct {
 	// After, Since and Before are as in [Query].
 	After         uint64
 	Since, Before int64
-	// Agent selects the moments about an agent, about all agents under a name that ends with a
+	// Agent selects the events about one agent, about all agents under a name that ends with a
 	// slash, or about a namespace.
 	Agent hawser.AgentID
-	// Sees reports whether the caller may see the history of an agent. It is called with the zero
-	// ID for the conditions of nodes. If Sees is nil, the caller may see everything.
+	// Sees reports whether the caller may see the history of an agent. For events about a node's
+	// conditions, such as a slow disk, it is called with the zero ID. If Sees is nil, the caller
+	// may see everything.
 	Sees func(hawser.AgentID) bool
 }
 
@@ -119,7 +120,7 @@ func (q *MomentQuery) matches(m *Moment) bool {
 	return q.Sees == nil || isOpen || q.Sees(m.Agent)
 }
 
-// Moments is like [Log.Read] for moments.
+// Moments is like [Log.Read], but reads the events of the cluster history.
 func (l *Log) Moments(q MomentQuery, limit int) (moments []*Moment, last uint64, more bool, err error) {
 	last, more, err = l.scanQueues(nodeQueue, span{q.After, q.Since, q.Before}, limit, func(value []byte) (bool, error) {
 		m, err := table.Parse[Moment](value)
@@ -132,14 +133,14 @@ func (l *Log) Moments(q MomentQuery, limit int) (moments []*Moment, last uint64,
 	return moments, last, more, err
 }
 
-// span holds the bounds of a query.
+// span holds the bounds of a query on the sequence number (after) and on the time (since, before).
 type span struct {
 	after         uint64
 	since, before int64
 }
 
-// scanQueues calls take with the values of the given queue and the next one, in sequence order, until
-// take has accepted limit values.
+// scanQueues merges the records of two of the log's queues, queue and queue+1, in sequence order.
+// It calls take with each record until take has accepted limit records.
 func (l *Log) scanQueues(queue int, in span, limit int, take func(value []byte) (bool, error)) (last uint64, more bool, err error) {
 	last = in.after
 	var at [2]uint64
@@ -187,7 +188,8 @@ func (l *Log) scanQueues(queue int, in span, limit int, take func(value []byte) 
 	return last, false, nil
 }
 
-// find returns the number of the first value in a queue that satisfies the query's lower bounds.
+// find returns the number of the first record in one of the log's queues that satisfies the query's
+// lower bounds on sequence number and time.
 func (l *Log) find(queue int, in span) (uint64, error) {
 	s := l.meta.queues[queue]
 	var failed error

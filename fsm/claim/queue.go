@@ -84,7 +84,7 @@ func (c Claims) holdRecord(lease hawser.LeaseID, name hawser.Resource) (*HoldRec
 	return h, nil
 }
 
-// HoldsOf lists the first resources that a lease holds or waits for.
+// HoldsOf lists up to limit resources that a lease holds or waits for.
 func (c Claims) HoldsOf(lease hawser.LeaseID, limit int) ([]hawser.Resource, error) {
 	lower := leaseKey(nil, lease)
 	lower[0] = table.PrefixHeld

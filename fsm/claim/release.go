@@ -41,10 +41,11 @@ type EndClaim struct {
 	Generation uint64
 }
 
-// Succeed removes a revoked holder that has not acknowledged the revocation in time.
+// Succeed removes a holder whose claim was revoked and who has not acknowledged the revocation in
+// time, so that the next waiter can get the claim.
 type Succeed struct {
 	Resource hawser.Resource
-	// Token identifies the hold.
+	// Token is the fencing token of the claim or lock.
 	Token uint64
 	// Term is the term of the leader that observed the timeout. The command is rejected if another
 	// leader has started since.
@@ -177,7 +178,7 @@ func (c Claims) end(r *resource, i int, reason string) error {
 		a.Changed = true
 		c.Touch(table.Touched{ID: a.ID, Expired: reason == ReasonExpired})
 		if a.Live == 0 {
-			a.Deleted = c.State.Time // the tombstone stores the epoch, so keep it as long as any other tombstone
+			a.Deleted = c.State.Time // restart the tombstone's retention period, because the tombstone stores the new epoch
 		}
 	}
 	c.Emit(e)

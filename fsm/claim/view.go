@@ -62,7 +62,7 @@ type Hold struct {
 	Token  uint64
 	Reason string
 	// Head is the head version of the held agent, or nil if the agent has no version. Seen is the
-	// highest number in the agent's chain.
+	// highest version number that the agent has used.
 	Head *hawser.Version
 	Seen uint64
 }

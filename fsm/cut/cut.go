@@ -156,7 +156,8 @@ type cutRollback struct {
 	time             int64
 	leaveOut         bool
 	instance, reason string
-	// made holds the version created for each agent of the cut, or 0 if the agent was skipped.
+	// made holds the number of the version that the rollback created for each agent of the cut, or
+	// 0 if the agent was skipped.
 	made []uint64
 }
 

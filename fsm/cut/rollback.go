@@ -83,7 +83,7 @@ func (c Cuts) cutProblem(a *table.Agent, number uint64) (string, error) {
 	return "", nil
 }
 
-// planTxns adds the undecided transactions of an agent.
+// planTxns adds an agent's undecided transactions to the rollback plan p.
 func (c Cuts) planTxns(p *cutPlan, s *cutStep, seen map[hawser.TxnID]bool) error {
 	if s.a.Queued == 0 || p.abortEvents > maxCommandEvents {
 		return nil
@@ -284,7 +284,7 @@ func (c Cuts) report(k *cutRecord, p *cutPlan) *hawser.RollbackReport {
 	return r
 }
 
-// repeat returns the result for a retry of a completed rollback.
+// repeat returns the result for a retry of the completed rollback back.
 func (q *RollbackCut) repeat(c Cuts, k *cutRecord, back *cutRollback) (table.Result, error) {
 	if back.leaveOut != q.LeaveOut {
 		return c.Refuse(hawser.Errorf(hawser.CodeRequestMismatch, "rollback", q.Cut.String(), "the earlier attempt had a different setting for leaving out agents"))

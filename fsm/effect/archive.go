@@ -54,8 +54,8 @@ func (c Journals) each(s table.Selection, f func(id hawser.AgentID, journal uint
 // inheritedJournal tracks a journal that forks inherit from.
 type inheritedJournal struct {
 	// owner is the agent that owns the journal, or zero if that agent is not being exported. In
-	// that case the export includes only the effects that forks inherit, whose sequence numbers are
-	// less than the field named below.
+	// that case the export includes only the effects that forks inherit. The field below is the
+	// exclusive upper bound on the sequence numbers of those effects.
 	owner hawser.AgentID
 	below uint64
 	done  bool
@@ -74,7 +74,7 @@ func (x *exporter) of(journal uint64) *inheritedJournal {
 	return x.read[journal]
 }
 
-// note records which parts of other journals an agent inherits.
+// note records which effects an agent inherits from the journals of other agents.
 func (x *exporter) note(id hawser.AgentID, number uint64) error {
 	for owner := true; number != 0; owner = false {
 		j, err := x.c.journal(number)
@@ -191,10 +191,10 @@ func (x *exporter) effect(journal uint64, id string) error {
 	return nil
 }
 
-// ImportJournal creates a journal from an archive item. In an archive, a journal without an owner
-// must be followed by a fork that inherits from it. ImportJournal therefore returns such a
-// journal's number as next, and the caller passes that number as waiting in the following call.
-// next is 0 for a journal with an owner.
+// ImportJournal creates an effect journal from an archive item. In an archive, a journal without an
+// agent must be followed by the journal of a fork that inherits from it. To check this,
+// ImportJournal returns the number of a journal without an agent as next, and the caller passes
+// that number as waiting in the following call. next is 0 for a journal with an agent.
 func (c Journals) ImportJournal(item *snapshot.Journal, waiting uint64) (next uint64, refusal, err error) {
 	there, err := c.Get(journalKey(item.Number))
 	if err != nil {
@@ -227,7 +227,7 @@ func (c Journals) ImportJournal(item *snapshot.Journal, waiting uint64) (next ui
 		}
 		a.Journal, a.Changed = item.Number, true
 	} else {
-		j.children, next = 1, item.Number // count the fork that must follow
+		j.children, next = 1, item.Number // count the fork that inherits from this journal, which must come next in the archive
 	}
 	c.putJournal(item.Number, j)
 	newest, err := c.newestJournal()
@@ -237,8 +237,8 @@ func (c Journals) ImportJournal(item *snapshot.Journal, waiting uint64) (next ui
 	return next, nil, err
 }
 
-// inheritFrom links an imported journal to its parent. counted indicates that the parent's count of
-// children already includes it.
+// inheritFrom links an imported journal to the parent that it inherits effects from. If counted is
+// true, the parent's count of children already includes the journal.
 func (c Journals) inheritFrom(j *journalRecord, counted bool) (refusal, err error) {
 	if j.parent == 0 {
 		return nil, nil

@@ -100,7 +100,8 @@ func (f *Effects) put(id string, before *effectRecord, e effectRecord, result []
 	return nil
 }
 
-// before returns e if it is in the agent's own journal, or nil if it is inherited.
+// before returns the record that a write to the agent's own journal replaces: e, or nil if e is
+// inherited from another journal.
 func before(e *effectRecord, inherited bool) *effectRecord {
 	if inherited {
 		return nil
@@ -113,7 +114,7 @@ func (f *Effects) checkCapacity(id string) error {
 	const advice = "finish the upgrade: journals are trimmed automatically once all nodes run the new version"
 	j := f.links[0]
 	full := hawser.CodeRefused
-	if j.open > 0 { // finishing the open effects may free space
+	if j.open > 0 { // the error is retryable, because finishing the open effects may free space
 		full = hawser.CodeOverloaded
 	}
 	switch reserved := j.bytes + j.inheritedBytes + (j.open+1)*maxEffectResult; {
@@ -159,7 +160,8 @@ func (d *outcome) state() hawser.EffectState {
 	return hawser.EffectDone
 }
 
-// digest identifies the result.
+// digest returns the SHA-256 of the effect's whole result, even if d holds only a piece of the
+// result.
 func (d *outcome) digest() hawser.Hash {
 	if d.failed || d.whole != (hawser.Hash{}) {
 		return d.whole

@@ -193,8 +193,9 @@ func CheckEnds(op string, ends []EffectEnd) error {
 	return nil
 }
 
-// Ended reports whether an agent's effects already have the outcomes that a save carries, as they
-// do if the save is a retry. A missing effect is assumed to have been forgotten since.
+// Ended reports whether the agent's journal already records the effect outcomes in ends, as it does
+// if the save that carries them is a retry. Ended assumes that an effect missing from the journal
+// was recorded and later removed.
 func (c Journals) Ended(agent hawser.AgentID, ends []EffectEnd) (bool, error) {
 	if len(ends) == 0 {
 		return true, nil
@@ -250,8 +251,8 @@ func (f *Effects) check(ends []EffectEnd) (refusal, err error) {
 	return nil, nil
 }
 
-// Saved records the outcomes that a save carries, with the version that it creates. An effect that
-// finished earlier is updated only if no version reflects it yet.
+// Saved records the effect outcomes that a save carries. version is the version that the save
+// creates. An effect that finished earlier is updated only if no version includes its outcome yet.
 func (f *Effects) Saved(ends []EffectEnd, version uint64) error {
 	for i := range ends {
 		e, depth, err := f.c.find(f.links, ends[i].ID)

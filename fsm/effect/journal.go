@@ -43,8 +43,8 @@ type journalRecord struct {
 	// inherited counts the inherited effects, and inheritedBytes is the size of their results. An
 	// open effect counts as a result of the maximum size.
 	inherited, inheritedBytes uint64
-	// next is the sequence number of the next effect. Child journals inherit the effects whose
-	// sequence numbers are less than shared, so those effects must not be removed.
+	// next is the sequence number of the next effect. shared is an exclusive upper bound on the
+	// sequence numbers of the effects that forks inherit; those effects must not be removed.
 	next, shared uint64
 	// count is the number of this journal's effects, open the number of open ones, and bytes the
 	// total size of the results.
@@ -52,17 +52,17 @@ type journalRecord struct {
 	// last is the highest effectRecord.since in this journal, that is, the first version that can
 	// include the newest outcome.
 	last uint64
-	// rewinds lists the agent's rollbacks in ascending order. It includes only rollbacks whose
-	// target version predates an effect's outcome or an earlier rollback.
+	// rewinds lists the agent's rollbacks in ascending order. A rollback is listed only if it
+	// returned to a version from before an effect finished, or from before an earlier rollback.
 	rewinds []rewind
 
 	// The following fields were added in [table.Level3].
 
-	// dropped and forgotten are the positions that trimming has reached. Effects before dropped
-	// have lost their results. Effects before forgotten have been removed, unless they were rolled
-	// back or are shared with another journal.
+	// dropped and forgotten are positions in the index of finished effects, up to which the journal
+	// has been trimmed. Effects before dropped have lost their results. Effects before forgotten
+	// have been removed, unless they were rolled back or are shared with another journal.
 	dropped, forgotten indexPos
-	// staged is the total size of the pieces of incomplete results.
+	// staged is the total size of the long results that have arrived only in part.
 	staged uint64
 }
 
@@ -108,9 +108,9 @@ func (j *journalRecord) Fields(f *table.Fields) {
 	f.Check((j.owned || j.children > 0) && j.next > 0 && j.open <= j.count && j.shared <= j.next)
 }
 
-// reflects reports whether the given version of the journal's agent reflects an effect's outcome. A
-// version reflects the outcome if it was saved after the effect finished, with no rollback in
-// between. since is the first version that could reflect the outcome.
+// reflects reports whether the given version of the journal's agent includes an effect's outcome.
+// It does if it was saved after the effect finished, with no rollback in between. since is the
+// first version that could include the outcome.
 func (j *journalRecord) reflects(number, since uint64) bool {
 	for _, w := range slices.Backward(j.rewinds) {
 		if w.start > number {
@@ -124,7 +124,8 @@ func (j *journalRecord) reflects(number, since uint64) bool {
 	return since <= number
 }
 
-// span selects the finished effects whose effectRecord.since is between low and high, inclusive.
+// span is an inclusive range of version numbers. It selects the finished effects whose outcomes
+// were first included in a version of that range; see effectRecord.since.
 type span struct{ low, high uint64 }
 
 // unreflected returns the ranges of finished effects whose outcomes the given version does not
@@ -161,8 +162,8 @@ type effectRecord struct {
 	instance    string
 	epoch, head uint64
 	begun       int64
-	// version is the version saved with the outcome, or 0. since is the first version that could
-	// reflect the outcome.
+	// version is the version that was saved together with the outcome, or 0. since is the first
+	// version whose state could include the outcome.
 	version, since uint64
 	finished       int64
 	reason         string
@@ -193,11 +194,13 @@ func (e *effectRecord) Fields(f *table.Fields) {
 	f.Check(e.sequence > 0 && e.state >= hawser.EffectOpen && e.state <= hawser.EffectRetry && e.state.Finished() == (e.since != 0))
 }
 
-// notKept is the digest of a dropped result. The hashed text is frozen at [table.Level3].
+// notKept is the digest that marks an effect whose result was dropped. The hashed text is frozen at
+// [table.Level3].
 var notKept = hawser.Hash(sha256.Sum256([]byte(hawser.EffectResultNotKept)))
 
 // isGone reports whether the effect is done and its result was dropped. An effect that finished
-// below [table.Level3] may have [hawser.EffectResultNotKept] stored as its result.
+// before the cluster reached [table.Level3] may have the placeholder [hawser.EffectResultNotKept]
+// stored as its result.
 func (e *effectRecord) isGone() bool { return e.digest == notKept }
 
 // info describes an effect of an agent, without its result.
@@ -295,17 +298,20 @@ func (c Journals) result(journal uint64, id string, e *effectRecord) ([]byte, er
 	return result, err
 }
 
-// journalLink is one journal that an agent reads: its own, or an inherited one. The agent sees only
-// the effects whose sequence numbers are less than the field named below.
+// journalLink is one effect journal that an agent reads: its own, or an inherited one. The field
+// below is an exclusive upper bound on the sequence numbers of the effects that the agent sees in
+// that journal.
 type journalLink struct {
 	number uint64
 	*journalRecord
 	below uint64
-	// at is the version of the journal's own agent that the reader's state descends from.
+	// at is a version of the agent that owns this journal: the version from which the reading
+	// agent's state descends.
 	at uint64
 }
 
-// links returns the journals that an agent reads, its own first, as viewed from version at.
+// links returns the effect journals that an agent reads at version at: its own journal first, and
+// then those that it inherits from.
 func (c Journals) links(journal, at uint64) (links []journalLink, err error) {
 	below := uint64(math.MaxUint64)
 	for journal != 0 {

@@ -125,10 +125,11 @@ func (c Journals) Rewind(a *table.Agent, at, to uint64) error {
 	return nil
 }
 
-// redate lowers each effectRecord.since in the journal to at most the argument at, which is the
-// version that a rollback creates. A value can be higher if the effect finished while a vote had
-// staged a version, and the transaction then aborted. Without this correction, versions after the
-// rollback would appear to include the effect's outcome.
+// redate corrects the journal after a rollback that creates version at. It lowers each
+// effectRecord.since, the first version that could include an effect's outcome, to at most at. The
+// value can be higher if the effect finished while a vote had staged a version, and the transaction
+// then aborted. Without this correction, versions after the rollback would appear to include the
+// effect's outcome.
 func (c Journals) redate(journal uint64, j *journalRecord, at uint64) error {
 	if j.last <= at {
 		return nil
@@ -157,8 +158,8 @@ func (c Journals) redate(journal uint64, j *journalRecord, at uint64) error {
 	return nil
 }
 
-// Leave releases the journal of a deleted agent. The journal remains as long as forks inherit from
-// it.
+// Leave marks the effect journal of a deleted agent as having no owner. The journal remains as long
+// as forks inherit from it.
 func (c Journals) Leave(a *table.Agent) error {
 	number := a.Journal
 	if number == 0 {

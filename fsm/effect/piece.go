@@ -16,8 +16,8 @@ import (
 const (
 	maxLongResult = 1_000_000
 	maxPiece      = 256 << 10
-	// maxStagedPieces limits the total size of the pieces in a journal. Pieces from a caller that
-	// crashed remain until the effect is finished.
+	// maxStagedPieces limits the total size of the incomplete results in a journal, which arrive in
+	// pieces. Pieces from a caller that crashed remain until the effect is finished.
 	maxStagedPieces = 256 << 20
 )
 
@@ -29,7 +29,8 @@ type Piece struct {
 	SHA256       hawser.Hash
 }
 
-// holds reports whether data is valid for this piece.
+// holds reports whether data is a valid piece of a long result: it must be non-empty, within the
+// size limits, and fit into the result at p.Offset.
 func (p *Piece) holds(data []byte) bool {
 	n := uint64(len(data))
 	return n > 0 && n <= maxPiece && p.Size <= maxLongResult && p.Offset < p.Size && n <= p.Size-p.Offset && p.SHA256 != hawser.Hash{}
@@ -68,7 +69,8 @@ func (f *Effects) assemble(id string, p *Piece, data []byte) (whole []byte, refu
 	return nil, nil, nil
 }
 
-// dropPieces removes the pieces of an effect that is finishing. The caller must store the journal.
+// dropPieces removes the stored pieces of an effect's incomplete result, when the effect finishes.
+// The caller must store the journal.
 func (c Journals) dropPieces(j *journalLink, id string) error {
 	if j.staged == 0 {
 		return nil

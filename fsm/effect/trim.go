@@ -127,8 +127,8 @@ func (f *Effects) dropResults(j *journalLink) error {
 }
 
 // walk calls visit for up to maxTrimmed finished effects, until visit returns false. It starts at
-// cursor, and covers only effects whose since value is at most last. It advances the cursor past
-// each effect for which visit returned true.
+// cursor, and covers only effects whose outcomes were first included in version last or earlier. It
+// advances the cursor past each effect for which visit returned true.
 func (c Journals) walk(j *journalLink, cursor *indexPos, last uint64, visit func(at indexPos, id string) (bool, error)) error {
 	if cursor.since > last {
 		return nil
@@ -151,8 +151,9 @@ func (c Journals) walk(j *journalLink, cursor *indexPos, last uint64, visit func
 	return nil
 }
 
-// storedResult returns the result to store for an effect that is about to be written. If necessary,
-// it moves the journal's trimming position back, so that dropResults visits the effect later.
+// storedResult returns the result to store for an effect that is about to be written. If the effect
+// lies before j.dropped, the position at which dropResults resumes, storedResult moves that
+// position back so that the result can be dropped later.
 func (c Journals) storedResult(j *journalRecord, e *effectRecord, result []byte) []byte {
 	switch at := (indexPos{e.since, e.sequence}); {
 	case c.State.Level < table.Level3 || len(result) == 0:

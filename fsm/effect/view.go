@@ -66,7 +66,8 @@ func (c Journals) Unknown(agent hawser.AgentID, owner *claim.Holder, now time.Ti
 	return found, next, err
 }
 
-// HasAsking reports whether an agent's own journal has an open effect with the policy ask.
+// HasAsking reports whether an agent's own journal has an open effect with the policy
+// [hawser.OnUnknownAsk].
 func (c Journals) HasAsking(a *table.AgentRecord) (found bool, err error) {
 	err = c.eachAsking(a.Journal, func(string, *effectRecord) bool {
 		found = true
@@ -75,7 +76,8 @@ func (c Journals) HasAsking(a *table.AgentRecord) (found bool, err error) {
 	return found, err
 }
 
-// eachAsking calls yield for the open effects with the policy ask, the oldest first. journal may be 0.
+// eachAsking calls yield for the open effects with the policy [hawser.OnUnknownAsk], oldest first.
+// journal may be 0.
 func (c Journals) eachAsking(journal uint64, yield func(id string, e *effectRecord) bool) error {
 	if journal == 0 {
 		return nil
@@ -197,8 +199,9 @@ func (c Journals) EffectsAt(agent hawser.AgentID, number uint64, yield func(haws
 	return nil
 }
 
-// unreflectedIDs returns the IDs of up to limit effects of one journal for [Journals.EffectsAt]: the open
-// effects, then the unreflected finished ones, oldest first.
+// unreflectedIDs returns the IDs of up to limit effects of one journal for [Journals.EffectsAt].
+// The open effects come first. The finished effects whose outcomes the restored version does not
+// include follow, oldest first.
 func (c Journals) unreflectedIDs(nearer []journalLink, l journalLink, limit int) ([]string, error) {
 	scan := func(lower, upper []byte) (ids []string, err error) {
 		err = c.Scan(lower, upper, func(key, value []byte) (bool, error) {

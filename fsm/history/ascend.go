@@ -22,7 +22,7 @@ func ascend[T any](from, to uint64, limit int, load func(dst []T, from, to uint6
 		if chunk, err = load(chunk[:0], from, last); err != nil {
 			return err
 		}
-		if len(chunk) > limit { // too dense: retry with a narrower range
+		if len(chunk) > limit { // the range holds too many items, so retry with a narrower range
 			width /= 2
 			continue
 		}

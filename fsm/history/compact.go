@@ -101,12 +101,13 @@ func (c Histories) replace(s *segment, position uint32, content Stored) error {
 	return c.release(parent)
 }
 
-// Rewrite is a place where storing a keyframe with [Replace] would free the earlier contents.
+// Rewrite identifies a delta that is worth replacing with a keyframe, because [Replace] could then
+// free the contents before it.
 type Rewrite struct {
-	// Agent and Number name the version at the place.
+	// Agent and Number identify the version that would be stored as a keyframe.
 	Agent  hawser.AgentID
 	Number uint64
-	// Segment, Position and Stamp are the arguments for the Replace.
+	// Segment, Position and Stamp are the values to pass in the [Replace] command.
 	Segment  uint64
 	Position uint32
 	Stamp    uint64
@@ -117,7 +118,8 @@ type Rewrite struct {
 	// Keyframe estimates the size of the new keyframe: the size of the chain's current keyframe,
 	// but at most the size of the state.
 	Keyframe int64
-	// Grows is set if the agent's head is in the segment, so that the next save may extend it.
+	// Grows is set if the segment contains the agent's head version, so that the next save may
+	// append to the segment.
 	Grows bool
 }
 
@@ -171,10 +173,10 @@ func (v *View) rewrites(id hawser.AgentID, before uint64, reads int) (rewrites [
 	return rewrites, next, nil
 }
 
-// lowest returns, for each segment, the live version at the lowest position. The result is sorted
-// by version number. lowest scans only the version numbers from..to, so it may miss a lower
-// position; rewrite detects that case. If lowest reaches its limit of reads, the scan should
-// continue below next.
+// lowest returns, for each segment of an agent, the live version whose content comes first in the
+// segment. The result is sorted by version number. lowest scans only the versions from..to, so it
+// may miss an earlier content; [View.rewrite] detects that case. If lowest stops because it has
+// read the given number of records, the caller should continue with the versions below next.
 func (v *View) lowest(id hawser.AgentID, from, to uint64, reads int) (order []candidate, next uint64, err error) {
 	index := map[uint64]int{}
 	s := retentionScan{v: v}
@@ -198,8 +200,9 @@ func (v *View) lowest(id hawser.AgentID, from, to uint64, reads int) (order []ca
 	return order, next, err
 }
 
-// rewrite measures the contents before a version, and reports whether they are unreferenced and a
-// keyframe would free any bytes.
+// rewrite computes how much storage would be freed by storing version low as a keyframe. It reports
+// true if no version refers to the earlier contents of low's segment and the keyframe would free
+// any bytes.
 func (v *View) rewrite(id hawser.AgentID, low candidate) (Rewrite, bool, error) {
 	s, err := v.segment(low.at, 0)
 	if err != nil {
@@ -225,7 +228,8 @@ func (v *View) rewrite(id hawser.AgentID, low candidate) (Rewrite, bool, error) 
 	return r, r.Dead > 0, err
 }
 
-// freedBytes returns the number of bytes that dropping one reference to a place would free.
+// freedBytes returns the number of bytes that would be freed if the keyframe or delta at the given
+// location lost one reference.
 func (v *View) freedBytes(at table.Place) (bytes int64, err error) {
 	for at.Segment != 0 {
 		s, err := v.segment(at, 0)

@@ -47,8 +47,9 @@ func (s *Save) recipientsToCreate() (ids []hawser.AgentID) {
 	return ids
 }
 
-// checkRecipients returns the agents among ids that are missing, or a refusal if they cannot be
-// created. others are the further versions that the command adds.
+// checkRecipients returns the message recipients among ids that do not exist yet, or a refusal if
+// they cannot be created. The argument others describes any other versions that the command adds,
+// for the quota check.
 func (c Histories) checkRecipients(op string, ids []hawser.AgentID, others ...quota.Growth) (missing []*table.Agent, refusal, err error) {
 	for _, id := range ids {
 		a, err := c.Agent(id)
@@ -63,7 +64,7 @@ func (c Histories) checkRecipients(op string, ids []hawser.AgentID, others ...qu
 			return nil, nil, err
 		}
 		if owner != nil && a.Deleted <= owner.Since {
-			continue // the owner is about to save the first version, which must not conflict
+			continue // do not create the agent: its owner is about to save the first version, and that save would conflict
 		}
 		if refusal, err := c.checkLock(a); err != nil || refusal != nil {
 			return nil, refusal, err

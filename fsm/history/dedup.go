@@ -11,9 +11,9 @@ import (
 	"github.com/hawserdb/hawser/fsm/table"
 )
 
-// dedupWindow is the number of an agent's newest version numbers among which a retried request is
-// recognized. These numbers keep their records even if their content is removed. The value is part
-// of [table.Level1] and must not change.
+// dedupWindow is the number of an agent's newest versions among which a retried request is
+// recognized. The records of these versions are kept even if their content is removed. The value is
+// part of [table.Level1] and must not change.
 const dedupWindow = 64
 
 // Request makes a mutating command safe to retry. All fields except Attempt are fixed at the first
@@ -36,8 +36,9 @@ func (q *Request) Fields(f *table.Fields) {
 }
 
 // begin runs the checks for a command that creates a version, and returns the agent. If the command
-// must not be executed, done is true and res and err are its outcome. The order of checks is:
-// generation, retry, request expiry, fence, lock, condition.
+// must not be executed, done is true, and res and err are its outcome. It checks, in this order:
+// the cluster generation, whether the request is a retry, request expiry, the fence, that no
+// transaction locks the agent, and the expected version.
 func (c Histories) begin(
 	id hawser.AgentID, kind hawser.RequestKind, q Request, by claim.Authority, expect *uint64, same func(*table.VersionRecord) bool,
 ) (a *table.Agent, res table.Result, done bool, err error) {
@@ -140,14 +141,15 @@ func isExpired(a *table.AgentRecord, q Request) bool {
 	return a.Head > q.Seen && (a.Head-q.Seen > dedupWindow || q.Seen < a.MissingUpTo)
 }
 
-// matchesRequest reports whether c was made by a request of this kind and condition.
+// matchesRequest reports whether version record c was created by a request of the given kind and
+// with the given expected version.
 func matchesRequest(c *table.VersionRecord, kind hawser.RequestKind, expect *uint64) bool {
 	sameExpect := (expect == nil) == (c.Expect == nil) && (expect == nil || *expect == *c.Expect)
 	return c.Kind == kind && sameExpect
 }
 
-// visible returns the version that rec describes, as readers see it. A version at or below floor
-// was deleted with its agent, and is reported as gone.
+// visible returns the version that rec describes, as readers see it. floor is the version number of
+// the agent's last delete. A version at or below floor is reported as gone.
 func visible(id hawser.AgentID, floor uint64, rec *table.VersionRecord) hawser.Version {
 	v := rec.Version(id)
 	if rec.Number <= floor {
@@ -170,7 +172,7 @@ func (c Histories) findAttempt(a *table.Agent, q Request) (*table.VersionRecord,
 		if rec.Nonce == q.Nonce {
 			return rec, nil
 		}
-		a.Nonces.Found(n, rec.Nonce) // fill the cache, which does not know records that an import wrote
+		a.Nonces.Found(n, rec.Nonce) // add the nonce to the cache, which lacks the records that an import wrote
 	}
 	rec, err := findRequest(c.Source, a.ID, a.Head, low, q.Nonce, a.Nonces.Found)
 	if err != nil {
@@ -181,12 +183,13 @@ func (c Histories) findAttempt(a *table.Agent, q Request) (*table.VersionRecord,
 		return nil, nil //nolint:nilnil // nil means no record, as documented
 	}
 	if changed, ok := c.WrittenRecord(a.ID, rec.Number); ok && changed == nil {
-		return nil, nil //nolint:nilnil // the record was removed with the tombstone
+		return nil, nil //nolint:nilnil // this batch removed the record together with the agent's tombstone
 	}
 	return rec, nil
 }
 
-// searchFloor returns the number above which an earlier attempt of q may be found.
+// searchFloor returns the version number above which the record of an earlier attempt of q may be
+// found.
 func searchFloor(head uint64, q Request) uint64 {
 	return max(q.Seen, head-min(head, dedupWindow))
 }
@@ -272,7 +275,7 @@ type Outcome struct {
 	Revision hawser.Revision
 	// Version is the current description of the version that a save, rollback or fork created.
 	Version hawser.Version
-	// Moved identifies the messages that a save has consumed and sent: see [Save.Moved].
+	// Moved is a hash of the messages that the save consumed and sent: see [Save.Moved].
 	Moved []byte
 }
 

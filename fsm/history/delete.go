@@ -142,7 +142,7 @@ func (c Histories) deleteAgent(a *table.Agent, d *Delete, reason string) (table.
 		if err := c.moveToTrash(a); err != nil {
 			return table.Result{}, err
 		}
-		if err := c.assignNumber(a, rec); err != nil { // assign the number before the floor rises, so that assignNumber drops no version
+		if err := c.assignNumber(a, rec); err != nil { // assign the number before marking the versions as deleted, so that assignNumber drops none of them
 			return table.Result{}, err
 		}
 	} else if err := c.emptyTrash(a.ID); err != nil { // a permanent delete also removes earlier deleted agents with this name

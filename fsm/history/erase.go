@@ -23,7 +23,7 @@ import (
 type Erase struct {
 	Segment, Stamp uint64
 	From, To       uint32
-	// Same is a delta in the format of package delta.
+	// Same is a delta that changes nothing, in the format of package delta.
 	Same    []byte
 	Content record.Content
 }
@@ -106,8 +106,8 @@ func (e *Erase) check(s *segment) error {
 	return nil
 }
 
-// markErased marks the place of an explicitly removed version for erasure by the garbage collector,
-// unless its content was already freed.
+// markErased schedules the content of an explicitly removed version for erasure by the garbage
+// collector, unless the content was already freed.
 func (c Histories) markErased(ref hawser.VersionRef, at table.Place) error {
 	s, err := c.segment(at.Segment)
 	if err != nil || s == nil || s.entry(at.Position) == nil {
@@ -118,7 +118,8 @@ func (c Histories) markErased(ref hawser.VersionRef, at table.Place) error {
 	return nil
 }
 
-// unmarkErased removes the erasure mark of a place whose content was freed.
+// unmarkErased removes the record that schedules the content at location at for erasure, after that
+// content was freed.
 func (c Histories) unmarkErased(at table.Place) error {
 	if c.State.Level < table.Level2 {
 		return nil
@@ -131,7 +132,8 @@ func (c Histories) unmarkErased(at table.Place) error {
 	return err
 }
 
-// erasureRecord names the version that was removed.
+// erasureRecord identifies a removed version whose stored bytes the garbage collector has yet to
+// erase.
 type erasureRecord struct{ hawser.VersionRef }
 
 // Fields implements [table.Record].
@@ -145,30 +147,31 @@ func erasureKey(dst []byte, at table.Place) []byte {
 	return binary.BigEndian.AppendUint32(dst, at.Position)
 }
 
-// Erasure is a run of contents at positions [From, To) of a segment whose versions no longer exist.
-// A [Remove] removed at least one of those versions. Next is the number of Agent's version at
-// position To.
+// Erasure is a range of contents, at positions [From, To) of a segment, whose versions no longer
+// exist. At least one of those versions was removed explicitly by a [Remove]. Next is the number of
+// Agent's version at position To.
 type Erasure struct {
 	Agent          hawser.AgentID
 	Segment, Stamp uint64
 	From, To       uint32
-	// Base is the agent's version before the run. It is 0 if the segment begins with the run, in
-	// which case a [Replace] at To frees the run.
+	// Base is the number of the agent's version just before the contents to erase. It is 0 if those
+	// contents are at the start of the segment, in which case a [Replace] at position To frees
+	// them.
 	Base, Next uint64
 }
 
 const (
-	// maxErasures limits the marks that one [View.Erasures] call reads.
+	// maxErasures limits how many records of pending erasures one [View.Erasures] call reads.
 	maxErasures = 100
 	// erasureReach limits the search for a removed version's neighbors in its segment to this many
 	// version numbers in each direction. A segment has at most 65 contents.
 	erasureReach = 256
 )
 
-// Erasures lists the runs that the garbage collector must free after a Remove, at most one per
-// segment. It reads up to 100 marks after the given place, and returns the place of the last one,
-// or zero when the scan is complete. It omits runs whose neighbors are only versions of another
-// agent.
+// Erasures lists the ranges of contents that the garbage collector must free after a Remove, at
+// most one per segment. It reads up to 100 records of pending erasures that follow the location
+// after. It returns the location of the last record read, or zero when the scan is complete. It
+// omits a range if the only versions next to it belong to another agent.
 func (v *View) Erasures(after table.Place) (list []Erasure, last table.Place, err error) {
 	it, err := v.Snap.Iter(append(erasureKey(nil, after), 0), []byte{table.PrefixErasure + 1})
 	if err != nil {
@@ -183,7 +186,7 @@ func (v *View) Erasures(after table.Place) (list []Erasure, last table.Place, er
 		}
 		last = table.Place{Segment: binary.BigEndian.Uint64(it.Key()[1:]), Position: binary.BigEndian.Uint32(it.Key()[9:])}
 		if len(list) > 0 && list[len(list)-1].Segment == last.Segment {
-			continue // return one run per segment, because erasing a run changes the segment's stamp
+			continue // return at most one erasure per segment, because applying one invalidates the others in that segment
 		}
 		var e Erasure
 		var ok bool
@@ -197,7 +200,8 @@ func (v *View) Erasures(after table.Place) (list []Erasure, last table.Place, er
 	return list, last, errors.Join(err, it.Close())
 }
 
-// erasure returns the run around a place, and reports whether it can be erased.
+// erasure returns the range of unreferenced contents around location at, and reports whether the
+// range can be erased.
 func (v *View) erasure(at table.Place, removed hawser.VersionRef) (e Erasure, ok bool, err error) {
 	s, err := v.segment(at, 0)
 	if err != nil || s.entry(at.Position).refs > 0 {
@@ -229,8 +233,8 @@ func (v *View) erasure(at table.Place, removed hawser.VersionRef) (e Erasure, ok
 	return e, err == nil && e.Next != 0 && (e.Base != 0 || e.From == s.first), err
 }
 
-// Erase builds the command for an [Erasure] that has a Base. If the new content is long, it is
-// returned in parts, which the caller must stage under an upload ID of its choice. Erase holds
+// Erase builds the [Erase] command for e, whose Base must not be 0. If the new content is long, it
+// is returned in parts, which the caller must stage under an upload ID of its choice. Erase holds
 // three states in memory. The error matches hawser.ErrTooLarge if the delta between the neighboring
 // versions exceeds the maximum size.
 func (v *View) Erase(e Erasure) (c *Erase, parts [][]byte, err error) {

@@ -19,11 +19,12 @@ type Expire struct {
 	Agent hawser.AgentID
 	// Head is the head version that [View.Expired] found to be old enough.
 	Head uint64
-	// Stamp is the [View.RetentionStamp] at the time of that scan.
+	// Stamp is the [View.RetentionStamp] at the time when [View.Expired] selected the agent.
 	Stamp uint64
 	// Nonce is the random request nonce that is recorded for the delete.
 	Nonce hawser.Nonce
-	// Finished is set if the rule for finished agents applies, which ignores unread messages.
+	// Finished is set if the agent expires under the retention rule ExpireFinishedAfter, which
+	// ignores unread messages.
 	Finished bool
 }
 
@@ -78,7 +79,8 @@ func (e *Expire) Apply(tx *table.Tx) (table.Result, error) {
 	if err != nil {
 		return table.Result{}, err
 	}
-	// Only the head can have joined a cut since the scan, because cuts consist of heads.
+	// A cut records only head versions, so the head is the only version that a cut can have added
+	// since View.Expired checked the agent.
 	if needed || head.Cuts > 0 {
 		return refused("the agent is still in use")
 	}
@@ -156,7 +158,7 @@ func (s *retentionScan) isExpired(id hawser.AgentID, a table.AgentRecord, rules 
 	}
 	held := false
 	err = s.newestFirst(id, max(a.Floor+1, a.Oldest), a.Head, func(c candidate) bool {
-		held = held || c.pinned // the agent has no pins, so a protected version must belong to a cut
+		held = held || c.pinned // c.pinned also covers cuts, and the agent has no pins, so it means that the version is in a cut
 		return !held
 	})
 	return !held, finished, err

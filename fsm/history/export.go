@@ -149,7 +149,8 @@ type exporter struct {
 	// records iterates over segment records, and contents iterates over stored contents. Both cover
 	// the same key range, in which a segment's contents follow its record.
 	records, contents *engine.Iterator
-	// shared holds, for each shared segment, the position after the last content yielded.
+	// shared maps each segment that several agents use to the position of its first content that
+	// has not been exported yet.
 	shared map[uint64]uint32
 }
 
@@ -171,7 +172,8 @@ func (x *exporter) policies(s table.Selection) error {
 	return nil
 }
 
-// floors yields the floors of whole namespaces.
+// floors yields each selected namespace's floor, the version number and epoch at which its new
+// agents start. It yields nothing if only a prefix is selected.
 func (x *exporter) floors(s table.Selection) error {
 	if s.Below != "" {
 		return nil
@@ -269,7 +271,8 @@ func (x *exporter) segments(ctx context.Context, id hawser.AgentID, a table.Agen
 	return nil
 }
 
-// needs returns the segments that an agent's versions need.
+// needs returns the segments whose keyframes and deltas are required to rebuild an agent's
+// versions.
 func (x *exporter) needs(ctx context.Context, id hawser.AgentID, a table.AgentRecord) (map[uint64]*segmentNeed, error) {
 	needs := map[uint64]*segmentNeed{}
 	var fresh []uint64

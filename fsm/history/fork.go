@@ -83,7 +83,8 @@ func (q *Fork) Apply(tx *table.Tx) (table.Result, error) {
 	return c.AddVersion(a, rec, false)
 }
 
-// share marks the segment of a place and all its ancestors as shared between agents.
+// share marks the segment that contains location at, and all its ancestors, as shared between
+// agents.
 func (c Histories) share(at table.Place) error {
 	for at.Segment != 0 {
 		s, err := c.place(at)

@@ -49,7 +49,7 @@ func (v *View) impact(ctx context.Context, ref hawser.VersionRef, limit, reads i
 	if limit <= 0 {
 		limit = hawser.MaxPage
 	}
-	im := &impact{v: v, left: reads, limit: limit + 1, agents: make(map[hawser.AgentID]*reached)} // one extra for ref's own agent, which may not be listed
+	im := &impact{v: v, left: reads, limit: limit + 1, agents: make(map[hawser.AgentID]*reached)} // allow one extra agent, because the search visits ref's own agent but may omit it from the result
 	im.reach(ref, hawser.VersionRef{})
 	for len(im.todo) > 0 && im.left > 0 {
 		r := im.todo[0]
@@ -68,13 +68,13 @@ func (v *View) impact(ctx context.Context, ref hawser.VersionRef, limit, reads i
 		}
 		affected = append(affected, Affected{Agent: r.id, Versions: r.versions, Via: r.via})
 	}
-	if ref.Number > rec.Head && len(affected) == 0 && !im.truncated { // an empty list would wrongly suggest that nothing is affected
+	if ref.Number > rec.Head && len(affected) == 0 && !im.truncated { // the version never existed; report that, because an empty list would suggest that nothing depends on it
 		return nil, false, table.NotFound("impact", ref.Agent, fmt.Sprintf("the agent has no version %d; its highest number is %d", ref.Number, rec.Head))
 	}
 	return affected, im.truncated, nil
 }
 
-// impact holds the state of one search for dependent versions.
+// impact holds the state of one search for the versions that depend on a given version.
 type impact struct {
 	v *View
 	// left is the remaining budget of records and references to read.
@@ -89,11 +89,12 @@ type impact struct {
 	order, todo []*reached
 }
 
-// reached lists the versions of one agent that were reached.
+// reached lists the versions of one agent that the search for dependent versions has found.
 type reached struct {
 	id hawser.AgentID
-	// seeds maps each version number that the search reached through the index of derived versions
-	// to the version that it depends on. The version at which the search started maps to zero.
+	// seeds lists the versions of this agent that the search found in the index of derived
+	// versions. It maps each version number to the version that it was derived from. The version at
+	// which the search started maps to zero.
 	seeds  map[uint64]hawser.VersionRef
 	queued bool
 	// versions lists the existing dependent versions, and via is the version on which the first of
@@ -102,7 +103,7 @@ type reached struct {
 	via      hawser.VersionRef
 }
 
-// reach records that version ref depends on via.
+// reach records that version ref depends on version via.
 func (im *impact) reach(ref, via hawser.VersionRef) {
 	r, ok := im.agents[ref.Agent]
 	if !ok {
@@ -175,7 +176,8 @@ func (im *impact) read() bool {
 	return true
 }
 
-// maxLinks limits the links held in memory while iterating oldest first.
+// maxLinks limits how many dependencies between an agent's versions the search holds in memory at a
+// time.
 const maxLinks = 1 << 10
 
 // link records a dependency within one agent's chain. The field on is the number that the version
@@ -185,8 +187,8 @@ type link struct {
 	gone       bool
 }
 
-// links appends the links of an agent's numbers in [oldest, head], newest first. It stops once it
-// has more than maxLinks.
+// links appends to dst the dependency of each of an agent's versions in [oldest, head], newest
+// first. It stops once dst has more than maxLinks elements.
 func (im *impact) links(ctx context.Context, dst []link, id hawser.AgentID, oldest, head uint64) ([]link, error) {
 	if err := ctx.Err(); err != nil {
 		return nil, err
@@ -209,7 +211,8 @@ func (im *impact) links(ctx context.Context, dst []link, id hawser.AgentID, olde
 	return dst, nil
 }
 
-// dependsOn returns the number in the same chain that c depends on, or 0.
+// dependsOn returns the number of the same agent's version that c depends on, or 0 if there is
+// none.
 func dependsOn(c *table.VersionRecord) uint64 {
 	switch c.Kind {
 	case hawser.RequestRollback:
@@ -224,7 +227,8 @@ func dependsOn(c *table.VersionRecord) uint64 {
 	return c.Parent
 }
 
-// derived follows the index of derived versions from an agent's dependent versions.
+// derived looks up the given versions of an agent in the index of derived versions, and adds the
+// versions that were derived from them to the search.
 func (im *impact) derived(ctx context.Context, id hawser.AgentID, line lineage) error {
 	lower := derivedFromKey(nil, hawser.VersionRef{Agent: id, Number: line.numbers[0]})
 	upper := table.KeyAfter(append(table.AgentKey(nil, table.PrefixDerived, id), 0))
@@ -248,8 +252,9 @@ func (im *impact) derived(ctx context.Context, id hawser.AgentID, line lineage) 
 }
 
 // lineage records which versions of one agent depend on the version at which the search started.
-// numbers is in ascending order, and on[i] is set if numbers[i] is such a dependent version. An
-// unlisted number up to head has the same value as the nearest listed number below it.
+// The field numbers lists version numbers in ascending order, and on[i] is set if version
+// numbers[i] is such a dependent version. A version up to head that is not listed is dependent if
+// the nearest listed version below it is.
 type lineage struct {
 	numbers []uint64
 	on      []bool
@@ -264,8 +269,8 @@ func (l lineage) at(number uint64) bool {
 	return i >= 0 && l.on[i] && (found || number <= l.head)
 }
 
-// sources calls f for each dependency of version c that belongs in the index of derived versions.
-// Dependencies implied by the agent's own chain are not indexed.
+// sources calls f for each version that version c was derived from and that belongs in the index of
+// derived versions. It skips dependencies that follow from the order of the agent's own versions.
 func sources(c *table.VersionRecord, id hawser.AgentID, f func(source hawser.VersionRef)) {
 	for _, source := range c.Derived {
 		f(source)

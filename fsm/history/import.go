@@ -156,8 +156,8 @@ func (c Histories) importResult(rec *importRecord) (table.Result, error) {
 	return res, nil
 }
 
-// importOf returns the record of the current or last import, or a refusal if that import is not of the
-// given archive.
+// importOf returns the record of the current or last import, or a refusal if that import is of a
+// different archive.
 func (c Histories) importOf(archive hawser.Hash) (rec *importRecord, refusal, err error) {
 	rec, err = c.currentImport()
 	if err != nil {
@@ -178,12 +178,12 @@ func (i *ImportItems) Apply(tx *table.Tx) (table.Result, error) {
 	})
 }
 
-// Work holds the state of an import of work items.
+// Work holds the state of an import of work items: messages, effects, transactions and cuts.
 type Work struct {
 	// Revision is the archive's revision.
 	Revision uint64
-	// Journal is the number of an imported journal that has no owner and still awaits the fork that
-	// inherits from it. It is 0 if there is no such journal.
+	// Journal is the number of an imported effect journal that has no agent, if the fork that
+	// inherits from it has not been imported yet. It is 0 if there is no such journal.
 	Journal uint64
 }
 
@@ -229,7 +229,7 @@ func (c Histories) importItems(
 	case sequence > rec.items:
 		return c.Refuse(importError(hawser.CodeRefused, "the batch starts at item %d, but %d items were applied", sequence, rec.items))
 	case rec.failure != "" || uint64(len(items)) <= rec.items-sequence:
-		return c.importResult(rec) // already applied, or the import has failed
+		return c.importResult(rec) // all of these items were already applied, or the import has failed
 	case !c.State.Importing:
 		return c.Refuse(importError(hawser.CodeRefused, "the archive has %d more items than were restored", sequence+uint64(len(items))-rec.items))
 	}
@@ -347,12 +347,13 @@ type importRecord struct {
 	end uint64
 	// all counts all agents, and agents counts those with a live version.
 	all, agents, versions uint64
-	// loose counts the segments whose last content is not referenced yet.
+	// loose counts the imported segments whose last content nothing refers to yet.
 	loose uint64
 	// newest is the newest timestamp in any item.
 	newest int64
 
-	// stage and last are the type and key of the last policy, floor or agent.
+	// stage and last are the type and key of the most recently imported policy, namespace floor or
+	// agent. They are used to check the order of items.
 	stage importStage
 	last  string
 	// agent is the agent being imported. remaining is the number of its versions that have not
@@ -376,8 +377,8 @@ type importRecord struct {
 	partsReceived uint32
 	sum           uint32
 
-	// journal is the number of an imported journal that still awaits the fork that inherits from
-	// it; see [Work].
+	// journal is the number of an imported effect journal that has no agent, if the fork that
+	// inherits from it has not been imported yet; see [Work].
 	journal uint64
 }
 
@@ -387,7 +388,7 @@ const (
 	importPolicies importStage = iota
 	importFloors
 	importAgents
-	importWork // from [table.Level2] on
+	importWork // messages, effects, transactions and cuts, from [table.Level2] on
 )
 
 // Fields implements [table.Record].

@@ -92,8 +92,8 @@ func ofAgent(id hawser.AgentID) string {
 	return fmt.Sprintf(", at agent %q", id.String())
 }
 
-// forget drops all agents except the current one, with their unshared segments. It remembers only
-// that each segment's number is taken.
+// forget frees the memory of all agents except the one being imported, and of their unshared
+// segments. For each such segment, it remembers only that the segment's number is in use.
 func (r *DryRunImporter) forget(rec *importRecord) {
 	r.c.ForgetAgents(rec.agent)
 	if rec.content.Parts == 0 {
@@ -107,7 +107,8 @@ func (r *DryRunImporter) forget(rec *importRecord) {
 	})
 }
 
-// foreignSegment is the placeholder for a segment of a completed agent. It contains no valid position.
+// foreignSegment replaces the segments of agents that the dry run has finished importing. It
+// contains no valid position, so any later reference to such a segment is rejected.
 var foreignSegment = segment{segmentRecord: segmentRecord{first: math.MaxUint32, entries: make([]segmentEntry, 1)}}
 
 // emptySource is an empty table.Source.

@@ -142,7 +142,8 @@ func Canonical(id hawser.AgentID) bool {
 	return true
 }
 
-// agent creates an agent. Its totals are computed as its versions arrive.
+// agent creates an imported agent. The importer computes the agent's version count and size later,
+// as the versions arrive.
 func (m *importer) agent(item *snapshot.Agent) (refusal, err error) {
 	if refusal := m.advance(importAgents, string(table.AgentKey(nil, table.PrefixAgent, item.ID))); refusal != nil {
 		return refusal, nil
@@ -244,9 +245,9 @@ func (m *importer) addRecord(a *table.Agent, rec *table.VersionRecord) {
 	m.rec.seen, m.rec.inVersions = rec.Number, true
 }
 
-// accessibleSegment returns the segment of a place, if the current agent may refer to it. The
-// segment must belong to the agent or be shared. During an import, a segment's stamp identifies its
-// agent.
+// accessibleSegment returns the segment that contains location at, if the agent being imported may
+// refer to it. The segment must belong to that agent or be shared. During an import, a segment's
+// stamp field identifies the agent that it belongs to.
 func (m *importer) accessibleSegment(at table.Place) (s *segment, refusal, err error) {
 	s, err = m.c.segment(at.Segment)
 	switch {
@@ -260,7 +261,7 @@ func (m *importer) accessibleSegment(at table.Place) (s *segment, refusal, err e
 	return s, nil, nil
 }
 
-// attach adds a reference to a place.
+// attach adds a reference to the content at location at.
 func (m *importer) attach(at table.Place) (refusal, err error) {
 	s, refusal, err := m.accessibleSegment(at)
 	if refusal != nil || err != nil {

@@ -223,7 +223,7 @@ func (v *View) StoringNamespaces(after string, limit int) ([]string, error) {
 	return all[:min(len(all), table.Page(limit))], err
 }
 
-// namespaces lists the namespaces that have a key in a family.
+// namespaces lists the namespaces that have at least one key with the prefix byte family.
 func (v *View) namespaces(family byte, after string, limit int) ([]string, error) {
 	if after != "" && !table.ValidPart(after) {
 		return nil, table.Invalid("namespaces", "invalid namespace or name")
@@ -243,7 +243,8 @@ func (v *View) namespaces(family byte, after string, limit int) ([]string, error
 	return namespaces, nil
 }
 
-// namespaceAfter returns the first namespace after another one, "" for none.
+// namespaceAfter returns the first namespace that sorts after the given one and has a key with the
+// prefix byte family. It returns "" if there is none.
 func (v *View) namespaceAfter(family byte, after string) (string, error) {
 	lower := []byte{family}
 	if after != "" {

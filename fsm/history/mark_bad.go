@@ -50,8 +50,8 @@ func (m *MarkBad) Apply(tx *table.Tx) (table.Result, error) {
 	changed.State = hawser.VersionBad
 	c.PutRecord(m.Agent, &changed)
 	c.Revise()
-	// Invalidate prunes that are already planned. With this version marked bad, they might remove
-	// the only restorable versions.
+	// Invalidate Prune commands that are already planned. With this version marked bad, they might
+	// remove the only restorable versions.
 	c.State.Retention = c.State.Revision
 	c.Emit(hawser.Event{Kind: hawser.EventVersionBad, Name: m.Agent, Number: m.Number})
 	return c.versionResult(m.Agent, &changed), nil

@@ -11,7 +11,7 @@ import (
 	"github.com/hawserdb/hawser/internal/codec/record"
 )
 
-// Path names the contents from which a version is rebuilt.
+// Path lists the keyframe and deltas from which a version is rebuilt.
 type Path struct {
 	// Places locates a keyframe and the deltas to apply to it, oldest first. [View.ContentAt] reads
 	// them.
@@ -46,9 +46,9 @@ func (v *View) Path(id hawser.AgentID, number uint64) (hawser.Version, Path, err
 	return rec.Version(id), path, nil
 }
 
-// segment returns the segment record for a place that must exist. A segment with a single keyframe
-// has no stored record, so segment builds one, using stored as the keyframe's length. Pass 0 if the
-// length is not needed.
+// segment returns the record of the segment that contains location at, which must exist. A segment
+// with a single keyframe has no stored record, so segment builds one, using stored as the
+// keyframe's length. Pass 0 if the length is not needed.
 func (v *View) segment(at table.Place, stored uint64) (segmentRecord, error) {
 	rec, err := readSegment(v.Snap, at.Segment)
 	if rec.entries == nil {

@@ -93,7 +93,7 @@ func (c Histories) purgeDeleted(a *table.Agent) (table.Result, error) {
 	if err := c.emptyTrash(a.ID); err != nil {
 		return table.Result{}, err
 	}
-	a.Deleted, a.Changed = c.State.Time, true // the purge is remembered as long as the tombstone exists
+	a.Deleted, a.Changed = c.State.Time, true // restart the tombstone's retention period, because the purge is remembered at least as long as the tombstone
 	res := c.Result()
 	res.Number = a.Head
 	return res, c.recordPurge(a.ID)

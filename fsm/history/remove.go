@@ -19,7 +19,7 @@ const maxRemove = 512
 // removed, so that a retry is harmless.
 type Remove struct {
 	Agent hawser.AgentID
-	// Numbers lists at most 512 numbers in ascending order.
+	// Numbers lists at most 512 version numbers in ascending order.
 	Numbers []uint64
 }
 
@@ -124,8 +124,8 @@ func (c Histories) remove(id hawser.AgentID, versions []*table.VersionRecord) (t
 		return table.Result{}, table.DamagedOr(err, "record", id, a.Live)
 	}
 	if head.State == hawser.VersionBad {
-		// Invalidate prunes that are already planned. After this removal, they might remove the
-		// only restorable versions.
+		// Invalidate Prune commands that were planned before this removal, because they might now
+		// remove the only restorable versions.
 		c.State.Retention = c.State.Revision
 	}
 	c.prunedEvents(id, gone)

@@ -13,11 +13,12 @@ import (
 	"github.com/hawserdb/hawser/internal/codec/record"
 )
 
-// Sum is the checksum of the bytes that a replica stores at one place. Replicas at the same applied
-// index have equal sums unless their bytes are corrupt.
+// Sum is the checksum of the bytes that a replica stores for one keyframe or delta. Replicas at the
+// same applied index have equal sums unless their bytes are corrupt.
 type Sum struct {
 	Segment uint64
-	// Stamp is the stamp of the segment.
+	// Stamp is the segment's change counter, which increases whenever one of its contents is
+	// removed or replaced.
 	Stamp    uint64
 	Position uint32
 	// Bytes is the length of the stored form, including parts, and CRC32C is its freshly computed
@@ -26,8 +27,8 @@ type Sum struct {
 	CRC32C uint32
 }
 
-// Sums returns a version and the sums of the contents that rebuild it, keyframe first. Number 0
-// means the head. Sums does not check that the bytes are correct. Errors are those of Version.
+// Sums returns a version and the checksums of the contents that rebuild it, keyframe first. Number
+// 0 means the head. Sums does not check that the bytes are correct. Errors are those of Version.
 func (v *View) Sums(id hawser.AgentID, number uint64) (hawser.Version, []Sum, error) {
 	rec, err := v.version(id, number)
 	if err != nil {
@@ -78,9 +79,10 @@ func (s *Sum) add(raw []byte) {
 	s.CRC32C = crc32.Update(s.CRC32C, castagnoli, raw)
 }
 
-// ContentAt returns the content at a place and the stamp of its segment. It verifies inline data,
-// and does not load parts. Errors match hawser.ErrNotFound or hawser.ErrCorrupt; a lone keyframe
-// that was removed also yields the latter.
+// ContentAt returns the keyframe or delta at the given segment and position, and the segment's
+// stamp, which changes whenever a content of the segment is removed or replaced. It verifies inline
+// data, and does not load parts. Errors match hawser.ErrNotFound or hawser.ErrCorrupt. If the
+// segment held only one keyframe and that was removed, the error matches hawser.ErrCorrupt.
 func (v *View) ContentAt(segment uint64, position uint32) (c record.Content, stamp uint64, err error) {
 	at := table.Place{Segment: segment, Position: position}
 	s, err := readSegment(v.Snap, segment)
@@ -102,14 +104,14 @@ type Repair struct {
 	// Version is a version that needs the content.
 	Version hawser.VersionRef
 	Segment uint64
-	// Stamp is the segment's stamp on the replica from which Content was read.
+	// Stamp is the segment's change counter on the replica from which Content was read.
 	Stamp    uint64
 	Position uint32
 	Content  record.Content
 }
 
 // Put returns the key and value to write in order to repair the content. It returns
-// hawser.ErrConflict if the segment has changed since the content was read.
+// hawser.ErrConflict if the segment has changed since the content was read from the other replica.
 func (r *Repair) Put(src table.Source) (key, value []byte, err error) {
 	if err := checkInline(r.Content); err != nil {
 		return nil, nil, corruptBytes("invalid replacement content: " + err.Error())
@@ -117,7 +119,7 @@ func (r *Repair) Put(src table.Source) (key, value []byte, err error) {
 	return contentKey(nil, r.Segment, r.Position), record.AppendContent(nil, r.Content), r.check(src)
 }
 
-// PutPart is like [Repair.Put] for one part of r.Content.
+// PutPart is like [Repair.Put], but repairs one part of the multi-part content r.Content.
 func (r *Repair) PutPart(src table.Source, index uint32, data []byte) (key, value []byte, err error) {
 	if index >= r.Content.Parts || len(data) > partSize {
 		return nil, nil, table.Invalid("repair", fmt.Sprintf("part %d of %d bytes", index, len(data)))
@@ -140,7 +142,8 @@ func (r *Repair) check(src table.Source) error {
 	return err
 }
 
-// holds reports whether a content matches the entry of a position.
+// holds reports whether c has the upload ID or the length that the segment records for the given
+// position.
 func (s *segmentRecord) holds(position uint32, c record.Content) bool {
 	e := s.entry(position)
 	switch {

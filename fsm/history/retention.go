@@ -22,7 +22,7 @@ const maxPolicies = 1_000
 // start with the segments of Prefix, or removes it.
 type SetRetention struct {
 	Namespace, Prefix string
-	// Rules is nil to remove the policy.
+	// Rules holds the new retention rules. If it is nil, the command removes the policy.
 	Rules *hawser.Retention
 }
 

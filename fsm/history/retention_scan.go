@@ -52,7 +52,7 @@ func (s *retentionScan) add(p *Prunable, v candidate) {
 	p.Ranges = append(p.Ranges, NumberRange{From: v.number, To: v.number})
 }
 
-// full reports whether p has reached maxDueRanges.
+// full reports whether p already holds the maximum number of version ranges, maxDueRanges.
 func (p *Prunable) full() bool { return len(p.Ranges) >= maxDueRanges }
 
 // Prunable returns the versions of an agent that retention does not keep at cluster time now. It
@@ -184,7 +184,7 @@ func (s *retentionScan) rulesOf(id hawser.AgentID) (rules hawser.Retention, conc
 	if s.rules != nil {
 		return *s.rules, true
 	}
-	// Without the policy, the policy of a shorter prefix applies.
+	// The dry run removes the policy, so the policy of a shorter prefix applies.
 	up := *s.try
 	if up.Name == "" {
 		return hawser.DefaultRetention(), true
@@ -226,8 +226,8 @@ func keepsAll(a *table.AgentRecord, rules hawser.Retention, now time.Time) bool 
 		rules.KeepWithin > 0 && a.Created >= since(rules.KeepWithin, now)
 }
 
-// dueOldest finds the prunable versions under rules that keep only a run of the newest versions.
-// For such rules it needs to read only the oldest versions.
+// dueOldest finds the prunable versions under rules that keep only the newest versions, without
+// gaps. For such rules it needs to read only the oldest versions.
 func (s *retentionScan) dueOldest(p *Prunable, a table.AgentRecord, rules hawser.Retention) error {
 	restorable, err := s.newestRestorable(p.Agent, a)
 	if err != nil {

@@ -102,7 +102,7 @@ func (s *Save) Fields(f *table.Fields) {
 	f.Content(&s.Content)
 }
 
-// creates reports whether a message of s may create its recipient.
+// creates reports whether s sends a message that creates its recipient if the recipient is missing.
 func (s *Save) creates() bool {
 	return slices.ContainsFunc(s.Emit, func(e inbox.Emission) bool { return e.Create })
 }
@@ -234,8 +234,8 @@ func (s *Save) Check() error {
 	return nil
 }
 
-// storeDelta stores a delta to the head. It appends to the head's segment if the head is the tip,
-// and otherwise starts a new segment.
+// storeDelta stores a delta that is based on the agent's head. It appends the delta to the head's
+// segment if the head is that segment's last content, and otherwise starts a new segment.
 func (c Histories) storeDelta(a *table.Agent, base *Base, content Stored) (at table.Place, refusal, err error) {
 	head, s, refusal, err := c.checkDelta(a, base, content)
 	if err != nil || refusal != nil {
@@ -299,7 +299,8 @@ func (s *Save) StoreContent(c Histories, a *table.Agent, content Stored) (rec *t
 	return s.record(at, content.Bytes), nil, nil
 }
 
-// record returns the record of the version that s creates, with its content at the given place.
+// record returns the record of the version that s creates. The argument at locates the version's
+// stored content.
 func (s *Save) record(at table.Place, bytes uint64) *table.VersionRecord {
 	size := s.Size
 	if s.Base == nil {
@@ -361,8 +362,8 @@ func (c Histories) ChainOf(rec *table.VersionRecord) (record.Chain, error) {
 	return s.chain(rec.Position), nil
 }
 
-// assignNumber assigns the next number of the agent's chain to rec. That moves one older record out
-// of the deduplication window. If the older record's version was removed, assignNumber drops the
+// assignNumber assigns the agent's next version number to rec. That moves one older record out of
+// the deduplication window. If the older record's version was removed, assignNumber drops the
 // record.
 func (c Histories) assignNumber(a *table.Agent, rec *table.VersionRecord) error {
 	a.Head, a.Changed = rec.Number, true
@@ -377,7 +378,7 @@ func (c Histories) assignNumber(a *table.Agent, rec *table.VersionRecord) error 
 		return err
 	}
 	if old.State != hawser.VersionGone && c.State.Level >= table.Level3 {
-		if floor, err := c.Reclaimable(a); err != nil || old.Number > floor { // the old version can still be undeleted
+		if floor, err := c.Reclaimable(a); err != nil || old.Number > floor { // keep the record if the old version can still be undeleted
 			return err
 		}
 	}
@@ -403,7 +404,7 @@ func (c Histories) dropVersion(a *table.Agent, rec *table.VersionRecord) error {
 	return nil
 }
 
-// moved encodes only the Consume and Emit fields of a save.
+// moved wraps a save in order to encode only its Consume and Emit fields.
 type moved struct{ *Save }
 
 // Fields implements [table.Record].

@@ -18,14 +18,15 @@ import (
 type segmentRecord struct {
 	// shared is set permanently when an agent is forked from a version in the segment.
 	shared bool
-	// parent is the base of the first content's delta.
+	// parent locates the content that the segment's first delta is applied to.
 	parent table.Place
 	// base summarizes the delta chain up to parent when the segment was created. A [Replace] may
 	// have shortened the chain since.
 	base record.Chain
 	// first is the position of the first entry.
 	first uint32
-	// stamp counts the contents that were removed or replaced.
+	// stamp counts the contents that were removed from the segment or replaced. A command that was
+	// prepared for an older stamp is rejected.
 	stamp uint64
 	// entries describes the segment's contents, in order. Except during an import, it is not empty
 	// and its last entry is referenced.
@@ -34,7 +35,8 @@ type segmentRecord struct {
 
 // segmentEntry describes one stored content of a segment: a keyframe or a delta.
 type segmentEntry struct {
-	// refs counts the versions at the place and the segments that start from it.
+	// refs counts the versions that refer to this content, and the segments whose first delta is
+	// based on it.
 	refs uint64
 	// bytes is the length of the content as stored.
 	bytes uint64
@@ -93,8 +95,8 @@ func (s *segmentRecord) flags() (flags byte) {
 	return flags
 }
 
-// fields encodes or decodes an entry. The lowest bit of the length indicates whether an upload ID
-// follows.
+// fields encodes or decodes a segmentEntry. The content's length is stored shifted left by one bit,
+// and the lowest bit indicates whether an upload ID follows.
 func (e *segmentEntry) fields(f *table.Fields) {
 	bytes := e.bytes << 1
 	if e.upload != nil {
@@ -112,7 +114,8 @@ func (e *segmentEntry) fields(f *table.Fields) {
 // tip returns the position of the last entry.
 func (s *segmentRecord) tip() uint32 { return s.first + uint32(len(s.entries)-1) }
 
-// entry returns the entry of a position, nil when there is none.
+// entry returns the description of the content at the given position, or nil if the segment has no
+// such content.
 func (s *segmentRecord) entry(position uint32) *segmentEntry {
 	if position < s.first || uint64(position-s.first) >= uint64(len(s.entries)) {
 		return nil
@@ -162,9 +165,9 @@ func (c Histories) segment(number uint64) (*segment, error) {
 	return s, nil
 }
 
-// loneKeyframe returns the implied segment record of a lone keyframe of the given size. A lone
-// keyframe is referenced only by the version that stored it, and has no stored segment record. The
-// result is empty if the level or position rules out a lone keyframe.
+// loneKeyframe returns the implied record of a segment that holds only one keyframe, of the given
+// size. Such a segment has no stored record, and only the version that stored the keyframe refers
+// to it. The result is empty if the feature level or the position rules out such a segment.
 func loneKeyframe(level uint32, at table.Place, bytes uint64) segmentRecord {
 	if level < table.Level3 || at.Position != 0 {
 		return segmentRecord{}
@@ -182,7 +185,8 @@ func readSegment(src table.Source, number uint64) (rec segmentRecord, err error)
 	return rec, err
 }
 
-// place returns the segment of a place that must exist and is not a lone keyframe.
+// place returns the segment that contains location at. The location must exist, and the segment
+// must have a stored record, which a segment with a single keyframe lacks.
 func (c Histories) place(at table.Place) (*segment, error) {
 	s, err := segments.Get(c.Tx, at.Segment)
 	if err == nil && s.entry(at.Position) == nil {
@@ -191,7 +195,7 @@ func (c Histories) place(at table.Place) (*segment, error) {
 	return s, err
 }
 
-// placeOf returns the segment of an existing version.
+// placeOf returns the segment that stores the content of an existing version.
 func (c Histories) placeOf(rec *table.VersionRecord) (*segment, error) {
 	s, err := segments.Get(c.Tx, rec.Segment)
 	if err != nil {
@@ -225,7 +229,7 @@ func (c Histories) newSegment(parent table.Place, base record.Chain, content Sto
 	return at
 }
 
-// extend stores the content after the tip of s, with one reference.
+// extend appends the content to segment s, with one reference, and returns its location.
 func (c Histories) extend(s *segment, content Stored) table.Place {
 	s.entries = append(s.entries, content.entry())
 	s.Changed, s.Implied = true, false
@@ -255,7 +259,7 @@ func (c Histories) dropContent(at table.Place, e *segmentEntry) {
 	}
 }
 
-// refer adds a reference to a position.
+// refer adds a reference to the content at the given position.
 func (s *segment) refer(position uint32) {
 	s.entry(position).refs++
 	s.Changed, s.Implied = true, false
@@ -269,8 +273,9 @@ func (c Histories) Release(rec *table.VersionRecord) error {
 	return c.release(rec.Place())
 }
 
-// release drops a reference to a place. Unreferenced contents are removed from the tip down. An
-// empty segment is removed too, along with its reference to the parent.
+// release drops one reference to the content at location at. It then removes unreferenced contents
+// from the end of the segment. If the segment becomes empty, release removes it too, along with its
+// reference to its parent segment.
 func (c Histories) release(at table.Place) error {
 	for at.Segment != 0 {
 		s, err := c.place(at)

@@ -32,8 +32,9 @@ type trashRecord struct {
 	// agents holds the agent's record as it was before each delete, with the time of the delete,
 	// oldest first.
 	agents []table.AgentRecord
-	// isSafe is set in records written from [table.Level3] on. An earlier record holds only one
-	// agent, and the saves of a new agent may have dropped some of its versions.
+	// isSafe is set if the record was written at [table.Level3] or later. An older record holds
+	// only one deleted agent, and saves of a new agent with the same name may have dropped some of
+	// the deleted agent's versions.
 	isSafe bool
 }
 

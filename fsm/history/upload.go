@@ -24,13 +24,13 @@ const (
 	maxExpire = 1024
 )
 
-// uploadRecord is the stored form of an upload that belongs to no content yet. When a content
-// adopts the upload, the record is deleted and the parts remain, so parts without a record belong
-// to a content.
+// uploadRecord is the stored form of a multi-part upload that no save has used yet. When a save
+// uses the upload, the record is deleted and the parts remain, so parts without a record belong to
+// a stored content.
 type uploadRecord struct {
-	// parts counts the parts, and bytes is their total size. end is the highest part index plus
-	// one. If a part is smaller than partSize, short is that part's index plus one; otherwise short
-	// is 0.
+	// parts counts the uploaded parts, and bytes is their total size. end is the highest part index
+	// plus one. If a part is smaller than partSize, short is that part's index plus one; otherwise
+	// short is 0.
 	parts, end, short uint32
 	bytes             uint64
 	// touched is the machine time at which the last part arrived.
@@ -59,8 +59,8 @@ func (p *Part) Traits() table.Traits {
 	return table.Traits{Bytes: len(p.Data), Grows: true, Bulk: true}
 }
 
-// ExpireUploads removes uploads that belong to no content and got no part
-// since Before, in unix nanoseconds of machine time.
+// ExpireUploads removes multi-part uploads that no save has used and that have received no part
+// since Before, in Unix nanoseconds of machine time.
 type ExpireUploads struct {
 	Uploads [][16]byte
 	Before  int64
@@ -91,7 +91,7 @@ type upload struct {
 	table.Row
 	uploadRecord
 	id [16]byte
-	// open is set if the upload has a record.
+	// open is set if the upload has a stored record, which means that no save has used it yet.
 	open bool
 	// put holds the checksums of the parts that the batch wrote. dropped is set if the batch
 	// deleted the parts stored in the engine.
@@ -234,8 +234,8 @@ func (s Stored) entry() segmentEntry {
 	return e
 }
 
-// Staged checks that all bytes of a content are available. It changes nothing. An import stores the
-// text of a refusal, so never reword these texts.
+// Staged checks that all bytes of a content are available, either inline or as uploaded parts. It
+// changes nothing. An import stores the text of a refusal, so never reword these texts.
 func (c Histories) Staged(content record.Content) (s Stored, refusal, err error) {
 	s = Stored{Content: content, Bytes: uint64(len(content.Data))}
 	if content.Parts == 0 {
@@ -255,7 +255,8 @@ func (c Histories) Staged(content record.Content) (s Stored, refusal, err error)
 	return s, nil, nil
 }
 
-// takeUpload closes u, so that its parts no longer count as staged.
+// takeUpload marks upload u as used by a content, so that its parts no longer count toward the
+// limit on staged bytes.
 func (c Histories) takeUpload(u *upload) {
 	c.State.Staged -= u.bytes
 	u.open, u.Changed, u.uploadRecord = false, true, uploadRecord{}
@@ -314,7 +315,7 @@ func (v *View) Part(upload [16]byte, index uint32) ([]byte, error) {
 	return data, nil
 }
 
-// Upload describes an upload that belongs to no content yet.
+// Upload describes a multi-part upload that no save has used yet.
 type Upload struct {
 	ID    [16]byte
 	Parts uint32
@@ -323,9 +324,9 @@ type Upload struct {
 	TouchedAt time.Time
 }
 
-// Uploads lists up to limit uploads that belong to no content yet. A limit of 0 means
+// Uploads lists up to limit multi-part uploads that no save has used yet. A limit of 0 means
 // hawser.DefaultPage, and the maximum is hawser.MaxPage. The leader proposes [ExpireUploads] for
-// the abandoned ones.
+// the abandoned uploads.
 func (v *View) Uploads(limit int) ([]Upload, error) {
 	it, err := v.Snap.Iter([]byte{table.PrefixUpload}, []byte{table.PrefixUpload + 1})
 	if err != nil {

@@ -109,18 +109,20 @@ func (v *View) live(id hawser.AgentID, from, to uint64) ([]*table.VersionRecord,
 // is in the delta chain.
 type rebuilder struct {
 	v *View
-	// state is the most recently rebuilt state, and the field at is its place; both may be zero.
-	// spare is a buffer for the next state. The rebuilder owns both buffers.
+	// state is the most recently rebuilt state, and the field at is the location of the keyframe or
+	// delta that produced it. Both may be zero. spare is a buffer for the next state. The rebuilder
+	// owns both buffers.
 	at           table.Place
 	state, spare []byte
-	// last is the place of the most recently verified content. sha is the hash that it was checked
-	// against, and err is the result.
+	// last is the location of the most recently verified content. sha is the hash that it was
+	// checked against, and err is the result.
 	last table.Place
 	sha  hawser.Hash
 	err  error
 }
 
-// verifyNext verifies recs[0]. The following records determine whether its state must be kept.
+// verifyNext verifies the version recs[0]. It uses the remaining records to decide whether to keep
+// that version's state as the base for the next version.
 func (b *rebuilder) verifyNext(recs []*table.VersionRecord) (bytes int64, err error) {
 	rec := recs[0]
 	if b.last == rec.Place() && b.sha == rec.SHA {
@@ -182,7 +184,7 @@ func (b *rebuilder) drop() {
 	b.at, b.state = table.Place{}, nil
 }
 
-// step applies the content at next to the state.
+// step applies the keyframe or delta at location next to the state being rebuilt.
 func (b *rebuilder) step(next table.Place) (int64, error) {
 	content, err := b.v.content(next)
 	if err != nil {
@@ -340,8 +342,8 @@ type Contents struct {
 	it    *engine.Iterator
 	limit int64
 	key   []byte
-	// state is the most recently rebuilt state, and the field at is its place, which may be zero.
-	// spare is a buffer for the next state.
+	// state is the most recently rebuilt state. The field at is the location of the keyframe or
+	// delta that produced it, and may be zero. spare is a buffer for the next state.
 	at           table.Place
 	state, spare []byte
 }
@@ -352,10 +354,10 @@ func (v *View) Contents(limit int64) (*Contents, error) {
 	return &Contents{it: it, limit: limit}, err
 }
 
-// Match reports whether applying a segment's contents from its start up to at yields a state with
-// hash sha. It also returns the number of bytes read and hashed. It reports false for a segment
-// that does not begin with a keyframe or that has multi-part contents; use [View.Verify] to check
-// such a version.
+// Match rebuilds the state at location at, by applying the keyframe and deltas of its segment, and
+// reports whether that state has the hash sha. It also returns the number of bytes read and hashed.
+// It reports false for a segment that does not begin with a keyframe or that has multi-part
+// contents; use [View.Verify] to check such a version.
 func (c *Contents) Match(at table.Place, sha hawser.Hash) (work int64, ok bool) {
 	next := table.Place{Segment: at.Segment}
 	if c.at.Segment == at.Segment && c.at.Position <= at.Position {
@@ -372,7 +374,7 @@ func (c *Contents) Match(at table.Place, sha hawser.Hash) (work int64, ok bool) 
 	return work + int64(len(c.state)), sha256.Sum256(c.state) == sha
 }
 
-// step applies the content at a place to the state.
+// step applies the keyframe or delta at location at to the state being rebuilt.
 func (c *Contents) step(at table.Place) (read int, ok bool) {
 	c.key = contentKey(c.key[:0], at.Segment, at.Position)
 	if !c.it.Seek(c.key) || !bytes.Equal(c.it.Key(), c.key) {

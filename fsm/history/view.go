@@ -22,9 +22,9 @@ type View struct {
 }
 
 // Agent describes an agent. For a deleted agent, Version is nil and Head is the number after which
-// new versions continue. An unknown agent is described in the same way if its namespace has a
-// floor, because the agent may have been deleted and forgotten. Otherwise the error for an unknown
-// agent matches hawser.ErrNotFound.
+// new versions continue. If tombstones have been removed from the namespace, an unknown agent is
+// described like a deleted one, because its tombstone may have been among them. Otherwise the error
+// for an unknown agent matches hawser.ErrNotFound.
 func (v *View) Agent(id hawser.AgentID) (hawser.Agent, error) {
 	rec, err := v.agent(id)
 	if err != nil {
@@ -48,8 +48,8 @@ func (v *View) agent(id hawser.AgentID) (table.AgentRecord, error) {
 	return rec, err
 }
 
-// agentOrFloor returns the record of an agent. An agent that does not exist starts at its namespace's
-// floor.
+// agentOrFloor returns the record of an agent. For an agent that does not exist, it returns a
+// record with the version number and epoch at which new agents of the namespace start.
 func (v *View) agentOrFloor(id hawser.AgentID) (table.AgentRecord, error) {
 	if v.State.Importing {
 		return table.AgentRecord{}, table.ErrImporting()

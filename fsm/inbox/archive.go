@@ -42,8 +42,9 @@ func (c Inboxes) Export(s table.Selection, yield func(snapshot.Item) error) erro
 	})
 }
 
-// exporter converts stored inbox records to items. In key order, a namespace's floor comes first,
-// and each inbox precedes its messages. In an archive, the messages precede their inbox.
+// exporter converts stored inbox records to archive items, and reorders them. The store has the
+// namespace's starting message number first, and each inbox record before its messages. In an
+// archive, the messages precede their inbox record.
 type exporter struct {
 	yield  func(snapshot.Item) error
 	id     hawser.AgentID // agent of the current inbox
@@ -89,7 +90,7 @@ func (x *exporter) message(ref hawser.VersionRef, value []byte) error {
 	return x.yield(&snapshot.Message{Message: m.message(ref.Agent, ref.Number)})
 }
 
-// close yields the current inbox.
+// close yields the Inbox item of the current agent, which follows the agent's messages.
 func (x *exporter) close() error {
 	if x.box == nil {
 		return nil
@@ -112,8 +113,8 @@ func exportSession(key, value []byte, yield func(snapshot.Item) error) error {
 	})
 }
 
-// ImportInbox sets the last message number of an agent, or the inbox floor of a namespace. An
-// agent's messages must be imported first.
+// ImportInbox sets the last message number of an agent, or the message number at which a
+// namespace's new inboxes start. An agent's messages must be imported first.
 func (c Inboxes) ImportInbox(item *snapshot.Inbox) (refusal, err error) {
 	if item.ID.Name == "" {
 		c.Put(inboxFloorKey(item.ID.Namespace), table.Encode(nil, &countRecord{item.Last}))
@@ -176,7 +177,7 @@ func (c Inboxes) ImportSession(item *snapshot.Session) (refusal, err error) {
 	}
 	limit := uint64(maxSessions)
 	if s.inOwnerPool {
-		limit *= 2 // the owner may have sessions both in the namespace's shared pool and in its own pool
+		limit *= 2 // the owner may have reached both limits: the namespace's limit before level 3, and its own limit afterwards
 	}
 	n, err := c.sessions(s.pool(item.Namespace))
 	switch {

@@ -35,8 +35,8 @@ type inboxRecord struct {
 	first uint64
 	// count and bytes are the number and total size of the messages.
 	count, bytes uint64
-	// Messages up to floor were deleted with their agent, and those up to cleared have been
-	// reclaimed. Invariant: cleared <= floor < first <= last+1.
+	// Messages with numbers up to floor were deleted with their agent. The storage of messages with
+	// numbers up to cleared has been freed. Invariant: cleared <= floor < first <= last+1.
 	floor, cleared uint64
 }
 
@@ -47,7 +47,8 @@ func (r *inboxRecord) Fields(f *table.Fields) {
 	f.Check(r.cleared <= r.floor && r.floor < r.first && r.first <= r.last+1 && r.count <= r.last+1-r.first)
 }
 
-// startInbox returns the inbox of an agent that never got a message.
+// startInbox returns the inbox of an agent that never got a message. Its message numbers start
+// above floor.
 func startInbox(floor uint64) inboxRecord {
 	return inboxRecord{last: floor, first: floor + 1, floor: floor, cleared: floor}
 }
@@ -111,7 +112,7 @@ func (m *messageRecord) sender(namespace string) hawser.VersionRef {
 
 func inboxKey(id hawser.AgentID) []byte { return table.AgentKey(nil, table.PrefixInbox, id) }
 
-// inboxFloorKey is the key of the number at which new inboxes of a namespace start.
+// inboxFloorKey returns the key of the message number at which new inboxes of a namespace start.
 func inboxFloorKey(namespace string) []byte { return append([]byte{table.PrefixInbox}, namespace...) }
 
 func messageKey(id hawser.AgentID, number uint64) []byte {
@@ -124,8 +125,8 @@ func messageNumber(key []byte) (number uint64, ok bool) {
 	return ref.Number, ok && len(rest) == 0
 }
 
-// inbox returns the inbox of an agent. An inbox that never got a message starts at the floor of the
-// namespace.
+// inbox returns the inbox of an agent. If the agent never got a message, its message numbers
+// continue from the namespace's starting number.
 func (c Inboxes) inbox(id hawser.AgentID) (inboxRecord, error) {
 	value, err := c.Get(inboxKey(id))
 	if err != nil {
@@ -369,7 +370,8 @@ func (c Inboxes) Left(id hawser.AgentID) (messages, garbage bool, err error) {
 	return box.count > 0, box.cleared < box.floor, err
 }
 
-// Forget removes an empty inbox. New inboxes of the namespace start above its numbers.
+// Forget removes an empty inbox. New inboxes of the namespace then start with higher message
+// numbers than the removed inbox used.
 func (c Inboxes) Forget(id hawser.AgentID) error {
 	value, err := c.Get(inboxKey(id))
 	if err != nil || value == nil {

@@ -35,7 +35,8 @@ type Emission struct {
 	Agent   hawser.AgentID
 	Labels  map[string]string
 	Payload []byte
-	// Create creates a missing recipient. The save encodes this field, and Fields does not.
+	// Create makes the message create its recipient if the recipient does not exist. The enclosing
+	// save encodes this field; the Fields method of this type does not.
 	Create bool
 }
 
@@ -242,7 +243,7 @@ func (c Inboxes) CheckMove(agent hawser.AgentID, consume []uint64, emit []Emissi
 				create = create || other.Create
 			}
 		}
-		if e.Agent == agent { // the save itself creates the agent if needed
+		if e.Agent == agent { // a message to the saving agent needs no existing recipient, because the save creates the agent
 			refusal, err = c.checkOwn(agent, consume, count, size)
 		} else {
 			refusal, err = c.checkDelivery("emit", e.Agent, count, size, create)

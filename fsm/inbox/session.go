@@ -14,10 +14,11 @@ import (
 
 // These limits are part of [table.Level1] and must not change.
 const (
-	// maxSessions bounds the sessions of a pool; see [sessionRecord.pool].
+	// maxSessions limits the sessions of one owner in a namespace, or those without an owner; see
+	// [sessionRecord.pool].
 	maxSessions = 10_000
 	sessionTime = int64(24 * time.Hour)
-	// maxOpening limits how far in the future the deadline of an OpenSession may be.
+	// maxOpening limits how far in the future [OpenSession].Deadline may be.
 	maxOpening        = int64(time.Hour)
 	maxExpireSessions = 512
 )
@@ -117,8 +118,8 @@ type sessionRecord struct {
 	sent             int64
 	// owner is the identity that opened the session, or empty.
 	owner string
-	// inOwnerPool is set if the session counts in its owner's pool. It is stored from [table.Level3]
-	// on.
+	// inOwnerPool is set if the session counts toward its owner's session limit instead of the
+	// namespace's. It is stored from [table.Level3] on.
 	inOwnerPool bool
 }
 
@@ -142,7 +143,8 @@ func (s *sessionRecord) Fields(f *table.Fields) {
 	}
 }
 
-// usesOwnerPool reports whether a new session of an owner counts in a pool of that owner.
+// usesOwnerPool reports whether a new session counts toward its owner's session limit instead of
+// the namespace's.
 func (c Inboxes) usesOwnerPool(owner string) bool {
 	return c.State.Level >= table.Level3 && table.ValidPart(owner)
 }
@@ -162,7 +164,8 @@ func (s *sessionRecord) isExpired(now int64) bool {
 	return s.ended && now >= s.deadline || now-s.touched >= sessionTime
 }
 
-// sessionsKey is the key of the number of sessions of a pool.
+// sessionsKey returns the key of the session counter for a namespace, or for one owner in a
+// namespace; see [sessionRecord.pool].
 func sessionsKey(pool string) []byte { return append([]byte{table.PrefixSession}, pool...) }
 
 func sessionKey(namespace string, id hawser.SessionID) []byte {

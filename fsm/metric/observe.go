@@ -17,10 +17,11 @@ const (
 	// size of all sets in a namespace.
 	maxSetsPerAgent   = 500
 	maxNamespaceBytes = 64 << 20
-	// seriesBytes is the fixed size counted for an agent, in addition to its sets and its name.
+	// seriesBytes is the fixed overhead in bytes that is counted for each agent with metrics, in
+	// addition to its metric sets and its name.
 	seriesBytes = 512
-	// maxSets, maxSetBytes and maxWhy limit the number of sets in an [Observe], the size of each
-	// set, and the length of its Why field.
+	// maxSets, maxSetBytes and maxWhy limit the number of metric sets in an [Observe], the size of
+	// each set, and the length of the command's Why field.
 	maxSets, maxSetBytes, maxWhy = 50, 5 << 10, 256
 	hour                         = int64(time.Hour)
 )
@@ -29,7 +30,8 @@ const (
 type Observe struct {
 	Agent hawser.AgentID
 	Sets  []Set
-	// Why explains the most anomalous set, and Far is its anomaly score; higher is more anomalous.
+	// Why explains what is unusual about the most anomalous metric set. Far is that set's anomaly
+	// score; higher is more anomalous.
 	Why string
 	Far uint64
 }
@@ -50,7 +52,8 @@ func (o *Observe) Fields(f *table.Fields) {
 // Traits implements fsm.Treated.
 func (o *Observe) Traits() table.Traits { return table.Traits{Grows: true} }
 
-// Apply adds the sets, and evicts other agents' sets if the namespace is over its limit.
+// Apply stores the metric sets. If the namespace then exceeds its limit, Apply evicts the metric
+// sets of other agents.
 func (o *Observe) Apply(tx *table.Tx) (table.Result, error) {
 	values := make([][]byte, len(o.Sets))
 	for i := range o.Sets {
@@ -82,7 +85,8 @@ func (o *Observe) Apply(tx *table.Tx) (table.Result, error) {
 	return tx.Result(), err
 }
 
-// touch updates the agent's entry in the index by last use. It moves the entry at most once an hour.
+// touch updates the agent's entry in the eviction index, which orders agents by the time of their
+// last metrics. It moves the entry at most once an hour.
 func (s *Series) touch(tx *table.Tx, id hawser.AgentID) {
 	now := tx.State.Time
 	switch {
@@ -97,7 +101,8 @@ func (s *Series) touch(tx *table.Tx, id hawser.AgentID) {
 	tx.PutListed(usedKey(id, now), []byte{table.StoredFormat})
 }
 
-// add stores a set, overwriting the oldest one if the agent is at its limit.
+// add stores an encoded metric set. If the agent already has the maximum number of sets, add
+// overwrites the oldest set.
 func (s *Series) add(tx *table.Tx, id hawser.AgentID, value []byte) error {
 	key := setKey(id, s.Count)
 	s.bytes += uint64(len(key) + len(value))
@@ -123,7 +128,8 @@ func (s *Series) recordAnomaly(now int64, o *Observe) {
 	s.Odd, s.OddAt, s.Why = s.Odd+1, now, o.Why
 }
 
-// count updates a namespace's total after one series changed in size, and returns the new total.
+// count updates the total size of a namespace's metrics after one agent's metrics changed from
+// before to after bytes. It returns the new total.
 func count(tx *table.Tx, namespace string, before, after uint64) (uint64, error) {
 	var t total
 	if err := read(tx, totalKey(namespace), &t); err != nil || before == after {
@@ -157,7 +163,7 @@ func evict(tx *table.Tx, id hawser.AgentID, bytes uint64) error {
 	return err
 }
 
-// Forget removes the sets of an agent.
+// Forget removes all metric sets of an agent.
 func Forget(tx *table.Tx, id hawser.AgentID) error {
 	if tx.State.Level < table.Level3 {
 		return nil

@@ -15,7 +15,7 @@ import (
 
 // Set holds the metrics that an agent measured at one time.
 type Set struct {
-	// Odd is set if the leader found the set anomalous.
+	// Odd is set if the leader found these metric values anomalous.
 	Odd    bool
 	Values map[string]float64
 }
@@ -23,7 +23,7 @@ type Set struct {
 // minValue is the minimum encoded size of a value with its name.
 const minValue = 9
 
-// Fields implements [table.Record]. The values are sorted by name.
+// Fields implements [table.Record]. It encodes the metric values in order of their names.
 func (s *Set) Fields(f *table.Fields) {
 	f.Format()
 	f.Bool(&s.Odd)
@@ -41,20 +41,22 @@ func (s *Set) Fields(f *table.Fields) {
 	}
 }
 
-// Series summarizes an agent's sets. Times are machine time in Unix nanoseconds.
+// Series summarizes the metric sets that an agent has reported. Times are machine time in Unix
+// nanoseconds.
 type Series struct {
-	// Count counts all sets since Begun, 0 for an agent without sets.
+	// Count counts the metric sets that the agent has reported since the time Begun. It is 0 if the
+	// agent has none.
 	Count uint64
 	Begun int64
-	// Odd is the number of anomalous sets in the latest burst, which lasted from OddSince to OddAt.
-	// A burst ends after an hour without an anomaly. Why explains the latest anomaly. Worst
-	// explains the strongest anomaly, and worstScore is its score.
+	// Odd is the number of anomalous metric sets in the latest burst of anomalies, which lasted
+	// from OddSince to OddAt. A burst ends after an hour without an anomaly. Why explains the
+	// latest anomaly. Worst explains the strongest anomaly, and worstScore is its score.
 	Odd             uint64
 	OddSince, OddAt int64
 	Why, Worst      string
 	worstScore      uint64
-	// used is the time of last use under which the agent is indexed for eviction. bytes is the size
-	// that the agent's sets add to the namespace's total.
+	// used is the time at which the agent last reported metrics, as recorded in the eviction index.
+	// bytes is the size that the agent's metric sets add to the namespace's total.
 	used  int64
 	bytes uint64
 }
@@ -67,10 +69,10 @@ func (s *Series) Fields(f *table.Fields) {
 	f.String(&s.Why, &s.Worst)
 }
 
-// IsAnomalous reports whether a set was anomalous in the hour before now.
+// IsAnomalous reports whether any of the agent's metric sets was anomalous in the hour before now.
 func (s *Series) IsAnomalous(now int64) bool { return s.Odd > 0 && now-s.OddAt < hour }
 
-// total is the size of a namespace's sets.
+// total is the total size of the metric sets in a namespace.
 type total struct{ bytes uint64 }
 
 // Fields implements [table.Record].
@@ -93,8 +95,8 @@ func setPrefix(id hawser.AgentID) []byte {
 	return append(append(append(totalKey(id.Namespace), 2), id.Name...), 0)
 }
 
-// setKey returns the key of a set. The keys form a ring, so numbers that are equal modulo the
-// per-agent limit share a key.
+// setKey returns the key of an agent's metric set with the given number. The keys form a ring, so
+// numbers that are equal modulo the per-agent limit share a key.
 func setKey(id hawser.AgentID, number uint64) []byte {
 	return binary.BigEndian.AppendUint32(setPrefix(id), uint32(number%maxSetsPerAgent))
 }
@@ -115,13 +117,13 @@ func decode(value []byte, r table.Record) error {
 	return nil
 }
 
-// Of returns the series of an agent.
+// Of returns the summary of the metrics that an agent has reported.
 func Of(tx *table.Tx, id hawser.AgentID) (s Series, err error) {
 	err = read(tx, seriesKey(id), &s)
 	return s, err
 }
 
-// Sets returns an agent's sets in a view, oldest first.
+// Sets returns the stored metric sets of an agent, oldest first.
 func Sets(view *table.Tx, id hawser.AgentID) (sets []Set, err error) {
 	s, err := Of(view, id)
 	if err != nil {

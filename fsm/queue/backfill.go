@@ -17,9 +17,9 @@ const (
 	backfillScan = 2048
 )
 
-// backfillRecord is the progress of a pending backfill.
+// backfillRecord is the stored progress of reindexing the agents under one prefix.
 type backfillRecord struct {
-	// serial changes when the backfill restarts.
+	// serial identifies this run of the backfill. It changes when the backfill restarts.
 	serial uint64
 	// after is the last agent that was checked, or zero.
 	after hawser.AgentID
@@ -52,12 +52,13 @@ func (x Index) StartBackfill(scope hawser.AgentID) error {
 	return nil
 }
 
-// Backfill refreshes the entries of some agents, and records the progress of a pending backfill. It
-// is idempotent, and does not change the revision.
+// Backfill is one step of reindexing existing agents, for example after an upgrade. It recomputes
+// the entries of the listed agents in the index of due agents, and records how far the reindexing
+// has got. It is idempotent, and does not change the revision.
 type Backfill struct {
 	Agents []hawser.AgentID
-	// Scope and Serial identify the backfill. After is the last agent that the leader has checked,
-	// or zero if the backfill is complete.
+	// Scope, the prefix that is being reindexed, and Serial identify the pending backfill. After is
+	// the last agent that the leader has checked, or zero if the backfill is complete.
 	Scope  hawser.AgentID
 	Serial uint64
 	After  hawser.AgentID
@@ -97,7 +98,8 @@ func (b *Backfill) Apply(tx *table.Tx) (table.Result, error) {
 	return tx.Result(), err
 }
 
-// PendingBackfills returns the scopes of up to limit pending backfills. x must be a view.
+// PendingBackfills returns up to limit prefixes whose agents are waiting to be reindexed. x must
+// read from a view.
 func (x Index) PendingBackfills(limit int) (scopes []hawser.AgentID, err error) {
 	list := keyOf(familyBackfill)
 	err = x.Scan(list, table.KeyAfter(list), func(key, _ []byte) (bool, error) {
@@ -108,8 +110,8 @@ func (x Index) PendingBackfills(limit int) (scopes []hawser.AgentID, err error) 
 	return scopes, err
 }
 
-// NextBackfill returns the next step of a backfill, or nil if the backfill is not pending. x must be
-// a view, and must not be used afterwards.
+// NextBackfill returns the command for the next step of reindexing the agents under scope, or nil
+// if no such reindexing is pending. x must read from a view, and must not be used afterwards.
 func (x Index) NextBackfill(scope hawser.AgentID) (b *Backfill, err error) {
 	var rec backfillRecord
 	if found, err := x.load(backfillKey(scope), &rec); !found {
@@ -136,7 +138,8 @@ func (x Index) NextBackfill(scope hawser.AgentID) (b *Backfill, err error) {
 	return b, nil
 }
 
-// agentsAfter lists up to backfillScan agents under scope that have a version and follow after.
+// agentsAfter lists up to backfillScan agents that have a version, are under the prefix scope, and
+// sort after the agent after.
 func (x Index) agentsAfter(scope, after hawser.AgentID) (ids []hawser.AgentID, err error) {
 	scan := func(lower, upper []byte) error {
 		return x.Scan(lower, upper, func(key, _ []byte) (bool, error) {

@@ -18,13 +18,15 @@ import (
 const (
 	// MaxClaims is the max number of leases, and of topics, in one [Claim].
 	MaxClaims = 64
-	// recheckDelay is the time by which a Claim moves back a limited agent that is not in a lane.
+	// recheckDelay is the time by which a [Claim] delays a due agent whose concurrency or rate
+	// limit is reached. It applies only to agents that do not wait in a [lane].
 	recheckDelay = int64(time.Second)
 )
 
-// Claim claims due agents. It opens one of its leases for each agent. A lease that already holds an
-// agent of the prefix yields the same grant again. Result.Due lists the grants. Result.More is set if
-// the command moved back limited agents, in which case more agents may be due.
+// Claim is the command that claims due agents. For each agent that it claims, it opens one of the
+// leases in Leases. A lease that already holds an agent of the prefix yields the same grant again.
+// Result.Due lists the grants. Result.More is set if the command delayed agents because of their
+// concurrency or rate limit, in which case more agents may be due.
 type Claim struct {
 	// Prefix holds the namespace and the prefix of the queues.
 	Prefix hawser.AgentID
@@ -62,7 +64,8 @@ func (c *Claim) Fields(f *table.Fields) {
 	f.Int63((*int64)(&c.TTL))
 }
 
-// Candidate is a topic, with the time at which its first agent is due.
+// Candidate is a queue from which a [Claim] may take its next agent. Time is when the queue's first
+// agent is due.
 type Candidate struct {
 	Topic
 	Time int64
@@ -81,7 +84,7 @@ func (x Index) Next(of ID, until int64) (int64, error) {
 	return s.time, err
 }
 
-// head returns the first agent on a queue's timeline that is due by the time until.
+// head returns the agent of a queue with the earliest due time, if that time is at most until.
 func (x Index) head(of ID, until int64) (slot, error) {
 	q, err := x.queue(of)
 	if err != nil {
@@ -114,7 +117,7 @@ func (c *Claim) Apply(tx *table.Tx) (table.Result, error) {
 	return res, err
 }
 
-// selection is the state of one [Claim].
+// selection holds the working state of one [Claim] command while it chooses agents.
 type selection struct {
 	Index
 	command   *Claim
@@ -126,7 +129,8 @@ type selection struct {
 // source is a queue from which a [Claim] takes agents.
 type source struct {
 	Candidate
-	// name is the first agent. If isStale is set, name and Time must be read again.
+	// name is the name of the queue's next due agent. If isStale is set, name and Time must be read
+	// again.
 	name    string
 	isStale bool
 	granted uint32
@@ -136,7 +140,8 @@ func (s *selection) queueOf(from *source) ID {
 	return ID{s.command.Prefix.Namespace, s.command.Prefix.Name, from.Name}
 }
 
-// grantAll grants an agent to each lease, until no agent is due or a lease cannot be opened.
+// grantAll claims one due agent for each of the command's leases. It stops early if no more agents
+// are due or a lease cannot be opened.
 func (s *selection) grantAll() (refusal, err error) {
 	claims := claim.Claims{Tx: s.Tx}
 	for _, lease := range s.command.Leases {
@@ -166,7 +171,8 @@ func (s *selection) grantAll() (refusal, err error) {
 	return nil, nil
 }
 
-// repeat adds the grant that an earlier attempt made to a lease, if that grant is still valid.
+// repeat handles a retry of the Claim. If an earlier attempt granted an agent to the lease and that
+// grant is still valid, repeat adds the grant to the result.
 func (s *selection) repeat(lease claim.LeaseInfo) error {
 	if lease.Ended || lease.Owner != s.command.Owner || lease.Held != 1 {
 		return nil
@@ -208,7 +214,7 @@ func (s *selection) grant(id hawser.AgentID, lease hawser.LeaseID, isRepeated bo
 		if from.Name == e.topic {
 			from.granted, from.Running = from.granted+1, min(from.Running, math.MaxUint32-1)+1
 		}
-		from.isStale = from.isStale || from.Name == e.topic || e.limit != "" // all topics share a limit
+		from.isStale = from.isStale || from.Name == e.topic || e.limit != "" // claiming a limited agent can affect every topic, because topics share limits
 	}
 	return err
 }
@@ -253,8 +259,9 @@ func (s *selection) bestSource() (best *source, err error) {
 	return best, nil
 }
 
-// isLimited reports whether a limit forbids the claim of an agent on a timeline. That is possible
-// only for an agent that found no free lane.
+// isLimited reports whether a concurrency or rate limit currently forbids claiming a due agent.
+// That is possible only for an agent that is listed directly in its queue, because its limit
+// already had maxLanes waiting lists.
 func (x Index) isLimited(id hawser.AgentID) (bool, error) {
 	e, err := x.entry(id)
 	if err != nil || e.isLaned || e.bounds == (bounds{}) {
@@ -264,7 +271,8 @@ func (x Index) isLimited(id hawser.AgentID) (bool, error) {
 	return l.allows(e.bounds) > x.State.Time, err
 }
 
-// advanceFronts moves the lower bounds of a queue past the agents that have left it.
+// advanceFronts advances the positions at which scans of a queue's lists begin, past the agents
+// that have left those lists.
 func (x Index) advanceFronts(of ID) error {
 	q, err := x.queue(of)
 	if err != nil {
@@ -289,7 +297,8 @@ func (x Index) advanceFronts(of ID) error {
 type Postpone struct {
 	Agent hawser.AgentID
 	Fence uint64
-	// Delay 0 does not count as a failure.
+	// Delay is the time until the agent is due again. A Delay of 0 does not increase the agent's
+	// failure count.
 	Delay time.Duration
 }
 

@@ -20,12 +20,15 @@ type Index struct{ *table.Tx }
 type entry struct {
 	placement
 	reason hawser.DueReason
-	// isTimer is set if the agent is in its queue's list of timers, and isLaned if it is in a lane.
+	// isTimer is set if the agent's due time was in the future when it was indexed, which puts it
+	// in the queue's list of timers. isLaned is set if the agent waits in a [lane] for a
+	// concurrency or rate limit.
 	isTimer, isLaned bool
 	attempts
 }
 
-// placement holds the fields of an entry that decide which lists and counts contain the agent.
+// placement holds the fields of an agent's index entry that determine which queue lists and
+// counters include the agent.
 type placement struct {
 	prefix, topic, limit string
 	bounds
@@ -34,16 +37,19 @@ type placement struct {
 	time int64
 }
 
-// attempts holds the fields of an entry that cannot be derived from the agent.
+// attempts holds the part of an agent's index entry that records earlier claims, which cannot be
+// recomputed from the agent's labels and inbox.
 type attempts struct {
 	// epoch is the number of the agent's latest claim.
 	epoch uint64
-	// expired is the time at which that claim expired, or 0. isPostponed is set if its owner
-	// postponed the agent. Either makes the agent due until it is claimed again.
+	// expired is the time at which the agent's latest claim expired, or 0. isPostponed is set if
+	// the claim's owner postponed the agent. In both cases the agent counts as due until it is
+	// claimed again.
 	expired     int64
 	isPostponed bool
-	// notBefore is the end of the latest postponement. failures counts postponements and expiries.
-	// Both apply while the agent's newest version has the number version.
+	// notBefore is the end of the latest postponement. failures counts postponements and expired
+	// claims. Both are reset when the agent's newest version is no longer the one in the field
+	// version.
 	notBefore         int64
 	failures, version uint64
 }
@@ -72,7 +78,8 @@ func (x Index) entry(id hawser.AgentID) (entry, error) {
 	return e, err
 }
 
-// Refresh updates the entries of the agents that were touched since the last call.
+// Refresh updates the index entries of the agents that were passed to [table.Tx.Touch] since the
+// last call.
 func (x Index) Refresh() error {
 	for _, t := range x.TakeTouched() {
 		var edit func(*attempts)
@@ -108,8 +115,9 @@ func (x Index) refresh(id hawser.AgentID, edit func(*attempts)) (changed bool, e
 	return true, x.replace(id, old, e, granted)
 }
 
-// derive computes the entry of an agent whose previous entry is old. granted is the time of the
-// agent's claim if old does not know that claim, and otherwise 0.
+// derive computes an agent's new entry in the index of due agents, given its previous entry old. If
+// the agent was claimed since old was computed, granted is the time of that claim. Otherwise
+// granted is 0.
 func (x Index) derive(a *table.Agent, old *entry, edit func(*attempts)) (e entry, granted int64, err error) {
 	if a.Live == 0 {
 		return entry{}, 0, nil
@@ -141,7 +149,9 @@ func (x Index) derive(a *table.Agent, old *entry, edit func(*attempts)) (e entry
 	return e, 0, nil
 }
 
-// at returns the attempts of an agent whose newest version has the given number, after edit.
+// at returns a copy of e.attempts, updated for an agent whose newest version has the given number.
+// A new version resets the postponement and the failure count. If edit is not nil, it may change
+// the copy.
 func (e *entry) at(version uint64, edit func(*attempts)) attempts {
 	a := e.attempts
 	if a.version != version {
@@ -153,7 +163,7 @@ func (e *entry) at(version uint64, edit func(*attempts)) attempts {
 		a = edited
 	}
 	if a.version = version; a.notBefore == 0 && a.failures == 0 {
-		a.version = 0 // so that the saves of a claimed agent do not rewrite its entry
+		a.version = 0 // clear the version, so that the index entry does not change with every save of a claimed agent
 	}
 	return a
 }
@@ -200,7 +210,7 @@ func (x Index) replace(id hawser.AgentID, old, e entry, granted int64) error {
 	return nil
 }
 
-// remove takes an agent out of the lists and counts that contain it.
+// remove takes an agent out of the due-time lists and the counters of its queue.
 func (x Index) remove(id hawser.AgentID, e *entry) error {
 	if !e.exists() {
 		return nil
@@ -231,7 +241,8 @@ func (x Index) remove(id hawser.AgentID, e *entry) error {
 	return nil
 }
 
-// add puts an agent into the lists and counts that e selects. It sets e.isTimer and e.isLaned.
+// add inserts an agent into the due-time lists and the counters of the queue that its index entry e
+// names. It sets e.isTimer and e.isLaned to record which lists contain the agent.
 func (x Index) add(id hawser.AgentID, e *entry, granted int64) error {
 	if !e.exists() {
 		return nil
@@ -262,8 +273,8 @@ func (x Index) add(id hawser.AgentID, e *entry, granted int64) error {
 	})
 }
 
-// finishAdd stores the record q of a queue that the agent at s has joined. It puts the agent on the
-// timeline unless the agent is claimed or in a lane.
+// finishAdd completes adding the agent at position s to a queue, and stores the queue's record q.
+// It lists the agent by due time, unless the agent is claimed or waits for a limit in a [lane].
 func (x Index) finishAdd(of ID, q *queueRecord, e *entry, s slot) {
 	if e.isLaned {
 		q.laned++
@@ -273,7 +284,8 @@ func (x Index) finishAdd(of ID, q *queueRecord, e *entry, s slot) {
 	x.putQueue(of, q)
 }
 
-// list puts an agent on the timeline of a queue. The caller must store q.
+// list adds an agent to a queue's timeline, the list of agents ordered by due time. The caller must
+// store q.
 func (x Index) list(of ID, q *queueRecord, s slot) {
 	q.front.lowerTo(s)
 	x.PutListed(s.in(of.key(familyTimeline)), marker())
@@ -282,7 +294,8 @@ func (x Index) list(of ID, q *queueRecord, s slot) {
 	}
 }
 
-// timer is the value of an agent in a list of timers. limit is empty unless the agent has bounds.
+// timer is the value stored for an agent whose due time was in the future when it was indexed.
+// limit is the agent's limit key, or empty if the agent has no concurrency or rate limit.
 type timer struct{ limit string }
 
 func (e *entry) timer() *timer {

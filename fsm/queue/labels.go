@@ -24,7 +24,7 @@ const (
 	maxWakeMillis = 7_258_118_400_000
 	// MaxDelay limits a postponement, and the period of a rate.
 	MaxDelay = 366 * 24 * time.Hour
-	// never is the time of an agent that has no wake time.
+	// never is the wake time of an agent that has none. It is later than all other times.
 	never = math.MaxInt64
 )
 
@@ -34,16 +34,16 @@ func IsFinished(v *table.VersionRecord) bool {
 	return v.Labels["hawser.finished"] != "" && v.Origin.IsZero()
 }
 
-// rules holds the settings that the labels of an agent select.
+// rules holds the queue settings that an agent's labels specify.
 type rules struct {
 	prefix, topic string
-	// wake is in Unix nanoseconds, or never.
+	// wake is the agent's wake time in Unix nanoseconds, or the constant never.
 	wake               int64
 	listen, isFinished bool
 }
 
-// rulesOf returns the rules for an agent with the given newest version. ok is false if the agent is
-// in no queue.
+// rulesOf returns the queue settings of an agent whose newest version is head. ok is false if the
+// agent is in no queue.
 func (x Index) rulesOf(id hawser.AgentID, head *table.VersionRecord) (r rules, ok bool, err error) {
 	labels := head.Labels
 	r = rules{isFinished: IsFinished(head), listen: labels[hawser.LabelListen] != "false"}
@@ -82,7 +82,7 @@ func runWake(labels map[string]string) int64 {
 	case "sleeping", "waiting":
 		wake := parseTime(labels["wake"], 1000)
 		if wake == never && status == "waiting" && !strings.Contains(labels["workflow"], ":") {
-			return 0 // only a worker can check whether a run of 0.1.0 waits for changed code
+			return 0 // the run was started by release 0.1.0 and may be waiting for a code change, which only a worker can check
 		}
 		return wake
 	}
@@ -108,9 +108,10 @@ func parseTime(text string, millis float64) int64 {
 	return int64(max(n, 0)) * int64(time.Millisecond)
 }
 
-// bounds holds the limit labels of an agent.
+// bounds holds the concurrency limit and the rate limit that an agent's labels set.
 type bounds struct {
-	// concurrency is 0 for no limit. interval is the min time between claims in nanoseconds, or 0.
+	// concurrency is the max number of agents that may be claimed at once, or 0 for no limit.
+	// interval is the min time between claims in nanoseconds, or 0 for no limit.
 	concurrency uint64
 	interval    int64
 }
@@ -121,7 +122,8 @@ func (b *bounds) Fields(f *table.Fields) {
 	f.Int63(&b.interval)
 }
 
-// limitOf returns an agent's limit key and bounds. The key is empty if the agent has no limit.
+// limitOf returns the key of the limit that an agent's labels name, with its concurrency and rate.
+// The key is empty if the agent has no limit.
 func limitOf(labels map[string]string) (key string, b bounds) {
 	if key = labels[hawser.LabelLimit]; !isKeyText(key) {
 		return "", b

@@ -11,33 +11,38 @@ import (
 
 // These limits are part of [table.Level4] and must not change.
 const (
-	// maxLanes is the max number of lanes of a limit key.
+	// maxLanes is the max number of topics for which one limit key keeps a separate list of waiting
+	// agents; see [lane].
 	maxLanes = 64
-	// sweepSize is the max number of unused limit keys that are removed when another key becomes
-	// unused.
+	// sweepSize is the max number of unused limit records that are removed each time another limit
+	// becomes unused.
 	sweepSize = 2
 )
 
-// limit is the record of a limit key.
+// limit is the stored state of one concurrency or rate limit. All agents of a prefix with the same
+// [hawser.LabelLimit], the limit key, share it.
 type limit struct {
 	// namespace, prefix and key are stored in the record's key.
 	namespace, prefix, key string
-	// running counts the claimed agents with this key.
+	// running counts the claimed agents that have this limit key.
 	running uint64
-	// next is the earliest time for the next claim of an agent that has a rate.
+	// next is the earliest time at which the rate limit allows another claim.
 	next  int64
 	lanes []lane
 }
 
-// lane describes the unclaimed agents of one topic that have a limit key and bounds.
+// lane is the waiting list of one topic under one concurrency or rate limit. It describes the
+// unclaimed agents of that topic that have the limit.
 type lane struct {
 	topic string
-	// ready counts the agents that are not timers.
+	// ready counts the lane's agents that were already due when they were indexed.
 	ready uint64
-	// head is the first agent, and bounds holds its bounds.
+	// head is the lane's first agent by due time. bounds holds that agent's concurrency and rate
+	// limits.
 	head slot
 	bounds
-	// listed is the time under which the head is on the timeline, or never.
+	// listed is the due time under which the lane's first agent is listed in its queue. It is the
+	// constant never if the agent is not listed.
 	listed int64
 }
 
@@ -65,8 +70,9 @@ func (l *limit) laneKey(topic string) []byte {
 	return keyOf(familyLane, l.namespace, l.prefix, l.key, topic)
 }
 
-// allows returns the earliest time at which the limit allows a claim of an agent with bounds b. The
-// result is never while the key is full.
+// allows returns the earliest time at which an agent with the concurrency and rate in b may be
+// claimed. It returns the constant never while the maximum number of agents with this limit key are
+// claimed.
 func (l *limit) allows(b bounds) int64 {
 	switch {
 	case b.concurrency != 0 && l.running >= b.concurrency:
@@ -83,8 +89,9 @@ func (x Index) limit(namespace string, e *entry) (*limit, error) {
 	return l, err
 }
 
-// editLimit calls edit with the record of the limit key of e. It then stores the record, and updates
-// the heads of its lanes on the timelines.
+// editLimit calls edit with the record of the limit that index entry e names. It then stores the
+// record, and reschedules the first waiting agent of each topic for the time at which the limit
+// allows its claim.
 func (x Index) editLimit(namespace string, e *entry, edit func(*limit) error) error {
 	l, err := x.limit(namespace, e)
 	if err != nil {
@@ -111,7 +118,8 @@ func (x Index) editLimit(namespace string, e *entry, edit func(*limit) error) er
 	return x.sweepUnused()
 }
 
-// relist moves the head of a lane to the time at which the limit allows its claim.
+// relist reschedules the first agent of lane n in its queue, for the time at which limit l allows
+// the agent to be claimed.
 func (x Index) relist(l *limit, n *lane) error {
 	at := max(n.head.time, l.allows(n.bounds))
 	if at == n.listed {
@@ -131,7 +139,8 @@ func (x Index) relist(l *limit, n *lane) error {
 	return nil
 }
 
-// unlist takes the head of a lane off the timeline.
+// unlist removes the first agent of lane n from its queue's list of agents by due time, so that the
+// agent cannot be claimed.
 func (x Index) unlist(l *limit, n *lane) {
 	if n.listed != never {
 		x.Drop(slot{n.listed, n.head.name}.in(ID{l.namespace, l.prefix, n.topic}.key(familyTimeline)))
@@ -139,7 +148,9 @@ func (x Index) unlist(l *limit, n *lane) {
 	}
 }
 
-// join adds an agent to a limit. It sets e.isLaned if it puts the agent into a lane.
+// join records that an agent uses limit l. A claimed agent counts toward the limit's concurrency
+// and rate. An unclaimed agent is added to the waiting list (lane) of its topic if possible, and
+// join then sets e.isLaned.
 func (x Index) join(l *limit, e *entry, s slot, granted int64) {
 	if e.isRunning {
 		if l.running++; granted != 0 && e.interval != 0 {
@@ -165,7 +176,8 @@ func (x Index) join(l *limit, e *entry, s slot, granted int64) {
 	}
 }
 
-// leave removes an agent that is claimed or in a lane from a limit.
+// leave records that an agent no longer uses limit l. The agent must be claimed, or be in one of
+// the limit's waiting lists (lanes).
 func (x Index) leave(l *limit, e *entry, s slot) error {
 	if e.isRunning {
 		l.running--
@@ -196,7 +208,8 @@ func (x Index) leave(l *limit, e *entry, s slot) error {
 	return err
 }
 
-// sweepUnused removes a few limit keys that were kept only for a rate whose interval has ended.
+// sweepUnused removes a few limit records that no agent uses. Such a record is kept only until the
+// interval of its rate limit has ended.
 func (x Index) sweepUnused() error {
 	var c counters
 	if _, err := x.load(keyOf(familyCounters), &c); err != nil {

@@ -12,13 +12,16 @@ import (
 	"github.com/hawserdb/hawser/fsm/table"
 )
 
-// These limits on served prefixes are part of [table.Level4] and must not change.
+// These limits on the number of prefixes registered with [Serve] are part of [table.Level4] and
+// must not change.
 const maxServedPerNamespace, maxServed = 1_000, 10_000
 
-// served is a served prefix.
+// served is an agent name prefix that was registered with [Serve]. Its agents are in its queue even
+// without a queue label.
 type served struct{ prefix, wakeLabel string }
 
-// servedRow holds the served prefixes of a namespace, in ascending order.
+// servedRow holds the prefixes of a namespace that were registered with [Serve], in ascending
+// order.
 type servedRow struct {
 	table.Row
 	namespace string
@@ -50,7 +53,8 @@ func (r *servedRow) find(prefix string) (int, bool) {
 	return slices.BinarySearchFunc(r.prefixes, prefix, func(s served, prefix string) int { return strings.Compare(s.prefix, prefix) })
 }
 
-// servedAbove returns the longest served prefix of an agent's name, or nil.
+// servedAbove returns the longest prefix of the agent's name that was registered with [Serve], or
+// nil if there is none.
 func (x Index) servedAbove(id hawser.AgentID) (s *served, err error) {
 	if x.State.Served == 0 {
 		return s, nil
@@ -64,10 +68,11 @@ func (x Index) servedAbove(id hawser.AgentID) (s *served, err error) {
 	return s, err
 }
 
-// Serve registers a served prefix: its agents are then in its queue without a label. Serve starts a
-// backfill for the existing agents, and does not change the revision.
+// Serve registers an agent name prefix as a queue. The agents under the prefix are then in that
+// queue even without a queue label. Serve starts reindexing the existing agents, and does not
+// change the revision.
 type Serve struct {
-	// Prefix holds the namespace and the prefix.
+	// Prefix holds the namespace and the agent name prefix to register.
 	Prefix hawser.AgentID
 	// WakeLabel names a label that holds the wake time if [hawser.LabelWake] is missing. An empty
 	// WakeLabel keeps the registered one.
@@ -122,7 +127,8 @@ func (s *Serve) Apply(tx *table.Tx) (table.Result, error) {
 	return tx.Result(), Index{tx}.StartBackfill(s.Prefix)
 }
 
-// Unserve removes a served prefix, and starts a backfill that removes its agents from its queue.
+// Unserve unregisters a prefix that [Serve] registered. It starts reindexing the prefix's agents,
+// which removes them from the prefix's queue.
 type Unserve struct{ Prefix hawser.AgentID }
 
 // Fields implements [table.Record].

@@ -16,7 +16,8 @@ import (
 const (
 	// MaxListed is the max number of queues that [Index.Stats] returns.
 	MaxListed = 2_000
-	// maxCounted is the max number of timers, and of limit keys, that [Index.Stats] reads per queue.
+	// maxCounted is the max number of agents with a wake time, and separately of limit keys, that
+	// [Index.Stats] reads per queue.
 	maxCounted = 100_000
 )
 
@@ -118,8 +119,9 @@ func (x Index) describe(of ID, q *queueRecord, now int64) (hawser.Queue, error) 
 	return out, err
 }
 
-// countLimited counts the agents of a queue that wait in a lane whose head is held back by its limit.
-// woken counts the timers whose time has come, by limit key.
+// countLimited counts the agents of a queue that are due but held back by a concurrency or rate
+// limit. woken gives, for each limit key, the number of agents whose wake time has passed since
+// they were indexed.
 func (x Index) countLimited(of ID, woken map[string]uint64, now int64) (limited uint64, err error) {
 	list, left := keyOf(familyLimit, of.Namespace, of.Prefix), maxCounted
 	err = x.Scan(list, table.KeyAfter(list), func(key, value []byte) (bool, error) {

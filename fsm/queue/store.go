@@ -37,7 +37,7 @@ func keyOf(family byte, parts ...string) []byte {
 	return key
 }
 
-// slot is a position in a list of agents that is ordered by time.
+// slot is an agent's position in a list that is sorted by time and then by agent name.
 type slot struct {
 	time int64
 	name string
@@ -54,12 +54,14 @@ func (s *slot) lowerTo(other slot) {
 	}
 }
 
-// in returns the key of s in the list whose keys begin with list.
+// in returns the storage key of position s in a list of agents. The argument list is the key prefix
+// of that list.
 func (s slot) in(list []byte) []byte {
 	return append(binary.BigEndian.AppendUint64(list[:len(list):len(list)], uint64(s.time)), s.name...)
 }
 
-// scanList calls yield with the slots of a list, beginning at from and ending after the time until.
+// scanList calls yield with each agent position in the list with the given key prefix. It begins at
+// position from, and stops after the last position whose time is at most until.
 func (x Index) scanList(list []byte, from slot, until int64, yield func(s slot, value []byte) (bool, error)) error {
 	if from.time > until {
 		return nil
@@ -73,8 +75,8 @@ func (x Index) scanList(list []byte, from slot, until int64, yield func(s slot, 
 	})
 }
 
-// first returns the first slot that [Index.scanList] would yield. Its time is never if there is no
-// such slot.
+// first returns the first position that [Index.scanList] would yield. If there is none, the
+// result's time is the constant never.
 func (x Index) first(list []byte, from slot, until int64) (slot, error) {
 	found := slot{time: never}
 	err := x.scanList(list, from, until, func(s slot, _ []byte) (bool, error) {
@@ -84,7 +86,8 @@ func (x Index) first(list []byte, from slot, until int64) (slot, error) {
 	return found, err
 }
 
-// marker returns the value of a key that needs none.
+// marker returns the placeholder value for a key that carries all its information in the key
+// itself.
 func marker() []byte { return []byte{table.StoredFormat} }
 
 // load decodes the value at key into r, and reports whether the value exists.
@@ -106,10 +109,12 @@ func damaged(key []byte) error {
 // queueRecord holds the counts of a queue. It exists while one of them is not zero.
 type queueRecord struct {
 	// ready counts the unclaimed agents that were due when they were indexed, and timers counts the
-	// other unclaimed agents. laned counts those of either kind that are in a lane.
+	// other unclaimed agents. laned counts the agents of either kind that wait for a concurrency or
+	// rate limit in a [lane]. running counts the claimed agents.
 	ready, timers, laned, running uint64
-	// front and timerFront are lower bounds on the first slots of the timeline and of the timers.
-	// Scans begin there, so that they skip the engine's tombstones of earlier keys.
+	// front and timerFront are lower bounds on the first position in two lists of the queue: the
+	// agents ordered by due time, and the agents that were indexed with a future due time. Scans
+	// begin at these bounds, so that they skip the engine's tombstones of earlier keys.
 	front, timerFront slot
 }
 
@@ -135,11 +140,12 @@ func (x Index) putQueue(id ID, q *queueRecord) {
 	x.Put(id.key(familyQueue), table.Encode(nil, q))
 }
 
-// counters is the cluster-wide record of the index.
+// counters holds the cluster-wide counters of the index of due agents.
 type counters struct {
 	// backfills counts the backfills that have begun.
 	backfills uint64
-	// unusedFront is a lower bound on the first time in the list of unused limit keys.
+	// unusedFront is a lower bound on the earliest time in the list of limits that no agent uses.
+	// Scans of that list begin there.
 	unusedFront int64
 }
 

@@ -18,7 +18,7 @@ import (
 // [table.Level2].
 const maxLimited = 1_000
 
-// Limited is an identity or a namespace with its limits.
+// Limited names an identity or a namespace, and holds the limits that apply to it.
 type Limited struct {
 	// Exactly one of Identity and Namespace is set.
 	Identity, Namespace string

@@ -40,7 +40,8 @@ func (c *Count) Apply(tx *table.Tx) (table.Result, error) {
 	return tx.Result(), nil
 }
 
-// count stores a namespace's limits in its usage record, and counts the next agents.
+// count stores a namespace's limits in its usage record, and adds the next batch of its agents to
+// the usage totals.
 func count(tx *table.Tx, namespace string, limit hawser.Limits) (table.Result, error) {
 	u, err := table.Usages.Get(tx, namespace)
 	if err != nil {

@@ -32,9 +32,9 @@ type AgentRecord struct {
 	Head uint64
 	// Live is the number of the newest live version, 0 for none.
 	Live uint64
-	// Floor is the number of the last delete; every version at or below it is deleted. Cleared is
-	// the number up to which those versions have been reclaimed. Invariant: Cleared <= Floor <=
-	// Head, and Live == 0 or Live > Floor.
+	// Floor is the version number that the last delete used; every version at or below it is
+	// deleted. Cleared is the version number up to which the storage of those versions has been
+	// freed. Invariant: Cleared <= Floor <= Head, and Live == 0 or Live > Floor.
 	Floor, Cleared uint64
 	// Oldest is a lower bound on the number of the oldest existing version.
 	Oldest uint64
@@ -84,8 +84,8 @@ func (a *AgentRecord) Removable(before int64) bool {
 	return a.Deleted < before && a.Cleared == a.Floor && !a.Busy && a.Queued == 0 && a.Open == 0
 }
 
-// Agent returns an agent, including pending changes. An agent that does not exist starts at its
-// namespace's floor, which is usually zero.
+// Agent returns an agent, including pending changes. An agent that does not exist starts with the
+// version number and epoch in its namespace's [FloorRecord], which are usually zero.
 func (tx *Tx) Agent(id hawser.AgentID) (*Agent, error) {
 	a, ok := tx.agents[id]
 	if !ok {
@@ -102,7 +102,7 @@ func (tx *Tx) Agent(id hawser.AgentID) (*Agent, error) {
 	if a.wasLive || a.wasTomb || a.Changed {
 		return a, nil
 	}
-	floor, err := tx.floor(id.Namespace) // the floor may have risen since the agent was loaded
+	floor, err := tx.floor(id.Namespace) // reread the namespace's starting version number, which may have risen since the agent was loaded
 	a.AgentRecord = floor.Start()
 	return a, err
 }
@@ -190,8 +190,9 @@ func (tx *Tx) MarkGarbage(id hawser.AgentID, is bool) {
 // record. An agent that never existed is not a tombstone.
 func (a *Agent) IsTombstone() bool { return a.Live == 0 && (a.wasTomb || a.wasLive || a.Changed) }
 
-// DropAgent removes an agent's record, but not its versions. It raises the namespace's floor, so
-// that new agents start above the removed one.
+// DropAgent removes an agent's record, but not its versions. It raises the namespace's
+// [FloorRecord], so that new agents start with higher version numbers and epochs than the removed
+// agent had.
 func (tx *Tx) DropAgent(a *Agent) error {
 	if err := tx.Account(a); err != nil {
 		return err
@@ -222,8 +223,8 @@ func (r *FloorRecord) Fields(f *Fields) {
 	f.Uint(&r.Number, &r.Epoch)
 }
 
-// Start returns the record of an agent that does not exist yet, as if it had been deleted at the
-// floor.
+// Start returns the initial record of an agent that does not exist yet. The agent's version numbers
+// and epochs continue from those in r, as if it had used them and then been deleted.
 func (r FloorRecord) Start() AgentRecord {
 	a := AgentRecord{Head: r.Number, Floor: r.Number, Cleared: r.Number, MissingUpTo: r.Number, Epoch: r.Epoch}
 	if r.Number > 0 {
@@ -232,10 +233,12 @@ func (r FloorRecord) Start() AgentRecord {
 	return a
 }
 
-// FloorKey returns the key of a namespace's floor.
+// FloorKey returns the key of a namespace's [FloorRecord], which holds the version number and epoch
+// at which new agents start.
 func FloorKey(namespace string) []byte { return append([]byte{PrefixFloor}, namespace...) }
 
-// floor returns the floor of a namespace, or the zero value if none is stored.
+// floor returns the version number and epoch at which new agents of a namespace start, or the zero
+// value if none is stored.
 func (tx *Tx) floor(namespace string) (FloorRecord, error) {
 	value, err := tx.Get(FloorKey(namespace))
 	if err != nil {

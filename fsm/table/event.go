@@ -14,11 +14,11 @@ import (
 // size, the events of the next revision start a new value. It is frozen at [Level3].
 const sharedEventBytes = 16 << 10
 
-// Logged is a revision and its number of events.
+// Logged identifies a revision that has events, and counts those events.
 type Logged struct {
 	Revision, Events uint64
-	// isKey is set if this revision is the last one in a stored value, and so provides the value's
-	// key.
+	// isKey is set if this revision's events are the last ones in a stored value. Several revisions
+	// may share one value, which is stored under the key of the last.
 	isKey bool
 }
 

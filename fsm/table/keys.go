@@ -120,7 +120,8 @@ const (
 	PrefixPurge     = 'V'
 )
 
-// AccessKey returns the key of the record of package access. The record survives [Tx.Wipe].
+// AccessKey returns the key of the record that holds the tokens and access rules. The record
+// survives [Tx.Wipe].
 func AccessKey() []byte { return append([]byte{prefixMeta}, "access"...) }
 
 // AgentKey appends to dst the key of an agent under a prefix such as a, g or t.
@@ -144,7 +145,7 @@ func VersionKey(dst []byte, id hawser.AgentID, number uint64) []byte {
 	return binary.BigEndian.AppendUint64(append(AgentKey(dst, PrefixChain, id), 0), ^number)
 }
 
-// NumberOf returns the number of a [VersionKey].
+// NumberOf returns the version number in a [VersionKey].
 func NumberOf(key []byte) uint64 { return ^binary.BigEndian.Uint64(key[len(key)-8:]) }
 
 // KeyAfter returns the smallest key that is greater than all keys with the given prefix.

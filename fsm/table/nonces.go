@@ -9,7 +9,7 @@ import (
 	"github.com/hawserdb/hawser"
 )
 
-// maxNonces is the number of nonces that [Nonces] covers.
+// maxNonces is the number of an agent's most recent requests whose fingerprints [Nonces] keeps.
 const maxNonces = 64
 
 // Nonces holds 16-bit fingerprints of the request nonces of an agent's newest versions. With them,
@@ -20,23 +20,25 @@ type Nonces struct {
 	fingerprints [maxNonces]uint16 // the fingerprint of number n is at n%maxNonces
 }
 
-// Add records the nonce of the agent's next number.
+// Add records the nonce of the request that created the agent's newest version number.
 func (n *Nonces) Add(number uint64, nonce hawser.Nonce) {
 	n.Found(number, nonce)
 	n.Searched(n.known + 1)
 }
 
-// Found records a nonce seen during a search. The search must end with a call of Searched.
+// Found records the nonce of a version that a search for a retry has read. The search must end with
+// a call of Searched.
 func (n *Nonces) Found(number uint64, nonce hawser.Nonce) {
 	n.fingerprints[number%maxNonces] = fingerprint(nonce)
 }
 
-// Searched records that a search has covered the agent's most recent version numbers. The argument
-// is the count of numbers covered. The search must have called Found for each of them that has a
-// record.
+// Searched records that the fingerprints of the agent's most recent versions are now known. The
+// argument numbers is the count of those versions. The caller must have called Found for each of
+// them that has a record.
 func (n *Nonces) Searched(numbers uint64) { n.known = max(n.known, min(numbers, maxNonces)) }
 
-// MayHave reports whether any number in (low, newest] may have the given nonce.
+// MayHave reports whether a request with the given nonce may have created any of the versions in
+// (low, newest].
 func (n *Nonces) MayHave(low, newest uint64, nonce hawser.Nonce) bool {
 	if newest-low > n.known {
 		return true
@@ -50,7 +52,8 @@ func (n *Nonces) MayHave(low, newest uint64, nonce hawser.Nonce) bool {
 	return false
 }
 
-// fields encodes or decodes the known fingerprints.
+// fields encodes or decodes the nonce fingerprints that n holds. newest is the agent's newest
+// version number.
 func (n *Nonces) fields(f *Fields, newest uint64) {
 	known := byte(n.known)
 	f.Byte(&known)

@@ -10,9 +10,9 @@ import (
 	"github.com/hawserdb/hawser"
 )
 
-// Preload reads the next agents into [RowCache], with the nonces of their newest numbers, until it
-// has read about the given number of records. It reports whether more agents remain and the cache
-// has space for them. The Tx must have no pending writes.
+// Preload loads the next agents into the [RowCache], together with the request nonces of their
+// newest versions, until it has read about the given number of records. It reports whether more
+// agents remain and the cache has space for them. The Tx must have no pending writes.
 func (tx *Tx) Preload(records int) (more bool, err error) {
 	r := tx.cache
 	if r.isLoaded {

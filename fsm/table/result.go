@@ -39,7 +39,7 @@ type Result struct {
 	Grant *Grant
 	// Claims lists the agents that a ClaimFree requested and that its lease now holds.
 	Claims []Claimed
-	// Due lists the grants of a Claim of package queue.
+	// Due lists the claims that a queue.Claim command granted.
 	Due []DueClaim
 	// Scheduled lists the prefixes, with their namespaces, of the queues in which the command made
 	// an agent due, now or at a later time.
@@ -116,8 +116,8 @@ type Grant struct {
 	Granted bool
 	// Token is the fencing token.
 	Token uint64
-	// Head is the agent's head version, or nil if it has none. Seen is the highest number in its
-	// chain.
+	// Head is the agent's head version, or nil if it has none. Seen is the highest version number
+	// that the agent has used.
 	Head *hawser.Version
 	Seen uint64
 	// Position is the number of waiters ahead of the lease in the queue, capped at 100.

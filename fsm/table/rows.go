@@ -19,7 +19,8 @@ type Row struct {
 	Changed bool
 	// Implied is set while the row is not stored because it can be derived from another record.
 	Implied bool
-	// stored is set if the engine or the batch contains or implies the row.
+	// stored is set if the row exists in the engine or in the batch, either explicitly or derived
+	// from another record.
 	stored bool
 }
 
@@ -39,8 +40,8 @@ type Keyed interface {
 	row() *Row
 }
 
-// Family describes all rows of one type. Their keys begin with Prefix, which is unique among
-// families.
+// Family describes one type of row. The keys of its rows begin with the byte Prefix, which no other
+// Family uses.
 type Family[K comparable, R Keyed] struct {
 	Prefix byte
 	// What is the name of the row type, for error messages.
@@ -98,7 +99,7 @@ func (f *Family[K, R]) Add(tx *Tx, key K, r R) { f.In(tx).add(key, r) }
 // In returns the rows of this family that tx has loaded.
 func (f *Family[K, R]) In(tx *Tx) *Rows[K, R] { return rowsOf(f, &tx.rows) }
 
-// familyRows is a [Rows] of any family.
+// familyRows is the interface that [Rows] implements for every row type.
 type familyRows interface {
 	prefix() byte
 	finish(tx *Tx)
@@ -185,7 +186,7 @@ func (r *Rows[K, R]) Clear() {
 }
 
 const (
-	// maxRecent limits the cached rows of each family.
+	// maxRecent limits the number of cached rows of each row type.
 	maxRecent = 4096
 	// defaultAgentBytes is the default size of the agent cache. A million agents take 80 MB.
 	defaultAgentBytes = 128 << 20
@@ -212,10 +213,10 @@ type RowCache struct {
 	values pageCache
 	// events is the value that [Tx.LogEvents] is building.
 	events []byte
-	// touched is the buffer of [Tx.Touch].
+	// touched lists the agents passed to [Tx.Touch]. Its memory is reused across commands.
 	touched []Touched
-	// loadFrom is the name at which [Tx.Preload] resumes, and loadedBytes is the amount that it has
-	// cached.
+	// loadFrom is the agent name at which the next [Tx.Preload] resumes. loadedBytes is the number
+	// of bytes that Preload has cached so far.
 	loadFrom    []byte
 	loadedBytes int
 	isLoaded    bool

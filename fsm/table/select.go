@@ -53,8 +53,8 @@ func (s Selection) Each(after string, key func(name string) []byte, scan func(lo
 }
 
 // Within calls scan with each key range [lower, upper) that holds the selected names, and any
-// longer keys that begin with those names. prefix selects the table. Keys that consist of only a
-// namespace are included only if all namespaces are selected.
+// longer keys that begin with those names. prefix is the first byte of the keys. Keys that consist
+// of only a namespace are included only if all namespaces are selected.
 func (s Selection) Within(prefix byte, scan func(lower, upper []byte) error) error {
 	if s.Namespace == "" {
 		return scan([]byte{prefix}, []byte{prefix + 1})

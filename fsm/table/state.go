@@ -18,7 +18,7 @@ type State struct {
 	// Retention is the revision of the last change of a retention policy or
 	// [MarkBad].
 	Retention uint64
-	// Staged is the number of bytes in parts that belong to no content yet.
+	// Staged is the total size in bytes of uploaded parts that no save has used yet.
 	Staged uint64
 	// Trimmed is the newest revision whose events were trimmed. Events is the number of stored
 	// events.
@@ -30,10 +30,12 @@ type State struct {
 	// Continues is the ID of the cluster that this one replaced, or zero. It is stored from
 	// [Level2] on.
 	Continues [16]byte
-	// Limits counts the changes to limits. Counts is the number of times that usage was recounted,
-	// or 0 while no namespace has a storage quota. Both are stored from [Level2] on.
+	// Limits counts the changes to the limits of identities and namespaces. Counts is the number of
+	// times that storage usage was recounted, or 0 while no namespace has a storage quota. Both are
+	// stored from [Level2] on.
 	Limits, Counts uint64
-	// Served counts the served prefixes. It is stored from [Level4] on.
+	// Served counts the agent name prefixes that are registered as queues with queue.Serve. It is
+	// stored from [Level4] on.
 	Served uint64
 }
 

@@ -12,8 +12,9 @@ type Touched struct {
 	Expired bool
 }
 
-// Touch records that package queue must refresh an agent's entry in the index of due agents. It does
-// nothing below [Level4] and during an import, because a backfill follows both.
+// Touch records that package queue must refresh an agent's entry in the index of due agents. It
+// does nothing below [Level4] or during an import, because all agents are reindexed after the
+// upgrade or the import.
 func (tx *Tx) Touch(t Touched) {
 	if tx.State.Level < Level4 || tx.State.Importing {
 		return
@@ -26,7 +27,8 @@ func (tx *Tx) Touch(t Touched) {
 	tx.cache.touched = append(list, t)
 }
 
-// TakeTouched returns and forgets the touched agents. The result is valid until the next Touch.
+// TakeTouched returns the agents that were passed to [Tx.Touch], and clears that list. The result
+// is valid until the next call of Touch.
 func (tx *Tx) TakeTouched() []Touched {
 	list := tx.cache.touched
 	tx.cache.touched = list[:0]

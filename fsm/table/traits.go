@@ -23,7 +23,7 @@ type Traits struct {
 	// history records both if a fence rejects the command.
 	Write, Instance string
 
-	// New is a name that the command may add to the state.
+	// New is the name of an agent, resource, cut or prefix that the command may create.
 	New NewName
 
 	// Forces is an agent whose claim the command ends by force.
@@ -34,9 +34,9 @@ type Traits struct {
 	Session    *hawser.SessionID
 	Namespace  string
 	AnySession bool
-	// Joins is a transaction that the caller must be allowed to see. Decides and Cut are a
-	// transaction and a cut that the command changes. The caller needs the required role on every
-	// agent in them.
+	// Joins is a transaction that the caller must be allowed to see. Decides is a transaction that
+	// the command changes, and Cut is a cut that it changes. The caller needs the required role on
+	// every agent of that transaction or cut.
 	Joins, Decides *hawser.TxnID
 	Cut            *hawser.AgentID
 
@@ -48,8 +48,8 @@ type Traits struct {
 type NewName struct {
 	Op string
 	ID hawser.AgentID
-	// At most one of these fields is set. They mark the name as the name of a resource, a cut or a
-	// prefix, instead of an agent.
+	// Resource, IsCut and IsPrefix indicate that ID names a resource, a cut or a prefix instead of
+	// an agent. At most one of them is set.
 	Resource        *hawser.Resource
 	IsCut, IsPrefix bool
 }

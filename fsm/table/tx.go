@@ -44,12 +44,13 @@ type Tx struct {
 	// written in that order after each entry. For determinism, maps are never iterated.
 	agents map[hawser.AgentID]*Agent
 	order  []*Agent
-	// chain holds the written version records, or nil for a removed one.
+	// chain holds the version records that the batch has written. A nil value marks a record that
+	// the batch has removed.
 	chain map[chainRef]*VersionRecord
-	// rows holds the loaded rows, by family.
+	// rows holds the rows that the batch has loaded, grouped by row type.
 	rows []familyRows
-	// values holds the written small values, or nil for a removed one. listed holds the sorted keys
-	// of the values that Scan must find.
+	// values holds the small values that the batch has written; nil marks a removed value. listed
+	// holds, in sorted order, the keys of those values that Scan must find.
 	values map[string][]byte
 	listed []string
 	// events holds the events of the current command.

@@ -95,7 +95,8 @@ func (tx *Tx) Txn(id hawser.TxnID) (*Txn, error) {
 	return t, nil
 }
 
-// ReadTxn returns a transaction that is stored under a key.
+// ReadTxn reads the record of transaction id from the given key, and reports whether the record
+// exists.
 func ReadTxn(src Source, key []byte, id hawser.TxnID) (TxnRecord, bool, error) {
 	value, ok, err := src.Get(key)
 	if err != nil || !ok {

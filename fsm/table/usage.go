@@ -15,8 +15,8 @@ type Usage struct {
 
 // UsageRecord is the stored form of a [Usage].
 type UsageRecord struct {
-	// Count is the value of [State.Counts] when counting began. If the two differ, the record is
-	// stale.
+	// Count is the value of [State.Counts] when this namespace's usage began to be counted. The
+	// record is stale if [State.Counts] has changed since.
 	Count uint64
 	// Agents, Versions and Bytes cover the agents with names up to Upto, or all agents once
 	// Complete is set.
@@ -68,7 +68,7 @@ func (u *Usage) change(before, now agentUsage) {
 	u.Changed = true
 }
 
-// Account applies the changes of a to its namespace's usage.
+// Account updates the storage usage of a's namespace with the pending changes of agent a.
 func (tx *Tx) Account(a *Agent) error {
 	before, now := a.counted, a.usage()
 	if before == now {

@@ -31,7 +31,8 @@ type VersionRecord struct {
 	Segment  uint64
 	Position uint32
 	Pinned   bool
-	// Cuts counts the cuts that contain the version. It is not maintained below the agent's floor.
+	// Cuts counts the cuts that contain the version. The count is no longer updated after the
+	// version has been deleted with its agent.
 	Cuts        uint64
 	Instance    string
 	ContentType string
@@ -99,8 +100,8 @@ func (c *VersionRecord) originFields(f *Fields) {
 	}
 }
 
-// Holds packs Pinned and Cuts into one number. Retention must keep the version unless the number is
-// 0.
+// Holds packs the fields Pinned and Cuts into one number, which is 0 only if the version is neither
+// pinned nor in a cut. Retention may remove the version only if that number is 0.
 func (c *VersionRecord) Holds() uint64 {
 	if c.Pinned {
 		return c.Cuts<<1 | 1
@@ -118,7 +119,8 @@ func (c *VersionRecord) Version(id hawser.AgentID) hawser.Version {
 	}
 }
 
-// Place returns the location of the content, which is zero if the version is gone.
+// Place returns the location of the version's content. The location is zero if the version was
+// removed.
 func (c *VersionRecord) Place() Place { return Place{c.Segment, c.Position} }
 
 // Stub returns the part of c that is needed to answer a retry after the version is removed.
@@ -133,8 +135,8 @@ func (c *VersionRecord) Stub() *VersionRecord {
 // Unix converts a machine timestamp in nanoseconds to a UTC time.
 func Unix(nanos int64) time.Time { return time.Unix(0, nanos).UTC() }
 
-// Records returns the records of the numbers in [from, to], including pending changes. A number
-// without a record yields nil.
+// Records returns an agent's version records for the version numbers in [from, to], including
+// pending changes. A number without a record yields nil.
 func (tx *Tx) Records(id hawser.AgentID, from, to uint64) ([]*VersionRecord, error) {
 	recs := make([]*VersionRecord, to-from+1)
 	it, err := tx.Source.Iter(VersionKey(nil, id, to), append(VersionKey(nil, id, from), 0))
@@ -160,8 +162,8 @@ func (tx *Tx) Records(id hawser.AgentID, from, to uint64) ([]*VersionRecord, err
 	return recs, nil
 }
 
-// WrittenRecord returns the record that the batch wrote for a number, or nil if the batch removed
-// it. ok is false if the batch did neither.
+// WrittenRecord returns the version record that the batch wrote for a version number, or nil if the
+// batch removed it. ok is false if the batch did neither.
 func (tx *Tx) WrittenRecord(id hawser.AgentID, number uint64) (rec *VersionRecord, ok bool) {
 	rec, ok = tx.chain[chainRef{id, number}]
 	return rec, ok
@@ -218,7 +220,7 @@ func ReadVersion(src Source, scratch *[]byte, id hawser.AgentID, number uint64) 
 	return rec, nil
 }
 
-// PutRecord writes the record of a number.
+// PutRecord writes a version record of an agent.
 func (tx *Tx) PutRecord(id hawser.AgentID, rec *VersionRecord) {
 	tx.setPendingRecord(id, rec.Number, rec)
 	tx.Key = VersionKey(tx.Key[:0], id, rec.Number)
@@ -229,7 +231,7 @@ func (tx *Tx) PutRecord(id hawser.AgentID, rec *VersionRecord) {
 	tx.cache.values.update(tx.Key, tx.Value)
 }
 
-// DropRecord removes the record of a number.
+// DropRecord removes the record of an agent's version.
 func (tx *Tx) DropRecord(id hawser.AgentID, number uint64) {
 	tx.setPendingRecord(id, number, nil)
 	if rec := tx.cache.versions[id]; rec != nil && rec.Number == number {
@@ -241,7 +243,8 @@ func (tx *Tx) DropRecord(id hawser.AgentID, number uint64) {
 	tx.cache.values.update(tx.Key, nil)
 }
 
-// setPendingRecord remembers the pending record of a number, or nil for a removed record.
+// setPendingRecord remembers the version record that the batch has written for a version number. A
+// nil record means that the batch removed it.
 func (tx *Tx) setPendingRecord(id hawser.AgentID, number uint64, rec *VersionRecord) {
 	if tx.chain == nil {
 		tx.chain = make(map[chainRef]*VersionRecord)

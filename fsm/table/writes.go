@@ -56,8 +56,9 @@ func (w *digestBatch) DeleteRange(from, to []byte) {
 	w.Batch.DeleteRange(from, to)
 }
 
-// addToSum adds a write to the sum. Implied rows and each revision's events are added as if they had
-// their own keys, so that the digest does not depend on the storage layout.
+// addToSum adds the hash of a write to the running sum for the replica digest. Rows that are
+// derived instead of stored, and each revision's events, are hashed as if they had their own keys,
+// so that the digest does not depend on the storage layout.
 func (w *digestBatch) addToSum(kind byte, key []byte, value ...[]byte) {
 	w.hash.Reset()
 	var head [9]byte

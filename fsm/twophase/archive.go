@@ -16,8 +16,8 @@ import (
 const (
 	// reasonRestored is the reason given for transactions that an import aborts.
 	reasonRestored = "the cluster was restored from an archive that was made before the decision"
-	// restoredTime is the minimum time for which a transaction that an import aborted can still be
-	// queried. It is frozen at [table.Level2].
+	// restoredTime is the minimum time for which clients can still query a transaction after an
+	// import has aborted it. It is frozen at [table.Level2].
 	restoredTime = int64(10 * time.Minute)
 )
 
@@ -70,7 +70,7 @@ func (c Txns) exportPast(namespace string, past uint64, yield func(snapshot.Item
 		if err != nil {
 			return err
 		}
-		if !ok || rec.DecidedRev != decided { // a later transaction has reused the ID, and is exported from its own slot
+		if !ok || rec.DecidedRev != decided { // skip this entry: a later transaction has reused the ID and has its own entry
 			continue
 		}
 		if err := yield(itemOf(&rec, true)); err != nil {

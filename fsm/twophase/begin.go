@@ -16,7 +16,8 @@ import (
 type BeginTxn struct {
 	ID           hawser.TxnID
 	Participants []TxnTask
-	// Manual leaves the decision to [DecideTxn] once all have voted yes.
+	// Manual disables the automatic commit when all participants have voted yes. The initiator then
+	// decides with [DecideTxn].
 	Manual bool
 	// Deadline is machine time in Unix nanoseconds. It is fixed at the first attempt, so that a
 	// retry after the deadline is rejected.

@@ -14,8 +14,8 @@ import (
 )
 
 // maxSweep limits the transactions in one [SweepTxns]. maxSwept limits the total number of
-// participants in the transactions that one sweep aborts, because each participant causes up to two
-// events. Both are frozen at [table.Level1].
+// participants in the transactions that one SweepTxns aborts, because each participant causes up to
+// two events. Both are frozen at [table.Level1].
 const (
 	maxSweep = 256
 	maxSwept = 256
@@ -251,7 +251,8 @@ func (q *ForgetTxn) Apply(tx *table.Tx) (table.Result, error) {
 	return res, c.remove(t)
 }
 
-// Apply aborts or removes the transactions that are due, and ignores the others.
+// Apply aborts or removes the listed transactions that are past their deadline, and ignores the
+// others.
 func (s *SweepTxns) Apply(tx *table.Tx) (table.Result, error) {
 	c := Of(tx)
 	if len(s.IDs) > maxSweep {

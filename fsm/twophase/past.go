@@ -47,8 +47,9 @@ func (c Txns) remember(t *table.Txn) error {
 	return nil
 }
 
-// forget removes the remembered transaction that a slot refers to. It keeps the record if a later
-// transaction with the same ID has replaced it, because the later transaction has its own slot.
+// forget evicts one finished transaction from the namespace's list of remembered transactions. slot
+// is the encoded list entry. If a later transaction has reused the ID, forget keeps the record,
+// because that transaction has its own list entry.
 func (c Txns) forget(namespace string, slot []byte) error {
 	decided, id, err := parseSlot(namespace, slot)
 	if err != nil {
@@ -68,7 +69,8 @@ func (c Txns) forget(namespace string, slot []byte) error {
 	return nil
 }
 
-// parseSlot decodes a slot: the revision of the decision and the transaction's ID.
+// parseSlot decodes one entry in the list of remembered transactions: the revision of the decision
+// and the transaction's ID.
 func parseSlot(namespace string, slot []byte) (decided uint64, id hawser.TxnID, err error) {
 	if len(slot) < 8 {
 		return 0, id, table.Damaged("index of finished transactions", table.ErrMalformed)
@@ -95,8 +97,8 @@ func pastKey(id hawser.TxnID) []byte {
 	return table.AgentKey(nil, table.PrefixPast, hawser.AgentID{Namespace: id.Namespace, Name: id.ID})
 }
 
-// slotKey returns the key of a slot. It cannot collide with a pastKey, because an ID contains no
-// zero byte.
+// slotKey returns the key of one entry in a namespace's list of remembered transactions. It cannot
+// collide with a pastKey, because a transaction ID contains no zero byte.
 func slotKey(namespace string, slot uint32) []byte {
 	return binary.BigEndian.AppendUint32(append(table.AgentKey(nil, table.PrefixPast, hawser.AgentID{Namespace: namespace}), 0), slot)
 }

@@ -50,8 +50,8 @@ func (c Txns) tryStep(t *table.Txn, in txn.Input) (next txn.Txn, actions []txn.A
 	return next, actions, refusal, nil
 }
 
-// applyStep stores next as the state of t and performs the actions. vote is the staged vote of a
-// yes, and otherwise nil.
+// applyStep stores next as the state of transaction t and performs the actions. If the step is a
+// yes vote, vote holds the state that it stages. Otherwise vote is nil.
 func (c Txns) applyStep(t *table.Txn, next txn.Txn, actions []txn.Action, vote *table.StagedVote) error {
 	changed := len(actions) > 0
 	for i := range next.Participants {
@@ -71,8 +71,8 @@ func (c Txns) applyStep(t *table.Txn, next txn.Txn, actions []txn.Action, vote *
 			return err
 		}
 	}
-	// The sweep handles a transaction at its deadline if the transaction is still undecided, or is
-	// finished and can be removed.
+	// Keep the transaction in the deadline index only while SweepTxns has work to do at its
+	// deadline: aborting it if it is undecided, or removing it if it is finished.
 	decided, over := t.State.Decided() && !wasDecided, t.Done() && !t.Kept()
 	switch {
 	case decided && !over:
@@ -92,8 +92,8 @@ func (c Txns) applyStep(t *table.Txn, next txn.Txn, actions []txn.Action, vote *
 	return nil
 }
 
-// openDecision updates an agent's unacknowledged decisions. If the argument by is 1, the agent must
-// acknowledge the decision of t. If it is -1, the agent has acknowledged the decision.
+// openDecision updates the list of transaction decisions that an agent has yet to acknowledge. If
+// by is 1, it adds the decision of t to the list. If by is -1, it removes that decision.
 func (c Txns) openDecision(id hawser.AgentID, t *table.Txn, by int64) error {
 	a, err := c.Agent(id)
 	if err != nil {
@@ -126,7 +126,8 @@ func (c Txns) act(t *table.Txn, action txn.Action, vote *table.StagedVote) error
 	return nil
 }
 
-// leaveQueue removes t from an agent's queue, and advances the turn if t was first.
+// leaveQueue removes t from an agent's queue of undecided transactions. If t was first, the next
+// transaction in the queue may then get the agent's vote.
 func (c Txns) leaveQueue(t *table.Txn, id hawser.AgentID) error {
 	a, err := c.Agent(id)
 	if err != nil {

@@ -47,8 +47,8 @@ func (v *VoteTxn) Fields(f *table.Fields) {
 	}
 }
 
-// FieldLevel returns [table.Level4] if the state has a field of that level. Such a vote is always
-// rejected, but older nodes could not decode it.
+// FieldLevel returns [table.Level4] if the vote's state uses a field that was added in that level.
+// Such a vote is always rejected, but older nodes could not decode it.
 func (v *VoteTxn) FieldLevel() uint32 {
 	if v.State != nil && v.State.FieldLevel() >= table.Level4 {
 		return table.Level4
@@ -117,7 +117,8 @@ func (v *VoteTxn) Apply(tx *table.Tx) (table.Result, error) {
 	if refusal, err := c.checkVote(v, t, a); err != nil || refusal != nil {
 		return c.refuseTxn(t, refusal, err)
 	}
-	// The deadline was checked above, so a refusal has no actions.
+	// The deadline was checked above, so a rejected vote cannot abort the transaction, and there
+	// are no actions to perform for it.
 	next, actions, refusal, err := c.tryStep(t, ballot)
 	if err != nil || refusal != nil {
 		return c.refuseTxn(t, refusal, err)

@@ -12,9 +12,10 @@ type Proof uint8
 const (
 	// Nothing means that the caller is unauthenticated.
 	Nothing Proof = iota
-	// Token is a token that the cluster knows.
+	// Token means that the caller presented a token that the cluster knows.
 	Token
-	// Certificate is a client certificate signed by a CA that the node trusts.
+	// Certificate means that the caller presented a client certificate signed by a CA that the node
+	// trusts.
 	Certificate
 )
 

@@ -16,7 +16,7 @@ import (
 // ones. The values are persisted and sent over the network.
 type Role uint8
 
-// The roles.
+// These are the roles, from the least to the most privileged.
 const (
 	// None allows nothing. A request that requires None needs no authentication.
 	None Role = iota
@@ -214,7 +214,7 @@ func (r *Rules) Parts(identity string, need Role, namespace, prefix string) []st
 			found = append(found, rule.Prefix, RecordPrefix+rule.Prefix)
 		}
 	}
-	slices.Sort(found) // a prefix comes before those within it
+	slices.Sort(found) // sorting puts each prefix before the longer prefixes under it
 	for _, part := range found {
 		if within(strings.TrimSuffix(prefix, "/"), part) && !slices.ContainsFunc(parts, func(above string) bool { return within(above, part) }) {
 			parts = append(parts, part)

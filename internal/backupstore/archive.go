@@ -96,7 +96,8 @@ func Verify(ctx context.Context, a *snapshot.Archive, pause func(context.Context
 	return report.Err()
 }
 
-// HasKey reports whether an archive is encrypted as [Write] would encrypt it with these secrets.
+// HasKey reports whether an archive is encrypted with the key that [Write] would use for these
+// secrets.
 func HasKey(f Content, secrets encryption.Secrets) bool {
 	_, _, key, err := encryption.OpenArchive(f, f.Size(), secrets)
 	return err == nil && (len(secrets) == 0 || key == secrets[0].ID())

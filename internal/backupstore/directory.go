@@ -37,7 +37,7 @@ func (d Directory) List(context.Context) ([]File, error) {
 		}
 		info, err := e.Info()
 		if errors.Is(err, fs.ErrNotExist) {
-			continue // removed, or renamed
+			continue // the file was removed or renamed after the directory was read
 		}
 		if err != nil {
 			return nil, fmt.Errorf("list archives: %w", err)

@@ -24,8 +24,8 @@ const (
 type Prune struct {
 	// Before is the cutoff. Archives started earlier have expired.
 	Before time.Time
-	// Span limits how much one call of In removes. It removes only archives that started within
-	// Span after the oldest archive that it removes.
+	// Span limits how much one call of [Prune.In] removes. The call removes only archives that
+	// started at most Span after the oldest archive that it removes.
 	Span time.Duration
 	// Gap is the longest normal interval between archives. An archive followed by a longer gap is
 	// the only backup for that period, so it is kept until its successor expires.
@@ -51,7 +51,7 @@ func (p Prune) In(ctx context.Context, place Place, files []File) (removed, left
 		return 0, 0, err
 	}
 	old := files[max(young, stay):]
-	var oldest time.Time // start time of the first archive that was removed; a failed removal does not count, so it blocks no others
+	var oldest time.Time // start time of the first archive that was removed; a failed removal does not set it, so it cannot prevent later removals
 	for i, f := range slices.Backward(old) {
 		if removed > 0 && f.At.Sub(oldest) >= p.Span {
 			return removed, i + 1, err
@@ -69,7 +69,7 @@ func (p Prune) In(ctx context.Context, place Place, files []File) (removed, left
 	return removed, 0, err
 }
 
-// spare returns how many of the newest files must be kept.
+// spare returns how many of the newest files must be kept so that MinKept valid archives remain.
 func (p Prune) spare(files []File, thorough bool) (int, error) {
 	var faults []error
 	for i, f := range files {

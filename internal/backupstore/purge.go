@@ -34,8 +34,8 @@ func (p Purge) pause(ctx context.Context, n int64) error {
 	return p.Pause(ctx, n)
 }
 
-// A scan pauses every pauseEvery agents, counting entryBytes for each agent's entry in the
-// archive's table.
+// A scan of an archive's agent table calls Pause after every pauseEvery agents, and reports
+// entryBytes bytes of work for each agent.
 const entryBytes, pauseEvery = 20, 1024
 
 // hasPurged reports whether an archive contains a purged agent.
@@ -101,8 +101,8 @@ func (p Purge) In(ctx context.Context, place Place, f File) (_ File, err error) 
 }
 
 // next returns the file that will replace f, with a name that keeps f's position in the order of
-// archives. The result made is true if that file already exists, because another node or a run
-// before a crash wrote it.
+// archives. The result made is true if that file already exists, because another node wrote it or
+// this node wrote it before a crash.
 func (p Purge) next(ctx context.Context, place Place, f File, of snapshot.Header) (next File, made bool, err error) {
 	complete, _, err := List(ctx, place, f.Cluster)
 	if err != nil {

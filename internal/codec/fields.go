@@ -187,7 +187,8 @@ func (f *Fields) Uint(values ...*uint64) {
 	f.b = b
 }
 
-// Number is like Uint for one value, which it returns. It is faster for long lists.
+// Number encodes or decodes one uvarint. While encoding, it writes v and returns it. While
+// decoding, it ignores v and returns the decoded value. It is faster than Uint for long lists.
 func (f *Fields) Number(v uint64) uint64 {
 	if f.decoding {
 		return f.uvarint()

@@ -59,7 +59,7 @@ var quoteThenComment = regexp.MustCompile(`["']\s+[#;]`)
 
 func tidy(value string) string {
 	value = strings.TrimSpace(strings.TrimPrefix(value, "\ufeff"))
-	if quoteThenComment.MatchString(value) { // the last quote is part of the comment
+	if quoteThenComment.MatchString(value) { // the value ends with a comment, so a final quote belongs to the comment and must stay
 		return value
 	}
 	return unquote(value)

@@ -5,8 +5,8 @@ package flowcontrol
 
 import "testing"
 
-// Claim: each identity leaves slots for the next, the empty identity may take the rest, and
-// released slots are free again.
+// Claim: each identity leaves some slots free for other identities, callers without an identity may
+// take all remaining slots, and released slots are free again.
 func TestFairSemaphore(t *testing.T) {
 	p := NewFairSemaphore(64, 3)
 	for _, step := range []struct {

@@ -24,7 +24,7 @@ const maxAttaches = 3
 // Folder is a client's handle for a folder. It is safe for concurrent use, and needs no closing.
 type Folder struct {
 	program, url string
-	node         atomic.Pointer[Node] // the result of the latest attach
+	node         atomic.Pointer[Node] // the node that the most recent attach command reported
 }
 
 // Open starts the node of the folder at url with the given hawser program, unless the node is
@@ -47,7 +47,8 @@ func (f *Folder) URL() string { return f.url }
 // Node returns the last known node.
 func (f *Folder) Node() Node { return *f.node.Load() }
 
-// attach runs the attach command and stores its result.
+// attach runs the hawser program's attach command, which finds or starts the folder's node, and
+// stores the node's description.
 func (f *Folder) attach(ctx context.Context) error {
 	args := []string{Command, "attach"}
 	if f.node.Load() != nil {

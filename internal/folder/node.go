@@ -32,8 +32,8 @@ type Node struct {
 	// URL is the address of the HTTP API, and Endpoint the address for Go clients.
 	URL      string `json:"url"`
 	Endpoint string `json:"endpoint"`
-	// Hold, Key and Reply are the address and the messages of the connection that keeps the node
-	// running.
+	// Hold is the address to which a client connects in order to keep the node running. Key and
+	// Reply are the handshake messages of that connection.
 	Hold  string `json:"hold"`
 	Key   string `json:"key"`
 	Reply string `json:"reply"`

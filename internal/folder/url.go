@@ -64,7 +64,7 @@ func Path(text, base string) (string, error) {
 	if err != nil {
 		return "", Invalidf("cannot resolve %s, because the working directory is not accessible: %v", text, err)
 	}
-	if strings.TrimSpace(path) != path { // such a path would not survive being passed as a URL
+	if strings.TrimSpace(path) != path { // the path could not be passed on as a URL, because white space around URLs is trimmed
 		return "", Invalidf("the folder name in %s ends with white space", text)
 	}
 	return path, nil

@@ -19,14 +19,15 @@ import (
 // Reason classifies a fatal error. Its value is the process's exit code, so only append new ones.
 type Reason int
 
-// The reasons.
+// These are the reasons for which a node stops itself.
 const (
 	// Directory means that the data directory is in use, not writable, or belongs to another node
 	// or cluster. Nothing was changed.
 	Directory Reason = 10 + iota
 	// Log means that the Raft log could not be written or read.
 	Log
-	// Stable means that the term and vote could not be written or read.
+	// Stable means that Raft's stable store, which holds the current term and vote, could not be
+	// written or read.
 	Stable
 	// Engine means that the storage engine failed.
 	Engine

@@ -18,7 +18,8 @@ const (
 	kilobyte = 1 << 10
 	// maxState is the size at which a history is always condensed.
 	maxState = 2800 * kilobyte
-	// longRun is the minimum number of steps of a run that condenses its history.
+	// longRun is the minimum number of steps of a simulated run that replaces older messages with a
+	// summary.
 	longRun              = 100
 	minCondensations     = 3
 	maxCondensations     = 7
@@ -39,7 +40,7 @@ type history struct {
 	run      uint64
 	messages [][]byte
 	size     int // total size of all messages
-	// condense holds the steps after which the history is condensed.
+	// condense holds the steps after which older messages are replaced by a summary.
 	condense map[int]bool
 }
 
@@ -123,7 +124,8 @@ func (h *history) cut(n int) {
 	h.messages = append(h.messages, tail...)
 }
 
-// state returns the whole state, with the changing fields before the messages.
+// state returns the agent's whole state at the given step, as JSON. The fields that change with
+// every step precede the list of messages.
 func (h *history) state(step int) []byte {
 	b := make([]byte, 0, h.size+len(h.messages)+2*kilobyte)
 	b = fmt.Appendf(b, `{"schema":"agentstate/1","agent":"synthetic","run":"%016x","step":%d,`, h.run, step)

@@ -20,7 +20,7 @@ func Medium(t testing.TB) {
 // time. Call Long directly in the test function, where .ci/long finds it.
 func Long(t testing.TB) {
 	t.Helper()
-	if testing.Short() || os.Getenv("LONG_TESTS") == "off" { //nolint:forbidigo // go test has no second flag like -short
+	if testing.Short() || os.Getenv("LONG_TESTS") == "off" { //nolint:forbidigo // an environment variable is needed, because go test has only one flag like -short
 		t.Skip("left to make long")
 	}
 }

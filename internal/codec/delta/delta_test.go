@@ -114,7 +114,7 @@ func TestEncode_NearLinearOnHostileInput(t *testing.T) {
 		}
 		return b.Bytes()[:n]
 	}
-	blocks := func(seed uint64, n int) []byte { // equal hashed bytes in different surroundings
+	blocks := func(seed uint64, n int) []byte { // repeats one 16-byte block, which always hashes the same, between random bytes
 		var b bytes.Buffer
 		for i := 0; b.Len() < n; i++ {
 			b.WriteString("0123456789abcdef")

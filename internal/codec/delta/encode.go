@@ -14,7 +14,7 @@ const (
 	minPacked = 64
 	// maxThorough is the size above which literals use the fast compression level.
 	maxThorough = 1 << 20
-	// keepScratch is the size of the largest buffer that a pooled scratch retains.
+	// keepScratch is the size of the largest buffer that Encode keeps in its pool for reuse.
 	keepScratch = 4 << 20
 )
 

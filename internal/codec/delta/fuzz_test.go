@@ -21,7 +21,8 @@ func FuzzRoundTrip(f *testing.F) {
 	f.Add(noise(1, 300), join(noise(1, 300)[100:], noise(1, 300)[:200]))
 	f.Fuzz(func(t *testing.T, base, target []byte) {
 		roundTrip(t, base, target)
-		// Embed the inputs, so that matching covers more than the prefix and suffix.
+		// Wrap the inputs in differing bytes, so that the encoder must search for matches instead
+		// of only trimming a common prefix and suffix.
 		roundTrip(t, join([]byte("<"), base, target, []byte(">")), join([]byte("("), target, base, target, []byte(")")))
 	})
 }

@@ -9,7 +9,7 @@ import "sort"
 // repeatedly copy the same ranges would multiply the parts. Most states have a few parts per delta.
 const (
 	baseMaxParts = 64
-	partSize     = 1 << 10 // each partSize bytes of the target allow one more part
+	partSize     = 1 << 10 // a joined delta may have one more part for every partSize bytes of the target
 )
 
 // Join combines a sequence of deltas into one, without building the intermediate states. base is

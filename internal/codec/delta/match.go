@@ -23,7 +23,7 @@ const (
 	// always odd, because index entries are a power of two apart and an even step could miss all of
 	// them.
 	stepInterval, maxStep = 32 << 10, 33
-	// hashed is the number of bytes hashed for each index entry.
+	// hashed is the number of bytes of the base that are hashed for each index entry.
 	hashed = 16
 	// k0 and k1 are the multipliers of the hash function. Neither is even.
 	k0, k1 = 0x9E3779B97F4A7C15, 0xC2B2AE3D27D4EB4F
@@ -43,8 +43,8 @@ type index struct {
 	first []uint32 // first entry for each hash, 1-based; 0 for none
 	next  []uint32 // for each entry, the next entry with the same hash
 	shift uint     // reduces a hash to an index into first
-	// seen is a bit filter on the first word of each entry. It has few false positives and is small
-	// enough to stay in the L1 cache.
+	// seen is a bit filter on the first 8 bytes of each indexed position. It has few false
+	// positives and is small enough to stay in the L1 cache.
 	seen      []uint64
 	seenShift uint
 	start     int // base offset of entry 0
@@ -90,7 +90,7 @@ func (x *index) position(entry uint32) (at int, next uint32) {
 	return x.start + int(entry-1)*x.spacing, x.next[entry-1]
 }
 
-// mayHave reports whether an entry may begin with the word.
+// mayHave reports whether an indexed position of the base may begin with the 8 bytes in word.
 func (x *index) mayHave(word uint64) bool {
 	bit := word * k0 >> (x.seenShift & 63)
 	return x.seen[bit/64]>>(bit%64)&1 != 0
@@ -110,8 +110,9 @@ type matcher struct {
 	done         int // target bytes already encoded
 }
 
-// run encodes the target from m.done to its end. to is the end of the changed region in the base.
-// It returns false as soon as the literals exceed maxLiterals.
+// run encodes the rest of the target, starting at offset m.done. The argument to is the offset in
+// the base at which the changed region ends. run returns false as soon as the delta needs more than
+// maxLiterals literal bytes.
 func (m *matcher) run(to, maxLiterals int) bool {
 	around := min(margin*(len(m.target)-m.done), maxMargin)
 	m.index.build(m.base, max(m.done-around, 0), min(to+around, len(m.base)))
@@ -147,7 +148,7 @@ func (m *matcher) step(i int) int { return min(1+2*((i-m.done)/stepInterval), ma
 func (m *matcher) skip(i, last int) int {
 	target, x := m.target, m.index
 	next := int(m.w.next)
-	var from uint64 // the next word of the base
+	var from uint64 // the 8 bytes of the base that follow the last copy
 	isNear := next+minNear <= len(m.base)
 	if isNear {
 		from = binary.LittleEndian.Uint64(m.base[next:])

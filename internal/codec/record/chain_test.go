@@ -15,7 +15,7 @@ import (
 	"github.com/hawserdb/hawser/internal/loadgen"
 )
 
-// Each limit of the chain rule is tested just below and just above its threshold.
+// Each limit that forces a new keyframe is tested just below and just above its threshold.
 func TestChain_NeedsKeyframe(t *testing.T) {
 	for _, tc := range []struct {
 		c     Chain
@@ -36,7 +36,7 @@ func TestChain_NeedsKeyframe(t *testing.T) {
 	}
 }
 
-// Add accumulates the totals that the chain rule uses.
+// Add accumulates the totals that decide when a chain of deltas needs a new keyframe.
 func TestChain_Add(t *testing.T) {
 	if got, want := (Chain{Keyframe: 100}).Add(3).Add(4), (Chain{Keyframe: 100, Deltas: 2, DeltaBytes: 7}); got != want {
 		t.Errorf("%+v, want %+v", got, want)

@@ -70,7 +70,7 @@ func looksRandom(state []byte) bool {
 
 // Unrelated reports whether searching for a delta from base to target is pointless, as is typical
 // of encrypted states. The search is pointless if both states are small, target looks random, and
-// base contains none of 16 words sampled evenly from target.
+// base contains none of 16 short byte sequences sampled evenly from target.
 func Unrelated(base, target []byte) bool {
 	const words, word = 16, 8
 	if len(base) > maxRandom || !looksRandom(target) {

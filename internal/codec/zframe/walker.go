@@ -43,7 +43,7 @@ type Walker struct {
 	head    []byte // partial frame or block header
 	opened  bool   // the frame's header was read
 	skip    int    // remaining bytes of the block or checksum
-	last    bool   // the block was the last
+	last    bool   // the current block is the frame's last
 	trailer int    // bytes of the checksum that follows the last block
 }
 

@@ -24,9 +24,9 @@ import (
 type Effort uint8
 
 const (
-	// Fast is for whole states.
+	// Fast favors speed over size. It suits whole states.
 	Fast Effort = iota
-	// Thorough is for the few bytes that a delta inserts.
+	// Thorough compresses more slowly and better. It suits the few bytes that a delta inserts.
 	Thorough
 )
 
@@ -35,7 +35,8 @@ var levels = [...]zstd.EncoderLevel{Fast: zstd.SpeedFastest, Thorough: zstd.Spee
 // Encoders and decoders are pooled, because they are expensive to create and not safe for
 // concurrent use.
 var (
-	// A single-segment frame has the shortest header, but needs a window as large as its content.
+	// single holds the encoders for single-segment zstd frames. Such a frame has the shortest
+	// header, but needs a window as large as its content.
 	single = [...]sync.Pool{Fast: encoders(Fast, true), Thorough: encoders(Thorough, true)}
 	multi  = [...]sync.Pool{Fast: encoders(Fast, false), Thorough: encoders(Thorough, false)}
 

@@ -75,7 +75,7 @@ func TestUnpack_RejectsNonPlainFrames(t *testing.T) {
 	skippable := append([]byte{0x50, 0x2a, 0x4d, 0x18, 4, 0, 0, 0}, "skip"...)
 	summed := encode(t, plain, zstd.WithEncoderCRC(true))
 	wide := encode(t, plain, zstd.WithWindowSize(2*MaxWindow), zstd.WithSingleSegment(false), zstd.WithEncoderLevel(zstd.SpeedDefault))
-	wide[5] = 14 << 3 // the window: 16 MiB
+	wide[5] = 14 << 3 // declare a decompression window of 16 MiB
 	for name, tc := range map[string]struct {
 		data []byte
 		size int

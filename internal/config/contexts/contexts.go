@@ -149,7 +149,7 @@ func Environment(getenv func(string) string, name string, hasEndpoints bool) (fu
 			value = context[strings.ToLower(key)]
 		}
 		if isNamed && variable == "HAWSER_TOKEN" && context["token_file"] != "" {
-			return "" // the variable would override the token file
+			return "" // hide HAWSER_TOKEN, which would otherwise override the context's token file
 		}
 		if own := getenv(variable); config.Text(own) != "" && (!isNamed || value == "") {
 			return own

@@ -23,13 +23,14 @@ type Case[T any] struct {
 	Error      bool
 }
 
-// Cases is the whole table. No error may contain the word SECRET.
+// Cases holds the shared test cases for parsing settings. No parse error may contain the word
+// SECRET, which marks the secret parts of the inputs.
 type Cases struct {
 	Tokens    []Case[string]
 	Addresses []Case[[]string]
 }
 
-// Load returns the table.
+// Load returns the shared test cases.
 func Load(t testing.TB) Cases {
 	t.Helper()
 	var cases Cases

@@ -134,7 +134,7 @@ type file struct {
 	path         string
 	certificates []*pem.Block
 	keys         []*pem.Block
-	// others are the types of all other blocks.
+	// others holds the PEM types of the blocks that are neither certificates nor keys.
 	others []string
 }
 
@@ -181,7 +181,7 @@ func parse(path string, text []byte) *file {
 	}
 }
 
-// boundary is the first or last line of a block, with the space around it.
+// boundary matches the BEGIN or END line of a PEM block, with the white space around it.
 var boundary = regexp.MustCompile(`\s*(-----(?:BEGIN|END) [A-Z0-9 ]+-----)\s*`)
 
 // normalizePEM puts each PEM boundary on its own line. Files passed through environment variables

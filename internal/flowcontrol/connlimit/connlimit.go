@@ -120,7 +120,7 @@ func (r *Listener) Close() error {
 }
 
 // add registers c and reports whether there was capacity. At the limit, it evicts the connection
-// that has been unprotected longest.
+// whose protection from eviction ended earliest.
 func (r *Listener) add(c *conn) bool {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -164,8 +164,8 @@ func Begin(w http.ResponseWriter, r *http.Request) {
 	}
 }
 
-// Probe protects the connection of a probe or scrape until leave is called, for at most two
-// seconds.
+// Probe protects the connection of a health probe or metrics scrape from eviction until leave is
+// called, for at most two seconds.
 func Probe(r *http.Request) (leave func()) {
 	c, ok := r.Context().Value(connKey{}).(*conn)
 	if !ok {
@@ -247,8 +247,8 @@ func Enter(w http.ResponseWriter, r *http.Request, isStream bool) (leave func(),
 	return func() { release(); c.keep(grace) }, nil
 }
 
-// acquire takes the slots that a request needs. It waits briefly for a free slot, because most
-// requests are short.
+// acquire reserves capacity for one request. If the limit on concurrent requests is reached, it
+// waits briefly, because most requests are short.
 func (r *Listener) acquire(who Caller, isStream bool) (release func(), err error) {
 	if isStream && !r.streams.TryAcquire(who.Identity, 1) {
 		return nil, errStreams

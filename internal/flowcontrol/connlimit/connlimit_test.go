@@ -15,7 +15,7 @@ import (
 	"github.com/hawserdb/hawser"
 )
 
-const testMaxConns = 16 // 14 slots, 13 of them for streams
+const testMaxConns = 16 // allows 14 concurrent requests, of which 13 may be streams
 
 // serve serves paths of the form /identity/kind. The kinds stream and slow respond and then block.
 func serve(t *testing.T) (address string) {
@@ -75,8 +75,8 @@ func enters(t *testing.T, address, path string) bool {
 	return get(t, address, path).StatusCode == http.StatusOK //nolint:bodyclose // the body is closed at the end of the test
 }
 
-// Claim: connections without a slot are evicted for new ones, whatever they have sent. A stream
-// keeps its connection.
+// Claim: a connection that has no admitted request is evicted to make room for a new one, whatever
+// data it has sent. A connection with a running stream is not evicted.
 func TestListener_EvictsUnprotectedConnections(t *testing.T) {
 	for name, sent := range map[string]string{
 		"silent":            "",

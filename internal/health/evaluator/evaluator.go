@@ -259,7 +259,7 @@ func (j *Judge) summarize(now time.Time) summary {
 func (j *Judge) count(now time.Time) (b summary) {
 	from := now.Sub(j.base) - j.limits.Window
 	inOutage := false
-	successes, recent := 0, 0 // consecutive successes, and those among them in the window
+	successes, recent := 0, 0 // the number of consecutive successes, and how many of them fall within the window
 	for _, part := range [2][]storedResult{j.results[j.next:], j.results[:j.next]} {
 		for i := range part {
 			isGood, counts := part[i].problem == "", part[i].after > from
@@ -336,7 +336,8 @@ func wilson(good, sample int) float64 {
 type progress struct {
 	watched bool
 	counter uint64
-	// since is the time of the last change, advanced by the duration of later waits.
+	// since is the time at which the step counter last changed, plus the duration of all waits
+	// after that.
 	since time.Time
 	// waits counts the active waits, and waiting is when the first of them began.
 	waits   int
@@ -349,7 +350,7 @@ func (p *progress) step(at time.Time, counter uint64) {
 	}
 	p.watched, p.counter, p.since = true, counter, at
 	if p.waits > 0 {
-		p.waiting = at // time waited before this step no longer counts
+		p.waiting = at // time spent waiting before this step is no longer subtracted from the idle time
 	}
 }
 

@@ -83,7 +83,8 @@ type Forest struct {
 // span is a range of values, both ends included.
 type span struct{ low, high float64 }
 
-// unbounded is the range of a metric with too few training values.
+// unbounded is the expected range for a metric with too few training values, so that no value of it
+// counts as unusual.
 var unbounded = span{math.Inf(-1), math.Inf(1)}
 
 // Train builds a forest from concatenated vectors of len(cfg.Metrics) values each. Missing values
@@ -163,7 +164,7 @@ func threshold(part float64, scores []float64) float64 {
 	const quantile, rounding = 1.645, 1e-9
 	slices.Sort(scores)
 	n := float64(len(scores))
-	if part*n < 1 { // too few samples: a normal vector may exceed them all, so require a clear margin
+	if part*n < 1 { // too few training scores: a normal vector may exceed them all, so set the threshold well above the highest
 		return (1 + scores[len(scores)-1]) / 2
 	}
 	above := int(max(0, part*n-quantile*math.Sqrt(n*part*(1-part))))
@@ -217,10 +218,10 @@ func ranges(vectors []float64, width int, known []bool) []span {
 	return found
 }
 
-// score returns the anomaly score from equation 2 of the paper: 2 to the power of -E(h(x)) / c(n).
-// It lies between 0 and 1: near 1 for easily isolated vectors, 0.5 for average path lengths, and
-// lower in dense regions. The trees cannot detect novel values, so k novel values count as a path
-// of length 1/k.
+// score returns the anomaly score from equation 2 of the Isolation Forest paper: 2 to the power of
+// -E(h(x)) / c(n). It lies between 0 and 1: near 1 for easily isolated vectors, 0.5 for average
+// path lengths, and lower in dense regions. The trees cannot detect values far outside the training
+// range, so a vector with k such values counts as having a path of length 1/k.
 func (f *Forest) score(vector []float64) float64 {
 	if novel := f.countNovel(vector); novel > 0 {
 		return math.Exp2(-float64(len(f.trees)) / (float64(novel) * f.scale))
@@ -278,7 +279,8 @@ func Table(sets []map[string]float64, limit int) (metrics []string, vectors []fl
 	return metrics, vectors
 }
 
-// AppendVector appends the values of a set in the order of metrics, NaN for a missing value.
+// AppendVector appends the value that set has for each name in metrics, in that order. It appends
+// NaN for a missing value.
 func AppendVector(dst []float64, metrics []string, set map[string]float64) []float64 {
 	for _, name := range metrics {
 		value, ok := set[name]

@@ -14,8 +14,8 @@ import (
 	"github.com/hawserdb/hawser/internal/testutil"
 )
 
-// Claim: c(n) matches hand-computed values for small n, and is 1/n above the paper's estimate for
-// large n.
+// Claim: the average path length c(n) matches hand-computed values for small n. For large n, it is
+// 1/n above the estimate in the Isolation Forest paper.
 func TestAveragePaths(t *testing.T) {
 	for n, want := range map[int]float64{0: 0, 1: 0, 2: 1, 3: 5.0 / 3, 4: 13.0 / 6, 5: 77.0 / 30} {
 		if got := averagePaths[n]; math.Abs(got-want) > 1e-12 {
@@ -103,7 +103,8 @@ func TestGrow_SmallTrees(t *testing.T) {
 	if alike := grow(4, 7, 7, 7, 7); len(alike) != 1 || math.Abs(alike.path([]float64{7})-13.0/6) > 1e-12 {
 		t.Errorf("of vectors that are alike: %+v", alike)
 	}
-	// The outlier is always isolated first, and the other vectors cannot be split.
+	// A tree always isolates the outlier with its first split, and cannot split the other vectors
+	// because they are equal.
 	if outliers := grow(4, 7, 7, 9, 7); outliers.path([]float64{9}) != 1 || math.Abs(outliers.path([]float64{7})-(1+5.0/3)) > 1e-12 {
 		t.Errorf("of vectors of which one is another: %+v", outliers)
 	}
@@ -163,10 +164,10 @@ func gaussians(random *rand.Rand, count, width int, centers ...float64) []float6
 	return vectors
 }
 
-// Claim: scores have the properties in section 2 of the paper. They lie between 0 and 1, are 0.5
-// for identical vectors, average about 0.5 without outliers, are well below 0.5 inside a cluster,
-// and approach 1 with distance. Ten percent of the training vectors exceed the threshold, or none
-// if all are equal.
+// Claim: scores have the properties in section 2 of the Isolation Forest paper. They lie between 0
+// and 1, are 0.5 for identical vectors, average about 0.5 without outliers, are well below 0.5
+// inside a cluster, and approach 1 with distance. Ten percent of the training vectors exceed the
+// threshold, or none if all are equal.
 func TestTrain_Properties(t *testing.T) {
 	random := rand.New(rand.NewPCG(3, 3))
 	cfg := testConfig(2)

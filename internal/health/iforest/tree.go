@@ -40,7 +40,8 @@ type node struct {
 // tree is an isolation tree; the first node is its root.
 type tree []node
 
-// path returns the length of a vector's path, algorithm 3 of the paper.
+// path returns the path length of a vector in the tree, as in algorithm 3 of the Isolation Forest
+// paper.
 func (t tree) path(vector []float64) float64 {
 	n := &t[0]
 	for n.metric != leaf {

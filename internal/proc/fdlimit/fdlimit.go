@@ -6,7 +6,8 @@
 // leave enough free.
 package fdlimit
 
-// Each component may use the open file limit divided by its share, but no more than its maximum.
+// Each component may use a fraction of the open file limit, given by its Share constant as a
+// divisor, but no more than its max constant.
 const (
 	maxTables, tableShare = 1000, 4
 	maxHTTP, httpShare    = 2048, 16

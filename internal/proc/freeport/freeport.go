@@ -21,10 +21,11 @@ import (
 const (
 	firstPort = 20000
 	blocks    = 20
-	blockSize = 500 // the first port of a block is its lock
+	blockSize = 500 // a process reserves a block of ports by listening on the block's first port
 )
 
-// process is this process's block, which it holds until it exits.
+// process is the block of ports that this process has reserved. The process keeps it until it
+// exits.
 var process block
 
 // Take returns n distinct ports on 127.0.0.1 that are free for TCP and UDP. Take never returns
@@ -58,7 +59,7 @@ func (b *block) take(n int) (ports []int, err error) {
 	return nil, fmt.Errorf("find %d free ports: only %d of %d to %d are free", n, len(ports), first+1, first+blockSize-1)
 }
 
-// hold locks a free block, unless b already has one.
+// hold reserves a free block of ports for this process, unless b has already reserved one.
 func (b *block) hold() error {
 	if b.lock != nil {
 		return nil

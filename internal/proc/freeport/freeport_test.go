@@ -11,7 +11,8 @@ import (
 
 // Different processes get different ports, and each holds its block exclusively.
 func TestTake_BlocksAreOnesOwn(t *testing.T) {
-	// The test holds only a few blocks, because the tests of other packages need theirs meanwhile.
+	// The test reserves only a few blocks of ports, because the tests of other packages run
+	// concurrently and need blocks too.
 	seen := map[int]bool{}
 	for range 4 {
 		b := &block{}
@@ -59,7 +60,7 @@ func TestTake_PassesOverTakenPorts(t *testing.T) {
 		t.Errorf("%d ports of a block of %d", len(ports), blockSize)
 	}
 	b.next = 0
-	if all, err := b.take(blockSize / 2); err != nil || slices.Contains(all, first[0]) { // other programs may have some ports
+	if all, err := b.take(blockSize / 2); err != nil || slices.Contains(all, first[0]) { // take only half of the block, because other programs may be using some of its ports
 		t.Errorf("half of the block: %d ports, %v", len(all), err)
 	}
 }

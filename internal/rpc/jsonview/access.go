@@ -17,7 +17,7 @@ type AccessRule struct {
 	Prefix    string `json:"prefix" doc:"agent name prefix, in whole path segments; empty for the whole namespace"`
 }
 
-// OfAccessRule returns the view of a rule.
+// OfAccessRule returns the JSON form of an access rule.
 func OfAccessRule(r client.AccessRule) AccessRule {
 	return AccessRule{r.Identity, r.Role, r.Namespace, r.Prefix}
 }
@@ -30,7 +30,7 @@ type AccessToken struct {
 	ExpiresAt time.Time `json:"expires_at,omitzero" doc:"omitted if the token never expires"`
 }
 
-// OfAccessToken returns the view of a token.
+// OfAccessToken returns the JSON form of an access token.
 func OfAccessToken(t client.AccessToken) AccessToken {
 	return AccessToken{t.ID, t.Identity, t.CreatedAt.UTC(), t.ExpiresAt.UTC()}
 }
@@ -45,14 +45,14 @@ type Explanation struct {
 	Enforced     bool        `json:"enforced" doc:"if false, access control is disabled and all calls are allowed"`
 }
 
-// OfExplanation returns the view of an explanation.
+// OfExplanation returns the JSON form of the explanation why a call is allowed or denied.
 func OfExplanation(x client.AccessExplanation) Explanation {
 	return Explanation{
 		Identity: x.Identity, Allowed: x.Allowed, Needed: x.Needed, WholeCluster: x.WholeCluster, Rule: Optional(x.Rule, OfAccessRule), Enforced: x.Enforced,
 	}
 }
 
-// Stranger is a caller that the access rules would reject.
+// Stranger describes a caller that would be rejected if the access rules were enforced.
 type Stranger struct {
 	Address  string    `json:"address"`
 	Instance string    `json:"instance"`
@@ -63,7 +63,7 @@ type Stranger struct {
 	Node     string    `json:"node"`
 }
 
-// OfStranger returns the view of a caller.
+// OfStranger returns the JSON form of a caller that the access rules would reject.
 func OfStranger(x client.Stranger) Stranger {
 	return Stranger{x.Address, x.Instance, x.Identity, x.Action, x.Needed, x.At.UTC(), x.Node}
 }
@@ -79,7 +79,7 @@ type LimitValues struct {
 	Saves    uint64 `json:"saves" doc:"saves per second, per agent"`
 }
 
-// Limited is a namespace or an identity with its limits.
+// Limited describes the limits and usage of a namespace or an identity.
 type Limited struct {
 	Namespace string      `json:"namespace,omitempty"`
 	Identity  string      `json:"identity,omitempty"`
@@ -88,7 +88,7 @@ type Limited struct {
 	Counting  bool        `json:"counting" doc:"whether usage is still being counted; storage limits are not enforced until the count is complete"`
 }
 
-// OfLimited returns the view of a namespace or an identity.
+// OfLimited returns the JSON form of the limits and usage of a namespace or an identity.
 func OfLimited(l client.Limited) Limited {
 	return Limited{l.Namespace, l.Identity, LimitValues(l.Limits), LimitValues(l.Used), l.Counting}
 }

@@ -24,7 +24,7 @@ type Agent struct {
 	Version    *Version  `json:"version,omitempty" doc:"the newest version; omitted for a deleted agent"`
 }
 
-// OfAgent returns the view of an agent.
+// OfAgent returns the JSON form of an agent.
 func OfAgent(a hawser.Agent) Agent {
 	return Agent{
 		Namespace: a.ID.Namespace, Agent: a.ID.Name, Head: a.Head, Versions: a.Versions, StoredSize: a.StoredSize,
@@ -66,7 +66,7 @@ type Version struct {
 	Moved       bool              `json:"moved_messages,omitempty" doc:"whether the save consumed or sent messages"`
 }
 
-// OfVersion returns the view of a version.
+// OfVersion returns the JSON form of a version.
 func OfVersion(v hawser.Version) Version {
 	return Version{
 		Namespace: v.Agent.Namespace, Agent: v.Agent.Name, Version: v.Number, Size: v.Size, StoredSize: v.StoredSize,
@@ -119,7 +119,7 @@ type ByteChange struct {
 	NewEnd   int64 `json:"new_end"`
 }
 
-// OfDifference returns the view of a comparison.
+// OfDifference returns the JSON form of a comparison of two versions.
 func OfDifference(d client.Diff) Difference {
 	kind := "bytes"
 	if d.JSON {

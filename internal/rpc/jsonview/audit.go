@@ -36,8 +36,8 @@ type VersionRange struct {
 	Last  uint64 `json:"last"`
 }
 
-// OfAuditEntry returns the view of an entry. codeName gives the name of an error code, which differs between
-// HTTP and the command line.
+// OfAuditEntry returns the JSON form of an audit entry. codeName gives the name of an error code,
+// which differs between HTTP and the command line.
 func OfAuditEntry(e client.AuditEntry, codeName func(hawser.Code) string) AuditEntry {
 	view := AuditEntry{
 		Sequence: e.Sequence, Time: e.Time.UTC(), Revision: uint64(e.Revision), Identity: e.Identity, Proof: e.Proof, Address: e.Address,
@@ -71,7 +71,7 @@ type Moment struct {
 	Until     time.Time `json:"until,omitzero" doc:"end of the period in which occurrences were counted"`
 }
 
-// OfMoment returns the view of a moment.
+// OfMoment returns the JSON form of an event in the cluster history.
 func OfMoment(m client.Moment) Moment {
 	return Moment{
 		Sequence: m.Sequence, Time: m.Time.UTC(), Revision: uint64(m.Revision), Kind: m.Kind.String(), Text: m.Text, Node: m.Node,

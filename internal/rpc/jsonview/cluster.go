@@ -31,7 +31,8 @@ type Status struct {
 	Conditions    []Condition `json:"conditions"`
 }
 
-// OfStatus returns the view of a status. It leaves Follows, Do and Runbook of the conditions empty.
+// OfStatus returns the JSON form of a node's status. In each condition, it leaves the fields
+// Follows, Do and Runbook empty.
 func OfStatus(s client.Status) Status {
 	return Status{
 		Node: s.Self.ID, Ready: s.Ready, Reason: s.Reason, ClusterID: s.ClusterID, Generation: Fence(s.Generation),
@@ -61,7 +62,7 @@ type Member struct {
 	Version       string `json:"version"`
 }
 
-// OfMember returns the view of a node.
+// OfMember returns the JSON form of a cluster member.
 func OfMember(m client.Member) Member {
 	return Member{
 		ID: m.ID, Name: m.Name, Role: m.Role.String(), Leader: m.Leader, Liveness: m.Liveness.String(),

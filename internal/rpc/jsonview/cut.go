@@ -40,7 +40,7 @@ type CutRollback struct {
 	LeftOut  int       `json:"left_out"`
 }
 
-// OfCut returns the view of a cut.
+// OfCut returns the JSON form of a cut.
 func OfCut(c hawser.Cut) Cut {
 	view := Cut{
 		Namespace: c.Name.Namespace, Cut: c.Name.Name, Label: c.Label, CreatedAt: c.CreatedAt.UTC(), Revision: uint64(c.Revision),
@@ -80,7 +80,7 @@ type AgentRollback struct {
 	Epoch   uint64   `json:"epoch,omitempty"`
 }
 
-// OfRollbackReport returns the view of a report.
+// OfRollbackReport returns the JSON form of a rollback report.
 func OfRollbackReport(r hawser.RollbackReport) RollbackReport {
 	return RollbackReport{
 		Namespace: r.Cut.Namespace, Cut: r.Cut.Name, DryRun: r.DryRun, Repeated: r.Repeated, Revision: uint64(r.Revision), Time: r.Time.UTC(), Problem: r.Problem,

@@ -35,7 +35,7 @@ type Effect struct {
 	Result
 }
 
-// OfEffect returns the view of an effect, without its result.
+// OfEffect returns the JSON form of an effect, without its result.
 func OfEffect(e hawser.Effect) Effect {
 	view := Effect{
 		Namespace: e.Agent.Namespace, Agent: e.Agent.Name, ID: e.ID, State: e.State.String(), Policy: e.Policy.String(), Key: e.Key,
@@ -49,7 +49,7 @@ func OfEffect(e hawser.Effect) Effect {
 	return view
 }
 
-// OfEffectWithResult returns the view of an effect, with its result if it has one.
+// OfEffectWithResult returns the JSON form of an effect, with its result if it has one.
 func OfEffectWithResult(e hawser.Effect) Effect {
 	view := OfEffect(e)
 	if e.State == hawser.EffectDone && !e.ResultGone {

@@ -27,7 +27,7 @@ type Event struct {
 	Health    string    `json:"health,omitempty" doc:"the new health state of the agent's owner"`
 }
 
-// OfEvent returns the view of an event.
+// OfEvent returns the JSON form of an event.
 func OfEvent(e hawser.Event) Event {
 	view := Event{
 		Revision: uint64(e.Revision), Time: e.Time.UTC(), Kind: e.Kind.String(), Namespace: e.Name.Namespace, Name: e.Name.Name,

@@ -43,7 +43,7 @@ type HealthResult struct {
 	Problem string `json:"problem,omitempty"`
 }
 
-// OfHealth returns the view of an instance's health.
+// OfHealth returns the JSON form of an instance's health.
 func OfHealth(h hawser.InstanceHealth) Health {
 	r := h.Report
 	view := Health{
@@ -74,7 +74,7 @@ type Anomaly struct {
 	What     string    `json:"what"`
 }
 
-// OfAnomalies returns the views of the findings for an agent.
+// OfAnomalies returns the JSON form of each anomaly found in an agent.
 func OfAnomalies(found hawser.AgentFindings) []Anomaly {
 	return All(found.Findings, func(f hawser.Finding) Anomaly { return Anomaly{found.Agent.Name, f.Detector, f.Since.UTC(), f.What} })
 }

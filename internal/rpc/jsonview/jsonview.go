@@ -9,7 +9,7 @@ import (
 	"unicode/utf8"
 )
 
-// All returns the view of each item. The result is never nil.
+// All converts each item to its JSON form with the function of. The result is never nil.
 func All[T, V any](items []T, of func(T) V) []V {
 	views := make([]V, len(items))
 	for i, item := range items {
@@ -18,7 +18,7 @@ func All[T, V any](items []T, of func(T) V) []V {
 	return views
 }
 
-// Optional returns the view of an item, or nil if item is nil.
+// Optional converts an item to its JSON form with the function of. It returns nil if item is nil.
 func Optional[T, V any](item *T, of func(T) V) *V {
 	if item == nil {
 		return nil

@@ -41,7 +41,7 @@ type Waiter struct {
 	Since    time.Time `json:"since"`
 }
 
-// OfHolding returns the view of a claim or a lock.
+// OfHolding returns the JSON form of a claim or a lock.
 func OfHolding(h hawser.Holding) Holding {
 	return Holding{
 		Namespace: h.Resource.Name.Namespace, Name: h.Resource.Name.Name, Capacity: h.Capacity, Waiting: h.Waiting, Epoch: h.Epoch, Fenced: h.Fenced,
@@ -50,7 +50,7 @@ func OfHolding(h hawser.Holding) Holding {
 	}
 }
 
-// OfHolder returns the view of a holder.
+// OfHolder returns the JSON form of the holder of a claim or lock.
 func OfHolder(h hawser.Holder) Holder {
 	return Holder{h.Lease.String(), h.Instance, Fence(h.Token), h.TTL.Milliseconds(), h.Since.UTC(), h.Ending, h.Reason, h.Health}
 }

@@ -24,7 +24,7 @@ type Message struct {
 	Payload
 }
 
-// OfMessage returns the view of a message.
+// OfMessage returns the JSON form of a message.
 func OfMessage(m hawser.Message) Message {
 	return Message{
 		Namespace: m.Agent.Namespace, Agent: m.Agent.Name, Number: m.Number, ID: m.ID.String(), From: optionalRef(m.From), Instance: m.Instance,
@@ -60,7 +60,7 @@ type Waiting struct {
 	Namespace string    `json:"namespace"`
 }
 
-// OfWaiting returns the view of a waiting item.
+// OfWaiting returns the JSON form of an item that waits for a person.
 func OfWaiting(w hawser.Waiting) Waiting {
 	return Waiting{
 		Kind: w.Kind.String(), Namespace: w.Agent.Namespace, Agent: w.Agent.Name, ID: w.ID, Number: w.Number, Since: w.Since.UTC(),

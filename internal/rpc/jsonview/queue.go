@@ -19,7 +19,7 @@ type Queue struct {
 	WaitingWorkers int    `json:"waiting_workers" doc:"calls that are waiting for a due agent of this queue"`
 }
 
-// OfQueue returns the view of a queue.
+// OfQueue returns the JSON form of a queue.
 func OfQueue(q hawser.Queue) Queue {
 	return Queue{
 		Namespace: q.Namespace, Prefix: q.Prefix, Topic: q.Topic, Served: q.Served,

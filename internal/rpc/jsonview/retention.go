@@ -15,7 +15,7 @@ type Retention struct {
 	Policies []Policy `json:"policies" doc:"all policies of the namespace"`
 }
 
-// OfRetention returns the view of the retention of a prefix.
+// OfRetention returns the JSON form of the retention rules that apply to a prefix.
 func OfRetention(r client.EffectiveRetention) Retention {
 	return Retention{ofRules(r.Rules), Optional(r.Source, ofPolicy), All(r.Policies, ofPolicy)}
 }
@@ -60,7 +60,7 @@ type Pruning struct {
 	DryRun   bool   `json:"dry_run" doc:"whether this was a dry run that changed nothing"`
 }
 
-// OfPruning returns the view of a change, or of its dry run.
+// OfPruning returns the JSON form of a retention change, or of its dry run.
 func OfPruning(p client.Pruning, dryRun bool) Pruning {
 	return Pruning{p.Agents, p.Versions, p.Bytes, dryRun}
 }

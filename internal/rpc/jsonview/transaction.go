@@ -37,7 +37,7 @@ type Participant struct {
 	Resolved     bool   `json:"resolved" doc:"whether the decision was acknowledged on the participant's behalf"`
 }
 
-// OfTransaction returns the view of a transaction.
+// OfTransaction returns the JSON form of a transaction.
 func OfTransaction(t hawser.TxnInfo) Transaction {
 	return Transaction{
 		Namespace: t.ID.Namespace, Txn: t.ID.ID, State: t.State.String(), Done: t.Done, Kept: t.Kept, Manual: t.Manual,

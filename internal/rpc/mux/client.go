@@ -251,8 +251,8 @@ type streamingCall struct {
 	open   func() (grpc.ClientStream, error)
 
 	request any
-	// tried is set once multiplexing was attempted. ended is set if that attempt completed the
-	// call.
+	// tried is set once the client has tried to send the call on the shared stream. ended is set if
+	// that attempt completed the call.
 	tried, ended bool
 	// direct is the fallback stream, or nil until it is opened.
 	direct grpc.ClientStream

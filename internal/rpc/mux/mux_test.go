@@ -492,7 +492,7 @@ func TestLine_Instance(t *testing.T) {
 			}
 		}
 	}
-	if streams := n.streams.Load(); streams != 2 || n.alone.Load() != 0 { // the first call had no instance header
+	if streams := n.streams.Load(); streams != 2 || n.alone.Load() != 0 { // expect two streams, because the first call opened one without an instance header
 		t.Errorf("%d streams, %d calls alone", streams, n.alone.Load())
 	}
 }

@@ -24,8 +24,9 @@ import (
 type session struct {
 	server *Server
 	stream grpc.BidiStreamingServer[hawserv1.ExchangeRequest, hawserv1.ExchangeResponse]
-	// slots holds a token for each received call whose response is unsent. The session therefore
-	// stops reading from a client that does not read its responses.
+	// slots is a semaphore with one element for each received call whose response has not been
+	// sent. When it is full, the session stops reading, so a client that does not read its
+	// responses cannot send more calls.
 	slots chan struct{}
 	// calls tracks the running calls. answered is closed after the last response is queued.
 	calls    sync.WaitGroup
@@ -79,7 +80,7 @@ func (x *session) receive() error {
 			return err
 		}
 		x.mu.Lock()
-		for _, number := range canceled { // cancel first: the new calls may need these slots
+		for _, number := range canceled { // cancel first, because the new calls may need the capacity of the canceled calls
 			if cancel := x.cancel[number]; cancel != nil {
 				cancel()
 			}
@@ -183,7 +184,8 @@ func (x *session) answer(encoded []byte) {
 	}
 }
 
-// send sends responses until x.answered is closed. After a send error, it only releases the slots.
+// send sends responses until x.answered is closed. After a send error, it discards the responses
+// but still releases their capacity in x.slots.
 func (x *session) send() {
 	err := x.stream.Send(&hawserv1.ExchangeResponse{})
 	closed := x.server.closed

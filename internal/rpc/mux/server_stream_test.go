@@ -13,7 +13,8 @@ import (
 	hawserv1 "github.com/hawserdb/hawser/api/hawser/v1"
 )
 
-// Claim: canceled calls free their slots for new calls in the same message.
+// Claim: if one message both cancels calls and starts new ones, the canceled calls make room for
+// the new calls.
 func TestServer_CanceledCallsFreeSlots(t *testing.T) {
 	n := (&node{save: func(ctx context.Context, r *hawserv1.SaveRequest) (*hawserv1.SaveResponse, error) {
 		if r.GetAgent().GetName() == "stuck" {

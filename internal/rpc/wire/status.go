@@ -222,7 +222,7 @@ func bare(s *status.Status) error {
 // contextCause returns the context error for code, or nil. It makes errors.Is(err,
 // context.DeadlineExceeded) work when a node or the transport noticed the deadline first.
 func contextCause(code hawser.Code) error {
-	switch code { //nolint:exhaustive // other codes have no cause
+	switch code { //nolint:exhaustive // no other code corresponds to a context error
 	case hawser.CodeDeadline:
 		return context.DeadlineExceeded
 	case hawser.CodeCanceled:
@@ -275,7 +275,7 @@ func detailOf(s *status.Status) *hawserv1.ErrorDetail {
 // an ID, an error proves nothing; for example, a node may be not found because the previous attempt
 // removed it.
 func Settles(kind hawser.RequestKind, err error) bool {
-	switch hawser.CodeOf(err) { //nolint:exhaustive // other codes settle nothing
+	switch hawser.CodeOf(err) { //nolint:exhaustive // no other code proves that earlier attempts failed
 	case hawser.CodeConflict:
 		// The state machine finds an already recorded vote before it checks the vote's condition.
 		conflict, ok := errors.AsType[*hawser.ConflictError](err)

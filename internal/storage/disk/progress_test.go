@@ -19,7 +19,7 @@ func TestProgress_Hangs(t *testing.T) {
 	const limit = 10 * time.Second
 	for _, tt := range []struct {
 		name    string
-		others  time.Duration // interval at which other calls complete, for others*8 in total; 0 for never
+		others  time.Duration // other operations complete at this interval, eight times; 0 if none completes
 		returns time.Duration // duration of the operation; 0 if it never returns
 		want    bool
 		after   time.Duration

@@ -200,7 +200,7 @@ func TestStream_EndsWithAWholeWrite(t *testing.T) {
 			whole++
 		}
 		torn := bytes.Clone(raw[:cut])
-		if cut < len(raw) { // stale data follows
+		if cut < len(raw) { // append garbage after the truncation point
 			torn = append(append(torn, raw[cut]^1), make([]byte, 100)...)
 		}
 		if err := os.WriteFile(path, torn, 0o600); err != nil {

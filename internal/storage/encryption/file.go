@@ -49,8 +49,8 @@ const (
 	optionsPrefix = "OPTIONS-"
 )
 
-// boundName returns the name to which a file's key is bound. For the engine's temporary options
-// file, this is the name after the rename.
+// boundName returns the file name from which a file's encryption key is derived. For the engine's
+// temporary options file, this is the name that the file gets when it is renamed.
 func boundName(path string) string {
 	name := filepath.Base(path)
 	if number, ok := strings.CutSuffix(name, tmpSuffix); ok {

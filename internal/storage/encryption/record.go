@@ -50,8 +50,8 @@ func (h *header) key() []byte       { return h[len(magic)+1:][:idSize] }
 
 type aead = cipher.AEAD
 
-// aead returns the cipher for the records of the file with this header. place is the name to which
-// the file is bound.
+// aead returns the cipher for the records of the file with this header. place is the file name from
+// which the key is derived.
 func (h *header) aead(secret []byte, place string) aead {
 	bound := h[:headerSize-saltSize]
 	return newAEAD(derive(secret, h[headerSize-saltSize:], "hawser sealed file 1 "+string(bound)+place, keySize))

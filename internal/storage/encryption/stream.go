@@ -34,7 +34,7 @@ type stream struct {
 	// plaintext, which end at file offset end.
 	spans     []span
 	size, end int64
-	// fullyIndexed is set if no records follow end.
+	// fullyIndexed is set if spans covers every record of the file.
 	fullyIndexed bool
 
 	cachedAt int64 // plaintext offset of cached
@@ -79,7 +79,8 @@ func (s *stream) length() (int64, error) {
 	return s.size, err
 }
 
-// find loads the span that contains plaintext offset at into s.cached, if there is one.
+// find decrypts the group of records that contains plaintext offset at into s.cached, if there is
+// such a group.
 func (s *stream) find(at int64) error {
 	for at >= s.size && !s.fullyIndexed {
 		if err := s.extend(); err != nil {

@@ -63,8 +63,8 @@ func (k *Keys) CreateWith(path string, create Creator) (*Writer, error) {
 	return w, err
 }
 
-// create creates a file at path whose key is bound to the name of place. The caller must hold k.mu
-// for reading.
+// create creates a file at path. It derives the file's encryption key from the file name in place,
+// which may differ from path. The caller must hold k.mu for reading.
 func (k *Keys) create(path, place string, create Creator) (*Writer, error) {
 	raw, err := create(path)
 	if err != nil {
@@ -168,7 +168,7 @@ func (w *Writer) Close() error {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	w.isClosed = true
-	defer w.unregister() // only after the last write
+	defer w.unregister() // unregister only after the last write, because Renew then treats the file as complete
 	var err error
 	if w.table != nil && w.err == nil {
 		err = w.table.finish()

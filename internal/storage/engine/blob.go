@@ -109,7 +109,8 @@ func (d *DB) onBlobRewriteEnd(info pebble.BlobFileRewriteInfo) {
 }
 
 // Pebble 2.1.7 panics, even on its own goroutines, when a blob file is damaged or cannot be read or
-// written. The types in this file therefore fail the engine first and hide such errors from Pebble.
+// written. The types in this file therefore put the engine into its failed state first, and hide
+// such errors from Pebble.
 
 // blobFooter is the length of a blob file's footer, and blobChecksum is the length of a checksum.
 // The footer starts with its checksum, whereas a block ends with its checksum.
@@ -245,8 +246,8 @@ func (f *checkedFile) read(p []byte, off int64) error {
 	return nil
 }
 
-// blobError fails the engine if err indicates a damaged blob file, and then returns an error that
-// Pebble does not recognize as corruption. It returns other errors unchanged.
+// blobError puts the engine into its failed state if err indicates a damaged blob file, and then
+// returns an error that Pebble does not recognize as corruption. It returns other errors unchanged.
 func (d *DB) blobError(name string, err error) error {
 	if !pebble.IsCorruptionError(err) && !errors.Is(err, fs.ErrNotExist) && !errors.Is(err, io.EOF) && !errors.Is(err, io.ErrUnexpectedEOF) {
 		return err

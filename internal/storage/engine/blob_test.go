@@ -63,7 +63,7 @@ func TestBlob_ValuesAreWrittenOnce(t *testing.T) {
 	const values = 64
 	d := openWithBlobs(t, vfs.NewMem(), "db")
 	for i := range values {
-		key := fmt.Sprintf("p%02d", i*27%values) // every flush overlaps every other
+		key := fmt.Sprintf("p%02d", i*27%values) // spread the keys, so that the key ranges of all flushes overlap
 		set(t, d, key, largeValue(key), "a", key, "z", key)
 	}
 	must(t, d.CompactAll(t.Context()))
@@ -184,7 +184,7 @@ func TestBlob_DamageFailsTheEngine(t *testing.T) {
 				if e, ok := errors.AsType[*halt.Error](err); !ok || e.Reason != halt.Damaged {
 					t.Errorf("a store without its blob file: %v", err)
 				}
-				dir = t.TempDir() // a leftover file hides the loss at startup
+				dir = t.TempDir() // now rename the blob file instead, so that Open does not notice the loss
 				blob = blobStore(t, dir)
 				must(t, os.Rename(blob, filepath.Join(dir, "000999"+blobSuffix)))
 			}
@@ -206,7 +206,7 @@ func TestBlob_DamageFailsTheEngine(t *testing.T) {
 // Claim: a disk error during a flush or blob rewrite fails the engine without a panic or retry.
 func TestBlob_RefusedCallFailsTheEngine(t *testing.T) {
 	for _, kind := range []errorfs.OpKind{errorfs.OpCreate, errorfs.OpFileWrite, errorfs.OpFileSyncData, errorfs.OpOpen, errorfs.OpFileReadAt} {
-		for _, from := range []int64{1, 3} { // the first call, or one in the middle of the file
+		for _, from := range []int64{1, 3} { // fail from the first call on, or from a call in the middle of the file
 			isOnce := kind == errorfs.OpCreate || kind == errorfs.OpOpen || kind == errorfs.OpFileSyncData
 			if isOnce && from > 1 {
 				continue

@@ -145,8 +145,8 @@ func (d *DB) Flush() error {
 }
 
 // Checkpoint creates a durable copy of the store in dir, which must not exist, using hard links
-// where possible. The copy is an exact prefix of all commits and includes every commit before the
-// call.
+// where possible. The copy contains every commit up to some point and none after it, and includes
+// all commits made before the call.
 //
 //go:noinline
 func (d *DB) Checkpoint(dir string) error {

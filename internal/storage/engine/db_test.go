@@ -314,7 +314,8 @@ func TestDB_DoesNotRetryFlush(t *testing.T) {
 	if err := d.Flush(); err == nil {
 		t.Fatal("the flush did not fail")
 	}
-	// Unwrapped Pebble would retry thousands of times in this period.
+	// Without the engine's error handling, Pebble would retry the flush thousands of times in this
+	// period.
 	for end := time.Now().Add(200 * time.Millisecond); time.Now().Before(end); runtime.Gosched() {
 		if n := writes.Load(); n != 1 {
 			t.Fatalf("%d files were tried", n)
@@ -387,7 +388,7 @@ func TestHome_Open(t *testing.T) {
 	for name, tc := range map[string]struct {
 		prepare func(t *testing.T, fs vfs.FS)
 		want    halt.Reason
-		key     bool // whether the previously written key exists
+		key     bool // whether the key written before the restart must still exist
 	}{
 		"as it was":        {func(*testing.T, vfs.FS) {}, 0, true},
 		"leftover":         {func(t *testing.T, fs vfs.FS) { t.Helper(); mkdir(t, fs, "home/2") }, 0, true},

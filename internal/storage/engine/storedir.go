@@ -120,7 +120,7 @@ func (h *StoreDir) Disk() *disk.Progress { return &h.disk }
 // Options.OnFatal.
 func (h *StoreDir) Stage(src string) (*DB, error) {
 	next := h.path(h.n + 1)
-	if err := h.fs.RemoveAll(next); err != nil { // left by a failed Stage
+	if err := h.fs.RemoveAll(next); err != nil { // remove any directory that a failed Stage left behind
 		return nil, err
 	}
 	if err := h.syncTree(src); err != nil {

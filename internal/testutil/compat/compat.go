@@ -21,7 +21,8 @@ import (
 
 var recorded = flag.String("released.write", "", "record what this `commit` offers, instead of comparing")
 
-// Writing reports whether the tests record a release.
+// Writing reports whether the tests were asked to record the behavior of a new release, instead of
+// comparing with earlier releases.
 func Writing() bool { return *recorded != "" }
 
 // Recording returns the commit that is being recorded, or "" if the tests only compare.
@@ -91,7 +92,7 @@ func Keep(t testing.TB, name string, now []string) {
 	}
 }
 
-// Missing returns the lines of list that are not in now.
+// Missing returns the lines of the recorded list that do not appear in the current list, now.
 func Missing(list []byte, now []string) []string {
 	have := make(map[string]bool, len(now))
 	for _, line := range now {

@@ -56,7 +56,7 @@ type node struct {
 	index   int
 	// advertised is the client address that the node reports.
 	advertised string
-	listener   *bufconn.Listener // nil while it is down
+	listener   *bufconn.Listener // nil while the node is stopped
 	// successor is the node that has taken over this address, or nil.
 	successor *node
 	server    *grpc.Server

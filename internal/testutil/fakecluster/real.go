@@ -48,7 +48,8 @@ func startReal(t testing.TB) (*grpc.ClientConn, wire.ClusterID) {
 	return conn, wire.ClusterID(status.GetHeader().GetClusterId())
 }
 
-// execute passes a call to the real node and returns its responses. It may run after the call has ended.
+// execute passes a call to the real node and returns its responses. A fault may call it after the
+// client's call has ended.
 func (n *node) execute(ctx context.Context, m method, in *requests) (responses Messages, err error) {
 	c := n.cluster
 	c.mu.Lock()
@@ -95,9 +96,9 @@ func requestID(request proto.Message) *hawserv1.RequestID {
 	return nil
 }
 
-// withoutGenerations subtracts an offset from the generation numbers in a request. The fake nodes
-// add the same offset to their response headers. The real node therefore rejects requests that were
-// created before the last call of NewGeneration.
+// withoutGenerations subtracts an offset from the cluster generation numbers in a request. The fake
+// nodes add the same offset to their response headers, to simulate a new generation. The real node
+// therefore rejects requests that were created before the last call of NewGeneration.
 func withoutGenerations(request proto.Message, generations uint64) proto.Message {
 	if generations == 0 {
 		return request

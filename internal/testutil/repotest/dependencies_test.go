@@ -146,7 +146,7 @@ func TestDependencies_LibrariesStayAtHome(t *testing.T) {
 		}
 		for _, imported := range g[p] {
 			if imported == "github.com/cockroachdb/pebble/v2/vfs" && (p == module+"/internal/storage/disk" || p == module+"/internal/testutil/simdisk") {
-				continue // the whole node uses Pebble's file system interface
+				continue // allowed, because the whole node uses Pebble's file system interface
 			}
 			for library, home := range homes {
 				if hasPrefix(imported, library) && !hasPrefix(p, module+"/"+home) {

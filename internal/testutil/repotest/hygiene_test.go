@@ -194,7 +194,7 @@ func TestHygiene_DocumentedCommands(t *testing.T) {
 				switch program, arg := match[1], match[2]; {
 				case program == "make" && !slices.Contains(targets, arg):
 					t.Errorf("%s: make has no target %q", file, arg)
-				case program == "go run" && strings.HasPrefix(arg, "./") && arg != "./mine": // the reader creates ./mine
+				case program == "go run" && strings.HasPrefix(arg, "./") && arg != "./mine": // users create ./mine themselves when they follow the documentation
 					if sources, _ := filepath.Glob(filepath.Join(arg, "*.go")); len(sources) == 0 {
 						t.Errorf("%s: go run %s: no such package", file, arg)
 					}

@@ -14,7 +14,8 @@ import (
 type boot struct {
 	disk *Disk
 	tree *tree
-	// left is the number of changes before the crash, negative for no limit.
+	// left is the number of disk changes that may still succeed before the crash. It is negative if
+	// no crash is scheduled.
 	left int
 	// frozen is closed at the crash. replaced is closed when the next boot begins.
 	frozen, replaced chan struct{}

@@ -130,7 +130,7 @@ func (c *content) cut(keeps func() bool) {
 			if keeps() {
 				copy(c.dirty(i)[at:at+sectorBytes], written[i].page[at:])
 				if end := min(i*pageBytes+at+sectorBytes, c.size); end > size && keeps() {
-					size = end // the file's size covers every sector that survived
+					size = end // a surviving sector may also extend the file's size
 				}
 			}
 		}

@@ -89,7 +89,7 @@ func (t *tree) find(path string) (dirent, error) {
 	return at, nil
 }
 
-// existing is find for a path that must exist.
+// existing is like find, but returns ENOENT if the path does not exist.
 func (t *tree) existing(path string) (dirent, error) {
 	at, err := t.find(path)
 	if err == nil && at.inode() == nil {
@@ -125,8 +125,8 @@ func (t *tree) syncNames(dir *inode) {
 	t.store(func(e edit) bool { return e.dir == dir })
 }
 
-// store makes durable each directory change for which chosen selects an edit. It also makes earlier
-// changes of the same entries durable.
+// store makes each unsynced directory change durable if chosen returns true for one of its edits.
+// It also makes earlier changes to the same directory entries durable.
 func (t *tree) store(chosen func(edit) bool) {
 	isStored, needed := make([]bool, len(t.unsynced)), map[dirent]bool{}
 	for i, edits := range slices.Backward(t.unsynced) {

@@ -47,7 +47,8 @@ type Fault struct {
 
 // Net is a network.
 type Net struct {
-	// Now is the clock of the links; New sets it to time.Now. Set it before the first use if hosts have slower clocks.
+	// Now is the clock that times the network's delays; New sets it to time.Now. If hosts have
+	// slower clocks, set Now before the first use.
 	Now func() time.Time
 
 	mu        sync.Mutex // guards all below, and all hosts and sockets

@@ -80,8 +80,8 @@ func TestStream_KeepsOrderOverPoorLink(t *testing.T) {
 	})
 }
 
-// Claim: a cut holds back one direction until it is removed, blocks dials both ways, and eventually
-// blocks the writer.
+// Claim: a one-way network partition holds back the data in that direction until the partition is
+// removed. It blocks dials in both directions, and eventually blocks the writer.
 func TestStream_OneWayCut(t *testing.T) {
 	withPair(t, func(t *testing.T, p pair) {
 		remove := p.Inject(Fault{Matches: fromA, Cut: true})

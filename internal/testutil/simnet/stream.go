@@ -84,7 +84,8 @@ func (e *end) set(p *pipe, at time.Time) {
 	}
 }
 
-// wakeLocked sets both alarms after a change.
+// wakeLocked recomputes when the pipe's blocked reader and writer must wake up. Call it after every
+// change to the pipe.
 func (p *pipe) wakeLocked() {
 	var readable, writable time.Time
 	if len(p.segments) > 0 && !p.net.isCutLocked(p.from, p.to) {

@@ -84,8 +84,8 @@ func TestBucket_RulesOfVendors(t *testing.T) {
 	}
 }
 
-// checkLeftover writes an archive into the place b, which contains an abandoned upload. The place
-// neighbour also contains an abandoned upload.
+// checkLeftover checks that an archive can be written to b although b contains an abandoned upload.
+// The location neighbour also contains an abandoned upload.
 func checkLeftover(t *testing.T, b, neighbour backupstore.Place, hidden, unmeasured bool) {
 	t.Helper()
 	want := func(complete, unfinished int) []backupstore.File {
