@@ -11,6 +11,7 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"strconv"
 	"strings"
 	"sync"
 	"time"
@@ -287,8 +288,8 @@ func openSteps(ctx context.Context, conn *client.Client, v hawser.Version) (text
 	return text
 }
 
-// checkRuns finds durable runs that are due and have no owner. If no worker has registered a
-// workflow, checkRuns reports only one run of that workflow.
+// checkRuns finds durable runs and timers of series that are due and have no owner. If no worker has
+// registered a workflow, checkRuns reports only one run of that workflow.
 func (s *agentScan) checkRuns(ctx context.Context, conn *client.Client) error {
 	known, reported := map[string]bool{}, map[string]bool{} // both maps are keyed by the workflow's lock name
 	for h, err := range conn.Holdings(ctx, hawser.ResourceLock, alert.Workers) {
@@ -307,14 +308,22 @@ func (s *agentScan) checkRuns(ctx context.Context, conn *client.Client) error {
 		if a.Owner != "" || a.Version == nil {
 			continue
 		}
-		labels := alert.Labels(a.Version.Labels)
+		labels, subject := alert.Labels(a.Version.Labels), "run"
 		due, isDue := labels.Due()
+		isTimer := labels[hawser.LabelQueue]+"/" == alert.Runs && labels[hawser.LabelTopic] != ""
+		if isTimer {
+			wake, err := strconv.ParseInt(labels[hawser.LabelWake], 10, 64)
+			due, isDue = time.UnixMilli(wake), err == nil
+			labels, subject = alert.Labels{"workflow": labels[hawser.LabelTopic]}, "series"
+		}
 		waited := min(s.now.Sub(a.Version.CreatedAt), s.now.Sub(due))
 		switch lock := labels.WorkersLock(); {
 		case !isDue || waited < runSilence || reported[lock]:
 		case lock != "" && !known[lock]:
 			reported[lock] = true
-			s.add(s.agentFinding("worker-missing", a.ID, fmt.Sprintf("no worker has registered the workflow %q, and this run has waited for %s", labels.Workflow(), cmdutil.FormatDuration(waited))))
+			s.add(s.agentFinding("worker-missing", a.ID, fmt.Sprintf("no worker has registered the workflow %q, and this %s has waited for %s",
+				labels.Workflow(), subject, cmdutil.FormatDuration(waited))))
+		case isTimer || labels[hawser.LabelLimit] != "": // a run may wait for its limit for any time
 		default:
 			d := s.agentFinding("run-stalled", a.ID, fmt.Sprintf("the run has no worker, and has recorded nothing for %s: the workers of the workflow %q are busy or not running",
 				cmdutil.FormatDuration(waited), labels.Workflow()))

@@ -62,7 +62,14 @@ func TestAgentScan_Stalls(t *testing.T) {
 		_, err := conn.Agent(name).Save(ctx, []byte("{}"), client.Overwrite(), client.Label("run", "open"), client.Label("workflow", workflow))
 		cmdtest.NoError(t, err)
 	}
-	_, err := conn.Lock(ctx, "runs/workflows/jobs:known", client.TTL(time.Minute))
+	for name, workflow := range map[string]string{"runs/.series/ended": "jobs:ended", "runs/.series/served": "jobs:known"} {
+		_, err := conn.Agent(name).Save(ctx, []byte("{}"), client.Overwrite(), client.WakeAt("runs", time.Time{}), client.Label(hawser.LabelTopic, workflow))
+		cmdtest.NoError(t, err)
+	}
+	_, err := conn.Agent("runs/limited").Save(ctx, []byte("{}"), client.Overwrite(),
+		client.Label("run", "open"), client.Label("workflow", "jobs:known"), client.Label(hawser.LabelLimit, "model"))
+	cmdtest.NoError(t, err)
+	_, err = conn.Lock(ctx, "runs/workflows/jobs:known", client.TTL(time.Minute))
 	cmdtest.NoError(t, err)
 	first, err := conn.Agent("runs/hangs").ShowVersion(ctx, 0)
 	cmdtest.NoError(t, err)
@@ -82,7 +89,8 @@ func TestAgentScan_Stalls(t *testing.T) {
 	}
 	want := []string{
 		"hint agent-stalled default/silent", `warning run-stalled default/runs/hangs step "ask" has not finished`,
-		"hint run-stalled default/runs/left", "hint run-stalled default/runs/queued", "warning worker-missing default/runs/new-1",
+		"hint run-stalled default/runs/left", "hint run-stalled default/runs/queued",
+		"warning worker-missing default/runs/.series/ended", "warning worker-missing default/runs/new-1",
 	}
 	if found := check(first.CreatedAt.Add(time.Hour)); !slices.Equal(found, want) {
 		t.Errorf("after an hour: %q, want %q", found, want)
