@@ -333,6 +333,8 @@ class Keeper:
             for _, hold in holds:
                 hold._check_expiry()
             owned = [(lease, hold) for lease, hold in holds if not hold._reason]
+            if not any(hold._report or began >= hold._confirmed + RENEW_FRACTION * hold.ttl for _, hold in owned):
+                owned = []  # another hold has begun or ended, which is no reason for a request
             for i in range(0, len(owned), MAX_RENEWALS):
                 self._renew(dict(owned[i : i + MAX_RENEWALS]))
             with changed:
@@ -347,7 +349,8 @@ class Keeper:
                     return
                 # Wake up in time for the next renewal, and to detect an expired hold.
                 pause = min(
-                    min(began + RENEW_FRACTION * hold.ttl - now(), hold.left, hold._due - now()) for hold in self._holds.values()
+                    min((began if owned else hold._confirmed) + RENEW_FRACTION * hold.ttl - now(), hold.left, hold._due - now())
+                    for hold in self._holds.values()
                 )
                 changed.wait(max(pause, 0.001))
 
