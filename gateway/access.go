@@ -40,7 +40,7 @@ func (s *Server) grant(ctx context.Context, in *grantRequest) (*nothing, error) 
 	switch {
 	case in.Rule.Namespace != nil:
 		rule.Namespace = *in.Rule.Namespace
-	case rule.Role != "admin": // require an explicit namespace: other routes default to "default", so a cluster-wide grant could be a surprise
+	case rule.Role != "admin": // reject a missing namespace: it means "default" in other routes, but here it would grant cluster-wide access
 		return nil, invalid("namespace", `is missing: specify a namespace such as "default", or "" for the whole cluster`)
 	}
 	return nil, s.client.Access().Grant(ctx, rule)

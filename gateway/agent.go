@@ -15,7 +15,7 @@ import (
 	"github.com/hawserdb/hawser/internal/rpc/jsonview"
 )
 
-// space is embedded in requests that have a namespace.
+// space holds the namespace parameter. The request types of routes that take a namespace embed it.
 type space struct {
 	Namespace string `query:"namespace" doc:"the namespace; default: default"`
 	// client is the Hawser client for the request's namespace and the caller's instance name. The
@@ -29,7 +29,8 @@ func (in *space) open(s *Server, instance string) (err error) {
 	return err
 }
 
-// named is embedded in requests that name an agent.
+// named holds the agent name from the path. The request types of routes that address an agent embed
+// it.
 type named struct {
 	space
 	Name string `path:"name" doc:"the agent's name; percent-encode each segment, but not the slashes between segments"`
@@ -55,7 +56,8 @@ func (in *space) openRef(s *Server, ref jsonview.Ref, instance string) (named, e
 	return n, err
 }
 
-// reading is embedded in requests that select a read consistency.
+// reading holds the Hawser-Consistency header. The request types of routes that accept this header
+// embed it.
 type reading struct {
 	Consistency consistency `header:"Hawser-Consistency" doc:"stale reads this node's copy; revision=N reads data at least as new as revision N; default: linearizable"`
 }
@@ -119,7 +121,7 @@ func (s *Server) agents(ctx context.Context, in *agentsRequest) (*agentsAnswer, 
 				found = append(found, listedAgent{agent: jsonview.OfAgent(a)})
 			}
 		}
-		if len(out.Agents)+len(found) > in.size() { // the page is full, so the next page returns these agents
+		if len(out.Agents)+len(found) > in.size() { // these agents do not fit into this page, so leave them for the next page
 			if out.Next = before; len(out.Agents) > 0 {
 				break
 			}

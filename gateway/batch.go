@@ -173,7 +173,7 @@ type parts struct {
 	// none holds the positions in the request of the agents that had no version.
 	none map[int]bool
 	last client.Checkpoint
-	// head and state hold the JSON line and the state of the first part.
+	// head and state hold the metadata and the content of the first requested state.
 	head  restoredPart
 	state []byte
 }
@@ -194,14 +194,15 @@ func (s *Server) manyStates(ctx context.Context, in *statesRequest) (*parts, err
 	return p, nil
 }
 
-// pinHeads resolves all requests for a newest version to version numbers, at one revision. It
-// returns the indexes of agents that have no version.
+// pinHeads finds the entries of the request that ask for an agent's newest version, and fills in
+// that version's number. It reads all these numbers at one revision. The result holds the indexes
+// of the entries whose agent has no version.
 func (s *Server) pinHeads(ctx context.Context, in *statesRequest) (none map[int]bool, err error) {
 	var ids []hawser.AgentID
 	var newest []int
 	for i, of := range in.Which.Get {
 		a, err := in.openRef(s, of, "")
-		if of.Version == 0 && err == nil { // skip an invalid name here; its own part of the response reports the error
+		if of.Version == 0 && err == nil { // skip an invalid agent name; the response reports the error for that entry later
 			ids, newest = append(ids, a.id), append(newest, i)
 		}
 	}
@@ -210,7 +211,7 @@ func (s *Server) pinHeads(ctx context.Context, in *statesRequest) (none map[int]
 	}
 	heads, revision, err := s.client.Heads(ctx, ids, in.Consistency.options()...)
 	if errors.Is(err, hawser.ErrUnimplemented) {
-		return nil, nil // a 0.0.1 node cannot read several heads at once, so each part reads its own newest version
+		return nil, nil // a 0.0.1 node cannot read several heads at once, so read each agent's newest version separately
 	}
 	if err != nil {
 		return nil, err
@@ -230,7 +231,7 @@ func (p *parts) write(w http.ResponseWriter, r *http.Request) {
 	for i := range p.request.Which.Get {
 		head, state := p.head, p.state
 		if p.state = nil; i > 0 {
-			head, state, _ = p.fetch(r.Context(), i) // the part's JSON line (head) contains any error
+			head, state, _ = p.fetch(r.Context(), i) // if the fetch fails, head describes the error to the client
 		}
 		allowWrite(w, longWriteTimeout)
 		if writeBody(w, r, encode(head)) != nil || writeBody(w, r, state) != nil {
@@ -266,7 +267,7 @@ func (p *parts) fetch(ctx context.Context, i int) (restoredPart, []byte, error) 
 		p.last.State = out.state
 	}
 	if p.request.Consistency == (consistency{}) {
-		p.request.Consistency = consistency{revision: hawser.Revision(out.Revision)} // later parts read at this revision, which includes every save made before the request
+		p.request.Consistency = consistency{revision: hawser.Revision(out.Revision)} // read the remaining states at this revision, which includes every save made before the request
 	}
 	return part, body, nil
 }

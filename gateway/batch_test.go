@@ -14,7 +14,8 @@ import (
 	"github.com/hawserdb/hawser/internal/testutil/simtest"
 )
 
-// part returns one part of a body: the JSON line with the size added, followed by the state.
+// part returns one entry of a multi-state body: a JSON line with the given fields and the state's
+// size, followed by the state.
 func part(line, state string) string {
 	return fmt.Sprintf("{%s,\"size\":%d}\n%s", line, len(state), state)
 }

@@ -46,8 +46,8 @@ const (
 // identity may use seven eighths of the capacity that other identities leave free.
 type stateLimiter struct {
 	requests, bytes *flowcontrol.FairSemaphore
-	// large limits the memory that requests use beyond their initial buffers. Its limit is lower
-	// than the total, which leaves memory for small states.
+	// large limits the memory that requests use for bodies that outgrow their initial buffer. This
+	// limit is lower than the total limit, so that some memory remains for small states.
 	large *flowcontrol.FairSemaphore
 }
 

@@ -54,8 +54,8 @@ func (s *Server) lock(ctx context.Context, in *lockRequest) (*holdAnswer, error)
 	return s.acquire(ctx, locks, &in.acquireRequest, in.Capacity)
 }
 
-// acquire requests a claim or a lock, and waits for it if necessary. If the wait is zero, the lease
-// is not queued.
+// acquire requests a claim or a lock, and waits for it if necessary. If the request's wait time is
+// zero, the caller does not join the queue of waiters.
 func (s *Server) acquire(ctx context.Context, kind hawserv1.ResourceKind, in *acquireRequest, capacity uint64) (*holdAnswer, error) {
 	of := in.resource(kind)
 	if capacity > hawser.MaxCapacity {

@@ -31,8 +31,8 @@ type parameter struct {
 // parameters describes the inputs of a route.
 type parameters struct {
 	list []parameter
-	// body is the field for the body, or nil. If raw is true, the body is not JSON. limit is its
-	// maximum size.
+	// body is the field of the request struct that receives the HTTP body, or nil. If raw is true,
+	// the body is not JSON. limit is the max size of the body.
 	body  *reflect.StructField
 	raw   bool
 	limit int

@@ -20,7 +20,8 @@ type fault struct {
 	status int
 }
 
-// faults covers every code. The names are part of the API, so never rename one.
+// faults maps every hawser.Code to its name and HTTP status. The names are part of the API, so
+// never rename one.
 var faults = map[hawser.Code]fault{
 	hawser.CodeInternal:         {"internal", http.StatusInternalServerError},
 	hawser.CodeInvalid:          {"invalid", http.StatusBadRequest},
@@ -95,7 +96,7 @@ type problem struct {
 func describe(err error) problem {
 	code := hawser.CodeOf(err)
 	f, ok := faults[code]
-	if !ok { // a code from a newer node
+	if !ok { // report an unknown code from a newer node as an internal error
 		f = faults[hawser.CodeInternal]
 	}
 	p := problem{Title: http.StatusText(f.status), Status: f.status, Code: f.name, Retry: retryOf(code), Detail: err.Error()}
@@ -112,7 +113,7 @@ func describe(err error) problem {
 	if e, ok := errors.AsType[*hawser.FencedError](err); ok {
 		p.Owner = e.Owner
 	}
-	_, several := errors.AsType[*client.UnknownSavesError](err) // the saves of a batch have separate keys, so no single key can be reported
+	_, several := errors.AsType[*client.UnknownSavesError](err) // each save in a batch has its own idempotency key, so there is no single key to report
 	if e, ok := errors.AsType[*hawser.UnknownOutcomeError](err); ok && !several {
 		p.Key, p.Seen = hex.EncodeToString(e.RequestID.Nonce[:]), seen{e.RequestID.Generation, e.RequestID.Seen}.String()
 	}

@@ -16,8 +16,8 @@ import (
 )
 
 const (
-	// maxScanned limits the agents that one request scans, and maxGroups limits the groups in a
-	// response.
+	// maxScanned is the max number of agents that one request scans. maxGroups is the max number of
+	// agent groups in a response.
 	maxScanned = 20_000
 	maxGroups  = 1_000
 	// largestAgents is the number of largest agents that are listed with the groups.

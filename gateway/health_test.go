@@ -15,7 +15,8 @@ import (
 	"github.com/hawserdb/hawser/internal/testutil/simtest"
 )
 
-// teach sends normal metric sets for an agent, and returns the number flagged as anomalous.
+// teach reports count samples of normal metrics for an agent, and returns how many of them the
+// cluster flagged as anomalous.
 func teach(t *testing.T, agent *client.Agent, count int, latency float64) (odd int) {
 	t.Helper()
 	random := rand.New(rand.NewPCG(1, 2))

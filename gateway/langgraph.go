@@ -65,7 +65,7 @@ func answerThread(ctx context.Context, c *client.Client, name string, version ui
 		return refuse(hawser.CodeRefused, "%s", err)
 	}
 	labels := maps.Clone(head.Version.Labels)
-	if t.ID != t.Newest { // the last save was a write to an older checkpoint
+	if t.ID != t.Newest { // the head version holds an older checkpoint, which received a late write
 		if t, labels, err = newestOf(ctx, a, t); err != nil {
 			return err
 		}
@@ -84,7 +84,8 @@ func answerThread(ctx context.Context, c *client.Client, name string, version ui
 	return err
 }
 
-// newestOf returns the newest checkpoint of a thread whose head version holds an older checkpoint.
+// newestOf finds the newest checkpoint of a thread in the agent's earlier versions. It is needed
+// when the agent's head version holds an older checkpoint.
 func newestOf(ctx context.Context, a *client.Agent, head *thread) (*thread, map[string]string, error) {
 	for v, err := range a.Versions(ctx, client.HasLabel(checkpointLabel, head.Newest)) {
 		if err != nil {
@@ -139,7 +140,7 @@ func (p *part) UnmarshalJSON(text []byte) error {
 func (p *part) MarshalJSON() ([]byte, error) { return p.text, nil }
 
 func (p *part) size() int {
-	if len(p.words) == 0 || p.words[0] == "history" { // a history part has only a name, and no data
+	if len(p.words) == 0 || p.words[0] == "history" { // a descriptor of type "history" is followed by no data
 		return 0
 	}
 	sizes, several := p.words[len(p.words)-1].([]any)
@@ -150,7 +151,7 @@ func (p *part) size() int {
 	for _, size := range sizes {
 		n, ok := size.(float64)
 		if !ok || n < 0 || n > hawser.MaxStateSize {
-			return hawser.MaxStateSize + 1 // larger than any state, so parsing fails
+			return hawser.MaxStateSize + 1 // an invalid size: return a size larger than any state, so that parsing the checkpoint fails
 		}
 		sum += int(n)
 	}
@@ -164,7 +165,8 @@ type taskWrite struct {
 	index               float64
 }
 
-// write parses the part's descriptor as a write: ["write", task, index, channel, path, kind, size].
+// write parses the description of a checkpoint value as a task's write. It reports false unless the
+// description has the form ["write", task, index, channel, path, kind, size].
 func (p *part) write() (w taskWrite, ok bool) {
 	if len(p.words) != 7 || p.words[0] != "write" {
 		return w, false

@@ -114,7 +114,7 @@ func (s *Server) keepAlive(ctx context.Context, req *hawserv1.KeepAliveRequest, 
 	if err != nil {
 		return nil, err
 	}
-	if err := stream.Send(req); err != nil && !errors.Is(err, io.EOF) { // after EOF, Recv returns the cause
+	if err := stream.Send(req); err != nil && !errors.Is(err, io.EOF) { // if Send returns EOF, the following Recv returns the real error
 		return nil, err
 	}
 	return stream.Recv()

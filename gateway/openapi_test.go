@@ -96,7 +96,8 @@ func newDocument() object {
 			"description": "The HTTP API of every node. An agent's name is the last part of a path, and its slashes are not escaped.",
 		},
 		"servers": []object{{"url": "http://127.0.0.1:7480"}},
-		// The empty requirement is for clusters without access control, and for client certificates.
+		// The empty alternative means that no token is needed, as on clusters without access
+		// control or with a client certificate.
 		"security": []object{{"token": []string{}}, {}},
 		"paths":    paths,
 		"components": object{"schemas": d.schemas, "securitySchemes": object{"token": object{
@@ -211,7 +212,7 @@ func (d document) schema(t reflect.Type) object {
 	case t.Implements(reflect.TypeFor[encoding.TextMarshaler]()):
 		return object{"type": "string"}
 	}
-	switch t.Kind() { //nolint:exhaustive // the function panics for all other kinds
+	switch t.Kind() { //nolint:exhaustive // the schema generator panics for any kind that is not listed
 	case reflect.Pointer:
 		return d.schema(t.Elem())
 	case reflect.String:

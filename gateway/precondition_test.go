@@ -81,7 +81,7 @@ func TestWrite_Preconditions(t *testing.T) {
 		a.call("PUT", "/v1/state/x", "x").want(t, 201, "")
 		a.call("POST", "/v1/fork/y", `{"from":{"agent":"x"}}`, "If-Match: *").want(t, 412, "conflict")
 		var writers sync.WaitGroup
-		for range 8 { // the condition holds for every writer, in any order
+		for range 8 { // "If-Match: *" must succeed for all concurrent writers, in any order
 			writers.Go(func() {
 				if got, err := a.try(t.Context(), "PUT", "/v1/state/x", "x", "If-Match: *", "Connection: close"); err != nil || got.StatusCode != http.StatusCreated {
 					t.Errorf("%v, %s", err, got.body)

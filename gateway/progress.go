@@ -62,8 +62,8 @@ func (p *progress) moved() {
 	p.since = time.Time{}
 }
 
-// answered records that the node has responded with err. The request still counts as waiting if the
-// call will be retried.
+// answered records that a call to the node has returned err. This counts as progress for the
+// request, unless the call will be retried.
 func (p *progress) answered(err error) {
 	if err == nil || errors.Is(err, io.EOF) || wire.Detailed(err) && hawser.CodeOf(wire.FromStatus(err)).Retry() == hawser.RetryNever {
 		p.moved()

@@ -26,7 +26,8 @@ type dueClaims struct {
 	}
 }
 
-// dueBody returns the body of a claim call for the prefix "chat", with new lease ids.
+// dueBody returns the body of a request that claims due agents below the prefix "chat", with the
+// given number of new lease ids.
 func dueBody(leases int, more string) string {
 	ids := make([]string, leases)
 	for i := range ids {

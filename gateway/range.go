@@ -28,8 +28,9 @@ const (
 	cacheTTL, minCacheIdle = 30 * time.Second, 2 * time.Second
 )
 
-// cacheKey identifies a version and its reader. Each reader restores the version once, so that the
-// audit log and the traffic limits count that reader.
+// cacheKey identifies a version and the caller that reads it. Callers do not share cache entries.
+// Each caller therefore restores the version from the node once, and appears in the audit log and
+// the traffic limits.
 type cacheKey struct {
 	agent         hawser.AgentID
 	number        uint64
@@ -173,7 +174,7 @@ func (s *Server) restoreRange(ctx context.Context, in *restoreRequest) (*stateAn
 		return nil, err
 	}
 	if cp.Version.SHA256 != v.SHA256 {
-		return nil, nil //nolint:nilnil // the cluster was restored from a backup in the meantime
+		return nil, nil //nolint:nilnil // the version has other content now, because the cluster was restored from a backup
 	}
 	out.state, out.Revision = cp.State, uint64(cp.Revision)
 	return out, nil

@@ -42,7 +42,7 @@ func TestReleased_HTTPRequiresNothingNew(t *testing.T) {
 // test modifies openapi.json.
 func TestReleased_HTTPFindsNewRequirements(t *testing.T) {
 	if compat.Writing() {
-		return // the recording is incomplete
+		return // a release is being recorded, so the recorded files are incomplete
 	}
 	require := func(schema, key string) func(*httpLister) {
 		return func(l *httpLister) {
@@ -72,14 +72,15 @@ func TestReleased_HTTPFindsNewRequirements(t *testing.T) {
 			}
 		}
 	}
-	// 0.2.0 required a key that 0.1.0 did not have.
+	// Check a known case: release 0.2.0 required a JSON key that release 0.1.0 did not have.
 	releases := releasedRequirements(t)
 	if added := releases["8fa9f673"].addedSince(releases["bc06c10a"]); !slices.Equal(added, []string{"PUT /v1/limits body: saves"}) {
 		t.Errorf("from 0.1.0 to 0.2.0: found %q", added)
 	}
 }
 
-// requirements maps each route, and each object in a request body, to the names that it requires.
+// requirements maps each route to its required parameters, and each object in a request body to its
+// required keys.
 type requirements map[string][]string
 
 func listRequired(l *httpLister) requirements {
@@ -111,7 +112,8 @@ func listRequired(l *httpLister) requirements {
 					all[route] = append(all[route], p.In+"."+p.Name)
 				}
 			}
-			// 0.1.0 did not state whether a body is required.
+			// The openapi.json of release 0.1.0 does not state whether a body is required, so treat
+			// a missing value as required.
 			if body := op.RequestBody; body.Content != nil && (body.Required == nil || *body.Required) {
 				all[route] = append(all[route], "body")
 			}
@@ -124,8 +126,8 @@ func listRequired(l *httpLister) requirements {
 	return all
 }
 
-// addedSince returns the requirements in r that the release was did not have. It considers only
-// routes and objects that exist in that release.
+// addedSince returns the requirements that are in r but not in the requirements of an earlier
+// release. It considers only the routes and objects that exist in the earlier release.
 func (r requirements) addedSince(was requirements) (added []string) {
 	for where, before := range was {
 		for _, name := range r[where] {

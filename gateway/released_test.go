@@ -122,7 +122,7 @@ func listHTTP(t *testing.T, openapi []byte) []string {
 			}
 		}
 	}
-	for _, name := range []string{"problem", "savePart", "restoredPart"} { // errors, and lines inside bodies
+	for _, name := range []string{"problem", "savePart", "restoredPart"} { // the schemas of error responses, and of the JSON lines in multi-state bodies
 		l.schema(name+" ", l.Components.Schemas[name], name != "savePart")
 	}
 	return l.lines

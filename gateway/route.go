@@ -85,7 +85,7 @@ func on[In, Out any](
 				if c, ok := any(in).(carrier); ok {
 					c.carry(held)
 				} else if waits {
-					held.end() // release the reservation early: this request carries no state, and may wait for minutes
+					held.end() // free the reserved memory now, because this request carries no state and may wait for minutes
 				}
 				if held.load != nil {
 					r = r.WithContext(flowcontrol.WithMemoryBudget(r.Context(), held))
@@ -109,7 +109,8 @@ type opener interface {
 	open(s *Server, instance string) error
 }
 
-// lasting is embedded in the requests of routes that always wait for an event.
+// lasting marks a request as long-running. The request types of routes that always wait for an
+// event embed it.
 type lasting struct{}
 
 func (lasting) lasts() {}
@@ -122,10 +123,11 @@ func isStream(in any, r *http.Request) bool {
 	return r.URL.RawQuery != "" && strings.Trim(r.URL.Query().Get("wait_ms"), "0") != ""
 }
 
-// carrier is implemented by requests that need memory for a state in addition to their body.
+// carrier is implemented by requests whose handler needs memory for a state, in addition to the
+// memory for the request body. The method carry gives the request its memory reservation.
 type carrier interface{ carry(s *reservation) }
 
-// carrying implements carrier for the requests that embed it.
+// carrying stores a request's memory reservation. A request type embeds it to implement carrier.
 type carrying struct{ reservation *reservation }
 
 func (c *carrying) carry(s *reservation) { c.reservation = s }

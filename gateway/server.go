@@ -183,15 +183,15 @@ func (s *Server) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	}
 	defer s.end()
 	defer s.recover(w, r)
-	r, err := s.admit(r) //nolint:contextcheck // uses the request's context
+	r, err := s.admit(r) //nolint:contextcheck // admit uses the request's context
 	if err != nil {
 		fail(w, r, err)
 		return
 	}
 	if s.cfg.Traces != nil {
-		r = r.WithContext(propagation.TraceContext{}.Extract(r.Context(), propagation.HeaderCarrier(r.Header))) //nolint:contextcheck // derived from the request's context
+		r = r.WithContext(propagation.TraceContext{}.Extract(r.Context(), propagation.HeaderCarrier(r.Header))) //nolint:contextcheck // the new context is derived from the request's context
 	}
-	r = r.WithContext(wire.WithInstance(r.Context(), cmp.Or(r.Header.Get("Hawser-Instance"), instance))) //nolint:contextcheck // derived from the request's context
+	r = r.WithContext(wire.WithInstance(r.Context(), cmp.Or(r.Header.Get("Hawser-Instance"), instance))) //nolint:contextcheck // the new context is derived from the request's context
 	if _, pattern := s.mux.Handler(r); pattern == "" {
 		s.unknown(w, r)
 		return
@@ -202,7 +202,7 @@ func (s *Server) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 // unknown responds to a request that matches no route.
 func (s *Server) unknown(w http.ResponseWriter, r *http.Request) {
 	answer := &statusRecorder{header: w.Header()}
-	s.mux.ServeHTTP(answer, r) // sets Allow if the path exists
+	s.mux.ServeHTTP(answer, r) // the mux sets the Allow header if the path exists for other methods
 	w.Header().Del("Content-Length")
 	err := refuse(hawser.CodeUnimplemented, r, "this node has no such route; GET /v1/openapi.json lists its routes")
 	if answer.status == http.StatusMethodNotAllowed {

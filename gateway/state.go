@@ -148,13 +148,13 @@ type stateAnswer struct {
 
 	found     hawser.Version
 	state     []byte
-	delta     []byte // if set, sent instead of the state
+	delta     []byte // if not nil, the response contains this delta instead of the whole state
 	unchanged bool
 	part      span
 }
 
-// answerState evaluates the preconditions in order, and returns the response for a version without
-// its state.
+// answerState checks If-Match and then If-None-Match against version v. It returns a response with
+// the version's metadata, to which the caller adds the state.
 func (s *Server) answerState(a *client.Agent, v hawser.Version, in *restoreRequest) (*stateAnswer, error) {
 	if !in.Match.matches(v.Number) {
 		return nil, unmet(a.ID(), v)
@@ -185,7 +185,7 @@ func (a *stateAnswer) write(w http.ResponseWriter, r *http.Request) {
 		return
 	}
 	status, part, ok := a.part.of(a.state)
-	if !ok || a.found.Size > 0 && a.part.first >= a.found.Size { // compare with the version's size, because the state itself may not have been restored
+	if !ok || a.found.Size > 0 && a.part.first >= a.found.Size { // use the size in the version's metadata, because the state itself may not have been restored
 		w.Header().Set("Content-Range", fmt.Sprintf("bytes */%d", a.found.Size))
 		w.WriteHeader(http.StatusRequestedRangeNotSatisfiable)
 		return
@@ -266,7 +266,7 @@ func (s *Server) restoreFrom(ctx context.Context, in *restoreRequest, base clien
 	if err != nil {
 		return nil, err
 	}
-	out, err := s.answerState(a, cp.Version, in) // a concurrent save may have made the restored version newer than v
+	out, err := s.answerState(a, cp.Version, in) // check the preconditions again, because a concurrent save may have created a newer version
 	if err != nil {
 		return nil, err
 	}

@@ -121,7 +121,7 @@ func TestSave_Conditions(t *testing.T) {
 			}
 		}
 		for _, headers := range [][]string{
-			{key}, // a key without a precondition is rejected, because another node could not recognize the retry
+			{key}, // an idempotency key without a precondition is rejected, because another node could not recognize the retry
 			{"Idempotency-Key: 12", "If-Match: 3"},
 			{"If-Match: three"},
 			{"If-Match: "},

@@ -82,7 +82,7 @@ func TestVotes(t *testing.T) {
 		if d := wait("alice"); len(d.Decided) != 1 || d.Decided[0].Txn != "move" || d.Decided[0].State != "COMMITTED" {
 			t.Errorf("after the decision alice hears %+v", d)
 		}
-		a.call("DELETE", "/v1/votes/alice?txn=move", "", fence["alice"]).want(t, 409, "refused") // the transaction was not aborted
+		a.call("DELETE", "/v1/votes/alice?txn=move", "", fence["alice"]).want(t, 409, "refused") // acknowledging an abort is rejected, because the transaction was committed
 		a.call("DELETE", "/v1/votes/alice?txn=move&committed=true", "", fence["alice"]).want(t, 204, "")
 
 		decided = begin("again")

@@ -63,7 +63,8 @@ func (w *writing) perform(ctx context.Context, s *Server, kind hawser.RequestKin
 	return &hawser.Error{Code: hawser.CodeOverloaded, Op: kind.String(), Key: a.ID().String(), Msg: "every attempt conflicted with another writer; retry in a moment"}
 }
 
-// resolve returns the head version that the write should expect, or 0 for none.
+// resolve reads the agent's head version, and checks the request's preconditions against it. It
+// returns the version number that the write should expect, or 0 for none.
 func (w *writing) resolve(ctx context.Context, s *Server, kind hawser.RequestKind, a *client.Agent) (uint64, error) {
 	found, err := a.Show(ctx)
 	if err != nil && !errors.Is(err, hawser.ErrNotFound) {
@@ -88,8 +89,8 @@ func (w *writing) resolve(ctx context.Context, s *Server, kind hawser.RequestKin
 }
 
 // earlier looks for an earlier, successful attempt with the same idempotency key, and returns the
-// head version that this attempt expected. A retry must expect the same version, because otherwise
-// the cluster reports a mismatch and does not recognize the retry.
+// head version that the earlier attempt expected. A retry must expect the same version, because
+// otherwise the cluster reports a mismatch and does not recognize the retry.
 func (w *writing) earlier(ctx context.Context, s *Server, kind hawser.RequestKind, agent hawser.AgentID, newest uint64) (number uint64, isDone bool, err error) {
 	id := w.id(s, kind, agent, nil)
 	if w.Match != nil && len(w.Match.strong) > 0 {
@@ -97,7 +98,7 @@ func (w *writing) earlier(ctx context.Context, s *Server, kind hawser.RequestKin
 	}
 	for back := range uint64(repeatWindow + 2) {
 		if number = newest - min(back, newest); back > repeatWindow {
-			number = 0 // the earlier attempt created the agent
+			number = 0 // finally, check whether the earlier attempt created the agent
 		}
 		id.Expect = &number
 		var outcome client.Outcome
@@ -141,7 +142,7 @@ func (w *writing) id(s *Server, kind hawser.RequestKind, agent hawser.AgentID, e
 	if expect != nil {
 		id.Seen = max(id.Seen, *expect)
 	}
-	if kind == hawser.RequestDelete { // a delete uses Seen as its expected version
+	if kind == hawser.RequestDelete { // the request ID of a delete stores the expected version in its Seen field
 		id.Seen, id.Expect = *expect, nil
 	}
 	return id

@@ -28,8 +28,8 @@ import (
 
 var takeoverTrials = flag.Int("takeover.trials", 1, "kills of an owner in TestTakeover_Trials")
 
-// instance is a "hawser agent run" that owns an agent or waits for it. hawser and its command each
-// have their own process group.
+// instance is a running "hawser agent run" process that owns an agent or waits for it. The hawser
+// process and its child command are in separate process groups.
 type instance struct {
 	name  string
 	cmd   *exec.Cmd

@@ -77,7 +77,7 @@ func trimOwnNamespace(word string, getenv func(string) string) string {
 // argParser splits a command line into the command path, flags and arguments.
 type argParser struct {
 	commands []*cli.Command // subcommands that the next word may select
-	known    []cli.Flag     // flags that are valid at this position
+	known    []cli.Flag     // flags that are valid at this position of the command line
 	leaf     *cli.Command   // nil until a leaf command is selected
 
 	path, flags, arguments []string

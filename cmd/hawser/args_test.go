@@ -71,7 +71,7 @@ func value(f cli.Flag) string {
 	case *cli.IntFlag, *cli.Int64Flag, *cli.Uint64Flag, *cli.Uint64SliceFlag, *cli.IntSliceFlag, *cli.Int64SliceFlag:
 		return "7"
 	case *cli.StringSliceFlag:
-		return "k=v,w" // a comma is not a separator
+		return "k=v,w" // the parser must not split this value at the comma
 	}
 	switch f.Names()[0] {
 	case cmdutil.FlagOutput:
@@ -161,7 +161,7 @@ func TestNormalizeArgs_UsageErrors(t *testing.T) {
 			}
 		}
 		check("--no-such-flag", slices.Concat(path, arguments, []string{"--no-such-flag"})...)
-		if !strings.HasSuffix(leaf.ArgsUsage, "...]") { // otherwise any number of arguments is valid
+		if !strings.HasSuffix(leaf.ArgsUsage, "...]") { // skip commands that accept any number of arguments
 			check("\"surplus\"", slices.Concat(path, arguments, []string{"surplus"})...)
 		}
 		check("--endpoints", slices.Concat(path, arguments, []string{"--endpoints"})...)

@@ -91,7 +91,7 @@ func TestBackup_Purged(t *testing.T) {
 			t.Errorf("%s: %+v", name, trail)
 		}
 	}
-	for name, known := range map[string]bool{"kept": true, "nobody": false} { // one agent is already deleted, and the other never existed
+	for name, known := range map[string]bool{"kept": true, "nobody": false} { // "kept" is already deleted, and "nobody" never existed
 		got := command(t, env, "agent", "delete", name, "--purge")
 		if got.code != cmdutil.ExitOK || strings.Contains(got.stderr, "default/"+name+" was not found in the cluster") == known {
 			t.Errorf("%s: %+v", name, got)

@@ -212,7 +212,7 @@ func TestProcesses_EveryExampleRuns(t *testing.T) {
 			f.makeExampleAgents(t, dir)
 		case "hawser agent unclaim":
 			owner(t, f.dial(t, "test"), "researcher-7", "worker-a") // waits for the handover
-		case "hawser effect run": // after the earlier examples, only an owner can write to the agent
+		case "hawser effect run": // first end the claim from the earlier examples, or only an owner could write to the agent
 			f.want(t, cmdutil.ExitOK, "", "agent", "unclaim", "researcher-7", "--reason", "examples")
 		case "hawser agent handover":
 			f.instance(t, "worker-a", "researcher-7", "sleep 60")

@@ -110,7 +110,7 @@ type creations struct {
 	made  atomic.Int64 // number of creations begun
 
 	mu     sync.Mutex
-	saved  []string // in the order of acknowledgement
+	saved  []string // names of the saved agents, in the order in which their saves were acknowledged
 	failed map[string]error
 	errors map[string]int
 	lists  int
@@ -205,7 +205,7 @@ func (c *creations) list(ctx context.Context, t *testing.T) error {
 	return nil
 }
 
-// checkListed checks a list of names against the agents that must be in it.
+// checkListed fails the test unless names is sorted and contains every agent in before.
 func (c *creations) checkListed(t *testing.T, before, names []string) {
 	t.Helper()
 	listed := make(map[string]bool, len(names))

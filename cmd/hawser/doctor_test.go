@@ -121,7 +121,8 @@ func TestDoctor_EncryptedBackups(t *testing.T) {
 	}{{nil, true}, {[]string{"--encryption-key-file", key}, false}} {
 		got := command(t, nil, append([]string{"doctor", "-o", "json", "--endpoints", c.Endpoint(0), "--backups", dir}, test.args...)...)
 		e := decode[doctorcmd.ReportView](t, got.stdout)
-		// On a busy machine, the list may also contain agent checks that timed out.
+		// Search the list of skipped checks, because on a busy machine it may also contain checks
+		// that timed out.
 		locked := slices.ContainsFunc(e.NotExamined, func(what string) bool { return strings.Contains(what, "--encryption-key-file") })
 		if slices.Contains(findingNames(e.Findings), "backup-old") || locked != test.locked {
 			t.Errorf("%v: found %v, not examined: %q", test.args, findingNames(e.Findings), e.NotExamined)
@@ -246,7 +247,7 @@ func TestDoctor_AgentSavesOften(t *testing.T) {
 	for w := range writers {
 		go func() {
 			for i := 0; async.Sleep(ctx, 100*time.Millisecond); i++ {
-				_, _ = c.Client().Agent("loop").Save(ctx, fmt.Append(nil, w, " ", i), client.Overwrite()) // if saves fail, the doctor misses the finding and the test fails
+				_, _ = c.Client().Agent("loop").Save(ctx, fmt.Append(nil, w, " ", i), client.Overwrite()) // if saves fail, the doctor does not report the agent, and the test fails
 			}
 			done <- struct{}{}
 		}()

@@ -59,7 +59,7 @@ func TestDrill_StrikesTheCrewAlone(t *testing.T) {
 	f.runWriter(t, "crew/a")
 	f.runWriter(t, "other/b")
 	others := f.commands(t, "other")
-	// A process that resembles a command of the crew, but is not named with --pid.
+	// Start a process that resembles the command of an agent, but is not named with --pid.
 	bystander := exec.Command("sleep", "1000")
 	bystander.Env = []string{cmdutil.EnvAgent + "=default/crew/a", cmdutil.EnvInstance + "=" + f.owner(t, "crew/a")}
 	if err := bystander.Start(); err != nil {

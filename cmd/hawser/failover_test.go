@@ -91,7 +91,7 @@ func TestFailover_Cut(t *testing.T) {
 	var mend func()
 	cut := func(i int) error {
 		var links [][2]int
-		for other := range nodes + 1 { // this process is the last host
+		for other := range nodes + 1 { // the test process counts as one more host, after the nodes
 			if other != i {
 				links = append(links, [2]int{i, other}, [2]int{other, i})
 			}

@@ -36,9 +36,11 @@ func openFolder(c *cli.Context, top string, leaf *cli.Command) error {
 	return cmdutil.OpenFolder(c, url)
 }
 
-// applyURL returns inContext, changed so that a folder in HAWSER_URL is the default of
-// HAWSER_ENDPOINTS. It stores HTTP addresses in app.Metadata instead, unless they come from the
-// environment while the endpoints come from a context, and may thus belong to another cluster.
+// applyURL wraps inContext, which looks up a variable in the environment and in the selected
+// context. If HAWSER_URL names a folder, the returned function uses that folder as the default of
+// HAWSER_ENDPOINTS. If HAWSER_URL contains HTTP addresses, applyURL stores them in app.Metadata. It
+// skips addresses from the environment if the endpoints come from a context, because the two may
+// belong to different clusters.
 func applyURL(app *cli.App, getenv, inContext func(string) string) func(string) string {
 	const urlVariable, endpointsVariable = "HAWSER_URL", "HAWSER_ENDPOINTS"
 	url, endpoints := inContext(urlVariable), inContext(endpointsVariable)

@@ -172,7 +172,7 @@ func TestFolder_ExitsWhenIdle(t *testing.T) {
 	f := newTestFolder(t, "agents.hawser")
 	for i := range 8 {
 		f.attach("--idle", fmt.Sprint(time.Duration(200+i)*time.Millisecond))
-		time.Sleep(190 * time.Millisecond) // aims at the exit; the result must not depend on the moment
+		time.Sleep(190 * time.Millisecond) // the next attach should come just as the idle node exits; it must succeed at any moment
 	}
 	awaitFolderExit(t, f.attach("--idle", "200ms").PID)
 	if _, err := os.Stat(filepath.Join(f.path, "address")); err == nil {

@@ -42,21 +42,21 @@ var (
 	growthLevel    = flag.Int("growth.level", int(fsm.MaxLevel), "feature level of the stores; the program must know it")
 )
 
-// growing is a cluster with many agents.
+// growing is the cluster of TestGrowth, which stores many agents, together with its clients.
 type growing struct {
 	*testCluster
 	conns []*client.Client
 	// heads holds the newest version number of each agent. Only one client saves each agent.
 	heads []uint64
-	// steppers holds, for each client, the agents for which that client saves deltas in round-robin
-	// order. turns counts each client's calls.
+	// steppers holds one list of agents per client. The client saves a delta for each of these
+	// agents in turn. turns counts each client's calls, and selects the client's next agent.
 	steppers [][]stepper
 	turns    []int
-	// stored is the total stored size of the steppers' saves.
+	// stored is the total number of bytes that the cluster has stored for the delta saves.
 	stored atomic.Int64
 }
 
-// stepper is an agent that saves deltas, because its client caches the agent's previous state.
+// stepper is an agent whose saves are sent as deltas, because its handle caches the previous state.
 type stepper struct {
 	n     int
 	agent *client.Agent
@@ -77,7 +77,7 @@ func TestGrowth(t *testing.T) {
 			g := startGrowing(t, agents)
 			g.measureSaves(t)
 			memory, disk := g.size(t)
-			g.measure(t, *growthTime/3, g.restore) // this overlaps with the compactions that were deferred during the saves
+			g.measure(t, *growthTime/3, g.restore) // discard this first measurement, which overlaps with compactions left over from the saves
 			restores := g.measure(t, *growthTime/10, g.restore)
 			t.Logf("%.0f restores/s, p99 %v; %d MiB of memory, %d MiB on disk",
 				float64(restores.Count())/(*growthTime/10).Seconds(), restores.Quantile(0.99), memory, disk)
@@ -131,9 +131,10 @@ func growthName(agent int) string { return fmt.Sprintf("growth/%d", agent) }
 
 func (g *growing) agent(n int) *client.Agent { return g.conns[n%len(g.conns)].Agent(growthName(n)) }
 
-// save saves one of a client's agents through a new handle. A new handle knows no version, so the
-// node must search the agent's versions for an earlier attempt of the request. With more than 64
-// versions that search takes two extra calls, so for such agents save specifies the head version.
+// save saves a random agent of the given client through a new handle. A new handle does not know
+// the agent's head version, so the node must search the agent's history for an earlier attempt of
+// the same request. That search takes two extra calls if the agent has more than 64 versions. For
+// such an agent, save therefore passes the expected head version.
 func (g *growing) save(ctx context.Context, caller int, state []byte) error {
 	n := mathrand.IntN(len(g.heads) / *growthClients)**growthClients + caller
 	_, _ = rand.Read(state) // Read never fails
@@ -228,7 +229,8 @@ func (g *growing) measureSaves(t *testing.T) {
 	}
 }
 
-// growthCall is one call by a client. state is the client's buffer for a state.
+// growthCall is a call that a test client makes. caller is the client's index, and state is the
+// client's buffer for a state.
 type growthCall = func(ctx context.Context, caller int, state []byte) error
 
 // measure makes all clients repeat a call for the duration, and at least once.

@@ -44,13 +44,13 @@ func grownStore(t *testing.T, agents int) string {
 	return dir
 }
 
-// filler applies saves to a state machine, without a log.
+// filler fills a store by applying saves directly to a state machine, without a Raft log.
 type filler struct {
 	t      *testing.T
 	m      *fsm.Machine
 	random *rand.ChaCha8
-	// states holds the states that the filler saves in round-robin order. There are enough states
-	// that no block of the storage engine contains a duplicate.
+	// states holds prepared save commands, which are applied in round-robin order. There are enough
+	// of them that no block of the storage engine contains the same state twice.
 	states  [4096]history.Save
 	saves   int
 	index   uint64
@@ -74,7 +74,7 @@ func newFiller(t *testing.T, m *fsm.Machine) *filler {
 // of each agent in random order. The engine's upper levels then contain parts of all agents, as in
 // a store that grew over time.
 func (f *filler) fill(agents int) {
-	f.apply(&fsm.RaiseLevel{Level: uint32(*growthLevel)}) //nolint:gosec // a small number
+	f.apply(&fsm.RaiseLevel{Level: uint32(*growthLevel)}) //nolint:gosec // a feature level fits in a uint32
 	names := make([]string, agents)
 	for i := range names {
 		names[i] = growthName(i)
@@ -88,7 +88,7 @@ func (f *filler) fill(agents int) {
 	for _, i := range rand.New(f.random).Perm(agents) {
 		f.save(names[i], *growthVersions-1)
 	}
-	f.now = f.now.Add(time.Hour) // advance the time, or the nodes would treat all heads as new and verify them
+	f.now = f.now.Add(time.Hour) // advance the clock, or the nodes would treat every agent's head version as recent and verify it
 	f.apply(&fsm.TrimEvents{Before: f.m.Info().Revision + 1})
 	cmdtest.NoError(f.t, f.m.Flush())
 	for merges := int64(-1); ; time.Sleep(time.Duration(f.saves) * time.Microsecond) {
@@ -130,8 +130,8 @@ func (f *filler) apply(last fsm.Command) {
 	f.waiting = f.waiting[:0]
 }
 
-// adopt installs a checkpoint of the store in each stopped node. The tables are hard links, and are
-// evicted from the page cache.
+// adopt gives each stopped node a copy of the prefilled store in the given directory. The storage
+// engine's table files are hard links, and adopt evicts them from the page cache.
 func (g *growing) adopt(t *testing.T, store string) {
 	t.Helper()
 	source, err := fsm.Open(store, fsm.Options{})

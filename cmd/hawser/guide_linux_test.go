@@ -96,8 +96,8 @@ func operations(t *testing.T, title string) string {
 // refusedLine matches a command that the page marks as refused.
 var refusedLine = regexp.MustCompile(`(?m)^(.*\S) +# refused$`)
 
-// bashOf returns the commands of a document as a script that stops at the first failure. The
-// placeholder ID is replaced with the first ID in the preceding list.
+// bashOf returns the commands of a document as a script that stops at the first failure. In a
+// command "revoke ID", it replaces ID with the first ID that "hawser token list" has printed.
 func bashOf(t *testing.T, document string) string {
 	t.Helper()
 	var script strings.Builder

@@ -45,7 +45,7 @@ func TestIdentity_TwoClustersInOneList(t *testing.T) {
 	}
 	awaitRefusal := func() {
 		t.Helper()
-		for limit := 3 * time.Second; ; limit *= 3 { // the timeout must be long enough for the client to try all endpoints
+		for limit := 3 * time.Second; ; limit *= 3 { // raise the timeout until it is long enough for the client to try all endpoints
 			ctx, cancel := context.WithTimeout(t.Context(), limit)
 			_, err := c.Agent("planner").Restore(ctx)
 			cancel()

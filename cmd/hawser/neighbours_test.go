@@ -42,9 +42,9 @@ type neighbourhood struct {
 	conns []*client.Client
 	// large is a file with a large, random state.
 	large string
-	// joining is a fourth node, which a workload starts so that it joins the cluster.
+	// joining is a fourth node. One of the workloads starts this node to make it join the cluster.
 	joining *localcluster.Cluster
-	// saved counts the large states, and old counts the calls of makeOld.
+	// saved counts the large states that were saved, and old counts the calls of makeOld.
 	saved, old int
 }
 
@@ -178,7 +178,7 @@ func (n *neighbourhood) measure(t *testing.T, w work, latencies *loadgen.Tally) 
 // oldVersions is the number of versions per agent before retention removes all but one.
 const oldVersions = 200
 
-// makeOld saves the versions that removeOld later removes.
+// makeOld saves agents with oldVersions versions each, so that removeOld has versions to remove.
 func makeOld(ctx context.Context, t *testing.T, n *neighbourhood) {
 	t.Helper()
 	n.old++

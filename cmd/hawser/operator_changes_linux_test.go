@@ -220,7 +220,7 @@ func TestOperator_HeldUpgrade(t *testing.T) {
 	key := filepath.Join(dir, "key")
 	want(t, cmdutil.ExitOK, "", "secret", "generate", "-f", key)
 	s := &operatorRun{testCluster: startClusterWith(t, dir, plan, func(i int) []string {
-		if i == nodes-1 { // checking one node is enough
+		if i == nodes-1 { // it is enough that one node holds the upgrade
 			return []string{"env", "HAWSER_HOLD_UPGRADE=manual"}
 		}
 		if i == 0 {
@@ -291,7 +291,7 @@ func (s *operatorRun) upgradeAndDowngrade(t *testing.T, previous string) {
 		time.Sleep(200 * time.Millisecond)
 		return len(s.status(t).Members) == 4 || !slices.ContainsFunc(s.status(t).Members, func(m jsonview.Member) bool { return m.ID == old })
 	})
-	s.hawser(t, "", "cluster", "remove", old, "--force") // otherwise the leader removes it later
+	s.hawser(t, "", "cluster", "remove", old, "--force") // remove the old member now instead of waiting for the leader to remove it
 	s.awaitVoters(t, old)
 	eventually(t, func() bool {
 		return strings.Contains(s.hawser(t, "", "cluster", "history").stdout, "the old n1 ("+old+") was removed")

@@ -31,7 +31,7 @@ type counter struct {
 	agent *client.Agent
 
 	mu sync.Mutex
-	// acknowledged is the highest number whose save was acknowledged.
+	// acknowledged is the highest counter value whose save the cluster has acknowledged.
 	acknowledged int
 	// lost counts the acknowledged saves that were missing when the agent was restored.
 	lost int
@@ -105,7 +105,8 @@ func (s *savers) write(ctx context.Context, t *testing.T, w *counter) {
 	}
 }
 
-// resume returns the stored number plus one, or 0 if the stored number is not known yet.
+// resume restores the counter from the cluster, and returns the next value to save. It returns 0 if
+// the restore fails.
 func (w *counter) resume(ctx context.Context) int {
 	checkpoint, err := w.agent.Restore(ctx)
 	if err != nil && !errors.Is(err, hawser.ErrNotFound) {
@@ -127,7 +128,8 @@ func (w *counter) number() int {
 	return w.acknowledged
 }
 
-// await waits until number is acknowledged, or the agent has restarted from a lower number.
+// await waits until the cluster has acknowledged the given counter value. It also returns if the
+// counter goes back to a lower value.
 func (w *counter) await(t *testing.T, number int) {
 	t.Helper()
 	first := w.number()

@@ -35,8 +35,8 @@ type badWeek struct {
 	bin, dir string
 	// cluster is the cluster's ID. A second test cluster writes archives to the same directory.
 	cluster string
-	// archives is a pattern that matches the cluster's files in the backup directory. known lists
-	// the files seen so far.
+	// archives is a file name pattern that matches this cluster's archives in the backup directory.
+	// known lists the archives that the test has seen so far.
 	archives string
 	known    []string
 }

@@ -29,7 +29,7 @@ import (
 // Environment variables that configure the agent processes of TestOutages. Lists are separated by
 // commas.
 const (
-	envCrew   = "CREW_AGENTS" // the agents to run: "AGENT SHOP SCRIBE" for an ordering agent, or "AGENT" for a recording agent
+	envCrew   = "CREW_AGENTS" // the agents to run; an ordering agent's name is followed by its service and its recording agent
 	envStores = "CREW_ENDPOINTS"
 )
 
@@ -39,19 +39,19 @@ const crewPause = 300 * time.Millisecond
 // crewState is the state of an agent in TestOutages. Ordering agents send orders to a service, the
 // shop, and report each order to a recording agent, the scribe.
 type crewState struct {
-	// Ordered counts the agent's orders. Waits is true until the scribe has confirmed the newest
-	// order.
+	// Ordered counts the orders that this agent has sent. Waits is true until the recording agent
+	// has confirmed the newest order.
 	Ordered int
 	Waits   bool
 	// Noted maps each ordering agent to the newest order that this recording agent has received
 	// from it.
 	Noted map[string]int
-	// Odd lists the violations that the agent has detected. It must stay empty.
+	// Odd lists the violated invariants that the agent has detected. It must stay empty.
 	Odd []string
 }
 
-// runCrew is the main function of a crew process. It follows the manual, and uses only default
-// settings.
+// runCrew is the main function of a process that runs the agents of TestOutages. It follows the
+// manual, and uses only default settings.
 func runCrew() error {
 	c, err := client.Dial(client.Config{Endpoints: strings.Split(os.Getenv(envStores), ","), Instance: os.Getenv(recovery.EnvInstance)})
 	if err != nil {

@@ -60,7 +60,7 @@ func (o *outageRun) waits(began, ended time.Time) waits {
 func (w *waits) add(name string, answers []time.Time, troubles []trouble, began time.Time) {
 	for i := 1; i < len(answers); i++ {
 		last, next := answers[i-1], answers[i]
-		free, kind := last, "" // the end and the kind of the last fault
+		free, kind := last, "" // the time at which the last fault ended, and that fault's kind
 		for _, tr := range troubles {
 			if tr.to.Before(last) || !tr.from.Before(next) {
 				continue

@@ -47,16 +47,17 @@ const (
 	crewTimeout = 2 * time.Minute
 )
 
-// outageRun is a crew of agents and the faults that are applied to it.
+// outageRun holds the state of one run of TestOutages: a group of agents, and the faults that are
+// applied to them.
 type outageRun struct {
 	t     *testing.T
 	store *testCluster
 	conn  *client.Client
 	shops []*shop
 	lots  *rand.Rand
-	// callers are the names of the ordering agents, and scribes the names of the recording agents.
-	// Caller i uses shop i%3. The field alone is the number of callers, from the start of the list,
-	// that have their own supervised process. The remaining callers run in the shared processes.
+	// callers lists the agents that send orders, and scribes lists the agents that record those
+	// orders. Caller i sends its orders to shops[i%3]. Each agent in callers[:alone] runs in its
+	// own supervised process. The other callers share processes.
 	callers, scribes []string
 	alone            int
 	env              []string
@@ -72,10 +73,11 @@ type outageRun struct {
 // crewProcess controls a process that runs agents. After a restart, it refers to the new process.
 type crewProcess struct {
 	name string
-	// agent is the only agent of a supervised process, or "" for a shared process.
+	// agent is the name of the agent if the process runs only one agent, or "" if several agents
+	// share the process.
 	agent string
 	pid   func() int
-	// start starts a shared process, and await waits for its exit.
+	// start starts a process that several agents share, and await waits for the process to exit.
 	start func() error
 	await func() error
 }
@@ -173,8 +175,8 @@ func (o *outageRun) startAlone(ctx context.Context, caller int, running *sync.Wa
 	return nil
 }
 
-// held returns the agents that are affected if p fails: the agents that p owns, and the agents that
-// report to a recording agent that p owns.
+// held returns the agents that are blocked if process p fails. These are the agents that p runs,
+// and the agents that report their orders to an agent that p runs.
 func (o *outageRun) held(ctx context.Context, p *crewProcess) []string {
 	if p.agent != "" {
 		return []string{p.agent}
@@ -228,7 +230,7 @@ func (o *outageRun) troubleShop(ctx context.Context, i int, rng *rand.Rand, long
 	})
 }
 
-// troubleCrew kills and freezes processes of the crew, one at a time, until ctx ends.
+// troubleCrew kills and freezes the processes that run the agents, one at a time, until ctx ends.
 func (o *outageRun) troubleCrew(ctx context.Context, rng *rand.Rand, longest time.Duration) {
 	next, who := shuffled(rng, 2), shuffled(rng, len(o.crew))
 	again(ctx, rng, longest/8+2*time.Second, longest/4+3*time.Second, func() {
@@ -280,7 +282,7 @@ func (o *outageRun) must(err error) {
 	}
 }
 
-// start starts the crew, and returns a function that stops it.
+// start starts the processes that run the agents, and returns a function that stops them.
 func (o *outageRun) start(ctx context.Context) (stop func()) {
 	var running sync.WaitGroup
 	supervised, cancel := context.WithCancel(ctx)
@@ -418,7 +420,8 @@ func (o *outageRun) sampleLoad(ctx context.Context) {
 	}
 }
 
-// check compares the saved states with the calls that services and scribes received.
+// check compares the agents' saved states with the orders that the services and the recording
+// agents received.
 func (o *outageRun) check(ctx context.Context) {
 	noted := map[string]map[string]int{}
 	for _, name := range slices.Concat(o.scribes, o.callers) {

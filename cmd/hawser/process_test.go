@@ -90,7 +90,8 @@ func startCluster(t *testing.T, nodes int) *testCluster {
 	return startClusterWith(t, dir, plan, nil)
 }
 
-// startClusterWith starts the nodes of a plan, each with args. See localcluster.Config for within.
+// startClusterWith starts the nodes in plan, and passes args to each node. The function within is
+// used as localcluster.Config.Wrapper.
 func startClusterWith(t *testing.T, dir string, plan []localcluster.Node, within func(int) []string, args ...string) *testCluster {
 	t.Helper()
 	f := &testCluster{bin: builtBinary(t), dir: dir}

@@ -31,7 +31,7 @@ func TestReference_CommandLine(t *testing.T) {
 		path := strings.Fields(leaf.HelpName)[1:]
 		help := command(t, nil, append([]string{"help"}, path...)...).stdout
 		help, flags, _ := strings.Cut(help, "\n"+cmdutil.GlobalCategory+":\n")
-		if len(flags) > len(global) { // offline commands show fewer global flags
+		if len(flags) > len(global) { // keep the longest list, because the help of offline commands omits some global flags
 			global = flags
 		}
 		fmt.Fprintf(&list, "| [%s](#%s) | %s |\n", leaf.HelpName, strings.ReplaceAll(leaf.HelpName, " ", "-"), leaf.Usage)

@@ -18,10 +18,12 @@ import (
 	"github.com/hawserdb/hawser/internal/testutil/compat"
 )
 
-// releasedAnswer is the output of the released binary for one command on its data.
+// releasedAnswer records what a released binary printed for one command, run on that release's
+// recorded data.
 type releasedAnswer struct {
 	Command string `json:"command"`
-	// Archived is true if a cluster restored from the archive prints the same output.
+	// Archived is true if the command must print the same output on a cluster that was restored
+	// from the release's archive.
 	Archived bool `json:"archived"`
 	Printed  any  `json:"printed"`
 }

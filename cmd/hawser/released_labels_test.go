@@ -3,9 +3,10 @@
 
 package main
 
-// releasedLabels maps each label in the recordings of JSON keys to the functions that write
-// those keys. A label is the name of the file that held the functions in 0.2.0. Update an entry
-// when you rename or move one of its functions. A function that is not listed is its own label.
+// Each release records the JSON keys that its commands write, grouped by label. releasedLabels maps
+// each label to the functions that write those keys. A label is the name of the file that held the
+// functions in 0.2.0. Update an entry when you rename or move one of its functions. A function that
+// is not listed uses its own name as its label.
 var releasedLabels = map[string][]string{
 	"access":                {"authcmd.AccessListCommand", "authcmd.printExplanation"},
 	"access_enable":         {"authcmd.printLockedOut"},

@@ -127,7 +127,7 @@ func TestEnvironment_DocumentedVariablesAreRead(t *testing.T) {
 		var flags []string
 		for _, f := range leaf.Flags {
 			found := documented.FindStringSubmatch(f.(cli.DocGenerationFlag).GetUsage())
-			// The context is applied before the flags are parsed.
+			// Skip --context, because its variable is read before the flags are parsed.
 			if name := f.Names()[0]; found != nil && name != cmdutil.FlagContext {
 				vars[found[1]], flags = cmp.Or(map[string]string{cmdutil.FlagTimeout: "1s", cmdutil.FlagOutput: "json"}[name], "1"), append(flags, name)
 			}

@@ -23,7 +23,8 @@ import (
 	"github.com/hawserdb/hawser/internal/testutil"
 )
 
-// journal saves increasing numbers for as long as it can, and tracks the last acknowledged number.
+// journal saves an increasing counter until a save fails or it is stopped, and tracks the last
+// value that the cluster acknowledged.
 type journal struct {
 	saved chan int
 	end   context.CancelFunc
@@ -47,7 +48,7 @@ func keepJournal(t *testing.T, c *client.Client) *journal {
 	return j
 }
 
-// more waits until n more numbers are acknowledged.
+// more waits until the cluster has acknowledged n more saves.
 func (j *journal) more(t *testing.T, n int) {
 	t.Helper()
 	late := time.After(cmdtest.CommandTimeout)
@@ -60,7 +61,7 @@ func (j *journal) more(t *testing.T, n int) {
 	}
 }
 
-// stop stops the journal, and records the last acknowledged number.
+// stop stops the saves, and records the last counter value that the cluster acknowledged.
 func (j *journal) stop() {
 	j.end()
 	for n := range j.saved {
@@ -177,7 +178,8 @@ func TestStale_AllMachinesArePutBack(t *testing.T) {
 	}
 }
 
-// awaitMarks waits until a node has recorded that its peers have all committed entries.
+// awaitMarks waits until the file "marks" of node i records that its peers have all committed log
+// entries.
 func (f *testCluster) awaitMarks(t *testing.T, i int) {
 	t.Helper()
 	committed := decode[cmdutil.StatusView](t, f.want(t, cmdutil.ExitOK, "", "cluster", "status", "-o", "json").stdout).CommitIndex

@@ -87,8 +87,8 @@ func (s Store) Delete(ctx context.Context, id string) error {
 	return nil
 }
 
-// agent returns the agent of a checkpoint id. An id that is too long for a name is replaced by its
-// hash.
+// agent returns the Hawser agent that stores the checkpoint with the given id. If the id is too
+// long for an agent name, the name contains a hash of the id instead.
 func (s Store) agent(id string) (*client.Agent, error) {
 	if s.Client == nil {
 		return nil, errors.New("eino.Store has no Client: set it to the result of client.Dial")

@@ -130,7 +130,7 @@ export function Actions({ place, version, head, next, claim }: Props) {
 
 interface ActionProps {
   title: string;
-  /** The equivalent commands. */
+  /** The command lines that perform the same action in a terminal. */
   lines: readonly string[];
   isReady?: boolean;
   run: () => Promise<unknown>;

@@ -63,7 +63,8 @@ export function path(route: string, name: string): string {
 
 /** Returns the node's response, or throws a Problem. */
 export async function request(route: string, call: Call = {}): Promise<Response> {
-  // A browser would resolve a "." or ".." segment, and send the token to another path.
+  // Reject a "." or ".." segment. A browser would resolve the segment, and send the token to
+  // another path.
   if (/\/\.\.?(\/|$)/.test(route)) throw new Problem(400, "invalid", 'A name must not contain the segment "." or "..".');
   const search = new URLSearchParams();
   for (const [name, value] of Object.entries(call.query ?? {}))

@@ -88,7 +88,10 @@ export function App() {
   );
 }
 
-/** Returns a key that remounts a screen when its subject changes. */
+/**
+ * Returns a component key that remounts a screen when the displayed agent, prefix or namespace
+ * changes.
+ */
 function key({ screen, name, query }: Place): string {
   return JSON.stringify([screen, name, query.ns]);
 }

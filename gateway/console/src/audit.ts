@@ -54,7 +54,10 @@ async function loadAuditEntries({ namespace, agent, from, to }: Span, signal: Ab
   return { moments: entries.filter(({ address, refused }) => address && !refused).map(toMoment), isTruncated };
 }
 
-/** Describes an action on an agent, as a sentence without its subject. */
+/**
+ * Maps each action in the audit log to a function that describes it. The description omits who
+ * performed the action.
+ */
 const sentences: Record<string, (agent: string, detail: string) => string> = {
   "roll back": (agent, detail) => `rolled ${agent} back ${detail.replace(", by force", "")}`,
   "delete agent": (agent, detail) => `deleted ${agent} ${detail}`,
@@ -67,7 +70,7 @@ const sentences: Record<string, (agent: string, detail: string) => string> = {
   "resolve transaction": (agent, detail) => `acknowledged a transaction for ${agent}: ${detail}`,
 };
 
-/** Converts an audit entry to a moment. */
+/** Converts an entry of the audit log to an entry of the cluster's history. */
 export function toMoment({ sequence, time, identity, instance = "", action, namespace, name = "", detail = "" }: Entry): Moment {
   const person = identity && !instance.startsWith(`${identity}@`) ? identity : displayName(instance);
   const subject = namespace && namespace !== "default" ? `${namespace}/${name}` : name;

@@ -22,7 +22,8 @@ interface Head {
 type Get = (first: number, end: number) => Promise<Uint8Array>;
 
 /**
- * A value in a checkpoint: its description, such as ["channel", "messages", 3], and its position.
+ * Describes one serialized value in a checkpoint. `about` identifies the value, such as ["channel",
+ * "messages", 3], and `at` and `length` locate its bytes.
  */
 interface Part {
   about: unknown[];
@@ -51,7 +52,10 @@ async function read({ kind, at, length }: Part, state: Uint8Array, get: Get): Pr
   return kind === "json" ? parse(readText(bytes) ?? "") : unpack(bytes);
 }
 
-/** Returns the messages of a checkpoint. `state` may be only a prefix; `get` loads the rest. */
+/**
+ * Returns the messages of a checkpoint. `state` may hold only the first bytes of the checkpoint,
+ * and `get` loads the remaining bytes.
+ */
 export async function turnsOf(state: Uint8Array, header: string, get: Get): Promise<Turn[] | undefined> {
   const messages = partsOf((parse(header) ?? {}) as Head, state.indexOf(10) + 1).find(
     ({ about }) => about[0] === "channel" && about[1] === "messages",
@@ -112,7 +116,8 @@ export async function loadThread(namespace: string | undefined, agent: string, s
   };
   let found = await open();
   if (!found.isThread) return undefined;
-  // The newest version may hold an older checkpoint that received a late write.
+  // The agent's newest version may hold an older checkpoint that received a late write. In that
+  // case, load the newest checkpoint instead.
   if (found.head.id !== found.head.newest) found = await open(`checkpoint=${found.head.newest}`);
   const writes = partsOf(found.head, found.begin).filter(({ about }) => about[0] === "write");
   const finished = new Set(writes.filter(({ about }) => Number(about[2]) >= 0).map(({ about }) => about[1]));

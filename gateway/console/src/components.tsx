@@ -113,15 +113,15 @@ export function Commands({ lines }: { lines: readonly string[] }) {
 
 /** A problem that needs a person's attention. */
 export interface Alert {
-  /** A unique key. */
+  /** A key that is unique among the displayed alerts. */
   id: string;
-  /** What is wrong. */
+  /** A description of what is wrong. */
   cause: ComponentChildren;
   /** The consequence of the problem. */
   follows?: string | undefined;
   /** Commands that help to fix the problem. */
   commands?: readonly string[] | undefined;
-  /** The URL of the runbook. */
+  /** The URL of the runbook for this problem. */
   runbook?: string | undefined;
   since?: string | undefined;
   /** A link to details in the console. */

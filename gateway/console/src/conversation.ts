@@ -5,7 +5,10 @@
 
 /** One message of a conversation. */
 export interface Turn {
-  /** "Person", "Agent", "Tool", "Instructions", or the role in the state. */
+  /**
+   * The speaker: "Person", "Agent", "Tool" or "Instructions". An unknown role is shown as it
+   * appears in the state.
+   */
   who: string;
   pieces: Piece[];
 }
@@ -20,8 +23,8 @@ export interface Piece {
 
 type Fields = Record<string, unknown>;
 
-const maxDepth = 4; // levels that are searched for messages
-const maxWidth = 200; // values searched per level
+const maxDepth = 4; // max nesting depth at which a state is searched for messages
+const maxWidth = 200; // max number of values that are searched at each nesting level
 
 /** Returns the longest list of messages in a value, undefined if there is none. */
 export function conversationIn(value: unknown): Turn[] | undefined {
@@ -31,8 +34,8 @@ export function conversationIn(value: unknown): Turn[] | undefined {
     for (const candidate of level) {
       if (!Array.isArray(candidate) || candidate.length <= (best?.length ?? 0)) continue;
       const turns = candidate.map(turnOf).filter((turn) => turn !== undefined);
-      // Require a majority: transcripts have some lines that are not messages, and other lists have
-      // few items that resemble messages.
+      // Treat a list as a conversation only if most of its items are messages. A transcript may
+      // have some other items, and an unrelated list may have a few items that resemble messages.
       if (2 * turns.length > candidate.length && turns.some(({ who }) => speakers.has(who))) best = turns;
     }
     if (best) return best;
@@ -72,7 +75,8 @@ const speakers = new Set(Object.values(roles));
 /** Converts a value to a message, or returns undefined if it is not one. */
 function turnOf(value: unknown): Turn | undefined {
   if (!isFields(value)) return undefined;
-  // LangChain for JavaScript, Claude's transcripts, and LangChain's older format nest the message.
+  // Some formats put the message inside another field: LangChain for JavaScript, Claude's
+  // transcripts, and LangChain's older format.
   const inner = [value.kwargs, value.message, value.data].find(isFields) ?? value;
   const content = inner.content ?? inner.parts;
   const id = Array.isArray(value.id) ? value.id.at(-1) : undefined;
@@ -88,7 +92,7 @@ function turnOf(value: unknown): Turn | undefined {
   ].find((name) => typeof name === "string" && name !== "message" && name !== "constructor") as string | undefined;
   if (!role) return undefined;
   const pieces = piecesOf(content);
-  if (!pieces.some(({ kind }) => kind === "call")) pieces.push(...piecesOf(inner.tool_calls)); // some formats have the calls in both places
+  if (!pieces.some(({ kind }) => kind === "call")) pieces.push(...piecesOf(inner.tool_calls)); // some formats list tool calls both in the content and in tool_calls
   if (content === undefined && pieces.length === 0) pieces.push(...piecesOf([inner]));
   const isKnown = Object.hasOwn(roles, role);
   if (!isKnown && (content === undefined || pieces.length === 0)) return undefined;

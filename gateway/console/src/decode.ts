@@ -3,7 +3,7 @@
 
 // Decodes the bytes of a state, and limits how many are loaded.
 
-/** The number of bytes that are loaded initially. */
+/** The number of bytes of a state that the console loads at first. */
 export const piece = 256_000;
 /** The maximum number of bytes that are loaded at once. */
 export const maxLoad = 16_000_000;

@@ -27,7 +27,7 @@ export interface LiveEvent {
   health?: string;
 }
 
-/** A filter for events. */
+/** Selects the cluster events that a screen subscribes to. */
 export interface Interest {
   namespace: string | undefined;
   prefix?: string;

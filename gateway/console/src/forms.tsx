@@ -54,7 +54,7 @@ export function SubmitOperation({
   );
 }
 
-/** A form whose Enter key submits nothing by itself. */
+/** A form that does not submit when the user presses Enter. */
 export function Fields({ children }: { children: ComponentChildren }) {
   return (
     <form class="operation" onSubmit={(event) => event.preventDefault()}>

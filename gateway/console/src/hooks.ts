@@ -9,9 +9,9 @@ import { follow, type Interest, type LiveEvent, shown } from "./events";
 
 const rest = 500; // minimum ms between reloads that events trigger
 const share = 20; // the pause between periodic loads, as a multiple of the last load's duration
-const longest = 15_000; // maximum ms between periodic loads, so that one slow response, as in an election, does not stop updates. Only a scan of a million agents takes longer
+const longest = 15_000; // max ms between periodic loads, so that one slow response, as during an election, does not stop updates; only a scan of a million agents takes longer
 
-/** The state of a load. */
+/** The result of `useLoad`: the loaded data, the last error, and a function to reload. */
 export interface Loaded<T> {
   /** The newest result, or undefined before the first one. */
   data: T | undefined;

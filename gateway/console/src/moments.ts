@@ -1,7 +1,8 @@
 // Copyright 2026 The Hawser Authors
 // SPDX-License-Identifier: Apache-2.0
 
-// Loads and summarizes the cluster's history. A moment is one entry of the history.
+// Loads and summarizes the cluster's history. In this code, a "moment" is one entry of that
+// history.
 
 import { type Cluster, fetchJSON, type Member } from "./api";
 import { capitalize, count, escapeBidi } from "./format";
@@ -10,9 +11,9 @@ import { href, type Query } from "./route";
 
 const maxPages = 10;
 const named = 20; // agents named per incident in a post-mortem
-/** The context shown before and after a moment, in ms. */
+/** The period in ms that the console shows before and after a selected history entry. */
 export const close = 5 * 60_000;
-const incidentGap = 10_000; // maximum ms between the moments of one incident
+const incidentGap = 10_000; // max ms between the history entries of one incident
 
 /** An entry of the history. */
 export interface Moment {
@@ -25,17 +26,20 @@ export interface Moment {
   namespace?: string;
   agent?: string;
   instance?: string;
-  /** The other party, such as the process that took over at once. */
+  /**
+   * A second process or node involved in the event, such as the process that took over the agent
+   * immediately.
+   */
   other?: string;
   reason?: string;
-  /** The start time, if the moment has a duration. */
+  /** The start time, if the event has a duration. */
   since?: string;
   count: number;
-  /** Whether it is an action from the audit log. */
+  /** Whether this entry comes from the audit log. */
   isFromAudit?: boolean;
 }
 
-/** A query for a part of the history. */
+/** Selects entries of the cluster's history by namespace, agent and period. */
 export interface Span {
   namespace: string | undefined;
   /** An agent, a prefix that ends in a slash, or "" for everything. */
@@ -45,10 +49,10 @@ export interface Span {
   to: number;
 }
 
-/** A part of the history. */
+/** The entries of the cluster's history that were loaded for a period. */
 export interface Past {
   moments: Moment[];
-  /** Whether the oldest moments were omitted because there are too many. */
+  /** Whether the oldest history entries were omitted because there are too many. */
   isTruncated: boolean;
 }
 
@@ -75,8 +79,8 @@ export async function load({ namespace, agent, from, to }: Span, signal: AbortSi
 }
 
 /**
- * Returns the moments that contain every word of `find`, ignoring case. A word that starts with a
- * minus sign excludes the moments that contain it.
+ * Returns the history entries that contain every word of `find`, ignoring case. A word that starts
+ * with a minus sign excludes the entries that contain it.
  */
 export function matching(moments: readonly Moment[], find: string): Moment[] {
   const words = find.toLowerCase().split(/\s+/).filter(Boolean);
@@ -89,8 +93,8 @@ export function matching(moments: readonly Moment[], find: string): Moment[] {
 const begun = new Set(["NODE_STARTED", "NODE_SILENT", "CONDITION_BEGAN"]);
 
 /**
- * Sorts moments, and moves those that were detected late to their start time, as the other screens
- * do.
+ * Sorts history entries by time. An event that was detected late is sorted by its start time, as on
+ * the other screens.
  */
 function order(moments: readonly Moment[]): Moment[] {
   return moments
@@ -120,15 +124,18 @@ export function lastTime(timeOfDay: string, now: number): number {
   return time.getTime();
 }
 
-/** Returns the address of the history around a moment, with extra query parameters. */
+/**
+ * Returns the URL of the history screen for the period around an entry, with extra query
+ * parameters.
+ */
 export function around({ time, sequence }: Moment, name = "", query: Query = {}): string {
   const at = (distance: number) => new Date(Date.parse(time) + distance).toISOString();
   return href("history", name, { from: at(-close), to: at(close), at: String(sequence), ...query });
 }
 
 /**
- * Groups similar consecutive moments into incidents, such as the loss of all agents of a process
- * that died.
+ * Groups similar consecutive history entries into incidents, such as the loss of all agents of a
+ * process that died.
  */
 export function incidents(moments: readonly Moment[]): Moment[][] {
   const found: Moment[][] = [];
@@ -147,7 +154,10 @@ export function incidents(moments: readonly Moment[]): Moment[][] {
   return found;
 }
 
-/** Returns the lost claims of the agents that no process has taken over. */
+/**
+ * Returns the history entries about lost claims, for the agents that no process has taken over
+ * since.
+ */
 export function orphans(moments: readonly Moment[]): Moment[] {
   const lost = new Map<string, Moment>();
   for (const moment of moments) {
@@ -158,7 +168,7 @@ export function orphans(moments: readonly Moment[]): Moment[] {
   return [...lost.values()];
 }
 
-/** Summarizes moments in one sentence. */
+/** Summarizes history entries in one sentence. */
 export function summarize(moments: readonly Moment[]): string {
   const of = (kind: string) => moments.filter((moment) => moment.kind === kind);
   const agents = new Set(of("CLAIM_LOST").map(({ namespace, agent }) => `${namespace}/${agent}`)).size;
@@ -186,20 +196,26 @@ export interface Lane {
   marks: Mark[];
 }
 
-/** The moments of one time slot in a lane. */
+/**
+ * A marker on the time axis. It represents the history entries that fall into one time slot of a
+ * row.
+ */
 export interface Mark {
-  /** The start of the mark. The start and the length are fractions of the axis, from 0 to 1. */
+  /**
+   * The position at which the marker starts. `at` and `length` are fractions of the time axis, from
+   * 0 to 1.
+   */
   at: number;
   length: number;
   moments: Moment[];
 }
 
-const slots = 160; // maximum marks per lane
+const slots = 160; // max markers in one row of the time axis
 const agentLanes = 8;
 
 /**
- * Returns the lanes of the time axis. Each node and each of the agents with the most moments gets
- * its own lane. All other agents share one lane.
+ * Groups history entries into the rows of the time axis. Each node gets its own row, and so does
+ * each of the agents with the most entries. All other agents share one row.
  */
 export function lanes(moments: readonly Moment[], from: number, to: number): Lane[] {
   const byName = new Map<string, Moment[]>();

@@ -32,7 +32,8 @@ export async function newest<T extends { sequence: number }>(
   const { entries, more } = await from(undefined);
   if (!more) return { entries, isTruncated: false };
 
-  // Search for the last entry. At least one entry follows `low`, and none follows `high`.
+  // Search for the sequence number of the last entry. Invariant: at least one entry has a number
+  // above `low`, and no entry has a number above `high`.
   const follows = async (sequence: number) => (await page(sequence, 1)).entries.length > 0;
   let low = (entries.at(-1)?.sequence ?? 1) - 1;
   let high = low + pageSize;
@@ -42,10 +43,10 @@ export async function newest<T extends { sequence: number }>(
     if (await follows(middle)) low = middle;
     else high = middle;
   }
-  const start = Math.max(0, high - (pages - 1) * pageSize); // reserve one page for entries added meanwhile
+  const start = Math.max(0, high - (pages - 1) * pageSize); // leave one page free for entries that were added during the search
   const latest = await from(start);
-  // Sequence numbers have gaps, so the pages that were loaded first may contain some of the newest
-  // entries.
+  // The pages that were loaded before the search may reach past `start`. Sequence numbers have
+  // gaps, so those pages may contain some of the newest entries.
   const overlaps = start <= (entries.at(-1)?.sequence ?? 0);
   const all = [...entries.filter(({ sequence }) => overlaps && sequence <= start), ...latest.entries];
   return { entries: all.slice(-pages * pageSize), isTruncated: true };

@@ -71,7 +71,10 @@ export function Queues({ namespace }: { namespace: string | undefined }) {
   );
 }
 
-/** Returns the name of a queue. The topic of a durable run is its workflow, after the number of the run's format. */
+/**
+ * Returns the display name of a queue. For durable runs, the topic is a format version such as
+ * "v1:" followed by the workflow's name, and the format version is omitted.
+ */
 function nameOf({ prefix, topic }: Queue): string {
   return topic ? `${prefix}: ${topic.replace(/^v\d+:/, "")}` : prefix;
 }

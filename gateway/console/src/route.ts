@@ -9,7 +9,10 @@ import { useEffect, useState } from "preact/hooks";
 /** The query parameters of an address. */
 export type Query = Record<string, string | undefined>;
 
-/** A place in the console, such as #/agent/crew/writer?at=41. */
+/**
+ * A location in the console: a screen and its parameters, as parsed from a URL fragment such as
+ * #/agent/crew/writer?at=41.
+ */
 export interface Place {
   /** The screen's id, or "" for the start screen. */
   readonly screen: string;
@@ -33,7 +36,7 @@ function decode(segment: string): string {
   }
 }
 
-/** Returns the address of a place, keeping the current namespace. */
+/** Returns the URL of a screen of the console, keeping the current namespace. */
 export function href(screen: string, name = "", query: Query = {}): string {
   const path = [screen, ...name.split("/")].filter(Boolean).map(encodeURIComponent).join("/");
   const search = new URLSearchParams();
@@ -42,14 +45,14 @@ export function href(screen: string, name = "", query: Query = {}): string {
 }
 
 /**
- * Returns the address of a place with the given query parameters changed. A value of undefined
- * removes the parameter.
+ * Returns the URL of a console location with the given query parameters changed. A value of
+ * undefined removes the parameter.
  */
 export function change(place: Place, query: Query): string {
   return href(place.screen, place.name, { ...place.query, ...query });
 }
 
-/** Returns the current place. */
+/** Returns the screen and parameters in the page's current URL. */
 export function here(): Place {
   return parse(location.hash);
 }
@@ -60,7 +63,7 @@ export function go(address: string, replace = false): void {
   dispatchEvent(new Event("hashchange"));
 }
 
-/** Returns the current place, and renders again when it changes. */
+/** Returns the screen and parameters in the page's URL, and renders again when they change. */
 export function usePlace(): Place {
   const [place, setPlace] = useState(here);
   useEffect(() => {

@@ -11,7 +11,7 @@ import { href } from "./route";
 import { Value } from "./value";
 
 const listed = 100;
-const lineLength = 300; // characters of an error
+const lineLength = 300; // max characters of an error message that are shown
 
 /** A step as the table shows it. */
 export interface Step {
@@ -19,7 +19,7 @@ export interface Step {
   state: "done" | "failed" | "begun" | "retries" | "sleeps" | "is in doubt" | "was cancelled";
   /** The attempts that have begun. */
   attempts: number;
-  /** When the next attempt is due or the sleep ends, in milliseconds. */
+  /** The time in milliseconds at which the step is retried, or at which its sleep ends. */
   next?: number;
   /** The last error. */
   error: string;
@@ -30,8 +30,8 @@ const textOf = (value: unknown) => (typeof value === "string" ? value : "");
 const numberOf = (value: unknown) => (typeof value === "number" ? value : 0);
 
 /**
- * Returns the steps in a run's state, tolerating any shape: first the open steps, then the others
- * in the order in which they ended.
+ * Returns the steps in a durable run's state, which may be malformed. Unfinished steps come first,
+ * followed by the finished steps in the order in which they ended.
  */
 export function stepsOf(run: unknown): Step[] {
   const isCancelled = "cancelled" in Object(run);

@@ -104,7 +104,7 @@ function parse(text: string): unknown {
 interface Action {
   name: string;
   args: object;
-  /** The decisions that the graph accepts. */
+  /** The decisions that the graph accepts for this tool call, such as "approve" or "reject". */
   decisions: string[];
 }
 

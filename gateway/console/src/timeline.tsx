@@ -12,7 +12,7 @@ import { barHeight, columnOf, owners, pauses } from "./lanes";
 const columnWidth = 19; // minimum width in pixels
 const labels = 90;
 
-/** Returns the number of versions that fit side by side. */
+/** Returns the number of versions that fit side by side in the timeline. */
 export function useColumns(): number {
   const fitting = () => Math.max(10, Math.min(56, Math.floor((document.body.clientWidth - labels - 32) / columnWidth)));
   const [columns, setColumns] = useState(fitting);
@@ -33,13 +33,19 @@ interface Props {
    * version.
    */
   waiting: number | undefined;
-  /** The selected version, and the version that it is compared with. */
+  /**
+   * `at` is the number of the selected version, and `from` is the number of the version that it is
+   * compared with.
+   */
   at: number;
   from: number;
   pick: (at: number, from?: number) => void;
 }
 
-/** Shows the lanes. Arrow keys select a version, and with Shift they extend the compared range. */
+/**
+ * Shows the rows of an agent's timeline. Arrow keys select a version, and with Shift they extend
+ * the compared range.
+ */
 export function Timeline({ versions, effects, waiting, at, from, pick }: Props) {
   const box = useRef<HTMLDivElement>(null);
   const dragged = useRef(0);
@@ -174,8 +180,8 @@ function Lane({ name, isShown, children }: { name: string; isShown: boolean; chi
 }
 
 /**
- * Describes a version's messages and sources, or returns "". A message's sender is known only if it
- * was an agent.
+ * Describes whether a version consumed or sent messages, and which versions it was derived from.
+ * Returns "" if there is nothing to describe. A message's sender is known only if it was an agent.
  */
 function exchange({ version, moved_messages: hasMoved, derived_from: sources = [] }: Version): string {
   const from = sources.map((source) => `${source.agent}@${source.version}`).join(", ");

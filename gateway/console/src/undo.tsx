@@ -44,7 +44,7 @@ export function Undo({ place, done }: { place: Place; done: () => void }) {
   const planned = useLoad(async (signal) => (at ? plan(namespace, place.name, at, signal) : undefined), [time]);
   if (!allowed?.rollback) return null;
 
-  const steps = planned.data?.at === at ? planned.data.steps : undefined; // ignore a plan for a different time
+  const steps = planned.data?.at === at ? planned.data.steps : undefined; // ignore a rollback plan that was loaded for a different time
   const ready = steps?.filter(({ was }) => was?.state === "live") ?? [];
   const run = async () => {
     const refused = await each(ready, ({ agent, was }) =>

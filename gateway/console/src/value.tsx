@@ -8,10 +8,10 @@ import { Name } from "./components";
 import { Exact } from "./decode";
 import { digits } from "./format";
 
-const shown = 100; // items shown initially; strings show ten times as many characters
-const open = 2; // levels that are expanded initially
+const shown = 100; // items of a list or object that are shown at first; a string shows ten times as many characters
+const open = 2; // nesting levels of the tree that are expanded at first
 
-/** Shows a value. */
+/** Shows a JSON value as a collapsible tree. */
 export function Value({ value, depth = 0 }: { value: unknown; depth?: number }) {
   if (value instanceof Exact) return <span>{value.digits}</span>;
   if (typeof value === "string") return <LongText text={value} />;

@@ -9,10 +9,10 @@ import { newTurns } from "./conversation";
 import { piece } from "./decode";
 import { load as loadPreview, type Preview } from "./preview";
 
-const compared = 8_000_000; // total bytes of two states that are compared without confirmation
-const ofRun = 4_000_000; // bytes of a run that are loaded without confirmation: its steps need the whole state
+const compared = 8_000_000; // max total bytes of two states that are compared without asking the user
+const ofRun = 4_000_000; // max bytes of a durable run's state that are loaded without asking the user; listing the steps needs the whole state
 
-/** The user's selection. */
+/** The version that the user has selected, and how it should be displayed. */
 export interface ViewRequest {
   version: Version;
   /** The number of the version to compare with, or 0 for none. */
@@ -20,13 +20,13 @@ export interface ViewRequest {
   /** The selected view. If it is undefined, the view is chosen to suit the state. */
   show: string | undefined;
   /**
-   * The number of bytes that the user has requested, or 0. Any positive number also confirms
-   * comparing large states.
+   * The number of bytes of the state that the user has asked to load, or 0 for the default. A
+   * positive number also means that the user agrees to compare large states.
    */
   more: number;
 }
 
-/** A selection, together with the data that was loaded for it. */
+/** A `ViewRequest`, together with the data that was loaded for it. */
 export interface Reading extends ViewRequest {
   show: string;
   preview: Preview | undefined;
@@ -41,7 +41,10 @@ export function hasSteps({ agent, labels }: Version): boolean {
   return agent.startsWith("runs/") && "run" in labels;
 }
 
-/** Loads the data for a selection. It reuses the state from `last` if possible. */
+/**
+ * Loads the data for displaying the selected version. If possible, it reuses the state from `last`,
+ * the previous result.
+ */
 export async function read(
   namespace: string | undefined,
   selection: ViewRequest,

@@ -29,7 +29,7 @@ export interface Chosen {
   effects: readonly Effect[];
 }
 
-/** A version that is loaded, with the view that the address asked for. */
+/** A version whose data has been loaded. `asked` is the view that the page's URL requested. */
 interface LoadedVersion {
   chosen: Chosen;
   asked: string | undefined;
@@ -183,7 +183,7 @@ function Facts({ version }: { version: Version }) {
   );
 }
 
-/** Lists the effects as text, for users who cannot hover over the lane's marks. */
+/** Lists the effects as text, for users who cannot hover over their markers in the timeline. */
 function Effects({ effects }: { effects: readonly Effect[] }) {
   if (effects.length === 0) return null;
   return (
@@ -275,7 +275,7 @@ function Changes({ reading: { version, before, difference: data }, compare }: { 
 
 /** Shows a conversation, and marks the messages that are new since the previous version. */
 function Conversation({ reading: { preview, fresh } }: { reading: Reading }) {
-  const [shown, setShown] = useState(0); // the number of messages that the user has requested
+  const [shown, setShown] = useState(0); // the number of messages that the user has asked to see
   const turns = preview?.turns;
   if (!turns) return <p>The loaded part of the state contains no messages. “State” shows the raw data.</p>;
   // Start at the new messages, with a few earlier ones for context.

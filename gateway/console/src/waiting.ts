@@ -9,7 +9,7 @@ import type { Thread } from "./checkpoint";
 import { command, targetArgs } from "./format";
 import { useLoad } from "./hooks";
 
-const maxPages = 500; // a page takes about a second at most
+const maxPages = 500; // max pages per scan; a node spends at most about a second on each page
 const maxFound = 2000;
 
 /** An item that is blocked until a person acts. */
@@ -27,7 +27,7 @@ export interface Waiting {
   instance?: string;
 }
 
-/** The waiting items found so far. */
+/** The items that wait for a person, as far as the scan has found them. */
 export interface Known {
   /**
    * The items in the order found, oldest first within a page. The order is stable while the user
@@ -74,7 +74,10 @@ export function useWaiting(namespace: string | undefined, prefix: string, every:
   return { known, error, reload, drop };
 }
 
-/** Adds a page to the known items. `seen` holds the ids that this scan has seen so far. */
+/**
+ * Adds one page of scan results to the known items that wait for a person. `seen` holds the ids of
+ * the items that the current scan has found so far.
+ */
 function add(before: Known | undefined, page: Page, seen: ReadonlySet<string>, isLast: boolean): Known {
   const agents = new Set(page.waiting.map(({ agent }) => agent));
   const kept = (before?.all ?? []).filter((one) => seen.has(idOf(one)) || !(isLast || agents.has(one.agent)));
@@ -97,7 +100,9 @@ export interface Operation {
   past: string;
   /** A description of the operation's consequences. */
   follows: string;
-  /** Any remaining step, shown with the commands. */
+  /**
+   * What the user must still do after the operation, if anything. It is shown next to the commands.
+   */
   next?: string;
   commands: string[];
   /** The API call, or undefined if the operation can be performed only in a terminal. */

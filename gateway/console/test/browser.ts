@@ -43,7 +43,7 @@ export async function openOwn(home: string, url: string): Promise<Watched & { cl
   return { ...(await watch(context, url, "")), close: () => context.close() };
 }
 
-/** A page and its recorded faults. */
+/** A browser page, with the errors, dialogs and foreign requests that were recorded on it. */
 export interface Watched {
   page: Page;
   /** Errors, dialogs, and requests to any host except the node. A test expects none. */

@@ -150,11 +150,11 @@ test("a crew goes back to a time", async () => {
   const crew = ["team/a", "team/b"].map((name) => hawser.agent(name));
   for (const agent of crew) await agent.save("good");
   const { created_at } = ((await hawser.call("GET", "agents/team/b")).json() as { version: { created_at: string } }).version;
-  const time = 1000 * Math.ceil(Date.parse(created_at) / 1000); // people enter whole seconds
+  const time = 1000 * Math.ceil(Date.parse(created_at) / 1000); // round up, because the form accepts only whole seconds
   while (Date.now() <= time) await new Promise((resolve) => setTimeout(resolve, time + 1 - Date.now()));
   for (const agent of [...crew, hawser.agent("team/young")]) await agent.save("bad");
   await awaitUndelete(hawser);
-  await hawser.agent("team/young").delete(); // an undone delete is not a version
+  await hawser.agent("team/young").delete(); // delete and undelete, which uses up a version number without creating a version
   await hawser.agent("team/young").undelete();
 
   await page.getByRole("button", { name: "Roll back to a time" }).press("Enter");

@@ -40,7 +40,10 @@ export function aes(key: Uint8Array | string = process.env.LANGGRAPH_AES_KEY ?? 
   const whole = double(run("cbc", zeros, zeros));
   const padded = double(whole);
 
-  /** Returns the MAC of a part of the message: 0 is the nonce, 1 the header, 2 the ciphertext. */
+  /**
+   * Returns the MAC of one input of EAX mode. `part` is 0 for the nonce, 1 for the header, and 2
+   * for the ciphertext.
+   */
   const sum = (part: number, data: Uint8Array): Buffer => {
     const size = block + data.length;
     const all = Buffer.alloc(Math.ceil(size / block) * block);

@@ -13,22 +13,22 @@ const classes = new Map(
   Object.entries(messages).filter((entry): entry is [string, Class] => /^[A-Z]\w*Message(Chunk)?$/.test(entry[0])),
 );
 
-// Serialized objects have the key "lc". The pattern cannot match inside strings, where quotes are
-// escaped.
+// LangGraph's serializer marks each serialized object with the key "lc". The patterns below cannot
+// match inside a JSON string, because quotes are escaped there.
 const message = `1,"type":"constructor","id":\\["langchain_core","messages","(?:${[...classes.keys()].join("|")})"\\],"kwargs":{`;
 const others = new RegExp(`"lc":(?!${message}|2,"type":"undefined"})|"__lc_escaped__"`);
 
 const maxLength = 200; // the longest span of characters that the pattern examines
 const minCachedSize = 4096; // minimum size in bytes of a value that is cached
-let lastScanned = new WeakRef<Uint8Array>(new Uint8Array()); // the last value without a match
+let lastScanned = new WeakRef<Uint8Array>(new Uint8Array()); // the last large value that `isSimple` has accepted
 
 /**
- * Reports whether a value contains only plain data and messages. It skips a prefix shared with the
- * last such value.
+ * Reports whether serialized JSON contains only plain data and LangChain messages. If the JSON
+ * begins like the last large value that passed this check, the shared prefix is not scanned again.
  */
 function isSimple(data: Uint8Array): boolean {
   const last = lastScanned.deref() ?? new Uint8Array();
-  const end = Math.min(data.length, last.length) - 1; // skip the last byte: in a list that grew, "]" has become ","
+  const end = Math.min(data.length, last.length) - 1; // ignore the last byte, because appending to a list turns its closing "]" into ","
   const isSame = end > maxLength && Buffer.compare(data.subarray(0, end), last.subarray(0, end)) === 0;
   const rest = data.subarray(isSame ? end - maxLength : 0);
   if (others.test(Buffer.from(rest.buffer, rest.byteOffset, rest.length).toString("latin1"))) return false;
@@ -41,7 +41,10 @@ export function reader(data: Uint8Array): (() => unknown) | undefined {
   return isSimple(data) ? () => revive(JSON.parse(new TextDecoder().decode(data))) : undefined;
 }
 
-/** Restores serialized messages and `undefined` values. Messages never contain `undefined`. */
+/**
+ * Converts parsed JSON back to LangChain message objects and `undefined` values. Inside a message,
+ * a property whose value is `undefined` is removed.
+ */
 function revive(value: unknown, isInMessage = false): unknown {
   if (typeof value !== "object" || value === null) return value;
   const object = value as { [key: string]: unknown };
@@ -68,7 +71,10 @@ function messageOf(name: string, kwargs: { [key: string]: unknown }): object {
 
 const fields = new Map<string, Set<string>>();
 
-/** Returns the fields of a class whose names are the same in JSON. */
+/**
+ * Returns the names of a message class's fields that keep the same name when they are serialized to
+ * JSON.
+ */
 function fieldsOf(name: string): Set<string> {
   let found = fields.get(name);
   if (!found) {

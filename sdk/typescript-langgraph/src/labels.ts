@@ -8,14 +8,14 @@ import { createHash } from "node:crypto";
 import { isDeepStrictEqual } from "node:util";
 import type { Record } from "./record.js";
 
-const maxLength = 128; // characters; a label has up to 512 bytes
-const metadataLabel = "metadata"; // contains a digest of each string and integer in the metadata
+const maxLength = 128; // max characters of a label value, so that it fits the limit of 512 bytes
+const metadataLabel = "metadata"; // the label that holds a digest of each string and integer in a checkpoint's metadata
 const maxDigests = 42; // the number of digests that fit into a label
 
 /** Matches control characters and lone surrogates, which a label cannot contain. */
 export const refused = /[\p{Cc}\p{Cs}]/gu;
 
-/** Metadata, or a filter of it. */
+/** A checkpoint's metadata, or a filter that the metadata must match. */
 export type Metadata = { [key: string]: unknown };
 
 /**
@@ -42,11 +42,12 @@ export class Filter {
 
   constructor(wanted: Metadata | undefined) {
     this.#wanted = Object.entries(wanted ?? {});
-    // The labels of a copied checkpoint contain the digest of the original's thread_id.
+    // Do not compare the digest of thread_id. In a checkpoint that was copied from another thread,
+    // that digest still describes the original thread.
     this.#digests = this.#wanted.map((entry) => (entry[0] === "thread_id" ? "" : digestOf(entry)));
   }
 
-  /** Reports whether metadata matches. */
+  /** Reports whether a checkpoint's metadata matches the filter. */
   matches(metadata: Metadata): boolean {
     return this.#wanted.every(([key, value]) => isDeepStrictEqual(metadata[key], value));
   }

@@ -6,11 +6,11 @@
 import { type Agent, type Hawser, hasCode, type Version } from "hawserdb";
 import { type Unpacked, unpack } from "./record.js";
 
-export const idLabel = "checkpoint"; // the label that holds the id of a version's record
-const ahead = 32; // records in the reordering window
-export const batch = 16; // concurrent requests
+export const idLabel = "checkpoint"; // the label that holds the id of the checkpoint stored in a version
+const ahead = 32; // how many checkpoints a listing reads ahead to sort them by id
+export const batch = 16; // max concurrent requests
 
-/** The newest version of a record. */
+/** Identifies the newest agent version that stores the checkpoint with this id. */
 export interface Found {
   id: string;
   agent: Agent;
@@ -18,7 +18,10 @@ export interface Found {
   labels: Version["labels"];
 }
 
-/** Yields the versions of records, newest first. */
+/**
+ * Yields the agent's versions that store a checkpoint or its writes, newest first. With `id`, it
+ * yields only the versions for that checkpoint.
+ */
 export async function* recordsOf(agent: Agent, id?: string): AsyncGenerator<Version, undefined> {
   try {
     for await (const version of agent.versions(id ? { labels: { [idLabel]: id } } : {})) {
@@ -31,10 +34,12 @@ export async function* recordsOf(agent: Agent, id?: string): AsyncGenerator<Vers
 }
 
 /**
- * Yields an agent's records, or only the record `id`, in descending order of id.
+ * Yields the checkpoints that an agent stores, in descending order of id. With `id`, it yields only
+ * that checkpoint.
  *
- * It streams, so that a short list does not scan all versions. Versions are in id order except for
- * late writes, which a lookahead window reorders.
+ * It streams the results, so that a short list does not scan all versions. The versions are already
+ * in id order, except where an old checkpoint received a late write. The function reads ahead to
+ * put those in order.
  */
 export async function* newestFirst(agent: Agent, id?: string): AsyncGenerator<Found, undefined> {
   const seen = new Set<string>();

@@ -8,7 +8,7 @@ import type { RunnableConfig } from "@langchain/core/runnables";
 import type { Hawser } from "hawserdb";
 import { isSavedAs, savable, segmentOf, textOfId, textOfSegment } from "hawserdb/adapter";
 
-const maxLength = 200; // bytes of one segment: an agent's name may have 512
+const maxLength = 200; // max bytes of one name segment; a whole agent name may have 512
 const hashed = "sha256-";
 
 /** A thread, and a graph or subgraph in it. */
@@ -22,40 +22,43 @@ export class ThreadLocation {
     this.ns = ns;
   }
 
-  /** Returns a config that identifies a checkpoint at this location. */
+  /** Returns a LangGraph config that identifies the checkpoint `id` in this thread and subgraph. */
   config(id: string): RunnableConfig & { configurable: Record<string, unknown> } {
     return { configurable: { thread_id: this.thread, checkpoint_ns: this.ns, checkpoint_id: id } };
   }
 
-  /** Returns the name of the agent that stores this location. */
+  /** Returns the name of the agent that stores the checkpoints of this thread or subgraph. */
   agent(hawser: Hawser, prefix: string): Promise<string> {
     return savable(hawser, this.path(prefix));
   }
 
   /**
-   * Returns the canonical agent name of this location. The names of a thread's subgraphs are below
-   * it.
+   * Returns the canonical agent name for this thread or subgraph. A subgraph's name is the thread's
+   * name plus one more segment.
    */
   path(prefix: string): string {
     return [prefix, ...[this.thread, this.ns].filter(Boolean).map(short)].join("/");
   }
 
-  /** Whether the id of the thread may be the hash of the real id. */
+  /** Whether `thread` looks like a hash that replaced the real thread id in an agent name. */
   get isHashed(): boolean {
     return this.thread.startsWith(hashed);
   }
 
   /**
-   * Replaces each hashed id in this location with the corresponding id from `hint`, if the hashes
-   * match. The ids in a state are only a hint, because the state may have been copied from another
-   * agent.
+   * Returns this location with its real thread id and namespace in place of their hashes. `hint`
+   * supplies the candidates, and a candidate is used only if its hash matches. The check is needed
+   * because `hint` comes from a stored state, which may have been copied from another agent.
    */
   resolve(hint: ThreadLocation): ThreadLocation {
     const resolve = (text: string, other: string) => (text.startsWith(hashed) && short(other) === text ? other : text);
     return new ThreadLocation(resolve(this.thread, hint.thread), resolve(this.ns, hint.ns));
   }
 
-  /** Returns checkpoint metadata whose `thread_id`, if it has one, names this thread. */
+  /**
+   * Returns the checkpoint metadata with its `thread_id` set to this thread's id. Metadata without
+   * a `thread_id` is returned unchanged.
+   */
   ownMetadata<T>(metadata: T): T {
     const stored = (metadata as { thread_id?: unknown } | undefined)?.thread_id;
     return stored === undefined || String(stored) === this.thread ? metadata : { ...metadata, thread_id: this.thread };
@@ -63,8 +66,9 @@ export class ThreadLocation {
 }
 
 /**
- * Returns the location that an agent stores, or `undefined` if no thread id maps to the agent's
- * name. A hashed id is returned as its hash, which maps to the same agent.
+ * Returns the thread and subgraph that the agent with this name stores, or `undefined` if no thread
+ * id maps to the name. If the name contains the hash of an id, the result contains that hash, which
+ * maps to the same agent as the id.
  */
 export function locationAt(prefix: string, name: string): ThreadLocation | undefined {
   const segments = name.slice(prefix.length + 1).split("/");
@@ -73,7 +77,7 @@ export function locationAt(prefix: string, name: string): ThreadLocation | undef
   return thread && isSavedAs(place.path(prefix), name) ? place : undefined;
 }
 
-/** Returns the location that a config refers to. */
+/** Returns the thread and subgraph that a LangGraph config refers to. */
 export function locationOf(config: RunnableConfig): ThreadLocation {
   const { thread_id: thread, checkpoint_ns: ns } = config.configurable ?? {};
   if (thread === undefined || thread === null || thread === "") {
@@ -83,8 +87,8 @@ export function locationOf(config: RunnableConfig): ThreadLocation {
 }
 
 /**
- * Converts ids to strings. It rejects an empty id, and a bare string, whose characters would be
- * taken as ids.
+ * Converts a list of ids to strings. It rejects an empty id. It also rejects a string in place of
+ * the list, because each character would be taken as an id.
  */
 export function many(ids: unknown[], what: string): string[] {
   if (typeof ids === "string") throw new TypeError(`${what} must be a list of ids: write [${JSON.stringify(ids)}]`);

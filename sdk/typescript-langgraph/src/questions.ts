@@ -7,7 +7,7 @@ import { INTERRUPT, type PendingWrite, RESUME } from "@langchain/langgraph-check
 import { refused } from "./labels.js";
 import type { Record } from "./record.js";
 
-const maxLength = 100; // characters of a question in a label
+const maxLength = 100; // max characters of a question that are stored in a label
 
 /** The label that marks an agent as waiting for a person. Its value is the question. */
 export const asksLabel = "hawser.asks";
@@ -27,7 +27,10 @@ export function withQuestion(record: Record, writes: PendingWrite[], isSecret: b
   return question === before ? record : { ...record, labels: labelled(record.labels, question) };
 }
 
-/** Returns the labels with the question set, or removed for `undefined`. */
+/**
+ * Returns a copy of the labels in which `asksLabel` is set to `question`. If `question` is
+ * `undefined`, that label is removed.
+ */
 export function labelled({ [asksLabel]: _, ...labels }: Record["labels"], question: string | undefined): Record["labels"] {
   return question === undefined ? labels : { ...labels, [asksLabel]: question };
 }

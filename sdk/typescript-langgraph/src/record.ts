@@ -13,7 +13,10 @@ export const contentType = "application/vnd.langgraph.checkpoint";
 export interface Value {
   /** The serializer's type tag. */
   kind: string;
-  /** One piece, or several that are encrypted separately. */
+  /**
+   * The serialized bytes. An encrypted value is split into pieces that are encrypted separately,
+   * and a plain value has one piece.
+   */
   pieces: Uint8Array[];
   /** The plaintext pieces, if this process knows them. */
   plain?: Uint8Array[];
@@ -33,8 +36,8 @@ export interface Write {
 }
 
 /**
- * The history of a delta channel that has no value in a checkpoint: a base value, and the writes
- * since.
+ * What is needed to rebuild a LangGraph delta channel whose value a checkpoint does not contain:
+ * the last full value, and the writes since then.
  */
 export interface History {
   seed?: Value | undefined;
@@ -55,21 +58,30 @@ export interface Record {
   channels: Map<string, { version: string | number; value: Value }>;
   writes: Write[];
   histories: Map<string, History>;
-  /** The labels of the record's versions, in addition to the id. */
+  /**
+   * The labels to put on each agent version that stores this checkpoint, in addition to the label
+   * with the checkpoint's id.
+   */
   labels: { [label: string]: string };
 }
 
-/** The contents of a state. */
+/**
+ * The decoded contents of one agent version: a checkpoint with its writes, and data about its
+ * thread.
+ */
 export interface Unpacked {
   /**
-   * Where the state was first saved. After a fork or a restore, it differs from the agent's
-   * location.
+   * The thread and subgraph for which the state was saved. After a fork or a restore, the agent may
+   * belong to a different thread.
    */
   place: ThreadLocation;
   record: Record;
-  /** The greatest checkpoint id at this location. */
+  /** The greatest checkpoint id in this thread or subgraph. */
   newest: string;
-  /** The greatest id of any record. */
+  /**
+   * The greatest id for which the thread has stored a checkpoint or writes. Writes may arrive
+   * before their checkpoint.
+   */
   last: string;
 }
 

@@ -1,18 +1,19 @@
 // Copyright 2026 The Hawser Authors
 // SPDX-License-Identifier: Apache-2.0
 
-// Tracks runs in progress. LangGraph.js does not notify a checkpointer when a run ends. A run
-// therefore marks each checkpoint that has work left, and the mark expires after a timeout.
+// Tracks which threads have a run in progress. LangGraph.js does not notify a checkpointer when a
+// run ends. A run therefore puts the label "running" on each checkpoint that has work left, and the
+// label stops counting after a timeout.
 
 import { type Checkpoint, ERROR, INTERRUPT, RESUME, TASKS } from "@langchain/langgraph-checkpoint";
 import type { Record } from "./record.js";
 import type { ThreadLog } from "./thread-log.js";
 
-const markTimeout = 30_000; // ms until a mark expires
+const markTimeout = 30_000; // ms after which a checkpoint's "running" label stops counting
 const pollInterval = 100; // ms between polls of a run in progress
 const maxPolls = 40;
-const mark = "running"; // the label; its value is the time when it was set
-const marked = new WeakMap<AbortSignal, string>(); // the newest checkpoint of each run
+const mark = "running"; // the label of a checkpoint with a run in progress; its value is the time when it was set
+const marked = new WeakMap<AbortSignal, string>(); // maps each run's abort signal to the id of the run's newest checkpoint
 
 /** Reports whether a run is working on a checkpoint. */
 export function isInProgress(record: Record | undefined): boolean {
@@ -32,7 +33,10 @@ export function hasWork({ channel_values: values }: Checkpoint): boolean {
   return hasSends || Object.keys(values).some((name) => name === "__start__" || name.startsWith("branch:to:"));
 }
 
-/** Returns a record with the running mark set or removed. */
+/**
+ * Returns the record with its "running" label set to the current time, or removed if `isRunning` is
+ * false.
+ */
 export function withMark(record: Record, isRunning: boolean): Record {
   const { [mark]: since, ...labels } = record.labels;
   if (isRunning) return { ...record, labels: { ...labels, [mark]: String(Date.now()) } };
@@ -48,11 +52,11 @@ export function continuesAfter(writes: { channel: string }[]): boolean | undefin
   return (writes.length > 0 && writes.every(({ channel }) => channel === RESUME)) || undefined;
 }
 
-/** Removes the mark from a run's newest checkpoint when the run is aborted. */
+/** Removes the "running" label from a run's newest checkpoint when the run is aborted. */
 export function unmarkOnAbort(signal: AbortSignal, log: ThreadLog, id: string): void {
   const unmark = () => {
     const unmarked = log.change(marked.get(signal) as string, async (record) => record && withMark(record, false));
-    unmarked.catch(() => {}); // on failure, the mark expires
+    unmarked.catch(() => {}); // if the removal fails, the label expires after markTimeout
   };
   if (!marked.has(signal)) signal.addEventListener("abort", unmark, { once: true });
   marked.set(signal, id);

@@ -35,7 +35,7 @@ import { load, readerOf, seal } from "./values.js";
 // The config key that records whether a run started at the newest checkpoint, rather than at an
 // explicitly chosen checkpoint. The key is missing if the thread had no checkpoint.
 const followsKey = "__hawser_follows";
-const replaysKey = "__pregel_replay_state"; // a key in the config of a subgraph whose thread continues from an old checkpoint
+const replaysKey = "__pregel_replay_state"; // LangGraph sets this key in a subgraph's config when the thread resumes from an old checkpoint
 
 /**
  * Thrown if another run is working on the thread, or has advanced it since this run read it.
@@ -131,7 +131,7 @@ export class HawserSaver extends BaseCheckpointSaver {
     const id = getCheckpointId(config);
     const log = await this.#log(place);
     const record = await log.read(id);
-    if (!record && "control" in config && id && log.newest) throw new CheckpointGone(place, id); // only a run's config has "control"
+    if (!record && "control" in config && id && log.newest) throw new CheckpointGone(place, id); // throw only during a graph run, whose config has the key "control"
     if (!record) return undefined;
     const found = await this.#tuple(place, record);
     if (this.#hasOneWriter) found.config.configurable = { ...found.config.configurable, [followsKey]: !id };
@@ -208,10 +208,10 @@ export class HawserSaver extends BaseCheckpointSaver {
     const place = locationOf(config);
     const parent = getCheckpointId(config);
     const { channel_values: values, ...rest } = checkpoint;
-    const isCopy = metadata.source === "fork"; // a fork copies a checkpoint that is not its parent
+    const isCopy = metadata.source === "fork"; // LangGraph's "fork" copies a checkpoint other than the new checkpoint's parent
     const follows = !isCopy && !config.configurable?.[replaysKey] && (config.configurable?.[followsKey] ?? true);
     const runId = config.metadata?.run_id ?? config.configurable?.run_id;
-    const dumped = [this.#dump(rest), this.#dump(metadata)] as const; // channel names and versions are not secret
+    const dumped = [this.#dump(rest), this.#dump(metadata)] as const; // `rest` needs no encryption, because channel names and versions are not secret
     const fresh = new Map<string, Promise<Value>>();
     for (const name of Object.keys(newVersions)) if (Object.hasOwn(values, name)) fresh.set(name, this.#dump(values[name]));
 
@@ -254,7 +254,7 @@ export class HawserSaver extends BaseCheckpointSaver {
       return withMark(made, isMarked && !config.signal?.aborted && continuesAfter(made.writes) !== false);
     });
     await saved.catch(async (error) => {
-      if (error instanceof ConcurrentRun) await runEnded(log); // otherwise an immediate retry would be rejected again
+      if (error instanceof ConcurrentRun) await runEnded(log); // wait for the other run to end, or an immediate retry would be rejected again
       throw error;
     });
     return place.config(checkpoint.id);
@@ -278,8 +278,9 @@ export class HawserSaver extends BaseCheckpointSaver {
 
     const log = await this.#log(place);
     await log.change(id, async (record) => {
-      if (!record && id <= log.deleted) return undefined; // saving the writes would recreate a deleted thread
-      // The input of a delta channel is written before its checkpoint.
+      if (!record && id <= log.deleted) return undefined; // drop the writes, because saving them would recreate a deleted thread
+      // For a delta channel, LangGraph saves a new run's input as a write before it saves a
+      // checkpoint. So check for a concurrent run here too.
       if (isInProgress(record) && taskId === uuid5("__input__", id)) await this.#admitInput(log);
       const values = await Promise.all(dumped);
       const added = writes.map(([channel], i): Write => {
@@ -289,7 +290,7 @@ export class HawserSaver extends BaseCheckpointSaver {
       if (place.ns) return after;
       const continues = this.#hasOneWriter ? continuesAfter(added) : undefined;
       const marked = continues === undefined ? after : withMark(after, continues);
-      return withQuestion(marked, writes, this.#isSecret); // the interrupts of subgraphs are written here too
+      return withQuestion(marked, writes, this.#isSecret); // LangGraph also writes the interrupts of subgraphs to the root graph
     });
   }
 
@@ -323,7 +324,9 @@ export class HawserSaver extends BaseCheckpointSaver {
         if (rest === 0) return;
       }
     }
-    // A subgraph with its own memory is looking up its state at an old checkpoint of its thread.
+    // LangGraph makes this call when a thread resumes from an old checkpoint, to find the state
+    // that a subgraph with its own memory had at that time. Fail if that state may have been
+    // removed.
     if (end && rest === 1 && options.limit === 1 && config.configurable?.[replaysKey]) {
       const log = await this.#log(locationOf(config));
       if (await log.isTruncated()) throw new CheckpointGone(log.place, `before ${end}`);
@@ -371,7 +374,10 @@ export class HawserSaver extends BaseCheckpointSaver {
     }
   }
 
-  /** Returns the locations of agents by name, omitting the agents that no thread id maps to. */
+  /**
+   * Returns a map from agent name to the thread and subgraph that the agent stores. It omits names
+   * that belong to no thread id.
+   */
   async #locations(names: AsyncIterable<string>): Promise<Map<string, ThreadLocation>> {
     const places = new Map<string, ThreadLocation>();
     for await (const name of names) {
@@ -502,8 +508,9 @@ function defineLazy(object: { [name: string]: unknown }, name: string, read: () 
 }
 
 /**
- * Returns a placeholder record for writes that arrive before their checkpoint. It has the newest
- * checkpoint's values, to keep the deltas to the neighboring states small.
+ * Returns a placeholder record for writes that arrive before their checkpoint. The placeholder
+ * copies the channel values of the newest checkpoint, so that the deltas between consecutive
+ * versions stay small.
  */
 function early(id: string, newest: Record | undefined): Record {
   const { channels = new Map(), histories = new Map(), metadata } = newest ?? {};
@@ -511,8 +518,9 @@ function early(id: string, newest: Record | undefined): Record {
 }
 
 /**
- * Reports whether a checkpoint is complete without its parent. That requires that the run has read
- * the parent, and that the checkpoint contains all values.
+ * Reports whether a checkpoint can be saved even if its parent checkpoint no longer exists. This is
+ * true if the run has already read the parent, and the checkpoint contains the values of its delta
+ * channels.
  */
 function isSelfContained(checkpoint: Checkpoint, metadata: CheckpointMetadata, newVersions: ChannelVersions): boolean {
   const names = Object.keys(checkpoint.channel_versions);
@@ -520,7 +528,10 @@ function isSelfContained(checkpoint: Checkpoint, metadata: CheckpointMetadata, n
   return names.some((name) => !(name in newVersions)) && deltas.every((name) => name in checkpoint.channel_values);
 }
 
-/** Returns the histories of the delta channels that have no value in a checkpoint. */
+/**
+ * Returns the last full value and the later writes of each delta channel whose value the checkpoint
+ * does not contain.
+ */
 function historiesOf(
   before: Record | undefined,
   channels: Record["channels"],
@@ -531,7 +542,7 @@ function historiesOf(
     if (!before || channels.has(name)) continue;
     const seed = before.channels.get(name)?.value;
     const past: History | undefined = seed ? { seed, writes: [] } : before.histories.get(name);
-    if (!past && before.parent) continue; // the parent's writer stored no history
+    if (!past && before.parent) continue; // the parent was saved without a history for this channel
     const writes = before.writes.filter(({ channel }) => channel === name);
     histories.set(name, { seed: past?.seed, writes: [...(past?.writes ?? []), ...writes] });
   }

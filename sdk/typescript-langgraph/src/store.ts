@@ -1,7 +1,8 @@
 // Copyright 2026 The Hawser Authors
 // SPDX-License-Identifier: Apache-2.0
 
-// The long-term memory that threads share. Python uses the same format.
+// LangGraph's store: long-term memory that all threads share. The Python package uses the same
+// storage format.
 
 import { createHash } from "node:crypto";
 import { isDeepStrictEqual } from "node:util";
@@ -21,11 +22,11 @@ import { type Agent, Hawser, hasCode } from "hawserdb";
 import { optionsOf, Recent, Remembered, savable, segmentOf, textOfSegment } from "hawserdb/adapter";
 import { maxConflicts } from "./limits.js";
 
-const batch = 100; // namespaces that are read together
-const maxLength = 512; // bytes of an agent's name
-const maxStem = 400; // max bytes of a name before its hash
-const hashed = "%-"; // prefix of a hashed last segment; segmentOf never produces it
-const pathLabels = Array.from({ length: 8 }, (_, i) => `namespace-${i}`); // these labels store a hashed namespace
+const batch = 100; // max namespaces that are loaded in one request
+const maxLength = 512; // max bytes of an agent's name
+const maxStem = 400; // max bytes of the readable part of an agent name that ends in a hash
+const hashed = "%-"; // marks the last segment of a name as a hash; no segment from segmentOf begins like this
+const pathLabels = Array.from({ length: 8 }, (_, i) => `namespace-${i}`); // these labels store the full namespace if the agent's name contains only its hash
 const warned = new Set<string>();
 
 /** An item as it is stored, under its key. */
@@ -35,10 +36,12 @@ interface Stored {
   updated_at: string;
 }
 
-/** The items of one namespace: the state of one agent. */
+/**
+ * The items of one LangGraph store namespace, which are saved together as the state of one agent.
+ */
 class NamespaceItems extends Remembered {
   readonly #agent: Agent;
-  #items = new Map<string, Stored>(); // the items of the handle's version
+  #items = new Map<string, Stored>(); // the items in the version that #agent last loaded or saved
 
   constructor(agent: Agent) {
     super();
@@ -69,7 +72,7 @@ class NamespaceItems extends Remembered {
         const now = time();
         for (const [key, value] of values) {
           const created = items.get(key)?.created_at ?? now;
-          items.delete(key); // append the newest items, to keep deltas small
+          items.delete(key); // move a changed item to the end of the map, which keeps deltas small
           if (value !== null && value !== undefined) items.set(key, { value, created_at: created, updated_at: now });
         }
         try {
@@ -125,7 +128,10 @@ export class HawserStore extends BaseStore {
     return `${this.#stem(namespace.slice(0, -1))}/${hashed}${createHash("sha256").update(pathOf(namespace)).digest("hex")}`;
   }
 
-  /** Returns the name for the longest prefix of a namespace that leaves space for a hash. */
+  /**
+   * Returns an agent name built from as many leading parts of the namespace as fit. The name leaves
+   * space for appending a hash.
+   */
   #stem(namespace: string[]): string {
     let name = this.#prefix;
     for (const segment of segmentsOf(namespace)) {
@@ -177,7 +183,8 @@ export class HawserStore extends BaseStore {
       const path = isHashed ? pathLabels.map((key) => version.labels[key]).join("") : agent.slice(this.#prefix.length + 1);
       const namespace = namespaceOf(path);
       if (!prefix.every((part, i) => part === namespace[i])) continue;
-      // The labels of a copied agent name the namespace of the original.
+      // Skip an agent whose name does not match its namespace. This happens to a copied agent,
+      // whose labels still contain the namespace of the original.
       if ((await this.#name(namespace)) === agent) found.push({ agent, namespace });
     }
     return found;
@@ -266,7 +273,7 @@ function plain(value: unknown): unknown {
   if (typeof value !== "object" || value === null) return value;
   if ("toJSON" in value && typeof value.toJSON === "function") return plain(value.toJSON(""));
   if (Array.isArray(value)) return value.map(plain);
-  if (Object.prototype.toString.call(value) !== "[object Object]") return value; // the save rejects such a value, and reports its path
+  if (Object.prototype.toString.call(value) !== "[object Object]") return value; // leave other objects unchanged; the save rejects them, and reports where they are
   return Object.fromEntries(
     Object.entries(value).flatMap(([key, item]) => (item === undefined ? [] : [[key.toWellFormed(), plain(item)]])),
   );

@@ -13,7 +13,7 @@ import { contentType, pack, type Record, type Unpacked, unpack } from "./record.
 import { withMark } from "./running.js";
 
 const maxCached = 4; // records that are cached per thread
-const maxRemoved = 512; // versions in one call
+const maxRemoved = 512; // max versions that one call removes
 
 /**
  * Returns the changed record, or its argument to change nothing. It may be called again after a
@@ -29,14 +29,14 @@ interface Change {
 }
 
 /**
- * The records of one thread or subgraph.
+ * The records of one thread or subgraph. A record is a checkpoint together with its writes.
  *
- * Each change of a record creates a version, labelled with the record's id. The newest version with
- * an id therefore holds that record, even if other records were changed since. Changes of one
- * record apply in call order, and queued changes are saved together.
+ * Each change of a record creates an agent version that is labelled with the record's id. The
+ * newest version with that label therefore holds the record, even if other records were changed
+ * since. Changes of one record apply in call order, and queued changes are saved together.
  *
- * Retention always keeps the newest version. After a change of any other record, the newest
- * checkpoint is therefore saved again.
+ * Retention always keeps an agent's newest version, so that version should hold the newest
+ * checkpoint. After a change of any other record, the newest checkpoint is therefore saved again.
  */
 export class ThreadLog extends Remembered {
   place: ThreadLocation;
@@ -45,15 +45,15 @@ export class ThreadLog extends Remembered {
   /** The greatest checkpoint id, or "" for none. */
   newest = "";
   /**
-   * The greatest id that the thread had when it was deleted. Later writes for ids up to it are
-   * dropped.
+   * The greatest checkpoint id that the thread had when it was deleted. Later writes for this id or
+   * a smaller id are dropped.
    */
   deleted = "";
   readonly #unclaimed: Agent; // the handle for writes without a claim
   #agent: Agent;
-  #last = ""; // the greatest record id: writes may arrive before their checkpoint
+  #last = ""; // the greatest id of any record; it exceeds `newest` if writes arrive before their checkpoint
   #isKnown = false; // whether the cached fields match the newest version
-  #isCovered = false; // whether this object has saved another record after the newest checkpoint
+  #isCovered = false; // whether this object's last save was of a record other than the newest checkpoint
   readonly #records = new Map<string, Record>();
   readonly #changes: Change[] = [];
 
@@ -75,13 +75,13 @@ export class ThreadLog extends Remembered {
     await this.inTurn(async () => {
       if (change.isDone) return;
       if (this.#isKnown && id > this.#last) {
-        await new Promise((resolve) => setTimeout(resolve)); // LangGraph saves a checkpoint and its first writes together
+        await new Promise((resolve) => setTimeout(resolve)); // wait briefly, so that a new checkpoint and its first writes go into one save
       }
       const group = this.#changes.filter((other) => other.id === id);
       for (const other of group) this.#changes.splice(this.#changes.indexOf(other), 1);
       try {
         await this.#saveTogether(group);
-        if (this.#changes.length === 0) await this.#resaveNewest(); // otherwise the last queued change saves the newest checkpoint again
+        if (this.#changes.length === 0) await this.#resaveNewest(); // if more changes are queued, the last of them does this
       } catch (error) {
         this.#isKnown = false;
         for (const other of group) other.error ??= error;
@@ -94,7 +94,7 @@ export class ThreadLog extends Remembered {
   /** Applies changes to one record and saves it, retrying after conflicts. */
   async #saveTogether(group: Change[]): Promise<void> {
     for (let attempt = 1; ; attempt++) {
-      const isDeleted = this.deleted !== "" && this.#agent.head === 0; // the thread may have been undeleted since
+      const isDeleted = this.deleted !== "" && this.#agent.head === 0; // reload a deleted thread, because it may have been undeleted since
       if (!this.#isKnown || isDeleted) await this.#refresh();
       const before = await this.find(group[0]?.id as string);
       let record = before;
@@ -117,14 +117,17 @@ export class ThreadLog extends Remembered {
     }
   }
 
-  /** Saves the newest checkpoint again if this object has saved another record after it. */
+  /**
+   * Saves the newest checkpoint again if this object's last save was of a different record. The
+   * agent's newest version then holds the newest checkpoint.
+   */
   async #resaveNewest(): Promise<void> {
     const record = this.#isCovered && (await this.find(this.newest));
     try {
       if (record) await this.#save(record);
     } catch (error) {
       if (!hasCode(error, "conflict")) throw error;
-      this.#isKnown = this.#isCovered = false; // the process that won the conflict saves the newest checkpoint again
+      this.#isKnown = this.#isCovered = false; // another process has saved since, and that process now saves the newest checkpoint again
     }
   }
 
@@ -132,8 +135,8 @@ export class ThreadLog extends Remembered {
     const last = greater(this.#last, record.id);
     const newest = record.checkpoint ? greater(this.newest, record.id) : this.newest;
     const state = pack({ place: this.place, record, newest, last });
-    // The newest version must carry the thread's question, even if it holds an old checkpoint that
-    // got a late write.
+    // Copy the label with the thread's open question from the newest checkpoint. The agent's newest
+    // version needs that label even if it stores an old checkpoint that received a late write.
     const current = record.id >= newest ? record : await this.find(newest);
     const labels = { [idLabel]: record.id, ...labelled(record.labels, current?.labels[asksLabel]) };
     await this.#agent.save(state, { contentType, labels });
@@ -170,8 +173,8 @@ export class ThreadLog extends Remembered {
   }
 
   /**
-   * Unpacks a state. If the state was copied from another thread, it drops the running mark, which
-   * belongs to that thread's run.
+   * Decodes a stored state. If the state was copied from another thread, the method removes the
+   * "running" label, because that label describes a run of the other thread.
    */
   #unpack(state: Uint8Array): Unpacked {
     const found = unpack(state);
@@ -180,8 +183,8 @@ export class ThreadLog extends Remembered {
   }
 
   /**
-   * Falls back to the newest checkpoint that exists. The checkpoint that the state names as the
-   * newest may be missing after a fork or after retention.
+   * Sets `newest` to the newest checkpoint that still exists. The checkpoint id stored in the state
+   * may refer to a checkpoint that is missing after a fork, or that retention has removed.
    */
   async #checkNewest(): Promise<void> {
     if (!this.newest || (await this.find(this.newest))) return;
@@ -194,7 +197,10 @@ export class ThreadLog extends Remembered {
     this.newest = newest;
   }
 
-  /** Returns a record as of the cached version. Call it only from a queued operation. */
+  /**
+   * Returns the record with this id, without checking whether another process has saved since the
+   * last refresh. Call it only from an operation that `inTurn` runs.
+   */
   async find(id: string): Promise<Record | undefined> {
     if (!id || id > this.#last) return undefined;
     const known = this.#records.get(id);
@@ -215,7 +221,7 @@ export class ThreadLog extends Remembered {
   async read(id: string): Promise<Record | undefined> {
     return this.inTurn(async () => {
       await this.#refresh();
-      if (id !== this.newest) this.#records.delete(id); // the record may have been removed, and a removal creates no version
+      if (id !== this.newest) this.#records.delete(id); // bypass the cache, because the record may have been removed without any new version
       if (!id) await this.#checkNewest();
       const record = await this.find(id || this.newest);
       return record?.checkpoint && record;

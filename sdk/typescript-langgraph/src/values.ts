@@ -10,11 +10,12 @@ import type { Cipher } from "./aes.js";
 import { reader } from "./json.js";
 import type { Value } from "./record.js";
 
-// An encrypted value is split into pieces. An unchanged piece keeps its ciphertext, and a new piece
+// An encrypted value is split into pieces. `first` is the size in bytes of the first piece, and
+// `others` is the size of later pieces. An unchanged piece keeps its ciphertext, and a new piece
 // gets a new nonce.
 const first = 64;
 const others = 1024;
-const minSearchSize = 16; // minimum size in bytes of a piece that is searched for
+const minSearchSize = 16; // earlier pieces with fewer bytes are not searched for in the new data
 
 type Piece = [data: Uint8Array, ciphertext: Uint8Array];
 
@@ -24,7 +25,7 @@ const hash = (data: Uint8Array): Buffer => createHash("sha256").update(data).dig
 export function seal(cipher: Cipher, { kind, pieces: [data = Buffer.alloc(0)] }: Value, before?: Value): Value {
   const known = before?.kind.endsWith(`+${cipher.name}`) ? decrypted(cipher, before) : [];
   const pieces = cut(Buffer.from(data.buffer, data.byteOffset, data.length), known, cipher);
-  const whole = cipher.encrypt(hash(data)); // detects dropped or reordered pieces
+  const whole = cipher.encrypt(hash(data)); // an encrypted hash of the whole value, which reveals dropped or reordered pieces
   return {
     kind: `${kind}+${cipher.name}`,
     pieces: [whole, ...pieces.map(([, ciphertext]) => ciphertext)],
@@ -75,14 +76,20 @@ function dataOf({ pieces }: Value): Uint8Array {
   return pieces.length === 1 ? (pieces[0] as Uint8Array) : Buffer.concat(pieces);
 }
 
-/** Returns the pieces of a value. They are decrypted once. */
+/**
+ * Returns the plaintext and the ciphertext of each piece of an encrypted value. The plaintext is
+ * cached in the value, so each piece is decrypted only once.
+ */
 function decrypted(cipher: Cipher, value: Value): Piece[] {
   const ciphertexts = value.pieces.slice(1);
   value.plain ??= ciphertexts.map((ciphertext) => cipher.decrypt(ciphertext));
   return value.plain.map((data, i) => [data, ciphertexts[i] as Uint8Array]);
 }
 
-/** Splits data into pieces, reusing the ciphertext of known pieces. */
+/**
+ * Splits data into pieces and encrypts each piece. `known` holds the pieces of the previous value,
+ * and a piece that is unchanged keeps its ciphertext.
+ */
 function cut(data: Buffer, known: Piece[], cipher: Cipher): Piece[] {
   const pieces: Piece[] = [];
   for (let at = 0, next = 0; at < data.length; ) {
@@ -103,8 +110,9 @@ function cut(data: Buffer, known: Piece[], cipher: Cipher): Piece[] {
 }
 
 /**
- * Returns the offset and index of the next known piece in `data`. Distant pieces are tried at
- * doubling intervals.
+ * Searches `data` for the next piece of the previous value that can be reused. Returns the piece's
+ * offset in `data` and its index in `known`. The search starts at `known[from]`, and doubles its
+ * distance from there after each miss.
  */
 function find(data: Buffer, at: number, known: Piece[], from: number): { begin: number; next: number } {
   for (let step = 0; from + step < known.length; step = 2 * step || 1) {

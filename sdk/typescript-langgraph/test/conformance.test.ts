@@ -21,7 +21,7 @@ const initializer = {
 
 let passed = 0;
 afterEach(({ task }) => {
-  if (task.result?.state === "pass") passed++; // the suite skips tests for some checkpointers, by their names
+  if (task.result?.state === "pass") passed++; // count the passed tests, because the suite skips some tests based on the checkpointer's name
 });
 afterAll(() => expect(passed).toBe(726));
 

@@ -205,7 +205,7 @@ it("has other workers wait for the owner of a thread", async () => {
   for (const saver of savers) await expect(run(saver, "without")).rejects.toThrow("fenced");
   const tuples = await all(savers[1].list(thread));
   const first = tuples.at(-1)?.config as typeof thread;
-  await savers[1].own(id, () => savers[1].putWrites(first, [["log", "late"]], "task")); // so that the newest version is among those removed
+  await savers[1].own(id, () => savers[1].putWrites(first, [["log", "late"]], "task")); // make the agent's newest version hold an old checkpoint, which prune must remove
   await savers[1].prune([id]);
   expect((await all(savers[1].list(thread))).map(({ config }) => config)).toEqual([tuples[0]?.config]);
   await savers[1].deleteThread(id);

@@ -84,7 +84,7 @@ it("takes any id and any question", async () => {
 it("escapes a space at the end of a name as Python does, unless the agent exists", async () => {
   const names = async () => (await all(hawser.agents({ prefix }))).map(({ agent }) => agent.slice(prefix.length + 1)).sort();
   const store = new HawserStore({ hawser, prefix: `${prefix}/store` });
-  await hawser.agent(`${prefix}/store/Old `).save({}, { labels: { "hawser.archive": "old" } }); // this label lets a new agent's name end in a space
+  await hawser.agent(`${prefix}/store/Old `).save({}, { labels: { "hawser.archive": "old" } }); // only with this label do nodes accept a new agent whose name ends in a space
   for (const user of ["Anna ", "Old "]) await store.put([user], "key", { a: 1 });
   await remembering(saver()).invoke(hello, at("Anna "));
   expect(await names()).toEqual(["Anna /sub", "Anna%20", "store/Anna%20", "store/Old "]);

@@ -67,7 +67,7 @@ it("leaves the rest to LangGraph", async () => {
   const read = async (value: unknown) => reader((await serde.dumpsTyped(value))[1]);
   for (const value of special) {
     expect(await read(value)).toBeUndefined();
-    expect(await read(log)).toBeDefined(); // the next values share a prefix with this one
+    expect(await read(log)).toBeDefined(); // `reader` caches this value, which shares a prefix with the values below
     expect(await read([...log, value])).toBeUndefined();
     expect(await read([...log, 1, value])).toBeUndefined();
     expect(await read([value, ...log])).toBeUndefined();

@@ -26,6 +26,6 @@ it("has another process continue the example after kill -9", async () => {
     [code] = await once(worker, "close");
   }
   expect(lines.filter((line) => line === knot).length).toBeGreaterThan(1);
-  const steps = lines.filter((line, i) => line !== lines[i - 1]); // no saved answer is requested again
+  const steps = lines.filter((line, i) => line !== lines[i - 1]); // drop consecutive repeats; the model is never asked again for an answer that was saved
   expect(steps).toEqual([rope, knot, anchor, "6 messages, the last one: You asked: What is an anchor?"]);
 });

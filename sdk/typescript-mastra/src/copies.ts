@@ -1,20 +1,23 @@
 // Copyright 2026 The Hawser Authors
 // SPDX-License-Identifier: Apache-2.0
 
-// A fork or a restore copies a document to another agent, with the ids of the original in its rows. The id of a
-// document comes from the name of its agent, so these functions rewrite the rows of a copy when it is loaded.
+// A document is the set of Mastra rows that one agent stores. A fork or a restore copies a document
+// to another agent, but its rows still contain the ids of the original. The id of a document comes
+// from the name of its agent, so these functions rewrite the ids in a copy when it is loaded.
 
 import type { ObservationalMemoryRecord, StorageMessageType, StorageWorkflowRun } from "@mastra/core/storage";
 import { textOfSegment } from "hawserdb/adapter";
 import type { Row } from "./documents.js";
 
-/** Returns the id of the document in which a row was written. */
+/** Returns the id of the thread, resource or run for which a row was originally written. */
 export function storedId([table, key, value]: Row): string {
   if (table === "messages") return (value as StorageMessageType).thread_id;
   return table === "workflows" ? (value as StorageWorkflowRun).run_id : key;
 }
 
-/** Rewrites the ids in a row so that the row belongs to the document `id`. */
+/**
+ * Rewrites the ids in a copied row, so that the row belongs to the thread, resource or run `id`.
+ */
 export function adopt(row: Row, id: string): Row {
   const [table, key, value] = row;
   const original = storedId(row);
@@ -37,22 +40,25 @@ export function adopt(row: Row, id: string): Row {
 }
 
 /**
- * Returns the id of a message or an observation record in a copy. Mastra finds both by id alone, so the id must differ
- * from the original's. The id contains its document, because a copy has no index entries.
+ * Returns the id that a message or an observation record gets when its document is copied. Mastra
+ * looks both up by id alone, so the new id must differ from the original id. The new id includes
+ * the id of the copied document, because the indexes have no entries for a copy.
  */
 function copyId(document: string, id: string): string {
   return `copy:${encodeURIComponent(document.toWellFormed())}:${id}`;
 }
 
-/** Returns the document in an id that `copyId` has made, or `undefined` for any other id. */
+/**
+ * Extracts the document id from an id that `copyId` has made. Returns `undefined` for any other id.
+ */
 export function documentOf(id: string): string | undefined {
   const document = /^copy:([^:]+):/.exec(id)?.[1];
   return document && textOfSegment(document);
 }
 
 /**
- * Rewrites the ids in an observation record for its new owner. `owner` is "thread:" or "resource:",
- * followed by the id.
+ * Rewrites the ids in a copied observation record, so that the record belongs to `owner`. `owner`
+ * has the form "thread:ID" or "resource:ID".
  */
 function adoptObservations(record: ObservationalMemoryRecord, owner: string): ObservationalMemoryRecord {
   const id = owner.slice(owner.indexOf(":") + 1);

@@ -1,9 +1,10 @@
 // Copyright 2026 The Hawser Authors
 // SPDX-License-Identifier: Apache-2.0
 
-// Mastra's in-memory stores implement its rules for filters, pages and merges. A document is the
-// part of their database that one agent stores. A change loads a document, runs an in-memory store
-// on it, and saves it, retrying after a conflict.
+// This package reuses Mastra's in-memory stores, which implement Mastra's rules for filtering,
+// paging and merging. A document is the part of the in-memory database that one agent stores. To
+// make a change, the package loads a document, runs an in-memory store on it, and saves the
+// document. It retries after a conflict.
 
 import { InMemoryDB } from "@mastra/core/storage";
 import { Rows, type RowsOf } from "hawserdb/records";
@@ -11,7 +12,7 @@ import { adopt, documentOf, storedId } from "./copies.js";
 
 const tables = ["threads", "messages", "resources", "workflows", "observationalMemory"] as const;
 
-/** An entry of a map of the database. */
+/** One entry of Mastra's in-memory database: a table name, a key and a value. */
 export type Row = [table: (typeof tables)[number], key: string, value: unknown];
 
 /** Adds rows to a database. */
@@ -20,9 +21,12 @@ export function fill(rows: Row[], db = new InMemoryDB()): InMemoryDB {
   return db;
 }
 
-/** Documents below a prefix. */
+/**
+ * Stores documents in the agents below a prefix. A document holds the Mastra rows of one id, such
+ * as a thread with its messages.
+ */
 export class Documents extends Rows<Row> {
-  /** Returns the newest document. */
+  /** Returns the current contents of a document as an in-memory database. */
   async load(id: string): Promise<InMemoryDB> {
     return fill((await this.read(id)).map((row) => adopt(row, id)));
   }
@@ -66,13 +70,14 @@ export class Documents extends Rows<Row> {
 }
 
 /**
- * A secondary index of documents. An entry is added before its document is saved, and removed
- * afterwards. A crash can therefore leave a stale entry, which readers ignore.
+ * A secondary index that maps keys to document ids. An index entry is added before the document is
+ * saved, and is removed only after the document has lost the key. A crash can therefore leave a
+ * stale entry, which readers ignore.
  */
 export class Index extends Rows<string> {
   /**
-   * Adds a document under these keys. `beforeAdd` is called for each key that the index lacks for
-   * the document.
+   * Adds index entries from each of these keys to a document id. `beforeAdd` is called with each
+   * key whose entry does not exist yet.
    */
   async add(keys: Iterable<string>, document: string, beforeAdd?: (key: string) => Promise<void>): Promise<void> {
     await inGroups(keys, (key) =>
@@ -84,12 +89,12 @@ export class Index extends Rows<string> {
     );
   }
 
-  /** Removes a document from these keys. */
+  /** Removes the index entries from these keys to a document id. */
   async remove(keys: Iterable<string>, document: string): Promise<void> {
     await inGroups(keys, (key) => this.change(key, (found) => found.filter((other) => other !== document)));
   }
 
-  /** Returns the documents that have one of these keys. */
+  /** Returns the ids of the documents that are indexed under any of these keys. */
   async find(keys: Iterable<string>): Promise<string[]> {
     const wanted = [...keys].filter(Boolean);
     const found = [wanted.flatMap((key) => documentOf(key) ?? [])];

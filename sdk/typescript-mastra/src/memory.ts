@@ -57,10 +57,13 @@ export class HawserMemory extends Observations {
     return result;
   }
 
-  /** Returns these threads, and the threads that have these messages. */
+  /**
+   * Loads the given threads into one in-memory database, together with the threads that contain the
+   * given messages.
+   */
   async #load(threads: string[], messages: string[] = []): Promise<InMemoryDB> {
     const ids = [...new Set([...threads, ...(await this.#byMessage.find(messages))])].filter(Boolean);
-    if (ids.length === 1) return this.#threads.load(ids[0] as string); // skips the transfer if the thread is unchanged
+    if (ids.length === 1) return this.#threads.load(ids[0] as string); // `load` is cheaper than `loadAll`, because it transfers nothing if the thread is unchanged
     return this.#threads.loadAll(ids);
   }
 

@@ -36,7 +36,10 @@ const byRecord = [
 
 const idsOf = (db: InMemoryDB) => [...db.observationalMemory.values()].flat().map(({ id }) => id);
 
-/** Observational memory. All generations of a thread's or a resource's observations are one agent. */
+/**
+ * Mastra's observational memory. One agent stores all generations of the observations of one thread
+ * or resource.
+ */
 export abstract class Observations extends MemoryStorage {
   override readonly supportsObservationalMemory = true;
   override readonly supportsObservationalMemoryHistorySearch = true;
@@ -66,7 +69,10 @@ export abstract class Observations extends MemoryStorage {
     }
   }
 
-  /** Calls a method on the records of an owner, atomically. Without an owner the method finds no record. */
+  /**
+   * Atomically calls a method of Mastra's in-memory store on the observation records of `owner`,
+   * which is a thread or a resource. If `owner` is undefined, the method runs on an empty database.
+   */
   async #call(owner: string | undefined, method: keyof MemoryStorage, args: unknown[]): Promise<unknown> {
     const call = (db: InMemoryDB) => (new InMemoryMemory({ db })[method] as Method)(...args);
     if (!owner) return call(new InMemoryDB());

@@ -8,7 +8,10 @@ import { Documents, type Row } from "./documents.js";
 
 type Args<Method extends keyof WorkflowsStorage> = WorkflowsStorage[Method] extends (args: infer A) => unknown ? A : never;
 
-/** Returns a label for each status, so that a list by status loads no other runs. */
+/**
+ * Returns one label for each run status that occurs in the rows. Listing runs by status can then
+ * skip agents without loading them.
+ */
 function labelsOf(rows: Row[]): Record<string, string> {
   return Object.fromEntries(
     rows.map(([, , run]) => [`status.${((run as StorageWorkflowRun).snapshot as WorkflowRunState)?.status}`, "yes"]),

@@ -13,7 +13,8 @@ import { z } from "zod";
 import { HawserStore } from "../src/index.js";
 import { guide, order } from "./app.js";
 
-// The path differs by one level between the source, which has the types, and the compiled test.
+// The types are resolved from this source file, but the import runs in the compiled test, which is
+// one directory deeper. The two paths therefore differ.
 const { awaitUndelete, copies, unchanged }: typeof import("../../typescript/dist/test/copies.js") = await import(
   new URL("../../../typescript/dist/test/copies.js", import.meta.url).href
 );

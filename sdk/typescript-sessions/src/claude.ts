@@ -19,8 +19,8 @@ import { optionsOf, Recent, textOfSegment } from "hawserdb/adapter";
 import { Lines, nameOf } from "hawserdb/records";
 
 const summaryLabel = "claude.summary-"; // prefix of the numbered labels that hold a session's summary, as JSON
-const part = 512; // bytes of a label
-const maxParts = 8; // a longer summary is left out, and the SDK reads the transcript
+const part = 512; // max bytes of one label's value
+const maxParts = 8; // max labels per summary; a longer summary is not stored, and the SDK reads the transcript instead
 
 /** Options for `HawserSessionStore`. */
 export interface HawserSessionStoreOptions {
@@ -55,7 +55,10 @@ export class HawserSessionStore implements SessionStore {
     this.#open = new Recent((name) => new Transcript(hawser, name));
   }
 
-  /** Returns the name of an agent, or the prefix of a project's agents. */
+  /**
+   * Returns the agent name for a project and these ids. Without ids, the result is the prefix of
+   * all of the project's agents.
+   */
   #name(project: string, ...ids: string[]): string {
     return nameOf(this.#prefix, this.#project || project, ...ids);
   }
@@ -71,8 +74,8 @@ export class HawserSessionStore implements SessionStore {
   }
 
   /**
-   * Yields the transcripts below a name, each with its remaining name segments and its newest
-   * version.
+   * Yields the newest version of each transcript whose agent name begins with `name`. `rest` holds
+   * the decoded name segments that follow `name`.
    */
   async *#below(name: string): AsyncGenerator<{ rest: string[]; version: Version }> {
     for await (const { agent, version } of this.#hawser.agents({ prefix: name })) {
@@ -171,7 +174,10 @@ class Transcript extends Lines {
     await this.change(add, () => (this.#summary ? labelsOf(this.#summary.data) : {}));
   }
 
-  /** Adds entries to the cached ids and summary, and returns the new ones. */
+  /**
+   * Updates the cached entry ids and session summary with these entries. Returns the entries whose
+   * ids were not known before.
+   */
   #take(key: SessionKey, entries: SessionStoreEntry[]): SessionStoreEntry[] {
     const added = entries.filter(({ uuid }) => {
       if (uuid !== undefined && this.#ids.has(uuid)) return false;

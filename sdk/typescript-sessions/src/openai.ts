@@ -135,7 +135,7 @@ function encode(item: AgentInputItem): string {
   });
 }
 
-/** Returns a line with sorted keys, for comparison. */
+/** Returns a line of JSON with its object keys sorted, so that equal values give equal text. */
 function sorted(line: string): string {
   return JSON.stringify(JSON.parse(line), (_, value) => {
     const isObject = typeof value === "object" && value !== null && !Array.isArray(value);

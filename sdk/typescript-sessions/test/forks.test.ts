@@ -10,7 +10,8 @@ import { type Server, startServer } from "hawserdb/testing";
 import { HawserSessionStore } from "../src/claude.js";
 import { HawserSession } from "../src/openai.js";
 
-// The path differs by one level between the source, which has the types, and the compiled test.
+// The types are resolved from this source file, but the import runs in the compiled test, which is
+// one directory deeper. The two paths therefore differ.
 const { copies, unchanged }: typeof import("../../typescript/dist/test/copies.js") = await import(
   new URL("../../../typescript/dist/test/copies.js", import.meta.url).href
 );

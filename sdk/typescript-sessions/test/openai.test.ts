@@ -101,7 +101,7 @@ test("two processes begin a session during an outage", async () => {
     override async call(method: string, path: string, call?: Call) {
       if (method !== "PUT" || isAnswered) return super.call(method, path, call);
       isAnswered = true;
-      assert.equal(call?.body?.length, 0); // the first save is empty, so it is harmless if applied after a delete
+      assert.equal(call?.body?.length, 0); // the first save is empty, so it brings back no data if it is applied after a delete
       await other.addItems([item(1)]);
       throw Reflect.construct(HawserError, [{ code: "outcome_unknown", retry: "same-id", detail: "no answer" }]);
     }

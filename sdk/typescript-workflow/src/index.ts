@@ -49,7 +49,7 @@ export function createWorld(options: WorldOptions = {}): World & Required<Pick<W
     ...limits
   } = optionsOf(options);
   const closed = new AbortController();
-  setMaxListeners(0, closed.signal); // each message adds a listener
+  setMaxListeners(0, closed.signal); // remove the listener limit, because each queue message adds a listener
   const onError = (error: unknown) => console.error(`@hawserdb/workflow will retry after: ${error}`);
   const jobs = new Jobs<Message>(hawser, `${prefix}/queue`, { ...limits, onError });
   const { runs, steps, events, hooks } = createStorage(hawser, prefix);

@@ -36,18 +36,21 @@ export class Log {
   readonly steps = new Map<string, Step>();
   /** The hooks that can be resumed. */
   readonly hooks = new Map<string, Hook>();
-  /** The pending waits. */
+  /** The correlation ids of the run's waits that have not completed. */
   readonly waits = new Set<string>();
-  /** The correlation ids of all entities ever created. */
+  /** The correlation ids of all steps, hooks and waits that the run has ever created. */
   readonly created = new Set<string>();
-  /** The id of the event for each `resumeId`. */
+  /** Maps each `resumeId` to the id of the event that carried it. */
   readonly resumes = new Map<string, string>();
 
   get isOver(): boolean {
     return !this.run || isTerminalWorkflowRunStatus(this.run.status);
   }
 
-  /** Returns the events that a request appends, or throws the error that the runtime expects. */
+  /**
+   * Validates a request against the run's current state, and returns the events to append for it.
+   * For an invalid request, it throws the error that the workflow runtime expects.
+   */
   accept(runId: string, request: AnyEventRequest): AnyEventRequest[] {
     const { run } = this;
     if (!run) return begin(runId, request);
@@ -93,7 +96,7 @@ export class Log {
     return [request];
   }
 
-  /** Returns a step that has not ended. */
+  /** Returns the step with this id. It throws if the step does not exist or has ended. */
   #open(id: string): Step {
     const step = this.steps.get(id);
     if (!step) throw new WorkflowWorldError(`Step "${id}" not found`);
@@ -101,7 +104,7 @@ export class Log {
     return step;
   }
 
-  /** Adds the next event. */
+  /** Applies the run's next event to this state. */
   add(event: Event): void {
     const { runId, createdAt: now, specVersion, correlationId: id = "" } = event;
     const initial = { runId, specVersion, createdAt: now, updatedAt: now };
@@ -148,8 +151,8 @@ export class Log {
 }
 
 /**
- * Returns the first events of a run. A run's first message may arrive before `run_created`, and
- * then carries the input.
+ * Returns the events with which a new run begins. The request `run_started` may arrive before
+ * `run_created`. In that case it carries the run's input, and both events are returned.
  */
 function begin(runId: string, request: AnyEventRequest): AnyEventRequest[] {
   if (request.eventType === "run_started" && request.eventData?.workflowName && request.eventData.input !== undefined) {

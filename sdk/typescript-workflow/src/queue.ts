@@ -1,9 +1,10 @@
 // Copyright 2026 The Hawser Authors
 // SPDX-License-Identifier: Apache-2.0
 
-// Each message is a job. A worker notifies its own server of a due job, and the server's handler
-// takes the job. The process that runs a step therefore holds its lock, and an outside request
-// cannot forge a message.
+// The workflow queue, which stores each message as a Hawser job. When a job is due, a worker
+// process notifies its own HTTP server, and the server's handler locks and runs the job. The
+// process that runs a step therefore holds the job's lock, and a request from outside cannot forge
+// a message.
 
 import { request as http } from "node:http";
 import { request as https } from "node:https";

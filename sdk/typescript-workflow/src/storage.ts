@@ -1,7 +1,8 @@
 // Copyright 2026 The Hawser Authors
 // SPDX-License-Identifier: Apache-2.0
 
-// A run is an agent with one line for each event. A hook's token is an agent that names the hook.
+// Stores workflow runs. Each run is stored in an agent, with one line per event. Each hook token
+// has its own agent, which records the hook that holds the token.
 
 import { randomInt } from "node:crypto";
 import { HookNotFoundError, WorkflowRunNotFoundError, WorkflowWorldError } from "@workflow/errors";
@@ -34,8 +35,8 @@ class Run extends Lines {
   #added: readonly string[] = [];
 
   /**
-   * Returns the log for `lines`, valid until the next call. It decodes only the lines added since
-   * the last call.
+   * Returns the run's state as derived from the events in `lines`. The result is valid until the
+   * next call. It decodes only the events that were added since the previous call.
    */
   logOf(runId: string, lines: readonly string[]): Log {
     if (this.#added.at(-1) !== lines[this.#added.length - 1]) [this.#log, this.#added] = [new Log(), []];
@@ -44,7 +45,9 @@ class Run extends Lines {
     return this.#log;
   }
 
-  /** Returns a copy of what `pick` finds in the newest log. */
+  /**
+   * Loads the run's current event log, calls `pick` with it, and returns a deep copy of the result.
+   */
   async withLog<T>(runId: string, pick: (log: Log) => T): Promise<T> {
     const lines = await this.read();
     return structuredClone(pick(this.logOf(runId, lines ?? [])));
@@ -102,9 +105,9 @@ export function createStorage(hawser: Hawser, prefix: string): Storage {
   const hookOf = (holder?: Holder) => holder && withLog(holder.runId, (log) => log.hooks.get(holder.hookId));
 
   /**
-   * Reserves a token before its hook is created, or returns the run that holds the token. A holder
-   * loses the token when its hook or its run ends. An ended hook or run never resumes, so no two
-   * resumable hooks share a token.
+   * Reserves a hook's token before the hook is created. If another hook holds the token, it returns
+   * the id of that hook's run instead. A hook loses its token when the hook or its run ends. An
+   * ended hook or run never resumes, so no two resumable hooks share a token.
    */
   async function reserve(wanted: Holder): Promise<string | undefined> {
     let conflictingRun: string | undefined;
@@ -122,13 +125,13 @@ export function createStorage(hawser: Hawser, prefix: string): Storage {
     const runId = id || newRunId();
     let conflictingRun: string | undefined;
     if (request.eventType === "hook_created") {
-      await withLog(runId, (log) => log.accept(runId, request)); // a rejected hook reserves nothing
+      await withLog(runId, (log) => log.accept(runId, request)); // validate the request first, so that a rejected hook reserves no token
       conflictingRun = await reserve({ runId, hookId: request.correlationId, token: request.eventData.token });
     }
     const { result, freed } = await runOf(runId).append(runId, request, params, conflictingRun);
     const release = ({ token, hookId }: Hook) =>
       tokens.change(token, (holders) => holders.filter((holder) => holder.runId !== runId || holder.hookId !== hookId));
-    await Promise.allSettled(freed.map(release)); // the token counts as free even if its release fails
+    await Promise.allSettled(freed.map(release)); // ignore failures, because the token of an ended hook counts as free anyway
     return result;
   }
 
@@ -207,8 +210,9 @@ export function createStorage(hawser: Hawser, prefix: string): Storage {
 }
 
 /**
- * Returns the events that a writer has not seen. These are the events after the writer's cursor, or
- * the events between the writer's event count and its new event.
+ * Returns the events that the caller of an append has not seen yet. With `sinceCursor`, these are
+ * all events after that cursor. Otherwise they are the events after the first `eventCount`,
+ * excluding the event just appended.
  */
 function unseen(runId: string, lines: readonly string[], params: CreateEventParams) {
   const { sinceCursor, eventCount = lines.length } = params;
@@ -226,7 +230,10 @@ function page<T>(items: T[], key: (item: T) => string, options: PaginationOption
   return { data, cursor: data.length > 0 ? key(data.at(-1) as T) : null, hasMore: rest.length > limit };
 }
 
-/** Returns the holder of a token. A copied agent stores the holder of the original token, which is ignored. */
+/**
+ * Returns the entry for the hook that holds a token. It ignores an entry for a different token,
+ * which appears if the agent was copied from another token's agent.
+ */
 const holderOf = (token: string, holders: Holder[]) => holders.find((holder) => holder.token === token);
 
 /** Parses an event of a run. In a copied run the stored `runId` names the original, so it is replaced. */
@@ -234,7 +241,7 @@ const decodeEvent = (runId: string, line: string): Event => ({ ...decodeRow<Even
 
 const eventOf = (runId: string, line: string, params: Params) =>
   stripEventDataRefs(decodeEvent(runId, line), params.resolveData ?? "all");
-const labelOf = (workflowName = "") => workflowName.slice(-128).toWellFormed(); // a label has up to 512 bytes
+const labelOf = (workflowName = "") => workflowName.slice(-128).toWellFormed(); // 128 characters always fit into a label's 512 bytes
 
 /** Returns a run, step or hook with or without its payloads. */
 function shown<T extends object>(entity: T, params?: Params): T {

@@ -1,8 +1,9 @@
 // Copyright 2026 The Hawser Authors
 // SPDX-License-Identifier: Apache-2.0
 
-// A stream is a series of pages, so that a write costs the same however long the stream is. A page is an agent,
-// named by the index of its first chunk. It has a row for each chunk, and null after the last chunk of the stream.
+// A stream is stored as a series of pages, so that the cost of a write does not grow with the
+// stream. Each page is stored in an agent that is named after the index of the page's first chunk.
+// A page has one row per chunk, and a null row marks the end of the stream.
 
 import { createHash } from "node:crypto";
 import type { Streamer } from "@workflow/world";
@@ -20,7 +21,8 @@ const isFull = (page: Page) =>
   page.at(-1) !== null && page.reduce((size, chunk) => size + 16 + (chunk?.length ?? 0), 0) >= 32 << 10;
 
 /**
- * Returns the prefix of a stream's pages. A name that leaves no space for a page index is hashed.
+ * Returns the name prefix of the agents that store a stream's pages. If the stream's name is too
+ * long to append a page index, the prefix contains a hash of the name instead.
  */
 function pagesOf(prefix: string, name: string): string {
   const plain = nameOf(prefix, name);
@@ -30,7 +32,7 @@ function pagesOf(prefix: string, name: string): string {
 class Stream extends Remembered {
   readonly #hawser: Hawser;
   readonly prefix: string;
-  #last: number | undefined; // the last known final page
+  #last: number | undefined; // the index at which the stream's last page begins, as far as this object knows
 
   constructor(hawser: Hawser, prefix: string) {
     super();
@@ -42,13 +44,19 @@ class Stream extends Remembered {
     return new Rows(this.#hawser, this.prefix);
   }
 
-  /** Returns the page that has a chunk, or the last page. */
+  /**
+   * Finds the page that contains the chunk at `index`, by default the last page. Returns the index
+   * of that page's first chunk.
+   */
   async pageOf(index = Number.POSITIVE_INFINITY): Promise<number> {
     const firsts = (await this.#pages.list()).map(({ name }) => Number(name.slice(this.prefix.length + 1)));
     return firsts.reduce((best, first) => (first <= index ? Math.max(best, first) : best), 0);
   }
 
-  /** Returns the chunks of a page from an index on, and the page at which to continue. */
+  /**
+   * Reads the page that begins at the chunk index `first`. Returns its chunks from `index` on, and
+   * the position at which reading continues.
+   */
   async read(first: number, index = first) {
     const page = await this.#pages.read(String(first));
     const [done, more] = [page.at(-1) === null, isFull(page)];

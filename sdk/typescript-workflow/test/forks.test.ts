@@ -8,7 +8,8 @@ import { after, before, test } from "node:test";
 import { type Server, startServer } from "hawserdb/testing";
 import { createWorld } from "../src/index.js";
 
-// The path differs by one level between the source, which has the types, and the compiled test.
+// The types are resolved from this source file, but the import runs in the compiled test, which is
+// one directory deeper. The two paths therefore differ.
 const { copies, unchanged }: typeof import("../../typescript/dist/test/copies.js") = await import(
   new URL("../../../typescript/dist/test/copies.js", import.meta.url).href
 );

@@ -202,7 +202,7 @@ test("the server's handler gets a message from the queue, and none from a reques
   const worker = createWorld({ hawser, baseUrl: `http://127.0.0.1:${(server.address() as AddressInfo).port}` });
   await Promise.all([once(server, "handled"), worker.start()]);
   await worker.close();
-  await Promise.all(posts); // the handler still deletes the job, and needs the node for that
+  await Promise.all(posts); // wait for the handler, which needs the Hawser node to delete the job
   server.close();
   assert.deepEqual(
     got,

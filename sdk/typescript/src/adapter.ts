@@ -14,7 +14,7 @@ import { timeFor } from "./http.js";
 
 const plain = /%(20|24|26|2B|2C|3A|3B|3D|40|7C)/g; // " $&+,:;=@|" stay as they are
 const maxEntries = 256;
-const maxBytes = 32 << 20; // total size of the cached states
+const maxBytes = 32 << 20; // max total size of the cached states
 
 /**
  * Validates and returns an adapter's options. It also accepts a bare client, as Python does, so
@@ -61,7 +61,7 @@ export async function savable(hawser: Hawser, name: string): Promise<string> {
   return `${name.slice(0, -1)}%20`;
 }
 
-/** Reports whether `savable` can map a name to the name of this agent. */
+/** Reports whether `agent` is one of the names that `savable` may return for `name`. */
 export function isSavedAs(name: string, agent: string): boolean {
   return agent === name || agent === name.replace(/ $/, "%20");
 }
@@ -136,7 +136,7 @@ export class Recent<T extends Remembered> {
     this.#make = make;
   }
 
-  /** Returns the object for an agent's name. */
+  /** Returns the cached object for an agent name, and creates the object if needed. */
   get(agent: string): T {
     const found = this.#entries.get(agent) ?? this.#make(agent);
     this.#entries.delete(agent);

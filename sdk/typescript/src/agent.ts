@@ -24,8 +24,8 @@ import { decode, type Encoded, encode, json } from "./state.js";
 import { type AgentInfo, type Diff, labelHeader, labelQuery, lastSave, type Version } from "./version.js";
 import { type Wake, wakeLabels } from "./wake.js";
 
-// A handle caches the last state if its size in bytes is in this range, and sends deltas to remote
-// nodes.
+// If a state's size in bytes is between `minDelta` and `maxDelta`, an agent handle caches the
+// state. The handle then sends its next save to a remote node as a delta.
 const minDelta = 64 << 10;
 const maxDelta = 16 << 20;
 
@@ -51,7 +51,7 @@ export interface SaveOptions {
 export interface LoadOptions<T> {
   /** The number of an older version. */
   version?: number;
-  /** Selects the newest version that has these labels. */
+  /** Selects the newest version that has all of these labels. */
   labels?: Record<string, string>;
   /** The value to return if the agent does not exist. */
   default?: T;
@@ -178,7 +178,8 @@ export class Agent {
     const key = { "Idempotency-Key": random(16) };
     const types = { "Content-Type": deltaType, "Hawser-Content-Type": headers["Content-Type"] as string };
     try {
-      // However short the delta is, the node restores the base and rebuilds the whole state.
+      // Allow time for the full size of both states. Even for a short delta, the node restores the
+      // base state and rebuilds the whole new state.
       return await this.#change(
         "PUT",
         "state",
@@ -262,7 +263,7 @@ export class Agent {
     return (await this.#read(options)) as Encoded;
   }
 
-  /** Returns a state, or `undefined` if its version is `unless`. */
+  /** Loads a state. Returns `undefined` instead if the state's version number equals `unless`. */
   async #read({ version, labels }: LoadOptions<unknown>, unless = 0): Promise<Encoded | undefined> {
     const label = labelQuery(labels);
     const isNewest = version === undefined && label.length === 0;
@@ -401,7 +402,7 @@ export class Agent {
       const found = await this.inbox(after, Math.min(Math.max(end - performance.now(), 0), longPoll), signal);
       for (const message of found) {
         after = message.number;
-        if (answers in message.labels) continue; // Turn.ask consumes or drops answers
+        if (answers in message.labels) continue; // skip answers to questions, which Turn.ask handles
         this.#taken = after;
         return message;
       }
@@ -490,11 +491,11 @@ export class Owned extends Agent {
   readonly signal: AbortSignal;
   /** @internal */
   readonly hold: Hold;
-  /** @internal Ends a wait for messages. */
+  /** @internal When this signal aborts, any wait for messages ends. */
   stop: AbortSignal;
   /**
-   * @internal The number of a version that a transaction created, and the value of `lastSave` at
-   *   that version.
+   * @internal Caches `lastSave` for a head version that a transaction created. It holds that
+   *   version's number, and the number of the newest version that no transaction created.
    */
   byTxn: [version: number, lastSave: number];
 
@@ -509,8 +510,8 @@ export class Owned extends Agent {
   }
 
   /**
-   * @internal The newest version that was not created by a transaction. It is stable across retries
-   *   of a step.
+   * @internal The number of the newest version that was not created by a transaction. It stays the
+   *   same when a step is retried.
    */
   get lastSave(): number {
     return this.byTxn[0] === this.head ? this.byTxn[1] : this.head;

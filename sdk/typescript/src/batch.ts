@@ -15,7 +15,7 @@ import type { Version, VersionRef } from "./version.js";
 /** A message to another agent. */
 export type Sending = [agent: string, payload: Bytes, labels?: Record<string, string> | undefined, create?: boolean | undefined];
 
-/** One agent's part of a batch. */
+/** One agent's save in an atomic batch: its state, its metadata and its messages. */
 export interface Saving extends Encoded {
   labels?: Record<string, string> | undefined;
   schema?: string | undefined;
@@ -55,8 +55,8 @@ export async function saveAll(db: Hawser, savings: [Agent, Saving][]): Promise<V
 }
 
 /**
- * Loads states, with `undefined` for a missing one. List the versions of one agent together, oldest
- * first, so that the node can send deltas.
+ * Loads states, and returns `undefined` for each missing state. Callers should list the versions of
+ * one agent together, oldest first, so that the node can send deltas.
  */
 export async function loadAll(db: Hawser, wanted: VersionRef[]): Promise<unknown[]> {
   if (wanted.length === 0) return [];
@@ -76,13 +76,14 @@ export async function loadAll(db: Hawser, wanted: VersionRef[]): Promise<unknown
       state = delta ? apply(state, sent) : sent;
       if (hex(await sha256(state)) === found.sha256) states.push(isJson(found.content_type) ? decodeJson(state) : state);
       else if (!delta) throw corrupt(found.version, found.agent);
-      // The node does not verify deltas, so request the whole state. The node then searches for an
-      // intact copy.
+      // The state rebuilt from the delta has the wrong hash. The node does not verify the deltas
+      // that it sends, so request the whole state, which makes the node search for an intact copy.
       else states.push(...(await loadAll(db, [{ agent: found.agent, version: found.version }])));
     } else if (problem.code === "not_found" || problem.code === "version_gone") {
       states.push(undefined);
     } else if (problem.retry === "never" || states.length === 0 || wanted.slice(states.length).some(({ version }) => !version)) {
-      // A second request would read the newest versions at a different point in time.
+      // Do not request the remaining states separately, because a second request would read the
+      // newest versions at a different point in time.
       throw new HawserError(problem);
     } else {
       // Request only the remaining states. If that request is rejected, the transport backs off and
@@ -111,7 +112,7 @@ export class Transaction {
   async load<T = unknown>(name: string, options: Pick<LoadOptions<T>, "default"> = {}): Promise<T> {
     await this.#open(name);
     if (!this.#states.has(name)) {
-      if (options.default === undefined) await this.#db.agent(name).load(); // throws not_found
+      if (options.default === undefined) await this.#db.agent(name).load(); // the agent does not exist, so this call throws not_found
       this.#states.set(name, options.default);
     }
     return this.#states.get(name) as T;

@@ -129,7 +129,10 @@ export class CallPolicy {
     return new HawserError({ code: "call_failed", retry: "backoff", detail, attempts }, { cause: last });
   }
 
-  /** Waits for a free slot, and reports whether this attempt is the breaker's trial. */
+  /**
+   * Waits until the concurrency and rate limits allow another attempt. Reports whether the attempt
+   * is the trial call of a half-open circuit breaker.
+   */
   async #enter(made: number, last: unknown, signal: AbortSignal | undefined): Promise<boolean> {
     for (;;) {
       signal?.throwIfAborted();

@@ -20,7 +20,10 @@ class ReloadingFile {
   #text: string;
   #lastRead = performance.now();
 
-  /** `text` is the contents as another thread read them, because the file may no longer exist. */
+  /**
+   * If `text` is given, it is used as the file's initial contents. Another thread passes the
+   * contents that it has read, because the file may no longer exist.
+   */
   constructor(file: string, parse: (text: string) => string, text?: string) {
     const home = variable("HOME");
     this.#file = home && file.startsWith("~/") ? home + file.slice(1) : file;
@@ -137,7 +140,7 @@ export function environment(given: string | undefined, hasUrl: boolean): Lookup 
     throw invalid(`context ${JSON.stringify(name)} does not exist in ${path}; "hawser context list" shows the contexts`);
   if (!context.url) throw invalid(`context ${JSON.stringify(name)} has no HTTP addresses; add it again with --url`);
   return (variableName) => {
-    if (named && variableName === "HAWSER_TOKEN" && context.token_file) return undefined; // the variable would override the context's token file
+    if (named && variableName === "HAWSER_TOKEN" && context.token_file) return undefined; // ignore $HAWSER_TOKEN, which would override the selected context's token file
     const own = setting(variableName);
     const other = context[variableName.replace("HAWSER_", "").toLowerCase()];
     return named ? other || own : own || other;

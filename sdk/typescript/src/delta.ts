@@ -6,11 +6,11 @@
 import { type Bytes, join } from "./bytes.js";
 
 export const deltaType = "application/vnd.hawser.delta";
-const anchor = 16; // length in bytes of the match that resynchronizes after a change
-const firstReach = 16; // bytes from a change to the first anchor; each further anchor is four times as far
+const anchor = 16; // bytes in an anchor: a piece of `base` that is searched for in `state` to realign the two after a change
+const firstReach = 16; // bytes from a change to the first search anchor; each further anchor is four times as far away
 const maxInserted = 1 << 20;
 const maxCopies = 1000;
-const maxProbes = 1 << 20; // candidate anchor positions to compare; this many take 0.3 s
+const maxProbes = 1 << 20; // max positions to compare while searching for matches; this many take 0.3 s
 
 /**
  * Returns a delta that turns `base` into `state`, or undefined if they differ too much. It detects
@@ -20,7 +20,7 @@ export function difference(base: Bytes, state: Bytes): Bytes | undefined {
   const operations: number[] = [];
   const literals: Bytes[] = [];
   let inserted = 0;
-  let at = 0; // where in base the last copy ended
+  let at = 0; // the offset in `base` at which the last copied range ended
   const probes = { left: maxProbes };
   for (let done = 0, copies = 1; done < state.length; copies++) {
     const { start, insert, same } = nextCopy(base, at, state, done, probes);
@@ -75,8 +75,9 @@ export function apply(base: Bytes, delta: Bytes): Bytes {
 }
 
 /**
- * Finds the next range to copy from `base`. Returns its start, its length, and the number of bytes
- * to insert before it.
+ * Finds the next range of `base` that also occurs in `state`. Returns the range's offset in `base`
+ * (`start`), its length (`same`), and the number of new bytes of `state` that precede it
+ * (`insert`).
  */
 function nextCopy(base: Bytes, at: number, state: Bytes, done: number, probes: { left: number }) {
   const same = commonPrefix(base, at, state, done);
@@ -91,7 +92,8 @@ function nextCopy(base: Bytes, at: number, state: Bytes, done: number, probes: {
       same: before + commonPrefix(base, at + reach, state, found),
     };
   }
-  // Near the end of base: what follows the change may be shorter than an anchor.
+  // The search found no match. The unchanged bytes after the change may be too few for the search,
+  // so copy the suffix that `base` and `state` share.
   const rest = commonSuffix(base, at, base.length, state, done, state.length);
   return { start: base.length - rest, insert: state.length - done - rest, same: rest };
 }

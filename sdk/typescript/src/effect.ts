@@ -19,7 +19,7 @@ const maxResult = 1_000_000;
 const maxReason = 256;
 /** The marker that the journal stores in place of a result that cannot be kept. */
 const notKept = "hawser: this effect has happened, and its result is not kept";
-/** The receipts of each client. */
+/** Maps each client to its local records of the effects that it has attempted. */
 const receipts = new WeakMap<object, Receipts>();
 
 /** Options for an effect. */
@@ -76,7 +76,7 @@ export class NotDone extends Error {
 
 /** The journal entry of an effect. */
 interface Effect {
-  /** Whether to make the call now. */
+  /** Whether the caller should now run the effect's function. */
   run: boolean;
   key: string;
   state: "open" | "done" | "failed" | "retry";
@@ -137,7 +137,7 @@ class Attempt {
       receipt.stage = "nothing";
       throw error;
     }
-    this.#agent.fence(); // this process may have stalled and lost the claim since the request
+    this.#agent.fence(); // throws if this process has stalled and lost its claim since it began the effect
     receipt.stage = "nothing";
     let value: unknown;
     try {
@@ -159,10 +159,10 @@ class Attempt {
     if (receipt.stage === "not recorded") {
       await this.#finish().catch((error) => {
         if (!hasCode(error, "request_mismatch", "not_found", "invalid")) throw error;
-        receipt.stage = "nothing"; // the journal has a different outcome, or will never accept this one
+        receipt.stage = "nothing"; // discard the local outcome: the journal has a different one, or will never accept this one
       });
     }
-    if (receipt.stage !== "not called") receipt.nonce = random(16); // otherwise reuse the nonce, so that the journal recognizes the earlier attempt
+    if (receipt.stage !== "not called") receipt.nonce = random(16); // a retry before the function has run keeps its nonce, so that the journal recognizes the earlier request
     if (receipt.stage === "nothing") Object.assign(receipt, { stage: "not called", outcome: {} });
     const headers = { ...this.#headers(), "Hawser-Instance": this.#agent.db.instance };
     const query = { id: this.#id, policy: onUnknown, description };
@@ -181,7 +181,8 @@ class Attempt {
     const refuse = (code: string, detail: string) =>
       new HawserError({ code, retry: "never", detail: `effect ${JSON.stringify(this.#id)} of ${this.#agent.name} ${detail}` });
     if (effect.result === notKept) {
-      // An upgraded node returns this error itself.
+      // An older node returns the placeholder for a lost result, so convert it to an error here. An
+      // upgraded node returns this error itself.
       throw refuse(
         "effect_result_gone",
         "was executed and will not run again, but its result could not be stored; continue without the result",
@@ -204,7 +205,7 @@ class Attempt {
    */
   #result(): unknown {
     const { text, value } = this.#receipt.outcome ?? {};
-    if (isStream(value)) this.#receipt.stage = "nothing"; // a retried step would find the stream consumed
+    if (isStream(value)) this.#receipt.stage = "nothing"; // do not keep a stream for a retry of the step, which would find it already consumed
     return text === undefined ? value : decodeResult(text);
   }
 
@@ -238,7 +239,7 @@ class Attempt {
         this.#receipt.stage = "nothing";
         return;
       } catch (error) {
-        if (!hasCode(error, "too_large")) throw error; // nodes count bytes, and have a lower limit until they are upgraded
+        if (!hasCode(error, "too_large")) throw error; // a node may still reject the result: it counts bytes, and has a lower limit before an upgrade
       }
     }
     await put(notKept);

@@ -9,8 +9,8 @@ import { findProgram, installAdvice } from "./program.js";
 import { builtin } from "./runtime.js";
 
 const handshakeTimeout = 10_000;
-const attachTimeout = 150_000; // the command has a shorter timeout of its own
-const maxAttaches = 3; // attempts to reach a node that exits right after each attach
+const attachTimeout = 150_000; // in ms; the attach command has a shorter timeout of its own
+const maxAttaches = 3; // max attempts to attach, in case the node exits right after each attempt
 
 /** Reports whether a URL names a folder. `file:7480` is a port of a host named "file". */
 export const isFolder = (url: string): boolean => /^\s*["']?file:(?!\d+\/?(,|$))/i.test(url);
@@ -44,12 +44,12 @@ interface RunningNode extends Info {
 /** The nodes that this thread keeps running, by URL and working directory. */
 const nodes = new Map<string, Promise<RunningNode>>();
 
-const load = builtin as NonNullable<typeof builtin>; // the constructor of Folder checks it
-const nextTurn = builtin?.("node:timers/promises")?.setImmediate; // taken early, before a test installs fake timers
+const load = builtin as NonNullable<typeof builtin>; // the constructor of Folder throws if `builtin` is missing
+const nextTurn = builtin?.("node:timers/promises")?.setImmediate; // saved at import time, before a test can install fake timers
 
 const unavailable = (detail: string) => new HawserError({ code: "unavailable", retry: "backoff", detail });
 
-/** One client's handle for a folder. */
+/** One client's access to a local data folder, which a `file:` URL names. */
 export class Folder {
   readonly settings: FolderSettings;
 
@@ -165,7 +165,7 @@ function connect(info: Info): Promise<RunningNode | undefined> {
       resolve({ ...info, socket, lockId });
     });
     socket.on("end", () => socket.destroy());
-    socket.on("error", () => {}); // "close" follows
+    socket.on("error", () => {}); // the "close" event follows, and handles the failure
     socket.on("close", () => {
       clearTimeout(timer);
       resolve(undefined);

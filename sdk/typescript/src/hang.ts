@@ -6,29 +6,40 @@
 
 import { now } from "./lease-times.js";
 
-/** The thresholds of the rule, in ms. Tests shorten them. */
+/** The thresholds of hang detection, in ms. Tests shorten them. */
 export const rule = {
-  /** The shortest silence that counts as a hang. */
+  /** The shortest time without progress that counts as a hang. */
   minSilence: 20_000,
   /**
-   * The threshold for a retried step, which may need this long to find that an outage continues.
+   * The minimum time without progress that counts as a hang in a retried step. Such a step may need
+   * this long to find out that an outage continues.
    */
   retrySilence: 60_000,
-  /** The threshold while a takeover could do harm. */
+  /**
+   * The minimum time without progress that counts as a hang while a takeover could do harm, as
+   * during an effect.
+   */
   longSilence: 600_000,
-  /** The time that a step gets to notice the loss of its claim. */
+  /**
+   * The time that a step gets to notice that its claim was lost, before this process reports the
+   * step as hung.
+   */
   stuck: 5000,
 };
-const hangFactor = 4; // a hang is this multiple of the longest silence that ended normally
+const hangFactor = 4; // a step hangs if it is silent this many times longer than the longest earlier silence that ended normally
 const maxDoublings = 10;
-const unproven = 3; // the number of a new owner's steps that get the long threshold
+const unproven = 3; // after a takeover, rule.longSilence applies to this many steps
 
-/** The start of a silence and the time when it becomes a hang, on the monotonic clock. */
+/**
+ * A period without progress: its start, and the time at which it counts as a hang. Both times are
+ * on the monotonic clock.
+ */
 export type Silence = readonly [since: number, due: number];
 
 /**
- * Describes the hang of a step, or returns "" if there is none. `isAdaptive` means that the program
- * has set no limit. In that case the text ends in "seems to hang", which supervisors match.
+ * Describes the hang of a step, or returns "" if the step does not hang. `isAdaptive` is true if
+ * the program has set no step limit. In that case the text ends in "seems to hang", and supervisors
+ * search for these words.
  */
 export function hang(silence: Silence | undefined, isAdaptive = false): string {
   const [at] = now();
@@ -37,8 +48,9 @@ export function hang(silence: Silence | undefined, isAdaptive = false): string {
 }
 
 /**
- * Converts a report to its wire form, and sets the report's problem if a step hangs. This lets the
- * renewer thread report a blocked event loop.
+ * Converts a health report to the form that is sent to a node, and sets its `problem` field if a
+ * step hangs. The thread that renews leases can thus report a hang while the main thread's event
+ * loop is blocked.
  */
 export function wireReport({ silence, isAdaptive, ...report }: { silence?: Silence; isAdaptive?: boolean }): object {
   const problem = hang(silence, isAdaptive);
@@ -47,26 +59,27 @@ export function wireReport({ silence, isAdaptive, ...report }: { silence?: Silen
 
 /** Tracks the progress of one agent's steps in this process. */
 export class HangDetector {
-  /** The current silence, or undefined while no progress is expected. */
+  /** The current period without progress, or undefined while no progress is expected. */
   silence: Silence | undefined;
   /** Called when the hang deadline has moved by more than a second. */
   changed = () => {};
   /**
-   * Reports whether this process still owns the agent. A silence that ends after the claim was lost
-   * does not count as having ended normally.
+   * Reports whether this process still owns the agent. If progress resumes only after the claim was
+   * lost, that period without progress does not raise the hang limit.
    */
   isOwner = () => true;
   readonly #limit: number | undefined;
   /**
-   * The longest silences that ended normally. A silence during an effect does not raise the limit
-   * outside effects.
+   * The longest periods without progress, in ms, after which the work continued normally. Periods
+   * during effects are tracked separately, so that they do not raise the hang limit outside
+   * effects.
    */
   readonly #longest = { step: 0, effect: 0 };
-  /** Where the current silence began. */
+  /** Whether the current period without progress began during an effect, or elsewhere in a step. */
   #place: "step" | "effect" = "step";
   #longLimit = rule.longSilence;
   #unproven = 1;
-  /** The number of claims by this process since its last completed step. */
+  /** The number of times that this process has claimed the agent since it last completed a step. */
   #claimsWithoutStep = 0;
   #minLimit = rule.minSilence;
   #announced = 0;
@@ -75,16 +88,17 @@ export class HangDetector {
   readonly #during = { wait: 0, effect: 0 };
 
   /**
-   * `limit` is the maximum silence in ms. Without it, the limit adapts to the agent's earlier
-   * silences.
+   * `limit` is the time in ms without progress after which a step counts as hung. By default, the
+   * limit adapts to how long the agent's earlier steps went without progress.
    */
   constructor(limit?: number) {
     this.#limit = limit;
   }
 
   /**
-   * Starts tracking a new claim. The long threshold doubles for each earlier claim that ended
-   * without a save, or that ended in this process without a completed step.
+   * Starts tracking a new claim. The hang limit for the claim's first steps and for effects starts
+   * at `rule.longSilence`. It doubles for each earlier claim that ended without a save, or that
+   * ended in this process without a completed step.
    */
   own(epoch: number, savedUnder: number): void {
     this.#longLimit = rule.longSilence * 2 ** Math.min(Math.max(epoch - savedUnder - 1, this.#claimsWithoutStep), maxDoublings);
@@ -98,7 +112,7 @@ export class HangDetector {
     this.#claimsWithoutStep = 0;
   }
 
-  /** Expects progress while a step runs. */
+  /** Runs a step, with hang detection enabled until the step returns. */
   async stepping<T>(isRetry: boolean, step: () => Promise<T> | T): Promise<T> {
     this.#isStepping = true;
     this.#minLimit = isRetry ? rule.retrySilence : rule.minSilence;
@@ -113,7 +127,10 @@ export class HangDetector {
     }
   }
 
-  /** Records progress. The next silence may last at least `announced` ms. */
+  /**
+   * Records progress. The step may then go without progress for at least `announced` ms before it
+   * counts as hung.
+   */
   progress(announced = 0): void {
     const [at] = now();
     const longest = this.#longest;
@@ -137,22 +154,25 @@ export class HangDetector {
   }
 
   /**
-   * Records progress that the package has observed, and keeps the limit that the step has
-   * announced.
+   * Records progress that this package has observed on the step's behalf. Unlike `progress`, it
+   * keeps the time limit that the step last requested.
    */
   touch(): void {
     this.progress(this.#announced);
   }
 
-  /** Returns the silence for a report. */
+  /**
+   * Returns the current period without progress for a health report, and remembers the deadline
+   * that was reported.
+   */
   report(): Silence | undefined {
     this.#reportedDue = this.silence?.[1] ?? 0;
     return this.silence;
   }
 
   /**
-   * Runs `work`. During a `wait`, no progress is expected. During an `effect`, the long threshold
-   * applies.
+   * Runs `work`. If `what` is "wait", hang detection is suspended meanwhile. If `what` is "effect",
+   * the longer hang limit for effects applies.
    */
   async during<T>(what: "wait" | "effect", work: () => Promise<T>): Promise<T> {
     this.#during[what]++;

@@ -18,7 +18,7 @@ import { scrub } from "./scrub.js";
  */
 export type CheckFunction = (signal: AbortSignal) => unknown;
 
-/** A check with its settings. */
+/** A health check, with its interval and timeout. */
 export interface Check {
   /** The check. Its signal aborts at the timeout. */
   run: CheckFunction;
@@ -44,7 +44,7 @@ export interface HealthOptions {
 }
 
 const failureThreshold = 3; // consecutive failed runs after which a check fails
-const limits = { metrics: 16, name: 64, problem: 256 }; // limits of a report; string lengths are in bytes
+const limits = { metrics: 16, name: 64, problem: 256 }; // limits of a health report: the number of metrics, and the bytes of a name and of a problem text
 
 /** Truncates a string to at most `bytes` bytes of UTF-8. */
 function truncate(text: string, bytes: number): string {
@@ -173,11 +173,14 @@ export class HealthMonitor {
     return Boolean(this.#hold?.signal.aborted && this.detector.silence);
   }
 
-  /** Keeps the agent listed while its step hangs and no other process claims it. */
+  /**
+   * Keeps sending health reports for the agent if its step still hangs after the claim was lost,
+   * and no other process has claimed it.
+   */
   async #reportWhileHung(stop: AbortSignal): Promise<void> {
     for (let since = performance.now(); ; await sleep(1000, stop)) {
       if (!this.#isStuck) since = performance.now();
-      else if (performance.now() - since > rule.stuck) await this.#claimToReportHang(stop).catch(() => {}); // the next attempt may succeed
+      else if (performance.now() - since > rule.stuck) await this.#claimToReportHang(stop).catch(() => {}); // ignore a failure, because the loop tries again
     }
   }
 
@@ -203,7 +206,10 @@ export function waiting<T>(work: () => Promise<T>): Promise<T> {
   return current?.getStore()?.during("wait", work) ?? work();
 }
 
-/** Gives the calling step, if there is one, the long hang limit during an effect. */
+/**
+ * Runs `work` as an effect. If a step is the caller, the longer hang limit for effects applies to
+ * that step meanwhile.
+ */
 export function inEffect<T>(work: () => Promise<T>): Promise<T> {
   return current?.getStore()?.during("effect", work) ?? work();
 }
@@ -227,7 +233,7 @@ export function probe(path: string): Response {
 
 /** A probe server. It does not keep the process alive. */
 export interface Probes {
-  /** The port on which it listens. */
+  /** The port on which the probe server listens. */
   port: number;
   /** Stops the server. */
   close(): void;

@@ -16,7 +16,7 @@ export const defaultUrl = "http://127.0.0.1:7480";
 const firstAttempt = 2000; // timeout in ms of the first attempt, if there are other nodes
 const minAttempt = 100; // minimum timeout in ms, so that the last attempt has a chance
 const bytesPerMs = 10_000; // throughput of a slow node, from which the extra time for a large state is computed
-const slices = 4; // slices per timeout; a blocked event loop uses up only one
+const slices = 4; // a timeout is counted in this many intervals, so that a blocked event loop uses up only one of them
 const minBackoff = 50;
 const maxBackoff = 1000;
 
@@ -41,7 +41,10 @@ export interface Call {
   attempt?: number;
   /** Cancels the call. */
   signal?: AbortSignal | undefined;
-  /** Streams the body through `Answer.stream`, with this idle timeout in ms. */
+  /**
+   * If set, the response body is streamed through `Answer.stream`. The value is the max time in ms
+   * to wait for each chunk.
+   */
   silence?: number;
 }
 
@@ -53,7 +56,7 @@ export interface Answer {
   headers: Pick<Headers, "get">;
   /** The raw body. */
   body: Uint8Array<ArrayBuffer>;
-  /** The streamed body, for a call with `silence`. */
+  /** The body as a stream. It is set only if the request had the option `silence`. */
   stream?: AsyncIterable<Uint8Array>;
   /** Parses the body as JSON. */
   json(): unknown;
@@ -88,7 +91,7 @@ export class Transport {
   readonly #folder: Folder | undefined;
   /** Whether all nodes are on this machine. */
   readonly isLocal: boolean;
-  #best = 0; // the node that answered last
+  #best = 0; // index of the node to try first, normally the one that responded last
   #hasResponse = false; // whether any node has ever sent an HTTP response
 
   /** With a folder, `urls` is empty, and the folder's node provides the only address and the token. */
@@ -130,7 +133,7 @@ export class Transport {
     const carries = restores || (call.body?.length ?? 0) > piece;
     let sent = 0;
     let pause = minBackoff;
-    const notBefore = new Map<number, number>(); // for each node that sent Retry-After
+    const notBefore = new Map<number, number>(); // maps a node's index to the time at which its Retry-After ends
     for (let attempt = 1; ; attempt++) {
       if (this.#folder) {
         const began = performance.now();
@@ -139,7 +142,7 @@ export class Transport {
         });
         this.#urls[0] = node.url;
         headers.Authorization = `Bearer ${node.token}`;
-        if (call.timeout === undefined) end += performance.now() - began; // starting the node does not count
+        if (call.timeout === undefined) end += performance.now() - began; // the time spent starting the node does not count toward the timeout
       }
       const { place } = this.#nextNode(notBefore);
       const url = this.#urls[place] as string;
@@ -167,8 +170,8 @@ export class Transport {
         this.#credentials,
       );
       end += idleTimeout.blocked;
-      // Every attempt uses up part of the timeout. Otherwise a transfer that keeps failing could be
-      // retried forever.
+      // Extend the deadline by the time in which the transfer made progress, minus a quarter of the
+      // timeout. Without that deduction, a transfer that keeps failing could be retried forever.
       if (call.timeout === undefined) end += Math.max(idleTimeout.lasted - timeout / 4, 0);
       this.#hasResponse ||= error?.cause === undefined;
       if (answer) return answer;
@@ -196,7 +199,10 @@ export class Transport {
     }
   }
 
-  /** Returns the node that can be called first, and the ms until its Retry-After has passed. */
+  /**
+   * Returns the index of the node that may be called soonest, and the ms that remain of that node's
+   * Retry-After delay.
+   */
   #nextNode(notBefore: Map<number, number>): { place: number; delay: number } {
     const now = performance.now();
     const places = this.#urls.map((_, i) => (this.#best + i) % this.#urls.length);
@@ -332,24 +338,26 @@ async function fetchIdleTime(
 }
 
 /**
- * Aborts a request that is idle for too long, or when an outer signal aborts. An event loop that
- * was blocked runs timers before it reads responses. The timeout is therefore counted in slices,
- * and a slice that ends late still counts as one slice.
+ * Aborts a request that is idle for too long, or when an outer signal aborts. After the event loop
+ * was blocked, it runs timers before it reads responses, so a single timer could abort a request
+ * whose response has arrived. The timeout is therefore split into several intervals, and an
+ * interval that ends late still counts as only one.
  */
 class IdleTimeout {
   readonly limit: number;
-  /** The time in ms that was not counted because the event loop was blocked. */
+  /** The time in ms that did not count toward the timeout, because the event loop was blocked. */
   blocked = 0;
-  /** The time in ms from the start to the latest progress of a transfer. */
+  /** The time in ms between the start of the request and the last time that it made progress. */
   lasted = 0;
   /**
-   * Returns for how many ms the request has been idle. It is called at half the timeout, because
-   * network buffers, or a node that processes a large state, can hide progress.
+   * Asks the node for how many ms the request has been idle. The function is called when half of
+   * the timeout has passed. The client cannot see all progress itself, because of network buffers
+   * and because a node may be processing a large state.
    */
   ask: ((signal: AbortSignal) => Promise<number | undefined>) | undefined;
   #asking: AbortController | undefined;
   readonly #began = performance.now();
-  #last: number; // the deadline, if the event loop is not blocked
+  #last: number; // the time at which the timeout expires, unless a blocked event loop delays it
   #latest: number; // progress never extends the deadline beyond this time
   readonly #controller = new AbortController();
   readonly #outer: AbortSignal | undefined;
@@ -358,7 +366,7 @@ class IdleTimeout {
     this.#controller.abort();
   };
   #timer: ReturnType<typeof setTimeout> | undefined;
-  #due = Number.POSITIVE_INFINITY; // the end of this slice
+  #due = Number.POSITIVE_INFINITY; // the time at which the current interval of the timeout ends
 
   constructor(ms: number, outer: AbortSignal | undefined, latest: number) {
     this.limit = ms;
@@ -373,7 +381,9 @@ class IdleTimeout {
     return this.#controller.signal;
   }
 
-  /** Restarts the timeout as of `ago` ms in the past. */
+  /**
+   * Records that the request made progress `ago` ms ago, and restarts the timeout from that time.
+   */
   moved(ago = 0): void {
     const now = performance.now();
     const last = Math.min(now - ago + this.limit, this.#latest);
@@ -419,7 +429,7 @@ class IdleTimeout {
     try {
       wait();
       for await (const part of parts) {
-        this.#pause(); // the reader may take its time
+        this.#pause(); // pause the timeout while the consumer processes the chunk
         yield part;
         wait();
       }
@@ -448,7 +458,8 @@ function isResult({ status, headers }: Pick<Answer, "status" | "headers">): bool
 /** Returns the ms that an error response asks the caller to wait. */
 function delayOf({ status, headers }: Answer): number {
   const delay = delayIn(headers) ?? 0;
-  // A node sends "Retry-After: 1" with every 503, although most elections end sooner.
+  // Ignore a short Retry-After in a node's 503 response. A node sends "Retry-After: 1" with every
+  // 503, although most elections end sooner.
   return status === 503 && headers.get("Hawser-Error") !== null && delay <= maxBackoff ? 0 : delay;
 }
 

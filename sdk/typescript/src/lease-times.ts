@@ -35,8 +35,8 @@ const place = { confirmed: 0, due: 2, end: 4 };
 const size = 5 * BigInt64Array.BYTES_PER_ELEMENT;
 
 /**
- * The timestamps of one lease. A timestamp that is read during a write counts as the earlier of its
- * two values.
+ * The timestamps of one lease. If one thread reads a timestamp while another thread writes it, the
+ * reader effectively gets the earlier of the old and the new time.
  */
 export class Times {
   readonly memory: ArrayBufferLike;
@@ -47,7 +47,10 @@ export class Times {
     this.#words = new BigInt64Array(memory);
   }
 
-  /** Returns when the last confirmed renewal was sent, or when progress is due. */
+  /**
+   * Returns one of the lease's timestamps. "confirmed" is the send time of the last confirmed
+   * renewal. "due" is the deadline for the work's next progress.
+   */
   get(which: "confirmed" | "due"): Moment {
     return [Number(Atomics.load(this.#words, place[which])), Number(Atomics.load(this.#words, place[which] + 1))];
   }

@@ -21,7 +21,7 @@ export interface HoldOptions {
   timeout?: number;
   /** Cancels the wait. */
   signal?: AbortSignal;
-  /** @internal Called with each hold before it starts to wait. */
+  /** @internal Called with each claim or lock object before this process starts to wait for it. */
   onHold?: (held: Hold) => void;
 }
 
@@ -54,14 +54,14 @@ export interface Lock {
 
 const safeFraction = 0.9; // the fraction of the TTL that is relied on, to allow for clock drift
 export const longPoll = 20_000;
-const maxRenewals = 4096; // leases in one request
+const maxRenewals = 4096; // max leases that one request renews
 const maxReports = 1024;
 const unhealthyAfter = 3; // consecutive reports with a problem after which the leader marks an instance unhealthy
-const queueTimeout = 60_000; // ms that a blocked process keeps its place in a queue; bounded, so that a hung process does not keep a grant
+const queueTimeout = 60_000; // ms for which a blocked process keeps its place among the waiters; the limit stops a hung process from keeping a claim or lock
 const selfDeadlockDelay = 5000; // ms after which a wait without a timeout checks for a self-deadlock
-const maxLateGrants = 3; // late grants after which a wait that has timed out gives up
+const maxLateGrants = 3; // after its timeout, a waiter gives up once this many grants have arrived already expired
 
-/** The reason for the end of a hold that this process has released. */
+/** The reason that is reported when a claim or lock ends because this process released it. */
 export const releasedReason = "it was released";
 
 /** A claim on an agent, or a lock, that this process holds or waits for. */
@@ -71,7 +71,7 @@ export class Hold {
   lease = "";
   /** The fencing token. A later owner has a higher one. */
   fence = "";
-  /** The newest version of the agent when it was granted. */
+  /** The agent's newest version at the time when the claim was granted. */
   version: Version | undefined;
   /** The value for the `Hawser-Seen` header, as of the time when the claim was granted. */
   seen: string | null = null;
@@ -79,13 +79,13 @@ export class Hold {
   waitsFor = "";
   /** Returns the agent's health report, for `hawser agent health`. */
   report: (() => object) | undefined;
-  /** Detects hangs of the steps that run under this hold. */
+  /** Detects hangs of the steps that run under this claim. */
   detector = new HangDetector(Number.POSITIVE_INFINITY);
   /** When a renewal was last sent. */
   lastSent = now();
   /**
-   * Sends the current report to the renewer. It is set while the last report shows the work as
-   * waiting.
+   * Sends the current health report to the thread that renews leases. This field is set only while
+   * the last report that was sent describes the work as waiting.
    */
   resendReport: (() => void) | undefined;
   readonly times: Times;
@@ -114,18 +114,18 @@ export class Hold {
   }
 
   /**
-   * Limits renewal to `ms` from now. Without `ms`, the lease is renewed for as long as this process
-   * lives.
+   * Records progress. Renewals of the lease stop unless `progress` is called again within `ms`.
+   * Without `ms`, the lease is renewed for as long as this process lives.
    */
   readonly progress = (ms = Number.POSITIVE_INFINITY): void => {
     const [steady, wall] = now();
     this.times.set("due", [steady + ms, wall + ms]);
-    this.resendReport?.(); // otherwise the renewer would still report the work as waiting
+    this.resendReport?.(); // update the renewer thread, which would otherwise keep reporting the work as waiting
   };
 
   /**
-   * Marks the hold as lost if its lease has expired, the work has stalled, or the other thread has
-   * ended it.
+   * Marks the claim or lock as lost if its lease has expired, if the work has missed its progress
+   * deadline, or if another thread has ended the lease.
    */
   checkExpiry(): void {
     if (since(this.times.get("due")) >= 0) this.times.finish("stalled");
@@ -147,16 +147,16 @@ export class Hold {
     this.signal.throwIfAborted();
   };
 
-  /** Marks the hold as lost, and aborts its signal. */
+  /** Marks the claim or lock as lost, and aborts its signal. */
   lose(reason: string): void {
     this.times.finish("ended");
     const detail = `${this.name} is no longer owned by this process: ${reason}`;
     this.#lost.abort(new HawserError({ code: "ownership_lost", retry: "never", detail }));
   }
 
-  /** Records that the renewal sent at `sent` was confirmed. */
+  /** Records that the cluster has confirmed the renewal that was sent at the time `sent`. */
   renewed(sent: Moment): void {
-    if (sent[0] >= this.times.get("confirmed")[0]) this.times.set("confirmed", sent); // the other thread may have recorded a later renewal
+    if (sent[0] >= this.times.get("confirmed")[0]) this.times.set("confirmed", sent); // the main thread and the renewer thread both renew, so keep the later time
   }
 }
 
@@ -189,7 +189,7 @@ async function borrow(db: Hawser, name: string, options: HoldOptions): Promise<H
   const held = new Hold(name, options.ttl ?? 3000);
   options.onHold?.(held);
   held.fence = holder.fence;
-  held.renewed([Number.POSITIVE_INFINITY, Number.POSITIVE_INFINITY]); // `hawser agent run` stops this process when the claim ends
+  held.renewed([Number.POSITIVE_INFINITY, Number.POSITIVE_INFINITY]); // never expire locally, because `hawser agent run` stops this process when the claim ends
   try {
     const answer = await db.call("GET", `agents/${name}`);
     held.version = (answer.json() as { version?: Version }).version;
@@ -219,7 +219,8 @@ async function acquire(db: Hawser, path: string, name: string, options: HoldOpti
         const answer = await db.call("POST", path, call);
         const grant = answer.json() as { granted: boolean; fence: string; version?: Version };
         if (grant.granted && held.left <= 0) {
-          // The grant came too late: another process may be the owner by now.
+          // The lease's TTL passed before the grant arrived, so another process may be the owner by
+          // now.
           if (++late < maxLateGrants || rest > 0) continue;
           const detail = `every grant of ${name} arrived after its TTL of ${held.ttl} ms had expired; increase the TTL`;
           throw new HawserError({ code: "busy", retry: "never", detail });
@@ -269,7 +270,8 @@ async function open(db: Hawser, name: string, ttl: number): Promise<Hold> {
 }
 
 /**
- * Releases a hold, or stops waiting for it. If no node responds, the lease expires after its TTL.
+ * Releases a claim or lock, or stops waiting for it. If no node responds, the lease expires after
+ * its TTL.
  */
 export async function release(db: Hawser, held: Hold): Promise<void> {
   held.lose(releasedReason); // abort the signal before another process can become the owner
@@ -288,13 +290,13 @@ export class LeaseKeeper {
   readonly #transport: Transport;
   readonly #late: number;
   readonly #client = clients++;
-  readonly #holds = new Map<Hold, string | undefined>(); // the value is the report last sent to the renewer
+  readonly #holds = new Map<Hold, string | undefined>(); // maps each claim or lock to the health report last sent to the renewer thread
   #running = false;
   #wake = () => {};
 
   /**
-   * The renewer thread passes `late`, and renews only after that fraction of the TTL has passed
-   * without a renewal.
+   * `late` is the fraction of the TTL that must pass without a renewal before this object renews a
+   * lease. Only the renewer thread sets it, because that thread is a fallback for the main thread.
    */
   constructor(transport: Transport, late = 0) {
     this.#transport = transport;
@@ -344,13 +346,13 @@ export class LeaseKeeper {
     this.#running = false;
   }
 
-  /** Returns the time in ms until the next renewal, or until the hold ends. */
+  /** Returns the time in ms until the lease's next renewal, or until the claim or lock ends. */
   #nextDelay(held: Hold): number {
     const next = Math.max(held.ttl / 6 - since(held.lastSent), this.#late * held.ttl - since(held.times.get("confirmed")));
     return Math.min(next, held.left, -since(held.times.get("due")));
   }
 
-  /** Sleeps for `ms`, or until a hold is added or the last one is removed. */
+  /** Sleeps for `ms`. It wakes early if a claim or lock is added, or if the last one is removed. */
   #pause(ms: number): Promise<void> {
     return new Promise((resolve) => {
       const timer = setTimeout(resolve, ms);
@@ -362,8 +364,10 @@ export class LeaseKeeper {
   }
 
   /**
-   * Reports a step that has exceeded its limit, so that the cluster records why the claim ends.
-   * A report counts only together with a renewal. The renewer sends this last renewal too, because the main thread may be blocked.
+   * Reports that a step has exceeded its time limit, so that the cluster records why the claim
+   * ends. The cluster accepts a health report only together with a renewal, so this method renews
+   * the lease one last time. The renewer thread also calls this method, because the main thread may
+   * be blocked.
    */
   async #reportStepLimit({ lease, report, times, ttl }: Hold): Promise<void> {
     const last: { silence?: Silence } = report?.() ?? {};
@@ -384,7 +388,7 @@ export class LeaseKeeper {
       return report ? [{ lease: held.lease, ...wireReport(report) }] : [];
     });
     const body = JSON.stringify({ leases: holds.map((held) => held.lease), reports: reports.slice(0, maxReports) });
-    const signal = AbortSignal.timeout(Math.ceil(1.5 * limit)); // unlike other calls, it gets no extra time after the event loop was blocked
+    const signal = AbortSignal.timeout(Math.ceil(1.5 * limit)); // a hard deadline: unlike other calls, a renewal gets no extra time after the event loop was blocked
     const call = { body, headers: { "Content-Type": json }, timeout: limit, attempt: limit / 2, signal };
     try {
       const { lost } = (await this.#transport.call("POST", "renew", call)).json() as {

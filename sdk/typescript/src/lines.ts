@@ -10,7 +10,7 @@ import type { Hawser } from "./client.js";
 import { hasCode } from "./errors.js";
 
 const contentType = "application/jsonl";
-const maxName = 512; // bytes of an agent's name
+const maxName = 512; // max bytes of an agent's name
 
 /**
  * Returns an agent name with one segment per id. An id that does not fit into a name is replaced by
@@ -33,16 +33,20 @@ export function nameOf(prefix: string, ...ids: string[]): string {
  */
 export type Edited = readonly string[] | undefined | null;
 
-/** The lines of an agent. Lines that other writers add concurrently are preserved. */
+/**
+ * A list of text lines that is stored as the state of one agent. A change never loses lines that
+ * other writers add concurrently.
+ */
 export class Lines extends Remembered {
   readonly #hawser: Hawser;
   #agent: Agent;
   readonly #beginsEmpty: boolean;
-  #lines: readonly string[] = []; // the lines of the handle's version
+  #lines: readonly string[] = []; // the lines in the version that #agent last loaded or saved
 
   /**
-   * With `beginsEmpty`, a new agent gets an empty first version. If the response to that save is
-   * lost, the save may still be applied after the agent is deleted, and is then harmless.
+   * If `beginsEmpty` is true, a new agent is created with an empty first version. If the response
+   * to that first save is lost, the cluster may still apply the save after the agent was deleted.
+   * Because the save is empty, it then brings back no data.
    */
   constructor(hawser: Hawser, name: string, { beginsEmpty = false } = {}) {
     super();
@@ -75,8 +79,8 @@ export class Lines extends Remembered {
   }
 
   /**
-   * Saves the lines that `edit` returns, and calls `edit` again after a conflict. `labels` returns
-   * the labels for the result of the last call of `edit`.
+   * Saves the lines that `edit` returns, and calls `edit` again after a conflict. `labels` is
+   * called after `edit`, and returns the labels for the new version.
    */
   change(
     edit: (lines: readonly string[]) => Edited | Promise<Edited>,

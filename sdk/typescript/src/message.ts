@@ -32,11 +32,11 @@ export class Message {
    * with a save.
    */
   declare readonly from?: VersionRef;
-  /** The process that sent it. */
+  /** The process that sent the message. */
   readonly instance: string;
   /** The labels that the message was sent with. */
   readonly labels: Record<string, string>;
-  /** When it was sent, in RFC 3339. */
+  /** When the message was sent, in RFC 3339. */
   readonly sent_at: string;
 
   /** @internal */
@@ -70,8 +70,8 @@ export function partOf(payload: Uint8Array): { payload: string } | { payload_bas
   }
 }
 
-// Errors after which the session's next sequence number may be used up, or the session may have
-// expired.
+// After these errors, the sender's session cannot be reused: its next sequence number may have been
+// used, or the session may have expired.
 const ambiguousCodes = ["outcome_unknown", "request_expired", "request_mismatch"];
 
 /** Sends messages in order and exactly once, despite retries. */
@@ -95,7 +95,7 @@ export class Sender {
         return await this.#next(agent, data, headers, create);
       } catch (error) {
         if (!hasCode(error, "request_expired") || !isOld) throw error;
-        return this.#next(agent, data, headers, create); // a session expires after a day without use
+        return this.#next(agent, data, headers, create); // retry in a new session, because a session expires after a day without use
       }
     });
     this.#last = sent.catch(() => {});

@@ -20,7 +20,8 @@ export const installAdvice = (): string =>
 function installed(): string | undefined {
   const [modules, path, fs] = [builtin?.("node:module"), builtin?.("node:path"), builtin?.("node:fs")];
   if (!modules || !path || !fs) return undefined;
-  // If this package is bundled or linked, only the application's directory leads to the package.
+  // Resolve the server package from this module first, and then from the working directory. If this
+  // module is bundled or linked, only the second lookup finds the server package.
   for (const from of [() => import.meta.url, () => path.resolve("index.js")]) {
     try {
       const manifest = modules.createRequire(from()).resolve(`${serverPackage()}/package.json`);

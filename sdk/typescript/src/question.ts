@@ -15,14 +15,15 @@ export const answerTo = "hawser.answer-to"; // the label of a question: the agen
 export const answers = "hawser.answers"; // the label of an answer: the id of the question
 
 const pollInterval = 5000; // ms between checks that the recipient can still answer
-export const maxConsumed = 100; // messages per save
+export const maxConsumed = 100; // max messages that one save can consume
 
 /**
  * The questions that an agent asks between two saves.
  *
- * A question's id is derived from the step's base version, the question, and the number of
- * identical questions answered since that version. If a process dies, the process that repeats the
- * step therefore derives the same id. All languages use the same labels, but not the same ids.
+ * A question's id is derived from the agent version at which the step began, the question, and the
+ * number of identical questions answered since that version. If a process dies, the process that
+ * repeats the step therefore derives the same id. The SDKs of all languages use the same message
+ * labels, but derive different ids.
  */
 export class Questions {
   readonly #own: Owned;
@@ -84,7 +85,9 @@ export class Questions {
     }
   }
 
-  /** Throws if the agent is done and no process runs it. */
+  /**
+   * Throws if the agent `to`, which should answer a question, has finished and no process runs it.
+   */
   async #checkAnswerer(to: string): Promise<void> {
     const { db } = this.#own;
     const newest = await db.agent(to).newest(); // an agent without a version may still have an owner
@@ -94,14 +97,15 @@ export class Questions {
   }
 
   /**
-   * Returns the messages for a save to consume: `consumed` plus the answers, including late ones.
+   * Returns the numbers of the messages that the next save should consume. These are `consumed`,
+   * plus the answers that have arrived, including late answers.
    */
   settle(consumed: number[]): number[] {
     const late = [...this.#seen].filter((number) => !consumed.includes(number)).sort((a, b) => a - b);
     return [...consumed, ...late.slice(0, Math.max(maxConsumed - consumed.length, 0))];
   }
 
-  /** Forgets the questions, after a save. */
+  /** Forgets the questions asked so far, and ends their sender sessions. Call it after a save. */
   async close(): Promise<void> {
     this.#answered.clear();
     this.#seen.clear();

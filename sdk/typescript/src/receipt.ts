@@ -1,7 +1,8 @@
 // Copyright 2026 The Hawser Authors
 // SPDX-License-Identifier: Apache-2.0
 
-// Receipts hold the local state of effects until the journal has recorded it.
+// A receipt is a client's in-memory record of an effect. It holds the effect's progress and outcome
+// until the cluster's journal has recorded them.
 
 /** The time in ms that a call waits for a concurrent call of the same effect. */
 const waitTimeout = 30_000;
@@ -10,11 +11,14 @@ const maxCharacters = 64 << 20;
 /** The size assumed for a result without a JSON form, whose real size is unknown. */
 const valueCharacters = 1 << 20;
 
-/** The stages of a receipt. Later stages are more costly to lose. */
+/**
+ * The stages that an effect's local record can be in, ordered by how costly it is to lose the
+ * record. The last stage is the most costly.
+ */
 const stages = [
   "nothing",
-  "not kept", // the effect is recorded without its result
-  "not called", // the effect may have been begun, and its function has not run
+  "not kept", // the journal has recorded the effect, but could not store its result
+  "not called", // the journal may have recorded the effect's start, but the effect's function has not run
   "not recorded", // the function has run, and the journal may lack the outcome
 ] as const;
 
@@ -32,16 +36,19 @@ export interface Receipt {
 const rank = (receipt: Receipt) => stages.indexOf(receipt.stage);
 const size = ({ outcome }: Receipt) => (outcome?.value === undefined ? (outcome?.text?.length ?? 0) : valueCharacters);
 
-/** The receipts of one client. They outlive claims: the next owner may be this client again. */
+/**
+ * One client's local records of effects. The records are kept after a claim ends, because the same
+ * client may become the agent's next owner.
+ */
 export class Receipts {
-  readonly #kept = new Map<string, Receipt>(); // the oldest first
+  readonly #kept = new Map<string, Receipt>(); // in order of insertion, oldest first
   readonly #running = new Map<string, { receipt: Receipt; ended: Promise<unknown> }>();
   #characters = 0;
 
   /**
-   * Calls `work` with an effect's receipt, after waiting for any concurrent call of the same
-   * effect. The wait has a timeout while the other call runs, and no timeout while the other call
-   * records its outcome.
+   * Calls `work` with the local record of an effect, after waiting for any concurrent call of the
+   * same effect. While the other call runs the effect's function, the wait has a timeout. While the
+   * other call records its outcome, the wait has no timeout.
    */
   async use<T>(effect: string, work: (receipt: Receipt) => Promise<T>): Promise<T> {
     const end = performance.now() + waitTimeout;
@@ -67,8 +74,9 @@ export class Receipts {
   }
 
   /**
-   * Stores a receipt. At the limits, the oldest receipt of the lowest stage is evicted, and its
-   * effect's `onUnknown` policy applies as after a crash.
+   * Stores the local record of an effect. If there are too many records or they are too large, it
+   * evicts the oldest of those that are least costly to lose. For an evicted effect, the
+   * `onUnknown` policy applies as after a crash.
    */
   #keep(effect: string, receipt: Receipt): void {
     const other = this.#take(effect);

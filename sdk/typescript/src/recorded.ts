@@ -27,7 +27,10 @@ export type Recorded<T> = T extends { toJSON(...args: never[]): infer J }
                 }
               : T;
 
-/** Includes `true` if JSON changes a part of T. The depth is limited, because types can be recursive. */
+/**
+ * A type that includes `true` if a round trip through JSON changes any part of T. The search depth
+ * is limited, because types can be recursive.
+ */
 export type Changes<T, Depth extends unknown[] = []> = 0 extends 1 & T
   ? false
   : Depth["length"] extends 5
@@ -42,5 +45,7 @@ export type Changes<T, Depth extends unknown[] = []> = 0 extends 1 & T
             ? Changes<T[keyof T], [...Depth, 0]>
             : false;
 
-/** Rest parameters with which an overload matches only if JSON changes T. */
+/**
+ * A rest parameter type that makes an overload match only if a round trip through JSON changes T.
+ */
 export type IfChanged<T> = true extends Changes<T> ? [] : [never];

@@ -18,7 +18,7 @@ const maxAddress = 1 << 10;
 const maxLabels = 16 << 10;
 const maxShed = 10;
 const maxProblem = 64;
-const every = 1000; // ms between an instance's reports, and between a caller's refreshes
+const every = 1000; // ms between an instance's health reports, and between a caller's refreshes of the instance list
 const checkTimeout = 10_000; // ms after which a check times out
 const refreshWait = 250; // ms that a call waits for a refresh before it uses the cached list
 const day = 24 * 3600 * 1000;
@@ -29,7 +29,7 @@ const hedge = { first: 2000, least: 1000, factor: 4, times: 20 };
 
 /** A registered instance of a service. */
 export interface Instance {
-  /** The `instance` of its client. */
+  /** The instance's name, which is `Hawser.instance` of the client that registered it. */
   name: string;
   /** The address at which to call the instance. */
   address: string;
@@ -99,7 +99,7 @@ export async function register(db: Hawser, service: string, address: string, opt
     held.report = reporter(db, name, options);
     await own.save({ address, labels, shed: shedOf(variable("HAWSER_SHED")) }, { schema });
     tried?.();
-    sweep(db, prefix).catch(() => {}); // on failure, the next instance sweeps
+    sweep(db, prefix).catch(() => {}); // if the cleanup of old records fails, the next instance that registers repeats it
     const end = AbortSignal.any([signal, held.signal]);
     while (!end.aborted) await sleep(day, end).catch(() => {});
     held.check();
@@ -108,7 +108,7 @@ export async function register(db: Hawser, service: string, address: string, opt
   const running = (async () => {
     while (!signal.aborted) {
       try {
-        await hold(db, "claims", name, { ttl, timeout: ttl + 2000, signal }, {}, serve); // a killed instance of the same name holds the claim for one TTL
+        await hold(db, "claims", name, { ttl, timeout: ttl + 2000, signal }, {}, serve); // wait longer than the TTL, because a killed instance with this name holds the claim that long
       } catch (error) {
         const isOver = hasCode(error, "ownership_lost", "fenced", "busy");
         if (tried && !isOver && !(error instanceof HawserError && error.retry !== "never")) return tried(error);
@@ -120,7 +120,8 @@ export async function register(db: Hawser, service: string, address: string, opt
   })();
   const error = await first;
   if (hasCode(error, "permission_denied")) {
-    // The suggested grant must also cover the next process, which has another instance name.
+    // The error suggests a command that grants access. Remove this instance's name from that
+    // command, so that the grant also covers the next process, which has a different instance name.
     const segment = name.slice(prefix.length - 1);
     const at = error.detail.lastIndexOf(segment);
     const detail = error.detail.slice(0, at) + error.detail.slice(at + segment.length);
@@ -136,8 +137,8 @@ export async function register(db: Hawser, service: string, address: string, opt
 }
 
 /**
- * Returns a function that builds an instance's report. Each report starts the next measurement
- * without waiting for it.
+ * Returns a function that builds an instance's health report. Each call returns the last measured
+ * load and health, and starts the next measurement in the background.
  */
 function reporter(db: Hawser, agent: string, { load, check }: RegisterOptions): () => object {
   let measured = {};
@@ -234,8 +235,8 @@ export class Service {
   }
 
   /**
-   * Tries up to three instances. It moves to the next one after a failure, or hedges if an
-   * idempotent call is slow.
+   * Calls `work` with up to three instances. It tries the next instance after a failure. If an
+   * idempotent call is slow, it also tries the next instance in parallel.
    */
   async #attempt<T>(
     work: (i: Instance, s: AbortSignal) => Promise<T> | T,
@@ -340,8 +341,9 @@ export class Service {
   }
 
   /**
-   * Loads an instance from its record, or returns `undefined` if this registration has no usable
-   * record.
+   * Loads an instance's address and labels from the agent that stores its registration. Returns
+   * `undefined` unless that agent has a usable record that was saved under the claim with this
+   * fence.
    */
   async #locate(agent: string, fence: string): Promise<Instance | undefined> {
     try {

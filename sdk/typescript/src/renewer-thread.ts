@@ -10,7 +10,7 @@ import { Hold, LeaseKeeper } from "./lease.js";
 import { follow, type Moment, Times } from "./lease-times.js";
 import type { LeaseUpdate } from "./renewer.js";
 
-const late = 1 / 4; // the fraction of the TTL without a confirmed renewal after which the renewer steps in
+const late = 1 / 4; // this thread renews a lease once this fraction of its TTL has passed without a confirmed renewal
 
 const clients = new Map<number, { keeper: LeaseKeeper; holds: Map<string, Hold> }>();
 

@@ -11,18 +11,24 @@ import type { Settings } from "./http.js";
 import { now } from "./lease-times.js";
 import { builtin, variable } from "./runtime.js";
 
-/** The message that is sent to the renewer when a lease is created and when its report changes. */
+/**
+ * The message that the main thread sends to the renewer thread when a lease is created, and when
+ * the lease's health report changes.
+ */
 export interface LeaseUpdate {
   lease: string;
   ttl: number;
   memory: ArrayBufferLike;
   report: object | undefined;
-  /** Leases with the same number are renewed in one request. */
+  /**
+   * Identifies the client that holds the lease. The leases of one client are renewed in one
+   * request.
+   */
   client: number;
   settings: Settings;
 }
 
-const program = "./renewer-thread.js"; // kept out of `new URL`, where bundlers would copy the file without its imports
+const program = "./renewer-thread.js"; // not a literal inside `new URL`, because bundlers would then copy the file without its imports
 
 let worker: Worker | undefined;
 

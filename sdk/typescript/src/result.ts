@@ -32,7 +32,10 @@ export function encodeResult(result: unknown): string | undefined {
   }
 }
 
-/** Reverses `encodeResult`. A value of a Python-only kind stays plain JSON. */
+/**
+ * Reverses `encodeResult`. A value whose recorded type exists only in Python is returned as plain
+ * JSON.
+ */
 export function decodeResult(text: string): unknown {
   return text ? unpack(parse(text)) : undefined;
 }

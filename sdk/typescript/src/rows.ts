@@ -8,7 +8,7 @@ import { Recent, textOfSegment } from "./adapter.js";
 import type { Hawser } from "./client.js";
 import { Lines, nameOf } from "./lines.js";
 
-const batchSize = 100; // states per request
+const batchSize = 100; // max states that one request loads
 
 /**
  * Returns a value as one line of JSON. Dates, bytes and bigints become strings that begin with
@@ -17,7 +17,7 @@ const batchSize = 100; // states per request
  */
 export function encodeRow(row: unknown): string {
   return JSON.stringify(row, function (this: Record<string, unknown>, key, value) {
-    const raw = this[key]; // before toJSON; it may come from another realm
+    const raw = this[key]; // the value before its toJSON ran; it may come from another realm, where instanceof fails
     if (isDate(raw)) return value && `~D${value}`;
     if (isUint8Array(raw)) return `~B${Buffer.from(raw).toString("base64")}`;
     if (typeof value === "bigint") return `~I${value}`;
@@ -39,18 +39,21 @@ export function decodeRow<T>(line: string): T {
 export interface RowsOf {
   /** The name of the agent. */
   name: string;
-  /** The labels of its newest version. */
+  /** The labels of the agent's newest version. */
   labels: Record<string, string>;
 }
 
-/** The rows of each id below a prefix. An id without rows has no agent. */
+/**
+ * Stores a list of rows for each id, in one agent per id below a prefix. An id without rows has no
+ * agent.
+ */
 export class Rows<T> {
   readonly #hawser: Hawser;
   readonly #prefix: string;
   readonly #labels: (rows: T[]) => Record<string, string>;
   readonly #lines: Recent<Lines>;
 
-  /** `labels` returns the labels of a version, which `list` shows. */
+  /** `labels` computes the labels of a new version from its rows. `list` returns these labels. */
   constructor(hawser: Hawser, prefix: string, labels: (rows: T[]) => Record<string, string> = () => ({})) {
     this.#hawser = hawser;
     this.#prefix = prefix;
@@ -58,21 +61,26 @@ export class Rows<T> {
     this.#lines = new Recent((name) => new Lines(hawser, name));
   }
 
-  /** Returns the name of the agent of an id. It throws a `TypeError` for an empty id. */
+  /**
+   * Returns the name of the agent that stores the rows of `id`. It throws a `TypeError` for an
+   * empty id.
+   */
   nameOf(id: string): string {
     if (!id) throw new TypeError(`an id under ${JSON.stringify(this.#prefix)} must not be empty`);
     return nameOf(this.#prefix, id).replace(/ $/, "%20");
   }
 
   /**
-   * Returns the id whose agent has this name, or `undefined` if no such id is known. A hash cannot be reversed, so `hint`
-   * is tried too. A stored id is only a hint, because the rows may have been copied from another agent.
+   * Returns the id whose rows the agent `name` stores, or `undefined` if the id cannot be
+   * determined. A name may contain only a hash of the id, so the method also tries `hint`, an id
+   * found in the rows. It verifies `hint` against the name, because the rows may have been copied
+   * from another agent.
    */
   idOf(name: string, hint?: string): string | undefined {
     return [textOfSegment(name.slice(this.#prefix.length + 1)), hint].find((id) => id && this.nameOf(id) === name);
   }
 
-  /** Returns the newest rows of an id. The caller may change them. */
+  /** Returns the current rows of `id`. The result is a copy, which the caller may modify. */
   async read(id: string): Promise<T[]> {
     const lines = id ? await this.#lines.get(this.nameOf(id)).read() : undefined;
     return lines?.map(decodeRow<T>) ?? [];
@@ -98,12 +106,15 @@ export class Rows<T> {
   /** Returns the agents of all ids, by name. It loads no state. */
   async list(): Promise<RowsOf[]> {
     const found: RowsOf[] = [];
-    const all = this.#hawser.agents({ prefix: this.#prefix, limit: Number.MAX_SAFE_INTEGER }); // in large pages
+    const all = this.#hawser.agents({ prefix: this.#prefix, limit: Number.MAX_SAFE_INTEGER }); // a high limit makes each page as large as possible
     for await (const { agent, version } of all) if (version) found.push({ name: agent, labels: version.labels });
     return found;
   }
 
-  /** Yields the rows of agents, by their names and in that order. It skips agents that do not exist. */
+  /**
+   * Yields the rows of each named agent, in the order of `names`. It skips agents that do not
+   * exist.
+   */
   async *readAll(names: string[]): AsyncGenerator<T[]> {
     for await (const [, rows] of this.readNamed(names)) yield rows;
   }

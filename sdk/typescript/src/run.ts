@@ -34,7 +34,7 @@ export interface Done {
 export const done: Done = { done: true }; // not a unique symbol, which would lose its type in async functions
 
 /** One step of an agent: it changes `turn.state`, and returns `done` after the last one. */
-// biome-ignore lint/suspicious/noConfusingVoidType: a step that returns nothing is followed by another one
+// biome-ignore lint/suspicious/noConfusingVoidType: a step returns nothing if the agent should continue
 export type Step<S> = (turn: Turn<S>) => Promise<Done | void> | Done | void;
 
 /** Options for `Hawser.run`. */
@@ -55,7 +55,7 @@ export interface RunOptions<S> extends HealthOptions {
    * Votes in transactions (`Hawser.transact`), between steps and while a step waits. It changes a copy of the state
    * or returns the next state, or throws `VoteNo`. It may be called more than once, and must change nothing else.
    */
-  // biome-ignore lint/suspicious/noConfusingVoidType: a function that changes the state returns nothing
+  // biome-ignore lint/suspicious/noConfusingVoidType: `prepare` returns nothing if it changes the state in place
   prepare?: (state: NoInfer<S>, request: TxnRequest) => Promise<NoInfer<S> | void> | NoInfer<S> | void;
   /**
    * The format of the states that the steps produce, such as `research/2`. A state with another
@@ -103,7 +103,7 @@ const minBackoff = 50;
 const maxBackoff = 3000;
 const pollEvery = 1000; // ms between two polls of an unknown effect
 const prepareTimeout = 30_000; // ms; keeps a hung `prepare` from blocking the steps
-const maxReason = 80; // characters of an error in a health report
+const maxReason = 80; // max characters of an error message in a health report
 
 /** Thrown when this process may no longer own the agent. */
 class OwnershipMoved extends Error {}
@@ -125,8 +125,9 @@ export class Turn<S> {
   /** @internal Votes while the step waits. */
   voter: Voter | undefined;
   /**
-   * @internal Whether the step has failed. An effect that is still running must then not set a
-   *   progress deadline, which would apply to the pause before the retry.
+   * @internal Whether the step has failed. After a failure, an effect that is still running must
+   *   not set a new progress deadline, because the deadline could expire during the pause before
+   *   the retry.
    */
   hasFailed = false;
   /** @internal The messages that the next save consumes. */
@@ -211,8 +212,8 @@ export class Turn<S> {
   }
 
   /**
-   * Records progress. If the step has announced a longer limit than `stepLimit`, the longer limit
-   * stays in force.
+   * Records progress, and restarts the step's time limit. If the step has requested a limit longer
+   * than `stepLimit` through `progress`, the longer limit applies.
    */
   #renew(): void {
     if (!this.hasFailed) this.agent.hold.progress(this.#limit && Math.max(this.#limit, this.#announced));
@@ -275,8 +276,9 @@ export class Turn<S> {
   }
 
   /**
-   * Allows transactions while `work` runs. `isOperand` means that the step may combine the result
-   * with state that it read earlier, as in `turn.state.n += await turn.wait(f)`.
+   * Lets transactions change the agent's state while `work` runs. `isOperand` is true if the step
+   * may combine the result of `work` with state that it read before, as in `turn.state.n += await
+   * turn.wait(f)`.
    */
   async #allowTransactions<T>(work: () => Promise<T> | T, isOperand = true): Promise<T> {
     this.voter?.open(this.state, isOperand);
@@ -288,8 +290,8 @@ export class Turn<S> {
   }
 
   /**
-   * @internal Waits for a pending transaction's decision, and returns control of the state to the
-   *   step.
+   * @internal Waits until any pending transaction is decided, and then lets the step use the state
+   *   again.
    */
   async resume(): Promise<void> {
     const { voter } = this;
@@ -327,8 +329,8 @@ export class Turn<S> {
   }
 
   /**
-   * @internal Passes the consumed and sent messages to `save`. If `save` fails, they are kept for
-   *   the next save.
+   * @internal Calls `save` with the messages that the step has consumed and sent. If `save` fails,
+   *   the messages are kept for the next save.
    */
   async carry(save: (messages: Required<Pick<Saving, "consume" | "send">>) => Promise<void>): Promise<void> {
     const consumed = this.consumed.splice(0);
@@ -363,7 +365,8 @@ export class Runner<S> {
 
   constructor(agent: Agent, step: Step<S>, options: RunOptions<S>) {
     for (const name of ["check", "prepare"] as const) {
-      // A check that is not a function would reject every version, but only after a restart.
+      // Validate these options now. Otherwise a `check` that is not a function would go unnoticed
+      // until the next restart, and would then reject every version.
       if (options[name] && typeof options[name] !== "function") throw new TypeError(`${name} must be a single function`);
     }
     this.#agent = agent;
@@ -378,7 +381,7 @@ export class Runner<S> {
     return this.monitor.running(() => this.#run());
   }
 
-  /** Attaches health reporting to a claim, including while it waits. */
+  /** Sets up health reports for a claim. They are also sent while this process waits for the claim. */
   protected readonly onHold = (held: Hold): void => {
     this.monitor.monitor(held);
     held.report = () => {
@@ -431,8 +434,8 @@ export class Runner<S> {
   }
 
   /**
-   * Runs steps while this process owns the agent. `before` is the newest version at the start of
-   * `run`.
+   * Runs steps while this process owns the agent. `before` is the number of the agent's newest
+   * version when `run` was called.
    */
   async #work(own: Owned, before: number): Promise<S> {
     this.#checkCluster(own);
@@ -448,7 +451,7 @@ export class Runner<S> {
     for (;;) {
       await this.#betweenSteps(own, async () => {});
       this.options.signal?.throwIfAborted();
-      let firstSave: Promise<void> | undefined; // the save of the first version, shared by all questions of the step
+      let firstSave: Promise<void> | undefined; // saves the agent's first version at most once, however many questions the step asks
       const found = () => (firstSave ??= this.#ensureVersion(own));
       const turn = new Turn(own, this.state(), (turn) => this.save(own, turn), this.options.stepLimit, found);
       turn.voter = this.#voter;
@@ -460,7 +463,7 @@ export class Runner<S> {
         turn.voter = undefined;
         this.#check(own); // the loss of the claim may have caused the error
         turn.hasFailed = true;
-        own.hold.progress(); // stepLimit does not apply to the pause
+        own.hold.progress(); // clear the progress deadline, because stepLimit does not apply to the pause before the retry
         const unknown = this.options.waitForResolution ? unknownEffect(error) : undefined;
         if (!unknown && (!this.#isTransient(error) || this.#isCancelled(error))) throw error;
         await this.#betweenSteps(own, () => (unknown ? this.#awaitResolution(own, unknown) : this.backOff(error, own)));
@@ -476,7 +479,10 @@ export class Runner<S> {
     }
   }
 
-  /** Starts a voter, if the program has a `prepare` function. */
+  /**
+   * Starts voting in transactions on the agent's behalf, if the program has passed a `prepare`
+   * function.
+   */
   async #vote(own: Owned): Promise<Voter | undefined> {
     const { prepare, schema } = this.options;
     if (!prepare) return undefined;
@@ -554,7 +560,7 @@ export class Runner<S> {
       if ((await this.options.check?.(state)) !== false) return encoded;
     } catch (cause) {
       if (!isTransient(cause)) throw invalid(`the check rejected the state: ${cause}`, cause);
-      const detail = `the state check could not finish: ${cause}`; // the state itself may be valid
+      const detail = `the state check could not finish: ${cause}`; // the check had a transient failure, so the state may still be valid
       throw new HawserError({ code: "unavailable", retry: "backoff", detail }, { cause });
     }
     throw invalid("the check rejected the state");
@@ -591,7 +597,7 @@ export class Runner<S> {
     if (!own.head) await this.write(own, { ...this.saved, send: [] });
   }
 
-  /** Saves the step's state. The turn keeps its messages if the save fails. */
+  /** Saves the step's state and messages. If the save fails, `turn` keeps the messages for the next save. */
   protected async save(own: Owned, turn: Turn<S>, labels: Record<string, string> = {}): Promise<void> {
     const state = encode(turn.state);
     await turn.carry((messages) => this.write(own, { ...state, ...messages, labels }));
@@ -616,7 +622,7 @@ export class Runner<S> {
           const others = saving.send.filter(([to, , labels]) => !(labels && answers in labels && to === error.agent));
           const isAnswer = others.length < saving.send.length;
           saving.send = others;
-          if (isAnswer) continue; // the agent that asked no longer exists
+          if (isAnswer) continue; // the recipient of an answer no longer exists, so save again without that answer
         }
         const isRetryable = isAbsent(error) ? this.#isTransient(error) : error instanceof HawserError && error.retry !== "never";
         if (!isRetryable && !hasCode(error, "txn_locked")) throw error;
@@ -634,8 +640,9 @@ export class Runner<S> {
   }
 
   /**
-   * Reports whether an error is a cancellation by the program rather than a timeout. An aborted
-   * signal throws the same error object on every retry, which identifies a cancellation.
+   * Reports whether an AbortError comes from a cancellation by the program rather than from a
+   * timeout. A cancellation is recognized by repetition: a signal that stays aborted throws the
+   * same error object on every retry.
    */
   #isCancelled(error: unknown): boolean {
     const before = this.#aborted;
@@ -651,8 +658,8 @@ export class Runner<S> {
    * Waits before a retry, with exponential backoff, and at least as long as the service requests.
    */
   protected async backOff(error: unknown, own?: Owned): Promise<void> {
-    // Remove secrets, because the reason goes into the health report, and from there to signals and
-    // the webhook.
+    // Remove secrets from the reason. It goes into the health report, which the cluster may
+    // forward, for example to a webhook.
     const reason = scrub(error instanceof Error ? String(error.message || error.name) : String(error));
     const requested = retryAfterMs(error);
     this.#log(`will retry ${requested > maxBackoff ? `in ${Math.round(requested / 1000)} s` : "shortly"}: ${reason}`);

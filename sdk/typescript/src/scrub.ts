@@ -5,7 +5,7 @@
 
 import { variables } from "./runtime.js";
 
-const maxText = 16_000; // characters of a message
+const maxText = 16_000; // max characters of an error message that are processed
 const hidden = "[hidden]";
 const name =
   "(?:password|passwd|passphrase|pwd|secret|token|credentials?|authorization|cookie|signature" +

@@ -19,7 +19,10 @@ export interface Request {
   moved?: () => void;
 }
 
-/** The chunk size in bytes. A body above this size counts as large. */
+/**
+ * The size in bytes of the chunks in which a request body is sent. A body that exceeds one chunk
+ * counts as large.
+ */
 export const piece = 64 * 1024;
 
 /** The contents of the TLS files. Each object has its own connection pool. */
@@ -71,7 +74,7 @@ function overHttp(): typeof byHttp {
   const http = builtin?.("node:http");
   const https = builtin?.("node:https");
   if (!http || !https) return undefined;
-  const kept = { keepAlive: true, timeout: 30_000 }; // for idle connections; nodes close them after 60 s
+  const kept = { keepAlive: true, timeout: 30_000 }; // close idle connections after 30 s, before the node closes them at 60 s
   const schemes = {
     "http:": { client: http, agent: new http.Agent(kept) },
     "https:": { client: https, agent: new https.Agent(kept) },
@@ -107,7 +110,7 @@ function overHttp(): typeof byHttp {
         const next = all.subarray(from, from + piece);
         if (from + piece >= all.length) return void request.end(next);
         request.write(next, (error) => {
-          if (error) return; // the request emits the error
+          if (error) return; // the request also emits this error as an event, which is handled there
           moved?.();
           write(from + piece);
         });

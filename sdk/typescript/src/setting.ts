@@ -58,7 +58,7 @@ function exists(path: string): boolean {
   try {
     return Boolean(builtin?.("node:fs").existsSync(path));
   } catch {
-    return false; // Deno without --allow-read
+    return false; // Deno throws if it runs without --allow-read
   }
 }
 
@@ -66,7 +66,7 @@ function exists(path: string): boolean {
 export function setting(name: string): string | undefined {
   const value = variable(name) ?? "";
   let trimmed = value.trim(); // trim also removes a byte order mark
-  if (!/["']\s+[#;]/.test(trimmed)) trimmed = unquote(trimmed); // otherwise the last quote is part of a comment
+  if (!/["']\s+[#;]/.test(trimmed)) trimmed = unquote(trimmed); // do not strip quotes if a comment follows, because the last quote may belong to the comment
   return (trimmed !== value && !secretForm.test(value) && exists(value) ? value : trimmed) || undefined;
 }
 

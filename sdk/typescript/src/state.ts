@@ -47,9 +47,10 @@ export function decodeJson(data: Uint8Array): unknown {
   }
 }
 
-// Integers that a number cannot hold are bigints here and plain integers in JSON. They pass through
-// the built-in JSON functions as strings with a random prefix. The prefix is created lazily,
-// because some workers have no random numbers while they load modules.
+// This package represents an integer that is too large for a JavaScript number as a bigint, and
+// writes it to JSON as a plain integer. To pass through the built-in JSON functions, such an
+// integer is temporarily a string with a random prefix. The prefix is created lazily, because some
+// worker runtimes provide no random numbers while they load modules.
 let made = "";
 function mark(): string {
   made ||= `hawser-${random(16)}:`;

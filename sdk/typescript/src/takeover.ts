@@ -57,7 +57,7 @@ export async function logTakeover({ db, hold, name, stop }: Owned, log: (message
     const claim = await db.call("GET", `claims/${name}`, { timeout, signal: stop });
     for (const { since } of (claim.json() as { holders: { since: string }[] }).holders) {
       let moment = await firstOwnerChange(since);
-      if (moment?.kind === "TAKEN_OVER") moment = await firstOwnerChange(moment.since, since); // the previous owner lost the claim before this grant
+      if (moment?.kind === "TAKEN_OVER") moment = await firstOwnerChange(moment.since, since); // the previous owner lost its claim earlier, so look up that loss
       if (moment) log(`this process is taking over: ${moment.text}${await lastProblem(moment)}`);
     }
   } catch {} // a log line is not worth a retry

@@ -69,9 +69,9 @@ export function verdict(error: unknown): boolean | undefined {
     if (cause.transient !== undefined) return Boolean(cause.transient);
     if (cause instanceof HawserError) return cause.retry !== "never" || isAbsent(cause);
     const status = statusOf(cause);
-    if (status === 413) return false; // the cause may be the same response with the status 429
-    // Only the header value "true" counts. The value "false" does not mean that an outage is
-    // permanent.
+    if (status === 413) return false; // stop here, because the error's cause may show the same response with the retryable status 429
+    // Use the header x-should-retry only if it is "true". The value "false" does not mean that an
+    // outage is permanent.
     if (isBusy(status) || header(headersOf(cause), "x-should-retry") === "true" || isBroken(cause)) return true;
     if (cause instanceof AggregateError && cause.errors.length > 0) return cause.errors.some(isTransient); // Promise.any throws an AggregateError
     if (status >= 400 || isGrpc(cause)) found = false;
@@ -109,7 +109,7 @@ function textOf(error: Failure): string {
   try {
     return `${message} ${JSON.stringify(error.error ?? error.responseBody ?? error.response?.data ?? "").slice(0, maxText)}`;
   } catch {
-    return message; // the body is a stream or has a cycle
+    return message; // the response body cannot be serialized, because it is a stream or has a cycle
   }
 }
 

@@ -21,17 +21,17 @@ export interface Version extends VersionRef {
   sha256: string;
   /** The previous version, or 0 for none. */
   parent: number;
-  /** When it was saved, in RFC 3339. */
+  /** When the version was saved, in RFC 3339. */
   created_at: string;
-  /** The labels that it was saved with. */
+  /** The labels that the version was saved with. */
   labels: Record<string, string>;
-  /** The process that saved it. */
+  /** The process that saved the version. */
   instance: string;
   /** The content type: `application/json` for values. */
   content_type: string;
-  /** The schema that it was saved with. */
+  /** The name of the state's format, as given in the option `schema` of the save. */
   schema: string;
-  /** Whether it is exempt from retention. */
+  /** Whether the version is exempt from retention. */
   pinned: boolean;
   /**
    * Whether the state can be loaded. `gone` means removed, and `bad` means that its SHA-256 does
@@ -40,9 +40,9 @@ export interface Version extends VersionRef {
   state: "live" | "gone" | "bad";
   /** The version that a fork or a rollback copied. */
   origin?: VersionRef;
-  /** The transaction that created it. */
+  /** The id of the transaction that created the version, if any. */
   txn?: string;
-  /** @internal The epoch of the claim under which it was saved. */
+  /** @internal The epoch of the claim under which the version was saved. */
   epoch?: number;
 }
 
@@ -52,17 +52,20 @@ export interface AgentInfo {
   namespace: string;
   /** The agent's name. */
   agent: string;
-  /** The last number that was used. A delete uses a number too, so `version.version` can be lower. */
+  /**
+   * The highest version number that the agent has used. A delete also uses up a version number, so
+   * `version.version` can be lower.
+   */
   head: number;
-  /** How many versions it has. */
+  /** The number of versions that the agent has. */
   versions: number;
-  /** Bytes that the cluster stores for it. */
+  /** The number of bytes that the cluster stores for the agent. */
   stored_size: number;
-  /** When it was first saved, in RFC 3339. */
+  /** When the agent was first saved, in RFC 3339. */
   created_at: string;
-  /** The instance that owns it, empty for none. */
+  /** The instance that owns the agent, or "" for none. */
   owner: string;
-  /** Its newest version; missing for a deleted agent. */
+  /** The agent's newest version. It is missing if the agent was deleted. */
   version?: Version;
 }
 
@@ -86,7 +89,7 @@ export interface Diff {
   to: Version;
   /** The differences between JSON states. */
   changes: Change[];
-  /** The differences between other states, as byte ranges. */
+  /** If the states are not JSON, their differences as byte ranges. */
   ranges: { old_start: number; old_end: number; new_start: number; new_end: number }[];
   /** Whether differences may have been omitted. */
   truncated: boolean;
@@ -106,7 +109,7 @@ export function labelQuery(labels: Record<string, string> = {}): string[] {
 }
 
 /**
- * A label on versions that a transaction created. Its value is the newest version that no
- * transaction created.
+ * A label on each version that a transaction creates. Its value is the number of the agent's newest
+ * version that was not created by a transaction.
  */
 export const lastSave = "hawser.last-save";

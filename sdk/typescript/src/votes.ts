@@ -19,7 +19,7 @@ import { type AgentInfo, labelHeader, lastSave } from "./version.js";
 const maxTimeout = 600_000;
 const slack = 5000;
 const inStep = "it is in the middle of a step"; // prefix of the reason with which a busy Go agent votes no
-const maxReason = 256; // bytes
+const maxReason = 256; // max bytes of the reason for a no vote
 const minPollInterval = 5; // ms between the first polls for a decision
 const maxPollInterval = 250;
 
@@ -63,8 +63,8 @@ export async function transact(
   const id = random(16);
   const body = JSON.stringify({ id, deadline: new Date(Date.parse(machine_time) + timeout), participants });
   try {
-    // A retry at another node joins the same transaction. The attempt timeout keeps retries from
-    // coinciding with the deadline.
+    // A retry at another node joins the same transaction, because it sends the same id. The timeout
+    // per attempt is chosen so that no retry starts just as the transaction's deadline passes.
     const decided = (
       await db.call("POST", "transactions", { body, timeout: timeout + slack, attempt: 0.4 * timeout })
     ).json() as Txn;
@@ -104,9 +104,12 @@ async function show(db: Hawser, id: string): Promise<Txn | undefined> {
   }
 }
 
-/** The parts of a run that a voter uses. */
+/** The functions and settings of `Hawser.run` that a `Voter` needs. */
 export interface Voting {
-  /** Applies the program's `prepare` to a state. */
+  /**
+   * Calls the program's `prepare` function on a state, and returns the state that the transaction
+   * would commit.
+   */
   change(state: Encoded, request: TxnRequest): Promise<Encoded>;
   decode(state: Encoded): unknown;
   log(message: string): void;
@@ -114,11 +117,12 @@ export interface Voting {
 }
 
 /**
- * Votes for an agent during one claim.
+ * Votes in transactions on behalf of an agent, for the duration of one claim.
  *
- * The steps own the state, except between `open` and `resume`. The voter sees only encoded states:
- * the saved state, and a copy of a waiting step's state. A vote contains none of that step's
- * changes, so the step stays atomic with its messages.
+ * Transactions may change the agent's state only between calls of `open` and `resume`. At all other
+ * times the state belongs to the running step. The voter works on two encoded states: the last
+ * saved state, and a copy of the waiting step's state. A vote contains none of the step's unsaved
+ * changes, so those changes are still saved atomically with the step's messages.
  */
 export class Voter {
   /** The state of the newest version. */
@@ -129,15 +133,19 @@ export class Voter {
   #unsaved: Encoded;
   /** The step's state at the start of its wait. */
   #before: Encoded | undefined;
-  /** Whether the step may combine the wait's result with a value that it read before the wait. */
+  /**
+   * Whether the step may combine the result of its current wait with state that it read before the
+   * wait, as in `turn.state.n += await turn.wait(f)`.
+   */
   #isOperand = false;
   /**
-   * The state before and after a wait for which `#isOperand` was set. It is cleared when the step
-   * reads the state.
+   * The state before and after a transaction changed it during a step's wait. It is used to detect
+   * that the step overwrites the change. It is set only if `#isOperand` was true, and is cleared
+   * when the step reads the state.
    */
   #unread: [Encoded, Encoded] | undefined;
   #isOpen = false;
-  /** Whether a transaction is using the saved and unsaved states, or is waiting to use them. */
+  /** Whether a transaction is using the agent's state, or is waiting for the step to allow that. */
   #isWanted = false;
   #failure: unknown;
   #waiting: (() => void)[] = [];
@@ -149,7 +157,10 @@ export class Voter {
     void this.#voteLoop();
   }
 
-  /** Allows transactions while a step with this state waits. */
+  /**
+   * Lets transactions change the agent's state while a step waits. `state` is the step's current
+   * state.
+   */
   open(state: unknown, isOperand = false): void {
     if (!this.#before) this.#before = this.#unsaved = encode(state);
     this.#isOperand = isOperand;
@@ -165,14 +176,18 @@ export class Voter {
     });
   }
 
-  /** Blocks transactions, and applies their changes to the step's state. */
+  /**
+   * Stops accepting transactions, and applies the changes of the committed transactions to the
+   * step's state.
+   */
   async resume(step: { state: unknown }): Promise<void> {
     do await this.#close();
-    while (this.#isOpen); // another wait of the step reopened it
+    while (this.#isOpen); // repeat if a concurrent wait of the same step has allowed transactions again
     const { state } = step;
     if (this.#before && !isSame(this.#unsaved, this.#before)) {
       const detail = "the step and a transaction both changed the state while the step was waiting";
-      // If the step catches this error, the error is thrown again before any save.
+      // A step cannot ignore this conflict. If the step catches the error, the check throws again
+      // before the next save.
       if (!isSame(encode(state), this.#before)) throw new HawserError({ code: "conflict", retry: "backoff", detail });
       step.state = patch(state, this.#run.decode(this.#unsaved));
       if (this.#isOperand) this.#unread = [this.#before, this.#unsaved];
@@ -270,7 +285,7 @@ export class Voter {
   async #takeTurn(): Promise<void> {
     this.#isWanted = true;
     await this.#await(() => this.#isOpen);
-    const { turn, head, payload: text, payload_base64 = "" } = await this.#pollRequests(0); // the transaction may have ended during the step
+    const { turn, head, payload: text, payload_base64 = "" } = await this.#pollRequests(0); // ask again, because the transaction may have ended while the step was running
     if (head > this.#own.head) return this.#own.hold.lose(overtaken(head));
     if (!turn) return;
     const payload = text === undefined ? fromBase64(payload_base64) : new TextEncoder().encode(text);
@@ -328,8 +343,8 @@ export class Voter {
   }
 
   /**
-   * Waits for the decision. After a commit, it moves the handle to the new version and returns
-   * true.
+   * Waits for the transaction's decision. After a commit, it bases the agent's next save on the
+   * committed version, and returns true.
    */
   async #settle(txn: string): Promise<boolean> {
     const own = this.#own;
@@ -352,7 +367,10 @@ export class Voter {
   }
 }
 
-/** Returns the reason why an owner must reload the agent. */
+/**
+ * Returns the reason for giving up a claim when a previous owner's transaction has created a newer
+ * version of the agent.
+ */
 export const overtaken = (version?: number) => `version ${version}, which a previous owner voted for, must be loaded first`;
 
 const isSame = ({ data: a }: Encoded, { data: b }: Encoded) => a.length === b.length && a.every((byte, i) => byte === b[i]);

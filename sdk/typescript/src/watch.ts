@@ -21,13 +21,13 @@ export interface HawserEvent {
   name: string;
   /** The version or message number, or the first of a range. */
   number?: number;
-  /** The last number of a range. */
+  /** The last version or message number, if the event covers a range. */
   last?: number;
   /** The time of the event on the cluster's clock, in RFC 3339. */
   time: string;
   /** The process that caused the event. */
   instance?: string;
-  /** Why it happened. */
+  /** Why the event happened. */
   reason?: string;
   /** The id of the effect. */
   effect?: string;
@@ -76,7 +76,7 @@ export class Watch implements AsyncIterableIterator<HawserEvent> {
     try {
       await this.#read();
     } catch (error) {
-      this.close(); // the caller never gets the watch, and its signal would keep the watch alive
+      this.close(); // the caller cannot close the watch, and the listener on its signal would keep the watch alive
       throw error;
     }
     return this;
@@ -126,7 +126,7 @@ export class Watch implements AsyncIterableIterator<HawserEvent> {
       } catch (error) {
         if (error instanceof HawserError && error.retry === "never") throw error;
       }
-      this.#batches = undefined; // the connection broke, or the node ended it
+      this.#batches = undefined; // reconnect, because the connection broke or the node closed it
       await sleep(pause, signal).catch(unlessClosed);
     }
   }

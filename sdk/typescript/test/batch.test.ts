@@ -69,7 +69,7 @@ test("a history is loaded by differences", async () => {
   let log = Array.from({ length: 2000 }, (_, n) => n * n).join(" ");
   for (let number = 1; number <= 80; number++) {
     log += ` and ${number}`;
-    states.push(bytes(`${number}: ${log}`)); // more than one delta chain
+    states.push(bytes(`${number}: ${log}`)); // 80 versions need more than one chain of deltas
     await agent.save(states.at(-1));
   }
   await agent.remove(3, 20, 21, 22, 78);
@@ -107,7 +107,7 @@ test("states are asked for again when a node stops between them", async () => {
   for (const state of [1, 2, 3]) await agent.save(state);
   assert.deepEqual(await client.loadAll([1, 2, 3].map((version) => ({ agent: "stops", version }))), [1, 2, 3]);
   assert.equal(calls, 2);
-  calls = 0; // the newest versions must be read at one point in time
+  calls = 0; // the next load must fail, because a request for a newest version cannot be continued in a second request
   const newest = client.loadAll([1, 0].map((version) => ({ agent: "stops", version })));
   await assert.rejects(newest, { code: "unavailable" });
 });
@@ -230,7 +230,7 @@ test("a lost answer repeats no message and no save", { timeout: 60_000 }, async 
   await cutOff(/outcome_unknown/, ["lose"], () => mine.save(1, { send: [["inbox", 4]] }));
   assert.equal((await mine.save(1, { send: [["inbox", 4]] })).version, 2);
   await cutOff(/outcome_unknown/, ["lose"], () => mine.save(2));
-  assert.equal((await mine.save(3)).version, 4); // based on the save whose response was lost
+  assert.equal((await mine.save(3)).version, 4); // the save whose response was lost has created version 3
   const received: unknown[] = [];
   for (let message = await agent.receive({ timeout: 0 }); message; message = await agent.receive({ timeout: 0 }))
     received.push(message.json());
@@ -295,12 +295,12 @@ test("a refused message does not hold up the next", async () => {
     ["one", "two"],
   );
   const [first, second] = found.map((message) => message.id.replace(/-\d+$/, ""));
-  assert.equal(first, second); // both use the same session; the cluster keeps each session for a day
+  assert.equal(first, second); // both messages use the same sender session, because the cluster keeps each session for a day
 });
 
 test("an owner creates an agent again though an answer is lost", async () => {
   const old = hawser.agent("again");
-  for (let i = 0; i < 70; i++) await old.save(i); // a retry is recognized by the records of the newest 64 versions
+  for (let i = 0; i < 70; i++) await old.save(i); // exceed the newest 64 versions, within which the cluster recognizes a retry
   await old.delete();
   await using relay = await relayTo(hawser.url);
   const work = async (own: Agent) => {

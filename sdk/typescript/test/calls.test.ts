@@ -22,7 +22,10 @@ const like = (fields: object) => Object.assign(new Error("no"), fields);
 const answer = (status: number, headers = {}) => new Response("", { status, headers });
 const never = () => new Promise<never>(() => {});
 
-/** Returns a function that has these outcomes, one for each call. */
+/**
+ * Returns a function that uses the next of these outcomes on each call. It throws an outcome that
+ * is an Error, and returns any other.
+ */
 const scripted = (outcomes: unknown[]) => () => {
   const outcome = outcomes.shift();
   if (outcome instanceof Error) throw outcome;

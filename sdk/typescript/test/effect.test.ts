@@ -16,7 +16,8 @@ const other = new Hawser(hawser.url);
 const never = (): never => assert.fail("a second call");
 const retry = { onUnknown: "retry" } as const;
 
-// A node raises its feature level a moment after its start.
+// Wait until the node accepts large results. That needs a higher feature level, which the node
+// reaches shortly after its start.
 await until(() =>
   hawser
     .call("PUT", "effects/nobody", { query: { id: "none" }, body: "x".repeat(70_000) })
@@ -40,7 +41,7 @@ test("results come back in other processes", async () => {
   for (const [id, result] of Object.entries(results)) {
     assert.deepEqual(await hawser.agent("kept").effect(id, () => result), result);
     assert.deepEqual(await other.agent("kept").effect(id, never, retry), result);
-    JSON.parse((await show("kept", id)).result); // released clients read JSON
+    JSON.parse((await show("kept", id)).result); // the stored result must be valid JSON, because released clients parse it
   }
 });
 
@@ -87,7 +88,10 @@ test("a receipt outlasts an outage", async () => {
 });
 
 test("a receipt that comes after its claim is recorded, at the latest under the next claim", async () => {
-  /** Begins a payment under a claim, ends the claim, and returns what completes the payment. */
+  /**
+   * Begins a payment under a claim, ends the claim, and returns a way for the test to complete the
+   * payment later.
+   */
   const begin = (id: string) =>
     hawser.agent("late").claim(async (own) => {
       let answer: ((receipt: string) => void) | undefined;

@@ -46,7 +46,7 @@ test("the limit of a silence follows the habit, and is patient where a takeover 
     assert.equal(await detector.during("wait", async () => limit()), undefined);
     clock += 121_000;
     assert.equal(hang(detector.silence), "a step shows no progress for 121s");
-    detector.isOwner = () => false; // a hang that ends after the takeover does not raise the limit
+    detector.isOwner = () => false; // after a takeover, the end of this hang must not raise the hang limit
   });
   assert.equal(await step(1), 120);
   for (const epoch of [5, 7, 9]) detector.own(epoch, epoch - 1); // simulates a step that saves halfway, and then loses the agent each time

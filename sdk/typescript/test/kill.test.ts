@@ -27,7 +27,7 @@ function run(url: string, namespace: string, onLine: (line: string) => void) {
 /** Kills the example at a random time, lets another process finish, and returns the counts. */
 async function survive(hawser: Server, namespace: string, onLine: () => void): Promise<{ killed: number; repeated: number }> {
   const lines: string[] = [];
-  const moment = 1 + chance(2 * topics.length - 1); // counted in lines of output; the last search prints one more line
+  const moment = 1 + chance(2 * topics.length - 1); // the output line after which the process is killed; never the line of the last search
   const first = run(hawser.url, namespace, (line) => {
     onLine();
     if (lines.push(line) === moment) setTimeout(() => first.started.kill("SIGKILL"), chance(30));
@@ -68,7 +68,7 @@ test("the example survives kill -9 while the leader dies; HAWSER_KILLS says how 
   for (let rest = agents; rest > 0; rest -= together) {
     const hawser = await startServer({ nodes: 3 });
     const count = Math.min(rest, together);
-    let left = 1 + chance(count * topics.length); // lines until the leader dies
+    let left = 1 + chance(count * topics.length); // the number of output lines after which the leader is killed
     let death: Promise<void> | undefined;
     const onLine = () => {
       if (--left === 0) death = hawser.killLeader();

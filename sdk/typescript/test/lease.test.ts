@@ -60,7 +60,7 @@ test("who is cut off writes nothing", { timeout: 60_000 }, async () => {
     await own.save(1);
     relay.faults = Array(10_000).fill("page");
     await hawser.agent("cut").claim(async (successor) => {
-      assert.throws(() => own.check(), { code: "ownership_lost" }); // before another process gets the agent
+      assert.throws(() => own.check(), { code: "ownership_lost" }); // the old owner knows of its loss by the time that another process owns the agent
       await successor.save(2);
     });
     await until(() => other.signal.aborted); // the signal aborts although the owner makes no call

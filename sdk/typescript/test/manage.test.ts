@@ -22,7 +22,7 @@ test("a deleted agent comes back, unless it was purged", async () => {
   await agent.save("mine");
   await agent.delete();
   assert.equal((await agent.undelete()).version, 1);
-  await hawser.agent("gone").delete(); // by a handle that has loaded nothing
+  await hawser.agent("gone").delete(); // delete through a new handle, which has loaded no version
   await agent.undelete();
   await hawser.agent("gone").rollback(1);
   assert.equal(await agent.load(), "mine");

@@ -50,7 +50,7 @@ test("two processes lose no row, and an id without rows has no agent", async () 
   await a.change(id, (rows) => rows);
   assert.equal((await hawser.agent(a.nameOf(id)).show()).head, 6);
 
-  // A delete does not remove a row that was added concurrently.
+  // This change would delete all rows, but a row that is added concurrently must survive.
   await a.change(id, async (rows) => {
     if (rows.length === 6) await b.change(id, (all) => [...all, 6]);
     return rows.slice(6);

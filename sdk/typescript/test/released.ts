@@ -12,7 +12,7 @@ import { basename, join } from "node:path";
 import { fileURLToPath } from "node:url";
 
 const recordings = fileURLToPath(new URL("../../../../internal/testutil/compat/testdata", import.meta.url));
-const unreleased = ["typescript-mastra", "typescript-workflow"]; // packages that may lack a recording
+const unreleased = ["typescript-mastra", "typescript-workflow"]; // packages that may have no recorded declarations yet
 const separator = /^\/\/ file (.*)\n/m;
 
 /** Returns the declarations of a built package as one text, without comments and private members. */
@@ -69,7 +69,10 @@ export function breaks(folder: string, recording: string): string {
   return ended.status === 0 ? "" : errors || `the compiler ended with ${ended.status}`;
 }
 
-/** Returns a program that compiles if the package has each released value, type and field of an entry point. */
+/**
+ * Returns a TypeScript program that compiles only if the current package still has every value,
+ * type and field that the released entry point had.
+ */
 function programOf(released: string, entry: string): string {
   const text = readFileSync(join(released, `${entry}.d.ts`), "utf8");
   const all = readdirSync(released).map((file) => readFileSync(join(released, file), "utf8"));
@@ -82,9 +85,11 @@ function programOf(released: string, entry: string): string {
   ];
   for (const name of [...declared, ...(listed.match(/\w+(?= *(,|$))/g) ?? [])]) {
     const found = all.join("").match(new RegExp(`^export (?:declare class|interface|type) ${name}\\b(<)?`, "m"));
-    if (!found) continue; // a function or a constant
+    if (!found) continue; // the name is a function or a constant, not a type
     const [was, now] = ["was", "now"].map((side) => `${side}.${name}${found[1] ? "<any>" : ""}`);
-    // Programs create options and functions, and only receive all other types.
+    // Programs construct options and callbacks, so each released type of that kind must still be
+    // accepted. Programs only receive all other types, so each current type must be usable as the
+    // released type.
     const isMade = /Options$|^(Call|Cipher|Step|VersionRef)$/.test(name);
     lines.push(`export type ${name}Fields = Fits<keyof ${was}, keyof ${now}>;`);
     lines.push(`export type ${name} = ${isMade ? `Fits<${was}, ${now}>` : `Fits<${now}, ${was}>`};`);

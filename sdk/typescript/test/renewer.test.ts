@@ -122,7 +122,7 @@ test("a process that does not work loses what it owns", patient, async () => {
   for (const [name, program, reason] of programs) {
     await hawser.lock(name, async () => {
       program.child.kill("SIGCONT");
-      assert.match(await program.wake(), reason); // the program notices the loss at its first check after the block
+      assert.match(await program.wake(), reason); // the program notices the loss at its first check after its event loop is unblocked
     });
   }
 });

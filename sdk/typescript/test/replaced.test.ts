@@ -28,7 +28,8 @@ test("an agent ends when its cluster is replaced", { timeout: 240_000 }, async (
   await once(address, "listening");
   const hawser = new Hawser(`http://127.0.0.1:${(address.address() as AddressInfo).port}`);
 
-  // The process notices the new cluster at a save, or at the claim after it has lost the agent.
+  // Test both ways in which the process can notice the replaced cluster: when it saves, and when it
+  // claims the agent again after losing it.
   for (const isLostFirst of [false, true]) {
     target = old.url;
     const running = hawser.run(

@@ -14,7 +14,10 @@ import { Hawser } from "../src/index.js";
 const timeout = 2000;
 const body = new Uint8Array(100_000);
 
-/** Returns a node that reports its requests as progressing, or as idle from the start. */
+/**
+ * Starts a fake node. If `moves` is true, the node reports that its requests are making progress.
+ * Otherwise it reports them as idle.
+ */
 async function node(t: TestContext, moves: boolean, answer: (to: ServerResponse) => unknown) {
   const requests: unknown[] = [];
   const server = createServer((request, response) => {

@@ -95,7 +95,7 @@ test("a vote saves nothing of the step that waits", async () => {
     turn.state.log.push((await turn.receive()).json());
     turn.send("clerk", "job");
     turn.state.credits -= 50;
-    turn.state.log.push(await turn.wait(outside)); // the list was looked up before the transaction
+    turn.state.log.push(await turn.wait(outside)); // `turn.state.log` is evaluated before the transaction changes the state
     if (seen.length === 1) throw new Error("HTTP 503");
     return done;
   };
@@ -110,7 +110,7 @@ test("a vote saves nothing of the step that waits", async () => {
 test("transactions come between busy steps", async () => {
   let steps = 0;
   const end = await wallet("busy", async (turn) => {
-    if (await turn.agent.receive({ timeout: 0 })) return done; // this receive allows no transactions
+    if (await turn.agent.receive({ timeout: 0 })) return done; // unlike turn.receive, this call does not let transactions run
     turn.state.credits += 1000;
     steps++;
     return undefined;

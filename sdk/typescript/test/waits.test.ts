@@ -1,7 +1,7 @@
 // Copyright 2026 The Hawser Authors
 // SPDX-License-Identifier: Apache-2.0
 
-// The long waits of run, and the types of the results of effects.
+// Tests long waits in `Hawser.run`, and the types of effect results.
 
 import assert from "node:assert/strict";
 import { after, before, test } from "node:test";

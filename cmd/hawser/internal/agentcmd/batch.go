@@ -101,7 +101,7 @@ func executeBatch(env *cmdutil.Env, c *cli.Context, call cmdutil.Caller, b batch
 		}
 		changed, err = runBatch(env, call, b)
 	}
-	if unknown, ok := errors.AsType[*hawser.UnknownOutcomeError](err); ok { // this error's text suggests --request-id, which cannot be used with --prefix
+	if unknown, ok := errors.AsType[*hawser.UnknownOutcomeError](err); ok { // replace this error, because its text suggests --request-id, which cannot be used with --prefix
 		err = &hawser.Error{Code: hawser.CodeOutcomeUnknown, Op: b.verb, Key: unknown.RequestID.Agent.String(), Err: unknown.Err}
 	}
 	if err != nil {
@@ -113,7 +113,7 @@ func executeBatch(env *cmdutil.Env, c *cli.Context, call cmdutil.Caller, b batch
 	if left := b.filter(true); len(left) > 0 && !c.Bool(cmdutil.FlagDryRun) {
 		code := hawser.CodeConflict
 		if slices.ContainsFunc(left, func(item batchItem) bool { return item.isDenied }) {
-			code = hawser.CodePermissionDenied // repeating the command cannot succeed
+			code = hawser.CodePermissionDenied // report the missing permission, because repeating the command would not help
 		}
 		return changed, &hawser.Error{Code: code, Op: b.verb, Key: prefixKey(c), Msg: "skipped " + cmdutil.Plural(len(left), "agent")}
 	}

@@ -72,7 +72,7 @@ func runWithRestarts(env *cmdutil.Env, c *cli.Context, conn *client.Client, clai
 		}
 		cmdutil.Notef(env.Stderr, "hawser: the command exited; restarting it in %v\n", restartPause)
 		if async.Sleep(ctx, restartPause) {
-			_ = s.Act(ctx, recovery.Restart, agent.Decision{}) // the next Observe call sees any failure
+			_ = s.Act(ctx, recovery.Restart, agent.Decision{}) // if the restart fails, the next Observe call reports the failure
 		}
 	}
 }
@@ -108,7 +108,7 @@ type restartable struct {
 	shed    int // number of restarts for lack of memory
 
 	began  time.Time
-	starts int // consecutive starts that failed before they were ready, including the current one
+	starts int // consecutive starts, including the current one, in which the command has not yet become ready
 	stop   context.CancelFunc
 	end    *recovery.Evidence // nil until the exit of the current run has been observed
 	ended  chan struct{}      // closed when the command exits, after err and uptime are set
@@ -178,7 +178,7 @@ func (r *restartable) Act(ctx context.Context, action recovery.Action, _ agent.D
 		return err
 	}
 	if err := agent.Allowed(ctx, r.client, r.claim.Agent().ID().Name); err != nil {
-		r.err = err // the agent may have been quarantined in the meantime
+		r.err = err // Allowed fails if the agent was quarantined since the command last started
 		return err
 	}
 	if action == recovery.RollBack {
@@ -204,8 +204,8 @@ const actionFinished = "finished"
 type completion struct {
 	conn *client.Client
 	name string
-	// baseline is the number of the newest decision when this process began to wait. Only later
-	// decisions count.
+	// baseline is the version number of the agent's recovery record when this process began to
+	// wait. Only a success that is recorded in a later version counts.
 	baseline uint64
 }
 
@@ -227,7 +227,8 @@ func newCompletion(c *cli.Context, conn *client.Client) (*completion, error) {
 	return f, nil
 }
 
-// newest returns the version that holds the newest decision, or the zero version if there is none.
+// newest returns the newest version of the agent's recovery record, or the zero version if the
+// agent has no such record.
 func (f *completion) newest(ctx context.Context) (hawser.Version, error) {
 	v, err := f.conn.Agent(agent.RecordName(f.name)).ShowVersion(ctx, 0)
 	if errors.Is(err, hawser.ErrNotFound) {

@@ -312,7 +312,7 @@ func warnLegacyAgentName(ctx context.Context, env *cmdutil.Env, c *cli.Context, 
 	defer cancel()
 	v, err := conn.Agent(own.String()).ShowVersion(ctx, 0)
 	if err != nil || v.Number == 0 || v.Agent == own {
-		return // there is no legacy agent, or the command could not read it either
+		return // no state exists under the legacy name, or the child command could not read it either
 	}
 	flags := []string{"--overwrite", "--force"}
 	if v.ContentType != "" {

@@ -69,7 +69,8 @@ type Workers []struct {
 	State  []byte
 }
 
-// NewWorkers divides new agents and the connections among the plan's clients.
+// NewWorkers creates one worker per client in plan. It gives each worker a share of the connections
+// and of a set of new agents.
 func NewWorkers(plan Plan, conns []*client.Client) Workers {
 	w := make(Workers, plan.Clients)
 	for i := range w {

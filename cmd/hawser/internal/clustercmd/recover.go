@@ -168,7 +168,7 @@ func runRecover(env *cmdutil.Env, c *cli.Context) (err error) {
 		if isRecovered {
 			return printResumed(env, c, created)
 		}
-		scratch = cmp.Or(scratch, c.Args().First()) // the parent of a mount point may be read-only
+		scratch = cmp.Or(scratch, c.Args().First()) // keep temporary files inside the data directory, because its parent may be read-only
 	}
 	found, err := recovery.Compare(c.Context, disk.OS, c.Args().Slice(), scratch, secrets, nil)
 	if err != nil {

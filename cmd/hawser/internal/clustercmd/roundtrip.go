@@ -75,7 +75,8 @@ func checkState(ctx context.Context, agent *client.Agent, want []byte) error {
 	return err
 }
 
-// httpAgent accesses the state of one agent through the HTTP API. url is nil without --url.
+// httpAgent accesses the state of one agent through the HTTP API. Its field url is nil if the flag
+// --url is not set.
 type httpAgent struct {
 	url   *url.URL
 	tls   *tls.Config

@@ -46,7 +46,7 @@ func UsageErrorf(format string, args ...any) error { return UsageError(fmt.Sprin
 
 // WithCommand records the full command name in err if err is a usage error.
 func WithCommand(name string, err error) error {
-	if u, ok := err.(badUsageError); ok { //nolint:errorlint // a wrapped error must keep its wrapper
+	if u, ok := err.(badUsageError); ok { //nolint:errorlint // errors.As would also match a wrapped error, and returning that would drop the wrapper
 		u.command = strings.TrimSpace(strings.TrimPrefix(name, "hawser"))
 		return u
 	}

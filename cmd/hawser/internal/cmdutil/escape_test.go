@@ -129,7 +129,7 @@ func randomWord(random *rand.Rand) string {
 // if it is installed.
 func TestSuggest_RandomTextSurvivesTheShell(t *testing.T) {
 	random := rand.New(rand.NewPCG(testutil.Seed(t), 0))
-	const before = "\u00ad\\ " // text on the same line that needs escaping
+	const before = "\u00ad\\ " // a prefix that needs escaping, printed on the same line as the command
 	paths := map[string]func(io.Writer, string){
 		"escape":   func(w io.Writer, s string) { Notef(w, "%s\n", Escape(s)) },
 		"error":    func(w io.Writer, s string) { (&Env{Stderr: w}).ReportError(errors.New(s)) },

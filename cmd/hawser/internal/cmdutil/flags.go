@@ -122,7 +122,7 @@ func SaveTokenFlag() cli.Flag {
 func NodeName(given string) string {
 	name := strings.NewReplacer(".", "-", "_", "-").Replace(strings.ToLower(given))
 	if datadir.CheckNodeName(name) != nil {
-		return given // the validation error should quote the name as the user typed it
+		return given // return the input unchanged, so that the later validation error quotes what the user typed
 	}
 	return name
 }

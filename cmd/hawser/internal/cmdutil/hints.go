@@ -82,7 +82,7 @@ var tlsCauses = []TLSCause{
 		"set --tls-ca to the CA certificate that signed the node's certificate",
 	},
 	{
-		"x509: ", // the entries above cover all X.509 errors except a host name mismatch
+		"x509: ", // this entry matches the only remaining X.509 error, a host name mismatch
 		"the certificate of the node is not valid for its address in --endpoints",
 		"use a name or address that the certificate lists, or issue a certificate for this address",
 	},
@@ -142,7 +142,7 @@ func Explain(err error, endpoints []string) error {
 	case errors.Is(err, hawser.ErrOutcomeUnknown):
 		return err
 	case hawser.CodeOf(err) == hawser.CodeOverloaded:
-		return err // a node has responded, and the error names the limit
+		return err // a node is reachable, and its error already names the exceeded limit
 	case errors.Is(err, hawser.ErrUnauthenticated):
 		return WithHint(err, "set --%s or HAWSER_TOKEN_FILE to your token file; an administrator can create a token: hawser token create NAME", FlagTokenFile)
 	case errors.Is(err, hawser.ErrWrongCluster):

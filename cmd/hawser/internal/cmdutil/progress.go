@@ -19,7 +19,7 @@ const (
 // ProgressBar draws progress on a terminal, and does nothing without a terminal. It is not safe for
 // concurrent use.
 type ProgressBar struct {
-	out   io.Writer // nil without a terminal
+	out   io.Writer // the terminal to draw on, or nil if there is none
 	label string
 	drawn time.Time
 	used  bool

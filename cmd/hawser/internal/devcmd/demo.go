@@ -94,7 +94,7 @@ type demo struct {
 	agent  *client.Agent
 	states [][]byte
 
-	saved  []hawser.Version // one for each saved state
+	saved  []hawser.Version // the version that was saved for each element of states
 	killed int              // index of the killed node
 }
 

@@ -243,7 +243,7 @@ func (d *drill) inject(ctx context.Context, v target, fault string) error {
 	if err := d.await(ctx, v, fault, began); err != nil {
 		return err
 	}
-	async.Sleep(ctx, time.Until(began.Add(d.frozen))) // the agents may have resumed elsewhere before the freeze ends
+	async.Sleep(ctx, time.Until(began.Add(d.frozen))) // wait for the full freeze time, even if the agents have already resumed in another process
 	return ctx.Err()
 }
 
@@ -288,9 +288,9 @@ func (d *drill) await(ctx context.Context, v target, fault string, began time.Ti
 // progress is an agent's progress as the cluster sees it.
 type progress struct {
 	version  uint64
-	instance string // the owner, if it sends health reports
+	instance string // the instance that owns the agent, if it sends health reports
 	steps    uint64
-	waits    bool // waiting for a message
+	waits    bool // whether the agent is waiting for a message
 	age      time.Duration
 }
 

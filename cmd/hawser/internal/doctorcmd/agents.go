@@ -131,7 +131,7 @@ func (s *agentScan) checkQuarantines(ctx context.Context, conn *client.Client) e
 		s.addWithDetail(s.agentFinding("agent-quarantined", id, "the agent is in quarantine"), func() string {
 			r, err := agent.ReadRecord(ctx, conn, name)
 			if err != nil {
-				return "" // the suggested "agent decisions" command shows the reason instead
+				return "" // omit the reason; the user can get it from the suggested "agent decisions" command
 			}
 			return ": " + r.Reason
 		})
@@ -167,7 +167,7 @@ func (s *agentScan) checkHealth(ctx context.Context, conn *client.Client) error 
 
 // checkWorkers checks the owners of durable runs.
 func (s *agentScan) checkWorkers(ctx context.Context, conn *client.Client) error {
-	if err := s.checkClaims(ctx, conn, true); !errors.Is(err, hawser.ErrPermissionDenied) { // the rights-missing finding covers a denied call
+	if err := s.checkClaims(ctx, conn, true); !errors.Is(err, hawser.ErrPermissionDenied) { // ignore a denied call, because the doctor reports missing roles separately
 		return err
 	}
 	return nil
@@ -376,7 +376,7 @@ func (s *agentScan) checkSaveRates(ctx context.Context, conn *client.Client) err
 		if err != nil && (watch.Err() == nil || ctx.Err() != nil) {
 			return err
 		}
-		if timer == nil { // the window starts with the first batch
+		if timer == nil { // start the counting period when the first batch of events arrives
 			timer = time.AfterFunc(window, stop)
 		}
 		for _, event := range batch.Events {

@@ -49,7 +49,7 @@ func (e *report) checkBackups(ctx context.Context, dir string, secrets encryptio
 		return
 	}
 	var newest time.Time
-	var locked error // the last decryption error; the last file by name is usually the newest
+	var locked error // the decryption error of the last file in name order, which is usually the newest archive
 	for _, f := range files {
 		made, err := e.archiveTime(ctx, filepath.Join(dir, f.Name()), secrets)
 		if errors.Is(err, encryption.ErrLocked) {

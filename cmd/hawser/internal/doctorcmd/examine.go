@@ -32,8 +32,8 @@ type reply struct {
 	address string
 	status  client.Status
 	err     error
-	// member is the ID of the member that a failed call is attributed to. It is set only if the
-	// address does not identify the member.
+	// member is the ID of the cluster member that the doctor assumes is behind an address that did
+	// not respond. It is set only if no member is known to have that address.
 	member string
 }
 
@@ -90,7 +90,7 @@ func examine(c *cli.Context, secrets encryption.Secrets, every time.Duration) *r
 	e.checkBackups(c.Context, c.String(flagBackups), secrets, e.now())
 	e.reportIncomplete()
 	slices.SortStableFunc(e.Findings, func(a, b Finding) int {
-		const consequence = "no-voter-to-spare" // this finding follows from others, so it sorts last
+		const consequence = "no-voter-to-spare" // this finding results from other problems, so it is listed after them
 		return cmp.Or(slices.Index(severities, a.Severity)-slices.Index(severities, b.Severity), cmp.Compare(oneIf(a.Name == consequence), oneIf(b.Name == consequence)))
 	})
 	return e

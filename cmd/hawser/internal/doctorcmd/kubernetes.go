@@ -49,7 +49,7 @@ func (e *report) adviseForKubernetes() {
 			if line = podCommand(line); line == "" {
 				continue
 			}
-			if strings.HasPrefix(line, "kubectl") && datadir.CheckNodeID(d.About) == nil { // the chart names each node after its pod
+			if strings.HasPrefix(line, "kubectl") && datadir.CheckNodeID(d.About) == nil { // the Helm chart names each node after its pod
 				line = strings.Replace(line, " POD", " "+datadir.NodeName(d.About), 1)
 			}
 			commands = append(commands, line)

@@ -153,7 +153,7 @@ func (e *report) checkNode(r reply) {
 	s, id := r.status, r.status.Self.ID
 	isLost := e.has("leader-missing", id)
 	switch {
-	case id == "" && strings.Contains(s.Reason, "cluster secret probably differs"): // the node is not a member, so it has no conditions
+	case id == "" && strings.Contains(s.Reason, "cluster secret probably differs"): // this node could not join the cluster, so it cannot report the problem as a condition
 		e.add("secrets-differ", "", r.address+": "+s.Reason)
 	case id != "" && len(e.serving()) > 0 && s.ClusterID == e.ClusterID && (isLost || e.has("member-silent", id)):
 		e.drop(id, "leader-missing", "member-silent")
@@ -165,7 +165,8 @@ func (e *report) checkNode(r reply) {
 	}
 }
 
-// checkOutage raises severities and reports a lost majority when no node is ready.
+// checkOutage handles a cluster in which no node is ready. It makes the findings about unavailable
+// nodes critical, and adds a finding if the majority is lost.
 func (e *report) checkOutage(members []client.Member) {
 	follows := "No node serves clients."
 	if e.exitCode() == cmdutil.ExitUnavailable {
@@ -175,7 +176,7 @@ func (e *report) checkOutage(members []client.Member) {
 		switch d := &e.Findings[i]; {
 		case d.Name == "not-ready", d.Name == "no-answer":
 			d.Severity, d.Follows = severityCritical, follows
-		case e.exitCode() == cmdutil.ExitUnavailable: // every call failed, so the other findings are TLS errors
+		case e.exitCode() == cmdutil.ExitUnavailable: // no node has responded, so any other finding is about a TLS error
 			d.Severity = severityCritical
 		}
 	}
@@ -280,7 +281,7 @@ func (e *report) addUnreached(members []client.Member) {
 			unidentified = append(unidentified, r)
 		}
 	}
-	if len(unreached) == 1 && unreached[0].ClientAddress == "" && len(unidentified) == 1 { // the only unknown endpoint must be the only missing member
+	if len(unreached) == 1 && unreached[0].ClientAddress == "" && len(unidentified) == 1 { // one endpoint and one member are unmatched, so they are the same node
 		unidentified[0].member = unreached[0].ID
 		return
 	}
@@ -309,8 +310,9 @@ func (e *report) countNodes() (answered, total int) {
 	return answered, len(members)
 }
 
-// noteHiddenStatus records the checks that could not run because the replies omit the list of
-// members, because the leader has not replied, or because an old node reports no conditions.
+// noteHiddenStatus records the checks that could not run for lack of status data. This happens if
+// the leader has not replied, if no reply lists the members, or if an old node reports no
+// conditions.
 func (e *report) noteHiddenStatus() {
 	if len(e.serving()) > 0 && !hasAnswered(e.replies, e.Leader) {
 		e.skip(severityWarning, "the leader's view of the members: no leader has responded")

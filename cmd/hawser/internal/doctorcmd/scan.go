@@ -53,7 +53,7 @@ type agentScan struct {
 // caller's roles allow.
 func (e *report) scanAgents(c *cli.Context) {
 	addresses := e.serving()
-	if len(addresses) == 0 { // nodes that are not ready can still report missing roles or a pending restore
+	if len(addresses) == 0 { // query the nodes that are not ready; they can still report missing roles or a pending restore
 		for _, n := range e.Nodes {
 			if n.Answers {
 				addresses = append(addresses, n.Address)
@@ -77,7 +77,7 @@ func (e *report) scanAgents(c *cli.Context) {
 		s.skip(severityWarning, "agents", err)
 	}
 	if s.hasAllTokens {
-		e.drop("", "token-ends") // the scan's findings are more specific than the leader's condition
+		e.drop("", "token-ends") // drop the leader's general warning, because the scan reports each expiring token
 	}
 	slices.Sort(s.skipped)
 	e.Findings = append(e.Findings, s.findings()...)
@@ -136,7 +136,7 @@ func (s *agentScan) checkTokens(ctx context.Context, conn *client.Client) error 
 	state, err := conn.Access().Show(ctx, "")
 	s.hasAllTokens = err == nil
 	if errors.Is(err, hawser.ErrPermissionDenied) {
-		s.skip("", "tokens of other identities", errors.New("listing them requires the admin role")) // the leader's token-ends condition covers these tokens
+		s.skip("", "tokens of other identities", errors.New("listing them requires the admin role")) // no severity, because the leader itself warns about expiring tokens
 		var own client.AccessExplanation
 		if own, err = conn.Access().Explain(ctx, "", "impact", ""); err == nil {
 			state, err = conn.Access().Show(ctx, own.Identity)
@@ -154,7 +154,7 @@ func (s *agentScan) checkTokens(ctx context.Context, conn *client.Client) error 
 			when = "expired " + cmdutil.FormatDuration(s.now.Sub(t.Ends)) + " ago"
 		}
 		d := newFinding("token-ends", t.Identity, fmt.Sprintf("token %s %s, at %s", t.ID, when, t.Ends.UTC().Format(time.RFC3339)))
-		if d.Do = d.Do[1:]; !t.IsDue(s.now) { // drop the first suggested command, which only lists tokens
+		if d.Do = d.Do[1:]; !t.IsDue(s.now) { // drop the first suggested command, which only lists the tokens
 			d.Severity = severityHint
 		}
 		s.add(d.fill("ID", t.ID).fill("IDENTITY", t.Identity)) // fill ID first, because an identity may be named "ID"

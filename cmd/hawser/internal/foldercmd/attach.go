@@ -26,12 +26,14 @@ const (
 	// attachTimeout limits an attach, which may wait for one node to stop and for the next to start.
 	attachTimeout = 2 * time.Minute
 	pollInterval  = 5 * time.Millisecond
-	// maxStarts limits the starts of nodes that exit without reporting an error.
+	// maxStarts is the max number of times that attach starts a node, if each node exits without
+	// reporting an error.
 	maxStarts = 3
 )
 
-// attach returns the running node of the folder at path, and starts the node if necessary. The
-// node's idle time begins anew, so the caller has that long to connect.
+// attach returns the running node of the folder at path, and starts the node if necessary. It
+// restarts the node's idle timer, so the caller has the full idle time to connect before the node
+// exits.
 func attach(ctx context.Context, path string, o options) (folder.Node, error) {
 	ctx, cancel := context.WithTimeout(ctx, attachTimeout)
 	defer cancel()
@@ -64,11 +66,11 @@ func attach(ctx context.Context, path string, o options) (folder.Node, error) {
 	return node, err
 }
 
-// awaitNode waits until a node accepts clients, and starts a node whenever none is running. The
-// caller must hold the marker's lock.
+// awaitNode waits until the folder's node accepts clients, and starts a node whenever none is
+// running. The caller must hold the lock on the folder's marker file.
 func awaitNode(ctx context.Context, path string, idle time.Duration) (folder.Node, error) {
 	var (
-		exited       <-chan error // not nil while a node that this call has started is running
+		exited       <-chan error // receives the exit of the node that this call has started; nil if no such node is running
 		starts       int
 		failingSince time.Time
 	)
@@ -159,7 +161,7 @@ func start(path string, idle time.Duration) (<-chan error, error) {
 		return nil, err
 	}
 	exited := make(chan error, 1)
-	go func() { // exits with this process if the node keeps running
+	go func() { // if the node keeps running, this goroutine runs until the process exits
 		_ = cmd.Wait()
 		var problem folder.Problem
 		if json.Unmarshal(report.Bytes(), &problem) != nil {

@@ -18,10 +18,10 @@ import (
 // defaultIdle is the time for which a node outlives its last client.
 const defaultIdle = time.Minute
 
-// options holds the arguments of the hidden command.
+// options holds the flags of the hidden command that starts or attaches to a folder's node.
 type options struct {
 	base string
-	// existing forbids creating a folder.
+	// existing is true if the folder must already exist, and must not be created.
 	existing bool
 	idle     time.Duration
 }

@@ -22,7 +22,7 @@ import (
 	"github.com/hawserdb/hawser/internal/storage/disk"
 )
 
-// Names in a folder; see the package comment.
+// Names of the files and directories inside a Hawser folder. The package comment describes them.
 const (
 	markerFile  = "hawser-folder"
 	lockFile    = "node.lock"
@@ -71,7 +71,8 @@ func openMarker(path string, existing bool) (disk.File, error) {
 	return disk.OS.OpenFile(marker, os.O_RDWR|os.O_CREATE, 0o600)
 }
 
-// checkFormat rejects a folder of a newer version. It reports whether the folder is complete.
+// checkFormat returns an error if a newer version of Hawser has created the folder. It reports
+// whether the folder's initialization has finished.
 func checkFormat(path string, marker disk.File) (complete bool, err error) {
 	text, err := io.ReadAll(io.NewSectionReader(marker, 0, 64))
 	found := strings.TrimSpace(string(text))

@@ -23,7 +23,8 @@ const (
 	acceptRetryInterval = 100 * time.Millisecond
 )
 
-// holds serves the connections with which clients keep the node running.
+// holds tracks the clients of a folder's node. Each client holds a connection open, and the node
+// keeps running while any such connection exists.
 type holds struct {
 	key, reply string
 	idle       time.Duration
@@ -84,8 +85,9 @@ func (h *holds) hasKey(conn net.Conn) bool {
 	return err == nil && subtle.ConstantTimeCompare(got, []byte(h.key+"\n")) == 1
 }
 
-// hold counts conn as a client until it ends. The reply is sent only after the client is counted, so
-// a client that has received the reply never meets an idle exit.
+// hold counts conn as a client until the connection closes. It sends the reply only after it has
+// counted the client. The node therefore never exits as idle while a client that has received the
+// reply is connected.
 func (h *holds) hold(conn net.Conn) {
 	if !h.add(1) {
 		return
@@ -96,7 +98,8 @@ func (h *holds) hold(conn net.Conn) {
 	}
 }
 
-// add changes the number of clients, and reports whether the node still admits clients.
+// add adds n, which may be negative, to the number of connected clients. It reports whether the
+// node still admits clients.
 func (h *holds) add(n int) bool {
 	h.mu.Lock()
 	defer h.mu.Unlock()
@@ -105,8 +108,8 @@ func (h *holds) add(n int) bool {
 	return !h.expired
 }
 
-// timeLeft returns the minimum time until the idle exit. Once it has returned 0, no client is
-// admitted.
+// timeLeft returns the minimum time until the node exits for lack of clients. Once timeLeft has
+// returned 0, the node admits no more clients.
 func (h *holds) timeLeft() time.Duration {
 	h.mu.Lock()
 	defer h.mu.Unlock()

@@ -12,8 +12,8 @@ import (
 // maxLogBytes is the size at which the log is rotated.
 const maxLogBytes = 1 << 20
 
-// rotatingLog writes the node's log to a folder, and keeps one previous part. It also receives the
-// stack traces of a crash. It is safe for concurrent use.
+// rotatingLog writes the node's log to a file in the folder, and keeps one previous log file. The
+// file also receives the stack traces of a crash. It is safe for concurrent use.
 type rotatingLog struct {
 	dir *os.Root
 

@@ -27,7 +27,8 @@ import (
 
 const (
 	anyPort = "127.0.0.1:0"
-	// parent is the folder as seen from the node's working directory.
+	// parent is the relative path of the Hawser folder. The node's working directory is the
+	// folder's data subdirectory.
 	parent = ".."
 	// presenceInterval is the interval at which the node checks that its folder still exists.
 	presenceInterval = time.Second
@@ -65,8 +66,8 @@ func serve(ctx context.Context, path string, idle time.Duration, version string)
 	return err
 }
 
-// restoreModes removes the access of other users from the files whose modes the node checks, and
-// from the token. A copy of a folder often has other modes.
+// restoreModes removes other users' permissions from the token file, and from the files whose
+// permissions the node checks. Copying a folder often widens these permissions.
 func restoreModes() {
 	for _, name := range []string{".", "secret", "node.json", filepath.Join(parent, tokenFile)} {
 		if info, err := os.Stat(name); err == nil && info.Mode()&0o077 != 0 {

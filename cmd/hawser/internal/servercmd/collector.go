@@ -72,7 +72,7 @@ func newCollectorConfig(address *url.URL, getenv func(string) string) (collector
 		c.secrets = append(c.secrets, cmp.Or(password, address.User.Username()))
 	}
 	for _, value := range c.headers {
-		c.secrets = append(c.secrets, value[strings.LastIndex(value, " ")+1:]) // the credential without its scheme, such as Bearer
+		c.secrets = append(c.secrets, value[strings.LastIndex(value, " ")+1:]) // keep only the last word, so that "Bearer TOKEN" yields TOKEN
 	}
 	for _, values := range address.Query() {
 		c.secrets = append(c.secrets, values...)

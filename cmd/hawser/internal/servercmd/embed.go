@@ -24,7 +24,7 @@ func ServeWhile(ctx context.Context, cfg cluster.Config, use func(context.Contex
 	}
 	running, cancel := context.WithCancel(ctx)
 	defer cancel()
-	go func() { // exits with cancel
+	go func() { // this goroutine ends when cancel is called
 		select {
 		case <-node.Done():
 			cancel()

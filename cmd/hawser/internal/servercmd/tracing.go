@@ -78,8 +78,9 @@ func collectorURLs(traceTo string, getenv func(string) string) ([]string, error)
 	return []string{u.String()}, nil
 }
 
-// exporters is a SpanExporter that tries each of its exporters until the collector accepts one. It
-// needs no lock, because OpenTelemetry's batcher makes one call at a time.
+// exporters is a SpanExporter that holds one exporter per candidate URL, and tries each until the
+// collector accepts the spans. It needs no lock, because OpenTelemetry's batcher makes one call at
+// a time.
 type exporters []sdktrace.SpanExporter
 
 // ExportSpans implements sdktrace.SpanExporter.

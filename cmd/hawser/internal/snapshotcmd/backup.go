@@ -170,8 +170,8 @@ func checkNotAwaitingRestore(ctx context.Context, conn *client.Client) error {
 	return nil
 }
 
-// maxEmptyBytes is an upper bound for the size of an archive without agents. maxEmptyChecks limits
-// the number of archives that "backup list" opens.
+// maxEmptyBytes is an upper bound for the size of an archive without agents. maxEmptyChecks is the
+// max number of archives that "backup list" opens to check whether they are empty.
 const maxEmptyBytes, maxEmptyChecks = 16 << 10, 10
 
 // isEmptyArchive reports whether f can be opened without a key, and comes from a cluster that had

@@ -232,7 +232,8 @@ func compareWork(want, got snapshot.Summary) error {
 	return nil
 }
 
-// candidate is the newest archive of a cluster. Its header is zero if the archive cannot be opened.
+// candidate is the newest archive of one cluster, which the drill may choose to restore. Its header
+// is zero if the archive cannot be opened.
 type candidate struct {
 	backupstore.File
 	header snapshot.Header
@@ -297,7 +298,7 @@ func candidateOf(ctx context.Context, store backupstore.Place, files []backupsto
 	open := func(f backupstore.File) candidate {
 		a, done, err := backupstore.Open(ctx, store, f.Name, secrets)
 		if err != nil {
-			return candidate{File: f} // the drill reports the error later
+			return candidate{File: f} // the drill reports the error later, if it chooses this archive
 		}
 		defer func() { _ = done() }() // the archive was only read, so a close error is harmless
 		return candidate{f, a.Header()}

@@ -204,8 +204,9 @@ func printExtracted(env *cmdutil.Env, c *cli.Context, files []extractedView) err
 }
 
 // pickVersion returns the version of h with the given number, and its verified content. The number
-// 0 selects the newest version. If the version cannot be rebuilt, the error suggests flags for the
-// newest intact version. That suggestion begins with flags, which selects the agent.
+// 0 selects the newest version. If the version cannot be rebuilt, the error suggests command-line
+// flags that select the newest intact version. The argument flags holds the flags that select the
+// agent, and the suggestion begins with them.
 func pickVersion(ctx context.Context, h *snapshot.History, number uint64, flags string) (*snapshot.Version, []byte, error) {
 	v, err := h.Version(number)
 	if err == nil {

@@ -39,7 +39,7 @@ Examples:
 				return err
 			}
 			return withArchive(c, func(a *snapshot.Archive) error {
-				found := namespace == "" // without a filter, an empty archive is not an error
+				found := namespace == "" // finding no agents is an error only if the user has selected a namespace or prefix
 				entries := func(yield func(snapshot.Entry, error) bool) {
 					for e, err := range cmdutil.Truncate(env, limit, cmdutil.Filter(a.Agents(namespace, prefix), isLive)) {
 						if found = true; !yield(e, err) {

@@ -90,7 +90,7 @@ func purgeArchive(ctx context.Context, env *cmdutil.Env, path string, secrets en
 	if err != nil {
 		return "", err
 	}
-	err = f.KeepOwner() // the nodes may need to read the file
+	err = f.KeepOwner() // keep the old file's owner and mode, because the nodes may need to read the archive
 	if err == nil {
 		err = inFile(path, writeWithout(ctx, env, a, f.File, secrets, isPurged))
 	}

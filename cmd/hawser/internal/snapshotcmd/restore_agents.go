@@ -321,7 +321,7 @@ func restoreLabels(env *cmdutil.Env, a *snapshot.Archive, from hawser.VersionRef
 	var options []client.SaveOption
 	for _, key := range slices.Sorted(maps.Keys(v.Labels)) {
 		switch {
-		case key == labelArchive: // drop the label that an earlier restore added
+		case key == labelArchive: // drop the label from an earlier restore, because this restore sets its own
 		case len(options) == hawser.MaxLabels-1:
 			cmdutil.Notef(env.Stderr, "hawser: %s: too many labels; dropped %q to add %s\n", cmdutil.Escape(from.String()), cmdutil.Escape(key), labelArchive)
 		default:

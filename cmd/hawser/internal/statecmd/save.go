@@ -71,8 +71,9 @@ func runStateSave(env *cmdutil.Env, c *cli.Context) error {
 	err = cmdutil.WithCalls(c, env.Getenv(cmdutil.EnvInstance), func(conn *client.Client, call cmdutil.Caller) error {
 		agent := conn.Agent(c.Args().First())
 		if !c.IsSet(cmdutil.FlagExpectVersion) && !c.Bool(flagOverwrite) && !c.IsSet(cmdutil.FlagRequestID) {
-			// Read the head before the input has ended. A version that is saved after this point
-			// cannot be the basis of the input, so it must cause a conflict.
+			// Read the agent's head version now, before the input has been read to its end. The
+			// input cannot be based on a version that another writer saves later, so such a save
+			// must cause a conflict.
 			if err := call(func(ctx context.Context) error {
 				head, err := headNumber(ctx, agent)
 				options = append(options, client.ExpectVersion(head))

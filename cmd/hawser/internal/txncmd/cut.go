@@ -77,7 +77,7 @@ var cutColumns = cmdutil.Columns[hawser.Cut]{
 	},
 }
 
-// cutOf describes how the agents of a cut were selected.
+// cutOf describes how the agents of a cut were selected: by name, by prefix, or all agents.
 func cutOf(cut hawser.Cut) string {
 	switch {
 	case !cut.ByPrefix:

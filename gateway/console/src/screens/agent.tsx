@@ -192,7 +192,8 @@ function Inbox({ messages }: { messages: readonly Message[] }) {
 }
 
 /**
- * Returns the effects in a version's column. The newest version also gets the unfinished effects.
+ * Returns the effects that the timeline shows in a version's column. The column of the newest
+ * version also contains the unfinished effects.
  */
 function effectsOf(version: Version, versions: readonly Version[], isLive: boolean, effects: readonly Effect[]): Effect[] {
   const column = versions.indexOf(version);

@@ -17,7 +17,7 @@ import { Undo } from "../undo";
 const pageSize = 100;
 const groupsShown = 12;
 const sizesShown = 24;
-const maxPages = 100; // max pages of groups, enough for two million agents
+const maxPages = 100; // max pages of agent groups to load, which is enough for two million agents
 const kinds = ["VERSION_SAVED", "AGENT_DELETED", "CLAIM_GRANTED", "CLAIM_ENDED", "MESSAGE_SENT", "MESSAGE_CONSUMED"];
 
 interface Listed extends Agent {
@@ -191,7 +191,7 @@ interface ListProps {
   prefix: string;
   find: string | undefined;
   states: Map<string, HealthState>;
-  /** Called when the first agent appears. */
+  /** Called when the first agent appears in an empty list. */
   begun: () => void;
 }
 
@@ -223,7 +223,7 @@ function List({ namespace, prefix, find, states, begun }: ListProps) {
       now.next = answer.next || undefined;
       setLoaded(found.length > 0 || !answer.next);
       now.isBusy = false;
-      if (found.length === 0) void more(); // a page can be empty although another one follows
+      if (found.length === 0) void more(); // continue, because an empty page may be followed by one with agents
     } catch (cause) {
       if (!now.end.signal.aborted) setError(cause as Error);
       now.isBusy = false;

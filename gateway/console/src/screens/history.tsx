@@ -187,7 +187,7 @@ function local(at: number): string {
   return new Date(at - new Date(at).getTimezoneOffset() * 60_000).toISOString().slice(0, 19);
 }
 
-/** Returns a permanent link to a moment. */
+/** Returns a permanent link to a history entry. */
 function momentAddress(place: Place, moment: Moment | undefined, from: number, to: number): string {
   return change(place, {
     from: new Date(from).toISOString(),
@@ -198,11 +198,12 @@ function momentAddress(place: Place, moment: Moment | undefined, from: number, t
 }
 
 /**
- * Draws the moments on a time axis. It is hidden from screen readers, because the list below has
- * the same content.
+ * Draws the history entries on a time axis. The axis is hidden from screen readers, because the
+ * list below has the same content.
  */
 function Axis({ place, moments, from, to }: ListProps) {
-  // Start the axis near the first moment, so that a short burst in a long range stays readable.
+  // Start the axis near the first history entry, so that a short burst in a long range stays
+  // readable.
   const first = Date.parse(moments[0]?.since ?? moments[0]?.time ?? "");
   const begin = Math.max(from, first - (to - first) / 20);
   return (
@@ -243,7 +244,7 @@ function Axis({ place, moments, from, to }: ListProps) {
   );
 }
 
-/** The kinds of moments that do not indicate a problem. */
+/** The kinds of history entries that do not indicate a problem. */
 const benignKinds = new Set([
   "NODE_STARTED",
   "NODE_JOINED",
@@ -267,7 +268,7 @@ interface ListProps {
   to: number;
 }
 
-/** Lists the moments, the newest first. */
+/** Lists the history entries, newest first. */
 function List({ place, moments, from, to }: ListProps) {
   const all = incidents(moments).reverse();
   const [limit, setLimit] = useState(listed);
@@ -309,7 +310,10 @@ function List({ place, moments, from, to }: ListProps) {
   );
 }
 
-/** Links to the events of the same agent, or of the nodes, in the minutes around a moment. */
+/**
+ * Links to the history in the minutes around an entry. The link shows the events of the entry's
+ * agent, or those of the nodes.
+ */
 function ContextLink({ place, moment }: { place: Place; moment: Moment }) {
   const { agent, namespace } = moment;
   if (agent === undefined ? place.query.only : place.name === agent) return null;
@@ -321,7 +325,7 @@ function ContextLink({ place, moment }: { place: Place; moment: Moment }) {
   );
 }
 
-/** Links to the version that the agent had at the time of a moment. */
+/** Links to the version that the agent had at the time of a history entry. */
 function VersionLink({ moment }: { moment: Moment }) {
   if (!moment.agent) return null;
   return (

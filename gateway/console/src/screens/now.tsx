@@ -53,7 +53,7 @@ export function Now({ place }: { place: Place }) {
   const total = problems.length + (waiting.known?.all.length ?? 0);
   const isComplete = waiting.known?.scannedTo === undefined;
   const isLoaded = waiting.known && health.data && !cluster.error && !health.error && !waiting.error;
-  const isKnown = canReadAll && isLoaded && isComplete && isFullyReported(cluster.data); // the user's role may hide some problems
+  const isKnown = canReadAll && isLoaded && isComplete && isFullyReported(cluster.data); // without full read access and complete data, some problems may be hidden
   const owners = Object.values(health.data?.owners ?? {}).reduce((sum, n) => sum + n, 0);
   return (
     <>
@@ -94,7 +94,9 @@ function lastDay(signal: AbortSignal) {
   return loadPast({ namespace: undefined, agent: "", from: Date.now() - day, to: Date.now() }, signal);
 }
 
-/** Returns the agents that are stalled because a process lost them. */
+/**
+ * Returns alerts for the agents that a process has lost and that no other process has taken over.
+ */
 function abandoned(left: readonly Moment[]): Alert[] {
   const byProcess = new Map<string, Moment[]>();
   for (const moment of left) byProcess.set(moment.instance ?? "", [...(byProcess.get(moment.instance ?? "") ?? []), moment]);
@@ -193,7 +195,8 @@ export function nodesSentence({ members, leader }: Pick<Cluster, "members" | "le
 
 function agentsSentence(agents: number, owners: number): string {
   if (agents === 0) return owners > 0 ? `${capitalize(count(owners, "agent"))} active.` : "";
-  // Owners that report no health are not counted, so zero is not shown.
+  // `owners` counts only the owners that send health reports. A count of zero may therefore be
+  // wrong, and is omitted.
   return `${capitalize(count(agents, "agent"))}${owners === 0 ? "" : `, ${inWords(owners)} active`}.`;
 }
 

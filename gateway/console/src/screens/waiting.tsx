@@ -340,7 +340,10 @@ function EffectForm({ namespace, one, done }: ItemProps) {
   );
 }
 
-/** The record of a supervised agent. */
+/**
+ * The recovery record of an agent, which describes the last failure of its command and the
+ * supervisor's decision.
+ */
 interface RecoveryRecord {
   reason?: string;
   last?: { by?: string; failure?: string; evidence?: string[] };

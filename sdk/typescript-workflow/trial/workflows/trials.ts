@@ -9,7 +9,7 @@ async function note(line: string): Promise<string> {
   return line;
 }
 
-/** Takes $LINGER ms. */
+/** Prints a line, and returns it after $LINGER ms. */
 async function slow(line: string): Promise<string> {
   "use step";
   console.log(line);
