@@ -32,7 +32,7 @@ import (
 const layerCallers = 64
 
 // BenchmarkSaveByLayer measures the CPU time of a save of 1 KiB in one process. Each layer includes
-// the layers before it. docs/performance.md has the results.
+// the layers before it.
 func BenchmarkSaveByLayer(b *testing.B) {
 	b.Run("machines", benchmarkMachines)
 	b.Run("log", func(b *testing.B) {

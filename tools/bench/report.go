@@ -217,22 +217,18 @@ func regenerate(dir string) error {
 	return r.write(dir)
 }
 
-// page is the template of results/peers.md. The table of results replaces %s, and the table of
-// targets replaces %t.
+// page is the template of results/peers.md. The table of results replaces %s.
 const page = `# Compared with etcd, NATS and PostgreSQL
 
 %s
 
 ![Calls per second of each system](peers.svg)
 
-## Targets
-
-%t
-Missed targets are bold. [Performance](../../../docs/performance.md#what-a-save-costs) has the cost of a save by layer. In the histories, the client uses more than half of the time.
+[Performance](../../../docs/performance.md) explains these results, and has further measurements.
 
 ## How it is measured
 
-- The nodes and the load share one machine, and only one system runs at a time. Each round starts with empty nodes and runs the workloads in order, so a workload also pays for the compactions and flushes that the previous workload left. If ` + "`ROUNDS`" + ` is more than 1, the table shows the median round.
+- All clients are written in Go. The nodes and the load share one machine, and only one system runs at a time. Each round starts with empty nodes and runs the workloads in order, so a workload also pays for the compactions and flushes that the previous workload left. If ` + "`ROUNDS`" + ` is more than 1, the table shows the median round.
 - A save returns when it is on the disks of a majority. For PostgreSQL, that is the primary and its one synchronous standby. NATS needs ` + "`sync_interval: always`" + ` for this, because by default it syncs every two minutes. All other settings are the defaults, except size limits.
 - Hawser, etcd and PostgreSQL keep old states. The bucket of NATS keeps only the newest state.
 - PostgreSQL uses the tables of LangGraph's checkpointer, and 90 connections. With the other systems, every 64 clients share one connection. Hawser's client finds the leader. The clients of etcd and NATS talk to any node, which forwards to the leader when necessary.
@@ -245,5 +241,5 @@ Missed targets are bold. [Performance](../../../docs/performance.md#what-a-save-
 `
 
 func (r *report) page() string {
-	return strings.NewReplacer("%s", strings.TrimSpace(r.table()), "%t", r.targets()).Replace(page)
+	return strings.Replace(page, "%s", strings.TrimSpace(r.table()), 1)
 }
