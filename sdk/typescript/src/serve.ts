@@ -68,7 +68,7 @@ const listenLabel = "hawser.listen";
 const keptLabels = [queueLabel, "hawser.topic", listenLabel, "hawser.limit", "hawser.concurrency", "hawser.rate"];
 /**
  * A save in the middle of a step keeps the agent due with the wake time 0. This label then holds the
- * real wake time, or "none". Go writes "true", and leaves the wake time unchanged.
+ * real wake time, or "none".
  */
 const unfinishedLabel = "hawser.unfinished";
 /** The number of consecutive claims that saved without finishing any work. Saves reset the cluster's own count of failures. */
@@ -166,7 +166,7 @@ class DueRunner<S> extends Runner<S> {
     this.#grant = grant;
     this.#step = step;
     this.#kept = Object.fromEntries(Object.entries(labels).filter(([name]) => keptLabels.includes(name)));
-    this.#wake = numberOf(labels[(labels[unfinishedLabel] ?? "true") === "true" ? wakeLabel : unfinishedLabel]);
+    this.#wake = numberOf(labels[unfinishedLabel] ?? labels[wakeLabel]);
     this.#isUnfinished = unfinishedLabel in labels;
     this.#retries = Math.max(numberOf(labels[retriesLabel]) ?? 0, 0);
   }

@@ -29,7 +29,6 @@ MIN_DELAY, MAX_DELAY = 0.5, 60.0  # seconds before a step is retried
 TIME_SLICE = 1.0  # seconds after which a claim starts no further step, so that a busy agent does not starve the others
 KEPT_LABELS = (QUEUE, TOPIC, LISTEN, LIMIT, CONCURRENCY, RATE)
 # A save in the middle of a step keeps the agent due with the wake time 0. This label then holds the real wake time, or "none".
-# Go writes "true", and leaves the wake time unchanged.
 UNFINISHED = "hawser.unfinished"
 # The number of consecutive claims that saved without finishing any work. Saves reset the cluster's own count of failures.
 RETRIES = "hawser.retries"
@@ -142,7 +141,7 @@ class DueRunner(Runner[S]):
         self._grant, self._began, self._hold = grant, now(), own.hold
         labels = grant.version.labels
         self._kept = {name: labels[name] for name in KEPT_LABELS if name in labels}
-        self._wake = _number(labels.get(WAKE if labels.get(UNFINISHED, "true") == "true" else UNFINISHED))
+        self._wake = _number(labels.get(UNFINISHED, labels.get(WAKE)))
         self._is_unfinished = UNFINISHED in labels
         self.retries = max(int(_number(labels.get(RETRIES)) or 0), 0)
 
