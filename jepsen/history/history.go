@@ -137,6 +137,13 @@ const (
 	Revoke Kind = "revoke"
 	// Saw records that a watch by the identity As received the version created at Revision.
 	Saw Kind = "saw"
+	// Step records a stored version of a served agent, at the end of the run. Reason is the cause of
+	// the step that saved the version, and Value is the message that the step consumed. The step sent
+	// the messages Values to Agents. Number is the wake time in Unix milliseconds, or 0.
+	Step Kind = "step"
+	// Limit declares the limit key Key of an agent. Number agents with that key may be claimed at
+	// once, or any number if Number is 0. Their claims must be at least TTL apart.
+	Limit Kind = "limit"
 	// Begun records that the process of Node started, or resumed after a long pause.
 	Begun Kind = "begun"
 	// Semaphore declares how many clients may hold a lock at once. Agent is the lock's name, and
@@ -162,7 +169,7 @@ type Op struct {
 	// Revision is the revision of a write, or the revision that a read reflects. For a delete,
 	// handover or unclaim, it is the revision of the response.
 	Revision uint64 `json:"revision,omitempty"`
-	// Machine is the time of a save on the cluster's clock, in Unix nanoseconds.
+	// Machine is the time of a save, grant or end on the cluster's clock, in Unix nanoseconds.
 	Machine int64 `json:"machine,omitempty"`
 	// Stale is true if the read may return old data. The data must still be at least as new as the
 	// revision Least.

@@ -73,5 +73,32 @@ func Simulated() []Mutant {
 			By:   []string{"fencing"},
 			File: "fsm/claim/fence.go", Change: []string{"(by.Force || !a.Fenced) {", "(by.Force || !a.Fenced || !a.Busy) {"},
 		},
+		{
+			Name: "wake-up-lost", Defect: "a message that arrives while its agent is claimed does not make the agent due after the release",
+			By:   []string{"wake-ups"},
+			File: "fsm/queue/index.go", Change: []string{"e.attempts = old.at(a.Live, edit)", "e.attempts, r.listen = old.at(a.Live, edit), r.listen && !old.isRunning"},
+			Workloads: []string{"queues"}, Faults: []string{"slow-links"},
+		},
+		{
+			Name: "limit-leaked", Defect: "an expired claim keeps its place in a concurrency limit",
+			By:   []string{"wake-ups"},
+			File: "fsm/queue/index.go", Change: []string{
+				"if e.placement != old.placement || granted != 0 {",
+				"if old.isRunning && e.expired != 0 {\nold.limit = \"\"\n}\nif e.placement != old.placement || granted != 0 {",
+			},
+			Workloads: []string{"queues"}, Faults: []string{"unplug-clients", "lost-answers", "kill-client"},
+		},
+		{
+			Name: "limit-exceeded", Defect: "a concurrency limit admits one agent too many",
+			By:   []string{"limits"},
+			File: "fsm/queue/limit.go", Change: []string{"l.running >= b.concurrency", "l.running > b.concurrency"},
+			Workloads: []string{"queues"}, Faults: []string{"slow-links"},
+		},
+		{
+			Name: "rate-forgotten", Defect: "a limit key forgets its rate when none of its agents is due or claimed",
+			By:   []string{"limits"},
+			File: "fsm/queue/limit.go", Change: []string{"if l.isUnused() && l.next <= x.State.Time {", "if l.isUnused() {"},
+			Workloads: []string{"queues"}, Faults: []string{"kill-one"},
+		},
 	}
 }

@@ -40,9 +40,9 @@ func (t *Runner) Inspect(ctx context.Context) (err error) {
 
 // finish waits until the cluster serves, and lets the workloads record their final state.
 func (t *Runner) finish(ctx context.Context) error {
-	ctx, cancel := context.WithTimeout(ctx, RecoverTime)
+	recovering, cancel := context.WithTimeout(ctx, RecoverTime)
 	defer cancel()
-	if err := t.Cluster.Ready(ctx); err != nil {
+	if err := t.Cluster.Ready(recovering); err != nil {
 		return &BehaviorError{What: "the cluster does not recover", Err: err}
 	}
 	conn, err := t.Dial()
@@ -50,6 +50,8 @@ func (t *Runner) finish(ctx context.Context) error {
 		return err
 	}
 	defer func() { _ = conn.Close() }()
+	ctx, cancel = context.WithTimeout(ctx, workload.DrainTime+RecoverTime)
+	defer cancel()
 	for _, w := range t.Workloads {
 		if last, ok := w.(workload.Finisher); ok {
 			if err := last.Finish(ctx, conn); err != nil {

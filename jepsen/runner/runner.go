@@ -93,7 +93,7 @@ func (t *Runner) Check(ops []history.Op, damaged []check.Span) []check.Verdict {
 		verdicts = append(verdicts, check.Linearizable(of("register", ops), workload.SearchTime))
 		return slices.DeleteFunc(verdicts, func(v check.Verdict) bool { return v.Checked == 0 })
 	}
-	if t.has("leases", "claims", "locks", "semaphores", "pools") {
+	if t.has("leases", "claims", "locks", "semaphores", "pools", workload.QueuesName) {
 		var watchers []int
 		for i := range t.Cluster.Nodes() {
 			watchers = append(watchers, watcherID(i))

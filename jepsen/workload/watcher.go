@@ -82,7 +82,7 @@ func (w *Watcher) record(kind history.Kind, e hawser.Event) {
 	_, number := hawser.SplitToken(e.Token)
 	w.recorder.Record(history.Op{
 		Client: w.id, Kind: kind, Agent: e.Name.Name, Epoch: number, Revision: uint64(e.Revision), Value: e.Lease.String(), To: e.Instance, Reason: e.Reason,
-		Stale: true, Outcome: history.OK,
+		Machine: e.Time.UnixNano(), Stale: true, Outcome: history.OK,
 	})
 }
 

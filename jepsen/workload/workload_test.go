@@ -53,7 +53,11 @@ func TestWorkloads(t *testing.T) {
 	watcher := workload.NewWatcher(conn, -1, recorder)
 	watch(t, watcher)
 	run(t, all, conn, serveHTTP(t, cluster), func() { cluster.KillLeader() }, func() bool {
-		return slices.ContainsFunc(recorder.Ended(), func(op history.Op) bool { return op.Kind == history.Archive && op.Outcome == history.OK })
+		ops := recorder.Ended()
+		has := func(kind history.Kind) bool {
+			return slices.ContainsFunc(ops, func(op history.Op) bool { return op.Kind == kind && op.Outcome == history.OK })
+		}
+		return has(history.Archive) && has(history.Transfer) && check.Limits(ops).Checked > 0
 	})
 	ops, final, err := end(t.Context(), all, conn, watcher, recorder)
 	if err != nil {

@@ -1,0 +1,148 @@
+// Copyright 2026 The Hawser Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package check
+
+import (
+	"cmp"
+	"fmt"
+	"maps"
+	"slices"
+	"time"
+
+	"github.com/hawserdb/hawser/jepsen/history"
+)
+
+// These are the values of Reason in a [history.Step]. The first version of an agent has no cause.
+const (
+	CauseWake    = "wake"
+	CauseMessage = "message"
+)
+
+// WakeUps checks served agents, after a healthy cluster has had time to run all of them:
+//   - Every acknowledged save of a new agent exists.
+//   - Every wake time caused exactly one step, whose claim was not granted before that time.
+//   - Every message that a step sent, or whose send was acknowledged, caused exactly one step. A message
+//     with an unknown outcome caused at most one step, and no other message caused any.
+//
+// A message starts each child, so the last rule also shows that no child starts twice.
+func WakeUps(ops []history.Op) Verdict {
+	v := Verdict{Name: "wake-ups"}
+	steps := map[string][]history.Op{}
+	for _, op := range ops {
+		if op.Kind == history.Step {
+			steps[op.Agent] = append(steps[op.Agent], op)
+		}
+	}
+	for _, op := range ops {
+		if op.Kind == history.Save && op.Outcome == history.OK && len(steps[op.Agent]) == 0 {
+			v.add("an agent is missing: %s", describe(op))
+		}
+	}
+	claims := claimsOf(ops)
+	for _, agent := range slices.Sorted(maps.Keys(steps)) {
+		slices.SortFunc(steps[agent], func(a, b history.Op) int { return cmp.Compare(a.Version, b.Version) })
+		v.checkWakeTimes(steps[agent], claims)
+	}
+	v.checkDeliveries(ops)
+	return v
+}
+
+// checkWakeTimes checks the versions of one agent, oldest first.
+func (v *Verdict) checkWakeTimes(steps []history.Op, claims claimsByAgent) {
+	var previous history.Op
+	for _, step := range steps {
+		v.Checked++
+		switch owner := claims.of(step.Agent, step.Epoch); {
+		case step.Reason != CauseWake:
+			if previous.Number != 0 && step.Number == 0 {
+				v.add("a step cleared a wake time that it did not handle: %s", describe(step))
+			}
+		case previous.Number == 0:
+			v.add("an agent woke without a wake time: %s", describe(step))
+		case owner != nil && owner.granted.Machine < int64(previous.Number)*int64(time.Millisecond):
+			v.add("an agent woke before its wake time %d ms, with a claim of %d ns: %s", previous.Number, owner.granted.Machine, describe(step))
+		}
+		previous = step
+	}
+	if previous.Number != 0 {
+		v.add("a wake time never caused a step: %s", describe(previous))
+	}
+}
+
+// checkDeliveries compares the messages that were sent with the steps that consumed them.
+func (v *Verdict) checkDeliveries(ops []history.Op) {
+	type message struct{ to, payload string }
+	sent, consumed := map[message]history.Op{}, map[message]history.Op{}
+	var order []message
+	send := func(m message, op history.Op) {
+		if before, ok := sent[m]; ok {
+			v.add("message %q was sent twice: %s\n  and %s", m.payload, describe(before), describe(op))
+		}
+		sent[m], order = op, append(order, m)
+	}
+	for _, op := range ops {
+		if op.Kind == history.Send && op.Outcome != history.Failed {
+			send(message{op.Agent, op.Value}, op)
+		} else if op.Kind == history.Step {
+			for i, to := range op.Agents {
+				send(message{to, op.Values[i]}, op)
+			}
+		}
+	}
+	for _, op := range ops {
+		if op.Kind != history.Step || op.Reason != CauseMessage {
+			continue
+		}
+		m := message{op.Agent, op.Value}
+		if _, ok := sent[m]; !ok {
+			v.add("a step ran for a message that was not sent: %s", describe(op))
+		} else if before, ok := consumed[m]; ok {
+			v.add("a message caused two steps: %s\n  and %s", describe(before), describe(op))
+		}
+		consumed[m] = op
+	}
+	for _, m := range order {
+		v.Checked++
+		if _, ok := consumed[m]; !ok && sent[m].Outcome == history.OK {
+			v.add("message %q never caused a step of %s: %s", m.payload, m.to, describe(sent[m]))
+		}
+	}
+}
+
+// Limits checks the claims of agents with a limit key, as watchers saw them. In log order, no more
+// agents with one key are claimed at once than its concurrency allows. On the cluster's clock, the
+// claims of a key with a rate are at least its interval apart.
+func Limits(ops []history.Op) Verdict {
+	v := Verdict{Name: "limits"}
+	claims := claimsOf(ops)
+	limits, byKey := map[string]history.Op{}, map[string][]claim{}
+	for _, op := range ops {
+		if op.Kind == history.Limit {
+			limits[op.Key], byKey[op.Key] = op, append(byKey[op.Key], claims[op.Agent]...)
+		}
+	}
+	reached := 0
+	for _, key := range slices.Sorted(maps.Keys(byKey)) {
+		list, limit := byKey[key], limits[key]
+		slices.SortStableFunc(list, func(a, b claim) int { return cmp.Compare(a.granted.Revision, b.granted.Revision) })
+		var held []claim
+		for i, c := range list {
+			v.Checked++
+			held = append(slices.DeleteFunc(held, func(h claim) bool { return h.endedBefore(c.granted.Revision + 1) }), c)
+			if n := uint64(len(held)); n == limit.Number {
+				reached++
+			} else if limit.Number != 0 && n > limit.Number {
+				v.add("%d agents with the key %q were claimed at once: %s\n  and %s", n, key, describe(held[0].granted), describe(c.granted))
+			}
+			if i == 0 {
+				continue
+			}
+			if gap := time.Duration(c.granted.Machine - list[i-1].granted.Machine); gap < limit.TTL {
+				v.add("two claims with the key %q are only %s apart: %s\n  and %s", key, gap, describe(list[i-1].granted), describe(c.granted))
+			}
+		}
+	}
+	v.note(fmt.Sprintf("%d claims filled a concurrency limit", reached))
+	return v
+}

@@ -1,0 +1,60 @@
+// Copyright 2026 The Hawser Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package check_test
+
+import (
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/hawserdb/hawser/jepsen/check"
+	"github.com/hawserdb/hawser/jepsen/history"
+)
+
+// Claim: the checkers accept a job with a child, and report each kind of violation.
+func TestQueues(t *testing.T) {
+	const ms = int64(time.Millisecond)
+	valid := []history.Op{
+		0:  {Kind: history.Save, Agent: "job"},
+		1:  {Kind: history.Step, Agent: "job", Version: 1, Number: 5},
+		2:  {Kind: history.Step, Agent: "job", Version: 2, Epoch: 1, Reason: check.CauseWake, Agents: []string{"child"}, Values: []string{"start"}},
+		3:  {Kind: history.Step, Agent: "child", Version: 2, Reason: check.CauseMessage, Value: "start"},
+		4:  {Kind: history.Send, Agent: "child", Value: "late", Outcome: history.Unknown},
+		5:  {Kind: history.Limit, Agent: "job", Key: "k", Number: 1, TTL: 10 * time.Millisecond},
+		6:  {Kind: history.Limit, Agent: "other", Key: "k", Number: 1, TTL: 10 * time.Millisecond},
+		7:  {Kind: history.Granted, Agent: "job", Epoch: 1, Revision: 1, Machine: 5 * ms},
+		8:  {Kind: history.Ended, Agent: "job", Epoch: 1, Revision: 3},
+		9:  {Kind: history.Granted, Agent: "other", Epoch: 1, Revision: 4, Machine: 15 * ms},
+		10: {},
+	}
+	for i := range valid {
+		if valid[i].Outcome == "" {
+			valid[i].Outcome = history.OK
+		}
+	}
+	if w, l := check.WakeUps(valid), check.Limits(valid); !w.Good() || !l.Good() {
+		t.Fatalf("%+v\n%+v", w, l)
+	}
+	for want, change := range map[string]func(ops []history.Op){
+		"an agent is missing":         func(ops []history.Op) { ops[0].Agent = "lost" },
+		"wake time never caused":      func(ops []history.Op) { ops[2].Number = 9 },
+		"woke without a wake time":    func(ops []history.Op) { ops[1].Number = 0 },
+		"woke before its wake time":   func(ops []history.Op) { ops[1].Number = 6 },
+		"cleared a wake time":         func(ops []history.Op) { ops[2].Reason = check.CauseMessage },
+		`"start" never caused a step`: func(ops []history.Op) { ops[3] = history.Op{} },
+		`"late" never caused a step`:  func(ops []history.Op) { ops[4].Outcome = history.OK },
+		"caused two steps":            func(ops []history.Op) { ops[10] = ops[3] },
+		"was sent twice":              func(ops []history.Op) { ops[10] = ops[2] },
+		"was not sent":                func(ops []history.Op) { ops[3].Value, ops[4].Outcome = "late", history.Failed },
+		"claimed at once":             func(ops []history.Op) { ops[8].Revision = 5 },
+		"only 9ms apart":              func(ops []history.Op) { ops[9].Machine = 14 * ms },
+	} {
+		ops := slices.Clone(valid)
+		change(ops)
+		if got := slices.Concat(check.WakeUps(ops).Violations, check.Limits(ops).Violations); !strings.Contains(strings.Join(got, "\n"), want) {
+			t.Errorf("got %q, want %q", got, want)
+		}
+	}
+}

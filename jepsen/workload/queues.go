@@ -1,0 +1,249 @@
+// Copyright 2026 The Hawser Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package workload
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+	"math/rand/v2"
+	"strconv"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/hawserdb/hawser"
+	"github.com/hawserdb/hawser/client"
+	"github.com/hawserdb/hawser/client/agent"
+	"github.com/hawserdb/hawser/internal/async"
+	"github.com/hawserdb/hawser/jepsen/check"
+	"github.com/hawserdb/hawser/jepsen/history"
+)
+
+// Queues is a workload of agents that run only when they are due. Every client serves the agents with
+// [agent.Serve], starts jobs, and sends messages that create or wake a few shared agents.
+//
+// A job wakes, creates two children by message, waits for both replies, sleeps, and finishes. Most
+// jobs have a limit. Each step of a job has only one cause, so no later event hides a lost wake-up.
+type Queues struct{ recorder *history.Recorder }
+
+// QueuesName is the name of the workload [Queues].
+const QueuesName = "queues"
+
+// DrainTime is the max time in which a healthy cluster must run all due agents at the end of a run. It
+// allows for the longest retry delay of [agent.Serve], which is a minute.
+const DrainTime = 2 * time.Minute
+
+const (
+	sharedAgents, childrenPerJob = 2, 2
+	// maxBacklog is the number of pending agents at which clients stop starting jobs.
+	maxBacklog = 12
+	// maxFailingEpoch is the last epoch in which steps fail on purpose. It bounds the retry delays.
+	maxFailingEpoch = 4
+
+	// These labels record the cause of a step, the message that it consumed, and the recipients and
+	// payloads of the messages that it sent.
+	labelCause, labelConsumed, labelRecipients, labelSent = "cause", "consumed", "recipients", "sent"
+)
+
+// jobLimits lists the limits that jobs choose from.
+var jobLimits = []history.Op{{}, {Key: "one", Number: 1}, {Key: "two", Number: 2}, {Key: "rate", TTL: 150 * time.Millisecond}}
+
+// job is the state of a job. The other agents have no state.
+type job struct {
+	IsStarted bool
+	Replies   int
+}
+
+// Name implements Workload.
+func (*Queues) Name() string { return QueuesName }
+
+// Prepare implements Workload.
+func (*Queues) Prepare(ctx context.Context, conn *client.Client) error {
+	return keepAll(ctx, conn, QueuesName)
+}
+
+// Run implements Workload.
+func (q *Queues) Run(ctx context.Context, id int, conn *client.Client, rng *rand.Rand) {
+	var worker sync.WaitGroup
+	defer worker.Wait()
+	restarts := rand.New(rand.NewPCG(rng.Uint64(), 1))
+	worker.Go(func() {
+		for ; ctx.Err() == nil; pause(ctx, restarts, 100*time.Millisecond) {
+			serving, cancel := context.WithTimeout(ctx, time.Duration(restarts.Int64N(int64(30*time.Second))))
+			ttl := hawser.MinTTL + time.Duration(restarts.Int64N(int64(1500*time.Millisecond)))
+			_ = q.serve(serving, id, conn, 1+restarts.IntN(4), ttl) // Finish reports permanent errors
+			cancel()
+		}
+	})
+	sender := conn.Sender()
+	for ; ctx.Err() == nil; pause(ctx, rng, 250*time.Millisecond) {
+		if rng.IntN(2) == 0 {
+			q.send(ctx, id, sender, fmt.Sprint(QueuesName, "/shared-", rng.IntN(sharedAgents)))
+		} else if !isBehind(ctx, conn) {
+			q.start(ctx, id, conn, rng)
+		}
+	}
+}
+
+// isBehind reports whether many agents are waiting, or the cluster does not respond.
+func isBehind(ctx context.Context, conn *client.Client) bool {
+	ctx, cancel := context.WithTimeout(ctx, callTime)
+	defer cancel()
+	queues, err := conn.Queues(ctx, QueuesName)
+	return err != nil || len(queues) > 0 && queues[0].Due+queues[0].Limited+queues[0].Running >= maxBacklog
+}
+
+func (q *Queues) send(ctx context.Context, id int, sender *client.Sender, to string) {
+	of := history.Op{Client: id, Kind: history.Send, Agent: to, Value: fmt.Sprintf("m%d-%d", id, q.recorder.Next())}
+	record(ctx, q.recorder, of, func(ctx context.Context, op *history.Op) error {
+		sent, err := sender.Send(ctx, to, []byte(op.Value), client.CreateRecipient())
+		op.Version, op.Revision = sent.Number, uint64(sent.Revision)
+		return err
+	})
+}
+
+// start creates a job that is due at once.
+func (q *Queues) start(ctx context.Context, id int, conn *client.Client, rng *rand.Rand) {
+	name := fmt.Sprintf("%s/job-%d-%d", QueuesName, id, q.recorder.Next())
+	opts := []client.SaveOption{client.ExpectVersion(0), client.WakeAt(QueuesName, time.Time{})}
+	if limit := jobLimits[rng.IntN(len(jobLimits))]; limit.Key != "" {
+		limit.Client, limit.Kind, limit.Agent, limit.Outcome = id, history.Limit, name, history.OK
+		q.recorder.Record(limit)
+		bound := client.Label(hawser.LabelConcurrency, fmt.Sprint(limit.Number))
+		if limit.TTL != 0 {
+			bound = client.Label(hawser.LabelRate, fmt.Sprint("1/", limit.TTL.Milliseconds()))
+		}
+		opts = append(opts, client.Label(hawser.LabelLimit, limit.Key), bound)
+	}
+	write(ctx, q.recorder, history.Op{Client: id, Kind: history.Save, Agent: name, Value: name}, func(ctx context.Context) (hawser.Version, error) {
+		return conn.Agent(name).Save(ctx, nil, opts...)
+	})
+}
+
+// serve runs due agents until ctx is done.
+func (q *Queues) serve(ctx context.Context, id int, conn *client.Client, concurrency int, ttl time.Duration) error {
+	s := agent.Service[job]{
+		Prefix: QueuesName, Concurrency: concurrency,
+		Config: agent.Config[job]{TTL: ttl, Grace: 50 * time.Millisecond, Logger: slog.New(slog.DiscardHandler)},
+	}
+	return agent.Serve(ctx, conn, s, func(ctx context.Context, t *agent.Turn[job]) error {
+		claim := t.Claim()
+		name := claim.Agent().ID().Name
+		if t.Version() == claim.Head().Number { // record one ownership per claim
+			defer own(ctx, q.recorder, id, name, claim)()
+		}
+		if err := stepOf(ctx, name, t); err != nil {
+			return err
+		}
+		if !async.Sleep(ctx, rand.N(100*time.Millisecond)) {
+			return ctx.Err()
+		}
+		if epochOf(claim) <= maxFailingEpoch && rand.N(12) == 0 {
+			return errors.New("the step fails on purpose")
+		}
+		return nil
+	})
+}
+
+// stepOf runs one step of a job, a child or a shared agent. The labels of its save describe the step.
+func stepOf(ctx context.Context, name string, t *agent.Turn[job]) error {
+	if t.Woke() {
+		if t.With(client.Label(labelCause, check.CauseWake)); t.State.IsStarted {
+			return agent.Done
+		}
+		t.State.IsStarted = true
+		var children []string
+		for i := range childrenPerJob {
+			children = append(children, fmt.Sprint(name, "/child-", i))
+			t.Send(children[i], []byte(children[i]), client.CreateRecipient())
+		}
+		t.With(client.Label(labelRecipients, strings.Join(children, " ")), client.Label(labelSent, strings.Join(children, " ")))
+		return nil
+	}
+	t.With(client.Label(labelCause, check.CauseMessage))
+	m, err := t.Message(ctx)
+	if err != nil {
+		return err
+	}
+	t.With(client.Label(labelConsumed, string(m.Payload)))
+	switch parent, _, isChild := strings.Cut(name, "/child-"); {
+	case isChild: // a child does not finish, so that a second start would leave a trace
+		reply := "reply-of-" + name
+		t.Send(parent, []byte(reply))
+		t.With(client.Label(labelRecipients, parent), client.Label(labelSent, reply))
+	case t.State.IsStarted:
+		if t.State.Replies++; t.State.Replies == childrenPerJob {
+			t.SleepFor(time.Duration(rand.N(3)) * rand.N(time.Second))
+		}
+	}
+	return nil
+}
+
+// Finish implements Finisher. It serves the agents until none has work left, or for [DrainTime]. It
+// then records all of their versions.
+func (q *Queues) Finish(ctx context.Context, conn *client.Client) error {
+	serving, stop := context.WithTimeout(ctx, DrainTime)
+	var worker sync.WaitGroup
+	var serveErr error
+	worker.Go(func() { serveErr = q.serve(serving, Harness, conn, 2*maxBacklog, hawser.DefaultTTL) })
+	names, isIdle, err := listQueued(ctx, conn)
+	for !isIdle && async.Sleep(serving, 500*time.Millisecond) {
+		names, isIdle, err = listQueued(ctx, conn)
+	}
+	stop()
+	if worker.Wait(); err != nil || serveErr != nil {
+		return errors.Join(err, serveErr)
+	}
+	for _, name := range names {
+		for v, err := range conn.Agent(name).Versions(ctx) {
+			if err != nil {
+				return err
+			}
+			q.recordStep(v)
+		}
+	}
+	return nil
+}
+
+// listQueued returns the names of the workload's agents, and reports whether all jobs have finished and
+// the shared agents have no messages. It does not rely on the index of due agents. Children are listed
+// after their job, so the list contains the children of every finished job.
+func listQueued(ctx context.Context, conn *client.Client) (names []string, isIdle bool, err error) {
+	isIdle = true
+	for a, err := range conn.Agents(ctx, QueuesName) {
+		if err != nil {
+			return nil, false, err
+		}
+		switch names = append(names, a.ID.Name); {
+		case strings.Contains(a.ID.Name, "/shared-"):
+			cp, err := conn.Agent(a.ID.Name).Restore(ctx)
+			if err != nil {
+				return nil, false, err
+			}
+			isIdle = isIdle && len(cp.Messages) == 0
+		case !strings.Contains(a.ID.Name, "/child-"):
+			isIdle = isIdle && a.Version != nil && client.Finished(*a.Version)
+		}
+	}
+	return names, isIdle, nil
+}
+
+func (q *Queues) recordStep(v hawser.Version) {
+	op := history.Op{
+		Client: Harness, Kind: history.Step, Agent: v.Agent.Name, Version: v.Number, Epoch: v.Epoch, Machine: v.CreatedAt.UnixNano(),
+		Reason: v.Labels[labelCause], Value: v.Labels[labelConsumed],
+		Agents: strings.Fields(v.Labels[labelRecipients]), Values: strings.Fields(v.Labels[labelSent]), Outcome: history.OK,
+	}
+	if wake, err := strconv.ParseUint(v.Labels[hawser.LabelWake], 10, 64); err == nil {
+		op.Number = max(wake, 1)
+	}
+	q.recorder.Record(op)
+}
+
+// Check implements Workload.
+func (*Queues) Check(ops []history.Op, final check.Final) []check.Verdict {
+	return []check.Verdict{check.WakeUps(ops), check.Limits(ops), check.Fencing(ops, final)}
+}
