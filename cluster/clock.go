@@ -20,7 +20,8 @@ func (n *Node) clusterTime() time.Time {
 	return n.idle.now(n.machine.Info().Time)
 }
 
-// idleClock extrapolates from the latest time in the log.
+// idleClock estimates the cluster's time while nothing is written, by extrapolating from the latest
+// time in the log.
 type idleClock struct {
 	mu sync.Mutex // guards the fields below
 	// logTime is the latest time in the log, and seenAt is when this node first saw it.

@@ -100,7 +100,7 @@ func openDiscovery(n *Node) (*discovery, error) {
 	return r, nil
 }
 
-// start starts the three loops.
+// start starts the background goroutines of discovery.
 func (r *discovery) start() {
 	r.loops.Go(func(ctx context.Context) { async.Every(ctx, pollMembersInterval, func() { r.pollMembers(ctx) }) })
 	r.loops.Every(findInterval, r.findMembers)

@@ -38,11 +38,12 @@ func (c Config) warnInsecure(log *slog.Logger) {
 type probeView int
 
 const (
-	// probeRefused returns only a hint on how to get access.
+	// probeRefused means that the caller gets only a hint on how to obtain access.
 	probeRefused probeView = iota
-	// probeBrief returns health and readiness without reasons, and metrics without agent names.
+	// probeBrief means that the caller gets health and readiness without reasons, and metrics
+	// without agent names.
 	probeBrief
-	// probeFull returns everything that the caller may read.
+	// probeFull means that the caller gets all the details that it may read.
 	probeFull
 )
 

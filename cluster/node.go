@@ -74,7 +74,7 @@ type Node struct {
 	clientAddr, peerAddr, httpAddr string
 	secret                         *secret
 	port                           *peer.Port
-	// certificate is nil if the client port does not use TLS.
+	// certificate is the TLS certificate of the client port, or nil if that port does not use TLS.
 	certificate *certificate
 	// connections accepts and limits the TCP connections of the client port.
 	connections          *listener.ConnLimiter
@@ -133,7 +133,7 @@ type Node struct {
 	// The following components exist only once the node has joined a cluster. Other goroutines must
 	// not read them, except for pool, until the channel joined is closed.
 
-	// pool is nil until the node has joined a cluster.
+	// pool is the gossip pool. It is nil until the node has joined a cluster.
 	pool       atomic.Pointer[gossip.Pool]
 	controller *membership.Controller
 	detector   *failover.Detector

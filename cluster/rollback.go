@@ -36,14 +36,14 @@ import (
 const (
 	// progressInterval is the interval at which the node records the progress of the other members.
 	progressInterval = time.Second
-	// rollbackCheckTimeout applies when a member connects to this node, but this node cannot call
-	// that member for the rollback check. The node refuses the member's connections for at most
-	// this long.
+	// rollbackCheckTimeout limits how long this node refuses the connections of a member that it
+	// cannot call. The node needs that call to check that its own log was not restored from an old
+	// copy.
 	rollbackCheckTimeout = 5 * time.Second
 )
 
-// updateProgress records the progress of the other members, and runs the rollback check with those
-// that have not passed it yet.
+// updateProgress records how far the logs of the other members have advanced. It also asks each
+// member that has not confirmed it yet whether this node has lost log entries.
 func (r *discovery) updateProgress(ctx context.Context) {
 	n, gossiped := r.node, r.node.gossipMembers()
 	var ids []string
@@ -59,7 +59,8 @@ func (r *discovery) updateProgress(ctx context.Context) {
 			r.progress.Learn(id, datadir.Mark{Index: f.AppliedIndex})
 		}
 	}
-	// Errors are ignored, because the check runs again when Raft needs the member.
+	// Errors are ignored, because this node asks the member again when Raft needs a connection to
+	// it.
 	async.PollAll(ctx, peerCallTimeout, others, func(ctx context.Context, id string) (struct{}, error) { return struct{}{}, r.checkRollback(ctx, id) })
 	if len(ids) > 0 {
 		r.progress.Retain(ids)
@@ -71,8 +72,9 @@ func (r *discovery) updateProgress(ctx context.Context) {
 	r.saveFailed = err != nil
 }
 
-// passesRollbackCheck reports whether the rollback check with member has passed. It also returns
-// true if this node has been unable to run the check for longer than rollbackCheckTimeout.
+// passesRollbackCheck reports whether member has confirmed that this node has lost no acknowledged
+// log entries. It also returns true if this node has been unable to ask member for longer than
+// rollbackCheckTimeout.
 func (r *discovery) passesRollbackCheck(member string) bool {
 	if r.checkRollback(r.loops.Context(), member) == nil {
 		return true
@@ -163,7 +165,8 @@ func (p *peerServer) Recall(ctx context.Context, req *peerpb.RecallRequest) (*pe
 	return resp, nil
 }
 
-// checkedDialer opens Raft streams only to members with which the rollback check has passed.
+// checkedDialer opens Raft streams only to members that have confirmed that this node has lost no
+// acknowledged log entries.
 type checkedDialer struct {
 	*peer.RaftStreams
 	discovery *discovery

@@ -25,7 +25,8 @@ func (n *Node) remainingHold() time.Duration {
 	return max(n.cfg.HoldUpgrade-time.Since(n.started), 0)
 }
 
-// upgrade collects the feature levels and holds of all members. The node must be the leader.
+// upgrade collects from all members the feature level that they support, and whether they hold back
+// the upgrade. The node must be the leader.
 func (n *Node) upgrade() *monitor.Upgrade {
 	u := &monitor.Upgrade{Level: n.machine.Info().Level, Supported: fsm.MaxLevel}
 	if u.Level == fsm.MaxLevel {

@@ -15,10 +15,10 @@ import (
 )
 
 const (
-	// waitingTTL is the time for which a node counts as waiting after its last call. It exceeds the
-	// longest delay between two attempts to join.
+	// waitingTTL is the time for which a node counts as waiting to join the cluster after its last
+	// call. It exceeds the longest delay between two attempts to join.
 	waitingTTL = 9 * time.Second
-	// maxWaiting limits the number of tracked nodes.
+	// maxWaiting limits how many nodes that wait to join the cluster are tracked.
 	maxWaiting = 64
 )
 

@@ -17,10 +17,11 @@ import (
 	"github.com/hawserdb/hawser/jepsen/testcluster"
 )
 
-// maxRuns is the max number of runs in which a mutant must be detected.
+// maxRuns is the max number of runs within which a planted bug must be detected.
 const maxRuns = 3
 
-// runMutants tries to detect each named mutant, and prints how long each one took.
+// runMutants runs the tests against each named mutant, which is a deliberately planted bug, and
+// prints how long each one took to detect.
 func runMutants(ctx context.Context, plan Plan, names string) (code int, err error) {
 	mutants := mutant.All()
 	if names != "all" {
@@ -76,15 +77,16 @@ func runControl(ctx context.Context, plan Plan) (err error) {
 	return err
 }
 
-// detection records whether one of a mutant's expected detectors found the mutant, and which
-// detector did. If none did, text may list the other detectors that reported a problem.
+// detection records whether a mutant (a deliberately planted bug) was caught by one of the checks
+// that should catch it, and by which check. If it was not caught, text may list the other checks
+// that reported a problem.
 type detection struct {
 	found bool
 	text  string
 }
 
-// detectedBy returns the expected detector that found m in a run. If there is none, it returns the
-// other detectors that reported a problem.
+// detectedBy returns the check that caught the planted bug m in a run, among the checks that m
+// expects to catch it. If there is none, it returns the other checks that reported a problem.
 func detectedBy(m mutant.Mutant, report *Report, failure error) (by string, others []string) {
 	for _, v := range report.Verdicts {
 		if len(v.Violations) == 0 {
@@ -111,8 +113,9 @@ func detectedBy(m mutant.Mutant, report *Report, failure error) (by string, othe
 	return "", others
 }
 
-// detect runs a mutant, or its test, until an expected detector reports it. Other findings, such as a
-// cluster that does not recover on a busy machine, do not count.
+// detect runs the program with the deliberate bug m, or the unit test that m names, until one of
+// the checks that should catch this bug reports it. Other failures, such as a cluster that does not
+// recover on a busy machine, do not count as catching the bug.
 func detect(ctx context.Context, plan Plan, m mutant.Mutant, root string) (how detection, err error) {
 	if m.Test != "" {
 		if how.found, err = m.Fails(ctx, root, plan.Dir); how.found {

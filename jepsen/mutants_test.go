@@ -13,7 +13,8 @@ import (
 	"github.com/hawserdb/hawser/jepsen/testcluster"
 )
 
-// Claim: only a mutant's expected detectors count as finding it. A slow cluster does not.
+// Claim: a planted bug counts as caught only if one of the checks that it names reports it. A
+// cluster that is merely slow does not count.
 func TestDetectedBy(t *testing.T) {
 	found := func(name string) *Report {
 		return &Report{Verdicts: []check.Verdict{{Name: "other"}, {Name: name, Violations: []string{"x"}}}}

@@ -26,7 +26,7 @@ type ownership[S any] struct {
 
 	claim   *client.Claim
 	effects []hawser.Effect
-	// quit ends the ownership.
+	// quit cancels the context under which this process owns and runs the agent.
 	quit context.CancelCauseFunc
 	// stopping is closed when Run's context ends.
 	stopping <-chan struct{}
@@ -93,7 +93,7 @@ func (r *runner[S]) restoreAndRun(ctx, owned context.Context, claim *client.Clai
 	}
 	defer t.tasks.Wait()
 	defer cancel(nil)
-	if r.served == nil { // Serve saves every step
+	if r.served == nil { // under Serve, every step is saved at once, so no periodic save is needed
 		t.tasks.Go(func() { t.savePeriodically(owned) })
 	}
 	if r.cfg.Participant.Prepare != nil {
@@ -156,7 +156,7 @@ func (t *ownership[S]) doStep(ctx, owned context.Context) (done bool, err error)
 	}
 	unlock := false
 	defer func() {
-		if unlock { // if unlock is false, the lock stays held so that no transaction sees a final or half-modified state
+		if unlock { // if unlock is false, the lock stays held, so that no transaction sees the state of a finished agent or a half-modified state
 			t.lock.release(stepHolder)
 		}
 	}()

@@ -41,7 +41,7 @@ type Pool[S any] struct {
 	// OnError is called when an agent's run fails. The agent is restarted after 1 s, with a backoff
 	// of up to a minute. OnError must not block.
 	OnError func(name string, err error)
-	// Logger logs the same failures. If nil, slog.Default() is used.
+	// Logger receives a log entry for each failed run of an agent. If nil, slog.Default() is used.
 	Logger *slog.Logger
 }
 

@@ -54,7 +54,7 @@ type Decision struct {
 	Attempt int    `json:"attempt,omitempty"`
 	// Outcome is the result of the action. It is empty until the result is known.
 	Outcome string `json:"outcome,omitempty"`
-	// Took is the time from the evidence to the outcome.
+	// Took is the time from the detection of the failure until the outcome of the action was known.
 	Took time.Duration `json:"took,omitempty"`
 }
 

@@ -139,7 +139,7 @@ type Config[S any] struct {
 
 	// OnEvent is called for each event, one at a time. It must not block.
 	OnEvent func(Event)
-	// Logger logs the same events. If nil, slog.Default() is used.
+	// Logger receives a log entry for each [Event]. If nil, slog.Default() is used.
 	Logger *slog.Logger
 }
 
@@ -293,7 +293,7 @@ func (r *runner[S]) emit(e Event) {
 		attrs = append(attrs, "error", logged)
 	}
 	level := e.Kind.level()
-	if r.served != nil && level == slog.LevelInfo { // under Serve these events occur for every message, so log them at debug level
+	if r.served != nil && level == slog.LevelInfo { // under Serve, an agent is claimed and released for every message, so log these events at debug level
 		level = slog.LevelDebug
 	}
 	r.cfg.Logger.Log(context.Background(), level, "agent: "+e.Kind.String(), attrs...) //nolint:sloglint // the message is not a constant, but comes from a small fixed set

@@ -108,7 +108,7 @@ func (o order) try(t *testing.T) {
 	calls, over := make(chan struct{}, 9), make(chan struct{})
 	var resumed atomic.Int64
 	step := func(ctx context.Context, turn *agent.Turn[tally]) error {
-		state := turn.State // a step may keep the pointer
+		state := turn.State // remember the pointer, as a step may do
 		if state.N == 2 {
 			_, err := turn.Message(ctx) // the step has no work left
 			return err

@@ -45,7 +45,7 @@ func TestRun_OnlyAnotherClusterAnswers(t *testing.T) {
 				case strings.HasSuffix(address, ".test:1") && !back.Load():
 					return nil, errors.New("connection refused")
 				case !strings.HasSuffix(address, ".test:1"):
-					to = address // dial an address that a node advertised unchanged
+					to = address // the address is one that a node advertised, so dial it unchanged
 				}
 				return simtest.DialContext(ctx, "tcp", to)
 			})},

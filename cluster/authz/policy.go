@@ -95,8 +95,8 @@ type permissionCheck struct {
 	lacks func(*auth.Rules) bool
 }
 
-// need requires a role for all agents of a namespace whose names begin with prefix. An empty
-// namespace means the whole cluster.
+// need checks that the caller has the role for all agents of a namespace whose names begin with
+// prefix. An empty namespace means the whole cluster.
 func (q *permissionCheck) need(role auth.Role, namespace, prefix string) {
 	if q.err != nil {
 		return
@@ -140,7 +140,8 @@ func (q *permissionCheck) parts(wanted auth.Rule) (parts []string) {
 	return parts
 }
 
-// agent requires a role for one agent, or for a lock or cut, which are named like agents.
+// agent checks that the caller has the role for one agent, or for a lock or cut, which are named
+// like agents.
 func (q *permissionCheck) agent(role auth.Role, m *hawserv1.Agent) {
 	if q.err != nil {
 		return
@@ -165,7 +166,7 @@ func (q *permissionCheck) readBeforeWrite(m *hawserv1.Agent) {
 	}
 }
 
-// within requires a role for all agents under a prefix.
+// within checks that the caller has the role for all agents under a prefix.
 func (q *permissionCheck) within(role auth.Role, namespace, prefix string) {
 	if q.err != nil {
 		return
@@ -178,8 +179,8 @@ func (q *permissionCheck) within(role auth.Role, namespace, prefix string) {
 	q.need(role, inNamespace(namespace), prefix)
 }
 
-// somewhere requires a role for at least one agent of a namespace, or of any namespace if namespace
-// is empty.
+// somewhere checks that the caller has the role for at least one agent of a namespace, or of any
+// namespace if namespace is empty.
 func (q *permissionCheck) somewhere(role auth.Role, namespace string) {
 	if q.err != nil {
 		return
@@ -196,7 +197,7 @@ func (q *permissionCheck) somewhere(role auth.Role, namespace string) {
 	q.err = hawser.Errorf(hawser.CodePermissionDenied, q.row.Action, namespace, "%s has the role %s for no agent; an administrator can grant it: %s", q.identity, role, grant)
 }
 
-// partly requires read access to at least some of the agents under a prefix.
+// partly checks that the caller may read at least some of the agents under a prefix.
 func (q *permissionCheck) partly(namespace, prefix string) {
 	if q.err != nil {
 		return

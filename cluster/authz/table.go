@@ -28,7 +28,7 @@ type Row struct {
 	// On describes the agents for which the role is required, and any other requirements.
 	On string
 
-	// some is set for calls that name no agent. It selects a set of agents, and the caller needs
+	// some applies to calls that name no agent. It selects a set of agents, and the caller needs
 	// the required role for at least one agent in that set.
 	some scope
 	ask  func(*permissionCheck, any)

@@ -67,9 +67,10 @@ func (s *Schedule) beginRound(ctx context.Context, l listing) error {
 	return nil
 }
 
-// purgeNextArchive removes purged agents from one archive, and reports whether more archives
-// remain. isCurrent means that no new archive was written because the newest archive is still up to
-// date. A round starts in that case too, as it does after a new archive.
+// purgeNextArchive removes permanently deleted agents from one archive, and reports whether more
+// archives remain. isCurrent means that no new archive was written because the newest archive is
+// still up to date. A new pass over the archives starts in that case too, as it does after a new
+// archive.
 func (s *Schedule) purgeNextArchive(ctx context.Context, l listing, isCurrent bool) (more bool, err error) {
 	isNew := s.round.after != l.newest().Name || isCurrent && time.Since(s.round.begun) >= s.cfg.Every
 	if len(s.round.left) == 0 && len(l.past) > 0 && isNew {
@@ -111,7 +112,8 @@ func (s *Schedule) purgeNextArchive(ctx context.Context, l listing, isCurrent bo
 	return len(r.left) > 0, nil
 }
 
-// updatePurgeStatus records the round's progress and problems in the status.
+// updatePurgeStatus updates the status with the progress and problems of removing permanently
+// deleted agents from the archives.
 func (s *Schedule) updatePurgeStatus() {
 	r, text := &s.round, ""
 	if names := slices.Sorted(maps.Keys(r.stuck)); len(names) > 0 {

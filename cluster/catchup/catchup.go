@@ -24,8 +24,8 @@ const (
 	// maxSourceFailures is the number of failed attempts after which a partial fetch gives up on its source
 	// and tries another member.
 	maxSourceFailures = 4
-	// maxSkips limits how many offers from the leader a node declines after it has installed a
-	// checkpoint. The leader may repeat its offer before it learns of the install.
+	// maxSkips limits how many snapshot offers from the leader a node declines after it has
+	// installed a checkpoint. The leader may repeat its offer before it learns of the install.
 	maxSkips = 3
 
 	// stallTimeout is the max time for which a source may send nothing.
@@ -73,8 +73,8 @@ type CatchUp struct {
 	fetched atomic.Int64 // number of checkpoints installed
 
 	mu sync.Mutex
-	// adopted is the index of the last checkpoint that this process installed. skips counts the
-	// offers declined since then.
+	// adopted is the index of the last checkpoint that this process installed. skips counts how
+	// often this node has since declined the leader's offer of a new checkpoint.
 	adopted uint64
 	skips   int
 	// busy is set while a checkpoint is being fetched or installed.
@@ -112,8 +112,9 @@ func (c *CatchUp) Fetched() (checkpoints, bytes int64) {
 	return c.fetched.Load(), c.fetch.received.Load()
 }
 
-// OnOffer handles the leader's offer of its state, and implements consensus.Config.OnOffer. It
-// starts a fetch, unless a fetch is running or has just finished.
+// OnOffer implements consensus.Config.OnOffer. Raft calls it when the leader offers a snapshot
+// because its log no longer has the entries that this node needs. OnOffer starts to fetch a
+// checkpoint, unless a fetch is running or has just finished.
 func (c *CatchUp) OnOffer() (adopted bool) {
 	_, applied := c.cfg.Reach()
 	c.mu.Lock()
@@ -144,8 +145,8 @@ func (c *CatchUp) run(ctx context.Context) {
 	}
 }
 
-// begin checks at startup, without waiting for an offer, whether this replica can continue from the
-// leader's log. It then resumes or removes any interrupted fetch.
+// begin checks at startup whether this replica can continue from the leader's log, without waiting
+// for the leader to offer a snapshot. It then resumes or removes any interrupted fetch.
 func (c *CatchUp) begin(ctx context.Context) {
 	for {
 		s, err := c.survey(ctx)
@@ -182,7 +183,7 @@ func (c *CatchUp) catchUp(ctx context.Context, offered bool) {
 	c.setBusy(true)
 	defer c.setBusy(false)
 	select {
-	case <-c.wake: // discard a stale offer; OnOffer queues none while a fetch is running
+	case <-c.wake: // discard an outdated snapshot offer; OnOffer queues none while a fetch is running
 		offered = true
 	default:
 	}

@@ -226,8 +226,9 @@ func TestCatchUp_Restart(t *testing.T) {
 	})
 }
 
-// Attempts without progress stop and leave no files. The leader's next offer starts a new fetch,
-// which succeeds once the cause is gone.
+// If repeated attempts to fetch a checkpoint make no progress, the node stops trying and leaves no
+// files. The leader's next snapshot offer starts a new fetch, which succeeds once the cause is
+// gone.
 func TestCatchUp_GivesUpUntilTheNextOffer(t *testing.T) {
 	for name, spoil := range map[string]func(*net, *node){
 		"no leader":   func(n *net, _ *node) { n.logs["b"] = Log{First: 40, Last: 50, Applied: 50} },

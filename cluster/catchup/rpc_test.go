@@ -119,7 +119,8 @@ func TestRPC_RefusesBadLists(t *testing.T) {
 	}
 }
 
-// An error reports the cause that ended the call, not the transport's translation of it.
+// If a call is interrupted, its error reports the original cause, and not the gRPC status that was
+// derived from the cause.
 func TestRPC_SaysWhyItEnded(t *testing.T) {
 	_, client, _ := serve(t, 3)
 	ctx, cancel := context.WithCancelCause(t.Context())

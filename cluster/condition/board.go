@@ -63,7 +63,7 @@ func WrongClock(ahead time.Duration, others []string) string {
 	return fmt.Sprintf("its clock is %v %s the clocks of %s: look at the time synchronisation of its machine", ahead.Abs(), side, strings.Join(others, " and "))
 }
 
-// Condition is an active condition.
+// Condition is a problem of a node or of the cluster that currently exists, such as a slow disk.
 type Condition struct {
 	Kind
 	Finding

@@ -20,7 +20,8 @@ const (
 // Lifetime is the validity period of a certificate or a token. Ends is zero if it never expires.
 type Lifetime struct{ Begins, Ends time.Time }
 
-// IsEnding reports whether renewal is due or overdue.
+// IsEnding reports whether the certificate or token with this lifetime should be renewed now, or
+// has already expired.
 func (l Lifetime) IsEnding(now time.Time) bool {
 	return !l.Ends.IsZero() && l.Ends.Sub(now) <= min(l.Ends.Sub(l.Begins)/renewalDivisor, maxRenewalNotice)
 }

@@ -170,8 +170,8 @@ func checkReadable(path string) error {
 	return errors.Join(err, f.Close())
 }
 
-// park returns err, unless err is non-nil and raft is running. In that case it blocks until unpark,
-// and then exits the calling goroutine.
+// park keeps raft from seeing a storage error. It returns err if err is nil or raft is not running.
+// Otherwise it blocks until unpark is called, and then exits the calling goroutine.
 func (l *failStop) park(err error) error {
 	if err == nil || !l.running.Load() {
 		return err
@@ -181,5 +181,5 @@ func (l *failStop) park(err error) error {
 	return nil
 }
 
-// unpark makes the parked goroutines exit.
+// unpark makes the raft goroutines exit that park has blocked after a failure.
 func (l *failStop) unpark() { l.once.Do(func() { close(l.parked) }) }

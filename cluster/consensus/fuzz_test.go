@@ -11,7 +11,8 @@ import (
 	"github.com/hashicorp/raft-wal/types"
 )
 
-// The end marker's decoder never panics, and accepted input round-trips.
+// The decoder of the file that records the end of the log never panics, and accepted input
+// round-trips.
 func FuzzDecodeMark(f *testing.F) {
 	f.Add(encodeMark(position{}))
 	f.Add(encodeMark(position{12, 34}))
@@ -39,7 +40,8 @@ func FuzzDecodeWalMeta(f *testing.F) {
 	})
 }
 
-// No input makes the decoder of an intent panic.
+// No input makes the decoder panic when it reads the file that marks a checkpoint installation as
+// in progress.
 func FuzzDecodeIntent(f *testing.F) {
 	f.Add(appendCRC([]byte("5 3")))
 	f.Add(appendCRC([]byte("5")))

@@ -102,7 +102,8 @@ func (r *Replica) step(name string) error {
 	return r.cfg.afterStep(name)
 }
 
-// checkAdoptable returns an error unless the checkpoint may replace the state and the log.
+// checkAdoptable returns an error unless the checkpoint that meta describes may replace this
+// replica's state and log.
 func (r *Replica) checkAdoptable(meta fsm.Meta) error {
 	if _, err := decodeConfiguration(meta.Configuration); err != nil {
 		return err
@@ -160,7 +161,7 @@ func writeIntent(files disk.FS, dir string, id entryID) error {
 	return disk.WriteFile(files, intentPath(dir), appendCRC(text))
 }
 
-// removeIntent durably removes the intent file.
+// removeIntent durably removes the file that marks a checkpoint installation as in progress.
 func removeIntent(files disk.FS, dir string) error {
 	if err := files.Remove(intentPath(dir)); err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return err
@@ -168,7 +169,8 @@ func removeIntent(files disk.FS, dir string) error {
 	return disk.SyncDir(files, dir)
 }
 
-// readIntent returns the zero entryID if there is no intent.
+// readIntent returns the log position of the checkpoint whose installation has begun in dir; see
+// intentFile. It returns the zero entryID if no installation is in progress.
 func readIntent(files disk.FS, dir string) (entryID, error) {
 	b, err := disk.ReadFile(files, intentPath(dir))
 	if errors.Is(err, fs.ErrNotExist) {

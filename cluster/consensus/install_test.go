@@ -250,7 +250,8 @@ func TestReplica_StoresNoEntryThatItsCheckpointHas(t *testing.T) {
 	}
 }
 
-// A follower keeps the log from a held entry on, and truncates it when the hold ends.
+// A follower keeps its log from the entry that a member has asked it to retain, and truncates the
+// log when that request expires.
 func TestReplica_HoldKeepsTheLog(t *testing.T) {
 	g := newGroup(t, 3, func(c *Config) { smallRetention(c); c.Retention.KeepBehindBytes = 1 << 30 })
 	leader := g.leader()
@@ -277,8 +278,8 @@ func TestReplica_HoldKeepsTheLog(t *testing.T) {
 	}
 }
 
-// A hold keeps the log entries from a given index on, until the hold expires. The lowest held index
-// applies.
+// A member's request to retain the log keeps the entries from a given index on, until the request
+// expires. Among several requests, the lowest index applies.
 func TestHolds(t *testing.T) {
 	var h holds
 	now := time.Now()
@@ -392,8 +393,9 @@ func TestReplica_SnapshotLivelockOfPlainRaft(t *testing.T) {
 	}
 }
 
-// A crash between swapping the state and emptying the log looks like corruption. With the intent
-// file the replica starts, and without it the directory is quarantined.
+// A crash after a checkpoint has replaced the state, but before the log is emptied, looks like
+// corruption. The replica starts if a file marks the installation as in progress. Without that
+// file, the directory is quarantined.
 func TestReplica_CrashBetweenSwapAndReset(t *testing.T) {
 	for _, kind := range logKinds {
 		for name, intent := range map[string]bool{"with the intent": true, "without": false} {

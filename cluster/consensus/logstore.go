@@ -41,7 +41,8 @@ type logStore struct {
 	endMarker *logEndMarker
 	cache     logCache
 	sizes     sizeIndex
-	// progress determines which entries the log must keep.
+	// progress reports the state machine's progress, which determines the entries that the log must
+	// keep.
 	progress logProgress
 	// onConfiguration is called when the latest configuration changes.
 	onConfiguration func()
@@ -170,8 +171,8 @@ func (s *logStore) StoreLogs(logs []*raft.Log) error {
 	last, installed := s.last, s.installed.index
 	s.mu.Unlock()
 	if last == 0 && logs[0].Index <= installed {
-		// A snapshot was installed after skipCovered had let these entries through. The leader will
-		// resend the request.
+		// A snapshot that includes these entries was installed after skipCovered had checked them.
+		// The leader will resend the request.
 		return fmt.Errorf("entry %d is already covered by the snapshot at index %d", logs[0].Index, installed)
 	}
 	var copies []raft.Log
@@ -311,7 +312,8 @@ const (
 // sizeStep is the maximum sampling interval of the log's size index, in bytes.
 const sizeStep = 256 << 10
 
-// markPath returns the path of the log's end marker.
+// markPath returns the path of the file that records a lower bound for the end of the log; see
+// logEndMarker.
 func (c Config) markPath() string {
 	if c.LogStore == LogBoltDB {
 		return filepath.Join(c.Dir, markFile)

@@ -201,14 +201,14 @@ func await(ctx context.Context, closing <-chan struct{}, call func() raft.Future
 
 var errClosing = errors.New("the replica is closing")
 
-// HoldTime is the duration of a hold placed by [Replica.Hold].
+// HoldTime is the time for which one call of [Replica.Hold] keeps log entries from being truncated.
 const HoldTime = 30 * time.Second
 
-// maxHolds is the maximum number of members that can hold the log at once.
+// maxHolds is the maximum number of members for which this replica retains log entries at once.
 const maxHolds = 256
 
-// holds tracks the entries that members need retained while they fetch a checkpoint. It is safe for
-// concurrent use, and the zero value is ready to use.
+// holds tracks the log entries that must not be truncated, because members need them after fetching
+// a checkpoint. It is safe for concurrent use, and the zero value is ready to use.
 type holds struct {
 	mu   sync.Mutex
 	held map[string]hold // keyed by member ID
@@ -230,7 +230,8 @@ func (h *holds) set(member string, held hold) {
 	}
 }
 
-// lowest drops expired holds and returns the lowest held index, or MaxUint64 if there is none.
+// lowest returns the lowest log index that a member has asked this replica to retain, or MaxUint64
+// if there is none. It first drops the requests that have expired.
 func (h *holds) lowest(now time.Time) uint64 {
 	h.mu.Lock()
 	defer h.mu.Unlock()

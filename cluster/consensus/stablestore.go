@@ -15,14 +15,14 @@ import (
 // stableFile is the name of the file that stores the term and vote.
 const stableFile = "stable.db"
 
-// The keys that raft uses.
+// These are the keys under which raft stores its term and vote.
 const (
 	keyTerm     = "CurrentTerm"
 	keyVoteTerm = "LastVoteTerm"
 	keyVoteCand = "LastVoteCand"
 )
 
-// recordKey is the only key in the file.
+// recordKey is the database key of the term and vote. It is the only key in the file.
 var recordKey = []byte("hard-state")
 
 // hardState holds the term and vote, which a replica must never lose.
@@ -140,7 +140,8 @@ func (s *stableStore) Get(key []byte) ([]byte, error) {
 	return []byte(s.current().voteFor), nil
 }
 
-// SetUint64 implements raft.StableStore. The term of a vote is only staged.
+// SetUint64 implements raft.StableStore. It keeps the term of a vote in memory until Set writes it
+// together with the candidate.
 func (s *stableStore) SetUint64(key []byte, value uint64) error {
 	s.mu.Lock()
 	next := s.state
@@ -160,7 +161,8 @@ func (s *stableStore) SetUint64(key []byte, value uint64) error {
 	return s.failStop.park(err)
 }
 
-// Set implements raft.StableStore. A candidate is written with its staged term.
+// Set implements raft.StableStore. It writes the candidate of a vote together with the vote's term,
+// which SetUint64 has kept in memory.
 func (s *stableStore) Set(key, value []byte) error {
 	if string(key) != keyVoteCand {
 		return s.failStop.park(s.unknown(key))

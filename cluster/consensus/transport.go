@@ -184,9 +184,9 @@ func (t *transport) InstallSnapshot(id raft.ServerID, target raft.ServerAddress,
 }
 
 const (
-	// An offer to a member that is fetching is repeated every offerInterval, for up to
-	// defaultOfferTimeout. Raft's goroutine for the member blocks meanwhile, and raft's shutdown
-	// waits for it.
+	// While a member is fetching a checkpoint, the leader repeats its snapshot offer every
+	// offerInterval, for up to defaultOfferTimeout. Raft's goroutine for the member blocks
+	// meanwhile, and raft's shutdown waits for it.
 	offerInterval       = 250 * time.Millisecond
 	defaultOfferTimeout = 4 * time.Second
 )
@@ -201,7 +201,7 @@ func (t *transport) offerSnapshot(id raft.ServerID, target raft.ServerAddress, a
 		if err == nil {
 			return !resp.Success && resp.Term <= args.Term, nil
 		}
-		if err.Error() != errFetching.Error() { // remote errors arrive as text
+		if err.Error() != errFetching.Error() { // compare the text, because an error from another node arrives only as a string
 			return false, err
 		}
 		if time.Since(begin) >= t.offerTimeout {

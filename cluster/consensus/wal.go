@@ -232,7 +232,8 @@ type rotation struct {
 	result chan error
 }
 
-// expect records that the newest segment is full.
+// expect records that the log's newest segment is full, so that raft-wal is about to create the
+// next one.
 func (n *rotation) expect() {
 	n.pending, n.result = true, make(chan error, 1)
 }
@@ -255,8 +256,8 @@ func (n *rotation) await() error {
 	return <-n.result
 }
 
-// rotationMeta is a meta store that reports a failed write of the segment list to the waiting
-// rotation.
+// rotationMeta stores raft-wal's list of segments. If a write of the list fails, it reports the
+// error to the append that waits for a new segment.
 type rotationMeta struct {
 	*walMeta
 	next *rotation

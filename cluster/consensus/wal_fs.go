@@ -81,8 +81,9 @@ const (
 	// pageBytes is the maximum size of one write of zeros. Linux caches a longer write in one large
 	// page, and treats the whole page as dirty when an append changes part of it.
 	pageBytes = 4 << 10
-	// maxPrezeroAppend is the size of the largest append that is followed by zeros. For larger
-	// appends, the fsync is a small part of the cost.
+	// maxPrezeroAppend is the size of the largest log append after which the following space in the
+	// file is filled with zeros, to make later fsyncs cheaper. For larger appends, the fsync is a
+	// small part of the cost.
 	maxPrezeroAppend = 64 << 10
 )
 

@@ -56,8 +56,8 @@ func (b *AddressBook) Learn(known ...Address) error {
 	return b.store.Update(func(s *State) error { s.Learn(known...); return nil })
 }
 
-// Retain drops the addresses of all nodes except ids, once the book is more than half full. Until
-// then, old entries are harmless.
+// Retain drops the addresses of all nodes except ids, but only if the address book is more than
+// half full. Until then, old entries are harmless.
 func (b *AddressBook) Retain(ids []string) error {
 	return b.store.Update(func(s *State) error {
 		if len(s.Book) > maxBook/2 {

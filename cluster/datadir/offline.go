@@ -149,8 +149,8 @@ func (s *Stopped) Close() error {
 // It has no node.json until [Successor.Finish], so no node can start from a partial directory.
 type Successor struct {
 	Path string
-	// State is the node's identity. Its cluster ID and generation are new, and greater than those
-	// of the old cluster.
+	// State is the node's new identity. Its cluster ID and generation are greater than those of the
+	// old cluster.
 	State State
 	files disk.FS
 	lock  disk.File

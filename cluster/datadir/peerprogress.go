@@ -69,7 +69,8 @@ func ReadPeerProgress(files disk.FS, dir string) map[string]Mark {
 	return decodeMarks(text)
 }
 
-// Of returns the known progress of a node, or zero if there is none.
+// Of returns the log index and term that a node is known to have reached, or zero if they are
+// unknown.
 func (m *PeerProgress) Of(id string) Mark {
 	m.mu.Lock()
 	defer m.mu.Unlock()

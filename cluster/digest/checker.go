@@ -67,9 +67,9 @@ type Checker struct {
 
 	mu    sync.Mutex
 	marks marks
-	// suspect is the log index at which another node reported a different digest, or 0 if there is
-	// no open mismatch. sound is the highest index at which a majority confirmed this node's
-	// digest.
+	// suspect is the log index at which another node reported a different state digest, or 0 if no
+	// such mismatch is unresolved. sound is the highest index at which a majority confirmed this
+	// node's digest.
 	suspect, sound uint64
 	// adopted is the last log index of a state that this node copied from another replica and that
 	// the voters have not confirmed yet, or 0 if there is no such state. confirmations counts the
@@ -105,9 +105,10 @@ func (c *Checker) OnApplied(applied []fsm.Applied) {
 	}
 }
 
-// checked processes an applied digest check. The parameter said is the leader's digest at an
-// earlier check, and checked compares it with the local digest at the same index. The parameter own
-// is the local digest at the current check, and checked records it.
+// checked processes an applied log entry that compares the replicas' state digests. The parameter
+// said is the leader's digest at an earlier such entry, and is compared with the local digest at
+// the same index. The parameter own is the local digest at this entry, and is recorded for later
+// comparisons.
 func (c *Checker) checked(said, own fsm.Mark) {
 	if _, _, differs := c.compare(said); differs {
 		c.hold(said.Index)
@@ -140,8 +141,8 @@ func (c *Checker) votes() bool {
 	return c.adopted == 0
 }
 
-// compare looks up the local digest and records a mismatch, unless a majority has already confirmed
-// this node at that index.
+// compare compares another node's state digest with the local digest at the same log index. It
+// records a mismatch, unless a majority has already confirmed this node's state at that index.
 func (c *Checker) compare(other fsm.Mark) (digest uint64, known, differs bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -201,7 +202,8 @@ func (c *Checker) Doubt() error {
 	return hawser.Errorf(hawser.CodeUnavailable, "give the state", "", "replicas diverged at or before log entry %d, and this node's state may be wrong", c.suspect)
 }
 
-// hold rejects writes until the mismatch at index is resolved.
+// hold makes the node reject writes until the replicas' digest mismatch at the log index is
+// resolved.
 func (c *Checker) hold(index uint64) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -278,10 +280,10 @@ func (c *Checker) pollVoters(ctx context.Context, try int) (undecidedYet bool) {
 	return true
 }
 
-// digestToPoll returns the local digest to compare with the voters, and the index of the open
-// mismatch, or 0 if there is none. Successive tries alternate between the digest at the mismatch
-// and the newest digest, because a voter may have only one of them. Either reveals the mismatch,
-// because diverged replicas never converge again.
+// digestToPoll returns the digest of this node's state to compare with the voters, and the log
+// index of an unresolved digest mismatch, or 0 if there is none. Successive tries alternate between
+// the digest at that index and the newest digest, because a voter may have only one of them. Either
+// reveals the mismatch, because diverged replicas never converge again.
 func (c *Checker) digestToPoll(try int) (own fsm.Mark, suspect uint64) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -306,7 +308,8 @@ func (c *Checker) clear(index, suspect uint64) {
 	}
 }
 
-// diverge stops the node, unless its state was replaced during the poll.
+// diverge stops the node because its state differs from the majority's. It does nothing if the
+// state was replaced while the voters were polled.
 func (c *Checker) diverge(own fsm.Mark) {
 	c.mu.Lock()
 	digest, known := c.marks.at(own.Index)

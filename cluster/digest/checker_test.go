@@ -324,7 +324,7 @@ func TestChecker(t *testing.T) {
 		{"a state that was fetched counts when two others have confirmed it", func(g *group) {
 			g.apply("a save", nil)
 			g.check(3*checkInterval, "ok ok ok")
-			for i := range 6 { // swap the state of every node in turn, twice
+			for i := range 6 { // replace the state of every node in turn, twice
 				g.swap(i%3, (i+1)%3)
 				if g.nodes[i%3].checker.votes() {
 					g.t.Fatal("it votes at once")

@@ -100,10 +100,11 @@ var errTooManyCalls error = &hawser.Error{
 	Code: hawser.CodeOverloaded, Op: "call", Msg: "too many concurrent calls on this node; retry later or use another node",
 }
 
-// slotKey is the context key of a call's slot.
+// slotKey is the context key for a call's share of the limit on calls in flight.
 type slotKey struct{}
 
-// slot holds the callbacks with which an admitted call releases its resources.
+// slot holds the callbacks with which an admitted call stops counting against the limits on calls
+// in flight.
 type slot struct {
 	arrived func() bool // called when the first message has arrived
 	release func()      // stops counting the call against the limit
@@ -155,8 +156,9 @@ func (a *Admission) Tap(ctx context.Context, call *tap.Info) (context.Context, e
 	return service.Tap(context.WithValue(ctx, slotKey{}, slot{arrived: timeout.Stop, release: release, ended: gone}), call)
 }
 
-// Unary is a grpc.UnaryServerInterceptor that releases a call's slot when the handler returns. The
-// slot would also be released when the context ends, but that costs a goroutine.
+// Unary is a grpc.UnaryServerInterceptor that stops counting a call against the limit when its
+// handler returns. The end of the call's context would have the same effect, but that costs a
+// goroutine.
 func (a *Admission) Unary(ctx context.Context, req any, _ *grpc.UnaryServerInfo, handler grpc.UnaryHandler) (any, error) {
 	p := slotOf(ctx)
 	p.arrived()
@@ -227,7 +229,8 @@ func (a *Admission) End(ctx context.Context, method string) {
 	connOf(ctx).end()
 }
 
-// counterFor returns the counter, the weight and the limit for a multiplexed call.
+// counterFor returns the counter of calls in flight that applies to a multiplexed call of method,
+// the amount that the call adds to the counter, and the counter's limit.
 func (a *Admission) counterFor(method string) (counter *atomic.Int64, weight, limit int64) {
 	counter, limit = a.longLived(method)
 	switch {

@@ -239,8 +239,8 @@ func TestAdmission_HeadersAlone(t *testing.T) {
 	}
 }
 
-// Multiplexed calls have slots of their own. A restore takes several of them, and a transaction
-// that waits for its participants takes none.
+// Multiplexed calls have a limit of their own. A restore counts as several calls, and a transaction
+// that waits for its participants does not count.
 func TestAdmission_CallsInExchanges(t *testing.T) {
 	a := &Admission{shortLimit: 1}
 	if err := a.Begin(t.Context(), hawserv1.State_Save_FullMethodName); err != nil {

@@ -38,18 +38,19 @@ var errTooManyClients error = &hawser.Error{
 
 // ConnLimiter is the listener of the client port. It limits the connections so that the node keeps
 // the file descriptors that it needs itself. At the limit, a new connection evicts the connection
-// that has been idle the longest. If all connections are busy, the new connection gets a spare
-// slot, in which only operators' calls are allowed.
+// that has been idle the longest. If all connections are busy, a few extra connections (spare
+// slots) are accepted, on which only operators' calls are allowed.
 type ConnLimiter struct {
 	net.Listener
 	limit int
 
 	mu   sync.Mutex // guards the fields below
 	open map[*clientConn]struct{}
-	// regular counts the open connections that are not in spare slots.
+	// regular counts the open connections, except the extra connections that operators may open
+	// beyond the limit.
 	regular int
-	// evicted counts the connections that were closed to free a slot, and refused counts the
-	// refused calls.
+	// evicted counts the connections that were closed to admit new ones, and refused counts
+	// the refused calls.
 	evicted, refused uint64
 }
 
@@ -113,7 +114,8 @@ func (l *ConnLimiter) Accept() (net.Conn, error) {
 	}
 }
 
-// add gives c a regular slot or, failing that, a spare slot. It reports whether it found a slot.
+// add admits c within the connection limit or, failing that, as one of the extra connections for
+// operators. It reports whether it admitted c.
 func (l *ConnLimiter) add(c *clientConn) bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -130,8 +132,8 @@ func (l *ConnLimiter) add(c *clientConn) bool {
 	return true
 }
 
-// freeSlotLocked reports whether a regular slot is free. If necessary, it evicts the connection
-// that has been idle the longest.
+// freeSlotLocked reports whether the connection limit leaves room for another client. If necessary,
+// it evicts the connection that has been idle the longest.
 func (l *ConnLimiter) freeSlotLocked() bool {
 	if l.regular < l.limit {
 		return true
@@ -145,8 +147,8 @@ func (l *ConnLimiter) freeSlotLocked() bool {
 	return true
 }
 
-// freeSpareSlotLocked is like freeSlotLocked for the spare slots. A spare slot serves single calls,
-// so an idle connection in such a slot is evicted without a minimum idle time.
+// freeSpareSlotLocked is like freeSlotLocked for the few extra connections that operators may open
+// beyond the limit. Such a connection serves single calls, so it is evicted as soon as it is idle.
 func (l *ConnLimiter) freeSpareSlotLocked() bool {
 	if len(l.open)-l.regular < spareSlots {
 		return true
@@ -187,10 +189,10 @@ func (l *ConnLimiter) removeLocked(c *clientConn) {
 type ConnStats struct {
 	// Open counts the open connections, including those in spare slots. Max is the number of regular slots.
 	Open, Max int
-	// Full is true if all regular slots are taken.
+	// Full is true if the connection limit is reached.
 	Full bool
-	// Evicted counts the idle connections that were closed to free a slot. Refused counts the calls
-	// that were refused because no slot was free.
+	// Evicted counts the idle connections that were closed to admit new ones. Refused
+	// counts the calls that were refused because the connection limit was reached.
 	Evicted, Refused uint64
 }
 
@@ -212,9 +214,9 @@ func connOf(ctx context.Context) *clientConn {
 	return nil
 }
 
-// begin counts a call on c until end is called. If c is in a spare slot and no regular slot is
-// free, begin allows only operators' calls. A refused call is not counted. Both begin and end do
-// nothing if c is nil.
+// begin counts a call on c until end is called. If c was accepted beyond the connection limit and
+// that limit is still reached, begin allows only operators' calls. A refused call is not counted.
+// Both begin and end do nothing if c is nil.
 func (c *clientConn) begin(method string) error {
 	if c == nil {
 		return nil
@@ -235,7 +237,8 @@ func (c *clientConn) end() {
 	}
 }
 
-// promote moves c from a spare slot to a regular slot, and reports whether one was free.
+// promote turns c from an extra connection for operators into a regular connection, if the
+// connection limit allows that. It reports whether it did.
 func (l *ConnLimiter) promote(c *clientConn) bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()

@@ -330,7 +330,8 @@ func (f *Bootstrapper) switchCluster(ctx context.Context, id datadir.ClusterID, 
 	return accept()
 }
 
-// lockPromise acquires the promise lock. It returns false if ctx is done first.
+// lockPromise acquires the lock that serializes changes to this node's bootstrap promise. It
+// returns false if ctx is done first.
 func (f *Bootstrapper) lockPromise(ctx context.Context) bool {
 	select {
 	case f.promising <- struct{}{}:

@@ -43,9 +43,9 @@ type Recorder struct {
 	cfg Config
 
 	mu        sync.Mutex             // guards the fields below
-	closed    []*hawserv1.TrendPoint // finished steps; replaced, never modified
-	stepStart time.Time              // start of the current step
-	saves     *histogram.Histogram   // save latencies of the current step
+	closed    []*hawserv1.TrendPoint // the points of finished intervals; the slice is replaced, never modified
+	stepStart time.Time              // start of the interval that the current point covers
+	saves     *histogram.Histogram   // save latencies of the interval that the current point covers
 }
 
 // Open returns a Recorder that starts with the points in its file.
@@ -74,11 +74,12 @@ func (r *Recorder) Observe(method string, code hawser.Code, took time.Duration) 
 	}
 }
 
-// Points returns the points of the last day, oldest first. The last point covers the current,
-// unfinished step.
+// Points returns the data points of the last day, oldest first. The last point covers the current,
+// unfinished interval.
 func (r *Recorder) Points() []*hawserv1.TrendPoint { return r.points(false) }
 
-// points returns the points of the last day. If closeStep is true, it also starts a new step.
+// points returns the data points of the last day. If closeStep is true, it also ends the current
+// point's interval and starts a new one.
 func (r *Recorder) points(closeStep bool) []*hawserv1.TrendPoint {
 	used, free := r.cfg.Disk()
 	r.mu.Lock()
@@ -93,7 +94,7 @@ func (r *Recorder) points(closeStep bool) []*hawserv1.TrendPoint {
 	return all
 }
 
-// Run calls [Recorder.Flush] at the end of each step, until ctx ends.
+// Run calls [Recorder.Flush] at the end of each data point's interval, until ctx ends.
 func (r *Recorder) Run(ctx context.Context) {
 	for {
 		select {
@@ -116,8 +117,8 @@ func (r *Recorder) Flush() {
 	}
 }
 
-// Merge combines the lists into one new point per step of the last day, oldest first. It adds up
-// the saves, and takes the worst value of every other field.
+// Merge combines the lists into one new point per time interval of the last day, oldest first. It
+// adds up the saves, and takes the worst value of every other field.
 func Merge(lists ...[]*hawserv1.TrendPoint) []*hawserv1.TrendPoint {
 	now := time.Now()
 	steps := map[int64]*hawserv1.TrendPoint{}

@@ -39,8 +39,8 @@ func saves(points []*hawserv1.TrendPoint) string {
 	return fmt.Sprint(counts)
 }
 
-// Claim: a Recorder counts acknowledged saves per step. A crash loses only the current step, a
-// graceful stop loses nothing, and only one day is kept.
+// Claim: a Recorder counts acknowledged saves per time interval. A crash loses only the current
+// interval, a graceful stop loses nothing, and only one day is kept.
 func TestRecorder_KeepsADay(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var log bytes.Buffer

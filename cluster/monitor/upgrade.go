@@ -45,7 +45,8 @@ func (u *Upgrade) ReleaseIfNew(id datadir.ClusterID) {
 	}
 }
 
-// Add records a responsive member with its highest feature level and its remaining hold.
+// Add records a member that has responded, with the highest feature level that it supports and the
+// time for which it still holds back the upgrade.
 func (u *Upgrade) Add(id string, level uint32, hold time.Duration) {
 	if u.Supported = min(u.Supported, level); level < fsm.MaxLevel {
 		u.older = append(u.older, id)

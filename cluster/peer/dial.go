@@ -76,7 +76,7 @@ type dialParams struct {
 	kind kind
 	// refused is the secret that the node has just rejected, or nil.
 	refused []byte
-	// trial is a secret to present instead of the port's secrets, or nil.
+	// trial is a cluster secret that this dial tries out instead of the port's own secrets, or nil.
 	trial []byte
 }
 
@@ -137,7 +137,7 @@ func (p *Port) secure(ctx context.Context, raw net.Conn, d dialParams) (*authCon
 	if d.want != "" && theirs.NodeID != d.want {
 		return nil, &WrongNodeError{Address: d.addr, Dialed: d.want, Found: theirs.NodeID}
 	}
-	// The acceptor has checked the cluster IDs. The dialer checks them too.
+	// The accepting node has already compared the cluster IDs. The dialing node compares them too.
 	if d.ours.HasCluster() && theirs.ClusterID != d.ours.ClusterID {
 		return nil, verdictWrongCluster.err(d.addr, d.ours, theirs)
 	}

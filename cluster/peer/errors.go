@@ -61,7 +61,8 @@ const (
 	verdictBusy         verdict = 4
 )
 
-// err returns the dialer's error for verdict v, or nil for verdictOK.
+// err returns the error that the dialer reports when the other node ends the handshake with result
+// v. It returns nil for verdictOK.
 func (v verdict) err(addr string, ours, theirs Identity) error {
 	switch v {
 	case verdictOK:
@@ -80,7 +81,7 @@ func (v verdict) err(addr string, ours, theirs Identity) error {
 	return dialError(hawser.CodeUnavailable, addr, fmt.Sprintf("node %q refused the connection with unknown reason code %d", theirs.NodeID, v), nil)
 }
 
-// reason describes verdict v for the acceptor's log.
+// reason describes the handshake result v for the log of the accepting node.
 func (v verdict) reason(ours, remote Identity) string {
 	switch v {
 	case verdictOK:

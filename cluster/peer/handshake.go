@@ -98,8 +98,8 @@ func greetError(addr string, err error) error {
 	}
 }
 
-// receive runs the acceptor's side of a handshake up to the dialer's proof. On success the dialer
-// is authenticated, and the caller must call answer.
+// receive runs the accepting side of a handshake, until the dialer has proved that it knows the
+// cluster secret. On success the caller must call answer to finish the handshake.
 func (p *Port) receive(ctx context.Context, c *tls.Conn) (t transcript, theirs hello, ours Identity, err error) {
 	fail := func(err error) (transcript, hello, Identity, error) { return transcript{}, hello{}, Identity{}, err }
 	if err := c.HandshakeContext(ctx); errors.Is(err, io.EOF) {
@@ -145,7 +145,8 @@ func (p *Port) receive(ctx context.Context, c *tls.Conn) (t transcript, theirs h
 	return t, theirs, ours, nil
 }
 
-// answer sends the acceptor's proof and the verdict.
+// answer finishes a handshake on the accepting side. It sends this node's proof that it knows the
+// cluster secret, and the result v, which accepts or rejects the connection.
 func (p *Port) answer(c *tls.Conn, t *transcript, v verdict) error {
 	proof := t.prove(t.secret, roleAcceptor)
 	if _, err := c.Write(append(proof[:], byte(v))); err != nil {
@@ -154,7 +155,8 @@ func (p *Port) answer(c *tls.Conn, t *transcript, v verdict) error {
 	return nil
 }
 
-// verdictOn checks the dialer's cluster ID and membership.
+// verdictOn decides whether to accept a connection, based on the dialing node's cluster ID and
+// membership.
 func (p *Port) verdictOn(theirs hello, ours Identity) verdict {
 	remote := theirs.identity
 	if theirs.kind == kindRaft {
@@ -197,8 +199,8 @@ func (k kind) String() string {
 	return fmt.Sprintf("kind %d", uint8(k))
 }
 
-// helloSize is the length of a hello in every format, so each side can read a whole hello before it
-// knows whether it supports the format.
+// helloSize is the length of the handshake's first message in every protocol format. Each side can
+// therefore read that whole message before it knows whether it supports the format.
 const (
 	helloSize   = 108
 	helloFormat = 1
@@ -223,8 +225,8 @@ func (h hello) encode() [helloSize]byte {
 	return b
 }
 
-// decodeHello decodes a hello. It ignores the reserved bytes, which later versions may use. The
-// proof covers them like all other bytes.
+// decodeHello decodes the first message of a handshake. It ignores the reserved bytes, which later
+// versions may use. They are still authenticated, like all other bytes of the handshake.
 func decodeHello(b [helloSize]byte) (hello, error) {
 	if string(b[0:8]) != helloMagic {
 		return hello{}, errNotHawser

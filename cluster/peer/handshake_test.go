@@ -149,9 +149,9 @@ func TestHandshake_NoByteWithoutProof(t *testing.T) {
 	}
 }
 
-// Claim: if a client's hello is truncated at any length or has any invalid field, the acceptor
-// sends at most its own hello. If the hello belongs to another protocol, the acceptor sends
-// nothing.
+// Claim: if a client's first handshake message is truncated at any length or has any invalid field,
+// the accepting node sends at most its own first message. If the client's message belongs to
+// another protocol, the node sends nothing.
 func TestHandshake_RefusesHellos(t *testing.T) {
 	b := start(t, "b", func(_ *node, c *Config) { c.handshakeTimeout = 20 * time.Second })
 	good := goodHello.encode()
@@ -296,9 +296,10 @@ func serveImpostor(c *tls.Conn, first func([helloSize]byte) []byte, second func(
 	_, _ = io.Copy(io.Discard, c)
 }
 
-// Claim: the dialer accepts only the acceptor's proof for this session. It rejects its own proof
-// sent back to it, and a proof for another role, session or secret. The impostor also sends back
-// the dialer's hello, so that the two proofs differ only in their role.
+// Claim: the dialer accepts only a proof of the cluster secret that the accepting node made for
+// this TLS session. It rejects its own proof sent back to it, and a proof for another role, session
+// or secret. The impostor also sends back the dialer's first message, so that the two proofs differ
+// only in their role.
 func TestHandshake_DialerRefusesImpostors(t *testing.T) {
 	reflect := func(theirs [helloSize]byte) []byte { return theirs[:] }
 	asB := func([helloSize]byte) []byte {

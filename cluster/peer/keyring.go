@@ -36,13 +36,13 @@ func (s *keyring) knows(secret []byte) bool {
 	return bytes.Equal(secret, s.value) || s.other != nil && bytes.Equal(secret, s.other)
 }
 
-// flagsByte is the offset of a reserved byte in the hello. Its trimsSecretBit is set if the node
-// parses its secret file as this build does.
+// flagsByte is the offset of a reserved byte in the handshake's first message. The bit
+// trimsSecretBit in that byte is set if the sender parses its secret file as this build does.
 const (
 	flagsByte      = 100
 	trimsSecretBit = 1
-	// succeedsBit, in the same byte, is set if this node's cluster has replaced the dialer's
-	// cluster.
+	// succeedsBit is set in the handshake's byte at offset flagsByte if this node's cluster has
+	// replaced the dialer's cluster.
 	succeedsBit = 2
 )
 
@@ -74,7 +74,7 @@ func (s *keyring) choose(nodeID string, theirs [helloSize]byte, refused []byte) 
 	return s.value, true
 }
 
-// find returns the secret that produced proof.
+// find returns the cluster secret with which the other side of a handshake computed proof.
 func (s *keyring) find(t *transcript, role role, proof []byte) ([]byte, error) {
 	s.mu.Lock()
 	value, other := s.value, s.other
@@ -105,7 +105,7 @@ func (s *keyring) recordRefusal(nodeID string, refused bool) {
 	}
 }
 
-// forget drops the recorded state of a node.
+// forget drops the records of the secret that a node last accepted or rejected.
 func (s *keyring) forget(nodeID string) {
 	s.mu.Lock()
 	defer s.mu.Unlock()

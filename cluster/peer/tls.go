@@ -91,7 +91,8 @@ func sessionKey(c *tls.Conn) ([]byte, error) {
 	return ekm, nil
 }
 
-// transcript holds the handshake data that both proofs cover.
+// transcript holds the handshake data over which both sides compute their proofs of the cluster
+// secret.
 type transcript struct {
 	ekm              []byte
 	dialer, acceptor [helloSize]byte
@@ -99,7 +100,7 @@ type transcript struct {
 	secret []byte
 }
 
-// prove returns the proof of one role.
+// prove returns the proof that one side of the handshake, the dialer or the acceptor, knows secret.
 func (t *transcript) prove(secret []byte, r role) [proofSize]byte {
 	mac := hmac.New(sha256.New, secret)
 	mac.Write([]byte(r))
@@ -111,7 +112,8 @@ func (t *transcript) prove(secret []byte, r role) [proofSize]byte {
 
 var errBadProof = errors.New("the remote side does not have the cluster secret")
 
-// verify compares a proof of role r in constant time.
+// verify reports whether proof shows that the side with role r knows secret. It compares in
+// constant time.
 func (t *transcript) verify(secret []byte, r role, proof []byte) error {
 	want := t.prove(secret, r)
 	if !hmac.Equal(want[:], proof) {

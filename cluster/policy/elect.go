@@ -75,7 +75,7 @@ type Move uint8
 
 // These constants are the values of [Move].
 const (
-	// Stay means that the node takes no action against the leader.
+	// Stay means that the node does nothing to replace the leader.
 	Stay Move = iota
 	// Ask means poll the other voters and then decide again.
 	Ask
@@ -202,7 +202,8 @@ func (e ElectionInput) tally(d *Election) {
 	d.Move = Campaign
 }
 
-// yieldDelay returns how long to delay a campaign, given the number of better candidates.
+// yieldDelay returns how long this node delays its election campaign, given the number of voters
+// that are better candidates.
 func (e ElectionInput) yieldDelay(better int) time.Duration {
 	if better == 0 {
 		return 0

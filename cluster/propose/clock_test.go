@@ -113,8 +113,8 @@ func TestClock_SlewsTowardTheMedianByATenth(t *testing.T) {
 	}
 }
 
-// Claim: a sample is valid for one minute. Without samples from a majority there is no slew, and
-// Reset does not step.
+// Claim: a voter's clock reading is valid for one minute. Without readings from a majority, the
+// cluster clock is not corrected gradually, and Reset does not move it forward.
 func TestClock_StaleAnswersDoNotCount(t *testing.T) {
 	b := newBench("a", "b", "c")
 	b.clock.Reset(b.truth())
@@ -137,7 +137,8 @@ func TestClock_StaleAnswersDoNotCount(t *testing.T) {
 	}
 }
 
-// Claim: Reset steps forward to the median, never back from the machine's time.
+// Claim: Reset moves the cluster clock forward to the median of the voters' clocks, and never sets
+// it before the state machine's time.
 func TestClock_ResetStepsForwardOnly(t *testing.T) {
 	for name, c := range map[string]struct{ previous, want time.Duration }{
 		"machine behind": {-time.Hour, 0},
@@ -161,8 +162,8 @@ func TestClock_ResetStepsForwardOnly(t *testing.T) {
 	}
 }
 
-// Claim: a leader whose state machine was behind at its start continues from the previous leader's
-// time, and Raise to an earlier time has no effect.
+// Claim: if a new leader's state machine was behind at the start of its term, its clock still
+// continues from the previous leader's time. Calling Raise with an earlier time has no effect.
 func TestClock_RaiseContinuesThePredecessor(t *testing.T) {
 	b := newBench("a", "b", "c")
 	b.clock.Reset(b.truth())
@@ -239,8 +240,8 @@ func TestClock_OnlyVotersCount(t *testing.T) {
 	}
 }
 
-// Claim: machine time never decreases, even with a stalled monotonic clock and one voter's sample
-// per stamp.
+// Claim: the cluster's time never decreases, even if the monotonic clock stalls and one voter
+// reports its clock before each timestamp is taken.
 func FuzzClock_NeverGoesBack(f *testing.F) {
 	f.Add([]byte{0, 1, 2, 250, 17, 3, 99, 200, 1, 1})
 	f.Fuzz(func(t *testing.T, script []byte) {
@@ -260,7 +261,8 @@ func FuzzClock_NeverGoesBack(f *testing.F) {
 	})
 }
 
-// Claim: a sample affects only the time after it, however long ago the last stamp was.
+// Claim: a voter's clock reading corrects only the time that passes after the reading, however long
+// ago the last timestamp was taken.
 func TestClock_AnswersGovernOnlyWhatFollows(t *testing.T) {
 	b := newBench("a", "b", "c")
 	b.observe("b", "c")

@@ -87,8 +87,8 @@ type Config struct {
 	// Held returns an error while commands other than fsm.CheckDigest must be rejected. It must
 	// return quickly. May be nil.
 	Held func() error
-	// Note returns the audit note for a command, or nil if it has none. It is called only once the
-	// cluster has reached [table.Level2], and must return quickly. May be nil.
+	// Note returns the audit log record for a command, or nil if the command is not audited. It is
+	// called only once the cluster has reached [table.Level2], and must return quickly. May be nil.
 	Note func(ctx context.Context, c fsm.Command) *audit.Note
 	// ElectionReason returns the reason that the node started an election, or "" if it is unknown. Like Note,
 	// it is called only from [table.Level2] on. May be nil.
@@ -107,14 +107,15 @@ type Config struct {
 	// maxBatchBytes limits the size of the commands in one entry. A larger command gets its own
 	// entry. Larger batches delay the commands behind them.
 	maxBatchBytes int
-	// maxInFlight limits the proposed but unapplied entries of each lane.
+	// maxInFlight limits the entries that are proposed but not yet applied. It applies separately
+	// to normal commands and to bulk commands.
 	maxInFlight int
-	// fullCommands is the number of commands at which an entry is proposed even though another is
-	// in flight. fullBytes has the same effect. Smaller batches wait for more commands, because an
-	// entry costs much more than a command.
+	// fullCommands is the number of queued commands at which an entry is proposed even though
+	// another is in flight. fullBytes is the same threshold in bytes. Smaller batches wait for more
+	// commands, because an entry costs much more than a command.
 	fullCommands int
-	// maxBulk limits the queued and in-flight commands of the bulk lane, which have 128 KiB each.
-	// Further commands block in Submit instead of being rejected.
+	// maxBulk limits the queued and in-flight bulk commands, such as the parts of large states,
+	// which have 128 KiB each. Further bulk commands block in Submit instead of being rejected.
 	maxBulk int
 	// maxQueueBytes and maxQueue limit the commands that wait to be proposed.
 	maxQueueBytes, maxQueue int

@@ -38,8 +38,9 @@ func (r *rig) wantKinds(want ...string) {
 	}
 }
 
-// Claim: parts fill the log while there are no other commands. A save is then proposed immediately,
-// ahead of all queued parts, and only one part is in flight while saves are queued.
+// Claim: the parts of large states use the log's whole capacity while there are no other commands.
+// A save that arrives then is proposed immediately, ahead of all queued parts. Only one part is in
+// flight while saves are queued.
 func TestLanes_SavesComeFirst(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r := newRig(t, nil)
@@ -93,9 +94,9 @@ func (r *rig) applies() int {
 	return r.next
 }
 
-// Claim: parts that exceed the bulk lane's limit block until a slot is free or their caller gives
-// up. Loss of leadership and Close fail them all. They do not count against the limits of other
-// commands.
+// Claim: if the queue for the parts of large states is full, further parts block until there is
+// room or their caller gives up. Loss of leadership and Close fail them all. Parts do not count
+// against the limits of other commands.
 func TestLanes_BulkWaitsForSlot(t *testing.T) {
 	for name, tt := range map[string]struct {
 		end        func(*rig)
@@ -139,7 +140,8 @@ func TestLanes_BulkWaitsForSlot(t *testing.T) {
 	}
 }
 
-// Claim: Pause also waits for the bulk lane, and new commands are rejected meanwhile.
+// Claim: Pause also waits for the queued parts of large states, and new commands are rejected
+// meanwhile.
 func TestLanes_PauseWaitsForBulk(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r := newRig(t, func(c *Config) { c.maxInFlight = 1 })

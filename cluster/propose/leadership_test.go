@@ -181,8 +181,8 @@ func TestProposer_AppliedBeforeProposeReturns(t *testing.T) {
 	})
 }
 
-// Claim: a LeaderStart that raft rejects or silently drops is proposed again with the same ID,
-// until it is applied.
+// Claim: if raft rejects or silently drops the first entry of a leader's term (LeaderStart), the
+// entry is proposed again with the same ID until it is applied.
 func TestProposer_RepeatsLeaderStart(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r := newRig(t, nil)

@@ -96,8 +96,8 @@ func (p *Proposer) register(now time.Time) (id fsm.BatchID, size int, ok bool) {
 	return id, size, true
 }
 
-// nextLaneLocked returns the lane for the next entry, or nil if no entry is due or too many are in
-// flight.
+// nextLaneLocked returns the queue, normal or bulk, whose commands go into the next entry. It
+// returns nil if no entry is due or too many are in flight.
 func (p *Proposer) nextLaneLocked(now time.Time) *queue {
 	if due, ok := p.dueLocked(now); ok && !due.After(now) {
 		return &p.mu.normal
@@ -112,8 +112,9 @@ func (p *Proposer) nextLaneLocked(now time.Time) *queue {
 	return nil
 }
 
-// dueLocked returns when the normal lane's commands are due to be proposed, unless more arrive. It
-// returns false if there are none, or if they must wait for an entry in flight.
+// dueLocked returns when the queued commands, other than bulk commands, are due to be proposed
+// unless more arrive. It returns false if there are none, or if they must wait for an entry in
+// flight.
 func (p *Proposer) dueLocked(now time.Time) (due time.Time, ok bool) {
 	q, out := &p.mu.normal, len(p.mu.registered)-p.mu.bulkOut
 	full := q.count >= p.cfg.fullCommands || q.bytes >= min(fullBytes, p.cfg.maxBatchBytes)

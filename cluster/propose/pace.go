@@ -12,10 +12,10 @@ import (
 const (
 	// maxPace limits how long an entry waits for callers, however long the last entry took.
 	maxPace = 25 * time.Millisecond
-	// These constants control the credit that decides whether the pacer keeps waiting for callers.
-	// The credit starts at firstCredit. A useless wait subtracts one, and a useful wait adds gain,
-	// up to maxCredit. At zero the pacer stops waiting. Waiting therefore continues as long as one
-	// wait in five is useful.
+	// These constants control a score, the credit, that decides whether the proposer delays an
+	// entry until the previous entry's callers submit again. The credit starts at firstCredit. A
+	// useless wait subtracts one, and a useful wait adds gain, up to maxCredit. At zero the
+	// proposer stops waiting. Waiting therefore continues as long as one wait in five is useful.
 	gain, firstCredit, maxCredit = 4, 6, 32
 	// unpacedEntries is the number of entries that are proposed without waiting for callers, once
 	// too many waits have been useless.
@@ -35,13 +35,14 @@ type pacer struct {
 	// get their results.
 	probe       hawser.AgentID
 	isProbeBack bool
-	// earned is the pacer's credit for useful waits, minus firstCredit. skip is the number of
-	// upcoming entries that are proposed without waiting for callers.
+	// earned rises with each useful wait for callers and falls with each useless one. It is stored
+	// relative to firstCredit. skip is the number of upcoming entries that are proposed without
+	// waiting for callers.
 	earned, skip int
 }
 
-// answer records that an entry has just delivered its results to proposals. took is the latency of
-// that entry.
+// answer records that a log entry has just delivered its results to the callers of proposals, who
+// may now submit again. took is the latency of that entry.
 func (p *pacer) answer(proposals []*proposal, took time.Duration, now time.Time) {
 	switch {
 	case p.skip > 0:
@@ -52,7 +53,8 @@ func (p *pacer) answer(proposals []*proposal, took time.Duration, now time.Time)
 	}
 }
 
-// arrive counts command c if it was submitted while the pacer is waiting for callers.
+// arrive counts command c if it was submitted while the next entry waits for the previous entry's
+// callers to submit again.
 func (p *pacer) arrive(c *proposal) {
 	if p.answered > 0 && c.since.Before(p.until) {
 		p.arrived++
@@ -68,15 +70,16 @@ func (p *pacer) waits(now time.Time) bool { return !p.areBack() && now.Before(p.
 // another command.
 func (p *pacer) areBack() bool { return p.arrived >= p.answered*7/8 }
 
-// leave ends the wait for callers when an entry is proposed. It also updates the credit, which
-// decides whether later entries wait. queued is the number of queued commands.
+// leave is called when an entry is proposed, and ends the wait for the previous entry's callers to
+// submit again. It also rates the wait as useful or useless, which decides whether later entries
+// wait. queued is the number of queued commands.
 //
 // The wait counts as useful in two cases. Either another command arrived for the agent in p.probe,
 // or many commands arrived during the wait and few before it. The second case excludes callers that
 // submit without waiting for results, because their commands arrive at a constant rate.
 func (p *pacer) leave(queued int, now time.Time) {
 	switch {
-	case p.answered == 0, p.waits(now): // leave the credit unchanged: the pacer did not wait, or a full entry ended the wait early
+	case p.answered == 0, p.waits(now): // do not rate this wait as useful or useless: either there was no wait, or a full entry ended it early
 	case queued == 1: // no second command arrived, so the wait may have delayed the only command for nothing
 		p.earned -= gain
 	case p.isProbeBack, p.areBack() && queued-p.arrived <= p.answered/4:

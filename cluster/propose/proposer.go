@@ -36,7 +36,8 @@ type Proposer struct {
 	// encoded holds the commands of the entry being built. Only the loop uses it.
 	encoded [][]byte
 	votes   voteTracker
-	// bulkSlots holds one token for each bulk command that is in Submit.
+	// bulkSlots is a semaphore that limits the bulk commands, such as parts of large states, that
+	// are in Submit at once.
 	bulkSlots chan struct{}
 
 	mu struct {
@@ -50,8 +51,8 @@ type Proposer struct {
 		// normal and bulk are the two lanes, which are separate queues of commands. The bulk lane
 		// carries the parts of large contents; see [table.Traits].
 		normal, bulk queue
-		// registered holds the unapplied batches by ID, at most maxInFlight per lane. bulkOut
-		// counts the bulk batches among them.
+		// registered holds the proposed but unapplied batches by ID: at most maxInFlight batches of
+		// normal commands, and as many of bulk commands. bulkOut counts the bulk batches.
 		registered map[fsm.BatchID]*batch
 		bulkOut    int
 		lastID     uint64
@@ -92,8 +93,8 @@ func New(cfg Config) *Proposer {
 }
 
 // Submit proposes c and waits until the local state machine has applied it. It does not retain c.
-// If the state machine rejects the command, the error is in Result.Err. A bulk command first waits
-// for a slot in the bulk lane.
+// If the state machine rejects the command, the error is in Result.Err. A bulk command, such as a
+// part of a large state, first waits for room in the separate queue for such commands.
 //
 // The returned error is a *hawser.Error. [hawser.CodeOutcomeUnknown] means that c may have been
 // passed to raft and may still be executed; it wraps ctx.Err() if ctx is done. All other codes mean
@@ -170,7 +171,7 @@ func (p *Proposer) admit(ctx context.Context, size int, grows bool) error {
 	return nil
 }
 
-// held returns the error from Config.Held if it applies to c.
+// held returns the error from Config.Held while that function blocks commands such as c.
 func (p *Proposer) held(c fsm.Command) error {
 	if _, isCheck := c.(*fsm.CheckDigest); isCheck || p.cfg.Held == nil {
 		return nil

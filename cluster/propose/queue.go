@@ -18,7 +18,8 @@ type proposal struct {
 	done   chan struct{}
 	result fsm.Result
 	err    error
-	// delayable is set if the command may wait to share an entry; see voteTracker.
+	// delayable is set if the command may wait so that it shares a log entry with later commands;
+	// see voteTracker.
 	delayable bool
 	// agent is the agent that the command saves, or zero. The pacer uses it to detect callers that
 	// submit again after each result.

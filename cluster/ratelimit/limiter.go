@@ -37,12 +37,13 @@ type Limiter struct {
 	onlySaves bool
 }
 
-// meterSet holds a node's meters.
+// meterSet holds the usage counters of all rate limits on a node.
 type meterSet struct {
 	machine Machine
 
 	mu sync.Mutex
-	// stamp is the version of the limits for which meters was built. It is guarded by mu.
+	// stamp identifies the revision of the stored limits from which the field meters was built. It
+	// is guarded by mu.
 	stamp  uint64
 	meters map[subject]*meter
 }
@@ -51,7 +52,7 @@ type meterSet struct {
 func New(m Machine) *Limiter { return &Limiter{meterSet: &meterSet{machine: m}} }
 
 // Forwarded returns the Limiter for calls that other nodes forward. That Limiter counts only saves.
-// It shares the meters of k, so that the leader counts every save of an agent.
+// It shares its counters with k, so that the leader counts every save of an agent.
 func (k *Limiter) Forwarded() *Limiter { return &Limiter{meterSet: k.meterSet, onlySaves: true} }
 
 // metersFor returns the meters that apply to a call, if any.
@@ -80,7 +81,7 @@ func (k *Limiter) metersFor(ctx context.Context, method string, req any) ([]*met
 }
 
 // loadLocked reloads the limits. An identity or namespace whose limits are unchanged keeps its
-// meter.
+// usage counters.
 func (k *Limiter) loadLocked(stamp uint64) error {
 	v, err := k.machine.View()
 	if err != nil {
@@ -134,8 +135,8 @@ func size(message any) int {
 
 // Reservation records a call that was counted against its caller's limits.
 type Reservation struct {
-	// meters lists the meters that counted the call. savers lists the meters that counted the saves
-	// in req.
+	// meters lists the rate limits against which the call was counted. savers lists the rate limits
+	// against which the saves in req were counted.
 	meters, savers []*meter
 	req            any
 }

@@ -53,7 +53,8 @@ func newMeter(l quota.Limited) *meter {
 	return m
 }
 
-// take counts a call of the given size in all meters, or rejects it and counts nothing.
+// take counts a call of the given size against all the rate limits in meters, or rejects it and
+// counts nothing.
 func take(meters []*meter, bytes int) error {
 	now := time.Now()
 	var taken []*rate.Reservation
@@ -81,7 +82,7 @@ func take(meters []*meter, bytes int) error {
 	return nil
 }
 
-// refund undoes the counting of a request by the function take.
+// refund returns to the rate limits the request that the function take counted.
 func refund(meters []*meter) {
 	for _, m := range meters {
 		if m.requests != nil {
@@ -106,8 +107,8 @@ func charge(meters []*meter, bytes int) (wait time.Duration) {
 	return wait
 }
 
-// open counts a stream in all meters, or rejects the stream if a meter is at its limit. The stream
-// counts until the caller calls closed.
+// open counts a stream against all the limits in meters, or rejects the stream if one of them is
+// reached. The stream counts until the caller calls closed.
 func open(meters []*meter) (closed func(), err error) {
 	for i, m := range meters {
 		if !m.begin() {
@@ -136,7 +137,8 @@ func end(meters []*meter) {
 	}
 }
 
-// minSweepSize is the number of tracked agents above which a meter removes idle ones.
+// minSweepSize is the number of agents that a rate limit may track before it starts to forget idle
+// agents.
 const minSweepSize = 1024
 
 // savesOf returns the saves of a request.
@@ -152,7 +154,8 @@ func savesOf(req any) []*hawserv1.SaveRequest {
 	return nil
 }
 
-// takeSaves counts the saves of a request, or refuses the request.
+// takeSaves counts the saves of a request against the per-agent save limits. It returns an error if
+// a limit is exceeded.
 func takeSaves(meters []*meter, req any) error {
 	for i, m := range meters {
 		if err := m.countSaves(req, 1); err != nil {
@@ -163,7 +166,7 @@ func takeSaves(meters []*meter, req any) error {
 	return nil
 }
 
-// refundSaves undoes takeSaves.
+// refundSaves returns to the per-agent save limits the saves that takeSaves counted for req.
 func refundSaves(meters []*meter, req any) {
 	for _, m := range meters {
 		_ = m.countSaves(req, -1) // a refund cannot fail

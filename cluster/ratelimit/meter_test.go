@@ -19,7 +19,7 @@ import (
 	"github.com/hawserdb/hawser/fsm/quota"
 )
 
-// Claim: over a minute, a meter admits as many calls as its limit allows plus one second's burst,
+// Claim: over a minute, a rate limit admits as many calls as it allows plus one second's burst,
 // even if several callers share the limit. A call that one limit rejects does not count against the
 // other limits.
 func TestMeter_TakesWhatIsAllowed(t *testing.T) {

@@ -104,7 +104,7 @@ func (g *batcher) serve(ctx context.Context, f func(context.Context) (uint64, er
 	}
 }
 
-// run runs f once if any caller is waiting.
+// run calls f once on behalf of all waiting callers. It does nothing if no caller is waiting.
 func (g *batcher) run(ctx context.Context, f func(context.Context) (uint64, error)) {
 	b := g.take()
 	if b == nil {

@@ -30,15 +30,17 @@ type Machine interface {
 }
 
 const (
-	// roundTimeout is the timeout of a round and of each request in it.
+	// roundTimeout is the timeout of one poll of the voters, and of each request in that poll.
 	roundTimeout = 500 * time.Millisecond
-	// hedgeDelay is the time that a round waits for the first voters before it polls the rest.
+	// hedgeDelay is the time that a poll waits for the voters that it asked first, before it asks
+	// the remaining voters.
 	hedgeDelay = 5 * time.Millisecond
 	// leaderTimeout is the timeout of one ReadIndexAtLeader call.
 	leaderTimeout = 2 * time.Second
-	// idleRoundInterval is the interval at which a leader runs a round even without readers.
+	// idleRoundInterval is the interval at which a leader polls the voters even if no read is
+	// waiting.
 	idleRoundInterval = time.Second
-	// maxWaiting is the max number of callers that wait for one round.
+	// maxWaiting is the max number of callers that wait for one confirmation of the leadership.
 	maxWaiting = 65536
 )
 
@@ -158,7 +160,8 @@ func (x *Indexer) askLeader(ctx context.Context) (uint64, error) {
 	return 0, fmt.Errorf("%s at the leader: %w", op, err)
 }
 
-// serveLeader runs rounds for callers, for the tick and for Sample.
+// serveLeader polls the voters on behalf of waiting readers, on every tick, and for calls of
+// Sample.
 func (x *Indexer) serveLeader(ctx context.Context) {
 	tick := time.NewTicker(idleRoundInterval)
 	defer tick.Stop()

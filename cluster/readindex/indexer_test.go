@@ -262,8 +262,8 @@ func TestIndexer_RandomSchedulesNeverStale(t *testing.T) {
 	}
 }
 
-// Claim: a slow voter delays a round only until the leader polls the other voters. At most one
-// request to the slow voter is in flight, and its late answers reach OnAnswer.
+// Claim: a slow voter delays the confirmation of leadership only until the leader polls the other
+// voters. At most one request to the slow voter is in flight, and its late answers reach OnAnswer.
 func TestIndexer_SlowVoter(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		x := newCluster(t, "a", "b", "c")

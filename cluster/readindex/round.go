@@ -13,7 +13,8 @@ import (
 	"github.com/hawserdb/hawser"
 )
 
-// round runs one round for the callers that have already arrived.
+// round confirms the leadership with one poll of the voters, and returns the read index for the
+// callers that are already waiting.
 func (x *Indexer) round(ctx context.Context) (uint64, error) {
 	return x.confirm(ctx, hedgeDelay)
 }
@@ -166,8 +167,8 @@ type reply struct {
 	err error
 }
 
-// begin makes r the current round and polls the given number of voters, starting with the one that
-// last answered in time.
+// begin starts the poll r by asking the given number of voters, starting with the voter that last
+// answered in time.
 func (a *poller) begin(ctx context.Context, r *round, voters int) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
@@ -196,7 +197,7 @@ func (a *poller) askRest(ctx context.Context, r *round) {
 	}
 }
 
-// end ends the current round. Later answers do not count.
+// end ends the current poll of the voters. Later answers do not count.
 func (a *poller) end() {
 	a.mu.Lock()
 	defer a.mu.Unlock()
@@ -231,8 +232,8 @@ func (a *poller) request(ctx context.Context, voter string, term uint64) reply {
 	return reply{voter: voter, Answer: answer, err: err}
 }
 
-// answered marks a voter's request as finished. If a newer round needs that voter, answered polls
-// it again.
+// answered marks the request to a voter as finished. If a newer poll needs that voter's answer,
+// answered sends the voter another request.
 func (a *poller) answered(ctx context.Context, of *round, voter string, well bool) {
 	a.mu.Lock()
 	defer a.mu.Unlock()

@@ -5,7 +5,7 @@ package recovery
 
 import "slices"
 
-// Among compares directories that are already open.
+// Among compares the data directories of stopped nodes that the caller has already opened.
 func Among(nodes ...*Node) *Comparison {
 	slices.SortStableFunc(nodes, byCompleteness)
 	return &Comparison{Nodes: nodes}

@@ -21,7 +21,7 @@ const (
 	// time.
 	Large = 8 << 20
 	// window is the number of versions that one Verify call covers. batchContents is the number of
-	// large contents that Verify rebuilds before it releases the gate to other callers.
+	// large contents that Verify rebuilds before it lets other callers rebuild theirs.
 	window        = 64
 	batchContents = 8
 )

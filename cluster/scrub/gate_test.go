@@ -145,7 +145,8 @@ func TestGate_CancelledLeaves(t *testing.T) {
 	})
 }
 
-// Claim: the gate is not held while yield runs, because yield may block.
+// Claim: other callers can rebuild large versions while the callback yield runs, because that
+// callback may block.
 func TestGate_YieldIsOutside(t *testing.T) {
 	g, f := NewGate(), &fake{n: 1, large: true}
 	_, _, err := g.Verify(t.Context(), f, agentID("a"), 0, 0, func(history.Verdict) bool {

@@ -130,8 +130,9 @@ func startHanging(t *testing.T, suspects map[hawser.AgentID]Report) (*hanging, *
 	return h, s
 }
 
-// Claim: while an unresponsive voter leaves suspects undecided, every new head is still verified
-// within a minute, and every suspect is investigated.
+// Claim: while an unresponsive voter keeps the scrubber from diagnosing versions that failed
+// verification, each agent's newest version is still verified within a minute, and every failed
+// version is investigated.
 func TestScrubber_HangingVoterDelaysNoHead(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		suspects := map[hawser.AgentID]Report{}
@@ -176,8 +177,9 @@ func TestScrubber_KeepsUpWithManyAgents(t *testing.T) {
 	})
 }
 
-// Claim: a majority's verdict is acted on promptly even if a voter does not answer. That voter gets
-// only a short grace period to present a valid copy.
+// Claim: if a majority of the voters agrees on why a version fails verification, the scrubber acts
+// promptly even if a voter does not answer. That voter gets only a short grace period to present a
+// valid copy.
 func TestScrubber_MajorityIsEnough(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		suspects := map[hawser.AgentID]Report{}
@@ -195,7 +197,8 @@ func TestScrubber_MajorityIsEnough(t *testing.T) {
 	})
 }
 
-// Claim: one voter with a valid copy decides the verdict immediately.
+// Claim: if one voter has a valid copy of a version, the scrubber decides at once, without waiting
+// for the other voters.
 func TestScrubber_OneThatVerifiesIsEnough(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		id := agentID("altered")

@@ -61,8 +61,8 @@ func (s *Scrubber) Inspect(ctx context.Context, version hawser.VersionRef) (repo
 	return report, err
 }
 
-// investigate diagnoses a suspect version and acts on the verdict. An undecided version stays
-// queued.
+// investigate determines why a version failed verification, and acts on the cause. If the cause
+// remains unknown, the version stays queued.
 func (s *Scrubber) investigate(ctx context.Context, version hawser.VersionRef) {
 	own, err := s.Inspect(ctx, version)
 	switch {
@@ -130,7 +130,7 @@ func (s *Scrubber) markBad(ctx context.Context, version hawser.VersionRef, sha h
 				s.cfg.Logger.Warn("failed to report a version that failed verification to the leader", "version", version, "error", err)
 			}
 		}
-		return // the version leaves the queue of suspects when the entry is applied
+		return // the version leaves the investigation queue when the entry is applied
 	}
 	res, err := s.cfg.Submit(ctx, &history.MarkBad{Agent: version.Agent, Number: version.Number, SHA256: sha})
 	if err == nil {
@@ -146,7 +146,7 @@ func (s *Scrubber) markBad(ctx context.Context, version hawser.VersionRef, sha h
 	s.handleError("scan for duplicates of a bad version", s.view(func(v View) error { return s.suspectRepeats(ctx, v, version, sha) }))
 }
 
-// suspectRepeats queues for investigation the versions that have the same content as a bad version.
+// suspectRepeats schedules a check of the versions that have the same content as a corrupt version.
 // These are the version that it was copied from, and the rollbacks and forks that copy it.
 func (s *Scrubber) suspectRepeats(ctx context.Context, v View, bad hawser.VersionRef, sha hawser.Hash) error {
 	affected, _, err := v.Impact(ctx, bad, maxAffected)

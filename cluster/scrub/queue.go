@@ -17,14 +17,14 @@ import (
 // a walk over all agents finds the rest.
 const maxQueuedTasks = 50_000
 
-// task is the range of an agent's version numbers to verify.
+// task is a range of one agent's versions that the scrubber must verify.
 type task struct {
 	agent    hawser.AgentID
 	from, to uint64
 	due      time.Time
-	// shorts holds the locations and hashes of the task's newest consecutive versions that are
-	// small enough to be verified without reading their version records (see [short]). It has at
-	// most newVersions elements.
+	// shorts holds the locations and hashes of the newest consecutive versions to verify, so that
+	// the scrubber need not look up their version records. Only small versions qualify (see
+	// [short]). It has at most newVersions elements.
 	shorts []short
 }
 
@@ -35,8 +35,8 @@ type short struct {
 	sha hawser.Hash
 }
 
-// add records the location and hash of the task's next version. v is zero if that version cannot be
-// verified without its version record (see [short]).
+// add records the location and hash of the next version to verify. v is zero if the scrubber must
+// look up that version's record instead (see [short]).
 func (t *task) add(v short) {
 	switch {
 	case v == short{}:
@@ -73,8 +73,9 @@ func (a *taskQueue) add(id hawser.AgentID, number uint64, now time.Time) {
 	a.addShort(id, number, short{}, now)
 }
 
-// addShort is like add, but also records v, the location and hash of a version that can be verified
-// without its version record (see [short]). v is zero for other versions.
+// addShort queues a version for verification, like add. It also records v, the version's location
+// and hash, which lets the scrubber skip the lookup of the version record (see [short]). v is zero
+// if that lookup is needed.
 func (a *taskQueue) addShort(id hawser.AgentID, number uint64, v short, now time.Time) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
@@ -93,7 +94,7 @@ func (a *taskQueue) addShort(id hawser.AgentID, number uint64, v short, now time
 	a.order = append(a.order, id)
 }
 
-// next removes and returns the first task, if it is due.
+// next removes and returns the oldest queued range of versions to verify, if it is due.
 func (a *taskQueue) next(now time.Time) (task, bool) {
 	a.mu.Lock()
 	defer a.mu.Unlock()

@@ -12,8 +12,8 @@ import (
 	"github.com/hawserdb/hawser/fsm/history"
 )
 
-// Claim: an agent that saves continuously costs one task per delay, covering all versions saved in
-// between. No version waits longer than the delay.
+// Claim: an agent that saves continuously is verified once per delay period, which covers all
+// versions saved in that period. No version waits longer than the delay.
 func TestTaskQueue(t *testing.T) {
 	start := time.Unix(1_800_000_000, 0)
 	a := newTaskQueue(20 * time.Second)
@@ -76,7 +76,8 @@ func TestTaskQueue_Bound(t *testing.T) {
 	}
 }
 
-// Claim: a queue that is more than half full skips the delay, so that it drops nothing.
+// Claim: if the verification queue is more than half full, its versions become due at once, so that
+// the queue does not overflow.
 func TestTaskQueue_SkipsDelayWhenHalfFull(t *testing.T) {
 	a := newTaskQueue(time.Hour)
 	now := time.Now()
@@ -91,7 +92,8 @@ func TestTaskQueue_SkipsDelayWhenHalfFull(t *testing.T) {
 	}
 }
 
-// Claim: a suspect is counted once, and retried with exponential backoff until it is resolved.
+// Claim: a version that fails verification is queued once, and is investigated again with
+// exponential backoff until it is resolved.
 func TestSuspects(t *testing.T) {
 	var s suspects
 	now := time.Now()

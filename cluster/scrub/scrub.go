@@ -45,8 +45,8 @@ type Peers interface {
 	Leader() string
 	// Stored asks a node for its Report.
 	Stored(ctx context.Context, node string, version hawser.VersionRef) (Report, error)
-	// Content fetches the content that a node stores at a position, and the stamp of its segment.
-	// Part fetches one part of a content.
+	// Content fetches the keyframe or delta that a node stores at a position of a segment, and the
+	// segment's change counter. Part fetches one part of a large keyframe or delta.
 	Content(ctx context.Context, node string, segment uint64, position uint32) (record.Content, uint64, error)
 	Part(ctx context.Context, node string, upload [16]byte, index uint32) ([]byte, error)
 	// Suspect asks the leader to check a version.
@@ -105,7 +105,8 @@ type Stats struct {
 	// first of them is overdue.
 	Pending int
 	Behind  time.Duration
-	// Suspects is the number of versions that failed verification and have no verdict yet.
+	// Suspects is the number of versions that failed verification and whose cause of failure is not
+	// known yet.
 	Suspects int
 }
 
@@ -148,8 +149,9 @@ func (s *Scrubber) OnApplied(applied []fsm.Applied) {
 	}
 }
 
-// shortOf returns the location and hash of a version if r created the version and the version can
-// be verified without its version record (see [short]). Otherwise it returns the zero value.
+// shortOf returns the location and hash of a version that the command with result r created, so
+// that the scrubber need not look up the version's record (see [short]). It returns the zero value
+// if r did not create the version, or if the lookup is needed.
 func shortOf(r *fsm.Result, id hawser.AgentID, number uint64) short {
 	v := &r.Version
 	if v.Agent != id || v.Number != number || r.Place == (table.Place{}) || r.Chain.Deltas != int(r.Place.Position) ||
@@ -172,13 +174,15 @@ func (s *Scrubber) Stats() Stats {
 const (
 	// idlePause is the pause of a loop that has nothing to do.
 	idlePause = time.Second
-	// newVersions is the max number of versions that one task verifies, starting from the newest.
-	// If an agent saves more versions during one delay, the full pass verifies the rest.
+	// newVersions is the max number of an agent's new versions that the scrubber verifies at once,
+	// starting from the newest. If the agent has saved more since the last verification, the
+	// periodic verification of all versions covers the rest.
 	newVersions = 8
 	// maxRate limits reading and rebuilding, in bytes per second.
 	maxRate = 64 << 20
-	// stepTime and stepTasks limit the work between two pauses. With a pause after each task, a
-	// node could verify at most a thousand agents per second.
+	// stepTime and stepTasks limit the scrubber's work between two pauses, by time and by number of
+	// agents. With a pause after each agent, a node could verify at most a thousand agents per
+	// second.
 	stepTime  = time.Millisecond
 	stepTasks = 256
 )
@@ -197,8 +201,8 @@ func (s *Scrubber) run(ctx context.Context, step func(context.Context) time.Dura
 	}
 }
 
-// suspect investigates one suspect version and returns the pause before the next. It runs in its
-// own loop, because it may wait for other nodes.
+// suspect investigates one version that failed verification, and returns the pause before the next
+// investigation. It runs in its own loop, because it may wait for other nodes.
 func (s *Scrubber) suspect(ctx context.Context) time.Duration {
 	start := time.Now()
 	version, ok := s.suspects.next(start)
@@ -240,21 +244,24 @@ func headPauseFactor(behind time.Duration) int {
 	return 9
 }
 
-// work is the cost of a step: the bytes that it processed, and the time that it waited at the gate.
+// work is the cost of one step of verification: the bytes that the step processed, and the time
+// that it waited for other rebuilds of large versions.
 type work struct {
 	bytes  int64
 	waited time.Duration
 }
 
-// pauseAfter returns the pause after a step. took is the step's duration, including any wait at the gate.
+// pauseAfter returns how long the scrubber pauses after one step of verification. took is the
+// step's duration, including any wait for other rebuilds of large versions.
 func pauseAfter(took time.Duration, done work, share int) time.Duration {
 	took -= done.waited
 	byRate := time.Duration(done.bytes)*time.Second/maxRate - took
 	return max(time.Duration(share)*took, byRate, time.Millisecond)
 }
 
-// verifyDue verifies task t, and then further tasks that were due at the time start, until it has
-// done one step's worth of work. It adds the cost to done.
+// verifyDue verifies the agent versions in t, and then other queued versions that were due at the
+// time start, until it has done enough work for one step of the scrubber. It adds the cost of that
+// work to done.
 func (s *Scrubber) verifyDue(ctx context.Context, v View, t task, start time.Time, done *work) error {
 	var contents *history.Contents // opened when the first version is verified without its version record
 	for n, ok := 1, true; ok; n++ {
@@ -283,8 +290,9 @@ func (s *Scrubber) verifyDue(ctx context.Context, v View, t task, start time.Tim
 // first returns the lowest version number that the task verifies.
 func (t task) first() uint64 { return max(t.from, t.to-min(t.to, newVersions-1)) }
 
-// matches reports whether every version of the task can be verified without its version record (see
-// [short]) and matches its hash. It adds the cost to done.
+// matches reports whether every version in t matches its hash when it is rebuilt from the location
+// that t recorded. It returns false if a version is not [short], and so needs a lookup of its
+// version record. It adds the cost of the work to done.
 func (t task) matches(contents *history.Contents, done *work) bool {
 	if uint64(len(t.shorts)) != t.to-t.first()+1 {
 		return false
@@ -298,8 +306,8 @@ func (t task) matches(contents *history.Contents, done *work) bool {
 	return true
 }
 
-// verify verifies the newest versions of a task through their records, and adds the cost to done.
-// It queues the versions that fail as suspects.
+// verify verifies the newest versions in t by looking up their version records, and adds the cost
+// of the work to done. It queues the versions that fail for further investigation.
 func (s *Scrubber) verify(ctx context.Context, t task, done *work) {
 	err := s.view(func(v View) error {
 		_, waited, err := s.cfg.Gate.Verify(ctx, v, t.agent, t.first(), t.to, func(found history.Verdict) bool {

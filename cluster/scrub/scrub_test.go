@@ -175,8 +175,8 @@ func (r *replicas) saveLarge() {
 	}
 }
 
-// Claim: the scrubber reaches no verdict while the other voters do not answer. Once they answer, it
-// repairs the bytes.
+// Claim: the scrubber does not decide whether a version is corrupt while the other voters do not
+// answer. Once they answer, it repairs the local copy.
 func TestScrubber_WaitsForTheOthers(t *testing.T) {
 	r := newReplicas(t, 3)
 	id := agentID("honest")

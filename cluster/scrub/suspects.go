@@ -11,10 +11,11 @@ import (
 )
 
 const (
-	// maxSuspects is the max number of queued suspects. The full pass finds any that did not fit.
+	// maxSuspects is the max number of versions that are queued for investigation after they failed
+	// verification. The periodic verification of all versions finds any that did not fit.
 	maxSuspects = 1000
-	// minRetryDelay is the initial delay before an undecided version is investigated again. It doubles
-	// up to maxRetryDelay.
+	// minRetryDelay is the initial delay before a version is investigated again after an
+	// inconclusive attempt. It doubles up to maxRetryDelay.
 	minRetryDelay = 2 * time.Second
 	maxRetryDelay = time.Minute
 )
@@ -51,8 +52,8 @@ func (s *suspects) add(version hawser.VersionRef, now time.Time) bool {
 	return true
 }
 
-// next returns the suspect version whose investigation is the most overdue. It also schedules a
-// retry, in case the investigation reaches no verdict.
+// next returns the version whose investigation is the most overdue, among those that failed
+// verification. It also schedules a retry, in case the investigation is inconclusive.
 func (s *suspects) next(now time.Time) (hawser.VersionRef, bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -70,7 +71,7 @@ func (s *suspects) next(now time.Time) (hawser.VersionRef, bool) {
 	return first.version, true
 }
 
-// settle removes a version from the queue of suspects.
+// settle removes a version from the queue of versions that await an investigation.
 func (s *suspects) settle(version hawser.VersionRef) {
 	s.mu.Lock()
 	defer s.mu.Unlock()

@@ -16,15 +16,15 @@ const (
 	// the delay before the first pass.
 	passInterval = 24 * time.Hour
 	firstPass    = 10 * time.Minute
-	// passPauseFactor is the pause during a pass, as a multiple of the time worked. It allows 3% of a
-	// core.
+	// passPauseFactor is the pause during the periodic verification of all versions, as a multiple
+	// of the time worked. It allows 3% of a core.
 	passPauseFactor = 30
 	// passVersions and walkAgents are the numbers of versions and of agents visited per view.
 	passVersions = 64
 	walkAgents   = 100
-	// recentTime is the max age, in cluster time, of the versions that the walk for recent saves
-	// queues for verification. Older versions were already verified before this node restarted, or
-	// by other nodes.
+	// recentTime is the max age, in cluster time, of the versions that the scrubber queues for
+	// verification when it scans for saves that it has missed. Older versions were already verified
+	// before this node restarted, or by other nodes.
 	recentTime = 3 * time.Minute
 )
 
@@ -32,11 +32,12 @@ const (
 type walk struct {
 	running bool
 	ended   time.Time
-	// after is the last completed agent. number is the version at which to resume the next agent,
-	// or 0 for its first version.
+	// after is the last agent whose verification is complete. number is the version at which to
+	// resume the next agent, or 0 for its first version.
 	after  hawser.AgentID
 	number uint64
-	// began is the cluster's time at the first step. A walk over a million agents takes longer than recentTime.
+	// began is the cluster's time at the start of the scan over all agents. It is needed because a
+	// scan over a million agents takes longer than recentTime.
 	began time.Time
 }
 
@@ -84,7 +85,8 @@ func (s *Scrubber) queueRecent() {
 	}
 }
 
-// passStep runs one step of the full pass, which verifies some versions of one agent.
+// passStep verifies some versions of one agent, as one step of the periodic verification of all
+// versions.
 func (s *Scrubber) passStep(ctx context.Context, now time.Time) (done work) {
 	w := &s.pass
 	if !w.running {

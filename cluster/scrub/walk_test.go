@@ -45,8 +45,8 @@ func (a aged) Agent(id hawser.AgentID) (hawser.Agent, error) {
 
 func (a aged) Close() error { return nil }
 
-// Claim: the walk finds every agent's versions that were saved shortly before the scrubber started,
-// however long the walk takes.
+// Claim: the scrubber finds every agent's versions that were saved shortly before it started,
+// however long its scan over the agents takes.
 func TestScrubber_QueuesRecentOfManyAgents(t *testing.T) {
 	const agents = 10 * walkAgents
 	looks, saved := 0, time.Now()
@@ -60,7 +60,8 @@ func TestScrubber_QueuesRecentOfManyAgents(t *testing.T) {
 	}
 }
 
-// Claim: the walk skips old versions, and versions created after it began, which are queued anyway.
+// Claim: the scan for recent saves skips old versions. It also skips versions created after the
+// scan began, which are queued anyway.
 func TestWalk_IsRecent(t *testing.T) {
 	w := walk{began: time.Now()}
 	for age, want := range map[time.Duration]bool{recentTime: false, time.Minute: true, 0: true, -time.Second: false} {

@@ -164,8 +164,9 @@ type freeScan struct {
 	expires   time.Time
 }
 
-// take returns up to want agents under prefix that were free at the last scan, and the total number
-// of agents. scan returns the first limit free agents and the total.
+// take returns up to want agents under prefix that had no owner at the last scan, and the total
+// number of agents. The callback scan performs a new scan: it returns the first limit unowned
+// agents and the total.
 func (f *freeAgents) take(prefix hawser.AgentID, want int, scan func(limit int) ([]string, int, error)) (free []string, agents int, err error) {
 	l := f.scans[prefix]
 	if l == nil || time.Now().After(l.expires) || want > 0 && len(l.free) == 0 && l.truncated {

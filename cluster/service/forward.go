@@ -54,9 +54,9 @@ type leaderCall[T proto.Message] struct {
 	// by its request ID. A rejected retry can then prove that earlier attempts were not executed
 	// either; see wire.Settles.
 	kind hawser.RequestKind
-	// settles reports whether err, the rejection of a retry, proves that the call's earlier
-	// attempts were not executed either. It is meant for a call that the state machine does not
-	// deduplicate by request ID. It may be nil.
+	// settles is given the error with which a retry was rejected. It reports whether that error
+	// proves that the call's earlier attempts were not executed either. Only calls that the state
+	// machine does not deduplicate by request ID need it. It may be nil.
 	settles func(err error) bool
 	// budget limits the total time of all attempts. 0 means routeBudget.
 	budget time.Duration

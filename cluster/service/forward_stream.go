@@ -105,8 +105,9 @@ func relay[Req, Resp any](
 	return r
 }
 
-// relayError converts the error of a relay that failed before the leader had the whole stream, or
-// that the leader itself rejected.
+// relayError converts an error that occurred while this node forwarded a client's stream to the
+// leader. It applies only if the call was not executed: either the leader did not receive the whole
+// stream, or the leader rejected the call.
 func relayError(err error) error {
 	detailed := wire.Detailed(err)
 	err = wire.FromStatus(err)

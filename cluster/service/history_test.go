@@ -343,7 +343,7 @@ func TestImpact_LimitsConcurrency(t *testing.T) {
 		t.Fatalf("with all places taken: %v", err)
 	}
 	<-s.impacts
-	for range 2 { // the second call succeeds only if the first released its slot
+	for range 2 { // the second call succeeds only if the first no longer counts against the limit
 		if _, err := s.Impact(t.Context(), ask); err != nil {
 			t.Fatal(err)
 		}

@@ -41,7 +41,7 @@ type Interceptor struct {
 	Service *Service
 	Guard   *authz.Guard
 	Log     *slog.Logger
-	// Tracer may be nil.
+	// Tracer records the spans of traced calls. It may be nil.
 	Tracer *tracing.Tracer
 	// Forwarded is set for the interceptor of the peer port. A call on that port is handled locally
 	// or rejected, and never forwarded again. The forwarding node has already logged and counted

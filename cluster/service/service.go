@@ -192,8 +192,8 @@ func errImporting() error {
 	return &hawser.Error{Code: hawser.CodeUnavailable, Msg: "an archive is being restored into this cluster; wait for the restore to finish"}
 }
 
-// acquireSlot takes a slot for an expensive call, and returns a function that releases it. It fails
-// immediately if no slot is free.
+// acquireSlot acquires the semaphore slots for an expensive call, and returns a function that
+// releases it. It fails immediately if the semaphore is full.
 func acquireSlot(slots chan struct{}, what string) (release func(), err error) {
 	select {
 	case slots <- struct{}{}:
@@ -203,7 +203,7 @@ func acquireSlot(slots chan struct{}, what string) (release func(), err error) {
 	}
 }
 
-// hint returns the leader, for errors that redirect the caller.
+// hint returns the leader's ID and address, for errors that redirect the caller.
 func (s *Service) hint() wire.Leader {
 	if b := s.backend.Load(); b != nil {
 		return b.Leader()

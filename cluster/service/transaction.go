@@ -103,7 +103,7 @@ func (b *Backend) begun(command *twophase.BeginTxn) *hawserv1.TransactResponse {
 	defer closeView(view)
 	t, err := view.Txns().Begun(command)
 	if err != nil {
-		return nil // the caller falls back to the log, which reports the error
+		return nil // the caller then submits the command to the log, which reports the error
 	}
 	return &hawserv1.TransactResponse{Header: b.headerOf(view), Transaction: wire.TxnToProto(t)}
 }
@@ -149,7 +149,7 @@ func (s *Service) streamDecision(
 	if err != nil {
 		return err
 	}
-	// The leader may have reported the beginning before this node applied it.
+	// The leader may have reported that the transaction began before this node applied that entry.
 	begun := hawser.Revision(last.GetHeader().GetRevision())
 	waiting, cancel := withBudget(ctx, routeBudget)
 	defer cancel()

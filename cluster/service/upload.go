@@ -114,7 +114,8 @@ func (b *Backend) saveParts(ctx context.Context, in incomingSave) (*hawserv1.Sav
 
 const (
 	// maxUploads limits a node's concurrent multi-part saves. Each uses one or two megabytes, plus
-	// 8 MiB for decompression or a delta. Slow senders have the same number of additional slots.
+	// 8 MiB for decompression or a delta. The same number of saves from slow senders is allowed in
+	// addition.
 	maxUploads = 16
 	// A sender is slow once it has fallen maxSenderLag behind fastSenderRate bytes per second.
 	// Being ahead of that rate earns no credit.
@@ -122,13 +123,14 @@ const (
 	fastSenderRate = 1 << 20
 )
 
-// uploadSlot is the slot of a multi-part save. A slow sender moves to a slot for slow senders, so
-// that it does not block fast ones. If those slots are full, its stream is ended and the client
-// retries. An uploadSlot is not safe for concurrent use.
+// uploadSlot is the permit that a multi-part save holds, because a node limits the number of such
+// saves. A slow sender trades its permit for one from a separate pool, so that it does not block
+// fast senders. If that pool is empty, the sender's stream is ended and the client retries. An
+// uploadSlot is not safe for concurrent use.
 type uploadSlot struct {
 	s    *Service
 	from partsSender
-	// release frees the slot.
+	// release lets another multi-part save take this save's place under the node's limit.
 	release func()
 	isSlow  bool
 	// left is the remaining time that the sender may keep the node waiting before it counts as
@@ -141,7 +143,8 @@ type partsSender interface {
 	Recv() (*hawserv1.SavePartsRequest, error)
 }
 
-// admit acquires a slot for a multi-part save, or fails immediately. The caller must call close.
+// admit acquires one of the node's limited permits for a multi-part save, or fails immediately. The
+// caller must call close.
 func (s *Service) admit(from partsSender) (*uploadSlot, error) {
 	release, err := acquireSlot(s.uploads, "save in parts")
 	if err != nil {
@@ -169,7 +172,8 @@ func (u *uploadSlot) next() (*hawserv1.SavePartsRequest, error) {
 	return m, err
 }
 
-// moveToSlow moves the save to a slot for slow senders, or ends the stream if none is free.
+// moveToSlow makes the save count against the separate limit for slow senders. It ends the stream
+// if that limit is reached.
 func (u *uploadSlot) moveToSlow() error {
 	release, err := acquireSlot(u.s.slowUploads, "slow save in parts")
 	if err != nil {

@@ -27,9 +27,9 @@ type steadySender struct {
 
 func (s steadySender) Recv() (*hawserv1.SavePartsRequest, error) { return s.part, s.move() }
 
-// Claim: slow or stalled senders block a fast sender for at most a few seconds. The first 16 slow
-// senders may continue, and the service ends the streams of any further slow senders. Fast senders
-// keep their slots.
+// Claim: slow or stalled senders of multi-part saves block a fast sender for at most a few seconds.
+// The first 16 slow senders may continue, and the service ends the streams of any further slow
+// senders. Fast senders are not interrupted.
 func TestUpload_SlowSendersReleaseSlots(t *testing.T) {
 	part := partMessage(make([]byte, record.PartSize))
 	for name, slow := range map[string]time.Duration{"slow": time.Second, "stalled": time.Hour} {

@@ -199,8 +199,9 @@ const (
 )
 
 // uploadScheduler keeps large saves from delaying small commands. While small commands are being
-// committed, it admits one part at a time to the log, and pauses after each. A small command then
-// waits behind at most one part, and the CPU and disk are idle half of the time.
+// committed, it lets the parts of large saves into the log one at a time, and pauses after each
+// part. A small command then waits behind at most one part, and the CPU and disk are idle half of
+// the time.
 type uploadScheduler struct {
 	// free is a channel of capacity 1 that serves as a lock. While no part is being staged, it
 	// holds the time at which the last pause ends.

@@ -22,15 +22,15 @@ type Filter struct {
 	Lease hawser.LeaseID
 }
 
-// matcher is a compiled Filter. The set of names that it selects determines in which of the hub's
-// wait lists the subscription waits.
+// matcher is a compiled Filter. The names that it selects determine the list in which the hub keeps
+// the subscription while it waits for events.
 type matcher struct {
 	scope scope
 	kinds uint64 // one bit for each event kind
 	lease hawser.LeaseID
 }
 
-// scope is the set of names that a filter selects.
+// scope is the set of agent or lock names that a subscription's filter selects.
 type scope struct {
 	breadth   breadth
 	namespace string
@@ -70,8 +70,8 @@ func (m *matcher) matches(e *hawser.Event) bool {
 	return m.scope.holds(e.Name) && m.wants(e)
 }
 
-// wants reports whether the filter selects e. Unlike matches, it assumes that e is in the filter's
-// scope.
+// wants reports whether the filter selects e. Unlike matches, it assumes that the filter selects
+// e's namespace and name.
 func (m *matcher) wants(e *hawser.Event) bool {
 	return m.kinds&bit(e.Kind) != 0 && (m.lease.IsZero() || m.lease == e.Lease)
 }

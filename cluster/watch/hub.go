@@ -140,8 +140,8 @@ func (h *Hub) Reset() error {
 	return nil
 }
 
-// restartLocked empties the ring, moves the head to the given revision, and wakes all
-// subscriptions.
+// restartLocked empties the buffer of recent events, records head as the newest revision, and wakes
+// all subscriptions.
 func (h *Hub) restartLocked(head hawser.Revision) {
 	h.ring.clear(head)
 	h.head = head
@@ -154,7 +154,7 @@ func (h *Hub) restartLocked(head hawser.Revision) {
 	}
 }
 
-// wakeLocked wakes the subscriptions of a scope that match e.
+// wakeLocked wakes the waiting subscriptions that watch the names in of and whose filters match e.
 func (h *Hub) wakeLocked(of scope, e *hawser.Event) {
 	for s := h.waiting[of]; s != nil; {
 		next := s.next

@@ -226,7 +226,7 @@ func TestHub_MachineIsReplaced(t *testing.T) {
 		t.Fatal(err)
 	}
 	for range 50 {
-		l.commit(nil, "a", 1) // the hub is not notified of this commit
+		l.commit(nil, "a", 1) // the nil argument hides this commit from the Hub
 	}
 	l.commit(h, "a", 1)
 	got, err := read(t.Context(), s, 52, false)

@@ -36,8 +36,8 @@ type Subscription struct {
 	// while the field live is set.
 	seen uint64
 	live bool
-	// listed is set while the subscription is caught up and in its wait list. The fields previous
-	// and next link that list.
+	// listed is set while the subscription has delivered all events and is in the list of
+	// subscriptions that wait for the next event. The fields previous and next link that list.
 	listed         bool
 	previous, next *Subscription
 	closed         bool
@@ -109,7 +109,7 @@ func (s *Subscription) UpTo() hawser.Revision {
 	return s.at
 }
 
-// step is the action that Next takes after polling the ring.
+// step is the action that Next takes after it has checked the in-memory buffer of recent events.
 type step uint8
 
 const (
@@ -118,7 +118,7 @@ const (
 	readLog
 )
 
-// poll scans the next part of the ring.
+// poll returns the matching events in the next part of the buffer of recent events.
 func (s *Subscription) poll() ([]hawser.Event, step, error) {
 	h := s.hub
 	h.mu.Lock()
@@ -140,8 +140,8 @@ func (s *Subscription) poll() ([]hawser.Event, step, error) {
 	return nil, readLog, nil
 }
 
-// scanLocked returns the matching events after from. If it reaches the end of the ring, it adds s
-// to its wait list.
+// scanLocked returns the matching events after the revision from. If it reaches the newest buffered
+// event, it registers s to be woken by the next matching event.
 func (s *Subscription) scanLocked(from hawser.Revision) (events []hawser.Event, next step) {
 	r := &s.hub.ring
 	i := r.after(from)
@@ -197,7 +197,8 @@ func (s *Subscription) read(ctx context.Context) ([]hawser.Event, error) {
 	return s.filter(events), nil
 }
 
-// wakeLocked removes s from its wait list and signals it to poll the ring.
+// wakeLocked removes s from the list of waiting subscriptions, and signals it to check the buffer
+// of recent events.
 func (s *Subscription) wakeLocked(found hawser.Revision) {
 	if found > 0 {
 		s.at = max(s.at, found-1)

@@ -19,9 +19,9 @@ const (
 
 // backfillRecord is the stored progress of reindexing the agents under one prefix.
 type backfillRecord struct {
-	// serial identifies this run of the backfill. It changes when the backfill restarts.
+	// serial identifies this run of the reindexing. It changes when the reindexing restarts.
 	serial uint64
-	// after is the last agent that was checked, or zero.
+	// after is the last agent that the reindexing has checked, or zero if it has checked none.
 	after hawser.AgentID
 }
 

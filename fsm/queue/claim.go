@@ -18,8 +18,9 @@ import (
 const (
 	// MaxClaims is the max number of leases, and of topics, in one [Claim].
 	MaxClaims = 64
-	// recheckDelay is the time by which a [Claim] delays a due agent whose concurrency or rate
-	// limit is reached. It applies only to agents that do not wait in a [lane].
+	// recheckDelay is the time by which a [Claim] command postpones a due agent that its
+	// concurrency or rate limit does not allow to run yet. Agents in a limit's waiting list (a
+	// [lane]) are not postponed in this way.
 	recheckDelay = int64(time.Second)
 )
 
@@ -32,7 +33,8 @@ type Claim struct {
 	Prefix hawser.AgentID
 	Topics []Topic
 	Leases []hawser.LeaseID
-	// Instance, Owner and TTL are as in [claim.OpenLease].
+	// Instance, Owner and TTL apply to each lease that the command opens. [claim.OpenLease]
+	// describes them.
 	Instance, Owner string
 	TTL             time.Duration
 }
@@ -200,7 +202,7 @@ func (s *selection) grant(id hawser.AgentID, lease hawser.LeaseID, isRepeated bo
 		return err
 	}
 	if served != nil && served.prefix == s.command.Prefix.Name && served.wakeLabel != "" {
-		a.Fenced = wasFenced // see [Serve].WakeLabel
+		a.Fenced = wasFenced // a claim from a queue with a wake label does not fence writes; see [Serve].WakeLabel
 	}
 	if err := s.Refresh(); err != nil {
 		return err
@@ -322,7 +324,7 @@ func (p *Postpone) Apply(tx *table.Tx) (table.Result, error) {
 		return tx.RefuseOr(refusal, err)
 	}
 	_, err = Index{tx}.refresh(p.Agent, func(a *attempts) {
-		if !a.isPostponed && p.Delay > 0 { // a retry counts once
+		if !a.isPostponed && p.Delay > 0 { // a retry of the command must not count as a second failure
 			a.failures++
 		}
 		a.isPostponed, a.notBefore = true, max(tx.State.Time+int64(p.Delay), 1)

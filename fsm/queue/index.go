@@ -21,8 +21,8 @@ type entry struct {
 	placement
 	reason hawser.DueReason
 	// isTimer is set if the agent's due time was in the future when it was indexed, which puts it
-	// in the queue's list of timers. isLaned is set if the agent waits in a [lane] for a
-	// concurrency or rate limit.
+	// in the queue's list of timers. isLaned is set if the agent is in the waiting list (a [lane])
+	// of a concurrency or rate limit.
 	isTimer, isLaned bool
 	attempts
 }
@@ -192,7 +192,8 @@ func (x Index) dueTime(id hawser.AgentID, head *table.VersionRecord, r rules, a 
 	return max(at, a.notBefore), reason, nil
 }
 
-// replace stores the entry e in place of old, and moves the agent between the lists.
+// replace stores e as the agent's index entry in place of old, and moves the agent to the queue
+// lists that match the new entry.
 func (x Index) replace(id hawser.AgentID, old, e entry, granted int64) error {
 	if e.placement != old.placement || granted != 0 {
 		if err := x.remove(id, &old); err != nil {

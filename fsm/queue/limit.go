@@ -22,7 +22,8 @@ const (
 // limit is the stored state of one concurrency or rate limit. All agents of a prefix with the same
 // [hawser.LabelLimit], the limit key, share it.
 type limit struct {
-	// namespace, prefix and key are stored in the record's key.
+	// namespace, prefix and key identify the limit. They are stored in the record's database key,
+	// not in its value.
 	namespace, prefix, key string
 	// running counts the claimed agents that have this limit key.
 	running uint64
@@ -35,14 +36,14 @@ type limit struct {
 // unclaimed agents of that topic that have the limit.
 type lane struct {
 	topic string
-	// ready counts the lane's agents that were already due when they were indexed.
+	// ready counts the agents in this waiting list that were already due when they were indexed.
 	ready uint64
-	// head is the lane's first agent by due time. bounds holds that agent's concurrency and rate
-	// limits.
+	// head is the agent with the earliest due time in this waiting list. bounds holds that agent's
+	// concurrency and rate limits.
 	head slot
 	bounds
-	// listed is the due time under which the lane's first agent is listed in its queue. It is the
-	// constant never if the agent is not listed.
+	// listed is the due time under which the first agent of this waiting list appears in its queue.
+	// It is the constant never if the agent does not appear there.
 	listed int64
 }
 
@@ -118,8 +119,8 @@ func (x Index) editLimit(namespace string, e *entry, edit func(*limit) error) er
 	return x.sweepUnused()
 }
 
-// relist reschedules the first agent of lane n in its queue, for the time at which limit l allows
-// the agent to be claimed.
+// relist reschedules the first agent of the waiting list n in its queue, for the time at which
+// limit l allows the agent to be claimed.
 func (x Index) relist(l *limit, n *lane) error {
 	at := max(n.head.time, l.allows(n.bounds))
 	if at == n.listed {
@@ -139,8 +140,8 @@ func (x Index) relist(l *limit, n *lane) error {
 	return nil
 }
 
-// unlist removes the first agent of lane n from its queue's list of agents by due time, so that the
-// agent cannot be claimed.
+// unlist removes the first agent of the waiting list n from its queue's list of agents by due time,
+// so that the agent cannot be claimed.
 func (x Index) unlist(l *limit, n *lane) {
 	if n.listed != never {
 		x.Drop(slot{n.listed, n.head.name}.in(ID{l.namespace, l.prefix, n.topic}.key(familyTimeline)))

@@ -74,11 +74,12 @@ func (x Index) servedAbove(id hawser.AgentID) (s *served, err error) {
 type Serve struct {
 	// Prefix holds the namespace and the agent name prefix to register.
 	Prefix hawser.AgentID
-	// WakeLabel names a label that holds the wake time if [hawser.LabelWake] is missing. An empty
-	// WakeLabel keeps the registered one.
+	// WakeLabel names a label that holds an agent's wake time if the label [hawser.LabelWake] is
+	// missing. An empty WakeLabel leaves the prefix's registered wake label unchanged.
 	//
-	// Such a prefix belongs to programs that predate the index and write without claims. A [Claim]
-	// therefore only reserves its agents, and does not make their writes require a fence.
+	// A prefix with a wake label belongs to programs that predate the index and write without
+	// claims. A [Claim] therefore only reserves its agents, and does not make their writes require
+	// a fence.
 	WakeLabel string
 }
 
@@ -91,7 +92,8 @@ func (s *Serve) Fields(f *table.Fields) {
 // Note implements [audit.Noted].
 func (s *Serve) Note() *audit.Note { return &audit.Note{Action: "serve prefix", Subject: s.Prefix} }
 
-// IsDone reports whether applying s would change nothing.
+// IsDone reports whether the prefix is already registered as s requests, so that applying s would
+// change nothing.
 func (s *Serve) IsDone(tx *table.Tx) (bool, error) {
 	row, err := servedRows.Get(tx, s.Prefix.Namespace)
 	if err != nil {

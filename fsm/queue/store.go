@@ -10,7 +10,8 @@ import (
 	"github.com/hawserdb/hawser/fsm/table"
 )
 
-// These are the second bytes of the keys. The package comment describes the layout.
+// These constants are the second byte of each key in the index of due agents. The package comment
+// describes the layout.
 const (
 	familyEntry    = 'a'
 	familyBackfill = 'b'
@@ -47,7 +48,7 @@ func (s slot) isBefore(other slot) bool {
 	return s.time < other.time || s.time == other.time && s.name < other.name
 }
 
-// lowerTo moves the bound s down to other, if other is before it.
+// lowerTo sets the list position s to other, if other comes before s.
 func (s *slot) lowerTo(other slot) {
 	if other.isBefore(*s) {
 		*s = other
@@ -75,8 +76,8 @@ func (x Index) scanList(list []byte, from slot, until int64, yield func(s slot, 
 	})
 }
 
-// first returns the first position that [Index.scanList] would yield. If there is none, the
-// result's time is the constant never.
+// first returns the earliest entry that [Index.scanList] would yield for the same arguments. If
+// there is none, the result's time is the constant never.
 func (x Index) first(list []byte, from slot, until int64) (slot, error) {
 	found := slot{time: never}
 	err := x.scanList(list, from, until, func(s slot, _ []byte) (bool, error) {
@@ -106,7 +107,8 @@ func damaged(key []byte) error {
 	return table.Damaged(fmt.Sprintf("index of due agents at key %q", key), table.ErrMalformed)
 }
 
-// queueRecord holds the counts of a queue. It exists while one of them is not zero.
+// queueRecord holds the numbers of a queue's agents in each state. It is stored while one of the
+// numbers is not zero.
 type queueRecord struct {
 	// ready counts the unclaimed agents that were due when they were indexed, and timers counts the
 	// other unclaimed agents. laned counts the agents of either kind that wait for a concurrency or
@@ -142,10 +144,11 @@ func (x Index) putQueue(id ID, q *queueRecord) {
 
 // counters holds the cluster-wide counters of the index of due agents.
 type counters struct {
-	// backfills counts the backfills that have begun.
+	// backfills counts how many times a reindexing of existing agents has begun.
 	backfills uint64
-	// unusedFront is a lower bound on the earliest time in the list of limits that no agent uses.
-	// Scans of that list begin there.
+	// unusedFront speeds up the cleanup of concurrency and rate limits that no agent uses. Those
+	// limits are listed by expiry time. None expires before unusedFront, so scans of the list begin
+	// at that time.
 	unusedFront int64
 }
 

@@ -105,7 +105,7 @@ func (v *Verdict) unarchived(op history.Op, node string, chains map[string]Chain
 	}
 }
 
-// at returns the version with the given number, or the zero Version.
+// at returns the agent's version with the given number, or the zero Version if there is none.
 func (c Chain) at(number uint64) Version {
 	if number == 0 || number > uint64(len(c)) {
 		return Version{}

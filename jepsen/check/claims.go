@@ -89,7 +89,7 @@ func (f *fences) chain(v *Verdict, node, agent string, chain Chain) (open int) {
 func (f *fences) whyNotOpen(agent string, made Version, save history.Op) string {
 	last := f.claims.before(agent, made.Revision)
 	if last == nil {
-		return "" // the agent never had an owner
+		return "" // the agent never had an owner, so it accepts saves without a claim
 	}
 	if !last.endedBefore(made.Revision) {
 		return "the agent had an owner: " + describe(last.granted)

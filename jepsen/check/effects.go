@@ -189,8 +189,8 @@ func (j *journals) addSaved(node string, ops []history.Op, chains map[string]Cha
 	}
 }
 
-// onlyFrom reports whether the effect's result in the journal can only have been recorded by the
-// operation save. That is the case if no other caller ran the effect, and the agent is not a fork.
+// onlyFrom reports whether the given save is the only operation that can have recorded the result
+// of effect e. That is the case if no other caller ran the effect, and the agent is not a fork.
 func (j *journals) onlyFrom(e *effect, save history.Op) bool {
 	_, isFork := j.forks[e.agent]
 	ran := 0

@@ -130,8 +130,9 @@ func (r *permissions) tookEffect(op, revoked history.Op) bool {
 	return false
 }
 
-// violation returns the reason that op is a violation, or "" if op is a stale read that a node
-// without a leader may serve.
+// violation returns the reason why op, which succeeded after the identity's permission was revoked,
+// violates access control. It returns "" if op is a stale read that a node without a leader may
+// serve.
 func (r *permissions) violation(op, revoked history.Op) string {
 	from := op.Return - revocationDelay
 	switch {

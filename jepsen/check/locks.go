@@ -112,7 +112,7 @@ func (v *Verdict) checkResource(ops []history.Op, granted map[grant]history.Op) 
 
 // Semaphores checks locks with several holders. Fences increase from grant to grant in log order,
 // each belongs to one client, and each was granted before it was held. The number of clients that
-// are certain of holding a semaphore never exceeds its slots.
+// are certain of holding a semaphore never exceeds its capacity.
 func Semaphores(ops []history.Op) Verdict {
 	v := Verdict{Name: "semaphores"}
 	v.checkGrants(ops)
@@ -133,7 +133,7 @@ func Semaphores(ops []history.Op) Verdict {
 	return v
 }
 
-// certainAt returns the holders that are certain of their grant when op starts.
+// certainAt returns the holders that are certain that they hold their claim or lock when op starts.
 func certainAt(owned []history.Op, op history.Op) (certain []history.Op) {
 	for _, other := range owned {
 		if other.Call <= op.Call && op.Call < other.Sure {
@@ -150,7 +150,7 @@ func describeAll(ops []history.Op) (text string) {
 	return text
 }
 
-// capacities maps the name of a semaphore to its number of slots.
+// capacities maps the name of a semaphore to its maximum number of holders.
 type capacities map[string]int
 
 func capacitiesOf(ops []history.Op) capacities {

@@ -10,8 +10,8 @@ import (
 	"github.com/hawserdb/hawser/jepsen/history"
 )
 
-// Claim: a semaphore with two slots allows two certain holders at once, but not three. Fences must
-// increase, and each must belong to one client.
+// Claim: a semaphore with capacity two allows two clients to be certain that they hold it, but not
+// three. Fences must increase, and each must belong to one client.
 func TestSemaphores(t *testing.T) {
 	base := []history.Op{
 		at(0, 0, history.Op{Kind: history.Semaphore, Number: 2}),

@@ -10,8 +10,8 @@ import (
 	"github.com/hawserdb/hawser/jepsen/history"
 )
 
-// Claim: a process that resumes with an expired grant violates nothing, unless it relies on the
-// grant. The simulator produced this history with seed 127024702.
+// Claim: it is no violation if a paused process receives a claim that has already expired, unless
+// the process relies on that claim. The simulator produced this history with seed 127024702.
 func TestOwners_GrantThatArrivesLate(t *testing.T) {
 	current := history.Op{Kind: history.Own, Client: 2, Epoch: 13, Call: time.Second, Sure: 3 * time.Second, Return: 3 * time.Second}
 	for certain, broken := range map[time.Duration]bool{0: false, 2 * time.Second: true} {

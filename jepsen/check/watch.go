@@ -77,10 +77,10 @@ func (v *Verdict) difference(name string, received, stored []Delivery) {
 	}
 }
 
-// Holds checks the grant and end events of claims and locks (G6). All watchers must receive the
-// same events, each once. Each end must follow its grant, and each grant must follow the previous
-// end or, for a semaphore, find a free slot. The caller guarantees that all watchers have caught up
-// to the revision last.
+// Holds checks the grant and end events of claims and locks (guarantee G6). All watchers must
+// receive the same events, each once. Each end must follow its grant, and each grant must follow
+// the previous end or, for a semaphore, stay within its capacity. The caller guarantees that all
+// watchers have caught up to the revision last.
 func Holds(ops []history.Op, watchers []int, last uint64) Verdict {
 	v := Verdict{Name: "watches of holds"}
 	received := map[int][]history.Op{}
@@ -118,8 +118,9 @@ func (v *Verdict) checkSameEvents(one, other int, received map[int][]history.Op)
 	}
 }
 
-// checkCapacity checks that no claim or lock has more holders than slots, and that each end matches a
-// current holder. The first end may belong to a grant from before the watch started.
+// checkCapacity checks that no claim or lock has more holders than its capacity allows, and that
+// each end event matches a current holder. The first end may belong to a grant from before the
+// watch started.
 func (v *Verdict) checkCapacity(received []history.Op, capacity capacities) {
 	last := map[string]history.Op{}
 	held := map[grant]bool{}

@@ -188,8 +188,9 @@ func TestDisk_Faults(t *testing.T) {
 	}
 }
 
-// Claim: data covered by a lying sync survives, even a power failure, until LoseSynced discards it.
-// Data synced earlier and other files are unaffected.
+// Claim: if a sync reports success without making the data durable, that data still survives, even
+// a power failure, until LoseSynced discards it. Data synced earlier and other files are
+// unaffected.
 func TestDisk_SyncLies(t *testing.T) {
 	d := mount(t)
 	must(t, os.Mkdir(filepath.Join(d.Path(), "log"), 0o700))

@@ -72,7 +72,7 @@ func (n *node) Create(ctx context.Context, name string, flags, mode uint32, out 
 	if errno != 0 {
 		return nil, nil, 0, errno
 	}
-	_ = opened.(fs.FileReleaser).Release(ctx) // replaced by our own handle below
+	_ = opened.(fs.FileReleaser).Release(ctx) // close the library's handle, because this package opens its own below
 	if !existed {
 		n.noteLocked(entry{kind: made, name: name})
 	}

@@ -104,8 +104,9 @@ const (
 	// Pay is a request to the payment server with the idempotency key Key. Value is the receipt, or
 	// "" if the server refused the payment.
 	Pay Kind = "pay"
-	// Journal reads an effect after the last write of the run. Value is its result, or "" if it is
-	// unfinished. Number counts how often it was begun.
+	// Journal reads an effect's journal entry after the last write of the run. Value is the
+	// effect's result, or "" if the effect is unfinished. Number counts how often the effect was
+	// begun.
 	Journal Kind = "journal"
 	// Fork creates the agent from the head of Agents[0].
 	Fork Kind = "fork"

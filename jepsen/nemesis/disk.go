@@ -113,7 +113,7 @@ func degradeDisks(r *testcluster.Cluster, nodes []int, set diskSwitch, seen func
 	}
 }
 
-// disk returns a disk fault that the node may survive.
+// disk returns a disk fault that does not necessarily make the node exit.
 func disk(name, what string, set diskSwitch, seen func(faultfs.Counts) uint64, target chooser) Fault {
 	return Fault{Name: name + "-" + target.name, Disks: true, Inject: func(ctx context.Context, r *testcluster.Cluster, rng *rand.Rand) (ActiveFault, error) {
 		nodes := target.choose(ctx, r, rng)

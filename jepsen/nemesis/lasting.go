@@ -54,7 +54,8 @@ func (l Lasting) split(nodes []int, leader int) (core, outside []int) {
 	return append([]int{leader}, others[:half]...), others[half:]
 }
 
-// AllLasting returns every lasting fault.
+// AllLasting returns every fault that persists until it is healed and leaves a healthy majority;
+// see [Lasting].
 func AllLasting() (all []Lasting) {
 	for _, leader := range []bool{false, true} {
 		all = append(

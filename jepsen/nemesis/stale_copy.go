@@ -46,7 +46,8 @@ func putBack() Fault {
 	}}
 }
 
-// staleCopy is a node whose files were copied.
+// staleCopy is a node whose files were copied, so that a fault can later revert the node to that
+// outdated copy.
 type staleCopy struct {
 	rig      *testcluster.Cluster
 	node     int

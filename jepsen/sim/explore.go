@@ -72,7 +72,7 @@ func search(ctx context.Context, o *options, run runFunc, stops func(outcome) bo
 	return t, found, err
 }
 
-// explore runs the seeds, and explains the first that fails.
+// explore runs one simulation per seed, and prints an analysis of the first that fails.
 func explore(ctx context.Context, o *options, run runFunc, out io.Writer) error {
 	t, failed, err := search(ctx, o, run, func(got outcome) bool {
 		var single tally

@@ -35,7 +35,8 @@ func (o *options) setMutants(text string) error {
 	return nil
 }
 
-// unsupported returns a requirement of m that the simulator lacks, or "".
+// unsupported returns a feature that is needed to trigger the planted bug m and that the simulator
+// lacks, or "" if there is none.
 func unsupported(m mutant.Mutant) string {
 	switch {
 	case m.Test != "":
@@ -59,12 +60,14 @@ var extraFaults = map[string][]string{
 	"term-not-begun": {"kill-all", "transfers", "slow-disk-one"},
 }
 
-// kindsFor returns the fault kinds that m needs and the simulator supports.
+// kindsFor returns the kinds of faults that are needed to trigger the planted bug m and that the
+// simulator supports.
 func kindsFor(m mutant.Mutant) []string {
 	return slices.DeleteFunc(slices.Concat(m.Faults, extraFaults[m.Name]), func(name string) bool { return !world.IsKind(name) })
 }
 
-// detectedBy returns the name of an expected detector that found m, or "".
+// detectedBy returns the name of the check that caught the planted bug m, or "" if none of the
+// checks that m lists did.
 func detectedBy(m mutant.Mutant, o outcome) string {
 	for _, v := range o.findings() {
 		// The name of a verdict about a node's failure starts with the node's name, so match only
@@ -77,8 +80,8 @@ func detectedBy(m mutant.Mutant, o outcome) string {
 	return ""
 }
 
-// workloadsFor returns the workloads that the mutant m names. If m names none, workloadsFor returns
-// the workloads whose checkers are expected to detect m.
+// workloadsFor returns the workloads that the planted bug m lists as its triggers. If m lists none,
+// workloadsFor returns the workloads whose checkers are expected to detect m.
 func workloadsFor(m mutant.Mutant) []string {
 	named := slices.DeleteFunc(world.Workloads(), func(name string) bool { return !slices.Contains(m.By, name) })
 	switch {
@@ -92,11 +95,11 @@ func workloadsFor(m mutant.Mutant) []string {
 	return []string{"register"}
 }
 
-// controlSeeds is the number of seeds to run first with all mutants disabled.
+// controlSeeds is the number of seeds to run first with all planted bugs disabled.
 const controlSeeds = 3
 
-// runMutants builds the simulator with the mutants, enables them one at a time, and prints how long each
-// takes to detect.
+// runMutants builds the simulator with deliberately planted bugs (mutants), enables them one at a
+// time, and prints how long each takes to detect.
 func runMutants(ctx context.Context, o *options, r *runner, out io.Writer) error {
 	root, err := mutant.Root(ctx)
 	if err != nil {

@@ -50,8 +50,8 @@ type outcome struct {
 	dir string
 }
 
-// findings returns the verdicts that fail the run. A checker with nothing to check does not fail a
-// single run, because faults may leave the clients no time.
+// findings returns the checkers' verdicts that fail the run. A checker with nothing to check does
+// not fail a single run, because faults may leave the clients no time to work.
 func (o outcome) findings() []check.Verdict {
 	return slices.DeleteFunc(slices.Clone(o.Verdicts), func(v check.Verdict) bool { return len(v.Violations) == 0 && v.Inconclusive == "" })
 }

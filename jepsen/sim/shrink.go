@@ -72,8 +72,8 @@ type shrinker struct {
 	err      error
 }
 
-// fails runs plan under up to tries schedules, and reports whether one reproduces the finding of
-// s.smallest. That run then becomes s.smallest.
+// fails runs plan under up to tries goroutine schedules, and reports whether one of the runs fails
+// in the same way as s.smallest, the smallest failing run so far. That run then becomes s.smallest.
 func (s *shrinker) fails(ctx context.Context, plan world.Plan, tries int) bool {
 	for ; tries > 0 && s.left > 0 && s.err == nil; tries-- {
 		var got outcome

@@ -37,9 +37,9 @@ func ordered(t *testing.T, flags string) *options {
 const tour = "cut-leader@1s+3s,lost-answers@5s+2s,kill-leader@8s+1s,one-way-one@11s+2s,power-all@14s+1s,clock-leader@19s+2s," +
 	"pause-leader@22s+3s,pause-client@26s+2s,kill-client@29s+1s"
 
-// Claim: the cluster keeps its guarantees under the faults in tour. A seed produces the same
-// history wherever the program is stored, and a different Plan.Order produces a different history.
-// A pause stops its target, and the simulator detects real data loss.
+// Claim: the cluster keeps its guarantees under the fault script in the constant tour. A seed
+// produces the same history wherever the program is stored, and a different Plan.Order produces a
+// different history. A pause stops its target, and the simulator detects real data loss.
 func TestWorlds(t *testing.T) {
 	testutil.Long(t)
 	r := &runner{dir: t.TempDir(), keepAll: true}
@@ -184,7 +184,7 @@ func TestFindings_NoArchiveIsNoFailure(t *testing.T) {
 	}
 }
 
-// Claim: only a mutant's expected checkers count as finding it.
+// Claim: a planted bug counts as caught only if one of the checkers that it lists reports it.
 func TestDetectedBy(t *testing.T) {
 	m := mutant.Mutant{By: []string{"archives", "does not reach the last event"}}
 	for _, tt := range []struct {

@@ -96,7 +96,8 @@ func (r *Cluster) Replace(i int) error {
 	return r.Start(i)
 }
 
-// clear kills node i and moves its files aside. It deletes the files of the slot's previous node.
+// clear kills node i and moves its files aside. It deletes the files of the node that ran at index
+// i before.
 func (r *Cluster) clear(i int) error {
 	if err := r.Kill(i); err != nil {
 		return err
@@ -120,8 +121,9 @@ func (r *Cluster) clear(i int) error {
 	return nil
 }
 
-// RestoreMembership restores the original membership: the nodes in the first Size slots become voters, and all
-// other members are removed. It replaces nodes that refuse to run. No fault may be active.
+// RestoreMembership restores the original membership: the nodes with the indexes 0 to Size-1 become
+// voters, and all other members are removed. It replaces nodes that refuse to run. No fault may be
+// active.
 func (r *Cluster) RestoreMembership(ctx context.Context) error {
 	conn, err := r.Dial(client.Config{RequestTimeout: 2 * time.Second})
 	if err != nil {

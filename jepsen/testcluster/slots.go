@@ -12,7 +12,8 @@ import (
 	"github.com/hawserdb/hawser/jepsen/faultfs"
 )
 
-// slotTable holds the state of the cluster's slots that cannot be read from their processes.
+// slotTable holds, for each node index of the cluster, the state that cannot be read from the
+// node's process.
 type slotTable struct {
 	size int // the intended number of nodes
 
@@ -38,7 +39,7 @@ type slot struct {
 	removed bool
 	// damaged counts the corruptions that may still be present in the node's files.
 	damaged int
-	// renewed counts how often a new node has started in this slot with an empty disk.
+	// renewed counts how often a new node with an empty disk has started at this node index.
 	renewed int
 	// risks counts the active faults that may destroy the node's data.
 	risks int
@@ -63,7 +64,7 @@ func newSlotTable(size, places int) *slotTable {
 	return r
 }
 
-// change calls change on slot i while holding the lock.
+// change calls change on the state of the node at index i, while holding the lock.
 func (r *slotTable) change(i int, change func(*slot)) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -85,8 +86,8 @@ var refusals = []int{
 	halt.Damaged.ExitCode(), halt.Level.ExitCode(), halt.Diverged.ExitCode(), halt.RolledBack.ExitCode(),
 }
 
-// refusesWith reports whether a node that exited with code must not be restarted with its current
-// files.
+// refusesWith reports whether the exit code means that the node rejects its current files, and so
+// must not be restarted with them.
 func (p slot) refusesWith(code int) bool {
 	return p.removed && code == halt.Removed.ExitCode() || p.damaged > 0 && slices.Contains(refusals, code)
 }

@@ -47,8 +47,8 @@ type Config struct {
 	Log    *slog.Logger
 }
 
-// Cluster is a running cluster of Size nodes, with a spare slot for one more. It is safe for concurrent
-// use.
+// Cluster is a running cluster of Size nodes, to which faults can add one spare node. It is safe
+// for concurrent use.
 type Cluster struct {
 	*localcluster.Cluster
 
@@ -374,7 +374,7 @@ func (r *Cluster) Paused(i int) bool { return isStopped(r.Process(i).PID()) }
 
 // Resume undoes one Pause. The process continues after the last one.
 func (r *Cluster) Resume(i int) (err error) {
-	r.slots.change(i, func(at *slot) { // hold the slot table's lock, to exclude a concurrent Pause
+	r.slots.change(i, func(at *slot) { // hold the lock on the nodes' state, to exclude a concurrent Pause
 		if at.stops == 1 {
 			if stood := time.Since(at.since); stood > longPause {
 				at.begun = append(at.begun, time.Now())

@@ -20,7 +20,7 @@ func (r *Cluster) Other() string {
 	return r.Previous
 }
 
-// Settle records that all nodes have switched to program.
+// Settle records that all nodes now run the executable program.
 func (r *Cluster) Settle(program string) {
 	r.slots.mu.Lock()
 	defer r.slots.mu.Unlock()

@@ -80,7 +80,8 @@ func (b *Bank) Run(ctx context.Context, id int, conn *client.Client, rng *rand.R
 	}
 }
 
-// own tries to claim every account, and votes for those that it gets.
+// own tries to claim every account, and votes in the transactions of the accounts that it has
+// claimed.
 func (b *Bank) own(ctx context.Context, id int, conn *client.Client) {
 	var owners sync.WaitGroup
 	for i := range accounts {

@@ -10,7 +10,8 @@ import (
 	"testing"
 )
 
-// Claim: a state of any size maps back to its own value, and a large state has the requested size.
+// Claim: a generated state of any size can be converted back to the value that it was generated
+// from, and a large state has the requested size.
 func TestContent_RoundTrips(t *testing.T) {
 	t.Parallel()
 	rng := rand.New(rand.NewPCG(1, 2))

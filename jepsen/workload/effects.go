@@ -37,8 +37,8 @@ type Effects struct {
 }
 
 const (
-	// payers is the initial number of agents. Clients use the second half of these agents under a
-	// claim, and the first half without one.
+	// payers is the initial number of agents that make payments. Clients use the second half of
+	// these agents under a claim, and the first half without one.
 	payers = 4
 	// maxForks is the max number of forks.
 	maxForks = 8

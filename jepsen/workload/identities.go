@@ -22,9 +22,9 @@ import (
 	"github.com/hawserdb/hawser/jepsen/history"
 )
 
-// Identities is a workload that grants each identity access to its own agent, and then revokes its
-// tokens or removes its rule. Some identities use certificates. The identities call every node
-// continuously, with or without permission.
+// Identities is a workload that grants each identity access to its own agent, and then revokes the
+// identity's tokens or removes its access rule. Some identities use certificates. The identities
+// call every node continuously, with or without permission.
 type Identities struct {
 	recorder *history.Recorder
 	site     Site

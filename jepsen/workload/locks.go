@@ -95,8 +95,8 @@ func keep(ctx context.Context, r *history.Recorder, id int, name string, lock *c
 	_ = release(ctx, lock) // on failure, the lock expires with its TTL
 }
 
-// Semaphores is a workload in which clients compete for semaphores that have fewer slots than there
-// are clients.
+// Semaphores is a workload in which clients compete for semaphores whose capacity is less than the
+// number of clients.
 type Semaphores struct{ recorder *history.Recorder }
 
 const (

@@ -80,8 +80,8 @@ func (m *Messages) Run(ctx context.Context, id int, conn *client.Client, rng *ra
 	}
 }
 
-// send sends a message to the first stage. If the outcome is unknown, it sometimes retries with the
-// same or another sender. The message must still be delivered only once.
+// send sends a message to an agent in the pipeline's first stage. If the outcome is unknown, it
+// sometimes retries with the same or another sender. The message must still be delivered only once.
 func (m *Messages) send(ctx context.Context, id int, conn *client.Client, sender *client.Sender, rng *rand.Rand) {
 	to := m.agent(0, rng.IntN(stageAgents))
 	op := m.recorder.Begin(history.Op{Client: id, Kind: history.Send, Agent: to, Value: fmt.Sprintf("m%d-%d", id, m.recorder.Next())})
@@ -134,8 +134,9 @@ func (m *Messages) work(ctx context.Context, id int, conn *client.Client, stage 
 	_ = release(ctx, own) // on failure, the claim expires with its TTL
 }
 
-// step consumes some pending messages with a save. In the first stage of the pipeline, the same
-// save also sends a message to the second stage.
+// step consumes some pending messages with a save. Messages pass through two stages of agents. If
+// the agent is in the first stage, the same save also sends a message to an agent in the second
+// stage.
 func (m *Messages) step(ctx context.Context, id, stage int, a *client.Agent, by worker, rng *rand.Rand) {
 	found, conditional := m.receive(ctx, id, a, by, rng)
 	if len(found.Values) == 0 {

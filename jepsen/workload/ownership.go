@@ -55,8 +55,9 @@ func release(ctx context.Context, h held) error {
 	return h.Release(ctx)
 }
 
-// trackOwnership keeps op.Sure at the last time when h was certainly held, until h is lost or stop is closed.
-// A successful check proves ownership at the time that the check started.
+// trackOwnership keeps op.Sure set to the last time at which the claim or lock h was certainly
+// held, until h is lost or stop is closed. A successful check proves ownership at the time that the
+// check started.
 func trackOwnership(ctx context.Context, r *history.Recorder, h held, op *history.Op, stop <-chan struct{}) {
 	ticker := time.NewTicker(checkInterval)
 	defer ticker.Stop()

@@ -274,7 +274,8 @@ func Slowed(ctx context.Context, factor int) context.Context {
 	return context.WithValue(ctx, paceKey{}, factor)
 }
 
-// pause sleeps for a random time below most, scaled by the factor of [Slowed].
+// pause sleeps for a random time below the duration most, multiplied by the factor that [Slowed]
+// has stored in ctx.
 func pause(ctx context.Context, rng *rand.Rand, most time.Duration) {
 	if factor, ok := ctx.Value(paceKey{}).(int); ok {
 		most *= time.Duration(factor)

@@ -41,7 +41,7 @@ func TestWorkloads(t *testing.T) {
 		t.Fatal(err)
 	}
 	conn := cluster.Client()
-	// The locks workload needs a fenced resource, and identities needs access control.
+	// Omit two workloads: locks needs a fenced resource, and identities needs access control.
 	all := slices.DeleteFunc(workload.All(recorder, workload.Site{}), func(w workload.Workload) bool {
 		return w.Name() == "locks" || w.Name() == workload.IdentitiesName
 	})

@@ -26,8 +26,9 @@ import (
 )
 
 const (
-	// perTick is the max number of agents that the Finder checks per second from each of its four
-	// sources: changed agents, service waits, scheduled checks and the sweep.
+	// perTick is the max number of agents whose signals the Finder checks per second, for each of
+	// four reasons: the agent changed, its owner waits for a service, a check was scheduled, or the
+	// periodic scan over all agents has reached it.
 	perTick = 5000
 	// maxAgents limits both the set of changed agents and the set of agents that need another
 	// check.
@@ -50,7 +51,7 @@ type Finder struct {
 	overflowed bool                    // set if a changed agent was not recorded, because the map changed was full
 }
 
-// term is the Finder's state during one term.
+// term is the Finder's state while this node is the leader of one Raft term.
 type term struct {
 	leader.Term
 	finder  *Finder
@@ -277,7 +278,7 @@ func mayAsk(command fsm.Command) bool {
 
 // affectsSignals reports whether an event may change the signals of an agent.
 func affectsSignals(e *hawser.Event, mayAsk bool) bool {
-	switch e.Kind { //nolint:exhaustive // events of the remaining kinds never change a signal
+	switch e.Kind { //nolint:exhaustive // only the listed events can raise or clear an alert about an agent
 	case hawser.EventVersionSaved:
 		return mayAsk || strings.HasPrefix(e.Name.Name, alert.Runs) || strings.HasPrefix(e.Name.Name, alert.Records)
 	case hawser.EventMessageSent:

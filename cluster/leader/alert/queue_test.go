@@ -52,7 +52,8 @@ func TestFinder_PrefixWithoutWorker(t *testing.T) {
 	l.after(alert.Poll, 0)
 }
 
-// The Finder schedules no check for an agent in a queue, and repeats no sweep of an unchanged state.
+// The Finder schedules no check for an agent that is in a queue, and does not scan all agents again
+// while the state is unchanged.
 func TestFinder_IgnoresSleepingAgents(t *testing.T) {
 	l := newTestLeader(t, table.Level4)
 	l.save("runs/sleeps", "run=sleeping", "workflow=v3:a:b", fmt.Sprint("wake=", l.now.Add(90*time.Minute).Unix()))

@@ -20,7 +20,8 @@ type Waits interface {
 	ServiceWait(agent hawser.AgentID) (state health.WaitState, reason string)
 }
 
-// changedWaits returns at most [perTick] agents whose long wait for a service has begun or ended.
+// changedWaits returns at most [perTick] agents whose owners have begun or ended a long wait for an
+// external service.
 func (s *term) changedWaits(level uint32) (ids []hawser.AgentID) {
 	if level < alert.ServiceWait.Level() {
 		return nil
@@ -60,7 +61,7 @@ func (s *term) addServiceWait(id hawser.AgentID, found *alert.Found, now time.Ti
 	text := fmt.Sprintf("the agent has waited %.0f s for a service: %s", health.LongWait.Seconds(), cmp.Or(reason, "the owner's log has the error"))
 	found.Due = append(found.Due, alert.Signal{Key: key, Text: text})
 	again := now.Add(alert.Poll)
-	if state == health.WaitUndecided { // check again soon, because changedWaits does not report when an undecided wait ends
+	if state == health.WaitUndecided { // check again soon, because changedWaits does not report when the leader learns whether the owner is waiting
 		again = now.Add(time.Second)
 	}
 	if found.Again.IsZero() || again.Before(found.Again) {

@@ -15,7 +15,7 @@ import (
 )
 
 const (
-	// sweepInterval is the time from the beginning of one sweep to the next.
+	// sweepInterval is the time between the starts of two scans that check all agents for signals.
 	sweepInterval = time.Hour
 	// sweepBatchSize is the number of agents that a sweep reads at a time. While the node is busy with
 	// saves, the sweep then pauses sweepPauseFactor times as long as the pacer's usual pause.
@@ -28,9 +28,9 @@ type sweep struct {
 	next       time.Time // start time of the next sweep, provided that the current sweep has ended by then
 	generation uint64
 	level      uint32
-	// revision is the revision at which the sweep began. isNeeded is set if the Finder has
-	// postponed the check of an agent until the next sweep. Unless isNeeded is set, another sweep
-	// at the same revision would find nothing new.
+	// revision is the revision at which this scan over all agents began. isNeeded is set if the
+	// Finder has postponed the check of an agent until the next scan. Unless isNeeded is set,
+	// another scan at the same revision would find nothing new.
 	revision uint64
 	isNeeded bool
 	// from is the key at which the sweep resumes. It is the key of a signal while inSignals is set,
@@ -39,7 +39,8 @@ type sweep struct {
 	inSignals, inAgents bool
 }
 
-// step returns the next agents that have or may need a signal.
+// step continues the scan over all agents, and returns the next agents that have an open signal or
+// may need one.
 func (s *sweep) step(ctx context.Context, v *fsm.View, now time.Time, p *flowcontrol.Pacer) (ids []hawser.AgentID, err error) {
 	isDue := !s.inAgents && !now.Before(s.next) && (s.next.IsZero() || s.isNeeded || v.State.Revision != s.revision)
 	if v.State.Generation != s.generation || v.State.Level != s.level || isDue { // restart the sweep after a restore or an upgrade, because these emit no events

@@ -14,14 +14,15 @@ import (
 )
 
 const (
-	// concurrentBackfills is the max number of backfills that take turns, so that the backfill of
-	// a small prefix does not wait for that of the whole cluster.
+	// concurrentBackfills is the max number of prefixes whose existing agents are added to the
+	// index of due agents in turns, so that a small prefix does not wait for the whole cluster.
 	concurrentBackfills = 64
 	// retryPause is the delay after a failed step.
 	retryPause = time.Second
 )
 
-// runBackfills runs the pending backfills until ctx ends. It works at most half of the time.
+// runBackfills adds existing agents to the index of due agents whenever that work is pending, until
+// ctx ends. It works at most half of the time.
 func (t *term) runBackfills(ctx context.Context) {
 	for ctx.Err() == nil {
 		began := time.Now()
@@ -41,7 +42,8 @@ func (t *term) runBackfills(ctx context.Context) {
 	}
 }
 
-// stepBackfills runs one step of each pending backfill.
+// stepBackfills runs one step of each pending job that adds existing agents to the index of due
+// agents.
 func (t *term) stepBackfills(ctx context.Context) (isIdle bool, err error) {
 	v, err := t.View()
 	if err != nil {
@@ -57,7 +59,8 @@ func (t *term) stepBackfills(ctx context.Context) (isIdle bool, err error) {
 	return len(scopes) == 0, err
 }
 
-// backfill runs the next step of a backfill, if the backfill is pending.
+// backfill runs the next step of adding the existing agents under scope to the index of due agents,
+// if that work is pending.
 func (t *term) backfill(ctx context.Context, scope hawser.AgentID) error {
 	v, err := t.View()
 	if err != nil {

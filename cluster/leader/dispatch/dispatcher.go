@@ -28,11 +28,11 @@ type Dispatcher struct {
 	term *term // nil unless Run is running
 }
 
-// term is the Dispatcher's state during one term.
+// term is the Dispatcher's state while this node is the leader of one Raft term.
 type term struct {
 	leader.Term
 	ctx context.Context //nolint:containedctx // calls start goroutines that must end with the term, not with the call
-	// backfills signals that a backfill may be pending.
+	// backfills signals that existing agents may need to be added to the index of due agents.
 	backfills chan struct{}
 	running   sync.WaitGroup
 	// groups is keyed by namespace and prefix. Dispatcher.mu guards it.
@@ -41,7 +41,8 @@ type term struct {
 
 // Request is a worker's request to claim due agents.
 type Request struct {
-	// Claim needs at least one lease, and may have any number of topics.
+	// Claim is the command that claims the due agents. It needs at least one lease, and may have
+	// any number of topics.
 	Claim queue.Claim
 	// Serve, if not nil, is a command that registers a prefix of agents as a queue. The Dispatcher
 	// applies it before it claims any agent.
@@ -63,7 +64,8 @@ type Grants struct {
 
 var errNotLeading error = &hawser.Error{Code: hawser.CodeUnavailable, Op: "queues", Msg: "the leader is changing; retry"}
 
-// Run is the [leader.Job] that serves calls and runs backfills.
+// Run is the [leader.Job] that gives due agents to waiting workers, and adds existing agents to the
+// index of due agents.
 func (d *Dispatcher) Run(ctx context.Context, of leader.Term) {
 	t := &term{Term: of, ctx: ctx, backfills: make(chan struct{}, 1), groups: map[hawser.AgentID]*group{}}
 	d.setTerm(t)

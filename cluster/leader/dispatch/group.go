@@ -213,7 +213,8 @@ func (p *plan) dueTopics(c *call) (topics []queue.Topic, err error) {
 	return topics, nil
 }
 
-// propose proposes the command of a call. The call keeps waiting if the command claims nothing.
+// propose submits the command that claims agents for the waiting call c. The call keeps waiting if
+// the command claims nothing.
 func (g *group) propose(ctx context.Context, c *call, command *queue.Claim) {
 	// The proposal outlives the caller, because claims that cannot be delivered must be released.
 	submitting, cancel := context.WithTimeout(context.WithoutCancel(c.ctx), submitTimeout)

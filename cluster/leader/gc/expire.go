@@ -150,7 +150,7 @@ type idleScan struct {
 	// ended is when the previous scan ended. last is the cursor of the current scan.
 	ended time.Time
 	last  hawser.AgentID
-	// stamp is the version of the retention policies that the scan uses.
+	// stamp is the change counter of the retention policies at the time when the scan began.
 	stamp uint64
 	// deleted counts the agents that the scan has deleted.
 	deleted int

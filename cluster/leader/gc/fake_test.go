@@ -310,7 +310,7 @@ func (v fakeView) Tombstones(_ time.Time, limit int) (list []hawser.AgentID, _ e
 	return list, nil
 }
 
-// EventsToTrim asks for a trim as long as old events remain.
+// EventsToTrim reports events to remove as long as old events remain.
 func (v fakeView) EventsToTrim(keep uint64, _ time.Time) (trim hawser.Revision, _ error) {
 	v.locked(func(m *fakeMachine) {
 		if m.events > keep {

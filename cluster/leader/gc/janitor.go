@@ -66,7 +66,8 @@ type Janitor struct {
 	pass pass
 	// rewriting queues the agents whose segments may contain unused bytes, oldest first.
 	rewriting []hawser.AgentID
-	// walked is the cursor of the slow walk over all agents. walkedAt is when the last walk ended.
+	// walked is the last agent that the background scan over all agents has visited. walkedAt is
+	// when the last such scan ended.
 	walked   hawser.AgentID
 	walkedAt time.Time
 	erasing  eraseScan

@@ -120,8 +120,8 @@ func TestJanitor_Prunes(t *testing.T) {
 	})
 }
 
-// A policy change ends the current pass. Its pending removals are rejected, and the next pass uses
-// the new policy.
+// A policy change ends the current retention pass. The state machine rejects that pass's pending
+// removals, and the next pass uses the new policy.
 func TestJanitor_PolicyChangesInAPass(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		m := newFake()
@@ -200,9 +200,10 @@ func TestJanitor_AgentDeletedInAPass(t *testing.T) {
 	})
 }
 
-// Pruned agents, and eventually all others, are checked for dead bytes. The proposed keyframe
-// decodes to the version, and is split into parts if it is large. Segments with too little gain are
-// left alone. The test uses real time, because the codec's goroutines outlive a synctest bubble.
+// The janitor checks pruned agents, and eventually all others, for space that removed versions
+// still occupy. The proposed keyframe decodes to the version, and is split into parts if it is
+// large. Segments with too little gain are left alone. The test uses real time, because the codec's
+// goroutines outlive a synctest bubble.
 func TestJanitor_Rewrites(t *testing.T) {
 	m := newFake()
 	large := make([]byte, 2*record.MaxInline+1)

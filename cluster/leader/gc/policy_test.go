@@ -40,9 +40,9 @@ func TestShouldRewrite(t *testing.T) {
 	}
 }
 
-// Claim: for an agent that saves forever and keeps its last ten versions, the saves and rewrites
-// together write at most twice the saved bytes. The agent's segments hold at most about one
-// keyframe of dead bytes.
+// Claim: for an agent that saves forever and keeps its last ten versions, the saves and segment
+// rewrites together write at most twice the saved bytes. Removed versions occupy at most about the
+// size of one keyframe in the agent's segments.
 func TestShouldRewrite_ContinuousSaves(t *testing.T) {
 	const keyframe, delta, keep, chain = 20 << 10, 2 << 10, 10, 65
 	var first, tip, saved, rewritten, worst int64 = 0, 0, keyframe, 0, 0
@@ -71,8 +71,9 @@ func TestShouldRewrite_ContinuousSaves(t *testing.T) {
 	}
 }
 
-// Claim: the batch shrinks, down to a limit, when log entries take longer than the fastest entry
-// did. Otherwise the batch grows again. The pause between entries depends on their latency.
+// Claim: the janitor removes fewer versions per log entry, down to a limit, when entries take
+// longer than the fastest entry did. Otherwise it removes more again. The pause between entries
+// depends on their latency.
 func TestPace(t *testing.T) {
 	p := newPace(&flowcontrol.Pacer{})
 	for range 100 {
@@ -101,8 +102,8 @@ func TestPace(t *testing.T) {
 	}
 }
 
-// Claim: a pass that is still running when the next one is due uses larger batches and shorter
-// pauses, up to the limit of one command.
+// Claim: a retention pass that is still running when the next one is due uses larger batches and
+// shorter pauses, up to the limit of one command.
 func TestPace_Speedup(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		p, pass := newPace(&flowcontrol.Pacer{}), pass{started: time.Now()}

@@ -34,19 +34,21 @@ const (
 type pass struct {
 	started time.Time
 	running bool
-	// stamp is the version of the retention policies that the pass uses.
+	// stamp is the change counter of the retention policies at the time when the retention pass
+	// began.
 	stamp uint64
-	// last is the last agent that the pass has scanned. due lists the versions that the pass has
-	// found to be removable but has not yet removed.
+	// last is the last agent that the current retention pass has scanned. due lists the versions
+	// that the pass has found to be removable but has not yet removed.
 	last hawser.AgentID
 	due  []history.Prunable
-	// ending is set once the pass has scanned the last agent.
+	// ending is set once the retention pass has scanned the last agent.
 	ending bool
 	pruned uint64
 	cost   scanCost
 }
 
-// prune runs one step of a pass: it either scans more agents or removes a batch of versions.
+// prune runs one step of a retention pass: it either scans more agents or removes a batch of
+// versions.
 func (j *Janitor) prune(ctx context.Context) bool {
 	if len(j.pass.due) == 0 {
 		start := time.Now()
@@ -71,8 +73,8 @@ func (j *Janitor) prune(ctx context.Context) bool {
 		j.pass = pass{}
 	case !ok:
 		// A proposal failed, for example because the queue is full. Continue with the next agents
-		// and leave these to the next pass. If the pass restarted each time, it would never reach
-		// the last of a million agents under load.
+		// and leave these to the next retention pass. If the pass restarted after each failure, it
+		// would never reach the last of a million agents under load.
 		j.pass.due = nil
 	}
 	return ok && ctx.Err() == nil
@@ -130,8 +132,8 @@ func (j *Janitor) scan() bool {
 // errNothing ends a scan early when no retention pass is due.
 var errNothing = errors.New("nothing to do")
 
-// speedup returns the speed-up factor of the pass. A pass that outlasts the interval between passes
-// is not keeping up with new saves, and the disks would fill.
+// speedup returns the factor by which the retention pass increases its pace. A pass that outlasts
+// the interval between passes is not keeping up with new saves, and the disks would fill.
 func (p *pass) speedup() int { return min(1+int(time.Since(p.started)/passInterval), maxSpeedup) }
 
 // group dequeues the prune commands for one log entry. The parameter numbers is the approximate max

@@ -22,20 +22,24 @@ const (
 	// maxRewriting limits the queue of agents whose segments are checked for unused bytes. If the
 	// queue is full, the periodic walk over all agents finds the remaining agents.
 	maxRewriting = 10_000
-	// walkAgents is the number of agents that the slow walk visits per tick.
+	// walkAgents is the number of agents that the janitor's background scan over all agents visits
+	// per tick.
 	walkAgents = 20
-	// walkInterval is the time from the end of one walk to the next.
+	// walkInterval is the time from the end of one background scan over all agents to the start of
+	// the next.
 	walkInterval = 10 * time.Minute
 )
 
-// queueRewrite queues an agent that is being pruned for a rewrite check.
+// queueRewrite schedules a check of whether rewriting the segments of an agent that is being pruned
+// would free enough space.
 func (j *Janitor) queueRewrite(id hawser.AgentID) {
 	if n := len(j.rewriting); n < maxRewriting && (n == 0 || j.rewriting[n-1] != id) {
 		j.rewriting = append(j.rewriting, id)
 	}
 }
 
-// walk queues the next agents of the slow walk over all agents, and reports whether there were any.
+// walk continues the background scan over all agents. It queues the next agents for a check of
+// their unused space, and reports whether there were any.
 func (j *Janitor) walk(agents int) bool {
 	if j.walked.IsZero() && !j.walkedAt.IsZero() && time.Since(j.walkedAt) < walkInterval {
 		return false
@@ -200,14 +204,15 @@ const (
 	settledShare = 16
 )
 
-// shouldRewrite reports whether it pays off to replace the dead bytes of r with a keyframe of the given
-// stored size. idle is the time since the agent last saved.
+// shouldRewrite reports whether it pays off to rewrite the segment r, which replaces the bytes of
+// removed versions with a keyframe of the given stored size. idle is the time since the agent last
+// saved.
 //
-// A segment that has stopped growing is rewritten at most once for its current dead bytes, so a
-// small gain is enough. A growing segment would be rewritten repeatedly: an agent that saves
-// forever and keeps its last ten versions makes one version dead with each save. In that case a
-// rewrite must free as much as it writes. Each saved byte then costs at most one more byte in the
-// log, and the dead bytes never exceed about one keyframe.
+// A segment that has stopped growing is rewritten at most once for the versions removed so far, so
+// a small gain is enough. A growing segment would be rewritten repeatedly: an agent that saves
+// forever and keeps its last ten versions loses one version with each save. In that case a rewrite
+// must free as much as it writes. Each saved byte then costs at most one more byte in the log, and
+// removed versions never occupy much more than one keyframe.
 func shouldRewrite(r history.Rewrite, keyframe int64, idle time.Duration) bool {
 	gain := r.Dead + r.Own - keyframe
 	if gain < minGain {

@@ -83,8 +83,8 @@ func (m *machine) must(c fsm.Command) fsm.Result {
 	return res
 }
 
-// Claim: after a state has shrunk, the janitor frees the dead bytes even if they consist only of
-// the initial keyframe. The version's content does not change.
+// Claim: after a state has shrunk, the janitor frees the space of removed versions even if that
+// space holds only the initial keyframe. The remaining version's content does not change.
 func TestJanitor_Shrunken(t *testing.T) {
 	m, id := newMachine(t), agentID("a")
 	large := make([]byte, 100<<10)

@@ -106,7 +106,7 @@ func (f *Forests) forestFor(view *stored.Tx, agent hawser.AgentID) (*iforest.For
 	}
 	names, vectors := iforest.Table(usual, hawser.MaxSetMetrics)
 	if len(names) == 0 {
-		return nil, nil //nolint:nilnil // a missing forest is not an error
+		return nil, nil //nolint:nilnil // an agent may have no isolation forest yet, which is not an error
 	}
 	cfg := iforest.Config{Metrics: names, MinTrain: minSets, Trees: trees, Subsample: subsample, Contamination: contamination}
 	m = cachedForest{iforest.Train(cfg, vectors, series.Count), series.Begun, series.Count}

@@ -21,7 +21,8 @@ func IsServiceWait(waitsFor string) bool {
 	return !slices.Contains([]string{"", "a message", "an answer", "a transaction"}, waitsFor) && !strings.HasPrefix(waitsFor, "the resolution of ")
 }
 
-// WaitState is the leader's view of an owner's wait for a service.
+// WaitState describes whether an agent's owner is waiting for an external service, as far as the
+// leader knows.
 type WaitState uint8
 
 const (
@@ -32,7 +33,8 @@ const (
 	// WaitNone means that the owner is not in a long wait for a service. The owner has made
 	// progress since any earlier wait.
 	WaitNone
-	// WaitLong means that the owner has waited for at least [LongWait].
+	// WaitLong means that the agent's owner has waited for an external service for at least
+	// [LongWait].
 	WaitLong
 )
 
@@ -83,8 +85,8 @@ func (w *serviceWait) state(now time.Time) WaitState {
 	return WaitUndecided
 }
 
-// ownerWait returns the state of the wait for a service by an agent's owner. It returns the zero
-// value if the owner has sent no health report.
+// ownerWait reports whether, and since when, an agent's owner is waiting for an external service.
+// It returns the zero value if the owner has sent no health report.
 func (t *table) ownerWait(agent hawser.AgentID) serviceWait {
 	for _, e := range t.agents[agent] {
 		if e.token != 0 {

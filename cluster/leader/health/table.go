@@ -20,7 +20,8 @@ const (
 	// minKept and maxKept bound the number of recent health check results that the leader keeps per
 	// instance.
 	minKept, maxKept = 10, 100
-	// entrySize is the approximate size of an instance in bytes, excluding results and texts.
+	// entrySize is the approximate memory use of one instance's health record in bytes, excluding
+	// its check results and texts.
 	entrySize = 700
 	// maxKeptProblem is the max length of a result's problem text. The newest report keeps the full
 	// text.
@@ -50,17 +51,18 @@ type entry struct {
 	// at is the time of the newest report. saved is the time of the agent's last save.
 	at, saved time.Time
 	state     hawser.HealthState
-	// queued is set while the instance is in table.changed.
+	// queued is set while the instance's changed health state waits in table.changed to be written
+	// to the Raft log.
 	queued bool
-	// replicated is the state that this leader last replicated, and replicatedAt is when it did so.
-	// Both are valid only if known is set.
+	// replicated is the health state that this leader last wrote to the Raft log, and replicatedAt
+	// is when it did so. Both are valid only if known is set.
 	replicated   hawser.HealthState
 	known        bool
 	replicatedAt time.Time
 	// tried is the time of the leader's last attempt to take the agent from this instance.
 	tried time.Time
 	wait  serviceWait
-	// size is the entry's contribution to table.used.
+	// size is the memory that this instance's health record uses, as counted in table.used.
 	size int
 }
 
@@ -124,7 +126,7 @@ func (t *table) record(r *Report, token uint64, now time.Time) {
 	t.updateState(r.Agent, e, now)
 }
 
-// update updates the entry from a report.
+// update updates the instance's health record from a health report.
 func (e *entry) update(r *Report, now time.Time) {
 	e.evaluator.Expect(r.Limit)
 	e.evaluator.Step(now, r.Steps)
@@ -210,7 +212,7 @@ func (t *table) takeChanges(now time.Time, limit int) (changes []claim.HealthCha
 	return changes, false
 }
 
-// isDue reports whether a change of the instance's health state may be replicated now.
+// isDue reports whether a change of the instance's health state may be written to the Raft log now.
 func (e *entry) isDue(now time.Time) bool {
 	return !e.known || e.replicated.Worse(e.state) != e.replicated || now.Sub(e.replicatedAt) >= minChangeInterval
 }
@@ -223,7 +225,8 @@ func (e *entry) reason(now time.Time) string {
 	return truncateReason(strings.Join(e.evaluator.Verdict(now).Reasons, "; "))
 }
 
-// markReplicated records that the health changes were replicated.
+// markReplicated records that the given changes of instance health have been written to the Raft
+// log.
 func (t *table) markReplicated(changes []claim.HealthChange, now time.Time) {
 	for i := range changes {
 		for _, e := range t.agents[changes[i].Agent] {

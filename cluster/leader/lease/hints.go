@@ -50,8 +50,8 @@ func (h *hints) set(lease hawser.LeaseID, agent hawser.AgentID, version uint64) 
 	of[lease] = version
 }
 
-// forget drops the recorded version number that the holder of lease has seen for agent. Call it
-// when the lease no longer waits for the agent.
+// forget drops the recorded version number that the waiting holder of lease has cached for agent.
+// Call it when the lease no longer waits for the agent.
 func (h *hints) forget(lease hawser.LeaseID, agent hawser.AgentID) {
 	if _, known := h.versions[agent][lease]; !known {
 		return
@@ -72,7 +72,8 @@ func (h *hints) forget(lease hawser.LeaseID, agent hawser.AgentID) {
 	h.agents[lease] = agents
 }
 
-// forgetLease drops all recorded version numbers that the holder of lease has seen.
+// forgetLease drops the recorded version numbers of all agents that the waiting holder of lease has
+// cached.
 func (h *hints) forgetLease(lease hawser.LeaseID) {
 	for _, agent := range h.agents[lease] {
 		h.remove(lease, agent)

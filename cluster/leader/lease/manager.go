@@ -81,7 +81,8 @@ type Manager struct {
 // New returns a manager without leases.
 func New(cfg Config) *Manager { return &Manager{cfg: cfg, start: time.Now()} }
 
-// now returns the time on the table's clock, which excludes pauses.
+// now returns the time by which lease deadlines are measured. That time excludes pauses of this
+// process.
 func (m *Manager) now() time.Duration { return time.Since(m.start) - m.skew }
 
 // Run is the [leader.Job] that ends leases whose deadlines have passed.
@@ -152,8 +153,8 @@ func (m *Manager) scheduleRetry(j job) {
 	}
 }
 
-// propose proposes to end a lease, or to stop waiting for the holder of a revoked hold. OnApplied
-// sees the result. A failed proposal is retried.
+// propose proposes a command that ends a lease, or that stops waiting for the holder of a revoked
+// claim or lock. OnApplied sees the result. A failed proposal is retried.
 func (m *Manager) propose(ctx context.Context, term leader.Term, j job) {
 	var c fsm.Command
 	if j.lease != nil {
@@ -290,9 +291,9 @@ func (m *Manager) retireLocked() {
 	m.table, m.pending = nil, nil
 }
 
-// load adds the leases and revoked holds that existed before this term to the table, each with a
-// full TTL. It reads the leases first. If a hold is revoked during the load, its lease is therefore
-// already in the table.
+// load adds to the table the leases, and the revoked claims and locks, that existed before this
+// term. Each gets a full TTL. It reads the leases first. If a claim or lock is revoked during the
+// load, its lease is therefore already in the table.
 func (m *Manager) load(ctx context.Context, term leader.Term, t *table) {
 	for ctx.Err() == nil {
 		err := m.loadOnce(t)

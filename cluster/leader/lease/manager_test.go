@@ -303,8 +303,8 @@ func TestManager_StepsDownInTheMiddle(t *testing.T) {
 	})
 }
 
-// Another node's LeaderStart discards the table: renewals are rejected, and nothing more is
-// proposed.
+// When another node begins its term as leader, this node discards its lease table. It rejects
+// renewals and proposes nothing more.
 func TestManager_AnotherLeader(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := start(t)
@@ -372,10 +372,10 @@ func TestManager_ReportsEveryRevocation(t *testing.T) {
 	}
 }
 
-// After a hold is revoked, the next holder gets the resource once the deadline that the old holder
-// had at the revocation has passed. This happens even though the old holder's lease stays alive.
-// Every renewal reports the revocation to the old holder. If that holder acknowledges the
-// revocation, the leader proposes nothing.
+// After a claim or lock is revoked, the next holder gets the resource once the deadline that the
+// old holder had at the revocation has passed. This happens even though the old holder's lease
+// stays alive. Every renewal reports the revocation to the old holder. If that holder acknowledges
+// the revocation, the leader proposes nothing.
 func TestManager_EndedHolds(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := start(t)
@@ -416,7 +416,8 @@ func TestManager_EndedHolds(t *testing.T) {
 	})
 }
 
-// If ending a lease leaves holds behind, the command is repeated until none is left.
+// If the command that ends a lease does not release all of its claims and locks, the command is
+// repeated until none is left.
 func TestManager_EndsInPieces(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := start(t)

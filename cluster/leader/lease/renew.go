@@ -22,8 +22,8 @@ type Followed struct {
 type Renewed struct {
 	// Expired lists the leases that are not open.
 	Expired []hawser.LeaseID
-	// Ended lists the holds that a third party has revoked and that the holder has not
-	// acknowledged. All other holds remain valid.
+	// Ended lists the claims and locks that another caller has revoked, and whose holder has not
+	// acknowledged that yet. All other claims and locks remain valid.
 	Ended []claim.EndedHold
 }
 

@@ -15,7 +15,8 @@ import (
 type table struct {
 	term   uint64
 	leases map[hawser.LeaseID]*lease
-	// endings holds the revoked holds whose holders have not acknowledged the revocation.
+	// endings holds the revoked claims and locks whose holders have not acknowledged the
+	// revocation.
 	endings map[holdKey]*revokedHold
 	wheel   wheel
 	hints   hints
@@ -24,8 +25,8 @@ type table struct {
 	// loading is set once the table has started to load those leases.
 	loaded  chan struct{}
 	loading bool
-	// gone records the leases, and settled the revoked holds, that were removed while the table was
-	// still loading. Both maps are nil once the table is loaded.
+	// gone records the leases that ended while the lease table was still loading. settled does the
+	// same for revoked claims and locks. Both maps are nil once the table is loaded.
 	gone    map[hawser.LeaseID]struct{}
 	settled map[holdKey]struct{}
 }
@@ -39,7 +40,7 @@ type lease struct {
 	// outcome is closed once the leader knows whether a closing lease has ended. It is nil while no
 	// caller waits for that result.
 	outcome chan struct{}
-	// ended lists the revoked holds of this lease, which are also in table.endings.
+	// ended lists the revoked claims and locks of this lease, which are also in table.endings.
 	ended []*revokedHold
 }
 
@@ -107,8 +108,8 @@ func (t *table) end(id hawser.LeaseID, more bool, now time.Duration) {
 	}
 }
 
-// drop removes a lease, its revoked holds, and the recorded version numbers that its holder has
-// seen.
+// drop removes a lease, its revoked claims and locks, and the recorded version numbers of the
+// agents that its holder has cached.
 func (t *table) drop(id hawser.LeaseID) {
 	l := t.leases[id]
 	if l == nil {
@@ -133,10 +134,10 @@ func (t *table) renew(id hawser.LeaseID, now time.Duration) {
 	}
 }
 
-// endHold records that a third party has revoked a hold. The next holder gets the resource once the
-// old holder's current deadline has passed. That is safe, because no renewal before the revocation
-// promised the old holder a later deadline. If the table is still loading and does not know the old
-// holder yet, the load adds the hold.
+// endHold records that another caller has revoked a claim or lock. The next holder gets the
+// resource once the old holder's current deadline has passed. That is safe, because no renewal
+// before the revocation promised the old holder a later deadline. If the leases are still being
+// loaded and the old holder is not known yet, the load records the revocation.
 func (t *table) endHold(key holdKey, token uint64, reason string) {
 	if l := t.leases[key.lease]; l != nil {
 		t.addEnding(l, key, token, reason, l.timer.due)
@@ -175,7 +176,8 @@ func (t *table) settle(key holdKey) {
 	}
 }
 
-// succeeded records that the leader has stopped waiting for the old holder of a revoked hold.
+// succeeded records that the leader has stopped waiting for the old holder of a revoked claim or
+// lock.
 func (t *table) succeeded(resource hawser.Resource, token uint64) {
 	for key, e := range t.endings {
 		if key.resource == resource && e.token == token {
@@ -197,7 +199,8 @@ func (t *table) addExisting(info claim.LeaseInfo, now time.Duration) {
 	t.open(info.ID, info.TTL, now)
 }
 
-// load adds the revoked holds, and marks the table as loaded.
+// load adds the revoked claims and locks that the state machine has stored, and marks the lease
+// table as loaded.
 func (t *table) load(ended []claim.EndedHold, now time.Duration) {
 	for _, h := range ended {
 		key := holdKey{h.Resource, h.Lease}
@@ -229,8 +232,8 @@ func (t *table) due(now time.Duration, jobs []job) []job {
 	return jobs
 }
 
-// retry reschedules the failed proposal j, unless a log entry has made the proposal unnecessary in
-// the meantime.
+// retry schedules the failed proposal j again, unless a log entry has made the proposal unnecessary
+// in the meantime.
 func (t *table) retry(j job, now time.Duration) {
 	m := j.timer()
 	if j.term == t.term && !m.dropped {
@@ -246,8 +249,8 @@ func (j job) timer() *timer {
 	return &j.ending.timer
 }
 
-// retire wakes all callers that wait for a closing lease, because the table is being discarded and
-// will never report the outcome.
+// retire wakes all callers that wait to learn whether an expiring lease has ended. The leader is
+// discarding its lease table, which will therefore never report the outcome.
 func (t *table) retire() {
 	for _, l := range t.leases {
 		if l.outcome != nil {

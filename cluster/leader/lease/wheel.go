@@ -17,12 +17,13 @@ const (
 // timer is a one-shot deadline. The table owns its fields.
 type timer struct {
 	// due is the deadline. It may be changed while the timer is in the wheel, but not to a time
-	// before the timer's slot. To postpone the timer, it is enough to change due.
+	// before the tick under which the timer is stored. To postpone the timer, it is enough to
+	// change due.
 	due time.Duration
-	// dropped marks a canceled timer, which leaves the wheel when its slot is reached.
+	// dropped marks a canceled timer. The wheel removes it when it reaches the timer's tick.
 	dropped bool
-	// A timer belongs to either a lease or a revoked hold, so exactly one of the fields lease and
-	// ending is set.
+	// A timer belongs to either a lease or a revoked claim or lock, so exactly one of the fields
+	// lease and ending is set.
 	lease  *lease
 	ending *revokedHold
 }
@@ -30,9 +31,10 @@ type timer struct {
 // wheel is a timing wheel that uses the table's clock. The zero value is empty.
 type wheel struct {
 	slots [slots][]*timer
-	// at is the number of the last tick that the wheel has processed, counted from time 0.
+	// at is the number of the last tick whose timers have been processed, counted from time 0.
 	at int64
-	// held counts the timers, including dropped ones.
+	// held counts the timers in the wheel, including canceled timers that have not been removed
+	// yet.
 	held int
 }
 
@@ -44,21 +46,22 @@ func (w *wheel) add(t *timer) {
 	w.held++
 }
 
-// advance moves the wheel to now. It removes each due timer and calls fire for it.
+// advance moves the timing wheel forward to the time now. It removes each due timer and calls fire
+// for it.
 func (w *wheel) advance(now time.Duration, fire func(*timer)) {
 	target := int64(now / tick)
 	if w.held == 0 {
 		w.at = max(w.at, target)
 		return
 	}
-	w.at = max(w.at, target-slots) // visit each slot at most once
+	w.at = max(w.at, target-slots) // visit each bucket of the wheel at most once
 	for w.at < target {
 		w.at++
 		w.processSlot(now, fire)
 	}
 }
 
-// processSlot processes the slot at w.at.
+// processSlot handles the timers in the wheel's bucket for the current tick, w.at.
 func (w *wheel) processSlot(now time.Duration, fire func(*timer)) {
 	slot := w.at % slots
 	timers := w.slots[slot]

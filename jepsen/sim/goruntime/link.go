@@ -24,19 +24,20 @@ var added string
 // changes lists text replacements in the runtime's files. They preserve all line numbers, and
 // neither add nor remove closures or static values.
 var changes = []struct{ file, from, to string }{
-	// These changes make the runtime use one thread, never preempt, and ignore real time. Outside
-	// synctest bubbles, the date is always 2000-01-01.
+	// These edits to the Go runtime make it use one thread, never preempt, and ignore real time.
+	// Outside synctest bubbles, the date is always 2000-01-01.
 	{"proc.go", "\tif haveSysmon {\n", "\tif simStart(); !mainStarted {\n"},
 	{"proc.go", "func dolockOSThread() {\n\tif GOARCH == \"wasm\" {", "func dolockOSThread() {\n\tif true {"},
 	{"mgcscavenge.go", "func (s *scavengerState) wake() {", "func (s *scavengerState) wake() { if mainStarted { return }"},
 	{"sema.go", "func internal_sync_nanotime() int64 {\n\treturn nanotime()", "func internal_sync_nanotime() int64 {\n\treturn time_runtimeNano()"},
 	{"time.go", "return time_now()", "return 946684800, 0, 1"},
-	// These changes give the runtime one source of randomness, which also shuffles goroutines.
+	// These edits to the Go runtime give it one source of randomness, which also shuffles
+	// goroutines.
 	{"rand.go", "globalRand.state.Init(*seed)", "clear(seed[:]); globalRand.state.Init(*seed)"},
 	{"rand.go", "c := &mp.chacha8", "c := &m0.chacha8"},
 	{"symtab.go", "ci := cheaprandn(uint32(len(cache.entries[ck])))", "ci := targetpc % uintptr(len(cache.entries[ck]))"},
 	{"proc.go", "if randomizeScheduler && next && randn(2) == 0 {", "if next && randn(4) == 0 {"},
-	// These changes assign goroutines and timers to a Group.
+	// These edits to the Go runtime assign goroutines and timers to a Group.
 	{"proc.go", "newg.gopc = callerpc", "newg.gopc, newg.racectx = callerpc, callergp.racectx"},
 	{"time.go", "t.modify(when, period, f, arg, 0)", "t.group = getg().racectx; t.modify(when, period, f, arg, t.group)"},
 	{"time.go", "\ttimer\n}", "\ttimer; group uintptr\n}"},
@@ -45,7 +46,7 @@ var changes = []struct{ file, from, to string }{
 		"if simIsPaused(gp) && gp.waitreason.isIdleInSynctest() { sched.disable.runnable.pushBack(gp); return }"},
 	{"proc.go", "newg := newproc1(fn, gp, pc, false, waitReasonZero)", "" +
 		"if simIsPaused(gp) { sched.disable.runnable.pushBack(newproc1(fn, gp, pc, true, waitReasonSleep)); return }; newg := newproc1(fn, gp, pc, false, waitReasonZero)"},
-	// These changes give each Group its own clock.
+	// These edits to the Go runtime give each Group its own clock.
 	{"time.go", "sec = bubble.now / (1000 * 1000 * 1000)", "now := simShown(); sec = now / 1e9"},
 	{"time.go", "nsec = int32(bubble.now % (1000 * 1000 * 1000))", "nsec = int32(now % 1e9)"},
 	{"time.go", "seq uintptr) bool {\n\tif when <= 0 {", "seq uintptr) bool { " +

@@ -105,7 +105,7 @@ func (n *node) String() string { return n.cfg.Name }
 // sends reports whether the node is the sender on a network link.
 func (n *node) sends(from, _ netip.Addr) bool { return from == n.ip }
 
-// supervise restarts the node's process until the world ends.
+// supervise restarts the node's process until the simulation ends.
 func (n *node) supervise(ctx context.Context) {
 	for {
 		p, cfg := n.boot()

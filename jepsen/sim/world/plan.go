@@ -64,7 +64,7 @@ func ParseFault(text string) (f Fault, err error) {
 	return f, nil
 }
 
-// Workloads returns the names of the workloads that a world can run.
+// Workloads returns the names of the workloads that the simulator can run.
 func Workloads() (names []string) {
 	for _, w := range workload.All(nil, workload.Site{}) {
 		if w.Name() != workload.IdentitiesName { // the identities workload needs TLS and pauses
@@ -74,8 +74,9 @@ func Workloads() (names []string) {
 	return names
 }
 
-// Draw returns the plan for a seed. If workloads is empty, the seed picks two. If kindNames is
-// empty, it picks a few kinds, because a run with few kinds explores each more deeply.
+// Draw returns the plan for a seed. If workloads is empty, the seed picks two workloads. If
+// kindNames is empty, the seed picks a few kinds of faults, because a run with few kinds explores
+// each more deeply.
 func Draw(seed uint64, duration time.Duration, workloads, kindNames []string) Plan {
 	rng := rand.New(rand.NewPCG(seed, 1))
 	if picked := some(rng, Workloads(), 2); len(workloads) == 0 {

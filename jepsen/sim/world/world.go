@@ -45,7 +45,7 @@ const (
 	resourceAddr = "127.77.0.100:80"
 )
 
-// world is a cluster with its clients. It is a runner.Cluster.
+// world is a simulated cluster with its clients. It is a runner.Cluster.
 type world struct {
 	Plan
 
