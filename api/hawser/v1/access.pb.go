@@ -87,9 +87,10 @@ type AccessRule struct {
 	state    protoimpl.MessageState `protogen:"open.v1"`
 	Identity string                 `protobuf:"bytes,1,opt,name=identity,proto3" json:"identity,omitempty"`
 	Role     AccessRole             `protobuf:"varint,2,opt,name=role,proto3,enum=hawser.v1.AccessRole" json:"role,omitempty"`
-	// Empty for the whole cluster.
+	// The namespace to which the rule applies. If empty, the rule applies to the whole cluster.
 	Namespace string `protobuf:"bytes,3,opt,name=namespace,proto3" json:"namespace,omitempty"`
-	// The leading segments of the agent names. Empty for the whole namespace.
+	// The rule applies to agents whose names begin with these segments. If empty, it applies to the
+	// whole namespace.
 	Prefix        string `protobuf:"bytes,4,opt,name=prefix,proto3" json:"prefix,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -156,11 +157,11 @@ func (x *AccessRule) GetPrefix() string {
 // AccessToken describes a token, without its secret.
 type AccessToken struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// 8 bytes.
+	// The token's id, which is 8 bytes long.
 	Id        []byte                 `protobuf:"bytes,1,opt,name=id,proto3" json:"id,omitempty"`
 	Identity  string                 `protobuf:"bytes,2,opt,name=identity,proto3" json:"identity,omitempty"`
 	CreatedAt *timestamppb.Timestamp `protobuf:"bytes,3,opt,name=created_at,json=createdAt,proto3" json:"created_at,omitempty"`
-	// A cluster time. Absent if the token never expires.
+	// The cluster time at which the token expires. It is absent if the token never expires.
 	ExpiresAt     *timestamppb.Timestamp `protobuf:"bytes,4,opt,name=expires_at,json=expiresAt,proto3" json:"expires_at,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -226,13 +227,13 @@ func (x *AccessToken) GetExpiresAt() *timestamppb.Timestamp {
 
 type CreateTokenRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// 8 random bytes, the same for every attempt.
+	// The new token's id: 8 random bytes that the caller sends again with every retry.
 	Id []byte `protobuf:"bytes,1,opt,name=id,proto3" json:"id,omitempty"`
 	// The SHA-256 of the token. A token is "hwt_" followed by 52 characters that encode 32 random
 	// bytes.
 	Sha256   []byte `protobuf:"bytes,2,opt,name=sha256,proto3" json:"sha256,omitempty"`
 	Identity string `protobuf:"bytes,3,opt,name=identity,proto3" json:"identity,omitempty"`
-	// Absent for a token that does not expire.
+	// The token's lifetime. If absent, the token does not expire.
 	Ttl *durationpb.Duration `protobuf:"bytes,4,opt,name=ttl,proto3" json:"ttl,omitempty"`
 	// Also make the identity an administrator.
 	Admin         bool `protobuf:"varint,5,opt,name=admin,proto3" json:"admin,omitempty"`
@@ -457,7 +458,8 @@ func (x *RevokeTokensResponse) GetRevoked() uint64 {
 
 type SetRuleRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// Role NONE removes the rule with the same identity, namespace and prefix.
+	// The rule to set. A rule with role NONE removes the existing rule with the same identity,
+	// namespace and prefix.
 	Rule          *AccessRule `protobuf:"bytes,1,opt,name=rule,proto3" json:"rule,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -555,7 +557,7 @@ func (x *SetRuleResponse) GetReplaced() bool {
 
 type ShowAccessRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// Empty for all identities.
+	// The identity whose tokens and rules are listed. If empty, those of all identities are listed.
 	Identity      string `protobuf:"bytes,1,opt,name=identity,proto3" json:"identity,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -668,11 +670,12 @@ func (x *ShowAccessResponse) GetRules() []*AccessRule {
 
 type ExplainRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// Empty for the caller.
+	// The identity whose permission is checked. If empty, the caller's own permission is checked.
 	Identity string `protobuf:"bytes,1,opt,name=identity,proto3" json:"identity,omitempty"`
-	// A call of this API in lower case, such as "save" or "rollback-to".
+	// The API call to check, in lower case, such as "save" or "rollback-to".
 	Action string `protobuf:"bytes,2,opt,name=action,proto3" json:"action,omitempty"`
-	// The target of the action. Empty for the whole cluster.
+	// namespace and name identify the target of the action. If both are empty, the target is the
+	// whole cluster.
 	Namespace     string `protobuf:"bytes,3,opt,name=namespace,proto3" json:"namespace,omitempty"`
 	Name          string `protobuf:"bytes,4,opt,name=name,proto3" json:"name,omitempty"`
 	unknownFields protoimpl.UnknownFields
@@ -741,7 +744,8 @@ type ExplainResponse struct {
 	state   protoimpl.MessageState `protogen:"open.v1"`
 	Header  *Header                `protobuf:"bytes,1,opt,name=header,proto3" json:"header,omitempty"`
 	Allowed bool                   `protobuf:"varint,2,opt,name=allowed,proto3" json:"allowed,omitempty"`
-	// The required role, and whether it must cover the whole cluster.
+	// needed is the role that the action requires. whole_cluster is set if the role must cover the
+	// whole cluster.
 	Needed       AccessRole `protobuf:"varint,3,opt,name=needed,proto3,enum=hawser.v1.AccessRole" json:"needed,omitempty"`
 	WholeCluster bool       `protobuf:"varint,4,opt,name=whole_cluster,json=wholeCluster,proto3" json:"whole_cluster,omitempty"`
 	// The rule that allows the call.
@@ -968,7 +972,8 @@ func (*ListStrangersRequest) Descriptor() ([]byte, []int) {
 type ListStrangersResponse struct {
 	state  protoimpl.MessageState `protogen:"open.v1"`
 	Header *Header                `protobuf:"bytes,1,opt,name=header,proto3" json:"header,omitempty"`
-	// Most recent first, with at most 1,000 per node. A caller that used several nodes appears once.
+	// The callers that the access rules would reject, most recent first and at most 1,000 per node. A
+	// caller that used several nodes appears once.
 	Strangers []*Stranger `protobuf:"bytes,2,rep,name=strangers,proto3" json:"strangers,omitempty"`
 	// The ids of the nodes that did not respond. Callers that used only these nodes are missing.
 	Silent        []string `protobuf:"bytes,3,rep,name=silent,proto3" json:"silent,omitempty"`
@@ -1032,9 +1037,10 @@ type Stranger struct {
 	state    protoimpl.MessageState `protogen:"open.v1"`
 	Address  string                 `protobuf:"bytes,1,opt,name=address,proto3" json:"address,omitempty"`
 	Instance string                 `protobuf:"bytes,2,opt,name=instance,proto3" json:"instance,omitempty"`
-	// Empty for an unauthenticated caller.
+	// The caller's authenticated identity. It is empty if the caller did not authenticate.
 	Identity string `protobuf:"bytes,3,opt,name=identity,proto3" json:"identity,omitempty"`
-	// The most recent call that would be rejected, and the role that it requires.
+	// action is the caller's most recent call that the rules would reject, and needed is the role
+	// that this call requires.
 	Action        string                 `protobuf:"bytes,4,opt,name=action,proto3" json:"action,omitempty"`
 	Needed        AccessRole             `protobuf:"varint,5,opt,name=needed,proto3,enum=hawser.v1.AccessRole" json:"needed,omitempty"`
 	At            *timestamppb.Timestamp `protobuf:"bytes,6,opt,name=at,proto3" json:"at,omitempty"`

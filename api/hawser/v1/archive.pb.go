@@ -26,15 +26,17 @@ const (
 
 type ExportRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// Empty for all namespaces.
+	// The namespace to export. If empty, all namespaces are exported.
 	Namespace string `protobuf:"bytes,1,opt,name=namespace,proto3" json:"namespace,omitempty"`
-	// As in AgentsRequest. Requires a namespace.
+	// Export only the agents whose names begin with these segments. A prefix requires a namespace.
 	Prefix string       `protobuf:"bytes,2,opt,name=prefix,proto3" json:"prefix,omitempty"`
 	Read   *ReadOptions `protobuf:"bytes,3,opt,name=read,proto3" json:"read,omitempty"`
-	// Requests format 2, in which the agents are followed by their pending work, such as messages and
-	// effects. Older nodes, and clusters during an upgrade, send format 1.
+	// Requests archive format 2, in which the agents are followed by their messages, effects,
+	// transactions and cuts. Older nodes, and clusters during an upgrade, send format 1, which omits
+	// these items.
 	Work bool `protobuf:"varint,4,opt,name=work,proto3" json:"work,omitempty"`
-	// Requests format 3, which begins with tokens and rules. Requires work and all namespaces.
+	// Requests archive format 3, which begins with the access tokens and rules. The request must also
+	// set work and select all namespaces.
 	Access        bool `protobuf:"varint,5,opt,name=access,proto3" json:"access,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -107,21 +109,24 @@ func (x *ExportRequest) GetAccess() bool {
 
 type ExportResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// Set in the first message only.
+	// The header is set only in the first message of the stream.
 	Header *Header `protobuf:"bytes,1,opt,name=header,proto3" json:"header,omitempty"`
 	// The total number of agents. Set in the first message only.
 	Agents uint64 `protobuf:"varint,2,opt,name=agents,proto3" json:"agents,omitempty"`
-	// Encoded items, in order.
+	// The next encoded items of the archive, in order.
 	Items [][]byte `protobuf:"bytes,3,rep,name=items,proto3" json:"items,omitempty"`
 	// Set in the last message if the export is complete.
 	Complete bool `protobuf:"varint,4,opt,name=complete,proto3" json:"complete,omitempty"`
-	// Set in the first message with CONSISTENCY_LAST_COPY. The items reflect the node's log up to
-	// last_index. The node does not know whether the entries after committed_index were committed.
+	// committed_index and last_index are set in the first message of an export with
+	// CONSISTENCY_LAST_COPY. The items reflect the node's log up to last_index. The node does not
+	// know whether the entries after committed_index were committed.
 	CommittedIndex uint64 `protobuf:"varint,5,opt,name=committed_index,json=committedIndex,proto3" json:"committed_index,omitempty"`
 	LastIndex      uint64 `protobuf:"varint,6,opt,name=last_index,json=lastIndex,proto3" json:"last_index,omitempty"`
-	// Set in the first message if the items are in format 2.
+	// Set in the first message if the export includes the agents' messages, effects, transactions and
+	// cuts (archive format 2).
 	Work bool `protobuf:"varint,7,opt,name=work,proto3" json:"work,omitempty"`
-	// Set in the first message if the items are in format 3, and begin with tokens and rules.
+	// Set in the first message if the export begins with the access tokens and rules (archive format
+	// 3).
 	Access bool `protobuf:"varint,8,opt,name=access,proto3" json:"access,omitempty"`
 	// Set in the first message if tokens and rules were requested but the caller is not an
 	// administrator.
@@ -225,12 +230,13 @@ func (x *ExportResponse) GetAccessWithheld() bool {
 
 type ImportRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// Set in the first message only.
+	// Describes the archive to import. It is set only in the first message of the stream.
 	Start *ImportStart `protobuf:"bytes,1,opt,name=start,proto3" json:"start,omitempty"`
-	// Encoded items, in order. Tokens and rules are added to those of the cluster when the import
-	// completes. The import does not turn access control on.
+	// The next encoded items of the archive, in order. The archive's access tokens and rules are
+	// added to those of the cluster when the import completes. The import does not turn access
+	// control on.
 	Items [][]byte `protobuf:"bytes,2,rep,name=items,proto3" json:"items,omitempty"`
-	// Set in the last message only.
+	// Marks the end of the archive. It is set only in the last message of the stream.
 	End           *ImportEnd `protobuf:"bytes,3,opt,name=end,proto3" json:"end,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -294,7 +300,8 @@ type ImportStart struct {
 	// The archive's generation and revision. The cluster continues with higher values.
 	Generation uint64 `protobuf:"varint,2,opt,name=generation,proto3" json:"generation,omitempty"`
 	Revision   uint64 `protobuf:"varint,3,opt,name=revision,proto3" json:"revision,omitempty"`
-	// Set if the items are in format 2.
+	// Set if the archive can include the agents' messages, effects, transactions and cuts (archive
+	// format 2).
 	Work          bool `protobuf:"varint,4,opt,name=work,proto3" json:"work,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache

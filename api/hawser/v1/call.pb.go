@@ -79,7 +79,7 @@ func (x *ExchangeRequest) GetCanceled() []uint64 {
 
 type ExchangeCall struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// Chosen by the caller, and unique within the stream.
+	// Identifies the call. The caller chooses a number that is unique within the stream.
 	Number uint64 `protobuf:"varint,1,opt,name=number,proto3" json:"number,omitempty"`
 	// The full method name, such as "/hawser.v1.State/Save". A method that can have large responses
 	// is rejected with UNIMPLEMENTED; call it separately. A restore is rejected with OUT_OF_RANGE if
@@ -88,7 +88,7 @@ type ExchangeCall struct {
 	Method string `protobuf:"bytes,2,opt,name=method,proto3" json:"method,omitempty"`
 	// The method's request, encoded as protobuf.
 	Request []byte `protobuf:"bytes,3,opt,name=request,proto3" json:"request,omitempty"`
-	// The timeout in microseconds, or 0 for none.
+	// The call's timeout in microseconds. 0 means no timeout.
 	Timeout uint64 `protobuf:"varint,4,opt,name=timeout,proto3" json:"timeout,omitempty"`
 	// The W3C traceparent, if the caller records a trace.
 	Trace         string `protobuf:"bytes,5,opt,name=trace,proto3" json:"trace,omitempty"`
@@ -163,9 +163,11 @@ func (x *ExchangeCall) GetTrace() string {
 
 type ExchangeResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// Empty in the first message, which confirms that the node accepts calls.
+	// The responses to calls that have finished. The list is empty in the first message, which only
+	// confirms that the node accepts calls.
 	Answers []*ExchangeAnswer `protobuf:"bytes,1,rep,name=answers,proto3" json:"answers,omitempty"`
-	// The node is about to stop. Send no more calls, and close the stream after the last response.
+	// Set if the node is about to stop. The caller should send no more calls, and close the stream
+	// after the last response.
 	Closing       bool `protobuf:"varint,2,opt,name=closing,proto3" json:"closing,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -217,7 +219,7 @@ func (x *ExchangeResponse) GetClosing() bool {
 
 type ExchangeAnswer struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// The number of the call.
+	// The number that the caller gave to the call that this message answers.
 	Number uint64 `protobuf:"varint,1,opt,name=number,proto3" json:"number,omitempty"`
 	// The method's response, encoded as protobuf.
 	Response []byte `protobuf:"bytes,2,opt,name=response,proto3" json:"response,omitempty"`

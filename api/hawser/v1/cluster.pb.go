@@ -133,7 +133,7 @@ func (Liveness) EnumDescriptor() ([]byte, []int) {
 
 type Member struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// ServerID, "name-xxxxxxxx".
+	// The node's Raft server ID, in the form "name-xxxxxxxx".
 	Id            string   `protobuf:"bytes,1,opt,name=id,proto3" json:"id,omitempty"`
 	Name          string   `protobuf:"bytes,2,opt,name=name,proto3" json:"name,omitempty"`
 	Role          Role     `protobuf:"varint,3,opt,name=role,proto3,enum=hawser.v1.Role" json:"role,omitempty"`
@@ -324,14 +324,15 @@ type StatusResponse struct {
 	Self    *Member                `protobuf:"bytes,2,opt,name=self,proto3" json:"self,omitempty"`
 	Members []*Member              `protobuf:"bytes,3,rep,name=members,proto3" json:"members,omitempty"`
 	Ready   bool                   `protobuf:"varint,4,opt,name=ready,proto3" json:"ready,omitempty"`
-	// Why the node is not ready.
+	// Explains why the node is not ready to serve calls.
 	Reason       string                 `protobuf:"bytes,5,opt,name=reason,proto3" json:"reason,omitempty"`
 	CommitIndex  uint64                 `protobuf:"varint,6,opt,name=commit_index,json=commitIndex,proto3" json:"commit_index,omitempty"`
 	AppliedIndex uint64                 `protobuf:"varint,7,opt,name=applied_index,json=appliedIndex,proto3" json:"applied_index,omitempty"`
 	FeatureLevel uint32                 `protobuf:"varint,8,opt,name=feature_level,json=featureLevel,proto3" json:"feature_level,omitempty"`
 	StartedAt    *timestamppb.Timestamp `protobuf:"bytes,9,opt,name=started_at,json=startedAt,proto3" json:"started_at,omitempty"`
 	Agents       uint64                 `protobuf:"varint,10,opt,name=agents,proto3" json:"agents,omitempty"`
-	// Pending membership changes, or why they are blocked.
+	// Human-readable notes that describe pending membership changes, or explain why the changes are
+	// blocked.
 	Notes []string `protobuf:"bytes,11,rep,name=notes,proto3" json:"notes,omitempty"`
 	// The current problems of the cluster and of the reachable nodes.
 	Conditions []*Condition `protobuf:"bytes,12,rep,name=conditions,proto3" json:"conditions,omitempty"`
@@ -912,7 +913,7 @@ func (x *RemoveResponse) GetHeader() *Header {
 
 type TransferLeadershipRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// The new leader. If empty, the most up-to-date voter is chosen.
+	// The voter that should become the leader. If empty, the most up-to-date voter is chosen.
 	Node          string     `protobuf:"bytes,1,opt,name=node,proto3" json:"node,omitempty"`
 	Request       *RequestID `protobuf:"bytes,2,opt,name=request,proto3" json:"request,omitempty"`
 	unknownFields protoimpl.UnknownFields
@@ -1134,9 +1135,10 @@ func (*TrendRequest) Descriptor() ([]byte, []int) {
 type TrendResponse struct {
 	state  protoimpl.MessageState `protogen:"open.v1"`
 	Header *Header                `protobuf:"bytes,1,opt,name=header,proto3" json:"header,omitempty"`
-	// The interval that each point covers.
+	// The length of the time interval that each data point covers.
 	Step *durationpb.Duration `protobuf:"bytes,2,opt,name=step,proto3" json:"step,omitempty"`
-	// Oldest first. The last step is still in progress. Steps during which no node ran are omitted.
+	// One data point per time interval, oldest first. The last interval is still in progress.
+	// Intervals during which no node ran are omitted.
 	Points []*TrendPoint `protobuf:"bytes,3,rep,name=points,proto3" json:"points,omitempty"`
 	// The ServerIDs of the nodes that did not respond. The points do not include their data.
 	Missing       []string `protobuf:"bytes,4,rep,name=missing,proto3" json:"missing,omitempty"`
@@ -1204,13 +1206,13 @@ func (x *TrendResponse) GetMissing() []string {
 
 type TrendPoint struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// The start of the step.
+	// The start of the time interval that this data point covers.
 	UnixSeconds int64 `protobuf:"varint,1,opt,name=unix_seconds,json=unixSeconds,proto3" json:"unix_seconds,omitempty"`
 	// The number of successful save calls.
 	Saves uint64 `protobuf:"varint,2,opt,name=saves,proto3" json:"saves,omitempty"`
-	// The 99th percentile latency of these calls on the slowest node.
+	// The 99th percentile latency of the interval's successful saves, on the slowest node.
 	SaveP99Micros uint64 `protobuf:"varint,3,opt,name=save_p99_micros,json=saveP99Micros,proto3" json:"save_p99_micros,omitempty"`
-	// The largest size of state and log on any node.
+	// The disk space that the state and the log occupy, on the node where they are largest.
 	UsedBytes uint64 `protobuf:"varint,4,opt,name=used_bytes,json=usedBytes,proto3" json:"used_bytes,omitempty"`
 	// The smallest free disk space on any node, or 0 if unknown.
 	FreeBytes     uint64 `protobuf:"varint,5,opt,name=free_bytes,json=freeBytes,proto3" json:"free_bytes,omitempty"`
@@ -1390,18 +1392,19 @@ func (x *CompactResponse) GetLogAppendedBytes() uint64 {
 	return 0
 }
 
-// AuditRequest selects entries; absent fields select all.
+// AuditRequest selects entries of the audit log. A field that is not set does not restrict the
+// selection.
 type AuditRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	Read  *ReadOptions           `protobuf:"bytes,1,opt,name=read,proto3" json:"read,omitempty"`
-	// Resume after this sequence number; see AuditResponse.last.
+	// Return only entries after this sequence number. To get the next page, pass AuditResponse.last.
 	After     uint64                 `protobuf:"varint,2,opt,name=after,proto3" json:"after,omitempty"`
 	Since     *timestamppb.Timestamp `protobuf:"bytes,3,opt,name=since,proto3" json:"since,omitempty"`
 	Before    *timestamppb.Timestamp `protobuf:"bytes,4,opt,name=before,proto3" json:"before,omitempty"`
 	Identity  string                 `protobuf:"bytes,5,opt,name=identity,proto3" json:"identity,omitempty"`
 	Namespace string                 `protobuf:"bytes,6,opt,name=namespace,proto3" json:"namespace,omitempty"`
-	// An agent or other named object. A name that ends with a slash selects all names under that
-	// prefix.
+	// Select the entries about the agent or other object with this name. A name that ends with a
+	// slash selects all names under that prefix.
 	Name string `protobuf:"bytes,7,opt,name=name,proto3" json:"name,omitempty"`
 	// Select the entries that affect this version of the agent.
 	Version uint64 `protobuf:"varint,8,opt,name=version,proto3" json:"version,omitempty"`
@@ -1516,7 +1519,8 @@ type AuditResponse struct {
 	state   protoimpl.MessageState `protogen:"open.v1"`
 	Header  *Header                `protobuf:"bytes,1,opt,name=header,proto3" json:"header,omitempty"`
 	Entries []*AuditEntry          `protobuf:"bytes,2,rep,name=entries,proto3" json:"entries,omitempty"`
-	// The sequence number of the last entry that was scanned. Pass it as after to continue.
+	// The sequence number of the last entry that was scanned. To get the next page, pass it as
+	// AuditRequest.after.
 	Last uint64 `protobuf:"varint,3,opt,name=last,proto3" json:"last,omitempty"`
 	// Set if more entries are available.
 	More          bool           `protobuf:"varint,4,opt,name=more,proto3" json:"more,omitempty"`
@@ -1592,17 +1596,17 @@ func (x *AuditResponse) GetSettings() *AuditSettings {
 
 type AuditEntry struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// Orders the entries. The sequence may have gaps.
+	// The entry's position in the audit log. Sequence numbers increase, but may have gaps.
 	Sequence uint64                 `protobuf:"varint,1,opt,name=sequence,proto3" json:"sequence,omitempty"`
 	Time     *timestamppb.Timestamp `protobuf:"bytes,2,opt,name=time,proto3" json:"time,omitempty"`
 	Revision uint64                 `protobuf:"varint,3,opt,name=revision,proto3" json:"revision,omitempty"`
-	// The caller's authenticated name, and the method: "token" or "certificate". Both are empty
-	// without access control.
+	// identity is the caller's authenticated name, and proof is the authentication method: "token" or
+	// "certificate". Both are empty without access control.
 	Identity string `protobuf:"bytes,4,opt,name=identity,proto3" json:"identity,omitempty"`
 	Proof    string `protobuf:"bytes,5,opt,name=proof,proto3" json:"proof,omitempty"`
 	// The caller's network address. Empty for an action of the cluster itself.
 	Address string `protobuf:"bytes,6,opt,name=address,proto3" json:"address,omitempty"`
-	// The instance name that the caller claimed.
+	// The instance name that the caller gave for itself.
 	Instance string `protobuf:"bytes,7,opt,name=instance,proto3" json:"instance,omitempty"`
 	// The ServerID of the node that recorded the entry. Set if the call produced no replicated
 	// command.
@@ -1612,7 +1616,7 @@ type AuditEntry struct {
 	Namespace string          `protobuf:"bytes,10,opt,name=namespace,proto3" json:"namespace,omitempty"`
 	Name      string          `protobuf:"bytes,11,opt,name=name,proto3" json:"name,omitempty"`
 	Versions  []*VersionRange `protobuf:"bytes,12,rep,name=versions,proto3" json:"versions,omitempty"`
-	// The version that the call created.
+	// The number of the version that the call created.
 	Number uint64 `protobuf:"varint,13,opt,name=number,proto3" json:"number,omitempty"`
 	Detail string `protobuf:"bytes,14,opt,name=detail,proto3" json:"detail,omitempty"`
 	// The hawser.Code of a rejection, or 0 if the call succeeded.
@@ -1821,7 +1825,7 @@ type AuditSettings struct {
 	state    protoimpl.MessageState `protogen:"open.v1"`
 	MaxAge   *durationpb.Duration   `protobuf:"bytes,1,opt,name=max_age,json=maxAge,proto3" json:"max_age,omitempty"`
 	MaxBytes uint64                 `protobuf:"varint,2,opt,name=max_bytes,json=maxBytes,proto3" json:"max_bytes,omitempty"`
-	// Also record restores.
+	// If set, the audit log also records the calls that restore an agent's state.
 	Reads         bool `protobuf:"varint,3,opt,name=reads,proto3" json:"reads,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -1966,16 +1970,19 @@ func (x *SetAuditResponse) GetHeader() *Header {
 	return nil
 }
 
-// HistoryRequest selects moments; absent fields select all.
+// HistoryRequest selects entries of the cluster's history. A field that is not set does not
+// restrict the selection.
 type HistoryRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	Read  *ReadOptions           `protobuf:"bytes,1,opt,name=read,proto3" json:"read,omitempty"`
-	// Resume after this sequence number; see HistoryResponse.last.
+	// Return only entries after this sequence number. To get the next page, pass
+	// HistoryResponse.last.
 	After     uint64                 `protobuf:"varint,2,opt,name=after,proto3" json:"after,omitempty"`
 	Since     *timestamppb.Timestamp `protobuf:"bytes,3,opt,name=since,proto3" json:"since,omitempty"`
 	Before    *timestamppb.Timestamp `protobuf:"bytes,4,opt,name=before,proto3" json:"before,omitempty"`
 	Namespace string                 `protobuf:"bytes,5,opt,name=namespace,proto3" json:"namespace,omitempty"`
-	// An agent. A name that ends with a slash selects all agents under that prefix.
+	// Select the entries about the agent with this name. A name that ends with a slash selects all
+	// agents under that prefix.
 	Name          string `protobuf:"bytes,6,opt,name=name,proto3" json:"name,omitempty"`
 	Limit         uint32 `protobuf:"varint,7,opt,name=limit,proto3" json:"limit,omitempty"`
 	unknownFields protoimpl.UnknownFields
@@ -2065,9 +2072,10 @@ type HistoryResponse struct {
 	state   protoimpl.MessageState `protogen:"open.v1"`
 	Header  *Header                `protobuf:"bytes,1,opt,name=header,proto3" json:"header,omitempty"`
 	Moments []*Moment              `protobuf:"bytes,2,rep,name=moments,proto3" json:"moments,omitempty"`
-	// The sequence number of the last moment that was scanned. Pass it as after to continue.
+	// The sequence number of the last history entry that was scanned. To get the next page, pass it
+	// as HistoryRequest.after.
 	Last uint64 `protobuf:"varint,3,opt,name=last,proto3" json:"last,omitempty"`
-	// Set if more moments are available.
+	// Set if more history entries are available.
 	More          bool `protobuf:"varint,4,opt,name=more,proto3" json:"more,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -2134,12 +2142,12 @@ func (x *HistoryResponse) GetMore() bool {
 // Moment is an entry in the cluster's history. Its kind determines which fields are set.
 type Moment struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// Orders the moments. The sequence may have gaps.
+	// The entry's position in the history. Sequence numbers increase, but may have gaps.
 	Sequence uint64 `protobuf:"varint,1,opt,name=sequence,proto3" json:"sequence,omitempty"`
 	// The cluster time of the event, and the revision after it.
 	Time     *timestamppb.Timestamp `protobuf:"bytes,2,opt,name=time,proto3" json:"time,omitempty"`
 	Revision uint64                 `protobuf:"varint,3,opt,name=revision,proto3" json:"revision,omitempty"`
-	// A hawser.MomentKind.
+	// The kind of event, as a value of hawser.MomentKind.
 	Kind uint32 `protobuf:"varint,4,opt,name=kind,proto3" json:"kind,omitempty"`
 	// A human-readable description, including the evidence.
 	Text string `protobuf:"bytes,5,opt,name=text,proto3" json:"text,omitempty"`
@@ -2148,17 +2156,18 @@ type Moment struct {
 	Agent *Agent `protobuf:"bytes,7,opt,name=agent,proto3" json:"agent,omitempty"`
 	// The instance that owns the agent, lost it, or had a write rejected.
 	Instance string `protobuf:"bytes,8,opt,name=instance,proto3" json:"instance,omitempty"`
-	// That instance's predecessor or successor, or the actual owner. For an election, the previous
-	// leader.
+	// The second party to the event: the agent's previous, next or actual owner. For an election, it
+	// is the previous leader.
 	Other string `protobuf:"bytes,9,opt,name=other,proto3" json:"other,omitempty"`
-	// The name of a condition, or a node's software version.
+	// Depending on the kind of event, this is the name of a condition or a node's software version.
 	Name string `protobuf:"bytes,10,opt,name=name,proto3" json:"name,omitempty"`
-	// A term, a feature level or a version.
+	// Depending on the kind of event, this is a Raft term, a feature level or a version number.
 	Number uint64 `protobuf:"varint,11,opt,name=number,proto3" json:"number,omitempty"`
 	// The start of an event that has a duration.
 	Since  *timestamppb.Timestamp `protobuf:"bytes,12,opt,name=since,proto3" json:"since,omitempty"`
 	Reason string                 `protobuf:"bytes,13,opt,name=reason,proto3" json:"reason,omitempty"`
-	// The number of occurrences, and the time of the last one.
+	// count is the number of times that the event occurred, and until is the time of the last
+	// occurrence.
 	Count         uint64                 `protobuf:"varint,14,opt,name=count,proto3" json:"count,omitempty"`
 	Until         *timestamppb.Timestamp `protobuf:"bytes,15,opt,name=until,proto3" json:"until,omitempty"`
 	unknownFields protoimpl.UnknownFields
@@ -2307,11 +2316,13 @@ type LimitValues struct {
 	Bytes    uint64 `protobuf:"varint,1,opt,name=bytes,proto3" json:"bytes,omitempty"`
 	Agents   uint64 `protobuf:"varint,2,opt,name=agents,proto3" json:"agents,omitempty"`
 	Versions uint64 `protobuf:"varint,3,opt,name=versions,proto3" json:"versions,omitempty"`
-	// The calls and bytes per second, and the open streams, on each node.
+	// requests limits the calls per second, traffic the bytes per second, and streams the open
+	// streams. Each limit applies per node.
 	Requests uint64 `protobuf:"varint,4,opt,name=requests,proto3" json:"requests,omitempty"`
 	Traffic  uint64 `protobuf:"varint,5,opt,name=traffic,proto3" json:"traffic,omitempty"`
 	Streams  uint64 `protobuf:"varint,6,opt,name=streams,proto3" json:"streams,omitempty"`
-	// The saves per second of each agent, across the cluster. Requires feature level 3.
+	// Limits the saves per second of each agent, across the cluster. This limit requires feature
+	// level 3.
 	Saves         uint64 `protobuf:"varint,7,opt,name=saves,proto3" json:"saves,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -2404,7 +2415,8 @@ type Limited struct {
 	Limits    *LimitValues           `protobuf:"bytes,3,opt,name=limits,proto3" json:"limits,omitempty"`
 	// The storage usage of a namespace that has a storage quota.
 	Used *LimitValues `protobuf:"bytes,4,opt,name=used,proto3" json:"used,omitempty"`
-	// Set while the usage is still being counted. The quota is not enforced until then.
+	// Set while the cluster is still counting the namespace's storage usage. The quota is not
+	// enforced until the count is complete.
 	Counting      bool `protobuf:"varint,5,opt,name=counting,proto3" json:"counting,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -2576,7 +2588,7 @@ type SetLimitsRequest struct {
 	// Set exactly one of identity and namespace.
 	Identity  string `protobuf:"bytes,1,opt,name=identity,proto3" json:"identity,omitempty"`
 	Namespace string `protobuf:"bytes,2,opt,name=namespace,proto3" json:"namespace,omitempty"`
-	// Absent to remove the limits.
+	// The new limits. If absent, the existing limits are removed.
 	Limits        *LimitValues `protobuf:"bytes,3,opt,name=limits,proto3" json:"limits,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache

@@ -64,8 +64,8 @@ type ClusterClient interface {
 	Audit(ctx context.Context, in *AuditRequest, opts ...grpc.CallOption) (*AuditResponse, error)
 	// SetAudit changes the settings of the audit log.
 	SetAudit(ctx context.Context, in *SetAuditRequest, opts ...grpc.CallOption) (*SetAuditResponse, error)
-	// History lists the events of nodes and agents that no caller requested, oldest first. It
-	// includes only agents that the caller may read.
+	// History lists events that no caller requested, such as elections, oldest first. It includes the
+	// events of nodes, and of the agents that the caller may read.
 	History(ctx context.Context, in *HistoryRequest, opts ...grpc.CallOption) (*HistoryResponse, error)
 	// Trend returns the saves, their latency and the disk usage over the last day. The responding
 	// node queries the other nodes.
@@ -241,8 +241,8 @@ type ClusterServer interface {
 	Audit(context.Context, *AuditRequest) (*AuditResponse, error)
 	// SetAudit changes the settings of the audit log.
 	SetAudit(context.Context, *SetAuditRequest) (*SetAuditResponse, error)
-	// History lists the events of nodes and agents that no caller requested, oldest first. It
-	// includes only agents that the caller may read.
+	// History lists events that no caller requested, such as elections, oldest first. It includes the
+	// events of nodes, and of the agents that the caller may read.
 	History(context.Context, *HistoryRequest) (*HistoryResponse, error)
 	// Trend returns the saves, their latency and the disk usage over the last day. The responding
 	// node queries the other nodes.

@@ -30,9 +30,9 @@ type ResourceKind int32
 
 const (
 	ResourceKind_RESOURCE_KIND_UNSPECIFIED ResourceKind = 0
-	// The ownership of an agent.
+	// The resource is the ownership of an agent.
 	ResourceKind_RESOURCE_KIND_CLAIM ResourceKind = 1
-	// A mutex or semaphore.
+	// The resource is a mutex or a semaphore.
 	ResourceKind_RESOURCE_KIND_LOCK ResourceKind = 2
 )
 
@@ -81,11 +81,12 @@ type Hold_State int32
 
 const (
 	Hold_STATE_UNSPECIFIED Hold_State = 0
-	// Neither held nor queued.
+	// The lease neither holds the resource nor waits for it.
 	Hold_STATE_NONE   Hold_State = 1
 	Hold_STATE_QUEUED Hold_State = 2
 	Hold_STATE_HELD   Hold_State = 3
-	// Another caller ended the hold. Acknowledge that with Release.
+	// Another caller has ended the lease's claim or lock. The holder acknowledges this by calling
+	// Release.
 	Hold_STATE_ENDING Hold_State = 4
 )
 
@@ -190,12 +191,12 @@ func (x *Resource) GetName() *Agent {
 
 type OpenLeaseRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// 16 random bytes.
+	// The new lease's id: 16 random bytes that the client generates.
 	Lease []byte               `protobuf:"bytes,1,opt,name=lease,proto3" json:"lease,omitempty"`
 	Ttl   *durationpb.Duration `protobuf:"bytes,2,opt,name=ttl,proto3" json:"ttl,omitempty"`
 	// The instance that holds the lease.
 	Instance string `protobuf:"bytes,3,opt,name=instance,proto3" json:"instance,omitempty"`
-	// The generation known to the client, or 0 if it knows none.
+	// The cluster generation that the client knows, or 0 if it knows none.
 	Generation    uint64 `protobuf:"varint,4,opt,name=generation,proto3" json:"generation,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -403,12 +404,12 @@ type KeepAliveRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// The concatenated ids of up to 4,096 leases, 16 bytes each.
 	Leases []byte `protobuf:"bytes,1,opt,name=leases,proto3" json:"leases,omitempty"`
-	// Echoed in the response.
+	// A number that the response repeats, so that the client can match the response to this request.
 	Sequence   uint64 `protobuf:"varint,2,opt,name=sequence,proto3" json:"sequence,omitempty"`
 	Generation uint64 `protobuf:"varint,3,opt,name=generation,proto3" json:"generation,omitempty"`
-	// The versions that waiting instances have cached.
+	// The agent versions that instances have cached while they wait to claim those agents.
 	Followed []*Followed `protobuf:"bytes,4,rep,name=followed,proto3" json:"followed,omitempty"`
-	// Up to 1,024 health reports for these leases.
+	// Up to 1,024 health reports from the instances that hold the renewed leases.
 	Reports       []*HealthReport `protobuf:"bytes,5,rep,name=reports,proto3" json:"reports,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -546,7 +547,8 @@ type KeepAliveResponse struct {
 	Sequence uint64                 `protobuf:"varint,2,opt,name=sequence,proto3" json:"sequence,omitempty"`
 	// The concatenated ids of the requested leases that are no longer open.
 	Expired []byte `protobuf:"bytes,3,opt,name=expired,proto3" json:"expired,omitempty"`
-	// The holds of the requested leases that another caller has ended. All other holds remain valid.
+	// The claims and locks of the requested leases that another caller has ended. All their other
+	// claims and locks remain valid.
 	Ended         []*EndedHold `protobuf:"bytes,4,rep,name=ended,proto3" json:"ended,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -610,7 +612,8 @@ func (x *KeepAliveResponse) GetEnded() []*EndedHold {
 	return nil
 }
 
-// EndedHold is a hold that another caller has ended, and that its holder has not acknowledged yet.
+// EndedHold is a claim or lock that another caller has ended. Its holder has not acknowledged the
+// end yet.
 type EndedHold struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Lease         []byte                 `protobuf:"bytes,1,opt,name=lease,proto3" json:"lease,omitempty"`
@@ -771,12 +774,14 @@ type AcquireResponse struct {
 	state   protoimpl.MessageState `protogen:"open.v1"`
 	Header  *Header                `protobuf:"bytes,1,opt,name=header,proto3" json:"header,omitempty"`
 	Granted bool                   `protobuf:"varint,2,opt,name=granted,proto3" json:"granted,omitempty"`
-	// If granted, the fencing token: generation<<32 | epoch or grant number.
+	// The fencing token, if the resource was granted. It is generation<<32 | n, where n is a claim's
+	// epoch or a lock's grant number.
 	Token uint64 `protobuf:"varint,3,opt,name=token,proto3" json:"token,omitempty"`
-	// If granted, the agent's head (absent if it has no version) and its highest version number.
+	// If the claim was granted, head is the agent's newest version (absent if it has none), and seen
+	// is the agent's highest version number.
 	Head *Version `protobuf:"bytes,4,opt,name=head,proto3" json:"head,omitempty"`
 	Seen uint64   `protobuf:"varint,5,opt,name=seen,proto3" json:"seen,omitempty"`
-	// If queued, the number of waiters ahead of this lease.
+	// If the lease was queued, this is the number of waiters ahead of it.
 	Position      uint32 `protobuf:"varint,6,opt,name=position,proto3" json:"position,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -858,7 +863,8 @@ type ReleaseRequest struct {
 	state    protoimpl.MessageState `protogen:"open.v1"`
 	Resource *Resource              `protobuf:"bytes,1,opt,name=resource,proto3" json:"resource,omitempty"`
 	Lease    []byte                 `protobuf:"bytes,2,opt,name=lease,proto3" json:"lease,omitempty"`
-	// The token of the hold to release. 0 matches any hold or wait of the lease.
+	// The fencing token of the claim or lock to release. With 0, the lease releases the resource
+	// whatever its token is, or stops waiting for it.
 	Token         uint64 `protobuf:"varint,3,opt,name=token,proto3" json:"token,omitempty"`
 	Generation    uint64 `protobuf:"varint,4,opt,name=generation,proto3" json:"generation,omitempty"`
 	unknownFields protoimpl.UnknownFields
@@ -979,7 +985,7 @@ func (x *ReleaseResponse) GetReleased() bool {
 type ObserveRequest struct {
 	state    protoimpl.MessageState `protogen:"open.v1"`
 	Resource *Resource              `protobuf:"bytes,1,opt,name=resource,proto3" json:"resource,omitempty"`
-	// If set, report only this lease's hold.
+	// If set, the stream reports only whether this lease holds or waits for the resource.
 	Lease         []byte       `protobuf:"bytes,2,opt,name=lease,proto3" json:"lease,omitempty"`
 	Read          *ReadOptions `protobuf:"bytes,3,opt,name=read,proto3" json:"read,omitempty"`
 	unknownFields protoimpl.UnknownFields
@@ -1040,9 +1046,10 @@ func (x *ObserveRequest) GetRead() *ReadOptions {
 type ObserveResponse struct {
 	state  protoimpl.MessageState `protogen:"open.v1"`
 	Header *Header                `protobuf:"bytes,1,opt,name=header,proto3" json:"header,omitempty"`
-	// The resource, if the request names no lease.
+	// The resource's holders and waiters. It is set if the request names no lease.
 	Holding *Holding `protobuf:"bytes,2,opt,name=holding,proto3" json:"holding,omitempty"`
-	// The lease's hold, if the request names a lease.
+	// Describes whether the requested lease holds or waits for the resource. It is set if the request
+	// names a lease.
 	Hold          *Hold `protobuf:"bytes,3,opt,name=hold,proto3" json:"hold,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -1099,15 +1106,16 @@ func (x *ObserveResponse) GetHold() *Hold {
 	return nil
 }
 
-// Hold is the state of one lease in one resource.
+// Hold describes whether one lease holds or waits for one claim or lock.
 type Hold struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	State Hold_State             `protobuf:"varint,1,opt,name=state,proto3,enum=hawser.v1.Hold_State" json:"state,omitempty"`
 	Token uint64                 `protobuf:"varint,2,opt,name=token,proto3" json:"token,omitempty"`
-	// For a held claim, the values of AcquireResponse at the time of the grant.
+	// For a held claim, head is the agent's newest version and seen is its highest version number,
+	// both at the time of the grant.
 	Head *Version `protobuf:"bytes,3,opt,name=head,proto3" json:"head,omitempty"`
 	Seen uint64   `protobuf:"varint,4,opt,name=seen,proto3" json:"seen,omitempty"`
-	// For an ending hold, the reason.
+	// In STATE_ENDING, this explains why the claim or lock was ended.
 	Reason        string `protobuf:"bytes,5,opt,name=reason,proto3" json:"reason,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -1185,12 +1193,13 @@ type Holding struct {
 	// The maximum number of simultaneous holders.
 	Capacity uint32    `protobuf:"varint,2,opt,name=capacity,proto3" json:"capacity,omitempty"`
 	Holders  []*Holder `protobuf:"bytes,3,rep,name=holders,proto3" json:"holders,omitempty"`
-	// The first 100 waiters at most, and the total number of waiters.
+	// waiters lists at most the first 100 waiters, and waiting is the total number of waiters.
 	Waiters []*Waiter `protobuf:"bytes,4,rep,name=waiters,proto3" json:"waiters,omitempty"`
 	Waiting uint32    `protobuf:"varint,5,opt,name=waiting,proto3" json:"waiting,omitempty"`
-	// For a claim, the epoch. For a lock, the number of grants.
+	// For a claim, this is the agent's ownership epoch. For a lock, it is the number of times that
+	// the lock was granted.
 	Epoch uint64 `protobuf:"varint,6,opt,name=epoch,proto3" json:"epoch,omitempty"`
-	// For a claim, set if writes without a fence are rejected.
+	// Set if the resource is an agent that rejects writes without a fencing token.
 	Fenced        bool `protobuf:"varint,7,opt,name=fenced,proto3" json:"fenced,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -1282,7 +1291,8 @@ type Holder struct {
 	Token    uint64                 `protobuf:"varint,3,opt,name=token,proto3" json:"token,omitempty"`
 	Ttl      *durationpb.Duration   `protobuf:"bytes,4,opt,name=ttl,proto3" json:"ttl,omitempty"`
 	Since    *timestamppb.Timestamp `protobuf:"bytes,5,opt,name=since,proto3" json:"since,omitempty"`
-	// Set if another caller ended the hold and the holder has not acknowledged that yet.
+	// Set if another caller has ended this claim or lock, and the holder has not acknowledged that
+	// yet.
 	Ending bool   `protobuf:"varint,6,opt,name=ending,proto3" json:"ending,omitempty"`
 	Reason string `protobuf:"bytes,7,opt,name=reason,proto3" json:"reason,omitempty"`
 	// The health of an agent's owner, as the leader last recorded it in the log.
@@ -1829,7 +1839,8 @@ type ClaimAnyRequest struct {
 	state     protoimpl.MessageState `protogen:"open.v1"`
 	Lease     []byte                 `protobuf:"bytes,1,opt,name=lease,proto3" json:"lease,omitempty"`
 	Namespace string                 `protobuf:"bytes,2,opt,name=namespace,proto3" json:"namespace,omitempty"`
-	// Whole segments: "crew" matches crew and crew/a, and "crew/" matches only crew/a.
+	// Selects agents by whole segments of their names: "crew" matches crew and crew/a, and "crew/"
+	// matches only crew/a.
 	Prefix string `protobuf:"bytes,3,opt,name=prefix,proto3" json:"prefix,omitempty"`
 	// The number of agents under the prefix that the lease holds or waits for, as far as the caller
 	// knows.
@@ -1916,7 +1927,8 @@ func (x *ClaimAnyRequest) GetGeneration() uint64 {
 type ClaimAnyResponse struct {
 	state  protoimpl.MessageState `protogen:"open.v1"`
 	Header *Header                `protobuf:"bytes,1,opt,name=header,proto3" json:"header,omitempty"`
-	// The newly claimed agents. If known was wrong, all agents under the prefix that the lease holds.
+	// The newly claimed agents. If the count in ClaimAnyRequest.known was wrong, the list contains
+	// all agents under the prefix that the lease holds.
 	Claims []*ClaimedAgent `protobuf:"bytes,2,rep,name=claims,proto3" json:"claims,omitempty"`
 	// The number of agents under the prefix that have a version.
 	Agents        uint64 `protobuf:"varint,3,opt,name=agents,proto3" json:"agents,omitempty"`
@@ -1975,7 +1987,8 @@ func (x *ClaimAnyResponse) GetAgents() uint64 {
 	return 0
 }
 
-// ClaimedAgent is an agent that a lease holds, as in AcquireResponse.
+// ClaimedAgent is an agent that a lease holds, with the claim's fencing token, the agent's newest
+// version and its highest version number.
 type ClaimedAgent struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Agent         *Agent                 `protobuf:"bytes,1,opt,name=agent,proto3" json:"agent,omitempty"`

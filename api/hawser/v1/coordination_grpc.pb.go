@@ -44,8 +44,8 @@ type CoordinationClient interface {
 	// OpenLease opens a lease with an id that the client generated. Opening an open lease has no
 	// effect.
 	OpenLease(ctx context.Context, in *OpenLeaseRequest, opts ...grpc.CallOption) (*OpenLeaseResponse, error)
-	// EndLease ends a lease, with all its holds and waits. Ending a lease that is not open has no
-	// effect.
+	// EndLease ends a lease, which releases its claims and locks and removes it from all wait queues.
+	// Ending a lease that is not open has no effect.
 	EndLease(ctx context.Context, in *EndLeaseRequest, opts ...grpc.CallOption) (*EndLeaseResponse, error)
 	// KeepAlive renews many leases on one stream. Each request gets one response, in order. The
 	// response confirms that the renewed leases were still open after the request was received.
@@ -53,8 +53,8 @@ type CoordinationClient interface {
 	// Acquire requests a resource under a lease. A free resource is granted immediately. Otherwise
 	// the lease is queued for it.
 	Acquire(ctx context.Context, in *AcquireRequest, opts ...grpc.CallOption) (*AcquireResponse, error)
-	// Release releases a resource, removes the lease from its queue, or acknowledges that another
-	// caller ended the hold.
+	// Release releases a claim or lock, or removes the lease from its wait queue. A holder also calls
+	// Release to acknowledge that another caller has ended its claim or lock.
 	Release(ctx context.Context, in *ReleaseRequest, opts ...grpc.CallOption) (*ReleaseResponse, error)
 	// Observe streams the current state of a resource, and then each change.
 	Observe(ctx context.Context, in *ObserveRequest, opts ...grpc.CallOption) (grpc.ServerStreamingClient[ObserveResponse], error)
@@ -201,8 +201,8 @@ type CoordinationServer interface {
 	// OpenLease opens a lease with an id that the client generated. Opening an open lease has no
 	// effect.
 	OpenLease(context.Context, *OpenLeaseRequest) (*OpenLeaseResponse, error)
-	// EndLease ends a lease, with all its holds and waits. Ending a lease that is not open has no
-	// effect.
+	// EndLease ends a lease, which releases its claims and locks and removes it from all wait queues.
+	// Ending a lease that is not open has no effect.
 	EndLease(context.Context, *EndLeaseRequest) (*EndLeaseResponse, error)
 	// KeepAlive renews many leases on one stream. Each request gets one response, in order. The
 	// response confirms that the renewed leases were still open after the request was received.
@@ -210,8 +210,8 @@ type CoordinationServer interface {
 	// Acquire requests a resource under a lease. A free resource is granted immediately. Otherwise
 	// the lease is queued for it.
 	Acquire(context.Context, *AcquireRequest) (*AcquireResponse, error)
-	// Release releases a resource, removes the lease from its queue, or acknowledges that another
-	// caller ended the hold.
+	// Release releases a claim or lock, or removes the lease from its wait queue. A holder also calls
+	// Release to acknowledge that another caller has ended its claim or lock.
 	Release(context.Context, *ReleaseRequest) (*ReleaseResponse, error)
 	// Observe streams the current state of a resource, and then each change.
 	Observe(*ObserveRequest, grpc.ServerStreamingServer[ObserveResponse]) error

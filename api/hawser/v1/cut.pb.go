@@ -25,10 +25,10 @@ const (
 	_ = protoimpl.EnforceVersion(protoimpl.MaxVersion - 20)
 )
 
-// Cut describes a cut.
+// Cut is a named set of versions, one per agent, that were all current at the same revision.
 type Cut struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// Cut names follow the same rules as agent names.
+	// The cut's namespace and name, which follow the same rules as those of an agent.
 	Name  *Agent `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
 	Label string `protobuf:"bytes,2,opt,name=label,proto3" json:"label,omitempty"`
 	// Set if the cut was created from all agents under prefix that had a version.
@@ -39,9 +39,9 @@ type Cut struct {
 	Revision uint64 `protobuf:"varint,6,opt,name=revision,proto3" json:"revision,omitempty"`
 	// The number of agents in the cut.
 	Size uint32 `protobuf:"varint,7,opt,name=size,proto3" json:"size,omitempty"`
-	// Sorted by name. Empty in a list of cuts.
+	// The cut's agents and their versions, sorted by name. ListCuts leaves this field empty.
 	Agents []*CutAgent `protobuf:"bytes,8,rep,name=agents,proto3" json:"agents,omitempty"`
-	// The number of rollbacks to the cut, and the most recent ones.
+	// rolled_back counts all rollbacks to the cut, and rollbacks lists the most recent ones.
 	RolledBack    uint64         `protobuf:"varint,9,opt,name=rolled_back,json=rolledBack,proto3" json:"rolled_back,omitempty"`
 	Rollbacks     []*CutRollback `protobuf:"bytes,10,rep,name=rollbacks,proto3" json:"rollbacks,omitempty"`
 	unknownFields protoimpl.UnknownFields
@@ -152,7 +152,7 @@ type CutAgent struct {
 	state  protoimpl.MessageState `protogen:"open.v1"`
 	Agent  *Agent                 `protobuf:"bytes,1,opt,name=agent,proto3" json:"agent,omitempty"`
 	Number uint64                 `protobuf:"varint,2,opt,name=number,proto3" json:"number,omitempty"`
-	// Why the version can no longer be restored.
+	// If not empty, explains why the agent's version in the cut can no longer be restored.
 	Problem       string `protobuf:"bytes,3,opt,name=problem,proto3" json:"problem,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -305,10 +305,10 @@ func (x *CutRollback) GetLeftOut() uint32 {
 type AgentRollback struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	Agent *Agent                 `protobuf:"bytes,1,opt,name=agent,proto3" json:"agent,omitempty"`
-	// The version in the cut, and the newest version before the rollback.
+	// number is the agent's version in the cut, and head is its newest version before the rollback.
 	Number uint64 `protobuf:"varint,2,opt,name=number,proto3" json:"number,omitempty"`
 	Head   uint64 `protobuf:"varint,3,opt,name=head,proto3" json:"head,omitempty"`
-	// The version that the rollback created, or 0.
+	// The number of the version that the rollback created, or 0 if it created none.
 	Made uint64 `protobuf:"varint,4,opt,name=made,proto3" json:"made,omitempty"`
 	// The agent's epoch after the rollback.
 	Epoch uint64 `protobuf:"varint,5,opt,name=epoch,proto3" json:"epoch,omitempty"`
@@ -316,7 +316,7 @@ type AgentRollback struct {
 	Owner string `protobuf:"bytes,6,opt,name=owner,proto3" json:"owner,omitempty"`
 	// The undecided transactions that the rollback aborts.
 	Txns []string `protobuf:"bytes,7,rep,name=txns,proto3" json:"txns,omitempty"`
-	// Why the agent cannot be rolled back.
+	// If not empty, explains why the agent cannot be rolled back.
 	Problem       string `protobuf:"bytes,8,opt,name=problem,proto3" json:"problem,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -843,7 +843,8 @@ type PlanRollbackResponse struct {
 	state  protoimpl.MessageState `protogen:"open.v1"`
 	Header *Header                `protobuf:"bytes,1,opt,name=header,proto3" json:"header,omitempty"`
 	Agents []*AgentRollback       `protobuf:"bytes,2,rep,name=agents,proto3" json:"agents,omitempty"`
-	// Why the rollback would be rejected, apart from the problems of individual agents.
+	// If not empty, explains why the rollback as a whole would be rejected. Problems of individual
+	// agents are reported in agents.
 	Problem       string `protobuf:"bytes,3,opt,name=problem,proto3" json:"problem,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -903,9 +904,10 @@ func (x *PlanRollbackResponse) GetProblem() string {
 type RollbackToRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	Name  *Agent                 `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
-	// Cut.revision, which distinguishes the cut from another with the same name.
+	// The cut's revision (Cut.revision), which distinguishes the cut from another with the same name.
 	Revision uint64 `protobuf:"varint,2,opt,name=revision,proto3" json:"revision,omitempty"`
-	// Set request.seen to Cut.rolled_back.
+	// Makes the call safe to retry. Set request.seen to the number of earlier rollbacks to the cut
+	// (Cut.rolled_back).
 	Request *RequestID `protobuf:"bytes,3,opt,name=request,proto3" json:"request,omitempty"`
 	// Skip agents that cannot be rolled back. Without this flag, any such agent fails the whole
 	// rollback.
@@ -1059,7 +1061,8 @@ func (x *RollbackToResponse) GetTime() *timestamppb.Timestamp {
 type DeleteCutRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	Name  *Agent                 `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
-	// Cut.revision.
+	// The revision of the cut to delete (Cut.revision), which distinguishes the cut from another with
+	// the same name.
 	Revision      uint64 `protobuf:"varint,2,opt,name=revision,proto3" json:"revision,omitempty"`
 	Generation    uint64 `protobuf:"varint,3,opt,name=generation,proto3" json:"generation,omitempty"`
 	unknownFields protoimpl.UnknownFields

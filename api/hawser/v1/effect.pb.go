@@ -27,10 +27,10 @@ const (
 type BeginEffectRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	Agent *Agent                 `protobuf:"bytes,1,opt,name=agent,proto3" json:"agent,omitempty"`
-	// Chosen by the caller, 1 to 128 bytes.
+	// The effect's id within the agent. The caller chooses it, with a length of 1 to 128 bytes.
 	Id string `protobuf:"bytes,2,opt,name=id,proto3" json:"id,omitempty"`
-	// 16 random bytes, the same for every attempt of one call. They distinguish a retry from a
-	// different caller.
+	// 16 random bytes that stay the same for every attempt of one call. With them, the cluster
+	// distinguishes a retry from a different caller.
 	Nonce       []byte       `protobuf:"bytes,3,opt,name=nonce,proto3" json:"nonce,omitempty"`
 	Policy      EffectPolicy `protobuf:"varint,4,opt,name=policy,proto3,enum=hawser.v1.EffectPolicy" json:"policy,omitempty"`
 	Description string       `protobuf:"bytes,5,opt,name=description,proto3" json:"description,omitempty"`
@@ -353,7 +353,7 @@ func (x *EffectPiece) GetSha256() []byte {
 type FinishEffectResponse struct {
 	state  protoimpl.MessageState `protogen:"open.v1"`
 	Header *Header                `protobuf:"bytes,1,opt,name=header,proto3" json:"header,omitempty"`
-	// The result is omitted if it was sent in pieces.
+	// The finished effect. Its result is omitted if the caller sent the result in pieces.
 	Effect        *Effect `protobuf:"bytes,2,opt,name=effect,proto3" json:"effect,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -407,11 +407,11 @@ type ResolveEffectRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	Agent *Agent                 `protobuf:"bytes,1,opt,name=agent,proto3" json:"agent,omitempty"`
 	Id    string                 `protobuf:"bytes,2,opt,name=id,proto3" json:"id,omitempty"`
-	// Done, failed or retry.
+	// The state to record for the effect: done, failed or retry.
 	State EffectState `protobuf:"varint,3,opt,name=state,proto3,enum=hawser.v1.EffectState" json:"state,omitempty"`
-	// The result, if state is done.
+	// The result to record for the effect, if state is EFFECT_STATE_DONE.
 	Result []byte `protobuf:"bytes,4,opt,name=result,proto3" json:"result,omitempty"`
-	// Required.
+	// Explains why the effect is resolved this way. It must not be empty.
 	Reason string `protobuf:"bytes,5,opt,name=reason,proto3" json:"reason,omitempty"`
 	// Resolve the effect even if the instance that began it still owns the agent and may be running
 	// it.
@@ -555,7 +555,8 @@ func (x *ResolveEffectResponse) GetEffect() *Effect {
 type ForgetEffectsRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	Agent *Agent                 `protobuf:"bytes,1,opt,name=agent,proto3" json:"agent,omitempty"`
-	// Forget the effects that finished at or before this version and that it reflects.
+	// Remove the effects that finished at or before this version, and whose outcomes this version
+	// reflects.
 	Version       uint64 `protobuf:"varint,2,opt,name=version,proto3" json:"version,omitempty"`
 	Fence         uint64 `protobuf:"varint,3,opt,name=fence,proto3" json:"fence,omitempty"`
 	Generation    uint64 `protobuf:"varint,4,opt,name=generation,proto3" json:"generation,omitempty"`

@@ -83,20 +83,23 @@ type HealthReport struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	Lease []byte                 `protobuf:"bytes,1,opt,name=lease,proto3" json:"lease,omitempty"`
 	Agent *Agent                 `protobuf:"bytes,2,opt,name=agent,proto3" json:"agent,omitempty"`
-	// In responses, the claim's fencing token, or 0 for a waiting instance.
+	// In responses, this is the fencing token of the instance's claim, or 0 if the instance is
+	// waiting for the agent.
 	Token uint64 `protobuf:"varint,3,opt,name=token,proto3" json:"token,omitempty"`
 	Steps uint64 `protobuf:"varint,4,opt,name=steps,proto3" json:"steps,omitempty"`
-	// Set while no step is expected.
+	// Set while the instance is waiting, and is therefore not expected to complete a step.
 	Waiting bool `protobuf:"varint,5,opt,name=waiting,proto3" json:"waiting,omitempty"`
-	// The maximum time without a step unless waiting is set. Absent means no limit.
+	// The longest time that the instance may go without a step while it is not waiting. If absent,
+	// there is no limit.
 	Limit *durationpb.Duration `protobuf:"bytes,6,opt,name=limit,proto3" json:"limit,omitempty"`
-	// A description of the problem, at most 256 bytes, and the duration of the slowest check.
+	// problem describes what is wrong with the instance, in at most 256 bytes. took is the duration
+	// of the slowest health check.
 	Problem string               `protobuf:"bytes,7,opt,name=problem,proto3" json:"problem,omitempty"`
 	Took    *durationpb.Duration `protobuf:"bytes,8,opt,name=took,proto3" json:"took,omitempty"`
-	// At most 16.
+	// The metrics that the instance reports, at most 16.
 	Metrics []*Metric `protobuf:"bytes,9,rep,name=metrics,proto3" json:"metrics,omitempty"`
-	// The number of recently evaluated metric vectors, the number of anomalies among them, and a
-	// description of the last anomaly, at most 256 bytes.
+	// observed is the number of recently evaluated metric vectors, and odd is the number of anomalies
+	// among them. last_odd describes the last anomaly in at most 256 bytes.
 	Observed uint64 `protobuf:"varint,10,opt,name=observed,proto3" json:"observed,omitempty"`
 	Odd      uint64 `protobuf:"varint,11,opt,name=odd,proto3" json:"odd,omitempty"`
 	LastOdd  string `protobuf:"bytes,12,opt,name=last_odd,json=lastOdd,proto3" json:"last_odd,omitempty"`
@@ -437,7 +440,7 @@ type InstanceHealth struct {
 	Sample   uint32        `protobuf:"varint,6,opt,name=sample,proto3" json:"sample,omitempty"`
 	Share    float64       `protobuf:"fixed64,7,opt,name=share,proto3" json:"share,omitempty"`
 	AtLeast  float64       `protobuf:"fixed64,8,opt,name=at_least,json=atLeast,proto3" json:"at_least,omitempty"`
-	// The time since the latest report, and the time since the last step.
+	// age is the time since the instance's latest report, and idle is the time since its last step.
 	Age           *durationpb.Duration `protobuf:"bytes,9,opt,name=age,proto3" json:"age,omitempty"`
 	Idle          *durationpb.Duration `protobuf:"bytes,10,opt,name=idle,proto3" json:"idle,omitempty"`
 	Results       []*HealthResult      `protobuf:"bytes,11,rep,name=results,proto3" json:"results,omitempty"`
@@ -813,7 +816,7 @@ func (x *AgentFindings) GetFindings() []*Finding {
 
 type Finding struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// "cadence", "growth", "loop", "errors" or "metrics".
+	// The detector that found the anomaly: "cadence", "growth", "loop", "errors" or "metrics".
 	Detector      string                 `protobuf:"bytes,1,opt,name=detector,proto3" json:"detector,omitempty"`
 	What          string                 `protobuf:"bytes,2,opt,name=what,proto3" json:"what,omitempty"`
 	Since         *timestamppb.Timestamp `protobuf:"bytes,3,opt,name=since,proto3" json:"since,omitempty"`
@@ -1012,14 +1015,14 @@ func (x *ListWaitingResponse) GetNextPageToken() string {
 type Waiting struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	Agent *Agent                 `protobuf:"bytes,1,opt,name=agent,proto3" json:"agent,omitempty"`
-	// A hawser.WaitingKind.
+	// The kind of blocked work, as a value of hawser.WaitingKind.
 	Kind uint32 `protobuf:"varint,2,opt,name=kind,proto3" json:"kind,omitempty"`
-	// The id of the effect or transaction.
+	// The id of the effect or transaction that needs a person's action.
 	Id string `protobuf:"bytes,3,opt,name=id,proto3" json:"id,omitempty"`
-	// The number of the message, or of the version that asks the question.
+	// If a question awaits an answer, this is the number of the message or version that asks it.
 	Number uint64                 `protobuf:"varint,4,opt,name=number,proto3" json:"number,omitempty"`
 	Since  *timestamppb.Timestamp `protobuf:"bytes,5,opt,name=since,proto3" json:"since,omitempty"`
-	// A one-line description.
+	// A one-line description of the blocked work.
 	Text string `protobuf:"bytes,6,opt,name=text,proto3" json:"text,omitempty"`
 	// The effect's idempotency key.
 	Key string `protobuf:"bytes,7,opt,name=key,proto3" json:"key,omitempty"`
@@ -1118,9 +1121,9 @@ func (x *Waiting) GetInstance() string {
 type NoteRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	Agent *Agent                 `protobuf:"bytes,1,opt,name=agent,proto3" json:"agent,omitempty"`
-	// One of the RUNTIME kinds, by its number in EventKind.
+	// The kind of event to record: the number of one of the EVENT_KIND_RUNTIME values of EventKind.
 	Kind uint32 `protobuf:"varint,2,opt,name=kind,proto3" json:"kind,omitempty"`
-	// The affected version, or 0.
+	// The number of the version that the event concerns, or 0 if there is none.
 	Number        uint64 `protobuf:"varint,3,opt,name=number,proto3" json:"number,omitempty"`
 	Instance      string `protobuf:"bytes,4,opt,name=instance,proto3" json:"instance,omitempty"`
 	Reason        string `protobuf:"bytes,5,opt,name=reason,proto3" json:"reason,omitempty"`
@@ -1293,7 +1296,7 @@ func (x *MetricSet) GetValues() map[string]float64 {
 type ObserveMetricsRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	Agent *Agent                 `protobuf:"bytes,1,opt,name=agent,proto3" json:"agent,omitempty"`
-	// 1 to 50, the oldest first.
+	// The 1 to 50 metric sets to check and store, oldest first.
 	Sets          []*MetricSet `protobuf:"bytes,2,rep,name=sets,proto3" json:"sets,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -1346,7 +1349,7 @@ func (x *ObserveMetricsRequest) GetSets() []*MetricSet {
 type ObserveMetricsResponse struct {
 	state  protoimpl.MessageState `protogen:"open.v1"`
 	Header *Header                `protobuf:"bytes,1,opt,name=header,proto3" json:"header,omitempty"`
-	// One for each set.
+	// The result of the anomaly check for each metric set of the request.
 	Verdicts      []*MetricVerdict `protobuf:"bytes,2,rep,name=verdicts,proto3" json:"verdicts,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -1398,7 +1401,8 @@ func (x *ObserveMetricsResponse) GetVerdicts() []*MetricVerdict {
 
 type MetricVerdict struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// False while the agent has too few earlier sets to compare with.
+	// Set if the metric set was checked for anomalies. It is false while the agent has too few
+	// earlier sets to compare with.
 	Judged bool `protobuf:"varint,1,opt,name=judged,proto3" json:"judged,omitempty"`
 	// A description of the anomaly. Empty if there is none.
 	Odd           string `protobuf:"bytes,2,opt,name=odd,proto3" json:"odd,omitempty"`
@@ -1497,7 +1501,7 @@ func (x *UsualMetricsRequest) GetAgent() *Agent {
 type UsualMetricsResponse struct {
 	state  protoimpl.MessageState `protogen:"open.v1"`
 	Header *Header                `protobuf:"bytes,1,opt,name=header,proto3" json:"header,omitempty"`
-	// At most 500, the oldest first.
+	// The agent's earlier metric sets, oldest first and at most 500.
 	Sets          []*MetricSet `protobuf:"bytes,2,rep,name=sets,proto3" json:"sets,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache

@@ -53,7 +53,8 @@ type HealthClient interface {
 	// them. The agent need not exist. A retry stores the sets twice. Below feature level 3, the call
 	// fails with UNIMPLEMENTED.
 	ObserveMetrics(ctx context.Context, in *ObserveMetricsRequest, opts ...grpc.CallOption) (*ObserveMetricsResponse, error)
-	// UsualMetrics returns the sets with which an agent's next set is compared.
+	// UsualMetrics returns an agent's earlier metric sets, against which the leader checks the
+	// agent's next set for anomalies.
 	UsualMetrics(ctx context.Context, in *UsualMetricsRequest, opts ...grpc.CallOption) (*UsualMetricsResponse, error)
 }
 
@@ -148,7 +149,8 @@ type HealthServer interface {
 	// them. The agent need not exist. A retry stores the sets twice. Below feature level 3, the call
 	// fails with UNIMPLEMENTED.
 	ObserveMetrics(context.Context, *ObserveMetricsRequest) (*ObserveMetricsResponse, error)
-	// UsualMetrics returns the sets with which an agent's next set is compared.
+	// UsualMetrics returns an agent's earlier metric sets, against which the leader checks the
+	// agent's next set for anomalies.
 	UsualMetrics(context.Context, *UsualMetricsRequest) (*UsualMetricsResponse, error)
 	mustEmbedUnimplementedHealthServer()
 }

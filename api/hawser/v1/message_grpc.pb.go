@@ -44,7 +44,7 @@ type MessagesClient interface {
 	// CloseSession ends a session. A session also expires after a day without use.
 	CloseSession(ctx context.Context, in *CloseSessionRequest, opts ...grpc.CallOption) (*CloseSessionResponse, error)
 	// EndSessions closes up to 512 of an identity's sessions in a namespace. Repeat the call while
-	// the response sets more.
+	// EndSessionsResponse.more is set.
 	EndSessions(ctx context.Context, in *EndSessionsRequest, opts ...grpc.CallOption) (*EndSessionsResponse, error)
 	// Send appends a message to an agent's inbox. A retry with the same session and sequence does not
 	// duplicate it.
@@ -159,7 +159,7 @@ type MessagesServer interface {
 	// CloseSession ends a session. A session also expires after a day without use.
 	CloseSession(context.Context, *CloseSessionRequest) (*CloseSessionResponse, error)
 	// EndSessions closes up to 512 of an identity's sessions in a namespace. Repeat the call while
-	// the response sets more.
+	// EndSessionsResponse.more is set.
 	EndSessions(context.Context, *EndSessionsRequest) (*EndSessionsResponse, error)
 	// Send appends a message to an agent's inbox. A retry with the same session and sequence does not
 	// duplicate it.

@@ -30,10 +30,10 @@ type DueReason int32
 
 const (
 	DueReason_DUE_REASON_UNSPECIFIED DueReason = 0
-	// The wake time has come, or a postponement has ended.
+	// The agent is due because its wake time has come, or its postponement has ended.
 	DueReason_DUE_REASON_WAKE    DueReason = 1
 	DueReason_DUE_REASON_MESSAGE DueReason = 2
-	// The previous claim expired.
+	// The agent is due because its previous claim expired.
 	DueReason_DUE_REASON_EXPIRED DueReason = 3
 )
 
@@ -83,16 +83,19 @@ func (DueReason) EnumDescriptor() ([]byte, []int) {
 type ClaimDueRequest struct {
 	state     protoimpl.MessageState `protogen:"open.v1"`
 	Namespace string                 `protobuf:"bytes,1,opt,name=namespace,proto3" json:"namespace,omitempty"`
-	// The prefix of the queues, in whole segments.
+	// The agent name prefix whose queues the call claims from. It consists of whole name segments.
 	Prefix string `protobuf:"bytes,2,opt,name=prefix,proto3" json:"prefix,omitempty"`
-	// Registers the prefix as served: its agents are then in its queue without a label.
+	// Registers the prefix as a queue. All agents under the prefix are then in that queue, even
+	// without a queue label.
 	Serve bool `protobuf:"varint,3,opt,name=serve,proto3" json:"serve,omitempty"`
-	// With serve, a label that holds the wake time of agents without the label hawser.wake.
-	// Claims from a prefix with such a label only reserve its agents, and do not fence writes.
+	// If serve is set, this names the label that holds the wake time of agents that lack the label
+	// hawser.wake. If a prefix has a wake label, claims from its queue only reserve the agents, and
+	// do not fence writes.
 	WakeLabel string `protobuf:"bytes,4,opt,name=wake_label,json=wakeLabel,proto3" json:"wake_label,omitempty"`
-	// Up to 4,096 topics. An empty list selects the empty topic.
+	// The topics to claim from, at most 4,096. An empty list selects the topic with the empty name.
 	Topics []*Topic `protobuf:"bytes,5,rep,name=topics,proto3" json:"topics,omitempty"`
-	// One new id of 16 random bytes for each agent that the caller can take, at most 64.
+	// The ids of the leases to open, one for each agent that the caller can take and at most 64. Each
+	// id consists of 16 new random bytes.
 	Leases [][]byte             `protobuf:"bytes,6,rep,name=leases,proto3" json:"leases,omitempty"`
 	Ttl    *durationpb.Duration `protobuf:"bytes,7,opt,name=ttl,proto3" json:"ttl,omitempty"`
 	// The max time to wait for a due agent, up to one minute.
@@ -271,9 +274,10 @@ type ClaimDueResponse struct {
 	state  protoimpl.MessageState `protogen:"open.v1"`
 	Header *Header                `protobuf:"bytes,1,opt,name=header,proto3" json:"header,omitempty"`
 	Claims []*DueClaim            `protobuf:"bytes,2,rep,name=claims,proto3" json:"claims,omitempty"`
-	// The TTLs of the leases began at least this long after the caller sent the request.
+	// How long the call waited for due agents. The TTLs of the leases began at least this long after
+	// the caller sent the request.
 	Waited *durationpb.Duration `protobuf:"bytes,3,opt,name=waited,proto3" json:"waited,omitempty"`
-	// The cluster time of the grants.
+	// The cluster time at which the claims were granted.
 	Time          *timestamppb.Timestamp `protobuf:"bytes,4,opt,name=time,proto3" json:"time,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -345,13 +349,17 @@ type DueClaim struct {
 	Reason DueReason              `protobuf:"varint,3,opt,name=reason,proto3,enum=hawser.v1.DueReason" json:"reason,omitempty"`
 	// The number of postponements and expired claims since the agent's last save.
 	Failures uint32 `protobuf:"varint,4,opt,name=failures,proto3" json:"failures,omitempty"`
-	// As in AcquireResponse.
+	// token is the claim's fencing token, head is the agent's newest version, and seen is the agent's
+	// highest version number.
 	Token uint64   `protobuf:"varint,5,opt,name=token,proto3" json:"token,omitempty"`
 	Head  *Version `protobuf:"bytes,6,opt,name=head,proto3" json:"head,omitempty"`
 	Seen  uint64   `protobuf:"varint,7,opt,name=seen,proto3" json:"seen,omitempty"`
-	// The state of head. It is absent if it is large or cannot be read; use Restore then.
+	// The content of the agent's newest version. It is absent if it is large or cannot be read, and
+	// the caller must then call Restore.
 	State []byte `protobuf:"bytes,8,opt,name=state,proto3,oneof" json:"state,omitempty"`
-	// As in RestoreResponse. chain and effects are set only together with state.
+	// chain describes how the newest version is stored. effects lists the open effects and those that
+	// finished after that version. Both are set only together with state. messages holds the oldest
+	// messages of the inbox, and more_messages is set if the inbox has more.
 	Chain         *Chain     `protobuf:"bytes,9,opt,name=chain,proto3" json:"chain,omitempty"`
 	Effects       []*Effect  `protobuf:"bytes,10,rep,name=effects,proto3" json:"effects,omitempty"`
 	Messages      []*Message `protobuf:"bytes,11,rep,name=messages,proto3" json:"messages,omitempty"`
@@ -477,9 +485,9 @@ func (x *DueClaim) GetMoreMessages() bool {
 type PostponeRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	Agent *Agent                 `protobuf:"bytes,1,opt,name=agent,proto3" json:"agent,omitempty"`
-	// The token of the caller's claim.
+	// The fencing token of the caller's claim.
 	Fence uint64 `protobuf:"varint,2,opt,name=fence,proto3" json:"fence,omitempty"`
-	// At most 366 days.
+	// The time until the agent is due again, at most 366 days.
 	Delay         *durationpb.Duration `protobuf:"bytes,3,opt,name=delay,proto3" json:"delay,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -691,19 +699,20 @@ type Queue struct {
 	Namespace string                 `protobuf:"bytes,1,opt,name=namespace,proto3" json:"namespace,omitempty"`
 	Prefix    string                 `protobuf:"bytes,2,opt,name=prefix,proto3" json:"prefix,omitempty"`
 	Topic     string                 `protobuf:"bytes,3,opt,name=topic,proto3" json:"topic,omitempty"`
-	// Set if the prefix is registered as served, and the topic is empty.
+	// Set if the queue has the empty topic and its prefix was registered with ClaimDueRequest.serve.
 	Served bool `protobuf:"varint,4,opt,name=served,proto3" json:"served,omitempty"`
-	// Agents that a worker can claim now.
+	// The number of agents that a worker can claim now.
 	Due uint64 `protobuf:"varint,5,opt,name=due,proto3" json:"due,omitempty"`
-	// Agents with a wake time or a postponement in the future.
+	// The number of agents whose wake time or end of postponement is in the future.
 	Sleeping uint64 `protobuf:"varint,6,opt,name=sleeping,proto3" json:"sleeping,omitempty"`
-	// Agents that are claimed.
+	// The number of agents that are claimed.
 	Running uint64 `protobuf:"varint,7,opt,name=running,proto3" json:"running,omitempty"`
-	// Agents that would be due without their concurrency limit or rate limit.
+	// The number of agents that would be due, but are held back by their concurrency limit or rate
+	// limit.
 	Limited uint64 `protobuf:"varint,8,opt,name=limited,proto3" json:"limited,omitempty"`
 	// The time for which the oldest due agent has waited.
 	OldestWait *durationpb.Duration `protobuf:"bytes,9,opt,name=oldest_wait,json=oldestWait,proto3" json:"oldest_wait,omitempty"`
-	// ClaimDue calls that are waiting for this queue.
+	// The number of ClaimDue calls that are waiting for an agent of this queue.
 	WaitingWorkers uint32 `protobuf:"varint,10,opt,name=waiting_workers,json=waitingWorkers,proto3" json:"waiting_workers,omitempty"`
 	unknownFields  protoimpl.UnknownFields
 	sizeCache      protoimpl.SizeCache

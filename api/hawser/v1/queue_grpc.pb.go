@@ -44,7 +44,7 @@ type QueuesClient interface {
 	Postpone(ctx context.Context, in *PostponeRequest, opts ...grpc.CallOption) (*PostponeResponse, error)
 	// ListQueues lists up to 2,000 queues, sorted by prefix and topic.
 	ListQueues(ctx context.Context, in *ListQueuesRequest, opts ...grpc.CallOption) (*ListQueuesResponse, error)
-	// Unserve removes the registration of a served prefix.
+	// Unserve unregisters a prefix that ClaimDueRequest.serve registered as a queue.
 	Unserve(ctx context.Context, in *UnserveRequest, opts ...grpc.CallOption) (*UnserveResponse, error)
 }
 
@@ -121,7 +121,7 @@ type QueuesServer interface {
 	Postpone(context.Context, *PostponeRequest) (*PostponeResponse, error)
 	// ListQueues lists up to 2,000 queues, sorted by prefix and topic.
 	ListQueues(context.Context, *ListQueuesRequest) (*ListQueuesResponse, error)
-	// Unserve removes the registration of a served prefix.
+	// Unserve unregisters a prefix that ClaimDueRequest.serve registered as a queue.
 	Unserve(context.Context, *UnserveRequest) (*UnserveResponse, error)
 	mustEmbedUnimplementedQueuesServer()
 }

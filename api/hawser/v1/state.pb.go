@@ -26,17 +26,19 @@ const (
 	_ = protoimpl.EnforceVersion(protoimpl.MaxVersion - 20)
 )
 
-// Consistency of a read.
+// Consistency specifies how up to date the result of a read must be.
 type Consistency int32
 
 const (
-	// Reflects every write that was acknowledged before the read was sent.
+	// The read reflects every write that was acknowledged before the read was sent.
 	Consistency_CONSISTENCY_LINEARIZABLE Consistency = 0
-	// Reads the responding node's local state. The header contains its revision.
+	// The read uses the responding node's local state, which may be out of date. The response's
+	// header contains the revision of that state.
 	Consistency_CONSISTENCY_STALE Consistency = 1
-	// For a node that may be the last survivor of its cluster. An export also includes the log
-	// entries that are not known to be committed, because they may have been acknowledged. Other
-	// reads are stale, as is an export from a node that does not know this value.
+	// This mode is for reading from a node that may be the last survivor of its cluster. An export
+	// then includes the log entries that are not known to be committed, because they may have been
+	// acknowledged. All other reads, and exports from nodes that do not know this mode, behave like
+	// CONSISTENCY_STALE.
 	Consistency_CONSISTENCY_LAST_COPY Consistency = 2
 )
 
@@ -90,9 +92,9 @@ const (
 	RequestKind_REQUEST_KIND_DELETE      RequestKind = 2
 	RequestKind_REQUEST_KIND_ROLLBACK    RequestKind = 3
 	RequestKind_REQUEST_KIND_FORK        RequestKind = 4
-	// A vote whose staged state a transaction committed as a version.
+	// The request was a save that voted in a transaction, and the commit made its state a version.
 	RequestKind_REQUEST_KIND_TRANSACTION RequestKind = 5
-	// A rollback to a cut. The request names the cut instead of an agent.
+	// The request was a rollback to a cut. It names the cut instead of an agent.
 	RequestKind_REQUEST_KIND_CUT_ROLLBACK RequestKind = 6
 )
 
@@ -154,7 +156,7 @@ const (
 	// The request was not executed as of the header's revision. An attempt that is still in flight
 	// may execute it later.
 	OutcomeResponse_OUTCOME_NOT_DONE OutcomeResponse_Outcome = 2
-	// It is too late to determine the outcome.
+	// The request is too old for the cluster to determine whether it was executed.
 	OutcomeResponse_OUTCOME_EXPIRED OutcomeResponse_Outcome = 3
 )
 
@@ -205,7 +207,7 @@ type SaveRequest struct {
 	state   protoimpl.MessageState `protogen:"open.v1"`
 	Agent   *Agent                 `protobuf:"bytes,1,opt,name=agent,proto3" json:"agent,omitempty"`
 	Request *RequestID             `protobuf:"bytes,2,opt,name=request,proto3" json:"request,omitempty"`
-	// The whole state.
+	// The agent's state, encoded in full or as a delta.
 	Payload *Payload `protobuf:"bytes,3,opt,name=payload,proto3" json:"payload,omitempty"`
 	// The SHA-256 of the uncompressed state, 32 bytes.
 	Sha256 []byte `protobuf:"bytes,4,opt,name=sha256,proto3" json:"sha256,omitempty"`
@@ -223,7 +225,7 @@ type SaveRequest struct {
 	// The fencing token of the caller's claim, generation<<32 | epoch, or 0 without a claim. An agent
 	// that is or was claimed accepts only the current claim's token.
 	Fence uint64 `protobuf:"varint,10,opt,name=fence,proto3" json:"fence,omitempty"`
-	// End any claim on the agent, instead of presenting its fence.
+	// If set, the save ends any claim on the agent, and needs no fencing token.
 	Force bool `protobuf:"varint,18,opt,name=force,proto3" json:"force,omitempty"`
 	// Stage the state as the agent's yes vote in a transaction, instead of saving it. It becomes the
 	// next version if the transaction commits. Requires expect_version.
@@ -231,7 +233,8 @@ type SaveRequest struct {
 	// The numbers of up to 100 distinct messages that the save consumes. All of them must be in the
 	// agent's inbox.
 	Consume []uint64 `protobuf:"varint,12,rep,packed,name=consume,proto3" json:"consume,omitempty"`
-	// Messages that are sent with the save, at most 100 and 96 KiB together.
+	// The messages to send atomically with the save. There may be at most 100, with a total size of
+	// 96 KiB.
 	Emit []*Emission `protobuf:"bytes,13,rep,name=emit,proto3" json:"emit,omitempty"`
 	// Effect outcomes to record atomically with the save. Not allowed with a vote.
 	Effects       []*EffectEnd `protobuf:"bytes,14,rep,name=effects,proto3" json:"effects,omitempty"`
@@ -394,9 +397,10 @@ type Emission struct {
 	// The recipient, in the sender's namespace.
 	Agent  *Agent            `protobuf:"bytes,1,opt,name=agent,proto3" json:"agent,omitempty"`
 	Labels map[string]string `protobuf:"bytes,2,rep,name=labels,proto3" json:"labels,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
-	// At most 64 KiB.
+	// The message's content, at most 64 KiB.
 	Payload []byte `protobuf:"bytes,3,opt,name=payload,proto3" json:"payload,omitempty"`
-	// As in SendRequest.
+	// If the recipient does not exist, create it with an empty first version. This requires feature
+	// level 4.
 	Create        bool `protobuf:"varint,4,opt,name=create,proto3" json:"create,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -460,7 +464,8 @@ func (x *Emission) GetCreate() bool {
 	return false
 }
 
-// StagedVote is a vote with a state.
+// StagedVote turns a save into a yes vote in a transaction. The state becomes a version only if the
+// transaction commits.
 type StagedVote struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// Id of the transaction, in the agent's namespace.
@@ -598,13 +603,13 @@ type isSavePartsRequest_Message interface {
 }
 
 type SavePartsRequest_Save struct {
-	// The payload has encoding, size and, for a delta, base. It has neither data nor crc32c, and
-	// parts may be 0.
+	// The save request, without the state's bytes. Its payload sets encoding, size and, for a
+	// delta, base. The payload omits data and crc32c, and payload.parts may be 0.
 	Save *SaveRequest `protobuf:"bytes,1,opt,name=save,proto3,oneof"`
 }
 
 type SavePartsRequest_Part struct {
-	// Encoded bytes. Every part except the last has 128 KiB.
+	// The next part of the encoded payload. Every part except the last is 128 KiB long.
 	Part []byte `protobuf:"bytes,2,opt,name=part,proto3,oneof"`
 }
 
@@ -675,11 +680,11 @@ func (x *PartsEnd) GetCrc32C() uint32 {
 type SaveResponse struct {
 	state  protoimpl.MessageState `protogen:"open.v1"`
 	Header *Header                `protobuf:"bytes,1,opt,name=header,proto3" json:"header,omitempty"`
-	// Absent for a vote.
+	// The version that the save created. It is absent if the save was a vote in a transaction.
 	Version *Version `protobuf:"bytes,2,opt,name=version,proto3" json:"version,omitempty"`
 	// Set if an earlier attempt with the same request id created the version.
 	Repeated bool `protobuf:"varint,3,opt,name=repeated,proto3" json:"repeated,omitempty"`
-	// How the version is stored.
+	// Describes the keyframe and the deltas in which the new version is stored.
 	Chain         *Chain `protobuf:"bytes,4,opt,name=chain,proto3" json:"chain,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -792,7 +797,7 @@ func (x *SaveAllRequest) GetSaves() []*SaveRequest {
 type SaveAllResponse struct {
 	state  protoimpl.MessageState `protogen:"open.v1"`
 	Header *Header                `protobuf:"bytes,1,opt,name=header,proto3" json:"header,omitempty"`
-	// In the order of the request, without headers.
+	// The result of each save, in the order of the request. These responses have no headers.
 	Saves []*SaveResponse `protobuf:"bytes,2,rep,name=saves,proto3" json:"saves,omitempty"`
 	// Set if an earlier attempt created the versions.
 	Repeated      bool `protobuf:"varint,3,opt,name=repeated,proto3" json:"repeated,omitempty"`
@@ -857,7 +862,7 @@ type ReadOptions struct {
 	Consistency Consistency            `protobuf:"varint,1,opt,name=consistency,proto3,enum=hawser.v1.Consistency" json:"consistency,omitempty"`
 	// For stale reads, wait until the node has applied this revision.
 	MinRevision uint64 `protobuf:"varint,2,opt,name=min_revision,json=minRevision,proto3" json:"min_revision,omitempty"`
-	// Generation of min_revision; 0 accepts any.
+	// The cluster generation to which min_revision belongs. 0 accepts any generation.
 	Generation    uint64 `protobuf:"varint,3,opt,name=generation,proto3" json:"generation,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -917,7 +922,7 @@ func (x *ReadOptions) GetGeneration() uint64 {
 type RestoreRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	Agent *Agent                 `protobuf:"bytes,1,opt,name=agent,proto3" json:"agent,omitempty"`
-	// Number of the version; 0 for the head.
+	// The number of the version to restore. 0 selects the newest version.
 	Version uint64       `protobuf:"varint,2,opt,name=version,proto3" json:"version,omitempty"`
 	Read    *ReadOptions `protobuf:"bytes,3,opt,name=read,proto3" json:"read,omitempty"`
 	// A version whose content the caller has. If the requested version is stored as deltas after it,
@@ -925,7 +930,7 @@ type RestoreRequest struct {
 	Base *Base `protobuf:"bytes,4,opt,name=base,proto3" json:"base,omitempty"`
 	// When restoring the head, also return the inbox as of the same revision.
 	Messages bool `protobuf:"varint,6,opt,name=messages,proto3" json:"messages,omitempty"`
-	// Also return the open effects, and those that finished after the version.
+	// Also return the agent's open effects, and the effects that finished after the restored version.
 	Effects       bool `protobuf:"varint,5,opt,name=effects,proto3" json:"effects,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -1007,24 +1012,27 @@ func (x *RestoreRequest) GetEffects() bool {
 // deltas to apply to it, oldest first.
 type RestoreResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// Set in the first message only.
+	// header and version are set only in the first message of the stream.
 	Header  *Header  `protobuf:"bytes,1,opt,name=header,proto3" json:"header,omitempty"`
 	Version *Version `protobuf:"bytes,2,opt,name=version,proto3" json:"version,omitempty"`
-	// The keyframe, in the first message. If it is absent, the deltas follow the caller's base.
+	// The keyframe to which the deltas apply, sent in the first message. If it is absent, the deltas
+	// apply to the version in RestoreRequest.base.
 	Keyframe *Payload `protobuf:"bytes,3,opt,name=keyframe,proto3" json:"keyframe,omitempty"`
-	// Further deltas. A delta that has parts is the last one in its message.
+	// The next deltas to apply. If a delta is sent in separate parts, it is the last delta in its
+	// message.
 	Deltas []*Payload `protobuf:"bytes,4,rep,name=deltas,proto3" json:"deltas,omitempty"`
-	// The next part of the newest payload that has parts.
+	// The next part of the most recent keyframe or delta that is sent in separate parts.
 	Part []byte `protobuf:"bytes,7,opt,name=part,proto3" json:"part,omitempty"`
-	// How the version is stored; first message only.
+	// Describes the keyframe and the deltas in which the version is stored. It is set only in the
+	// first message.
 	Chain *Chain `protobuf:"bytes,8,opt,name=chain,proto3" json:"chain,omitempty"`
 	// The oldest messages in the inbox: up to 100 messages or 256 KiB, but at least one if there are
 	// any. Set in the first message only.
 	Messages []*Message `protobuf:"bytes,6,rep,name=messages,proto3" json:"messages,omitempty"`
 	// Set if the inbox has more messages.
 	MoreMessages bool `protobuf:"varint,9,opt,name=more_messages,json=moreMessages,proto3" json:"more_messages,omitempty"`
-	// The open effects, and those that finished after the version. They follow the content, and may
-	// span several messages.
+	// The agent's open effects, and the effects that finished after the restored version. They are
+	// sent after the content, and may span several messages.
 	Effects       []*Effect `protobuf:"bytes,5,rep,name=effects,proto3" json:"effects,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -1205,7 +1213,7 @@ type AgentsResponse struct {
 	state  protoimpl.MessageState `protogen:"open.v1"`
 	Header *Header                `protobuf:"bytes,1,opt,name=header,proto3" json:"header,omitempty"`
 	Agents []*AgentInfo           `protobuf:"bytes,2,rep,name=agents,proto3" json:"agents,omitempty"`
-	// Empty on the last page.
+	// The token that requests the next page. It is empty on the last page.
 	NextPageToken string `protobuf:"bytes,3,opt,name=next_page_token,json=nextPageToken,proto3" json:"next_page_token,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -1264,9 +1272,11 @@ func (x *AgentsResponse) GetNextPageToken() string {
 
 type DeletedAgentsRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// As in AgentsRequest.
-	Namespace     string       `protobuf:"bytes,1,opt,name=namespace,proto3" json:"namespace,omitempty"`
-	Prefix        string       `protobuf:"bytes,2,opt,name=prefix,proto3" json:"prefix,omitempty"`
+	// The namespace whose deleted agents are listed.
+	Namespace string `protobuf:"bytes,1,opt,name=namespace,proto3" json:"namespace,omitempty"`
+	// Select names that start with these segments: "crew" matches crew and crew/a, but not crewman.
+	Prefix string `protobuf:"bytes,2,opt,name=prefix,proto3" json:"prefix,omitempty"`
+	// The page size, at most 1,000. 0 means 100.
 	Limit         uint32       `protobuf:"varint,3,opt,name=limit,proto3" json:"limit,omitempty"`
 	PageToken     string       `protobuf:"bytes,4,opt,name=page_token,json=pageToken,proto3" json:"page_token,omitempty"`
 	Read          *ReadOptions `protobuf:"bytes,5,opt,name=read,proto3" json:"read,omitempty"`
@@ -1347,7 +1357,7 @@ type DeletedAgent struct {
 	StoredSize uint64                 `protobuf:"varint,3,opt,name=stored_size,json=storedSize,proto3" json:"stored_size,omitempty"`
 	// The time of the newest delete.
 	DeletedAt *timestamppb.Timestamp `protobuf:"bytes,4,opt,name=deleted_at,json=deletedAt,proto3" json:"deleted_at,omitempty"`
-	// A new agent has the name.
+	// Set if a new agent with the same name was created after the delete.
 	Recreated     bool `protobuf:"varint,5,opt,name=recreated,proto3" json:"recreated,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -1422,7 +1432,7 @@ type DeletedAgentsResponse struct {
 	state  protoimpl.MessageState `protogen:"open.v1"`
 	Header *Header                `protobuf:"bytes,1,opt,name=header,proto3" json:"header,omitempty"`
 	Agents []*DeletedAgent        `protobuf:"bytes,2,rep,name=agents,proto3" json:"agents,omitempty"`
-	// Empty on the last page.
+	// The token that requests the next page. It is empty on the last page.
 	NextPageToken string `protobuf:"bytes,3,opt,name=next_page_token,json=nextPageToken,proto3" json:"next_page_token,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -1552,7 +1562,8 @@ func (x *NamespacesRequest) GetSizes() bool {
 type NamespaceInfo struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	Name  string                 `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
-	// Absent unless the request asks for it and the caller may read the whole namespace.
+	// The namespace's size. It is set only if the request asks for sizes and the caller may read the
+	// whole namespace.
 	Size          *NamespaceSize `protobuf:"bytes,2,opt,name=size,proto3" json:"size,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -1610,7 +1621,8 @@ type NamespaceSize struct {
 	StoredSize uint64 `protobuf:"varint,3,opt,name=stored_size,json=storedSize,proto3" json:"stored_size,omitempty"`
 	// Bytes stored for the versions of deleted agents that can be restored.
 	DeletedSize uint64 `protobuf:"varint,4,opt,name=deleted_size,json=deletedSize,proto3" json:"deleted_size,omitempty"`
-	// In a cluster with more than 10,000 agents a node reuses a count for a minute.
+	// The time at which the size was counted. In a cluster with more than 10,000 agents, a node
+	// reuses a count for a minute.
 	CountedAt     *timestamppb.Timestamp `protobuf:"bytes,5,opt,name=counted_at,json=countedAt,proto3" json:"counted_at,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -1685,7 +1697,7 @@ type NamespacesResponse struct {
 	state      protoimpl.MessageState `protogen:"open.v1"`
 	Header     *Header                `protobuf:"bytes,1,opt,name=header,proto3" json:"header,omitempty"`
 	Namespaces []*NamespaceInfo       `protobuf:"bytes,2,rep,name=namespaces,proto3" json:"namespaces,omitempty"`
-	// Empty on the last page.
+	// The token that requests the next page. It is empty on the last page.
 	NextPageToken string `protobuf:"bytes,3,opt,name=next_page_token,json=nextPageToken,proto3" json:"next_page_token,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -1751,7 +1763,8 @@ type VersionsRequest struct {
 	// Select versions that have all these labels. A page may then be short or empty even if another
 	// page follows.
 	Labels map[string]string `protobuf:"bytes,5,rep,name=labels,proto3" json:"labels,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
-	// Select versions with lower numbers; 0 selects all. A page token takes precedence.
+	// Select only the versions whose numbers are below this value. 0 selects all versions. A page
+	// token takes precedence.
 	Before        uint64 `protobuf:"varint,6,opt,name=before,proto3" json:"before,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -1891,7 +1904,7 @@ func (x *VersionsResponse) GetNextPageToken() string {
 
 type HeadsRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// At most 1,000.
+	// The agents whose newest version numbers are requested, at most 1,000.
 	Agents        []*Agent     `protobuf:"bytes,1,rep,name=agents,proto3" json:"agents,omitempty"`
 	Read          *ReadOptions `protobuf:"bytes,2,opt,name=read,proto3" json:"read,omitempty"`
 	unknownFields protoimpl.UnknownFields
@@ -1944,9 +1957,10 @@ func (x *HeadsRequest) GetRead() *ReadOptions {
 
 type HeadsResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// Contains the revision at which the heads were current.
+	// The header contains the revision at which all the returned versions were the newest ones.
 	Header *Header `protobuf:"bytes,1,opt,name=header,proto3" json:"header,omitempty"`
-	// In the order of the request, 0 for an agent that has no version.
+	// The number of each agent's newest version, in the order of the request. It is 0 for an agent
+	// that has no version.
 	Versions      []uint64 `protobuf:"varint,2,rep,packed,name=versions,proto3" json:"versions,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -1999,7 +2013,8 @@ func (x *HeadsResponse) GetVersions() []uint64 {
 type ShowRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	Agent *Agent                 `protobuf:"bytes,1,opt,name=agent,proto3" json:"agent,omitempty"`
-	// 0 shows the agent and its head.
+	// The number of the version to describe. With 0, the call describes the agent and its newest
+	// version.
 	Version       uint64       `protobuf:"varint,2,opt,name=version,proto3" json:"version,omitempty"`
 	Read          *ReadOptions `protobuf:"bytes,3,opt,name=read,proto3" json:"read,omitempty"`
 	unknownFields protoimpl.UnknownFields
@@ -2290,7 +2305,8 @@ func (x *UndeleteResponse) GetVersion() *Version {
 type DeleteResponse struct {
 	state  protoimpl.MessageState `protogen:"open.v1"`
 	Header *Header                `protobuf:"bytes,1,opt,name=header,proto3" json:"header,omitempty"`
-	// The version number that the delete used up.
+	// The version number that the delete consumed. A delete takes the agent's next version number, as
+	// a save does.
 	Number        uint64 `protobuf:"varint,2,opt,name=number,proto3" json:"number,omitempty"`
 	Repeated      bool   `protobuf:"varint,3,opt,name=repeated,proto3" json:"repeated,omitempty"`
 	unknownFields protoimpl.UnknownFields
@@ -2488,12 +2504,14 @@ type RollbackRequest struct {
 	state   protoimpl.MessageState `protogen:"open.v1"`
 	Agent   *Agent                 `protobuf:"bytes,1,opt,name=agent,proto3" json:"agent,omitempty"`
 	Request *RequestID             `protobuf:"bytes,2,opt,name=request,proto3" json:"request,omitempty"`
-	// As for a save.
+	// Roll back only if the agent's newest version has this number. If absent, the rollback is
+	// unconditional.
 	ExpectVersion *uint64 `protobuf:"varint,3,opt,name=expect_version,json=expectVersion,proto3,oneof" json:"expect_version,omitempty"`
-	// Number of the version to return to.
+	// The number of the version whose content the rollback restores.
 	Version  uint64 `protobuf:"varint,4,opt,name=version,proto3" json:"version,omitempty"`
 	Instance string `protobuf:"bytes,5,opt,name=instance,proto3" json:"instance,omitempty"`
-	// As for a save.
+	// fence is the fencing token of the caller's claim, or 0 without a claim. If force is set, the
+	// rollback ends any claim on the agent, and needs no token.
 	Fence         uint64 `protobuf:"varint,6,opt,name=fence,proto3" json:"fence,omitempty"`
 	Force         bool   `protobuf:"varint,7,opt,name=force,proto3" json:"force,omitempty"`
 	unknownFields protoimpl.UnknownFields
@@ -2646,10 +2664,10 @@ type ForkRequest struct {
 	Request *RequestID `protobuf:"bytes,2,opt,name=request,proto3" json:"request,omitempty"`
 	// The agent to copy from.
 	Source *Agent `protobuf:"bytes,3,opt,name=source,proto3" json:"source,omitempty"`
-	// 0 means the source's current head.
+	// The number of the source agent's version to copy. 0 selects its newest version.
 	SourceVersion uint64 `protobuf:"varint,4,opt,name=source_version,json=sourceVersion,proto3" json:"source_version,omitempty"`
 	Instance      string `protobuf:"bytes,5,opt,name=instance,proto3" json:"instance,omitempty"`
-	// The fencing token of a claim on the new agent, as for a save.
+	// The fencing token of the caller's claim on the new agent, or 0 without a claim.
 	Fence         uint64 `protobuf:"varint,6,opt,name=fence,proto3" json:"fence,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -2791,7 +2809,7 @@ type PinRequest struct {
 	state   protoimpl.MessageState `protogen:"open.v1"`
 	Agent   *Agent                 `protobuf:"bytes,1,opt,name=agent,proto3" json:"agent,omitempty"`
 	Version uint64                 `protobuf:"varint,2,opt,name=version,proto3" json:"version,omitempty"`
-	// False unpins the version.
+	// If true, the call protects the version from retention. If false, it removes that protection.
 	Pinned        bool `protobuf:"varint,3,opt,name=pinned,proto3" json:"pinned,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -2903,7 +2921,7 @@ func (x *PinResponse) GetVersion() *Version {
 type RemoveVersionsRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	Agent *Agent                 `protobuf:"bytes,1,opt,name=agent,proto3" json:"agent,omitempty"`
-	// At least one, at most 512.
+	// The numbers of the versions to remove, at least one and at most 512.
 	Versions      []uint64 `protobuf:"varint,2,rep,packed,name=versions,proto3" json:"versions,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -3132,9 +3150,9 @@ func (x *ImpactResponse) GetTruncated() bool {
 type Affected struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	Agent *Agent                 `protobuf:"bytes,1,opt,name=agent,proto3" json:"agent,omitempty"`
-	// Numbers of the versions, ascending; at most 1,000.
+	// The numbers of the agent's derived versions, in ascending order and at most 1,000.
 	Versions []uint64 `protobuf:"varint,2,rep,packed,name=versions,proto3" json:"versions,omitempty"`
-	// The version from which the first of them was derived.
+	// The version from which the first entry of versions was derived.
 	Via           *VersionRef `protobuf:"bytes,3,opt,name=via,proto3" json:"via,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -3194,7 +3212,8 @@ func (x *Affected) GetVia() *VersionRef {
 type VerifyRequest struct {
 	state     protoimpl.MessageState `protogen:"open.v1"`
 	Namespace string                 `protobuf:"bytes,1,opt,name=namespace,proto3" json:"namespace,omitempty"`
-	// As in AgentsRequest; empty for all.
+	// Verify only the agents whose names begin with these segments. An empty prefix selects all
+	// agents.
 	Prefix        string       `protobuf:"bytes,2,opt,name=prefix,proto3" json:"prefix,omitempty"`
 	Read          *ReadOptions `protobuf:"bytes,3,opt,name=read,proto3" json:"read,omitempty"`
 	unknownFields protoimpl.UnknownFields
@@ -3394,7 +3413,8 @@ type RetentionRules struct {
 	KeepWeekly uint64                 `protobuf:"varint,5,opt,name=keep_weekly,json=keepWeekly,proto3" json:"keep_weekly,omitempty"`
 	// Delete agents that have not changed for this duration and are not in use.
 	ExpireAfter *durationpb.Duration `protobuf:"bytes,6,opt,name=expire_after,json=expireAfter,proto3" json:"expire_after,omitempty"`
-	// Like expire_after, but only for finished agents. Requires feature level 4.
+	// Delete finished agents that have not changed for this duration and are not in use. This rule
+	// requires feature level 4.
 	ExpireFinishedAfter *durationpb.Duration `protobuf:"bytes,7,opt,name=expire_finished_after,json=expireFinishedAfter,proto3" json:"expire_finished_after,omitempty"`
 	unknownFields       protoimpl.UnknownFields
 	sizeCache           protoimpl.SizeCache
@@ -3483,7 +3503,8 @@ func (x *RetentionRules) GetExpireFinishedAfter() *durationpb.Duration {
 type RetentionPolicy struct {
 	state     protoimpl.MessageState `protogen:"open.v1"`
 	Namespace string                 `protobuf:"bytes,1,opt,name=namespace,proto3" json:"namespace,omitempty"`
-	// Empty for the whole namespace. The policy with the longest matching prefix applies.
+	// The policy covers the agents under this name prefix, or the whole namespace if it is empty. If
+	// several policies cover an agent, the one with the longest prefix applies.
 	Prefix        string          `protobuf:"bytes,2,opt,name=prefix,proto3" json:"prefix,omitempty"`
 	Rules         *RetentionRules `protobuf:"bytes,3,opt,name=rules,proto3" json:"rules,omitempty"`
 	unknownFields protoimpl.UnknownFields
@@ -3545,7 +3566,8 @@ type SetRetentionRequest struct {
 	state     protoimpl.MessageState `protogen:"open.v1"`
 	Namespace string                 `protobuf:"bytes,1,opt,name=namespace,proto3" json:"namespace,omitempty"`
 	Prefix    string                 `protobuf:"bytes,2,opt,name=prefix,proto3" json:"prefix,omitempty"`
-	// If absent, the policy is removed. Empty rules keep everything.
+	// The policy's new rules. If absent, the policy is removed. Rules with no field set keep every
+	// version.
 	Rules *RetentionRules `protobuf:"bytes,3,opt,name=rules,proto3" json:"rules,omitempty"`
 	// Report what would be removed, without changing anything.
 	DryRun        bool `protobuf:"varint,4,opt,name=dry_run,json=dryRun,proto3" json:"dry_run,omitempty"`
@@ -3684,7 +3706,8 @@ func (x *SetRetentionResponse) GetBytes() uint64 {
 type RetentionRequest struct {
 	state     protoimpl.MessageState `protogen:"open.v1"`
 	Namespace string                 `protobuf:"bytes,1,opt,name=namespace,proto3" json:"namespace,omitempty"`
-	// The prefix whose effective policy is requested. Empty for the namespace.
+	// The agent name prefix whose effective policy is requested. If empty, the namespace's policy is
+	// requested.
 	Prefix        string       `protobuf:"bytes,2,opt,name=prefix,proto3" json:"prefix,omitempty"`
 	Read          *ReadOptions `protobuf:"bytes,3,opt,name=read,proto3" json:"read,omitempty"`
 	unknownFields protoimpl.UnknownFields
@@ -3747,8 +3770,8 @@ type RetentionResponse struct {
 	Header *Header                `protobuf:"bytes,1,opt,name=header,proto3" json:"header,omitempty"`
 	// All policies of the namespace, by prefix.
 	Policies []*RetentionPolicy `protobuf:"bytes,2,rep,name=policies,proto3" json:"policies,omitempty"`
-	// The rules that apply to prefix, and the policy that supplies them. source is absent if the
-	// default applies.
+	// rules holds the rules that apply to the requested prefix, and source is the policy that
+	// supplies them. source is absent if the default rules apply.
 	Rules         *RetentionRules  `protobuf:"bytes,3,opt,name=rules,proto3" json:"rules,omitempty"`
 	Source        *RetentionPolicy `protobuf:"bytes,4,opt,name=source,proto3" json:"source,omitempty"`
 	unknownFields protoimpl.UnknownFields

@@ -191,16 +191,17 @@ type Transaction struct {
 	// Set once all participants have acknowledged the decision.
 	Done   bool `protobuf:"varint,3,opt,name=done,proto3" json:"done,omitempty"`
 	Manual bool `protobuf:"varint,4,opt,name=manual,proto3" json:"manual,omitempty"`
-	// On the cluster's clock.
+	// The times at which the transaction began, times out and was decided, on the cluster's clock.
 	BegunAt    *timestamppb.Timestamp `protobuf:"bytes,5,opt,name=begun_at,json=begunAt,proto3" json:"begun_at,omitempty"`
 	DeadlineAt *timestamppb.Timestamp `protobuf:"bytes,6,opt,name=deadline_at,json=deadlineAt,proto3" json:"deadline_at,omitempty"`
 	DecidedAt  *timestamppb.Timestamp `protobuf:"bytes,7,opt,name=decided_at,json=decidedAt,proto3" json:"decided_at,omitempty"`
 	// Why the transaction was aborted.
 	Reason string `protobuf:"bytes,8,opt,name=reason,proto3" json:"reason,omitempty"`
-	// The revision of the decision.
+	// The revision at which the transaction was decided.
 	Revision     uint64                    `protobuf:"varint,9,opt,name=revision,proto3" json:"revision,omitempty"`
 	Participants []*TransactionParticipant `protobuf:"bytes,10,rep,name=participants,proto3" json:"participants,omitempty"`
-	// Set if the transaction was resolved manually. It is then retained until Forget.
+	// Set if the transaction was resolved manually. The cluster then retains it until a caller
+	// removes it with Forget.
 	Kept          bool `protobuf:"varint,11,opt,name=kept,proto3" json:"kept,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -319,9 +320,9 @@ type TransactionParticipant struct {
 	Vote  TransactionVote        `protobuf:"varint,2,opt,name=vote,proto3,enum=hawser.v1.TransactionVote" json:"vote,omitempty"`
 	// The reason for a no vote or a manual resolution.
 	Reason string `protobuf:"bytes,3,opt,name=reason,proto3" json:"reason,omitempty"`
-	// The epoch under which the participant voted, or 0 without a claim.
+	// The epoch of the claim under which the participant voted, or 0 if it voted without a claim.
 	Epoch uint64 `protobuf:"varint,4,opt,name=epoch,proto3" json:"epoch,omitempty"`
-	// The version that the commit created, or 0.
+	// The number of the version that the commit created for this agent, or 0 if it created none.
 	Version      uint64 `protobuf:"varint,5,opt,name=version,proto3" json:"version,omitempty"`
 	Acknowledged bool   `protobuf:"varint,6,opt,name=acknowledged,proto3" json:"acknowledged,omitempty"`
 	Resolved     bool   `protobuf:"varint,7,opt,name=resolved,proto3" json:"resolved,omitempty"`
@@ -420,12 +421,14 @@ func (x *TransactionParticipant) GetWaitingFor() string {
 type TransactRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	Id    *TransactionID         `protobuf:"bytes,1,opt,name=id,proto3" json:"id,omitempty"`
-	// 1 to 64 agents of the transaction's namespace.
+	// The 1 to 64 agents that take part, each with its payload. They must be in the transaction's
+	// namespace.
 	Participants []*TransactionTask `protobuf:"bytes,2,rep,name=participants,proto3" json:"participants,omitempty"`
-	// The initiator decides once all have voted yes.
+	// If set, the transaction does not commit automatically. Once all participants have voted yes,
+	// the initiator calls Decide.
 	Manual bool `protobuf:"varint,3,opt,name=manual,proto3" json:"manual,omitempty"`
-	// A cluster time: Header.machine_time of the latest response, plus the timeout. Fixed at the
-	// first attempt.
+	// The cluster time at which the transaction times out. Compute it as Header.machine_time of the
+	// latest response plus the timeout, and send the same value with every retry.
 	Deadline      *timestamppb.Timestamp `protobuf:"bytes,4,opt,name=deadline,proto3" json:"deadline,omitempty"`
 	Generation    uint64                 `protobuf:"varint,5,opt,name=generation,proto3" json:"generation,omitempty"`
 	unknownFields protoimpl.UnknownFields
@@ -606,9 +609,9 @@ func (x *TransactResponse) GetTransaction() *Transaction {
 type DecideRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	Id    *TransactionID         `protobuf:"bytes,1,opt,name=id,proto3" json:"id,omitempty"`
-	// False aborts.
+	// If true, the call commits the transaction. If false, it aborts the transaction.
 	Commit bool `protobuf:"varint,2,opt,name=commit,proto3" json:"commit,omitempty"`
-	// Required for an abort.
+	// Explains why the transaction is aborted. An abort requires a reason.
 	Reason        string `protobuf:"bytes,3,opt,name=reason,proto3" json:"reason,omitempty"`
 	Generation    uint64 `protobuf:"varint,4,opt,name=generation,proto3" json:"generation,omitempty"`
 	unknownFields protoimpl.UnknownFields
@@ -772,13 +775,13 @@ func (x *ParticipateRequest) GetAgent() *Agent {
 type ParticipateResponse struct {
 	state  protoimpl.MessageState `protogen:"open.v1"`
 	Header *Header                `protobuf:"bytes,1,opt,name=header,proto3" json:"header,omitempty"`
-	// Up to 100 decisions that the agent has not acknowledged, in order.
+	// Up to 100 decided transactions that the agent has not acknowledged yet, in order.
 	Open []*Transaction `protobuf:"bytes,2,rep,name=open,proto3" json:"open,omitempty"`
 	// The transaction that is first in the agent's queue, if any, and its payload for the agent. The
 	// agent may have voted already.
 	Turn    *Transaction `protobuf:"bytes,3,opt,name=turn,proto3" json:"turn,omitempty"`
 	Payload []byte       `protobuf:"bytes,4,opt,name=payload,proto3" json:"payload,omitempty"`
-	// The agent's newest version; absent for none.
+	// The agent's newest version. It is absent if the agent has no version.
 	Head          *Version `protobuf:"bytes,5,opt,name=head,proto3" json:"head,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -858,7 +861,8 @@ type VoteRequest struct {
 	Reason string `protobuf:"bytes,4,opt,name=reason,proto3" json:"reason,omitempty"`
 	// The fencing token of the voter's claim.
 	Fence uint64 `protobuf:"varint,5,opt,name=fence,proto3" json:"fence,omitempty"`
-	// Set if the agent has nothing to do after the decision, so it need not acknowledge it.
+	// Set if the agent has nothing to do after the transaction is decided, so the agent need not
+	// acknowledge the decision.
 	Quiet         bool   `protobuf:"varint,6,opt,name=quiet,proto3" json:"quiet,omitempty"`
 	Generation    uint64 `protobuf:"varint,7,opt,name=generation,proto3" json:"generation,omitempty"`
 	unknownFields protoimpl.UnknownFields

@@ -81,9 +81,9 @@ type VersionState int32
 const (
 	VersionState_VERSION_STATE_UNSPECIFIED VersionState = 0
 	VersionState_VERSION_STATE_LIVE        VersionState = 1
-	// Removed by retention or delete.
+	// The version was removed by retention or by a delete.
 	VersionState_VERSION_STATE_GONE VersionState = 2
-	// Found corrupt; never served.
+	// The version was found to be corrupt. The cluster never serves its content.
 	VersionState_VERSION_STATE_BAD VersionState = 3
 )
 
@@ -138,9 +138,9 @@ const (
 	// The effect has begun, and no outcome is recorded.
 	EffectState_EFFECT_STATE_OPEN EffectState = 1
 	EffectState_EFFECT_STATE_DONE EffectState = 2
-	// Known not to have happened.
+	// The effect is known not to have happened.
 	EffectState_EFFECT_STATE_FAILED EffectState = 3
-	// Known not to have happened. The next caller that begins the effect runs it.
+	// The effect is known not to have happened, and the next caller that begins the effect runs it.
 	EffectState_EFFECT_STATE_RETRY EffectState = 4
 )
 
@@ -250,7 +250,7 @@ type Header struct {
 	Generation uint64 `protobuf:"varint,1,opt,name=generation,proto3" json:"generation,omitempty"`
 	// The revision that the response reflects. For a write, the revision that it created.
 	Revision uint64 `protobuf:"varint,2,opt,name=revision,proto3" json:"revision,omitempty"`
-	// The state machine's clock.
+	// The cluster time, as the responding node's state machine has it.
 	MachineTime *timestamppb.Timestamp `protobuf:"bytes,3,opt,name=machine_time,json=machineTime,proto3" json:"machine_time,omitempty"`
 	// The ServerID of the responding node, "name-xxxxxxxx".
 	Node string `protobuf:"bytes,4,opt,name=node,proto3" json:"node,omitempty"`
@@ -362,7 +362,7 @@ func (x *Header) GetContinues() []byte {
 	return nil
 }
 
-// Agent names an agent. See the root package for the rules of both parts.
+// Agent names an agent. The Go package hawser documents which namespaces and names are valid.
 type Agent struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Namespace     string                 `protobuf:"bytes,1,opt,name=namespace,proto3" json:"namespace,omitempty"`
@@ -420,13 +420,13 @@ func (x *Agent) GetName() string {
 // are fields of the request itself.
 type RequestID struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// 16 random bytes.
+	// 16 random bytes that identify the request.
 	Nonce []byte `protobuf:"bytes,1,opt,name=nonce,proto3" json:"nonce,omitempty"`
-	// Generation that the client knew at the first attempt, 0 when it knew none.
+	// The cluster generation that the client knew at the first attempt, or 0 if it knew none.
 	Generation uint64 `protobuf:"varint,2,opt,name=generation,proto3" json:"generation,omitempty"`
 	// The agent's highest version number known to the client, or 0.
 	Seen uint64 `protobuf:"varint,3,opt,name=seen,proto3" json:"seen,omitempty"`
-	// 0 for the first attempt, and incremented for each retry.
+	// The number of earlier attempts: 0 for the first attempt, and one more for each retry.
 	Attempt       uint32 `protobuf:"varint,4,opt,name=attempt,proto3" json:"attempt,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -500,10 +500,11 @@ type Payload struct {
 	Crc32C uint32 `protobuf:"fixed32,3,opt,name=crc32c,proto3" json:"crc32c,omitempty"`
 	// The uncompressed length of the state, or of the delta itself.
 	Size uint64 `protobuf:"varint,4,opt,name=size,proto3" json:"size,omitempty"`
-	// The base version of a delta. A delta is never compressed.
+	// If the payload is a delta, this is the version to which the delta applies. A delta is never
+	// compressed.
 	Base *Base `protobuf:"bytes,5,opt,name=base,proto3" json:"base,omitempty"`
-	// The number of parts that follow in separate messages, in order; data is then empty. Every part
-	// except the last has 128 KiB.
+	// If the payload is too large for one message, this is the number of parts that follow in
+	// separate messages, and data is empty. Every part except the last is 128 KiB long.
 	Parts         uint32 `protobuf:"varint,6,opt,name=parts,proto3" json:"parts,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -585,7 +586,7 @@ func (x *Payload) GetParts() uint32 {
 type Base struct {
 	state  protoimpl.MessageState `protogen:"open.v1"`
 	Number uint64                 `protobuf:"varint,1,opt,name=number,proto3" json:"number,omitempty"`
-	// SHA-256 of its content.
+	// The SHA-256 of the base version's content.
 	Sha256        []byte `protobuf:"bytes,2,opt,name=sha256,proto3" json:"sha256,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -639,7 +640,7 @@ func (x *Base) GetSha256() []byte {
 // to decide whether its next save may be a delta.
 type Chain struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// Bytes of the keyframe as stored.
+	// The stored size of the keyframe, in bytes.
 	KeyframeBytes uint64 `protobuf:"varint,1,opt,name=keyframe_bytes,json=keyframeBytes,proto3" json:"keyframe_bytes,omitempty"`
 	// The number and total size of the deltas after the keyframe.
 	Deltas        uint32 `protobuf:"varint,2,opt,name=deltas,proto3" json:"deltas,omitempty"`
@@ -758,11 +759,12 @@ type Message struct {
 	Agent *Agent                 `protobuf:"bytes,1,opt,name=agent,proto3" json:"agent,omitempty"`
 	// The position in the agent's inbox. Numbers are never reused.
 	Number uint64 `protobuf:"varint,2,opt,name=number,proto3" json:"number,omitempty"`
-	// The version whose save sent the message, or else the message's session and sequence number.
+	// If a save sent the message, from is the version that the save created. Otherwise session and
+	// sequence identify the message within its sender's session.
 	From     *VersionRef `protobuf:"bytes,3,opt,name=from,proto3" json:"from,omitempty"`
 	Session  []byte      `protobuf:"bytes,4,opt,name=session,proto3" json:"session,omitempty"`
 	Sequence uint64      `protobuf:"varint,5,opt,name=sequence,proto3" json:"sequence,omitempty"`
-	// Instance that sent it.
+	// The instance that sent the message.
 	Instance      string                 `protobuf:"bytes,6,opt,name=instance,proto3" json:"instance,omitempty"`
 	Labels        map[string]string      `protobuf:"bytes,7,rep,name=labels,proto3" json:"labels,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
 	Payload       []byte                 `protobuf:"bytes,8,opt,name=payload,proto3" json:"payload,omitempty"`
@@ -877,15 +879,15 @@ type Version struct {
 	state  protoimpl.MessageState `protogen:"open.v1"`
 	Agent  *Agent                 `protobuf:"bytes,1,opt,name=agent,proto3" json:"agent,omitempty"`
 	Number uint64                 `protobuf:"varint,2,opt,name=number,proto3" json:"number,omitempty"`
-	// Bytes of the whole content.
+	// The size of the version's full content, in bytes.
 	Size uint64 `protobuf:"varint,3,opt,name=size,proto3" json:"size,omitempty"`
-	// SHA-256 of the whole content.
+	// The SHA-256 of the version's full content.
 	Sha256 []byte `protobuf:"bytes,4,opt,name=sha256,proto3" json:"sha256,omitempty"`
-	// Number of the version that this one followed, 0 for the first.
+	// The number of the preceding version, or 0 if this is the agent's first version.
 	Parent uint64 `protobuf:"varint,5,opt,name=parent,proto3" json:"parent,omitempty"`
-	// Ownership epoch under which it was saved, 0 for none.
+	// The epoch of the claim under which the version was saved, or 0 if it was saved without a claim.
 	Epoch uint64 `protobuf:"varint,6,opt,name=epoch,proto3" json:"epoch,omitempty"`
-	// Instance that saved it.
+	// The instance that saved the version.
 	Instance    string            `protobuf:"bytes,7,opt,name=instance,proto3" json:"instance,omitempty"`
 	Labels      map[string]string `protobuf:"bytes,8,rep,name=labels,proto3" json:"labels,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
 	ContentType string            `protobuf:"bytes,9,opt,name=content_type,json=contentType,proto3" json:"content_type,omitempty"`
@@ -894,7 +896,7 @@ type Version struct {
 	CreatedAt *timestamppb.Timestamp `protobuf:"bytes,11,opt,name=created_at,json=createdAt,proto3" json:"created_at,omitempty"`
 	Revision  uint64                 `protobuf:"varint,12,opt,name=revision,proto3" json:"revision,omitempty"`
 	State     VersionState           `protobuf:"varint,13,opt,name=state,proto3,enum=hawser.v1.VersionState" json:"state,omitempty"`
-	// Bytes that it occupies in the store.
+	// The number of bytes that the version occupies in the store.
 	StoredSize uint64 `protobuf:"varint,14,opt,name=stored_size,json=storedSize,proto3" json:"stored_size,omitempty"`
 	// Pinned versions are not removed by retention.
 	Pinned bool `protobuf:"varint,15,opt,name=pinned,proto3" json:"pinned,omitempty"`
@@ -904,7 +906,7 @@ type Version struct {
 	Origin *VersionRef `protobuf:"bytes,18,opt,name=origin,proto3" json:"origin,omitempty"`
 	// The id of the transaction that created the version, if any.
 	Txn string `protobuf:"bytes,17,opt,name=txn,proto3" json:"txn,omitempty"`
-	// Whether its save consumed messages of the agent's inbox, or sent some.
+	// Set if the save that created this version consumed or sent messages.
 	MovedMessages bool `protobuf:"varint,25,opt,name=moved_messages,json=movedMessages,proto3" json:"moved_messages,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -1079,15 +1081,16 @@ type AgentInfo struct {
 	Agent *Agent                 `protobuf:"bytes,1,opt,name=agent,proto3" json:"agent,omitempty"`
 	// The agent's highest version number.
 	Head uint64 `protobuf:"varint,2,opt,name=head,proto3" json:"head,omitempty"`
-	// Head version; absent when the agent has no live version.
+	// The agent's newest version. It is absent if all of the agent's versions were removed or are
+	// corrupt.
 	Version *Version `protobuf:"bytes,3,opt,name=version,proto3" json:"version,omitempty"`
 	// The number of live versions.
 	Versions uint64 `protobuf:"varint,4,opt,name=versions,proto3" json:"versions,omitempty"`
-	// Bytes stored for its live versions.
+	// The number of bytes that the agent's live versions occupy in the store.
 	StoredSize uint64                 `protobuf:"varint,5,opt,name=stored_size,json=storedSize,proto3" json:"stored_size,omitempty"`
 	CreatedAt  *timestamppb.Timestamp `protobuf:"bytes,6,opt,name=created_at,json=createdAt,proto3" json:"created_at,omitempty"`
 	Epoch      uint64                 `protobuf:"varint,7,opt,name=epoch,proto3" json:"epoch,omitempty"`
-	// Instance that owns the agent; empty for none.
+	// The instance that owns the agent. It is empty if the agent has no owner.
 	Owner string `protobuf:"bytes,8,opt,name=owner,proto3" json:"owner,omitempty"`
 	// Set if writes without a fence are rejected.
 	Fenced        bool `protobuf:"varint,11,opt,name=fenced,proto3" json:"fenced,omitempty"`
@@ -1196,25 +1199,26 @@ type ErrorDetail struct {
 	Op      string                 `protobuf:"bytes,2,opt,name=op,proto3" json:"op,omitempty"`
 	Key     string                 `protobuf:"bytes,3,opt,name=key,proto3" json:"key,omitempty"`
 	Message string                 `protobuf:"bytes,4,opt,name=message,proto3" json:"message,omitempty"`
-	// For a conflict, the actual head.
+	// In a conflict error, this is the agent's actual newest version.
 	Head *Version `protobuf:"bytes,5,opt,name=head,proto3" json:"head,omitempty"`
-	// The string form of the request id whose outcome is unknown. With "keyframe needed", it means
-	// that an earlier attempt may still be executed.
+	// The id, in string form, of the request whose outcome is unknown. If it is set in a "keyframe
+	// needed" error, an earlier attempt of that request may still be executed.
 	RequestId string `protobuf:"bytes,6,opt,name=request_id,json=requestId,proto3" json:"request_id,omitempty"`
-	// For "not the leader", the leader's id and address.
+	// In a "not the leader" error, these fields hold the leader's id and address.
 	Leader        string `protobuf:"bytes,7,opt,name=leader,proto3" json:"leader,omitempty"`
 	LeaderAddress string `protobuf:"bytes,8,opt,name=leader_address,json=leaderAddress,proto3" json:"leader_address,omitempty"`
-	// For "wrong generation", the node's generation.
+	// In a "wrong generation" error, this is the cluster generation of the responding node.
 	Generation uint64 `protobuf:"varint,9,opt,name=generation,proto3" json:"generation,omitempty"`
-	// For a conflict, the version number that the call expected.
+	// In a conflict error, this is the version number that the call expected.
 	ExpectVersion *uint64 `protobuf:"varint,10,opt,name=expect_version,json=expectVersion,proto3,oneof" json:"expect_version,omitempty"`
-	// For "fenced", the agent's epoch and the instance that owns it.
+	// In a "fenced" error, these fields hold the agent's current epoch and the instance that owns the
+	// agent.
 	Epoch uint64 `protobuf:"varint,11,opt,name=epoch,proto3" json:"epoch,omitempty"`
 	Owner string `protobuf:"bytes,14,opt,name=owner,proto3" json:"owner,omitempty"`
-	// For "compacted", the earliest cursor from which a watch can start.
+	// In a "compacted" error, this is the earliest cursor from which a watch can start.
 	OldestCursor string `protobuf:"bytes,12,opt,name=oldest_cursor,json=oldestCursor,proto3" json:"oldest_cursor,omitempty"`
-	// For "locked by a transaction" or an unknown transaction outcome, the transaction's id and its
-	// deadline in cluster time.
+	// If a transaction locks the agent, or a transaction's outcome is unknown, these fields hold the
+	// transaction's id and its deadline in cluster time.
 	Txn           string                 `protobuf:"bytes,13,opt,name=txn,proto3" json:"txn,omitempty"`
 	TxnDeadline   *timestamppb.Timestamp `protobuf:"bytes,15,opt,name=txn_deadline,json=txnDeadline,proto3" json:"txn_deadline,omitempty"`
 	unknownFields protoimpl.UnknownFields
@@ -1372,23 +1376,25 @@ type Effect struct {
 	Input []byte `protobuf:"bytes,7,opt,name=input,proto3" json:"input,omitempty"`
 	// The number of times that a caller was allowed to run the effect.
 	Attempts uint32 `protobuf:"varint,8,opt,name=attempts,proto3" json:"attempts,omitempty"`
-	// The instance that last began the effect, and the agent's epoch, its newest version and the time
-	// at that point.
+	// instance is the instance that last began the effect, and begun_at is when it did so. epoch and
+	// head are the agent's epoch and newest version number at that time.
 	Instance string                 `protobuf:"bytes,9,opt,name=instance,proto3" json:"instance,omitempty"`
 	Epoch    uint64                 `protobuf:"varint,10,opt,name=epoch,proto3" json:"epoch,omitempty"`
 	Head     uint64                 `protobuf:"varint,11,opt,name=head,proto3" json:"head,omitempty"`
 	BegunAt  *timestamppb.Timestamp `protobuf:"bytes,12,opt,name=begun_at,json=begunAt,proto3" json:"begun_at,omitempty"`
-	// The version that was saved together with the outcome, or 0.
+	// The number of the version that was saved together with the effect's outcome, or 0 if there is
+	// none.
 	Version    uint64                 `protobuf:"varint,13,opt,name=version,proto3" json:"version,omitempty"`
 	FinishedAt *timestamppb.Timestamp `protobuf:"bytes,14,opt,name=finished_at,json=finishedAt,proto3" json:"finished_at,omitempty"`
 	// Why the effect failed or was resolved manually.
 	Reason   string `protobuf:"bytes,15,opt,name=reason,proto3" json:"reason,omitempty"`
 	Resolved bool   `protobuf:"varint,16,opt,name=resolved,proto3" json:"resolved,omitempty"`
-	// If result is empty and result_size is not 0, the result was omitted.
+	// The effect's result. If it is empty although result_size is not 0, the response omits the
+	// result.
 	Result     []byte `protobuf:"bytes,17,opt,name=result,proto3" json:"result,omitempty"`
 	ResultSize uint64 `protobuf:"varint,18,opt,name=result_size,json=resultSize,proto3" json:"result_size,omitempty"`
 	Revision   uint64 `protobuf:"varint,19,opt,name=revision,proto3" json:"revision,omitempty"`
-	// Set if a fork inherited the effect from its source.
+	// Set if the agent was created by a fork, and inherited the effect from the source agent.
 	Inherited bool `protobuf:"varint,20,opt,name=inherited,proto3" json:"inherited,omitempty"`
 	// Set if the effect is done but the journal lacks its result. result_size is then nonzero, so
 	// that clients without this field do not mistake the result for an empty one.
@@ -1581,8 +1587,8 @@ type EffectEnd struct {
 	// Set if the effect is known not to have happened. reason explains why.
 	Failed bool   `protobuf:"varint,2,opt,name=failed,proto3" json:"failed,omitempty"`
 	Reason string `protobuf:"bytes,3,opt,name=reason,proto3" json:"reason,omitempty"`
-	// At most 64 KiB, which also limits the total of all results in a save. For larger results, see
-	// FinishEffectRequest.piece.
+	// The effect's result, at most 64 KiB. The same limit applies to the total of all results in one
+	// save. For larger results, see FinishEffectRequest.piece.
 	Result        []byte `protobuf:"bytes,4,opt,name=result,proto3" json:"result,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache

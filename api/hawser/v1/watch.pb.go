@@ -49,11 +49,12 @@ const (
 	EventKind_EVENT_KIND_EFFECT_BEGUN     EventKind = 18
 	EventKind_EVENT_KIND_EFFECT_DONE      EventKind = 19
 	EventKind_EVENT_KIND_EFFECT_RESOLVED  EventKind = 20
-	// number is a HealthState.
+	// The health of an agent's instance changed. Event.number holds the new HealthState.
 	EventKind_EVENT_KIND_HEALTH_CHANGED    EventKind = 21
 	EventKind_EVENT_KIND_RUNTIME_STATE_BAD EventKind = 22
 	EventKind_EVENT_KIND_RUNTIME_RECOVERY  EventKind = 23
-	// A person must act. reason consists of the signal's name, a colon and a description.
+	// The cluster raised a signal that a person must act on. Event.reason consists of the signal's
+	// name, a colon and a description.
 	EventKind_EVENT_KIND_SIGNAL EventKind = 24
 )
 
@@ -149,7 +150,7 @@ type WatchRequest struct {
 	// are empty, the whole namespace is watched.
 	Name   string `protobuf:"bytes,2,opt,name=name,proto3" json:"name,omitempty"`
 	Prefix string `protobuf:"bytes,3,opt,name=prefix,proto3" json:"prefix,omitempty"`
-	// Empty for all kinds.
+	// The kinds of events to deliver. If empty, events of all kinds are delivered.
 	Kinds []EventKind `protobuf:"varint,4,rep,packed,name=kinds,proto3,enum=hawser.v1.EventKind" json:"kinds,omitempty"`
 	// Deliver the events after this position, or only new events if it is empty. A cursor is rejected
 	// if it is older than the retained events or from another generation.
@@ -226,7 +227,8 @@ func (x *WatchRequest) GetCursor() string {
 type WatchResponse struct {
 	state  protoimpl.MessageState `protogen:"open.v1"`
 	Header *Header                `protobuf:"bytes,1,opt,name=header,proto3" json:"header,omitempty"`
-	// All events of one or more revisions. Empty in a bookmark.
+	// All events of one or more revisions. The list is empty in a message that only advances the
+	// cursor.
 	Events []*Event `protobuf:"bytes,2,rep,name=events,proto3" json:"events,omitempty"`
 	// The position from which another watch can resume after this message.
 	Cursor        string `protobuf:"bytes,3,opt,name=cursor,proto3" json:"cursor,omitempty"`
@@ -291,21 +293,22 @@ type Event struct {
 	Kind     EventKind              `protobuf:"varint,1,opt,name=kind,proto3,enum=hawser.v1.EventKind" json:"kind,omitempty"`
 	Revision uint64                 `protobuf:"varint,2,opt,name=revision,proto3" json:"revision,omitempty"`
 	Time     *timestamppb.Timestamp `protobuf:"bytes,3,opt,name=time,proto3" json:"time,omitempty"`
-	// The agent, the lock or the cut.
+	// The name of the agent, lock or cut that the event concerns.
 	Name *Agent `protobuf:"bytes,4,opt,name=name,proto3" json:"name,omitempty"`
-	// The version that was saved or found bad, the message that was sent, the start of a pruned or
-	// consumed range, or the number of agents in a cut.
+	// The meaning depends on the kind of event. It is the number of the version that was saved or
+	// found corrupt, of the message that was sent, or of the first version pruned or message
+	// consumed. For a cut, it is the number of agents.
 	Number uint64 `protobuf:"varint,5,opt,name=number,proto3" json:"number,omitempty"`
-	// The end of a pruned or consumed range.
+	// The number of the last version that was pruned, or of the last message that was consumed.
 	Last uint64 `protobuf:"varint,6,opt,name=last,proto3" json:"last,omitempty"`
 	// The size in bytes of the saved state or of the sent payload.
 	Size uint64 `protobuf:"varint,7,opt,name=size,proto3" json:"size,omitempty"`
-	// The fencing token, for claims, locks and saves under a claim: generation<<32 | epoch or grant
-	// number.
+	// The fencing token, in events of claims, locks and saves under a claim. It is generation<<32 |
+	// n, where n is a claim's epoch or a lock's grant number.
 	Token uint64 `protobuf:"varint,8,opt,name=token,proto3" json:"token,omitempty"`
 	// The instance that saved the version or held the resource.
 	Instance string `protobuf:"bytes,9,opt,name=instance,proto3" json:"instance,omitempty"`
-	// Why a hold or transaction ended.
+	// Explains why a claim, lock or transaction ended.
 	Reason string `protobuf:"bytes,10,opt,name=reason,proto3" json:"reason,omitempty"`
 	// The holder's lease, in claim and lock events.
 	Lease []byte `protobuf:"bytes,11,opt,name=lease,proto3" json:"lease,omitempty"`

@@ -24,7 +24,7 @@ const (
 	_ = protoimpl.EnforceVersion(protoimpl.MaxVersion - 20)
 )
 
-// Node names a node and where its peer port is.
+// Node identifies a node and gives the address of its peer port.
 type Node struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Id            string                 `protobuf:"bytes,1,opt,name=id,proto3" json:"id,omitempty"`
@@ -87,15 +87,16 @@ func (x *Node) GetVoter() bool {
 
 type PromiseRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// Random id of the cluster to be, 16 bytes.
+	// The random id of the new cluster, 16 bytes long.
 	ClusterId []byte `protobuf:"bytes,1,opt,name=cluster_id,json=clusterId,proto3" json:"cluster_id,omitempty"`
-	// Generation of the cluster to be: unix seconds.
+	// The generation of the new cluster, which is a time in Unix seconds.
 	Generation uint64 `protobuf:"varint,2,opt,name=generation,proto3" json:"generation,omitempty"`
-	// Peer addresses of the start line, sorted.
+	// The sorted peer addresses of the nodes that are configured to bootstrap the cluster together.
 	StartLine []string `protobuf:"bytes,3,rep,name=start_line,json=startLine,proto3" json:"start_line,omitempty"`
-	// All founders. Empty: the call only asks who answers and what it promised.
+	// All initial members of the new cluster. If the list is empty, the call requests no promise, and
+	// only returns the node's id and its existing promise.
 	Members []*Node `protobuf:"bytes,4,rep,name=members,proto3" json:"members,omitempty"`
-	// The coordinator's own id and address.
+	// The id and address of the calling node, which coordinates the bootstrap.
 	Coordinator   *Node `protobuf:"bytes,5,opt,name=coordinator,proto3" json:"coordinator,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -169,12 +170,13 @@ func (x *PromiseRequest) GetCoordinator() *Node {
 type PromiseResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	Node  string                 `protobuf:"bytes,1,opt,name=node,proto3" json:"node,omitempty"`
-	// Cluster id that the node has promised or belongs to; empty for none.
+	// The id of the cluster that the node belongs to or has promised to bootstrap. It is empty if
+	// there is none.
 	ClusterId []byte `protobuf:"bytes,2,opt,name=cluster_id,json=clusterId,proto3" json:"cluster_id,omitempty"`
 	Granted   bool   `protobuf:"varint,3,opt,name=granted,proto3" json:"granted,omitempty"`
-	// The reason for a refusal.
+	// Explains why the node refused to make the promise.
 	Reason string `protobuf:"bytes,4,opt,name=reason,proto3" json:"reason,omitempty"`
-	// The node already has Raft state.
+	// Set if the node already has Raft state.
 	HasState      bool     `protobuf:"varint,5,opt,name=has_state,json=hasState,proto3" json:"has_state,omitempty"`
 	StartLine     []string `protobuf:"bytes,6,rep,name=start_line,json=startLine,proto3" json:"start_line,omitempty"`
 	unknownFields protoimpl.UnknownFields
@@ -310,7 +312,8 @@ type JoinResponse struct {
 	ClusterId  []byte                 `protobuf:"bytes,1,opt,name=cluster_id,json=clusterId,proto3" json:"cluster_id,omitempty"`
 	Generation uint64                 `protobuf:"varint,2,opt,name=generation,proto3" json:"generation,omitempty"`
 	Members    []*Node                `protobuf:"bytes,3,rep,name=members,proto3" json:"members,omitempty"`
-	// Set when the node cannot take the join itself: ask this peer address.
+	// If the responding node cannot add the caller itself, this is the leader's peer address, at
+	// which the caller should retry.
 	LeaderAddress string `protobuf:"bytes,4,opt,name=leader_address,json=leaderAddress,proto3" json:"leader_address,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -376,7 +379,8 @@ func (x *JoinResponse) GetLeaderAddress() string {
 
 type TermRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// Leader that asks, and its ready term.
+	// leader is the id of the calling leader, and term is the Raft term in which it is ready to
+	// serve.
 	Leader        string `protobuf:"bytes,1,opt,name=leader,proto3" json:"leader,omitempty"`
 	Term          uint64 `protobuf:"varint,2,opt,name=term,proto3" json:"term,omitempty"`
 	unknownFields protoimpl.UnknownFields
@@ -431,23 +435,25 @@ type TermResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	Node  string                 `protobuf:"bytes,1,opt,name=node,proto3" json:"node,omitempty"`
 	Term  uint64                 `protobuf:"varint,2,opt,name=term,proto3" json:"term,omitempty"`
-	// Wall clock, unix nanoseconds.
+	// The node's wall clock time, in Unix nanoseconds.
 	Wall         int64  `protobuf:"varint,3,opt,name=wall,proto3" json:"wall,omitempty"`
 	AppliedIndex uint64 `protobuf:"varint,4,opt,name=applied_index,json=appliedIndex,proto3" json:"applied_index,omitempty"`
 	LastIndex    uint64 `protobuf:"varint,5,opt,name=last_index,json=lastIndex,proto3" json:"last_index,omitempty"`
 	FreeBytes    uint64 `protobuf:"varint,6,opt,name=free_bytes,json=freeBytes,proto3" json:"free_bytes,omitempty"`
 	TotalBytes   uint64 `protobuf:"varint,7,opt,name=total_bytes,json=totalBytes,proto3" json:"total_bytes,omitempty"`
 	FeatureLevel uint32 `protobuf:"varint,8,opt,name=feature_level,json=featureLevel,proto3" json:"feature_level,omitempty"`
-	// Where the node gossips and serves clients.
+	// The addresses at which the node listens for gossip and for clients.
 	GossipAddress string `protobuf:"bytes,9,opt,name=gossip_address,json=gossipAddress,proto3" json:"gossip_address,omitempty"`
 	ClientAddress string `protobuf:"bytes,10,opt,name=client_address,json=clientAddress,proto3" json:"client_address,omitempty"`
-	// How long its log takes to write an entry, of late.
+	// The time that the node's Raft log has recently needed to write an entry, in microseconds.
 	AppendMicros uint64 `protobuf:"varint,11,opt,name=append_micros,json=appendMicros,proto3" json:"append_micros,omitempty"`
-	// Where other nodes reach it.
+	// The address at which other nodes reach this node's peer port.
 	PeerAddress string `protobuf:"bytes,12,opt,name=peer_address,json=peerAddress,proto3" json:"peer_address,omitempty"`
-	// The node counts as full below this many free bytes. Earlier versions do not tell it.
+	// The node's disk counts as full if it has fewer free bytes than this. Earlier versions of Hawser
+	// do not set this field.
 	MinFreeBytes *uint64 `protobuf:"varint,13,opt,name=min_free_bytes,json=minFreeBytes,proto3,oneof" json:"min_free_bytes,omitempty"`
-	// For how much longer the node wants the feature level to stay as it is.
+	// The remaining time, in nanoseconds, for which the node keeps the cluster from raising its
+	// feature level.
 	HoldNanos     int64 `protobuf:"varint,14,opt,name=hold_nanos,json=holdNanos,proto3" json:"hold_nanos,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -767,11 +773,12 @@ func (x *BookResponse) GetConfigurationIndex() uint64 {
 
 type LogRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// Keep the log for some seconds: from entry from on, all that is there for 0.
+	// If keep is set, the node retains its log entries for some seconds, starting at the index in
+	// from. If from is 0, it retains all the entries that it has.
 	Keep bool   `protobuf:"varint,1,opt,name=keep,proto3" json:"keep,omitempty"`
 	From uint64 `protobuf:"varint,2,opt,name=from,proto3" json:"from,omitempty"`
-	// How far the caller is, for the leader's notes: the node that it fetches
-	// from, and bytes.
+	// These fields report the caller's progress in fetching a checkpoint, which the leader shows in
+	// its status. source is the node that sends the checkpoint. fetched and total count bytes.
 	Source        string `protobuf:"bytes,3,opt,name=source,proto3" json:"source,omitempty"`
 	Fetched       uint64 `protobuf:"varint,4,opt,name=fetched,proto3" json:"fetched,omitempty"`
 	Total         uint64 `protobuf:"varint,5,opt,name=total,proto3" json:"total,omitempty"`
@@ -846,11 +853,11 @@ func (x *LogRequest) GetTotal() uint64 {
 
 type LogResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// Ends of the log, 0 when it is empty.
+	// The indexes of the first and last entries in the node's log. Both are 0 if the log is empty.
 	FirstIndex   uint64 `protobuf:"varint,1,opt,name=first_index,json=firstIndex,proto3" json:"first_index,omitempty"`
 	LastIndex    uint64 `protobuf:"varint,2,opt,name=last_index,json=lastIndex,proto3" json:"last_index,omitempty"`
 	AppliedIndex uint64 `protobuf:"varint,3,opt,name=applied_index,json=appliedIndex,proto3" json:"applied_index,omitempty"`
-	// The node leads, as far as it knows.
+	// Set if the responding node believes that it is the leader.
 	Leads         bool `protobuf:"varint,4,opt,name=leads,proto3" json:"leads,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -916,9 +923,10 @@ func (x *LogResponse) GetLeads() bool {
 
 type CheckpointRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// Checkpoint to go on with; empty or unknown: any.
+	// The id of the checkpoint whose download the caller wants to resume. If the id is empty or
+	// unknown, the node may return any checkpoint.
 	Id string `protobuf:"bytes,1,opt,name=id,proto3" json:"id,omitempty"`
-	// Any but that one must be at this index at least.
+	// The lowest log index that the caller accepts for a checkpoint other than the one that id names.
 	MinIndex      uint64 `protobuf:"varint,2,opt,name=min_index,json=minIndex,proto3" json:"min_index,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -968,8 +976,9 @@ func (x *CheckpointRequest) GetMinIndex() uint64 {
 	return 0
 }
 
-// While a checkpoint is being made, answers tell how far that is. Then comes
-// one with the head, then files until all of them are told.
+// CheckpointResponse is one message of a Checkpoint stream. While the node creates the checkpoint,
+// the messages report its progress. Then one message carries the head, and the stream continues
+// until it has listed all files.
 type CheckpointResponse struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Prepared      uint64                 `protobuf:"varint,1,opt,name=prepared,proto3" json:"prepared,omitempty"`
@@ -1046,7 +1055,7 @@ type CheckpointHead struct {
 	Configuration      []byte                 `protobuf:"bytes,4,opt,name=configuration,proto3" json:"configuration,omitempty"`
 	ConfigurationIndex uint64                 `protobuf:"varint,5,opt,name=configuration_index,json=configurationIndex,proto3" json:"configuration_index,omitempty"`
 	Files              uint32                 `protobuf:"varint,6,opt,name=files,proto3" json:"files,omitempty"`
-	// SHA-256 over everything above and every file's name, size and checksum.
+	// The SHA-256 of the other fields of this message, and of every file's name, size and checksum.
 	Sha256        []byte `protobuf:"bytes,7,opt,name=sha256,proto3" json:"sha256,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -1403,11 +1412,11 @@ func (x *StoredVersion) GetNumber() uint64 {
 type StoredResponse struct {
 	state  protoimpl.MessageState `protogen:"open.v1"`
 	Sha256 []byte                 `protobuf:"bytes,1,opt,name=sha256,proto3" json:"sha256,omitempty"`
-	// The version is marked bad.
+	// Set if the version is marked as corrupt.
 	Bad bool `protobuf:"varint,2,opt,name=bad,proto3" json:"bad,omitempty"`
-	// The node rebuilt it and the hash was right.
+	// Set if the node rebuilt the version's content and its hash matched.
 	Verified bool `protobuf:"varint,3,opt,name=verified,proto3" json:"verified,omitempty"`
-	// All that it is rebuilt from.
+	// The checksums of the keyframe and the deltas from which the node rebuilds the version.
 	Sums          []*StoredSum `protobuf:"bytes,4,rep,name=sums,proto3" json:"sums,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -1471,14 +1480,17 @@ func (x *StoredResponse) GetSums() []*StoredSum {
 	return nil
 }
 
-// StoredSum is what the node has in one place.
+// StoredSum holds the size and checksum of the keyframe or delta that the node stores at one
+// position of a segment.
 type StoredSum struct {
 	state   protoimpl.MessageState `protogen:"open.v1"`
 	Segment uint64                 `protobuf:"varint,1,opt,name=segment,proto3" json:"segment,omitempty"`
-	// Stamp of the segment.
+	// The segment's change counter, which increases whenever content in the segment is removed or
+	// replaced.
 	Stamp    uint64 `protobuf:"varint,2,opt,name=stamp,proto3" json:"stamp,omitempty"`
 	Position uint32 `protobuf:"varint,3,opt,name=position,proto3" json:"position,omitempty"`
-	// Length of the stored form with its parts, and the checksum of it.
+	// bytes is the stored length of the keyframe or delta, including its parts, and crc32c is the
+	// checksum of those bytes.
 	Bytes         uint64 `protobuf:"varint,4,opt,name=bytes,proto3" json:"bytes,omitempty"`
 	Crc32C        uint32 `protobuf:"fixed32,5,opt,name=crc32c,proto3" json:"crc32c,omitempty"`
 	unknownFields protoimpl.UnknownFields
@@ -1554,7 +1566,8 @@ type ContentRequest struct {
 	state    protoimpl.MessageState `protogen:"open.v1"`
 	Segment  uint64                 `protobuf:"varint,1,opt,name=segment,proto3" json:"segment,omitempty"`
 	Position uint32                 `protobuf:"varint,2,opt,name=position,proto3" json:"position,omitempty"`
-	// Set: the part of this upload with that index instead.
+	// If upload is set, the call returns one part of that upload instead of the segment's content.
+	// part is the index of that part.
 	Upload        []byte `protobuf:"bytes,3,opt,name=upload,proto3" json:"upload,omitempty"`
 	Part          uint32 `protobuf:"varint,4,opt,name=part,proto3" json:"part,omitempty"`
 	unknownFields protoimpl.UnknownFields
@@ -1621,9 +1634,10 @@ func (x *ContentRequest) GetPart() uint32 {
 
 type ContentResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// Stored form of the content, or the bytes of the part.
+	// The requested keyframe or delta in its stored encoding, or the bytes of the requested part.
 	Data []byte `protobuf:"bytes,1,opt,name=data,proto3" json:"data,omitempty"`
-	// Stamp of the segment.
+	// The segment's change counter, which increases whenever content in the segment is removed or
+	// replaced.
 	Stamp         uint64 `protobuf:"varint,2,opt,name=stamp,proto3" json:"stamp,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -1792,7 +1806,8 @@ func (*PingRequest) Descriptor() ([]byte, []int) {
 type PingResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	Node  string                 `protobuf:"bytes,1,opt,name=node,proto3" json:"node,omitempty"`
-	// Random number of the process, as in the greeting of the peer port.
+	// A random number that identifies the node's current process. The handshake on the peer port
+	// carries the same number.
 	BootId        uint64 `protobuf:"fixed64,2,opt,name=boot_id,json=bootId,proto3" json:"boot_id,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -1844,7 +1859,8 @@ func (x *PingResponse) GetBootId() uint64 {
 
 type SuspicionRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// Leader that the caller suspects, and the term in which it leads.
+	// leader is the id of the leader that the caller believes to have failed, and term is the Raft
+	// term in which it leads.
 	Leader        string `protobuf:"bytes,1,opt,name=leader,proto3" json:"leader,omitempty"`
 	Term          uint64 `protobuf:"varint,2,opt,name=term,proto3" json:"term,omitempty"`
 	unknownFields protoimpl.UnknownFields
@@ -1899,16 +1915,16 @@ type SuspicionResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	Node  string                 `protobuf:"bytes,1,opt,name=node,proto3" json:"node,omitempty"`
 	Term  uint64                 `protobuf:"varint,2,opt,name=term,proto3" json:"term,omitempty"`
-	// The node, too, takes that leader of that term for gone.
+	// Set if the responding node also believes that the leader of the requested term has failed.
 	Suspects bool `protobuf:"varint,3,opt,name=suspects,proto3" json:"suspects,omitempty"`
-	// Last entry of its log.
+	// The term and index of the last entry in the responding node's log.
 	LastTerm  uint64 `protobuf:"varint,4,opt,name=last_term,json=lastTerm,proto3" json:"last_term,omitempty"`
 	LastIndex uint64 `protobuf:"varint,5,opt,name=last_index,json=lastIndex,proto3" json:"last_index,omitempty"`
-	// It would stand for election now.
+	// Set if the responding node is willing to start an election now.
 	MayLead bool `protobuf:"varint,6,opt,name=may_lead,json=mayLead,proto3" json:"may_lead,omitempty"`
-	// What it sees of the leader, for people.
+	// A human-readable description of what the responding node has observed about the leader.
 	Reason string `protobuf:"bytes,7,opt,name=reason,proto3" json:"reason,omitempty"`
-	// It has begun to stand for election.
+	// Set if the responding node has already started an election.
 	Stands        bool `protobuf:"varint,8,opt,name=stands,proto3" json:"stands,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -2054,7 +2070,7 @@ func (x *CompareRequest) GetDigest() uint64 {
 
 type CompareResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// The node remembers its digest after that entry.
+	// Set if the node still has the digest of its state after the requested log entry.
 	Known         bool   `protobuf:"varint,1,opt,name=known,proto3" json:"known,omitempty"`
 	Digest        uint64 `protobuf:"fixed64,2,opt,name=digest,proto3" json:"digest,omitempty"`
 	unknownFields protoimpl.UnknownFields
@@ -2107,7 +2123,7 @@ func (x *CompareResponse) GetDigest() uint64 {
 
 type StandRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// Term in which the caller leads.
+	// The Raft term in which the caller is the leader.
 	Term          uint64 `protobuf:"varint,1,opt,name=term,proto3" json:"term,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -2188,7 +2204,7 @@ func (*StandResponse) Descriptor() ([]byte, []int) {
 
 type RecallRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// Newest log entry that the caller knew to be committed.
+	// The index and term of the newest log entry that the caller knows to be committed.
 	CommittedIndex uint64 `protobuf:"varint,1,opt,name=committed_index,json=committedIndex,proto3" json:"committed_index,omitempty"`
 	CommittedTerm  uint64 `protobuf:"varint,2,opt,name=committed_term,json=committedTerm,proto3" json:"committed_term,omitempty"`
 	unknownFields  protoimpl.UnknownFields
@@ -2241,12 +2257,13 @@ func (x *RecallRequest) GetCommittedTerm() uint64 {
 
 type RecallResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// What the caller had, at least: a log up to that entry, and that raft term. 0 for
-	// not known.
+	// The log index and the Raft term that the caller is known to have reached earlier. They are 0 if
+	// the responding node has no record of the caller.
 	Index uint64 `protobuf:"varint,1,opt,name=index,proto3" json:"index,omitempty"`
 	Term  uint64 `protobuf:"varint,2,opt,name=term,proto3" json:"term,omitempty"`
-	// A committed entry that is not after committed_index and of a newer term than
-	// committed_term: both cannot be in one history. 0 for none.
+	// These fields identify a committed entry that contradicts the caller's log, or are 0 if there is
+	// none. Such an entry has an index of at most committed_index but a term above committed_term,
+	// which is impossible within one history.
 	OtherIndex    uint64 `protobuf:"varint,3,opt,name=other_index,json=otherIndex,proto3" json:"other_index,omitempty"`
 	OtherTerm     uint64 `protobuf:"varint,4,opt,name=other_term,json=otherTerm,proto3" json:"other_term,omitempty"`
 	unknownFields protoimpl.UnknownFields
@@ -2313,7 +2330,7 @@ func (x *RecallResponse) GetOtherTerm() uint64 {
 
 type RecordRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// A command of package fsm/audit, as it is stored in the log.
+	// An audit command (see package fsm/audit), encoded as it is stored in the Raft log.
 	Record        []byte `protobuf:"bytes,1,opt,name=record,proto3" json:"record,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache

@@ -45,52 +45,55 @@ const (
 //
 // For semantics around ctx use and closing/ending streaming RPCs, please refer to https://pkg.go.dev/google.golang.org/grpc/?tab=doc#ClientConn.NewStream.
 //
-// Peer is what nodes ask each other on the peer port, behind the cluster
-// secret. Client calls that a node forwards use the public services on the
-// same port.
+// Peer is the service that nodes call on each other's peer port. Callers must know the cluster
+// secret. Client calls that a node forwards use the public services on the same port.
 type PeerClient interface {
-	// Promise asks for a durable promise to found a cluster together.
+	// Promise asks a node to promise durably that it will bootstrap a new cluster together with the
+	// caller.
 	Promise(ctx context.Context, in *PromiseRequest, opts ...grpc.CallOption) (*PromiseResponse, error)
-	// Join asks to be taken in as a standby.
+	// Join asks the cluster to add the calling node as a standby.
 	Join(ctx context.Context, in *JoinRequest, opts ...grpc.CallOption) (*JoinResponse, error)
-	// Term answers which term the node is in, and its wall clock.
+	// Term returns the node's Raft term, its wall clock and its status.
 	Term(ctx context.Context, in *TermRequest, opts ...grpc.CallOption) (*TermResponse, error)
 	// ReadIndex asks the leader for an index that a linearizable read must wait for.
 	ReadIndex(ctx context.Context, in *ReadIndexRequest, opts ...grpc.CallOption) (*ReadIndexResponse, error)
 	// Book returns the addresses of the members that the node knows.
 	Book(ctx context.Context, in *BookRequest, opts ...grpc.CallOption) (*BookResponse, error)
-	// Log answers how far back the node's log reaches, and keeps it for a caller
-	// that fetches a checkpoint. Members only, as the two below.
+	// Log returns the range of entries in the node's Raft log. It can also retain those entries for a
+	// caller that is fetching a checkpoint. Only members may call it.
 	Log(ctx context.Context, in *LogRequest, opts ...grpc.CallOption) (*LogResponse, error)
-	// Checkpoint makes a checkpoint of the node's state, or finds one that is
-	// still there, and lists its files.
+	// Checkpoint creates a checkpoint of the node's state, or reuses an existing one, and lists its
+	// files. Only members may call it.
 	Checkpoint(ctx context.Context, in *CheckpointRequest, opts ...grpc.CallOption) (grpc.ServerStreamingClient[CheckpointResponse], error)
-	// ReadCheckpoint sends a file of a checkpoint from an offset to its end.
+	// ReadCheckpoint streams one file of a checkpoint, from an offset to the end of the file. Only
+	// members may call it.
 	ReadCheckpoint(ctx context.Context, in *ReadCheckpointRequest, opts ...grpc.CallOption) (grpc.ServerStreamingClient[ReadCheckpointResponse], error)
-	// Stored answers what bytes the node has of a version, and whether they
-	// verify. Members only, as the two below.
+	// Stored returns the checksums of the data that the node stores for a version, and reports
+	// whether the version passes verification. Only members may call it.
 	Stored(ctx context.Context, in *StoredRequest, opts ...grpc.CallOption) (*StoredResponse, error)
-	// Content returns what the node has stored in a place, or one part of it.
+	// Content returns the keyframe or delta that the node stores at one position of a segment, or one
+	// part of it. Only members may call it.
 	Content(ctx context.Context, in *ContentRequest, opts ...grpc.CallOption) (*ContentResponse, error)
-	// Suspect asks the leader to look at a version that does not verify at the
-	// caller.
+	// Suspect asks the leader to check a version that failed verification on the calling node. Only
+	// members may call it.
 	Suspect(ctx context.Context, in *SuspectRequest, opts ...grpc.CallOption) (*SuspectResponse, error)
-	// Ping is answered at once, by nothing but the process: neither raft nor the
-	// disk is asked. Members only, as the one below.
+	// Ping checks that the node's process is running. The node responds at once, without using Raft
+	// or the disk.
 	Ping(ctx context.Context, in *PingRequest, opts ...grpc.CallOption) (*PingResponse, error)
-	// Suspicion asks a voter whether it takes the leader for gone, and how good a
-	// leader it would be itself.
+	// Suspicion asks a voter whether it believes that the leader has failed, and whether the voter
+	// could become the leader itself. Only members may call it.
 	Suspicion(ctx context.Context, in *SuspicionRequest, opts ...grpc.CallOption) (*SuspicionResponse, error)
-	// Stand has a voter stand for election, in the place of the leader that calls and
-	// cannot hand the leadership on itself.
+	// Stand asks a voter to start an election. The leader calls it when it cannot transfer the
+	// leadership itself.
 	Stand(ctx context.Context, in *StandRequest, opts ...grpc.CallOption) (*StandResponse, error)
-	// Compare tells which replica digest the caller has after a log entry, and
-	// answers which the node has. Members only.
+	// Compare sends the digest of the caller's state after a log entry, and returns the node's own
+	// digest after the same entry. Only members may call it.
 	Compare(ctx context.Context, in *CompareRequest, opts ...grpc.CallOption) (*CompareResponse, error)
-	// Recall answers what the node remembers of the caller from before the caller's
-	// start, and whether the cluster went on without what the caller has.
+	// Recall lets a node that has just started detect that it has lost log entries. It returns the
+	// progress that the responding node last recorded for the caller, and any committed entry that
+	// conflicts with the caller's log.
 	Recall(ctx context.Context, in *RecallRequest, opts ...grpc.CallOption) (*RecallResponse, error)
-	// Record takes notes for the audit trail to the leader. Members only.
+	// Record forwards entries for the audit log to the leader. Only members may call it.
 	Record(ctx context.Context, in *RecordRequest, opts ...grpc.CallOption) (*RecordResponse, error)
 }
 
@@ -294,52 +297,55 @@ func (c *peerClient) Record(ctx context.Context, in *RecordRequest, opts ...grpc
 // All implementations must embed UnimplementedPeerServer
 // for forward compatibility.
 //
-// Peer is what nodes ask each other on the peer port, behind the cluster
-// secret. Client calls that a node forwards use the public services on the
-// same port.
+// Peer is the service that nodes call on each other's peer port. Callers must know the cluster
+// secret. Client calls that a node forwards use the public services on the same port.
 type PeerServer interface {
-	// Promise asks for a durable promise to found a cluster together.
+	// Promise asks a node to promise durably that it will bootstrap a new cluster together with the
+	// caller.
 	Promise(context.Context, *PromiseRequest) (*PromiseResponse, error)
-	// Join asks to be taken in as a standby.
+	// Join asks the cluster to add the calling node as a standby.
 	Join(context.Context, *JoinRequest) (*JoinResponse, error)
-	// Term answers which term the node is in, and its wall clock.
+	// Term returns the node's Raft term, its wall clock and its status.
 	Term(context.Context, *TermRequest) (*TermResponse, error)
 	// ReadIndex asks the leader for an index that a linearizable read must wait for.
 	ReadIndex(context.Context, *ReadIndexRequest) (*ReadIndexResponse, error)
 	// Book returns the addresses of the members that the node knows.
 	Book(context.Context, *BookRequest) (*BookResponse, error)
-	// Log answers how far back the node's log reaches, and keeps it for a caller
-	// that fetches a checkpoint. Members only, as the two below.
+	// Log returns the range of entries in the node's Raft log. It can also retain those entries for a
+	// caller that is fetching a checkpoint. Only members may call it.
 	Log(context.Context, *LogRequest) (*LogResponse, error)
-	// Checkpoint makes a checkpoint of the node's state, or finds one that is
-	// still there, and lists its files.
+	// Checkpoint creates a checkpoint of the node's state, or reuses an existing one, and lists its
+	// files. Only members may call it.
 	Checkpoint(*CheckpointRequest, grpc.ServerStreamingServer[CheckpointResponse]) error
-	// ReadCheckpoint sends a file of a checkpoint from an offset to its end.
+	// ReadCheckpoint streams one file of a checkpoint, from an offset to the end of the file. Only
+	// members may call it.
 	ReadCheckpoint(*ReadCheckpointRequest, grpc.ServerStreamingServer[ReadCheckpointResponse]) error
-	// Stored answers what bytes the node has of a version, and whether they
-	// verify. Members only, as the two below.
+	// Stored returns the checksums of the data that the node stores for a version, and reports
+	// whether the version passes verification. Only members may call it.
 	Stored(context.Context, *StoredRequest) (*StoredResponse, error)
-	// Content returns what the node has stored in a place, or one part of it.
+	// Content returns the keyframe or delta that the node stores at one position of a segment, or one
+	// part of it. Only members may call it.
 	Content(context.Context, *ContentRequest) (*ContentResponse, error)
-	// Suspect asks the leader to look at a version that does not verify at the
-	// caller.
+	// Suspect asks the leader to check a version that failed verification on the calling node. Only
+	// members may call it.
 	Suspect(context.Context, *SuspectRequest) (*SuspectResponse, error)
-	// Ping is answered at once, by nothing but the process: neither raft nor the
-	// disk is asked. Members only, as the one below.
+	// Ping checks that the node's process is running. The node responds at once, without using Raft
+	// or the disk.
 	Ping(context.Context, *PingRequest) (*PingResponse, error)
-	// Suspicion asks a voter whether it takes the leader for gone, and how good a
-	// leader it would be itself.
+	// Suspicion asks a voter whether it believes that the leader has failed, and whether the voter
+	// could become the leader itself. Only members may call it.
 	Suspicion(context.Context, *SuspicionRequest) (*SuspicionResponse, error)
-	// Stand has a voter stand for election, in the place of the leader that calls and
-	// cannot hand the leadership on itself.
+	// Stand asks a voter to start an election. The leader calls it when it cannot transfer the
+	// leadership itself.
 	Stand(context.Context, *StandRequest) (*StandResponse, error)
-	// Compare tells which replica digest the caller has after a log entry, and
-	// answers which the node has. Members only.
+	// Compare sends the digest of the caller's state after a log entry, and returns the node's own
+	// digest after the same entry. Only members may call it.
 	Compare(context.Context, *CompareRequest) (*CompareResponse, error)
-	// Recall answers what the node remembers of the caller from before the caller's
-	// start, and whether the cluster went on without what the caller has.
+	// Recall lets a node that has just started detect that it has lost log entries. It returns the
+	// progress that the responding node last recorded for the caller, and any committed entry that
+	// conflicts with the caller's log.
 	Recall(context.Context, *RecallRequest) (*RecallResponse, error)
-	// Record takes notes for the audit trail to the leader. Members only.
+	// Record forwards entries for the audit log to the leader. Only members may call it.
 	Record(context.Context, *RecordRequest) (*RecordResponse, error)
 	mustEmbedUnimplementedPeerServer()
 }
