@@ -269,6 +269,8 @@ func TestFolder_Errors(t *testing.T) {
 		{false, `mkdir -m 555 f`, "is read-only"},
 		{false, `mkdir f; touch f/notes.txt`, `contains other files, such as "notes.txt"`},
 		{false, `touch f`, "is a file"},
+		{false, `ln -s missing f`, `broken symbolic link to "missing"`},
+		{false, `ln -s f f`, `broken symbolic link to "f"`},
 		{true, `echo format 2 > f/hawser-folder`, "newer version"},
 		{true, `rm f/token`, "is missing or invalid"},
 		{true, `echo hwt_iw7qipojuqewxe4yye6ca62db2kc7wq2m2d2fcnkaoxss77jp35a > f/token`, "is missing or invalid"},
@@ -286,6 +288,50 @@ func TestFolder_Errors(t *testing.T) {
 		}
 		if _, err := os.Stat(filepath.Join(f.path, "hawser-folder")); err == nil && !tt.used {
 			t.Errorf("%s: the folder was changed", tt.script)
+		}
+	}
+}
+
+// Claim: the error names the parent that prevents the creation of a folder.
+func TestFolder_UnusableParent(t *testing.T) {
+	t.Parallel()
+	for script, want := range map[string]string{`touch p`: "/p is a file", `ln -s missing p`: "/p is a broken symbolic link"} {
+		dir := t.TempDir()
+		shellIn(t, dir, nil, script)
+		got := executeIn(t, dir, builtBinary(t), "", nil, "agent", "list", "--endpoints", "file:p/a/f")
+		if got.code != 2 || !strings.Contains(got.stderr, want) {
+			t.Errorf("%s: %+v", script, got)
+		}
+	}
+}
+
+// Claim: "message send" creates its recipient only with --create, and keeps an existing state.
+func TestFolder_SendCreatesTheRecipient(t *testing.T) {
+	t.Parallel()
+	f := newTestFolder(t, "f")
+	if got := execute(t, f.bin, "lost", []string{"HAWSER_URL=" + f.url}, "message", "send", "a"); !strings.Contains(got.stderr, "not found") {
+		t.Errorf("without --create: %+v", got)
+	}
+	f.hawser("first", "message", "send", "a", "--create")
+	f.hawser("kept", "state", "save", "a", "--overwrite")
+	f.hawser("second", "message", "send", "a", "--create")
+	if got := f.hawser("", "message", "list", "a"); !strings.Contains(got, "first") || !strings.Contains(got, "second") {
+		t.Errorf("inbox: %s", got)
+	}
+	if got := f.hawser("", "state", "restore", "a"); got != "kept" {
+		t.Errorf("state: %q", got)
+	}
+}
+
+// Claim: "hawser console" does not take a path without file: for a host name.
+func TestConsole_RejectsPaths(t *testing.T) {
+	t.Parallel()
+	f := newTestFolder(t, "agents.hawser")
+	f.attach()
+	for _, path := range []string{"agents.hawser", "./new", "~/new", f.path} {
+		got := executeIn(t, filepath.Dir(f.path), f.bin, "", []string{"HAWSER_TOKEN=t"}, "console", "--print", path)
+		if got.code != 2 || got.stdout != "" || !strings.Contains(got.stderr, "is a path; write file:PATH") {
+			t.Errorf("%s: %+v", path, got)
 		}
 	}
 }

@@ -19,6 +19,9 @@ import (
 // Scheme is the prefix of a folder's URL.
 const Scheme = "file:"
 
+// MarkerFile is the name of the file that identifies a directory as a Hawser folder.
+const MarkerFile = "hawser-folder"
+
 var (
 	escape       = regexp.MustCompile(`%[[:xdigit:]]{2}`)
 	windowsDrive = regexp.MustCompile(`^/[A-Za-z]:`)

@@ -8,6 +8,8 @@ import (
 	"context"
 	"errors"
 	"net/url"
+	"os"
+	"path/filepath"
 	"strings"
 
 	"github.com/urfave/cli/v2"
@@ -114,6 +116,9 @@ func clusterURL(c *cli.Context) (string, error) {
 	if given == "" {
 		given, _ = c.App.Metadata[cmdutil.MetadataURL].(string)
 	}
+	if isPath(given) { // as a host name, it would send the token of a cluster to an unrelated machine
+		return "", cmdutil.UsageErrorf("%q is a path; write file:PATH for a folder, or http://HOST:PORT for a node", given)
+	}
 	if addresses := config.Split(given); len(addresses) > 0 {
 		return parseURL(addresses[0])
 	}
@@ -138,6 +143,15 @@ func clusterURL(c *cli.Context) (string, error) {
 		return "", err
 	}
 	return parseURL(scheme + address)
+}
+
+// isPath reports whether text begins like a path, or names an existing Hawser folder.
+func isPath(text string) bool {
+	if text == "" || strings.Contains(text, "//") {
+		return false
+	}
+	_, err := os.Lstat(filepath.Join(text, folder.MarkerFile))
+	return err == nil || strings.ContainsAny(text[:1], "./~")
 }
 
 // parseURL normalizes an HTTP address, with the same defaults as the Python and TypeScript packages.

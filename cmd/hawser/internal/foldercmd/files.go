@@ -24,7 +24,7 @@ import (
 
 // Names of the files and directories inside a Hawser folder. The package comment describes them.
 const (
-	markerFile  = "hawser-folder"
+	markerFile  = folder.MarkerFile
 	lockFile    = "node.lock"
 	addressFile = "address"
 	tokenFile   = "token"
@@ -49,11 +49,8 @@ func openMarker(path string, existing bool) (disk.File, error) {
 	if _, err := os.Lstat(marker); existing && errors.Is(err, fs.ErrNotExist) {
 		return nil, folder.Invalidf("the folder %s was moved or deleted while this client was using it", path)
 	}
-	if info, err := os.Stat(path); err == nil && !info.IsDir() {
-		return nil, folder.Invalidf("%s is a file, but a file: URL must name a folder", path)
-	}
 	if err := os.MkdirAll(path, 0o700); err != nil {
-		return nil, err
+		return nil, explainMkdir(path, err)
 	}
 	entries, err := os.ReadDir(path)
 	if err != nil {
@@ -69,6 +66,27 @@ func openMarker(path string, existing bool) (disk.File, error) {
 		return nil, err
 	}
 	return disk.OS.OpenFile(marker, os.O_RDWR|os.O_CREATE, 0o600)
+}
+
+// explainMkdir names the file or broken link that prevents the creation of path. It returns err if
+// there is none.
+func explainMkdir(path string, err error) error {
+	failed, ok := errors.AsType[*fs.PathError](err)
+	if !ok {
+		return err
+	}
+	info, statErr := os.Stat(failed.Path)
+	target, linkErr := os.Readlink(failed.Path)
+	switch {
+	case statErr != nil && linkErr == nil && !errors.Is(statErr, fs.ErrPermission):
+		return folder.Invalidf("cannot create the folder %s: %s is a broken symbolic link to %q; create its target, or remove the link",
+			path, failed.Path, target)
+	case statErr != nil || info.IsDir():
+		return err
+	case failed.Path == path:
+		return folder.Invalidf("%s is a file, but a file: URL must name a folder", path)
+	}
+	return folder.Invalidf("cannot create the folder %s: %s is a file", path, failed.Path)
 }
 
 // checkFormat returns an error if a newer version of Hawser has created the folder. It reports

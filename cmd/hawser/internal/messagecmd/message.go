@@ -21,6 +21,8 @@ import (
 	"github.com/hawserdb/hawser/cmd/hawser/internal/cmdutil"
 )
 
+const flagCreate = "create"
+
 // Command returns the "hawser message" command.
 func Command(env *cmdutil.Env) *cli.Command {
 	return cmdutil.Group("message", "send, list and wait for messages, and ask agents questions",
@@ -31,14 +33,15 @@ func sendCommand(env *cmdutil.Env) *cli.Command {
 	return &cli.Command{
 		Name: "send", Usage: "send a message to an agent", ArgsUsage: "AGENT",
 		Description: `The message (at most 64 KiB) is read from stdin or a file. It stays in the
-agent's inbox until a save of the agent consumes it. The agent must have a version or be
-claimed. If the outcome is unknown (exit code 6), the command prints a request ID. Repeat
-the command with --request-id: the message is delivered only once.
+agent's inbox until a save of the agent consumes it. Without --create, the agent must
+have a version or be claimed. If the outcome is unknown (exit code 6), the command prints a
+request ID. Repeat the command with --request-id: the message is delivered only once.
 
 Examples:
    echo 'continue' | hawser message send researcher-7
    hawser message send researcher-7 -f task.json --label kind=task`,
 		Flags: append(messageFlags(),
+			&cli.BoolFlag{Name: flagCreate, Usage: "create the agent, with an empty state, if it does not exist"},
 			&cli.StringFlag{Name: cmdutil.FlagRequestID, Usage: "retry the send that printed this request `ID`, with the same message"}),
 		Action: func(c *cli.Context) error { return runMessageSend(env, c) },
 	}
@@ -117,6 +120,9 @@ func runMessageSend(env *cmdutil.Env, c *cli.Context) error {
 		return err
 	}
 	options = append(options, repeated...)
+	if c.Bool(flagCreate) {
+		options = append(options, client.CreateRecipient())
+	}
 	return cmdutil.WithClient(c, func(ctx context.Context, conn *client.Client) error {
 		sender := conn.Sender()
 		m, err := sender.Send(ctx, c.Args().First(), payload, options...)
