@@ -141,8 +141,8 @@ func load(src table.Source, maxLevel uint32) (p progress, err error) {
 }
 
 // put writes the records of p that differ from those of stored. These writes belong to no single
-// log entry, so the replica digest does not include them. Instead, the digest hashes the
-// cluster-wide state after each entry.
+// log entry, so the replica digest does not include them. The digest still covers p.state,
+// because it hashes that field after each entry.
 func (p *progress) put(batch *engine.Batch, stored *progress) {
 	value := table.Encode(make([]byte, 0, 256), p)
 	batch.Set([]byte(appliedKey), value)

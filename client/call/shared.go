@@ -71,8 +71,10 @@ type Board struct {
 
 var _ Shared = (*Board)(nil)
 
-// NewBoard returns a board that is shared by all instances that name the same agent, such as
-// "crew/reader/breakers". Close the board before the client. logger receives a warning when the
+// NewBoard returns a board through which processes share the states of their circuit breakers. The
+// board is stored as the state of the given agent, such as "crew/reader/breakers".
+//
+// Close the board before the client. logger receives a warning when the
 // store is unreachable. If it is nil, slog.Default() is used.
 func NewBoard(c *client.Client, agent string, logger *slog.Logger) *Board {
 	if logger == nil {

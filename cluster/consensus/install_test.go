@@ -313,8 +313,8 @@ func header(id string) raft.RPCHeader {
 	return raft.RPCHeader{ProtocolVersion: 3, ID: []byte(id), Addr: []byte(id)}
 }
 
-// stale makes member A store the uncommitted entries 2 through to, which the previous leader B
-// sends in term 2.
+// stale makes member A store uncommitted entries, which the previous leader B sends in term 2. The
+// first entry has index 2, and the argument is the index of the last.
 func (s *script) stale(to uint64) {
 	s.t.Helper()
 	var logs []*raft.Log

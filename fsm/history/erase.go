@@ -215,7 +215,7 @@ func (v *View) erasure(at table.Place, removed hawser.VersionRef) (e Erasure, ok
 	for e.From > s.first && s.entry(e.From-1).refs == 0 {
 		e.From--
 	}
-	for s.entry(e.To).refs == 0 { // the loop ends, because the last content of a segment is always referenced
+	for s.entry(e.To).refs == 0 { // always terminates, because the last entry of a segment has refs > 0
 		e.To++
 	}
 	scan := retentionScan{v: v}

@@ -58,8 +58,8 @@ func (t *text) prose(b []byte, end int) []byte {
 	return trim(b, end)
 }
 
-// output appends tool output until b has end bytes: similar lines, often repeated from earlier
-// output.
+// output appends tool output to b until len(b) equals end. The output consists of similar lines,
+// which often repeat earlier output.
 func (t *text) output(b []byte, end int) []byte {
 	begin := len(b)
 	for len(b) < end {

@@ -34,7 +34,8 @@ CREATE INDEX ON checkpoint_blobs (thread_id);`
 
 const (
 	insertBlob = `INSERT INTO checkpoint_blobs VALUES ($1, '', 'messages', $2, 'json', $3) ON CONFLICT DO NOTHING`
-	// insertCheckpoint writes the 300 bytes of a checkpoint that are not channel data.
+	// insertCheckpoint writes the metadata of a LangGraph checkpoint, about 300 bytes, without its
+	// messages.
 	insertCheckpoint = `INSERT INTO checkpoints VALUES ($1, '', $2, NULL, NULL, jsonb_build_object(
 		'v', 4, 'id', $2::text, 'ts', now(), 'channel_versions', jsonb_build_object('messages', $2::text),
 		'versions_seen', jsonb_build_object('model', jsonb_build_object('messages', $2::text))),

@@ -212,8 +212,9 @@ func TestMessage_TextIsSafeForAChat(t *testing.T) {
 	}
 }
 
-// Claim: a question and an agent's name cannot escape from their code spans or trigger a mention.
-// They never make a message so long that a chat service splits or rejects it.
+// Claim: in a webhook's chat message, an agent's name and the question that the agent asks cannot
+// escape from their Markdown code spans or mention a user.
+// These untrusted texts never make a message so long that a chat service splits or rejects it.
 func TestMessage_UntrustedTextStaysInCode(t *testing.T) {
 	line := regexp.MustCompile("^(Hawser agent-waits \\(`[^`]*[^`\\\\]`\\): `[^`]*[^`\\\\]`|and \\d+ more; run \"hawser doctor\")$")
 	active := regexp.MustCompile("[<>\u2028\u202e\r]|@everyone|@here|&lt;@")

@@ -268,12 +268,13 @@ func detailOf(s *status.Status) *hawserv1.ErrorDetail {
 // Settles reports whether err, returned for a retry of a request of this kind, proves that no
 // earlier attempt was executed or ever can be. Forwarding nodes and retrying clients rely on it.
 //
-// It applies only to requests that the state machine deduplicates by ID. The state machine looks up
-// an earlier outcome before any check that produces these errors, and version numbers, epochs, IDs
-// and consumed messages are never reused. Other errors either arise before the state machine or are
-// not final: a source that a fork or rollback did not find may be created later. For calls without
-// an ID, an error proves nothing; for example, a node may be not found because the previous attempt
-// removed it.
+// The error codes below are such proof for two reasons. The state machine looks up the outcome of
+// an earlier attempt by the request's ID before it makes the checks that produce those codes. And
+// version numbers, epochs, IDs and consumed messages are never reused.
+//
+// Other errors arise before the state machine, or are not final. For example, the missing source of
+// a fork may be created later. For a call without an ID, no error is proof: "remove member" may fail
+// with "not found" because the previous attempt removed the member.
 func Settles(kind hawser.RequestKind, err error) bool {
 	switch hawser.CodeOf(err) { //nolint:exhaustive // no other code proves that earlier attempts failed
 	case hawser.CodeConflict:
