@@ -87,8 +87,8 @@ var ProblemKinds = []condition.Kind{
 		Do:      "hawser agent health AGENT   # shows the latest error", More: "troubleshooting.md#agents-are-stuck",
 	},
 	{
-		Name: "worker-missing", Help: "A durable run has been due for 30 s, and no worker has registered its workflow.",
-		Follows: "All runs of the workflow are blocked. Its workers have stopped, or register the workflow under another name.",
+		Name: "worker-missing", Help: "An agent, a durable run or a series has been due for 30 s, and its queue has no worker.",
+		Follows: "All work in the queue is blocked. Its workers have stopped, or use another name for the workflow or the prefix.",
 		Do:      "python -m hawserdb.durable work MODULE   # MODULE defines the workflow\nhawser lock list   # workers hold runs/workflows/NAME for each registered workflow",
 		More:    "durable.md#names-of-workflows",
 	},
