@@ -229,7 +229,7 @@ def test_lost_majority(site, watched):
         eventually(check_diagnosis)
         assert "LAST ENTRY" in shell.type(inspect)
         at_risk = site.saver.acknowledged() - safe
-        if "lost: nothing" not in shell.type(recover):
+        if re.search("lost: (possibly|at least)", shell.type(recover)):
             site.saver.announced_losses |= at_risk
         shell.type(start)
     assert site.release.ask("cluster status")["cluster_id"] != before["cluster_id"]
