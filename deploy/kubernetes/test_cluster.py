@@ -260,3 +260,11 @@ def test_laptop(shared_site, initial):
         shell.type("helm upgrade laptop deploy/hawser --reuse-values --set replicas=3 --wait\n")
     release.await_health(3)
     shell.type("helm test laptop --logs\n")
+
+    def check_no_job():
+        assert shell.run("kubectl get jobs -o name") == ""
+
+    # Uninstalling also removes the job of a rejected upgrade.
+    shell.refused("helm upgrade laptop deploy/hawser --reuse-values --set replicas=1")
+    shell.run("kubectl get job laptop-all-nodes-ready && helm uninstall laptop")
+    eventually(check_no_job)
