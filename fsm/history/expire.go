@@ -12,6 +12,10 @@ import (
 	"github.com/hawserdb/hawser/fsm/table"
 )
 
+// labelParent names the agent, in the same namespace, that may still read a finished agent's
+// state. A child of a durable run has this label.
+const labelParent = "hawser.parent"
+
 // Expire deletes an agent that has been idle for as long as its retention policy allows. The
 // machine checks that the agent is still unchanged and unused: it has no claim, open transaction,
 // messages, pins or versions in cuts, and no effects that are recorded only in its journal.
@@ -156,10 +160,33 @@ func (s *retentionScan) isExpired(id hawser.AgentID, a table.AgentRecord, rules 
 	if needed, err := Of(s.v.Tx()).isNeeded(id, &a, finished); err != nil || needed {
 		return false, false, err
 	}
+	if finished {
+		if active, err := s.hasActiveParent(id, head); err != nil || active {
+			return false, false, err
+		}
+	}
 	held := false
 	err = s.newestFirst(id, max(a.Floor+1, a.Oldest), a.Head, func(c candidate) bool {
 		held = held || c.pinned // c.pinned also covers cuts, and the agent has no pins, so it means that the version is in a cut
 		return !held
 	})
 	return !held, finished, err
+}
+
+// hasActiveParent reports whether an agent's head names a parent that exists and is not finished.
+func (s *retentionScan) hasActiveParent(id hawser.AgentID, head *table.VersionRecord) (bool, error) {
+	parent := hawser.AgentID{Namespace: id.Namespace, Name: head.Labels[labelParent]}
+	if !table.ValidAgent(parent) {
+		return false, nil
+	}
+	s.reads++
+	a, err := s.v.agentOrFloor(parent)
+	if err != nil || a.Live == 0 {
+		return false, err
+	}
+	parentHead, err := s.v.chain(parent, a.Live)
+	if err != nil {
+		return false, err
+	}
+	return !queue.IsFinished(parentHead), nil
 }

@@ -8,6 +8,7 @@ from __future__ import annotations
 import asyncio
 import concurrent.futures
 import dataclasses
+import datetime
 import decimal
 
 import pytest
@@ -130,6 +131,45 @@ def test_a_child_that_is_cancelled_or_deleted_fails_the_parent_and_a_retry_repla
         until(lambda: set(children("a")) - {first})
         durable.send((set(children("a")) - {first}).pop(), 7)
         assert durable.result("a", timeout=120) == 7
+
+
+def test_the_error_of_a_failed_descendant_has_the_advice_once(db):
+    @durable.workflow
+    def nested(run, depth):
+        return run.call(nested, depth - 1) if depth else int("x")
+
+    with working(db, nested), pytest.raises(durable.RunFailed, match="ValueError") as raised:
+        nested.start("a", 2).result(timeout=120)
+    assert str(raised.value).count(durable.RunFailed.advice) == 1
+
+
+@pytest.mark.parametrize("end", ["finish", "delete"])
+def test_retention_keeps_a_finished_child_until_its_parent_ends(db, end):
+    @durable.workflow
+    def slow(run):
+        child = run.spawn(price, 1)
+        run.ask("Continue?")
+        return child.result()
+
+    def expire(marker):
+        """Wait for a retention scan. The marker is scanned after the other runs."""
+        price.run(marker, 1)
+        db.set_retention("runs", keep_all=True, expire_finished_after=age)
+        until(lambda: not states(marker))
+
+    age = datetime.timedelta(milliseconds=1)
+    advance(db, slow, "a")
+    price.run(children("a")[0], 1)
+    expire("y")
+    assert states("a") == ["waiting", "done"]
+    db.set_retention("runs", keep_all=True)
+    if end == "finish":
+        durable.answer("a", "yes")
+        assert slow.run("a") == Price(decimal.Decimal("0.1"))
+    else:
+        db.agent("runs/a").delete()
+    expire("z")
+    assert states("a") == []
 
 
 def test_a_child_ends_although_its_parent_is_deleted(db):

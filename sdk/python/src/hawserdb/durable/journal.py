@@ -36,6 +36,7 @@ MAX_DEATHS = 5  # consecutive processes that died while a run made no progress
 DIED = f"The run was set aside: {MAX_DEATHS} processes in a row died or hung at the same place in it. Try it again?"
 CANCELLING = "cancelling"  # the label of a cancelled run whose cleanup has not ended
 CLEANED = "cleaned"  # the label of a cancelled run that has no cleanup left; the cancel of 0.2.0 does not set it
+PARENT = "hawser.parent"  # the label of a finished child; retention keeps the child until the named agent has finished
 NOTICE = "hawser.run-ended"  # the label of the message with which a child tells its parent that it has ended or failed
 TYPED = "hawser.run-value"  # the label of a message whose payload is a recorded value with its types
 MAX_PARENT_ID = 300  # bytes of a parent's id in the id of its child
@@ -298,6 +299,8 @@ class Journal:
         labels = labels_of(self.about["workflow"], status, wake)
         labels |= {CANCELLING: "true"} if self.needs_cleanup else {}
         labels |= {} if FINISHED in labels else limit_labels(self.about)
+        if FINISHED in labels and self.parent:
+            labels[PARENT] = PREFIX + self.parent["id"]
         if self.children_to_cancel:
             labels.pop(CLEANED, None)  # the run stays due, so that a worker finishes the cancellation if its canceller dies
         if status == SLEEPING and "waits" in self.about and not self.is_buffer_full:

@@ -24,6 +24,7 @@ from .claim import log
 from .execution import TICK, Execution
 from .failure import describe
 from .futures import fire
+from .inspection import RunFailed
 from .invoke import invoke
 from .journal import CANCELLED, CHANGED, DIED, DONE, FAILED, FORMAT, MAX_DEATHS, OPEN, SLEEPING, WAITING, Journal
 from .late import CLEANUP_WAIT
@@ -218,5 +219,6 @@ def _fail(execution: Execution, error: BaseException) -> None:
     """Ask whether to retry the run, and record which steps a retry would repeat."""
     journal = execution.journal
     journal.about["failed"] = sorted(execution.culprits(error))
-    journal.ask(f"{FAILED}{describe(error)[:MAX_REASON]}. Try it again?", ["again"])
+    reason = describe(error).removesuffix(f". {RunFailed.advice}")  # the advice is for the other run, not for this one
+    journal.ask(f"{FAILED}{reason[:MAX_REASON]}. Try it again?", ["again"])
     journal.save(WAITING)
