@@ -16,6 +16,9 @@ import (
 // Runs is the prefix of the queues of durable runs.
 const Runs = "runs"
 
+// RunFormat precedes the name of a workflow in the topic of runs that have format 3.
+const RunFormat = "v3:"
+
 // These rules for labels are part of [table.Level4] and must not change.
 const (
 	// maxLabel is the max length of a topic, a limit key and the name of a wake label.
@@ -92,7 +95,7 @@ func runWake(labels map[string]string) int64 {
 // needsCleanup reports whether a cancelled run needs a worker for its cleanup.
 func needsCleanup(labels map[string]string) bool {
 	_, isCleaned := labels["cleaned"]
-	return labels["run"] == "cancelled" && strings.HasPrefix(labels["workflow"], "v3:") && !isCleaned
+	return labels["run"] == "cancelled" && strings.HasPrefix(labels["workflow"], RunFormat) && !isCleaned
 }
 
 // parseTime converts a decimal number to Unix nanoseconds, rounded up to a millisecond. millis is

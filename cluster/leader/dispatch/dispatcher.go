@@ -7,6 +7,7 @@ import (
 	"context"
 	"errors"
 	"slices"
+	"strings"
 	"sync"
 	"time"
 
@@ -205,12 +206,27 @@ func (d *Dispatcher) Queues(namespace, prefix string) ([]hawser.Queue, error) {
 		}
 	}
 	d.mu.Unlock()
-	for _, c := range slices.DeleteFunc(calls, (*call).isAbandoned) {
+	countWorkers(&queues, slices.DeleteFunc(calls, (*call).isAbandoned))
+	return queues, nil
+}
+
+// countWorkers adds waiting calls to the queues that they wait for. A worker of durable runs also
+// waits for the names that earlier releases gave its workflows. Those queues are listed only if
+// they hold runs.
+func countWorkers(queues *[]hawser.Queue, calls []*call) {
+	listed := make(map[queue.ID]bool, len(*queues))
+	for _, q := range *queues {
+		listed[queue.ID{Namespace: q.Namespace, Prefix: q.Prefix, Topic: q.Topic}] = true
+	}
+	isCurrent := func(t queue.Topic) bool { return strings.HasPrefix(t.Name, queue.RunFormat) }
+	for _, c := range calls {
+		isDurable := c.Claim.Prefix.Name == queue.Runs && slices.ContainsFunc(c.Claim.Topics, isCurrent)
 		for _, topic := range c.Claim.Topics {
-			queue.Edit(&queues, c.queueOf(topic), func(q *hawser.Queue) { q.WaitingWorkers++ })
+			if id := c.queueOf(topic); !isDurable || isCurrent(topic) || listed[id] {
+				queue.Edit(queues, id, func(q *hawser.Queue) { q.WaitingWorkers++ })
+			}
 		}
 	}
-	return queues, nil
 }
 
 // signal sends on a channel with a buffer of one, unless a signal is pending.

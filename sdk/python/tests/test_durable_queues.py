@@ -73,6 +73,16 @@ def test_a_run_follows_at_once_when_a_workflow_is_below_its_limit_again(db, monk
         assert [handle.result(timeout=50) for handle in handles] == list("abcde")
 
 
+def test_queues_under_the_names_of_earlier_releases_are_listed_only_if_they_hold_runs(db):
+    def workers():
+        queues = db.call("GET", "queues", query={"prefix": "runs"}).json()["queues"]
+        return {queue["topic"]: queue["waiting_workers"] for queue in queues}
+
+    db.agent("runs/old").save({}, labels={"run": "sleeping", "workflow": "shop:old", "wake": "4000000000"})
+    with working(db, *(durable.workflow(name=f"shop:{name}")(lambda run: None) for name in ("new", "old"))):
+        until(lambda: workers() == {"v3:shop:new": 1, "v3:shop:old": 1, "shop:old": 1})
+
+
 def test_a_stopped_claim_call_takes_nothing(db):
     claimer = Claimer(db, "runs", 60)
     waiting = in_thread(claimer.claim, 1, [_queue.Topic("v3::job")], 60)
@@ -108,7 +118,7 @@ def test_more_workers_make_no_more_calls(db, monkeypatch):
             for _ in range(workers):
                 stack.enter_context(working(Hawser(), job))
             until(lambda: len(db.call("GET", "locks/runs/workflows/" + job._tagged_name).json()["holders"]) == workers)
-            until(lambda: total(db, "waiting_workers") >= len(job._names) * workers)
+            until(lambda: total(db, "waiting_workers") >= workers)
             calls.clear()
             for number in range(10):
                 job.start(f"{workers}/{number}", hawser=db).result(timeout=120)
