@@ -260,7 +260,7 @@ func TestManager(t *testing.T) {
 			r.conf.Servers = []Server{{ID: n1, Voter: true}, {ID: n4}}
 		}, do: removeOp("n1", true), code: hawser.CodeRefused, says: "last voter"},
 		{name: "remove the leader", do: removeOp("n1", false), code: hawser.CodeNotLeader, says: "has transferred leadership", calls: "transfer " + n2},
-		{name: "remove the leader, nobody takes over", set: func(r *fakeRaft, _ *fakeMembers) { r.fail = hawser.ErrUnavailable }, do: removeOp("n1", false), code: hawser.CodeUnavailable, says: "transfer leadership first", calls: "transfer " + n2},
+		{name: "remove the leader, nobody takes over", set: func(r *fakeRaft, _ *fakeMembers) { r.fail = hawser.ErrUnavailable }, do: removeOp("n1", false), code: hawser.CodeUnavailable, says: "remove n1-00000001: transfer leadership", calls: "transfer " + n2},
 		{name: "transfer to the best", do: transferOp(""), calls: "transfer " + n2},
 		{name: "transfer", do: transferOp("n3"), calls: "transfer " + n3},
 		{name: "transfer to itself", do: transferOp("n1")},

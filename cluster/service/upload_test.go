@@ -209,7 +209,7 @@ func TestSaveParts_HostileStreams(t *testing.T) {
 		}, "checksum"},
 		{"too many parts", func(m []*hawserv1.SavePartsRequest) []*hawserv1.SavePartsRequest {
 			return slices.Insert(m, 1, m[1], m[1])
-		}, "more than"},
+		}, "the data exceeds"},
 		{"more than announced", func(m []*hawserv1.SavePartsRequest) []*hawserv1.SavePartsRequest {
 			m[0].GetSave().GetPayload().Parts = 2
 			return m

@@ -19,7 +19,7 @@ func TestComplete_Table(t *testing.T) {
 		{[]string{"st"}, "state"},
 		{[]string{"state", ""}, "save restore versions show diff rollback pin remove verify impact"},
 		{[]string{"state", "save", "--ex"}, "--expect-version"},
-		{[]string{"-o", "json", "cluster", "t"}, "transfer"},
+		{[]string{"-o", "json", "cluster", "tr"}, "transfer"},
 		{[]string{"server", "--stop"}, ""}, // hidden flags are not completed
 		{[]string{"state", "save", "agent", ""}, ""},
 		{[]string{"state", "save", "$(reboot)", "--over"}, "--overwrite"},

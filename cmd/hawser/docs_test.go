@@ -75,13 +75,14 @@ func checkDocumented(commands []*cli.Command, normalized []string) error {
 // removed.
 func shellLines(document string) []string {
 	var lines []string
-	inside := false
+	inside, isTranscript := false, false
 	for line := range strings.SplitSeq(strings.ReplaceAll(document, "\\\n", " "), "\n") {
 		if strings.HasPrefix(line, "```") {
-			inside = !inside && (strings.HasPrefix(line, "```sh") || strings.HasPrefix(line, "```console"))
+			isTranscript = strings.HasPrefix(line, "```console")
+			inside = !inside && (strings.HasPrefix(line, "```sh") || isTranscript)
 			continue
 		}
-		if inside {
+		if inside && (!isTranscript || strings.HasPrefix(line, "$ ")) { // a transcript also contains output
 			code, _, _ := strings.Cut(line, "  #")
 			lines = append(lines, code)
 		}
