@@ -66,7 +66,7 @@ func Open(path, name string, opts Options) (*Directory, error) {
 	if err != nil {
 		return nil, err
 	}
-	lock, err := lockDirectory(files, path)
+	lock, err := lockDirectory(files, path, ", or choose another --data-dir")
 	if err != nil {
 		return nil, err
 	}
@@ -265,9 +265,13 @@ func syncParents(files disk.FS, dir string) error {
 
 const lockFileName = "lock"
 
+// adviceRepeat completes the advice to stop the process that has locked a directory.
+const adviceRepeat = ", and run the command again"
+
 // lockDirectory locks the directory until the returned file is closed or the process exits. It
 // writes the process ID to the file, so that other processes can name the holder in their errors.
-func lockDirectory(files disk.FS, dir string) (disk.File, error) {
+// If another process holds the lock, the error advises stopping it, followed by moreAdvice.
+func lockDirectory(files disk.FS, dir, moreAdvice string) (disk.File, error) {
 	path := filepath.Join(dir, lockFileName)
 	refuse := func(err error, hint string) error {
 		return &halt.Error{Reason: halt.Directory, Where: path, Err: err, Hint: hint}
@@ -282,8 +286,7 @@ func lockDirectory(files disk.FS, dir string) (disk.File, error) {
 			holder = fmt.Sprintf("process %d", pid)
 		}
 		_ = f.Close()
-		return nil, refuse(fmt.Errorf("the data directory is in use by %s", holder),
-			fmt.Sprintf("stop %s, or choose another --data-dir", holder))
+		return nil, refuse(fmt.Errorf("the data directory is in use by %s", holder), "stop "+holder+moreAdvice)
 	} else if err != nil {
 		_ = f.Close()
 		return nil, refuse(err, "")

@@ -9,6 +9,7 @@ import (
 	"io/fs"
 	"path/filepath"
 	"runtime"
+	"strings"
 	"syscall"
 	"time"
 
@@ -124,17 +125,46 @@ func OpenStopped(files disk.FS, path string) (*Stopped, error) {
 	if errors.Is(err, fs.ErrNotExist) || errors.Is(err, syscall.ENOTDIR) {
 		return nil, &halt.Error{
 			Reason: halt.Directory, Where: path, Err: fmt.Errorf("is not a node's data directory: %s not found", nodeFileName),
-			Hint: "specify the directory that the node was started with",
+			Hint: wrongPathHint(files, path),
 		}
 	}
 	if err != nil {
 		return nil, err
 	}
-	lock, err := lockDirectory(files, path)
+	lock, err := lockDirectory(files, path, adviceRepeat)
 	if err != nil && !errors.Is(err, syscall.EROFS) { // a read-only disk needs no lock, because no node can run on it
 		return nil, err
 	}
 	return &Stopped{Path: path, State: state, lock: lock}, nil
+}
+
+// maxSuggestedPaths is the max number of data directories that wrongPathHint lists.
+const maxSuggestedPaths = 5
+
+// wrongPathHint returns the advice for a path that is not a data directory. The advice names the data
+// directories directly below and above the path, because the user probably meant one of them.
+func wrongPathHint(files disk.FS, path string) string {
+	const advice = "specify the directory that the node was started with"
+	entries, err := files.ReadDir(path)
+	if errors.Is(err, fs.ErrNotExist) {
+		return "the path does not exist; " + advice
+	}
+	var found []string
+	check := func(dir string) {
+		if _, err := files.Stat(filepath.Join(dir, nodeFileName)); err == nil {
+			found = append(found, dir)
+		}
+	}
+	check(filepath.Dir(path))
+	for _, entry := range entries {
+		if len(found) < maxSuggestedPaths {
+			check(filepath.Join(path, entry.Name()))
+		}
+	}
+	if len(found) == 0 {
+		return advice
+	}
+	return advice + ", such as " + strings.Join(found, " or ")
 }
 
 // Close unlocks the directory.
@@ -189,7 +219,7 @@ func CreateSuccessor(files disk.FS, path, name string, before State, generation 
 	if !isNew(entries) {
 		return refuse(errors.New("is not empty"), "specify a new directory")
 	}
-	lock, err := lockDirectory(files, path)
+	lock, err := lockDirectory(files, path, adviceRepeat)
 	if err != nil {
 		return nil, err
 	}

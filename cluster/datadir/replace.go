@@ -61,7 +61,7 @@ func ResumeReplace(files disk.FS, path string) (old string, err error) {
 	if err != nil || !hasEntry(entries, nodeFileName) && !hasEntry(entries, replacingFile) {
 		return "", nil //nolint:nilerr // OpenStopped explains that this is not a data directory
 	}
-	lock, err := lockDirectory(files, path)
+	lock, err := lockDirectory(files, path, adviceRepeat)
 	if err != nil {
 		return "", err
 	}
