@@ -222,8 +222,11 @@ func (f *testCluster) followManual(t *testing.T, i int) {
 		t.Fatalf("the manual has %d commands", len(lines))
 	}
 	var output string
-	for _, line := range lines {
+	for step, line := range lines {
 		output = f.want(t, cmdutil.ExitOK, "", documentedWords(line)...).stdout
+		if step == 0 && !strings.Contains(output, " --in-place\n") {
+			t.Errorf("the output does not suggest the manual's next command:\n%s", output)
+		}
 		if !strings.Contains(output, "lost: ") {
 			t.Errorf("the output does not report what may be lost:\n%s", output)
 		}

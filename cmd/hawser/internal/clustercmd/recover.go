@@ -140,7 +140,7 @@ func printResumed(env *cmdutil.Env, c *cli.Context, f recovery.Bootstrapped) err
 func bootstrap(env *cmdutil.Env, c *cli.Context, found *recovery.Comparison) (recovery.Bootstrapped, error) {
 	if !c.Bool(cmdutil.FlagYes) {
 		dir := cmp.Or(c.String(flagInto), found.Best().Dir)
-		if err := env.Confirm("This creates a new cluster in " + cmdutil.Escape(dir) + ". No node can start from the old directories afterwards."); err != nil {
+		if err := env.Confirm("This creates a new cluster in " + cmdutil.Escape(dir) + ". No node can start from the old data in the specified directories afterwards."); err != nil {
 			return recovery.Bootstrapped{}, err
 		}
 	}
@@ -295,8 +295,14 @@ func lossText(view recoverView, loss recovery.Loss) string {
 // printNext prints the commands that the operator should run after "cluster recover".
 func printNext(env *cmdutil.Env, c *cli.Context, view recoverView) error {
 	if view.New == nil {
-		return env.Printf("\nNothing was changed. To recover from %s, add --%s with a new directory:\n  %s\n",
-			cmdutil.Escape(view.Best), flagInto, hawser.Suggest("hawser cluster recover", c.Args().Slice(), append(cmdutil.KeyArguments(c), "--"+flagInto, "NEW-DIR")...))
+		suggest := func(flags ...string) hawser.Suggestion {
+			return hawser.Suggest("hawser cluster recover", c.Args().Slice(), append(cmdutil.KeyArguments(c), flags...)...)
+		}
+		into := suggest("--"+flagInto, "NEW-DIR")
+		if c.NArg() == 1 {
+			return env.Printf("\nNothing was changed. To recover in this directory, or into a new directory, run one of:\n  %s\n  %s\n", suggest("--"+flagInPlace), into)
+		}
+		return env.Printf("\nNothing was changed. To recover from %s, add --%s with a new directory:\n  %s\n", cmdutil.Escape(view.Best), flagInto, into)
 	}
 	if old := view.New.OldData; old != "" {
 		if err := env.Printf("\nThe old data is in %s. Delete it when you are sure that nothing is missing.\n", cmdutil.Escape(old)); err != nil {

@@ -144,6 +144,10 @@ func healthyReply(id string) reply {
 func TestReport_Findings(t *testing.T) {
 	slow := client.Condition{Name: "disk-slow", Node: "n2", Text: "its disk is slow"}
 	silent := func(id string) reply { return reply{address: id + ":7420", err: errors.New("refused")} }
+	waiting := func(why string) client.Status {
+		return client.Status{Reason: "this node does not belong to a cluster yet: " + why}
+	}
+	empty, starting := waiting("cluster c1 is already running at the peer addresses"), waiting("the node is starting")
 	cutOff := func(r []reply) {
 		r[0].status.Conditions = []client.Condition{{Name: "member-silent", Node: "n3"}}
 		r[2].status.Conditions = []client.Condition{{Name: "leader-missing", Node: "n3", Critical: true}}
@@ -188,6 +192,15 @@ func TestReport_Findings(t *testing.T) {
 		"a lost majority": {func(r []reply) {
 			r[0].status.Ready, r[1], r[2] = false, silent("n2"), silent("n3")
 		}, []string{"majority-lost", "not-ready n1", "no-answer n2", "no-answer n3"}, cmdutil.ExitFailure},
+		"a majority with empty disks": {func(r []reply) {
+			r[0].status.Ready, r[1].status, r[2].status = false, empty, empty
+		}, []string{"majority-lost", "not-ready n1", "not-ready", "not-ready"}, cmdutil.ExitFailure},
+		"one empty disk and one silent voter": {func(r []reply) {
+			r[0].status.Ready, r[1].status, r[2] = false, empty, silent("n3")
+		}, []string{"majority-lost", "not-ready n1", "not-ready", "no-answer n3"}, cmdutil.ExitFailure},
+		"a majority that is starting": {func(r []reply) {
+			r[0].status.Ready, r[1].status, r[2].status = false, starting, starting
+		}, []string{"not-ready n1", "not-ready", "not-ready"}, cmdutil.ExitFailure},
 		"a majority that only the doctor misses": {func(r []reply) { r[1], r[2] = silent("n2"), silent("n3") }, []string{"no-answer n2", "no-answer n3"}, cmdutil.ExitFailure},
 		"an expired certificate": {func(r []reply) {
 			r[2] = reply{address: "n3:7420", err: errors.New(`connection error: desc = "tls: x509: certificate has expired or is not yet valid"`)}

@@ -180,19 +180,34 @@ func (e *report) checkOutage(members []client.Member) {
 			d.Severity = severityCritical
 		}
 	}
-	voters, silent := 0, []string{}
+	voters := 0
+	var silent, empty []string
 	for _, m := range members {
 		if m.Role != client.RoleVoter {
 			continue
 		}
-		if voters++; e.has("no-answer", m.ID) || e.has("member-silent", m.ID) {
+		voters++
+		switch {
+		case slices.ContainsFunc(e.replies, func(r reply) bool { return r.address == m.ClientAddress && r.isEmptyNode() }):
+			silent, empty = append(silent, m.ID), append(empty, m.ClientAddress)
+		case e.has("no-answer", m.ID) || e.has("member-silent", m.ID):
 			silent = append(silent, m.ID)
 		}
 	}
 	if len(silent) > 0 && voters-len(silent) <= voters/2 {
 		problem := fmt.Sprintf("a quorum requires %d of the %d voters, but these do not respond: %s", voters/2+1, voters, strings.Join(silent, ", "))
+		if len(empty) > 0 {
+			problem += ". A node without the voter's data runs at " + strings.Join(empty, " and at ") + ": check its --data-dir. An empty node cannot join without a quorum"
+		}
 		e.Findings = slices.Insert(e.Findings, 0, newFinding("majority-lost", "", problem))
 	}
+}
+
+// isEmptyNode reports whether the node is waiting to bootstrap or join a cluster. A member that is
+// still starting also replies without an ID, but gives another reason.
+func (r *reply) isEmptyNode() bool {
+	_, why, isWaiting := strings.Cut(r.status.Reason, "does not belong to a cluster yet: ")
+	return r.status.Self.ID == "" && isWaiting && why != "the node is starting"
 }
 
 // checkLeaderClock reports the leader's clock as wrong if the leader reports the same clock offset
