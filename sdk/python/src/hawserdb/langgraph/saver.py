@@ -379,7 +379,7 @@ class HawserSaver(BaseCheckpointSaver[str]):
 
         For example::
 
-            with saver.own("thread-1") as own:   # or: async with
+            with saver.own("thread-1") as own:  # or: async with
                 graph.invoke(message, {"configurable": {"thread_id": "thread-1"}})
 
         A node of the graph can call ``own.effect`` for calls that must not happen twice in the thread.
