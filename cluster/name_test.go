@@ -38,6 +38,7 @@ func TestNames_NewOnesEndInNoSpace(t *testing.T) {
 			func() error { return second(c.Agent(name).Claim(ctx)) },
 			func() error { return agent.Quarantine(ctx, c, name, "me", "a test") },
 			func() error { return second(c.SetRetention(ctx, name, hawser.Retention{KeepLast: 5})) },
+			func() error { return second(c.ClaimDue(ctx, client.DueRequest{Prefix: name, Serve: true, Max: 1})) },
 			func() error {
 				return c.Access().Grant(ctx, client.AccessRule{Identity: "ci", Role: "read", Namespace: "default", Prefix: name})
 			},

@@ -445,7 +445,9 @@ func (k *checker) checkCoordination() {
 			a := k.agents[name.Name]
 			k.equal(a.Busy, true, "%s: busy", name)
 			if live := r.Live(); live != nil {
-				k.equal(live.Number == a.Epoch && a.Fenced, true, "%s: epoch %d of a live claim", name, live.Number)
+				// Only queue.Claim can grant a claim that does not fence, and it also opens the lease.
+				mayBeReserved := k.v.State.Level >= table.Level4 && k.leases[live.Lease].Opened == live.Since
+				k.equal(live.Number == a.Epoch && (a.Fenced || mayBeReserved), true, "%s: epoch %d of a live claim", name, live.Number)
 			}
 		}
 	}

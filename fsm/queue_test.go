@@ -242,6 +242,65 @@ func TestQueues_UnusedRatesAreRemoved(t *testing.T) {
 	}
 }
 
+// A claim from a prefix with a wake label does not fence writes, but an operator can still end it.
+func TestQueues_UnclaimEndsAReservation(t *testing.T) {
+	q := newQueueTester(t, table.Level4)
+	q.do(&queue.Serve{Prefix: agentID("jobs"), WakeLabel: "due"})
+	q.do(q.saving("jobs/a", "due=0"))
+	q.wantClaims(q.claiming("jobs", 1, ""), "jobs/a")
+	unfenced := q.saving("jobs/a", "due=0")
+	unfenced.Fence = 0
+	q.do(unfenced)
+	fsm.CheckStore(t, q.m)
+
+	a, _ := q.agent("jobs/a")
+	unclaim := &claim.EndClaim{Agent: a.ID, Epoch: a.Epoch, Unclaim: true}
+	if res := q.do(unclaim); !res.Released || q.fence("jobs/a") != 0 {
+		t.Errorf("the claim has not ended: %+v", res)
+	}
+	if !q.do(unclaim).Repeated {
+		t.Error("the retry was executed")
+	}
+}
+
+// The retention rule for finished agents keeps a cancelled run until its cleanup has ended.
+func TestQueues_RunWithCleanupDoesNotExpire(t *testing.T) {
+	q := newQueueTester(t, table.Level4)
+	q.do(&history.SetRetention{Namespace: hawser.DefaultNamespace, Prefix: "runs", Rules: &hawser.Retention{ExpireFinishedAfter: time.Minute}})
+	q.do(q.saving("runs/cleaned", "workflow=v3:m:w", "run=cancelled", "hawser.finished=true", "cleaned=true"))
+	q.do(q.saving("runs/pending", "workflow=v3:m:w", "run=cancelled", "hawser.finished=true"))
+	q.see(func(v *fsm.View) error {
+		expired, _, _, err := v.Expired(hawser.AgentID{}, 10, v.Info().Time.Add(time.Hour))
+		if len(expired) != 1 || expired[0].Agent.Name != "runs/cleaned" {
+			t.Errorf("expired: %+v, want only runs/cleaned", expired)
+		}
+		return err
+	})
+}
+
+// A queue that has other agents does not keep the name of a purged agent.
+func TestQueues_PurgeLeavesNoName(t *testing.T) {
+	for _, isClaimed := range []bool{false, true} {
+		q := newQueueTester(t, table.Level4)
+		for i, name := range []string{"chat/purged", "chat/other"} {
+			q.do(q.saving(name, "hawser.queue=chat", fmt.Sprint("hawser.wake=", q.stamp/1e6+int64(i+1)*60_000)))
+		}
+		if isClaimed {
+			lease := q.newLease()
+			q.do(&claim.OpenLease{Lease: lease, Instance: "owner", TTL: time.Minute})
+			q.do(&claim.Acquire{Resource: claim.Of(agentID("chat/purged")), Lease: lease})
+		}
+		q.do(&history.Delete{Agent: agentID("chat/purged"), Request: q.request("chat/purged"), Purge: true})
+		for key, value := range stored(t, q.m) {
+			if key[0] == table.PrefixDueIndex && strings.Contains(fmt.Sprintf("%s %s", key, value), "purged") {
+				t.Errorf("claimed %v: %q = %q remains", isClaimed, key, value)
+			}
+		}
+		q.stamp += int64(time.Hour)
+		q.wantClaims(q.claiming("chat", 2, ""), "chat/other")
+	}
+}
+
 // The backfill after an upgrade resumes across steps, and indexes every agent.
 func TestQueues_BackfillInSteps(t *testing.T) {
 	const runs, others = 600, 2500

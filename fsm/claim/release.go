@@ -215,9 +215,9 @@ func Of(id hawser.AgentID) hawser.Resource {
 }
 
 func (c Claims) unclaim(q *EndClaim, a *table.Agent, r *resource) (table.Result, error) {
-	live := r.Live()
+	live := r.Live() // a claim from a prefix with a wake label is live although the agent is not fenced
 	switch {
-	case !a.Fenced && (q.Epoch == a.Epoch || a.Epoch > 0 && q.Epoch == a.Epoch-1):
+	case !a.Fenced && live == nil && (q.Epoch == a.Epoch || a.Epoch > 0 && q.Epoch == a.Epoch-1):
 		res := c.Result()
 		res.Repeated = true
 		return res, nil

@@ -196,7 +196,7 @@ func (x Index) dueTime(id hawser.AgentID, head *table.VersionRecord, r rules, a 
 // lists that match the new entry.
 func (x Index) replace(id hawser.AgentID, old, e entry, granted int64) error {
 	if e.placement != old.placement || granted != 0 {
-		if err := x.remove(id, &old); err != nil {
+		if err := x.remove(id, &old, granted != 0); err != nil {
 			return err
 		}
 		if err := x.add(id, &e, granted); err != nil {
@@ -212,7 +212,7 @@ func (x Index) replace(id hawser.AgentID, old, e entry, granted int64) error {
 }
 
 // remove takes an agent out of the due-time lists and the counters of its queue.
-func (x Index) remove(id hawser.AgentID, e *entry) error {
+func (x Index) remove(id hawser.AgentID, e *entry, isGranted bool) error {
 	if !e.exists() {
 		return nil
 	}
@@ -234,6 +234,10 @@ func (x Index) remove(id hawser.AgentID, e *entry) error {
 		q.laned--
 	} else if !e.isRunning {
 		x.Drop(s.in(of.key(familyTimeline)))
+	}
+	if !isGranted { // after a grant, the next scan needs the exact bounds, and the release removes the name
+		q.front.forget(id.Name)
+		q.timerFront.forget(id.Name)
 	}
 	x.putQueue(of, q)
 	if e.isLaned || e.isRunning && e.limit != "" {

@@ -32,9 +32,10 @@ const (
 )
 
 // IsFinished reports whether a version marks its agent as finished. A rollback or a fork is never
-// finished, because the agent is meant to resume from it.
+// finished, because the agent is meant to resume from it. A cancelled run is not finished until its
+// cleanup has ended.
 func IsFinished(v *table.VersionRecord) bool {
-	return v.Labels["hawser.finished"] != "" && v.Origin.IsZero()
+	return v.Labels["hawser.finished"] != "" && v.Origin.IsZero() && !needsCleanup(v.Labels)
 }
 
 // rules holds the queue settings that an agent's labels specify.
@@ -60,9 +61,6 @@ func (x Index) rulesOf(id hawser.AgentID, head *table.VersionRecord) (r rules, o
 	case strings.HasPrefix(id.Name, Runs+"/") && labels["run"] != "" && isKeyText(workflow):
 		r.prefix, r.topic, r.listen = Runs, workflow, labels[hawser.LabelListen] == "true"
 		r.wake = runWake(labels)
-		if needsCleanup(labels) {
-			r.wake, r.isFinished = 0, false
-		}
 	default:
 		s, err := x.servedAbove(id)
 		if err != nil || s == nil {
@@ -79,6 +77,9 @@ func (x Index) rulesOf(id hawser.AgentID, head *table.VersionRecord) (r rules, o
 
 // runWake returns the wake time of a durable run, whose label is in seconds.
 func runWake(labels map[string]string) int64 {
+	if needsCleanup(labels) {
+		return 0
+	}
 	switch status := labels["run"]; status {
 	case "open":
 		return 0

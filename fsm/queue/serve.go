@@ -89,6 +89,11 @@ func (s *Serve) Fields(f *table.Fields) {
 	f.String(&s.WakeLabel)
 }
 
+// Traits implements fsm.Treated.
+func (s *Serve) Traits() table.Traits {
+	return table.Traits{New: table.NewName{Op: "serve", ID: s.Prefix, IsPrefix: true}}
+}
+
 // Note implements [audit.Noted].
 func (s *Serve) Note() *audit.Note { return &audit.Note{Action: "serve prefix", Subject: s.Prefix} }
 

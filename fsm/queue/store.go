@@ -55,6 +55,14 @@ func (s *slot) lowerTo(other slot) {
 	}
 }
 
+// forget removes an agent's name from the bound s, so that the name does not outlive a purge. The
+// bound can only become lower.
+func (s *slot) forget(name string) {
+	if s.name == name {
+		s.name = ""
+	}
+}
+
 // in returns the storage key of position s in a list of agents. The argument list is the key prefix
 // of that list.
 func (s slot) in(list []byte) []byte {
