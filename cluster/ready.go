@@ -133,7 +133,11 @@ func (n *Node) Ready(ctx context.Context) error {
 	if err := n.reads.Wait(ctx); err != nil {
 		return err
 	}
-	return n.guard.CheckOn()
+	if err := n.guard.CheckOn(); err != nil {
+		return err
+	}
+	n.setReady(true) // so that the status agrees with this result before the next self-check
+	return nil
 }
 
 // waitLinearizable waits until the state machine has applied every entry that was committed before
