@@ -150,7 +150,7 @@ func (c *Client) adoptDue(messages []*hawserv1.ClaimDueResponse, sent, ttl time.
 		for _, m := range resp.GetClaims() {
 			l := &lease{client: c, ttl: ttl, generation: resp.GetHeader().GetGeneration()}
 			copy(l.id[:], m.GetLease())
-			l.ctx, l.cancel = context.WithCancelCause(context.Background())
+			l.ctx, l.cancel = context.WithCancelCause(context.Background()) //nolint:fatcontext // each lease has a context of its own
 			// Estimate when the leases began from the time that the node waited. The node's clock
 			// may run faster than the local clock, so cap the estimate at the current time.
 			if err := l.start(min(sent+resp.GetWaited().AsDuration(), bootNow())); err != nil {

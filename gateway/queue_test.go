@@ -33,7 +33,7 @@ func dueBody(leases int, more string) string {
 	for i := range ids {
 		ids[i] = hawser.NewLeaseID().String()
 	}
-	list, _ := json.Marshal(ids)
+	list, _ := json.Marshal(ids) //nolint:errchkjson // the ids are strings
 	return fmt.Sprintf(`{"prefix": "chat", "leases": %s, "ttl_ms": 60000%s}`, list, more)
 }
 

@@ -90,7 +90,7 @@ func (d *digest) UnmarshalText(text []byte) error {
 		}
 		sum, err := base64.StdEncoding.DecodeString(strings.TrimSuffix(strings.TrimPrefix(value, ":"), ":"))
 		if err != nil || len(sum) != sha256.Size {
-			return fmt.Errorf("%.80q is not of the form sha-256=:BASE64:", text)
+			return fmt.Errorf("%.80q is not of the form sha-256=:BASE64: (RFC 9530)", text)
 		}
 		if *d != (digest{}) && *d != digest(sum) {
 			return errors.New("sha-256 is given twice, with different values")

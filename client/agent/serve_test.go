@@ -336,7 +336,10 @@ func TestServe_Misuse(t *testing.T) {
 	simtest.Run(t, func(t *testing.T) {
 		c := simtest.Start(t)
 		for _, s := range []agent.Service[tally]{
-			{}, {Prefix: "a//b"}, {Prefix: "a", Concurrency: -1}, {Prefix: "a", Config: agent.Config[tally]{Every: 2}},
+			{},
+			{Prefix: "a//b"},
+			{Prefix: "a", Concurrency: -1},
+			{Prefix: "a", Config: agent.Config[tally]{Every: 2}},
 			{Prefix: "a", Config: agent.Config[tally]{TTL: time.Nanosecond}},
 		} {
 			if err := agent.Serve(t.Context(), c, s, hear); !errors.Is(err, hawser.ErrInvalid) {

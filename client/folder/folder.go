@@ -60,7 +60,7 @@ func Dial(ctx context.Context, url string, cfg client.Config) (*client.Client, e
 		return nil, err
 	}
 	if err := c.Ready(ctx); err != nil { // opens the connection that keeps the node running
-		return nil, errors.Join(err, c.Close()) //nolint:contextcheck // Close has its own timeout
+		return nil, errors.Join(err, c.Close())
 	}
 	return c, nil
 }

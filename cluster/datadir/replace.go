@@ -59,7 +59,7 @@ func (s *Stopped) Replace(files disk.FS) error {
 func ResumeReplace(files disk.FS, path string) (old string, err error) {
 	entries, err := files.ReadDir(path)
 	if err != nil || !hasEntry(entries, nodeFileName) && !hasEntry(entries, replacingFile) {
-		return "", nil //nolint:nilerr // OpenStopped explains that this is not a data directory
+		return "", nil // OpenStopped explains that this is not a data directory
 	}
 	lock, err := lockDirectory(files, path, adviceRepeat)
 	if err != nil {

@@ -92,7 +92,7 @@ func TestJoiner_FollowsHintsAndRetries(t *testing.T) {
 			}
 		}
 		s := store.State()
-		if s.ClusterID != id || s.Generation != 7 || s.Started || !slices.Equal(s.Book, []datadir.Address{{n1, "a:1"}, {n4, "d:1"}}) {
+		if s.ClusterID != id || s.Generation != 7 || s.Started || !slices.Equal(s.Book, []datadir.Address{{n1, "a:1"}, {n4, "d:1"}}) { //nolint:govet // an id and an address
 			t.Errorf("stored %+v", s)
 		}
 		if err := newTestJoiner(t, store, joinDialer{}, "a:1").Run(t.Context()); err != nil {

@@ -57,7 +57,7 @@ func (l *limit) Fields(f *table.Fields) {
 		f.String(&n.topic, &n.head.name)
 		f.Uint(&n.ready)
 		f.Int63(&n.head.time, &n.listed)
-		n.bounds.Fields(f)
+		n.Fields(f)
 	}
 }
 

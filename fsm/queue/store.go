@@ -6,6 +6,7 @@ package queue
 import (
 	"encoding/binary"
 	"fmt"
+	"slices"
 
 	"github.com/hawserdb/hawser/fsm/table"
 )
@@ -66,7 +67,7 @@ func (s *slot) forget(name string) {
 // in returns the storage key of position s in a list of agents. The argument list is the key prefix
 // of that list.
 func (s slot) in(list []byte) []byte {
-	return append(binary.BigEndian.AppendUint64(list[:len(list):len(list)], uint64(s.time)), s.name...)
+	return append(binary.BigEndian.AppendUint64(slices.Clip(list), uint64(s.time)), s.name...)
 }
 
 // scanList calls yield with each agent position in the list with the given key prefix. It begins at

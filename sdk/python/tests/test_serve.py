@@ -285,7 +285,8 @@ def test_bad_arguments_are_refused_at_once(hawser, agent):
 
 
 WORKER = """
-import sys, time
+import signal, sys, time
+signal.signal(signal.SIGINT, signal.default_int_handler)  # a background job inherits SIG_IGN
 from hawserdb import Hawser
 
 def step(turn):

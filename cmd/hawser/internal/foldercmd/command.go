@@ -31,7 +31,7 @@ type options struct {
 // [folder.Problem] on stdout.
 func Run(ctx context.Context, env *cmdutil.Env, args []string) error {
 	if err := run(ctx, env, args); err != nil {
-		_ = json.NewEncoder(env.Stdout).Encode(folder.ProblemOf(err)) // the client may be gone
+		_ = json.NewEncoder(env.Stdout).Encode(folder.ProblemOf(err)) //nolint:errchkjson // the client may be gone
 		return &cmdutil.ExitError{Code: cmdutil.ExitCode(err)}
 	}
 	return nil

@@ -160,7 +160,7 @@ func (s *server) awaitReady(ctx context.Context, node *cluster.Node) error {
 	if err != nil {
 		return err
 	}
-	defer func() { _ = conn.Close() }() //nolint:contextcheck // Close has its own timeout
+	defer func() { _ = conn.Close() }()
 	for {
 		status, err := conn.Cluster().Status(ctx)
 		if errors.Is(err, hawser.ErrUnauthenticated) {
