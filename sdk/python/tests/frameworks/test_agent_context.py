@@ -176,7 +176,7 @@ def test_an_unrecordable_change_stops_the_run(hawser, framework):
             workflow._continue(own)
         [question] = durable.status(run, hawser=hawser).questions
         name = "deps" if framework == "pydantic_ai" else "context"
-        assert f"tool 'connect' has changed {name}['db'] (a value of type lock), which cannot be recorded" in question
+        assert f"tool 'connect' changed {name}['db'] (a value of type lock), which cannot be recorded" in question
         durable.answer(run, "again", hawser=hawser)
     assert calls == ["connect"]
 
@@ -510,5 +510,5 @@ def test_a_run_of_release_0_2_0_continues_and_keeps_its_format(hawser, framework
     )
     assert finish(hawser, workflow, ALLOW, ALLOW, GOOD, run=run) == 60
     assert calls == ["fee", 60]
-    assert "tool 'charge' has changed" in caplog.text
+    assert "tool 'charge' changed" in caplog.text
     assert {key: record["args"] for key, record in agent.load()["steps"].items()} == recorded["args"]

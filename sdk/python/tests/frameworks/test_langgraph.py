@@ -342,7 +342,7 @@ def test_several_questions_and_encrypted_ones_are_for_the_program(saver: HawserS
     both = StateGraph(Asked).add_node("a", ask).add_node("b", ask).add_edge(START, "a").add_edge(START, "b")
     both.compile(checkpointer=saver).invoke({"log": []}, {"configurable": {"thread_id": "two"}})
     (found,) = waiting(saver)
-    with pytest.raises(HawserError, match="2 questions"):
+    with pytest.raises(HawserError, match="2 open questions"):
         reply(hawser, found, "yes")
     serde = EncryptedSerializer.from_pycryptodome_aes(key=b"0123456789abcdef")
     secret = HawserSaver(hawser, prefix=next(prefixes), serde=serde)
