@@ -12,6 +12,8 @@ import itertools
 import pathlib
 import re
 import threading
+import time
+import types
 
 import pytest
 from outside import working
@@ -22,7 +24,8 @@ from hawserdb import Hawser, HawserError, Invalid, _queue, durable
 from hawserdb._http import Transport
 from hawserdb._queue import Claimer
 from hawserdb.calls import in_thread
-from hawserdb.durable import execution
+from hawserdb.durable import execution, mailbox, worker
+from hawserdb.durable.capacity import Capacity, Job
 
 SECOND = datetime.timedelta(seconds=1)
 
@@ -81,6 +84,54 @@ def test_queues_under_the_names_of_earlier_releases_are_listed_only_if_they_hold
     db.agent("runs/old").save({}, labels={"run": "sleeping", "workflow": "shop:old", "wake": "4000000000"})
     with working(db, *(durable.workflow(name=f"shop:{name}")(lambda run: None) for name in ("new", "old"))):
         until(lambda: workers() == {"v3:shop:new": 1, "v3:shop:old": 1, "shop:old": 1})
+
+
+def test_a_name_of_two_workflows_is_not_offered_while_the_first_is_full(db):
+    first, second = (durable.workflow(name=name, limit=1)(lambda run: None) for name in ("shop:order", "bank:order"))
+    capacity = Capacity(db, [first, second], 2, lambda: None)
+    assert "order" in {topic.topic for topic in capacity.offer()[1]}
+    assert capacity.add(Job("runs/a", first))
+    assert {topic.topic for topic in capacity.offer()[1]} == {"bank:order", "v3:bank:order"}
+
+
+@pytest.fixture
+def postponed(monkeypatch):
+    """The agents that workers have postponed."""
+    names = []
+    monkeypatch.setattr(worker, "postpone", lambda own, seconds: (_queue.postpone(own, seconds), names.append(own.name)))
+    return names
+
+
+def test_a_worker_whose_clock_is_behind_does_not_spin_on_a_listening_run(db, monkeypatch, postponed):
+    behind = types.SimpleNamespace(time=lambda: time.time() - 3600)
+    for module in (execution, mailbox, worker):
+        monkeypatch.setattr(module, "time", behind)
+    chat = durable.workflow(lambda run: run.receive(timeout=1800))
+    assert advance(db, chat, "a").state == "sleeping"
+    version = db.agent("runs/a").show().version.number
+    with working(db, chat):
+        until(lambda: postponed or db.agent("runs/a").show().version.number > version)
+        assert db.agent("runs/a").show().version.number == version
+        durable.send("a", "hello")
+        assert durable.result("a", timeout=120) == "hello"
+
+
+def test_a_message_does_not_wake_a_cancelled_run_that_waits_for_its_former_owner(db):
+    @durable.workflow
+    def chat(run):
+        run.on_cancel("undo", int)
+        return run.receive()
+
+    advance(db, chat, "a")
+    agent = db.agent("runs/a")
+    with agent.claim() as own:  # a process has died during a step that asyncio had cancelled
+        state = own.load()
+        state["steps"]["slow"] = {"began": "1", "cancelled": 1}
+        own.save(state, labels=agent.show().version.labels)
+    durable.cancel("a")
+    agent.send("hello")
+    assert advance(db, chat, "a").state == "cancelling"
+    assert (total(db, "due"), total(db, "sleeping")) == (0, 1)
 
 
 def test_a_stopped_claim_call_takes_nothing(db):
@@ -218,6 +269,22 @@ def test_a_series_is_due_in_the_cluster_until_a_worker_without_it_ends_it(db):
     until(lambda: total(db, "due"))
     with working(db, without):
         until(lambda: "hawser.finished" in timer.show().version.labels)
+
+
+def test_a_run_is_not_taken_for_the_timer_of_a_series(db):
+    job = durable.workflow(lambda run: run.id)
+    job.start(".series/a")
+    with working(db, job):
+        assert durable.result(".series/a", timeout=120) == ".series/a"
+
+
+def test_a_series_whose_limit_key_fails_does_not_end_the_maintenance(db, caplog):
+    tick = durable.workflow(name="tick", limit=durable.Limit(1, key=lambda period: period.tenant))(lambda run, period: None)
+    tick.every("tick", SECOND)
+    db.agent("runs/tick").save({"started_until": "2020-01-01T00:00:00+00:00"})
+    with working(db, tick):
+        until(lambda: "cannot start the series 'tick'" in caplog.text, 20)
+        assert db.call("GET", "locks/runs/workflows/" + tick._tagged_name).json()["holders"]
 
 
 def test_a_series_continues_while_all_threads_are_busy(db):

@@ -20,6 +20,7 @@ from wait import until
 
 import hawserdb
 from hawserdb import AsyncHawser, Done, Hawser, Invalid, NotFound, probe
+from hawserdb._queue import Claimer
 from hawserdb.calls import in_thread
 from hawserdb.message import ANSWERS
 
@@ -70,6 +71,18 @@ def test_a_step_can_drain_more_messages_than_a_save_consumes(hawser, agent):
         agent.send(n, create=True)
     with serving(hawser, agent.name, step):
         until(lambda: is_idle(agent, list(range(105))))
+
+
+def test_agents_whose_messages_do_not_fit_into_the_grant_are_claimed_once(hawser, agent, monkeypatch):
+    chats, grants, claim = [hawser.agent(f"{agent.name}/{n}") for n in range(12)], [], Claimer.claim
+    monkeypatch.setattr(Claimer, "claim", lambda *args: grants.extend(found := claim(*args)) or found)
+    for chat in chats:
+        chat.save(["x" * 250_000], wake=(agent.name, HOUR))
+        chat.send(1)
+    with serving(hawser, agent.name, collect, concurrency=12):
+        until(lambda: not any(chat._inbox(0, 0) for chat in chats))
+    assert not all(grant.messages for grant in grants)
+    assert len(grants) == len(chats)
 
 
 def test_a_wake_time_survives_messages_and_causes_one_step(hawser, agent):

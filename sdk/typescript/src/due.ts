@@ -30,6 +30,8 @@ export interface Grant {
   state: Encoded["data"] | undefined;
   /** The oldest messages of the inbox. */
   messages: Message[];
+  /** Whether the inbox may have further messages. A large response omits those of its last agents. */
+  hasMoreMessages: boolean;
   /** Returns the cluster's time, in ms since 1970. */
   clock(): number;
 }
@@ -42,6 +44,7 @@ interface WireClaim extends Pick<Grant, "version" | "reason" | "failures"> {
   seen: string;
   state_base64?: string;
   messages: ConstructorParameters<typeof Message>[0][];
+  more_messages: boolean;
 }
 
 /** Options for `claimDue`. */
@@ -107,13 +110,14 @@ async function claim(db: Hawser, { prefix, wakeLabel, ttl, signal }: DueOptions,
   const answer = await db.call("POST", "queues/claim", { body: JSON.stringify(request), wait: longPoll, signal });
   const received = performance.now();
   const { claims, waited_ms, time_ms } = answer.json() as { claims: WireClaim[]; waited_ms: number; time_ms: number };
-  return claims.map(({ agent, lease, fence, seen, version, reason, failures, state_base64, messages }) => {
+  return claims.map(({ agent, lease, fence, seen, version, reason, failures, state_base64, messages, more_messages }) => {
     const hold = Object.assign(new Hold(agent, ttl), { lease, fence, seen, version });
     hold.renewed([steady + waited_ms, wall + waited_ms]);
     db.keeper.add(hold);
     const state = state_base64 === undefined ? undefined : fromBase64(state_base64);
     const clock = () => time_ms + performance.now() - received;
-    return { hold, version, reason, failures, state, messages: messages.map((message) => new Message(message)), clock };
+    const unread = messages.map((message) => new Message(message));
+    return { hold, version, reason, failures, state, messages: unread, hasMoreMessages: more_messages, clock };
   });
 }
 

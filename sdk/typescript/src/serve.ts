@@ -198,11 +198,12 @@ class DueRunner<S> extends Runner<S> {
 
   async #work(): Promise<number | undefined> {
     const own = this.#own;
-    const { reason, version, clock } = this.#grant;
+    const { reason, version, hasMoreMessages, clock } = this.#grant;
     if (reason === "expired") await logTakeover(own, this.warn);
     own.hold.progress(this.options.stepLimit); // the program's check can hang too
     this.saved = await this.restore(own, version);
     own.hold.progress();
+    if (hasMoreMessages) own.unread = await own.inbox(0, 0);
     for (const end = clock() + timeSlice; !this.options.signal?.aborted && clock() < end; ) {
       const woke = this.#wake !== null && this.#wake <= clock();
       const first = this.#kept[listenLabel] === "false" ? 0 : own.firstUnread;

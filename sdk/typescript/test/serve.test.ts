@@ -56,6 +56,25 @@ test("agents handle their messages in order, and are released", async () => {
   assert.equal(probe("/ready").status, 200);
 });
 
+test("agents whose messages do not fit into the grant are claimed once", async (t) => {
+  const chats = Array.from({ length: 12 }, (_, n) => hawser.agent(`large/${n}`));
+  const state = ["x".repeat(250_000)];
+  for (const chat of chats) {
+    await chat.save(state, { wake: { queue: "large", at: Date.now() + 3_600_000 } });
+    await chat.send(1);
+  }
+  const [call, claims] = [hawser.call.bind(hawser), [] as { messages: unknown[] }[]];
+  t.mock.method(hawser, "call", async (...args: Parameters<typeof call>) => {
+    const answer = await call(...args);
+    if (args[1] === "queues/claim") claims.push(...(answer.json() as { claims: typeof claims }).claims);
+    return answer;
+  });
+  await using _ = serving("large", collect);
+  for (const chat of chats) await idle(chat, [...state, 1]);
+  assert.ok(claims.some(({ messages }) => messages.length === 0));
+  assert.equal(claims.length, chats.length);
+});
+
 test("a wake time survives messages, and causes one step", async () => {
   const agent = hawser.agent("wake/a");
   const later = new Date(Date.now() + 3_600_000);

@@ -29,18 +29,13 @@ if TYPE_CHECKING:
 T = TypeVar("T")
 log = logging.getLogger("hawserdb")
 
-# The labels of an agent's newest version, from which the cluster derives its place in a queue.
-QUEUE, TOPIC, WAKE, LISTEN = "hawser.queue", "hawser.topic", "hawser.wake", "hawser.listen"
+# The labels of an agent's newest version, from which the cluster derives its place in a queue. See also _wake.
+TOPIC, LISTEN = "hawser.topic", "hawser.listen"
 LIMIT, CONCURRENCY, RATE = "hawser.limit", "hawser.concurrency", "hawser.rate"
 
 MAX_CLAIMS = 64  # agents per call
 MAX_DELAY = 366 * 86400.0  # the longest postponement, in seconds
 PAUSE = 1.0  # seconds before a failed call is repeated
-
-
-def wake_label(seconds: float) -> dict[str, str]:
-    """Return the label for a wake time in seconds since 1970. 0 means now, and infinity means never."""
-    return {} if seconds == math.inf else {WAKE: str(max(math.ceil(1000 * seconds), 0))}
 
 
 @dataclass(frozen=True)
@@ -69,7 +64,8 @@ class Grant:
         self.time = time
         """The cluster's time of the grant, in seconds since 1970."""
         self.messages = [Message.of(message) for message in found.get("messages") or ()]
-        self.has_more_messages = bool(found.get("more_messages"))
+        self.may_have_messages = bool(self.messages or found.get("more_messages"))
+        """Whether the inbox may have messages. A large response omits those of its last agents."""
         self._state: str | None = found.get("state_base64")
 
     def load(self, read: Callable[[bytes, str], T]) -> T:

@@ -6,7 +6,6 @@
 from __future__ import annotations
 
 import concurrent.futures
-import contextvars
 import inspect
 import threading
 from collections.abc import Callable
@@ -62,7 +61,7 @@ class Worker:
     def run(self, should_stop: Callable[[], bool]) -> None:
         """Serve until ``should_stop`` or an interrupt, and then wait for the running steps. A second interrupt ends the wait."""
         with self._health.running():
-            claiming = in_thread(contextvars.copy_context().run, self._claim_all)
+            claiming = in_thread(self._claim_all)
             try:
                 while not (should_stop() or concurrent.futures.wait([claiming], POLL).done):
                     pass
@@ -115,7 +114,7 @@ class Worker:
             if is_accepted:
                 self._running.add(grant)
         if is_accepted:
-            in_thread(contextvars.copy_context().run, self._serve, grant)
+            in_thread(self._serve, grant)
             return
         if is_declined:
             log.error("agent %r has %d steps that hang in this process; restart the process", own.name, MAX_STUCK_PER_AGENT)

@@ -158,6 +158,8 @@ class DueRunner(Runner[S]):
             own.hold.progress(self._limit)  # the program's check and migrations can hang too
             self._saved = self._restore(own, self._grant.version)
             own.hold.progress(None)
+            if self._grant.may_have_messages:
+                own._unread = own._inbox(0, 0)
             end = None
             while not is_stopped() and (end is None or now() < end):
                 end = end or now() + TIME_SLICE

@@ -43,7 +43,8 @@ class Capacity:
     """The jobs of a worker."""
 
     def __init__(self, hawser: Hawser, workflows: Sequence[AnyWorkflow], threads: int, on_new_topics: Callable[[], None]) -> None:
-        self._hawser, self._workflows, self._threads, self._on_new_topics = hawser, workflows, threads, on_new_topics
+        self._hawser, self._threads, self._on_new_topics = hawser, threads, on_new_topics
+        self._by_topic = {name: one for one in reversed(workflows) for name in sorted(one._names)}  # the first with each name
         self._changed = threading.Condition()  # guards all below
         self._jobs: set[Job] = set()
         self._other_waits = 0  # on threads that belong to no known job
@@ -66,12 +67,12 @@ class Capacity:
                 return None
             room, running = self._room(), collections.Counter(job.workflow for job in self._jobs)
             self._offered = set(room)
-            topics = {
-                name: Topic(name, min(room[one], self._free()), max(min(one._priority, MAX_PRIORITY), -MAX_PRIORITY), running[one])
-                for one in room
-                for name in sorted(one._names)
-            }
-            return self._free(), list(topics.values())
+            topics = [
+                Topic(name, min(room[one], self._free()), max(min(one._priority, MAX_PRIORITY), -MAX_PRIORITY), running[one])
+                for name, one in self._by_topic.items()
+                if one in room
+            ]
+            return self._free(), topics
 
     def add(self, job: Job) -> bool:
         """Add a job unless its workflow has no room. One call can exceed a limit, because each name is a queue of its own."""
@@ -134,8 +135,8 @@ class Capacity:
 
     def _room(self) -> dict[AnyWorkflow, int]:
         """Return the workflows of which the worker may take more runs, each with their number."""
-        running = collections.Counter(job.workflow for job in self._jobs)
-        room = {one: min(one._max_per_worker or math.inf, self._threads + MAX_PARKED) - running[one] for one in self._workflows}
+        running, workflows = collections.Counter(job.workflow for job in self._jobs), self._by_topic.values()
+        room = {one: min(one._max_per_worker or math.inf, self._threads + MAX_PARKED) - running[one] for one in workflows}
         return {one: int(count) for one, count in room.items() if count > 0}
 
     def _notify(self) -> None:

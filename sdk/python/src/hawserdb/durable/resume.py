@@ -52,6 +52,7 @@ def resume(
     """
     _reopen(journal, retry)
     if journal.needs_cleanup:
+        journal.about.pop("waits", None)  # otherwise an unread message would keep the run due
         _await_former_owner(journal)
     elif journal.format == FORMAT and _mentions_cleanup(function):
         journal.about["cleanup"] = True
@@ -59,7 +60,7 @@ def resume(
     while True:
         execution = Execution(journal)
         on_begin(execution)
-        if execution.run_child or journal.needs_cleanup or journal.open_questions():
+        if execution.run_child or journal.open_questions():
             journal.about.pop("waits", None)
         elif execution.mailbox.keeps_waiting(execution.clock()):
             raise Stopped

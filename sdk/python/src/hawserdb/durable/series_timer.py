@@ -15,7 +15,8 @@ import functools
 import time
 from collections.abc import Callable, Mapping
 
-from .._queue import LISTEN, QUEUE, TOPIC, WAKE, Grant, wake_label
+from .._queue import LISTEN, TOPIC, Grant
+from .._wake import QUEUE, WAKE, millis
 from ..agent import Owned
 from ..client import Hawser
 from ..errors import Busy, NotFound, OwnershipLost
@@ -68,7 +69,7 @@ class SeriesTimer:
         return due
 
     def _labels(self, due: datetime.datetime) -> Mapping[str, str]:
-        return {QUEUE: PREFIX[:-1], TOPIC: self._workflow._tagged_name, LISTEN: "false", **wake_label(due.timestamp())}
+        return {QUEUE: PREFIX[:-1], TOPIC: self._workflow._tagged_name, LISTEN: "false", WAKE: str(millis(due.timestamp()))}
 
     def _set(self, own: Owned, due: datetime.datetime) -> None:
         own.save({"series": self.series.name}, labels=self._labels(due))

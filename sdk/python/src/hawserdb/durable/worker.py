@@ -117,10 +117,11 @@ class Worker:
                 if not self._stopped.is_set():
                     call()
                 logged.pop(job, None)
-            except HawserError as error:
-                if logged.get(job) != error.code:
-                    log.warning("the worker cannot %s, retrying: %s", job, error)
-                logged[job] = error.code
+            except Exception as error:  # the key function of a limit may raise anything
+                kind = error.code if isinstance(error, HawserError) else type(error).__name__
+                if logged.get(job) != kind:
+                    log.warning("the worker cannot %s, retrying: %s", job, error, exc_info=not isinstance(error, HawserError))
+                logged[job] = kind
 
         try:
             while not self._stopped.is_set():
@@ -154,7 +155,8 @@ class Worker:
         """Handle a due agent, and release it."""
         run_counter.set(functools.partial(self._capacity.park, job))
         try:
-            delay = self._fire_timer(job, grant) if job.name.startswith(TIMERS) else self._continue(job, grant)
+            is_timer = job.name.startswith(TIMERS) and STATUS not in grant.version.labels
+            delay = self._fire_timer(job, grant) if is_timer else self._continue(job, grant)
             if delay:
                 postpone(grant.own, delay)
         except (OwnershipLost, Stopped):
@@ -202,6 +204,8 @@ class Worker:
         if (left := wake_of(labels) - time.time()) > SKEW and LISTEN not in labels and not _has_stopped_for_file(journal):
             # The cluster offers each waiting run of 0.1.0 for that check, and its clock may be ahead.
             return left if grant.reason == "wake" and (journal.is_old or left < math.inf) else 0
+        if LISTEN in labels and left > SKEW and wake_of(labels) <= grant.time + SKEW and not grant.may_have_messages:
+            return PAUSE  # the cluster's clock is ahead; a longer postponement would delay messages
         found = self._known_as(grant.topic)
         same = [workflow for workflow in found if not journal.is_old or workflow._code == journal.about.get("code")]
         workflow = (same or found)[0]
