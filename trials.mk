@@ -9,7 +9,7 @@ PROMETHEUS ?= prometheus
 RELEASED ?= 8fa9f673
 
 .PHONY: sim sim-mutants jepsen-soak jepsen-liveness jepsen-mutants drill outages pool fleet takeover claims-judge bank messages examples-soak failover calm alerts-live operator
-.PHONY: bench bench-peers frameworks-bench frameworks-newest neighbours growth queues console-large
+.PHONY: bench bench-peers bench-python frameworks-bench frameworks-newest neighbours growth queues console-large
 
 jepsen-soak: ## run after run for DURATION (8h); the report is soak.md in OUT (a new /tmp/hawser-soak-TIME)
 	$(GO) run ./jepsen -duration 1m -soak $(or $(DURATION),8h) -out $(or $(OUT),/tmp/hawser-soak-$$(date +%Y%m%d-%H%M%S))
@@ -76,6 +76,10 @@ bench: ## run the benchmarks (BENCH=regexp)
 bench-peers: build ## compare with etcd, NATS and PostgreSQL, ROUNDS (3) times; writes tools/bench/results/peers.md
 	$(GO) -C tools/bench run . -hawser '$(CURDIR)/bin/hawser' -out '$(abspath $(or $(OUT),tools/bench/results))' -rounds $(or $(ROUNDS),3) \
 		-duration $(or $(DURATION),5s) $(if $(SYSTEMS),-systems $(SYSTEMS)) $(if $(WORKS),-works $(WORKS)) -fsyncs=$(or $(FSYNCS),true)
+
+# Each script in sdk/python/bench describes its own variables. STATES names a directory of recorded histories.
+bench-python: build ## compare the Python and TypeScript packages with PostgreSQL and DBOS, ROUNDS (3) times; ONLY=states selects
+	bash .ci/bench-python '$(PYTHON_DIR)' $(ONLY)
 
 frameworks-bench: ## compare LangGraph's checkpointers for TURNS (500) of an agent (needs a PostgreSQL)
 	bash .ci/frameworks '$(PYTHON_DIR)' bench $(or $(TURNS),500)
