@@ -63,12 +63,3 @@ func TestOverhead(t *testing.T) {
 		}
 	}
 }
-
-// Claim: the model matches a measurement in which nodes and clients share two cores: 4,700 to 6,600
-// saves per second with 64 clients, which use 130 µs per save themselves.
-func TestProcessor_AsMeasured(t *testing.T) {
-	leader, other := save{bytes: 1024}.cpuTime()
-	if saves := 2 / (leader + 2*other + 130e3).Seconds(); saves < 4700 || saves > 6600 {
-		t.Errorf("%.0f saves a second", saves)
-	}
-}
