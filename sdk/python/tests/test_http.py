@@ -4,8 +4,8 @@
 from __future__ import annotations
 
 import ctypes
-import http.client
 import json
+import socket
 import socketserver
 import threading
 
@@ -139,10 +139,10 @@ def test_explains_a_port_that_is_not_http():
 
 
 def test_explains_that_endpoints_are_ignored(monkeypatch):
-    def refuse(_):
+    def refuse(*_):
         raise ConnectionRefusedError
 
-    monkeypatch.setattr(http.client.HTTPConnection, "connect", refuse)
+    monkeypatch.setattr(socket, "create_connection", refuse)
     monkeypatch.delenv("HAWSER_URL", raising=False)
     monkeypatch.setenv("HAWSER_ENDPOINTS", "n1.test:7420")
     with Hawser(timeout=0.1) as client, pytest.raises(Unavailable, match="HAWSER_ENDPOINTS applies only to Go"):

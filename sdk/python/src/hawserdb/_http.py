@@ -1,17 +1,17 @@
 # Copyright 2026 The Hawser Authors
 # SPDX-License-Identifier: Apache-2.0
 
-"""The HTTP transport: connection pools, retries and failover between nodes."""
+"""The HTTP transport: retries and failover between nodes."""
 
 from __future__ import annotations
 
-import collections
 import contextlib
 import http.client
 import json
 import math
 import os
 import random
+import re
 import socket
 import ssl
 import threading
@@ -20,23 +20,28 @@ import weakref
 from collections.abc import Callable, Iterator, Mapping
 from dataclasses import dataclass
 from typing import Any
-from urllib.parse import quote, urlencode, urlsplit
+from urllib.parse import quote, quote_plus, urlencode
 
 from ._credentials import Credentials
+from ._endpoint import DEFAULT_URL as DEFAULT_URL
+from ._endpoint import Endpoint, receive, shut_down
 from ._folder import Folder, Node
+from ._http1 import Response, request_head
 from ._retry_after import delay_in
 from ._setting import variable
+from ._stream import Stream
 from ._transfer import CHUNK_SIZE, Transfer
+from ._waits import Wait, block, can_suspend
 from .errors import HawserError, Invalid, OutcomeUnknown, Unavailable, from_problem
 
-DEFAULT_URL = "http://127.0.0.1:7480"
 FIRST_ATTEMPT = 2.0  # timeout of the first attempt in seconds, if there are other endpoints to try
 BYTES_PER_SECOND = 10e6  # throughput of a slow node; determines how long the transfer of a large state may stall
-IDLE_TIMEOUT = 30.0  # seconds that an idle connection is kept; nodes close idle connections after 60
 MIN_BACKOFF, MAX_BACKOFF = 0.05, 1.0
 OVERRUN = 0.25  # an attempt that overruns its timeout by this many seconds shows that this process was paused
 _NAME_MISMATCH = (62, 64)  # OpenSSL's codes for a certificate that lacks the host name or IP address
 HANG_UP_TIMEOUT = 1.0  # seconds for which an interrupted call waits for a response that may be on its way
+_PLAIN_QUERY = re.compile(r"[A-Za-z0-9_.~-]*")  # text that needs no escaping in a URL
+_PLAIN_PATH = re.compile(r"[A-Za-z0-9_.~/-]*")
 
 
 @dataclass(frozen=True)
@@ -46,7 +51,7 @@ class Answer:
     status: int
     headers: http.client.HTTPMessage
     body: bytes
-    stream: tuple[http.client.HTTPConnection, http.client.HTTPResponse] | None = None
+    stream: Stream | None = None
 
     def json(self) -> Any:
         """Return the body as JSON."""
@@ -86,56 +91,10 @@ class Interrupt:
                 self._socket = None
 
     def _shut_down(self, how: int) -> bool:
-        with self._lock, contextlib.suppress(OSError):
+        with self._lock:
             if self._socket:
-                socket.socket.shutdown(self._socket, how)  # the method of a TLS socket would stop decrypting
-                return True
-        return False
-
-
-class Endpoint:
-    """The address of one node, with its pool of idle connections."""
-
-    def __init__(self, url: str, credentials: Credentials) -> None:
-        parts = urlsplit(url if "//" in url else "http://" + url)
-        if parts.scheme not in ("http", "https") or not parts.hostname or parts.path.strip("/") or parts.query:
-            raise Invalid(f"{url!r} is neither a node address such as {DEFAULT_URL} nor a folder such as file:agents.hawser")
-        self.url = f"{parts.scheme}://{parts.netloc}"
-        self._tls = credentials if parts.scheme == "https" else None
-        self._host = parts.hostname
-        self.is_local = self._host in ("localhost", "::1") or self._host.startswith("127.")
-        self._port = parts.port or (443 if parts.scheme == "https" else 7480)
-        self._reset()
-
-    def _reset(self) -> None:
-        self._pid = os.getpid()
-        self._idle: collections.deque[tuple[float, http.client.HTTPConnection]] = collections.deque()
-
-    def acquire(self) -> http.client.HTTPConnection:
-        """Return a connection for exclusive use. A forked process never shares a connection with its parent."""
-        if self._pid != os.getpid():
-            self.close()
-            self._reset()
-        while self._idle:
-            try:
-                since, connection = self._idle.pop()
-            except IndexError:  # another thread took the last one
-                break
-            if time.monotonic() - since < IDLE_TIMEOUT:
-                return connection
-            connection.close()
-        if self._tls:
-            return http.client.HTTPSConnection(self._host, self._port, context=self._tls.tls())
-        return http.client.HTTPConnection(self._host, self._port)
-
-    def release(self, connection: http.client.HTTPConnection) -> None:
-        """Return a connection to the pool."""
-        self._idle.append((time.monotonic(), connection))
-
-    def close(self) -> None:
-        """Close the idle connections."""
-        while self._idle:
-            self._idle.pop()[1].close()
+                shut_down(self._socket, how)
+            return bool(self._socket)
 
 
 class Transport:
@@ -153,11 +112,12 @@ class Transport:
         self._credentials = credentials
         self._preferred = 0  # index of the endpoint that answered last
         self._has_response = False  # whether any endpoint has ever sent an HTTP response
-        weakref.finalize(self, _close, self._endpoints)
+        weakref.finalize(self, _retire, self._endpoints)
 
     def close(self) -> None:
         """Close the idle connections, and stop keeping a folder's node running."""
-        _close(self._endpoints)
+        for endpoint in self._endpoints:
+            endpoint.close()
         if self._folder:
             self._folder.close()
 
@@ -173,14 +133,18 @@ class Transport:
             return {"urls": "", "proof": self._credentials.settings(), "folder": self._folder.settings()}
         return {"urls": ",".join(endpoint.url for endpoint in self._endpoints), "proof": self._credentials.settings()}
 
-    def call(
+    def call(self, method: str, path: str, **options: Any) -> Answer:
+        """Do what :meth:`request` does, and block the thread meanwhile."""
+        return block(self.request(method, path, **options))
+
+    async def request(
         self,
         method: str,
         path: str,
         *,
         query: Mapping[str, Any] | None = None,
         headers: Mapping[str, str] | None = None,
-        body: bytes | None = None,
+        body: bytes | str | None = None,
         wait: float = 0,
         write: bool = False,
         timeout: float | None = None,
@@ -198,7 +162,9 @@ class Transport:
         An explicit ``timeout`` is a deadline. Without it, time spent transferring a state does not count, and the
         timeout is extended once if this process was paused.
         """
-        target = "/v1/" + quote(path, safe="/") + ("?" + urlencode(query, doseq=True) if query else "")
+        target = _target(path, query)
+        if isinstance(body, str):
+            body = body.encode("latin-1")
         all_headers = {**self._credentials.headers(), **(headers or {})}
         size = len(body or b"") / BYTES_PER_SECOND
         end = time.monotonic() + (self._timeout if timeout is None else timeout) + wait + 2 * size
@@ -213,7 +179,7 @@ class Transport:
                 all_headers["Authorization"] = "Bearer " + self._attach(self._folder, bool(write and sent)).token
                 if timeout is None:  # starting the node does not count
                     end, expected = end + time.monotonic() - began, expected + time.monotonic() - began
-            index, _ = self._next_endpoint(not_before)
+            index = self._next_endpoint(not_before)[0] if not_before else self._preferred
             limit = max(end - time.monotonic(), wait + attempt if wait else 0.001)  # a retry gets the full wait again
             if len(self._endpoints) > 1:
                 limit = min(limit, attempt * 2 ** (attempts // len(self._endpoints)) + wait + 2 * size)
@@ -223,7 +189,7 @@ class Transport:
                 all_headers["Progress-Id"] = os.urandom(16).hex()
             latest = math.inf if timeout is None else max(end, time.monotonic() + limit)
             exchange = _Exchange(self._endpoints[index], limit, stream, latest, interrupt)
-            error = exchange.run(method, target, body, all_headers)
+            error = await exchange.run(method, target, body, all_headers, max(limit - wait, min(limit, attempt)))
             expected += limit + exchange.duration
             if timeout is None:  # a failed transfer still uses up part of the timeout, or the call could retry forever
                 end += max(exchange.duration - self._timeout / 4, 0)
@@ -251,10 +217,10 @@ class Transport:
             if expected >= end:
                 final = self._give_up(error, bool(write and sent))
                 if delay:  # use up the timeout, so that a caller's own loop does not retry at once
-                    time.sleep(max(end - time.monotonic(), 0))
+                    await _sleep(max(end - time.monotonic(), 0))
                     vars(final)["retry_after"] = max(expected - time.monotonic(), 0)  # for transient.retry_after
                 raise final
-            time.sleep(sleep)
+            await _sleep(sleep)
 
     def _attach(self, folder: Folder, unknown: bool) -> Node:
         """Return the folder's running node, and make it the endpoint. ``unknown`` means that a write was already sent."""
@@ -267,7 +233,7 @@ class Transport:
         if self._node_key != node.key:
             old, self._endpoints[:] = self._endpoints[:], [Endpoint(node.url, self._credentials)]
             self._node_key = node.key
-            _close(old)
+            _retire(old)
         return node
 
     def _next_endpoint(self, not_before: Mapping[int, float]) -> tuple[int, float]:
@@ -310,9 +276,28 @@ class Transport:
         return final
 
 
-def _close(endpoints: list[Endpoint]) -> None:
+def _retire(endpoints: list[Endpoint]) -> None:
     for endpoint in endpoints:
-        endpoint.close()
+        endpoint.retire()
+
+
+def _target(path: str, query: Mapping[str, Any] | None) -> str:
+    """Return the path and the query of a request. urllib is slow, so it gets only the parts that need escaping."""
+    fields = []
+    for key, value in (query or {}).items():
+        if type(value) not in (str, int) or type(key) is not str or not _PLAIN_QUERY.fullmatch(key):
+            fields.append(urlencode({key: value}, doseq=True))
+        else:
+            fields.append(f"{key}={text if _PLAIN_QUERY.fullmatch(text := str(value)) else quote_plus(text)}")
+    target = "/v1/" + (path if _PLAIN_PATH.fullmatch(path) else quote(path, safe="/"))
+    return f"{target}?{'&'.join(filter(None, fields))}" if query else target
+
+
+async def _sleep(seconds: float) -> None:
+    if await can_suspend():
+        await Wait(seconds)
+    else:
+        time.sleep(seconds)
 
 
 class _Exchange:
@@ -325,16 +310,15 @@ class _Exchange:
         self._transfer: Transfer | None = None
         self.sent = False
         self.delay = 0.0  # seconds that an error response asks the caller to wait
+        self.duration = 0.0  # seconds during which the transfer of a state made progress
 
-    @property
-    def duration(self) -> float:
-        """The seconds during which the transfer of a state made progress."""
-        return self._transfer.duration if self._transfer else 0
-
-    def run(self, method: str, target: str, body: bytes | None, headers: Mapping[str, str]) -> Answer | HawserError:
+    async def run(
+        self, method: str, target: str, body: bytes | None, headers: Mapping[str, str], connect_timeout: float
+    ) -> Answer | HawserError:
         """Return the node's successful response, its error, or the error that prevented a response."""
+        head = request_head(method, target, self._endpoint.authority, headers, None if body is None else len(body))
         try:
-            answer = self._exchange(method, target, body, headers)
+            answer = await self._exchange(self._endpoint.acquire(connect_timeout), Response(method), head, body or b"", headers)
         except (OSError, http.client.HTTPException) as cause:
             kind = OutcomeUnknown if self.sent else Unavailable
             error = kind(f"{method} {self._endpoint.url}{target}: {str(cause) or type(cause).__name__}")
@@ -345,49 +329,52 @@ class _Exchange:
         self.delay = _delay_of(answer)
         return _error_of(answer)
 
-    def _exchange(self, method: str, target: str, body: bytes | None, headers: Mapping[str, str]) -> Answer:
-        connection = self._endpoint.acquire()
+    async def _exchange(
+        self, sock: socket.socket, response: Response, head: bytes, body: bytes, headers: Mapping[str, str]
+    ) -> Answer:
         try:
-            connection.timeout = self._limit
-            if connection.sock is None:
-                connection.connect()
-            else:
-                connection.sock.settimeout(self._limit)
+            sock.settimeout(self._limit)
             self.sent = True
             if "Progress-Id" in headers:
-                self._transfer = Transfer(connection.sock, self._limit, self._end, lambda limit: self._idle_time(headers, limit))
-                connection.response_class = self._transfer.response  # type: ignore[assignment]
-            with self._interrupt.attempt(connection.sock) if self._interrupt else contextlib.nullcontext():
-                # A node that rejects a request may respond and close the connection before it has read the whole body.
-                with contextlib.suppress(BrokenPipeError, ConnectionResetError):
-                    if self._transfer and body and len(body) > CHUNK_SIZE:
-                        connection.request(method, target, None, {**headers, "Content-Length": str(len(body))})
-                        self._transfer.send(body)
-                    else:
-                        connection.request(method, target, body, dict(headers))
-                response = connection.getresponse()
+                self._transfer = Transfer(sock, self._limit, self._end, lambda limit: self._idle_time(headers, limit))
+            with self._interrupt.attempt(sock) if self._interrupt else contextlib.nullcontext():
+                is_sent = self._send(sock, head, body)
+                while not response.status:
+                    response.feed(self._transfer.receive() if self._transfer else await receive(sock, self._limit))
             if self._stream and response.status == 200:
-                if connection.sock:
-                    connection.sock.settimeout(self._stream)
-                return Answer(200, response.headers, b"", (connection, response))
-            answer = Answer(response.status, response.headers, response.read())
+                return Answer(200, response.headers, b"", Stream(sock, response, self._stream))
+            while not response.is_complete:
+                response.feed(self._transfer.receive() if self._transfer else await receive(sock, self._limit))
         except BaseException:  # including KeyboardInterrupt: the next call on this connection would read this call's response
-            connection.close()
+            sock.close()
             raise
         finally:
             if self._transfer:
-                self._transfer.close()
-                connection.response_class = http.client.HTTPResponse
-        if self._interrupt and self._interrupt.fired.is_set():
-            connection.close()
+                self.duration, self._transfer = self._transfer.duration, None  # ends a reference cycle
+        if is_sent and response.keeps_alive and not (self._interrupt and self._interrupt.fired.is_set()):
+            self._endpoint.release(sock)
         else:
-            self._endpoint.release(connection)
-        return answer
+            sock.close()
+        return Answer(response.status, response.headers, response.take())
+
+    def _send(self, sock: socket.socket, head: bytes, body: bytes) -> bool:
+        """Send a request, and report whether all of it was sent."""
+        try:
+            if self._transfer and len(body) > CHUNK_SIZE:
+                sock.sendall(head)
+                self._transfer.send(body)
+            else:
+                sock.sendall(head + body)
+        except (BrokenPipeError, ConnectionResetError):
+            return False  # a node that rejects a request may respond and close the connection before it has read the body
+        return True
 
     def _idle_time(self, headers: Mapping[str, str], limit: float) -> float | None:
         """Ask the node for how many seconds the request has been idle. Return None if the node does not report it."""
         credentials = {name: value for name, value in headers.items() if name == "Authorization"}
-        answer = _Exchange(self._endpoint, limit).run("GET", "/v1/progress/" + headers["Progress-Id"], None, credentials)
+        answer = block(
+            _Exchange(self._endpoint, limit).run("GET", "/v1/progress/" + headers["Progress-Id"], None, credentials, limit)
+        )
         try:
             return float(answer.json()["still_ms"]) / 1000 if isinstance(answer, Answer) else None
         except (ValueError, TypeError, KeyError):

@@ -20,6 +20,7 @@ from ._credentials import Credentials, environment
 from ._folder import Folder, is_folder
 from ._http import DEFAULT_URL, Answer, Transport
 from ._setting import parse_addresses
+from ._waits import can_suspend
 from ._worker import GRACE, STEP_LIMIT, Worker
 from .agent import Agent
 from .calls import CallPolicy
@@ -134,6 +135,12 @@ class Hawser:
             HawserError: The node returned an error, or no node responded in time.
         """
         return self._transport.call(method, path, query={"namespace": self.namespace, **(query or {})}, **kwargs)
+
+    async def _request(self, /, method: str, path: str, *, query: Mapping[str, Any] | None = None, **kwargs: Any) -> Answer:
+        """Do what :meth:`call` does, for a request that the node may hold for long. See the module _waits."""
+        if not await can_suspend():
+            return self.call(method, path, query=query, **kwargs)
+        return await self._transport.request(method, path, query={"namespace": self.namespace, **(query or {})}, **kwargs)
 
     def _pages(self, path: str, key: str, query: Mapping[str, Any], limit: int | None) -> Iterator[Any]:
         """Yield the items of a list in the HTTP API."""

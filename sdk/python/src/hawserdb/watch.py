@@ -6,22 +6,21 @@
 from __future__ import annotations
 
 import collections
-import contextlib
 import datetime
 import http.client
 import json
-import socket
-import time
 from collections.abc import Mapping
 from dataclasses import dataclass
 from typing import TYPE_CHECKING, Any
 
+from ._waits import Wait, block
 from .errors import HawserError, from_problem
 from .version import moment
 
 if TYPE_CHECKING:
     from typing_extensions import Self
 
+    from ._stream import Stream
     from .client import Hawser
 
 READ_TIMEOUT = 15.0  # seconds after which a silent node is abandoned; nodes send heartbeats more often
@@ -55,10 +54,9 @@ class Watch:
         self._db, self._after = db, after or ""
         self._query = {"prefix": prefix, **({"kinds": ",".join(kinds)} if kinds else {})}
         self._events: collections.deque[Event] = collections.deque()
-        self._stream: http.client.HTTPResponse | None = None
-        self._connection: http.client.HTTPConnection | None = None
+        self._stream: Stream | None = None
         self._closed = False
-        self._connect()
+        block(self._connect())
 
     def __iter__(self) -> Self:
         return self
@@ -75,54 +73,64 @@ class Watch:
         self._disconnect()
 
     def _disconnect(self) -> None:
-        connection, self._connection, self._stream = self._connection, None, None
-        if connection is not None:
-            with contextlib.suppress(OSError):
-                if connection.sock:
-                    connection.sock.shutdown(socket.SHUT_RDWR)  # wakes a thread that is blocked in a read
-            connection.close()
+        stream, self._stream = self._stream, None
+        if stream:
+            stream.close()
 
     def __next__(self) -> Event:
+        event = block(self._next())
+        if event is None:
+            raise StopIteration
+        return event
+
+    async def _next(self) -> Event | None:
+        """Wait for the next event. Return None if the watch is closed."""
         while not self._events:
             if self._closed:
-                raise StopIteration
-            if not self._try_to_read():
-                self._connect()
+                return None
+            if not await self._try_to_read():
+                await self._connect()
         return self._events.popleft()
 
-    def _connect(self) -> None:
+    async def _connect(self) -> None:
         """Connect with retries, and read the cursor from which the watch can resume without missing events."""
         while not self._closed:
             headers = {"Last-Event-ID": self._after} if self._after else {}
-            answer = self._db.call("GET", "events", query=self._query, headers=headers, stream=READ_TIMEOUT)
+            answer = await self._db._request("GET", "events", query=self._query, headers=headers, stream=READ_TIMEOUT)
             if answer.stream is None:
                 raise HawserError("the node closed the watch immediately")
-            self._connection, self._stream = answer.stream
-            if self._try_to_read():
+            self._stream = answer.stream
+            if self._closed:  # another thread closed the watch during the call
+                self._disconnect()
+            elif await self._try_to_read():
                 return
-            time.sleep(RECONNECT_DELAY)
+            else:
+                await Wait(RECONNECT_DELAY)
 
-    def _try_to_read(self) -> bool:
+    async def _try_to_read(self) -> bool:
         """Read events, and report whether the connection still works."""
         try:
-            self._read()
+            await self._read()
         except HawserError as error:
             if error.retry == "never":
+                self._disconnect()
                 raise
-        # AttributeError if another thread closes the watch.
-        except (OSError, http.client.HTTPException, ValueError, AttributeError):
+        except (OSError, http.client.HTTPException, ValueError):
             pass
+        except BaseException:  # the events that were read are lost, so the watch must resume from its cursor
+            self._disconnect()
+            raise
         else:
             return True
         self._disconnect()
         return False
 
-    def _read(self) -> None:
+    async def _read(self) -> None:
         """Read events up to the next one with an id. They form one group, which shares that cursor."""
         events: list[dict[str, Any]] = []
         fields: dict[str, str] = {}
         while True:
-            line = self._stream.readline().decode() if self._stream else ""
+            line = (await stream.readline()).decode() if (stream := self._stream) else ""
             if not line:
                 raise ConnectionError("the node closed the watch")
             name, _, value = line.rstrip("\n").partition(": ")

@@ -1,0 +1,88 @@
+# Copyright 2026 The Hawser Authors
+# SPDX-License-Identifier: Apache-2.0
+
+"""Waits that the synchronous API and the asyncio API share.
+
+Code that can wait for long is written once, as a coroutine that awaits only the waits of this module, and never
+asyncio. It makes short calls in the ordinary, blocking way. :func:`block` runs such a coroutine on the caller's
+thread. The module _scheduler runs it on a thread pool, where it occupies no thread while it waits.
+
+A coroutine can resume on another thread, so it must not hold a lock across an ``await``.
+"""
+
+from __future__ import annotations
+
+import math
+import socket
+import threading
+import types
+from collections.abc import Callable, Coroutine, Generator
+from typing import Any, TypeVar
+
+T = TypeVar("T")
+
+
+class Wait:
+    """Suspends a coroutine until :meth:`end` is called, ``timeout`` has passed, or ``sock`` is readable.
+
+    Pass a socket only if :func:`can_suspend` reports true.
+    """
+
+    def __init__(self, timeout: float = math.inf, sock: socket.socket | None = None) -> None:
+        self.timeout, self.sock = timeout, sock
+        self.has_ended = False
+        self._callbacks: list[Callable[[], object]] = []  # a list, because pop is atomic
+
+    def __await__(self) -> Generator[Wait, None, None]:
+        yield self
+
+    def end(self) -> None:
+        """End the wait. Any thread may call this method, any number of times."""
+        self.has_ended = True
+        try:
+            callback = self._callbacks.pop()
+        except IndexError:
+            return
+        callback()
+
+    def on_end(self, callback: Callable[[], object]) -> None:
+        """Set the function that is called once when the wait ends."""
+        self._callbacks.append(callback)
+        if self.has_ended:
+            self.end()
+
+    def block(self) -> None:
+        """Block the thread until the wait ends."""
+        lock = threading.Lock()
+        lock.acquire()
+        self.on_end(lock.release)
+        lock.acquire(timeout=max(self.timeout, 0) if self.timeout < threading.TIMEOUT_MAX else -1)
+
+
+@types.coroutine
+def can_suspend() -> Generator[None, bool | None, bool]:
+    """Report whether the scheduler runs the caller. Otherwise the caller owns its thread, and may block it."""
+    return bool((yield))
+
+
+def block(coroutine: Coroutine[Any, Any, T]) -> T:
+    """Run a coroutine on this thread, and return its result."""
+    interruption: BaseException | None = None
+    while True:
+        try:
+            wait = coroutine.send(None) if interruption is None else coroutine.throw(interruption)
+        except StopIteration as end:
+            return end.value  # type: ignore[no-any-return]
+        except RuntimeError as error:
+            if not (isinstance(error.__cause__, StopIteration) and str(error) == "coroutine raised StopIteration"):
+                raise
+            cause = error.__cause__
+            break
+        finally:
+            interruption = None
+        try:
+            if wait is not None:
+                wait.block()
+        except BaseException as error:  # such as KeyboardInterrupt; the coroutine must clean up
+            interruption = error
+    raise cause  # Python has replaced this error of the user's function
