@@ -151,14 +151,20 @@ type lease struct {
 	reporting []*agentReporter
 }
 
+// newLease returns a lease that is not renewed until [lease.start] is called.
+func (c *Client) newLease(id hawser.LeaseID, ttl time.Duration) *lease {
+	l := &lease{client: c, id: id, ttl: ttl}
+	l.ctx, l.cancel = context.WithCancelCause(context.Background())
+	return l
+}
+
 // openLease opens a lease and starts renewing it. If a resource is given, the lease is dedicated to
 // that resource. If the resource is nil, many claims and locks may share the lease.
 func (c *Client) openLease(ctx context.Context, ttl time.Duration, of *hawser.Resource) (*lease, error) {
 	if ttl < hawser.MinTTL || ttl > hawser.MaxTTL {
 		return nil, hawser.Errorf(hawser.CodeInvalid, "open lease", "", "the TTL is %s, but must be between %s and %s", ttl, hawser.MinTTL, hawser.MaxTTL)
 	}
-	l := &lease{client: c, id: hawser.NewLeaseID(), ttl: ttl}
-	l.ctx, l.cancel = context.WithCancelCause(context.Background())
+	l := c.newLease(hawser.NewLeaseID(), ttl)
 	if of == nil {
 		l.holds = &holdTable{lease: l, byResource: make(map[hawser.Resource]*hold)}
 	}

@@ -148,9 +148,12 @@ func (c *Client) askDue(ctx context.Context, req *hawserv1.ClaimDueRequest) (mes
 func (c *Client) adoptDue(messages []*hawserv1.ClaimDueResponse, sent, ttl time.Duration) (claims []DueClaim, err error) {
 	for _, resp := range messages {
 		for _, m := range resp.GetClaims() {
-			l := &lease{client: c, ttl: ttl, generation: resp.GetHeader().GetGeneration()}
-			copy(l.id[:], m.GetLease())
-			l.ctx, l.cancel = context.WithCancelCause(context.Background()) //nolint:fatcontext // each lease has a context of its own
+			id, err := wire.LeaseFromProto(m.GetLease())
+			if err != nil {
+				return nil, err
+			}
+			l := c.newLease(id, ttl)
+			l.generation = resp.GetHeader().GetGeneration()
 			// Estimate when the leases began from the time that the node waited. The node's clock
 			// may run faster than the local clock, so cap the estimate at the current time.
 			if err := l.start(min(sent+resp.GetWaited().AsDuration(), bootNow())); err != nil {

@@ -137,6 +137,7 @@ func (a *Agent) sendState(
 ) (resp *hawserv1.SaveResponse, err error) {
 	out.choose(a.client.cache, id)
 	req.Request, req.ExpectVersion, req.Sha256 = wire.RequestToProto(id, 0), id.Expect, out.hash[:]
+	wire.SetClaimUse(ctx, req)
 	cl := a.client.request("save", id, repeat)
 	cl.risk.needs, cl.throttled = mayCreate(id), true
 	out.fill(cl, req)

@@ -55,6 +55,7 @@ type effectPart struct {
 
 type saveAllRequest struct {
 	space
+	claiming
 	Key      *idempotencyKey `header:"Idempotency-Key" doc:"32 random hex digits or a UUID, the same for all attempts"`
 	Attempt  uint64          `header:"Hawser-Attempt" doc:"attempt number; 2 or higher for a retry"`
 	Instance string          `header:"Hawser-Instance" doc:"name of the saving process"`
@@ -76,7 +77,8 @@ func (s *Server) saveAll(ctx context.Context, in *saveAllRequest) (*saveAllAnswe
 	var saves []client.Saving
 	var agents []*client.Agent
 	for rest := in.Parts; len(rest) > 0; {
-		p, state, after, err := nextPart(rest)
+		var p savePart
+		state, after, err := nextPart(rest, &p, &p.Size)
 		if err != nil {
 			return nil, fmt.Errorf("part %d: %w", len(saves)+1, err)
 		}
@@ -87,10 +89,13 @@ func (s *Server) saveAll(ctx context.Context, in *saveAllRequest) (*saveAllAnswe
 			return nil, fmt.Errorf("part %d: %w", len(saves)+1, err)
 		}
 		if agents = append(agents, a); len(agents) == 1 && len(rest) == 0 {
-			v, err := a.Save(ctx, state, options...)
+			v, err := a.Save(in.applyTo(ctx), state, options...)
 			return &saveAllAnswer{[]savedPart{{jsonview.OfVersion(v), seenBy(a)}}}, err
 		}
 		saves = append(saves, client.SaveOf(a, state, options...))
+	}
+	if in.claiming != (claiming{}) {
+		return nil, invalid("parts", "Hawser-End-Lease and Hawser-If-Unowned need a body with exactly one part")
 	}
 	versions, err := in.client.SaveAll(ctx, saves...)
 	out := &saveAllAnswer{Versions: make([]savedPart, len(versions))}
@@ -100,22 +105,23 @@ func (s *Server) saveAll(ctx context.Context, in *saveAllRequest) (*saveAllAnswe
 	return out, err
 }
 
-// nextPart splits the first part off a body.
-func nextPart(body []byte) (p savePart, state, rest []byte, err error) {
+// nextPart splits the first part off a body. It decodes the part's JSON line into head, and size must
+// point to the field of head that holds the size of the state.
+func nextPart(body []byte, head any, size *int) (state, rest []byte, err error) {
 	line, rest, ok := bytes.Cut(body, []byte("\n"))
 	if !ok {
-		return p, nil, nil, invalid("parts", "a JSON line has no terminating newline")
+		return nil, nil, invalid("parts", "a JSON line has no terminating newline")
 	}
 	if bytes.IndexByte(line, 0) >= 0 { // a zero byte indicates UTF-16 or UTF-32, whose multi-byte newline would corrupt the state
-		return p, nil, nil, invalid("parts", "the line before a state is not UTF-8; write it as UTF-8")
+		return nil, nil, invalid("parts", "the line before a state is not UTF-8; write it as UTF-8")
 	}
-	if _, err := strictjson.Decode(line, &p, strictjson.RefuseUnknown); err != nil {
-		return p, nil, nil, invalid("parts", "invalid JSON line before a state: "+err.Error())
+	if _, err := strictjson.Decode(line, head, strictjson.RefuseUnknown); err != nil {
+		return nil, nil, invalid("parts", "invalid JSON line before a state: "+err.Error())
 	}
-	if p.Size < 0 || p.Size > len(rest) {
-		return p, nil, nil, invalid("parts", fmt.Sprintf("the declared state size is %d bytes, but only %d bytes follow", p.Size, len(rest)))
+	if *size < 0 || *size > len(rest) {
+		return nil, nil, invalid("parts", fmt.Sprintf("the declared state size is %d bytes, but only %d bytes follow", *size, len(rest)))
 	}
-	return p, rest[:p.Size], rest[p.Size:], nil
+	return rest[:*size:*size], rest[*size:], nil
 }
 
 func (p *savePart) options(s *Server, in *saveAllRequest, a *client.Agent) ([]client.SaveOption, error) {

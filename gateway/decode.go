@@ -65,6 +65,14 @@ func (p parameters) decode(w http.ResponseWriter, r *http.Request, in reflect.Va
 	if err != nil {
 		return refuse(hawser.CodeInvalid, r, "the query is malformed: "+err.Error())
 	}
+	if err := p.setAll(r, query, in); err != nil {
+		return err
+	}
+	return p.readBody(w, r, in, held)
+}
+
+// setAll fills the struct in with the parameters from the path, the query and the headers.
+func (p parameters) setAll(r *http.Request, query url.Values, in reflect.Value) error {
 	if err := p.checkNames(r, query); err != nil {
 		return err
 	}
@@ -88,7 +96,7 @@ func (p parameters) decode(w http.ResponseWriter, r *http.Request, in reflect.Va
 			return refuse(hawser.CodeInvalid, r, fmt.Sprintf("%s %s: %v", x.in, x.name, err))
 		}
 	}
-	return p.readBody(w, r, in, held)
+	return nil
 }
 
 func (p parameters) has(in, name string) bool {

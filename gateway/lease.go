@@ -124,3 +124,19 @@ func nonceOf(b []byte) (n nonce) {
 	copy(n[:], b)
 	return n
 }
+
+// claiming holds the headers with which a save replaces separate calls that claim or release the
+// agent. The request types of routes that save embed it.
+type claiming struct {
+	EndLease  *nonce `header:"Hawser-End-Lease" doc:"the id of a lease to end atomically with the save. The lease must hold the claim in Hawser-Fence, and nothing else. Needs feature level 4"`
+	IfUnowned bool   `header:"Hawser-If-Unowned" doc:"true: save without a fence, even if the agent was claimed before, but fail with busy while it has an owner. Needs feature level 4"`
+}
+
+// applyTo returns a context whose saves follow the headers.
+func (c *claiming) applyTo(ctx context.Context) context.Context {
+	use := wire.ClaimUse{IfUnowned: c.IfUnowned}
+	if c.EndLease != nil {
+		use.EndLease = c.EndLease[:]
+	}
+	return wire.WithClaimUse(ctx, use)
+}

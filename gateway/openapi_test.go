@@ -81,6 +81,7 @@ func newDocument() object {
 	d.schema(reflect.TypeFor[problem]())
 	d.schema(reflect.TypeFor[restoredPart]())
 	d.request(reflect.TypeFor[savePart]())
+	d.request(reflect.TypeFor[eachPart]())
 	paths := object{}
 	for _, r := range routes {
 		path := strings.ReplaceAll(r.path, "...", "")

@@ -45,7 +45,7 @@ var held = []hawser.Code{hawser.CodeBusy, hawser.CodeLeaseExpired, hawser.CodeOu
 
 // routes lists all routes of the API.
 var routes = []route{
-	on("PUT", "/v1/state/{name...}", "Save", http.StatusCreated, "Save a state as the agent's next version", (*Server).save, append(writes, hawser.CodeKeyframeNeeded)...),
+	on("PUT", "/v1/state/{name...}", "Save", http.StatusCreated, "Save a state as the agent's next version", (*Server).save, append(writes, hawser.CodeKeyframeNeeded, hawser.CodeBusy)...),
 	on("GET", "/v1/state/{name...}", "Restore", http.StatusOK, "Restore the newest state or a given version", (*Server).restore, append(gone, hawser.CodeConflict)...),
 	on("HEAD", "/v1/state/{name...}", "Show", http.StatusOK, "Return the headers of GET without the state", (*Server).headState, append(gone, hawser.CodeConflict)...),
 	on("DELETE", "/v1/state/{name...}", "Delete", http.StatusNoContent, "Delete the agent and all of its versions", (*Server).remove, append(writes, hawser.CodeNotFound)...),
@@ -53,6 +53,8 @@ var routes = []route{
 		hawser.CodeNotFound, hawser.CodeRefused, hawser.CodeTxnLocked, hawser.CodeOutcomeUnknown),
 	on("POST", "/v1/save-all", "SaveAll", http.StatusCreated, "Save several agents atomically, or one agent with messages and effect outcomes", (*Server).saveAll,
 		append(writes, hawser.CodeNotFound, hawser.CodeMessageGone)...),
+	on("POST", "/v1/save-each", "Save", http.StatusOK, "Save several agents independently; each save succeeds or fails on its own", (*Server).saveEach, hawser.CodeTooLarge),
+	on("GET", "/v1/wait/{name...}", "Watch", http.StatusOK, "Show an agent after it has changed; an owner's saves are noticed when its claim ends", (*Server).wait, hawser.CodeNotFound),
 	on("POST", "/v1/states", "Restore", http.StatusOK, "Restore many states; each is one line of JSON (restoredPart) followed by the state", (*Server).manyStates),
 	on("GET", "/v1/progress/{id}", "", http.StatusOK, "Show whether the request with this Progress-Id is making progress on this node", (*Server).showProgress, hawser.CodeNotFound),
 	on("GET", "/v1/versions/{name...}", "Versions", http.StatusOK, "List an agent's versions, newest first", (*Server).versions, hawser.CodeNotFound, hawser.CodeWrongGeneration),

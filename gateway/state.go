@@ -21,6 +21,7 @@ import (
 type saveRequest struct {
 	named
 	writing
+	claiming
 	carrying
 	Instance    string `header:"Hawser-Instance" doc:"name of the saving process"`
 	Labels      labels `header:"Hawser-Label" doc:"key=value, both percent-encoded; repeatable"`
@@ -43,6 +44,7 @@ func made(a *client.Agent, v hawser.Version) *madeAnswer {
 }
 
 func (s *Server) save(ctx context.Context, in *saveRequest) (*madeAnswer, error) {
+	ctx = in.applyTo(ctx)
 	a := in.agent()
 	isDelta := in.ContentType == deltaType
 	if isDelta {

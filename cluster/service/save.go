@@ -25,8 +25,8 @@ func (s *Service) Save(ctx context.Context, r *hawserv1.SaveRequest) (*hawserv1.
 		return nil, err
 	}
 	command, id, err := saveCommand(r)
-	if err == nil && command.FieldLevel() >= table.Level4 {
-		err = s.checkLevel(command)
+	if err == nil {
+		err = b.checkSaveLevel(command)
 	}
 	if err == nil {
 		err = s.acceptInline(ctx, b, command, r.GetPayload())
@@ -49,6 +49,21 @@ func (s *Service) Save(ctx context.Context, r *hawserv1.SaveRequest) (*hawserv1.
 			return b.save(ctx, command, vote)
 		},
 	})
+}
+
+// checkSaveLevel rejects a save with fields of feature level 4 in a cluster below that level. An older
+// leader would ignore those fields. A caller that can claim or release the agent with separate calls
+// gets an error that it does not retry.
+func (b *Backend) checkSaveLevel(command *history.Save) error {
+	if command.FieldLevel() < table.Level4 {
+		return nil
+	}
+	err := fsm.CheckLevel(command, b.Machine.Info().Level)
+	if err != nil && command.ReplacesClaimCall() {
+		return hawser.Errorf(hawser.CodeUnimplemented, "save", command.Agent.String(),
+			"a save that ends a lease or requires an unowned agent needs feature level 4; use separate calls to claim and release the agent")
+	}
+	return err
 }
 
 // save submits command on this node. If vote is not nil, save submits the vote instead.
@@ -157,6 +172,9 @@ func (s *Service) saveAllCommand(ctx context.Context, b *Backend, r *hawserv1.Sa
 		save, id, err := saveCommand(m)
 		if err != nil {
 			return nil, nil, err
+		}
+		if save.ReplacesClaimCall() {
+			return nil, nil, invalid("save", save.Agent, "a save that ends a lease or requires an unowned agent must be sent on its own")
 		}
 		if agents[save.Agent] || m.GetVote() != nil {
 			return nil, nil, invalid("save", save.Agent, "the agent is listed twice, or its save is a vote")

@@ -33,6 +33,9 @@ func voteFromSave(command *history.Save, m *hawserv1.StagedVote) (*twophase.Vote
 	if command.Expect == nil || command.Force {
 		return nil, invalid("save", command.Agent, "a vote must specify the expected version and cannot be forced")
 	}
+	if command.ReplacesClaimCall() {
+		return nil, invalid("save", command.Agent, "a vote cannot end a lease or require an unowned agent")
+	}
 	if len(command.Consume) > 0 || len(command.Emit) > 0 {
 		return nil, invalid("save", command.Agent, "a vote cannot consume or send messages")
 	}

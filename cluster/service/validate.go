@@ -47,11 +47,16 @@ func saveCommand(r *hawserv1.SaveRequest) (*history.Save, hawser.RequestID, erro
 		Request:  requestOf(id, r.GetRequest().GetAttempt()),
 		Expect:   id.Expect,
 		Instance: r.GetInstance(),
-		Fence:    r.GetFence(), Force: r.GetForce(),
+		Fence:    r.GetFence(), Force: r.GetForce(), IfUnowned: r.GetIfUnowned(),
 		Labels:      r.GetLabels(),
 		ContentType: r.GetContentType(),
 		Schema:      r.GetSchema(),
 		SHA256:      hawser.Hash(r.GetSha256()),
+	}
+	if len(r.GetEndLease()) > 0 {
+		if command.EndLease, err = wire.LeaseFromProto(r.GetEndLease()); err != nil {
+			return nil, none, err
+		}
 	}
 	if command.Effects, err = effectEnds("save", agent, r.GetEffects()); err != nil {
 		return nil, none, err

@@ -158,7 +158,7 @@ func filterOf(r *hawserv1.WatchRequest) (watch.Filter, error) {
 	if err != nil {
 		return watch.Filter{}, err
 	}
-	f := watch.Filter{Namespace: namespace, Prefix: prefix}
+	f := watch.Filter{Namespace: namespace, Prefix: prefix, SkipClaimedSaves: r.GetSkipClaimedSaves()}
 	if r.GetName() != "" {
 		id, err := hawser.NewAgentID(namespace, r.GetName())
 		if err != nil {

@@ -20,6 +20,8 @@ type Filter struct {
 	Kinds []hawser.EventKind
 	// Lease selects the grant and end events of one holder's lease. Zero matches all events.
 	Lease hawser.LeaseID
+	// SkipClaimedSaves omits the events of versions that were saved under a claim.
+	SkipClaimedSaves bool
 }
 
 // matcher is a compiled Filter. The names that it selects determine the list in which the hub keeps
@@ -28,6 +30,8 @@ type matcher struct {
 	scope scope
 	kinds uint64 // one bit for each event kind
 	lease hawser.LeaseID
+
+	skipClaimedSaves bool
 }
 
 // scope is the set of agent or lock names that a subscription's filter selects.
@@ -47,7 +51,7 @@ const (
 )
 
 func newMatcher(f Filter) matcher {
-	m := matcher{scope: scope{namespace: f.Namespace}, lease: f.Lease}
+	m := matcher{scope: scope{namespace: f.Namespace}, lease: f.Lease, skipClaimedSaves: f.SkipClaimedSaves}
 	switch {
 	case f.Name != "":
 		m.scope.breadth, m.scope.name = oneName, f.Name
@@ -73,6 +77,9 @@ func (m *matcher) matches(e *hawser.Event) bool {
 // wants reports whether the filter selects e. Unlike matches, it assumes that the filter selects
 // e's namespace and name.
 func (m *matcher) wants(e *hawser.Event) bool {
+	if m.skipClaimedSaves && e.Kind == hawser.EventVersionSaved && e.Token != 0 {
+		return false
+	}
 	return m.kinds&bit(e.Kind) != 0 && (m.lease.IsZero() || m.lease == e.Lease)
 }
 

@@ -14,12 +14,20 @@ type Authority struct {
 	Fence uint64
 	// Force, used instead of Fence, ends any existing claim.
 	Force bool
+	// IfUnowned, used instead of Fence, allows the write if no lease holds the agent or waits for it.
+	IfUnowned bool
 }
 
 // Authorise checks a write, and returns the epoch under which it is made (0 for none) or a refusal.
 // Once claimed, an agent accepts no write without a fence until it is unclaimed. A fence is valid
 // while its claim is live and its lease is open.
 func (c Claims) Authorise(op string, a *table.Agent, by Authority) (epoch uint64, refusal, err error) {
+	if by.IfUnowned {
+		if a.Busy {
+			refusal = &hawser.Error{Code: hawser.CodeBusy, Op: op, Key: a.ID.String(), Msg: "the agent has an owner; wait for its claim to end, or claim the agent"}
+		}
+		return 0, refusal, nil
+	}
 	if by.Fence == 0 && (by.Force || !a.Fenced) {
 		return 0, nil, nil
 	}

@@ -7,9 +7,9 @@ import (
 	"github.com/hawserdb/hawser/fsm/table"
 )
 
-// FieldLevel returns the feature level that the agent's name and the messages need.
+// FieldLevel returns the feature level that the agent's name and the newer fields need.
 func (s *Save) FieldLevel() uint32 {
-	if s.creates() {
+	if s.creates() || s.ReplacesClaimCall() {
 		return table.Level4
 	}
 	return table.JoinerLevel(s.Agent)

@@ -39,6 +39,12 @@ type Save struct {
 	// Fence is the token of the writer's claim, or 0. Alternatively, Force ends any existing claim.
 	Fence uint64
 	Force bool
+	// IfUnowned, used instead of Fence and Force, requires that the agent has no owner. The save is
+	// then allowed even if the agent was claimed before.
+	IfUnowned bool
+	// EndLease, unless it is zero, is a lease that ends when the version is created. The lease must
+	// hold the claim that Fence names, and nothing else.
+	EndLease hawser.LeaseID
 	// Instance is the process that saves.
 	Instance            string
 	Labels              map[string]string
@@ -77,8 +83,11 @@ func (s *Save) Fields(f *table.Fields) {
 	s.Request.Fields(f)
 	f.Optional(&s.Expect)
 	f.Uint(&s.Fence)
-	creates := s.creates()
-	table.Flags(f, &s.Force, &creates)
+	creates, endsLease := s.creates(), !s.EndLease.IsZero()
+	if table.Flags(f, &s.Force, &creates, &s.IfUnowned, &endsLease); endsLease {
+		f.Raw(s.EndLease[:])
+		f.Check(!s.EndLease.IsZero())
+	}
 	f.String(&s.Instance)
 	f.Labels(&s.Labels)
 	f.String(&s.ContentType, &s.Schema)
@@ -118,6 +127,9 @@ func (s *Save) Traits() table.Traits {
 	if s.Force {
 		t.Forces = &s.Agent
 	}
+	if !s.EndLease.IsZero() {
+		t.Lease = &s.EndLease
+	}
 	return t
 }
 
@@ -130,7 +142,7 @@ func (s *Save) Note() *audit.Note {
 }
 
 // Apply appends a version. It checks, in this order: fields, generation, retry, request expiry,
-// fence, lock, condition, messages, effects, parts, base and chain.
+// fence, lock, condition, lease, messages, effects, parts, base and chain.
 func (s *Save) Apply(tx *table.Tx) (table.Result, error) {
 	c := Of(tx)
 	if err := s.Check(); err != nil {
@@ -140,7 +152,10 @@ func (s *Save) Apply(tx *table.Tx) (table.Result, error) {
 	if done {
 		return res, err
 	}
-	refusal, err := c.Inboxes.CheckMove(s.Agent, s.Consume, s.Emit)
+	refusal, err := s.checkLease(c, a)
+	if err == nil && refusal == nil {
+		refusal, err = c.Inboxes.CheckMove(s.Agent, s.Consume, s.Emit)
+	}
 	if err != nil || refusal != nil {
 		return c.RefuseOr(refusal, err)
 	}
@@ -156,6 +171,9 @@ func (s *Save) Apply(tx *table.Tx) (table.Result, error) {
 	if err == nil && res.Err == nil && effects != nil {
 		err = effects.Saved(s.Effects, res.Number)
 	}
+	if err == nil && res.Err == nil && !s.EndLease.IsZero() {
+		_, err = (&claim.EndLease{Lease: s.EndLease}).Apply(tx)
+	}
 	return res, err
 }
 
@@ -168,7 +186,7 @@ func (s *Save) begin(c Histories) (a *table.Agent, res table.Result, done bool, 
 	same := func(rec *table.VersionRecord) bool {
 		return rec.SHA == s.SHA256 && bytes.Equal(rec.Moved, s.Moved()) && ended
 	}
-	return c.begin(s.Agent, hawser.RequestSave, s.Request, claim.Authority{Fence: s.Fence, Force: s.Force}, s.Expect, same)
+	return c.begin(s.Agent, hawser.RequestSave, s.Request, claim.Authority{Fence: s.Fence, Force: s.Force, IfUnowned: s.IfUnowned}, s.Expect, same)
 }
 
 // store creates the version of a save that passed its checks, unless the delta or the quota does
@@ -216,6 +234,10 @@ func (s *Save) Check() error {
 		return err
 	}
 	switch {
+	case s.IfUnowned && (s.Fence != 0 || s.Force):
+		return table.Invalid("save", "a save that requires an unowned agent cannot have a fence or be forced")
+	case !s.EndLease.IsZero() && (s.Fence == 0 || s.Force):
+		return table.Invalid("save", "a save that ends a lease needs a fence and cannot be forced")
 	case s.Content.Encoding != record.Raw && s.Content.Encoding != record.Zstd:
 		return table.Invalid("save", "the content's encoding is unknown")
 	case len(s.DerivedFrom) > maxDerived:

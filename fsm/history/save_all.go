@@ -70,6 +70,8 @@ func (s *SaveAll) check() error {
 			return &hawser.Error{Code: hawser.CodeInvalid, Op: "save all", Key: save.Agent.String(), Msg: "the agent is listed twice"}
 		case len(save.Consume) > 0 || len(save.Emit) > 0 || len(save.Effects) > 0:
 			return &hawser.Error{Code: hawser.CodeInvalid, Op: "save all", Key: save.Agent.String(), Msg: "a save that consumes or sends messages, or finishes effects, must be sent on its own"}
+		case save.ReplacesClaimCall():
+			return &hawser.Error{Code: hawser.CodeInvalid, Op: "save all", Key: save.Agent.String(), Msg: "a save that ends a lease or requires an unowned agent must be sent on its own"}
 		case save.Content.Parts != 0:
 			return &hawser.Error{Code: hawser.CodeInvalid, Op: "save all", Key: save.Agent.String(), Msg: "a multi-part save must be sent on its own"}
 		}

@@ -49,18 +49,19 @@ func Some[T any](f *Fields, v **T) bool { return codec.Some(f, v) }
 // Items encodes or decodes the length of a list; see [codec.Items].
 func Items[T any](f *Fields, size int, items *[]T) []T { return codec.Items(f, size, items) }
 
-// Flags encodes or decodes two values as one byte. If second is false, the byte is the same as that
-// of [Fields.Bool] for first, so a later feature level can add second to a record.
-func Flags(f *Fields, first, second *bool) {
+// Flags encodes or decodes up to eight values as one byte. If only the first is set, the byte is the
+// same as that of [Fields.Bool], so a later feature level can add the others to a record.
+func Flags(f *Fields, flags ...*bool) {
 	var b byte
-	if *first {
-		b |= 1
-	}
-	if *second {
-		b |= 2
+	for i, flag := range flags {
+		if *flag {
+			b |= 1 << i
+		}
 	}
 	if f.Byte(&b); f.Decoding() {
-		*first, *second = b&1 != 0, b&2 != 0
-		f.Check(b <= 3)
+		for i, flag := range flags {
+			*flag = b&(1<<i) != 0
+		}
+		f.Check(b>>len(flags) == 0)
 	}
 }

@@ -237,7 +237,14 @@ type SaveRequest struct {
 	// 96 KiB.
 	Emit []*Emission `protobuf:"bytes,13,rep,name=emit,proto3" json:"emit,omitempty"`
 	// Effect outcomes to record atomically with the save. Not allowed with a vote.
-	Effects       []*EffectEnd `protobuf:"bytes,14,rep,name=effects,proto3" json:"effects,omitempty"`
+	Effects []*EffectEnd `protobuf:"bytes,14,rep,name=effects,proto3" json:"effects,omitempty"`
+	// The id of a lease that the save ends, which releases the agent. The lease must hold the claim
+	// with the given fence, and nothing else. This requires feature level 4, and is not allowed with a
+	// vote or in SaveAll.
+	EndLease []byte `protobuf:"bytes,31,opt,name=end_lease,json=endLease,proto3" json:"end_lease,omitempty"`
+	// If set, the save needs no fence, even if the agent was claimed before. The save fails with BUSY
+	// while the agent has an owner. This has the same restrictions as end_lease.
+	IfUnowned     bool `protobuf:"varint,32,opt,name=if_unowned,json=ifUnowned,proto3" json:"if_unowned,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -389,6 +396,20 @@ func (x *SaveRequest) GetEffects() []*EffectEnd {
 		return x.Effects
 	}
 	return nil
+}
+
+func (x *SaveRequest) GetEndLease() []byte {
+	if x != nil {
+		return x.EndLease
+	}
+	return nil
+}
+
+func (x *SaveRequest) GetIfUnowned() bool {
+	if x != nil {
+		return x.IfUnowned
+	}
+	return false
 }
 
 // Emission is a message that a save sends.
@@ -3840,7 +3861,7 @@ var File_hawser_v1_state_proto protoreflect.FileDescriptor
 
 const file_hawser_v1_state_proto_rawDesc = "" +
 	"\n" +
-	"\x15hawser/v1/state.proto\x12\thawser.v1\x1a\x1egoogle/protobuf/duration.proto\x1a\x1fgoogle/protobuf/timestamp.proto\x1a\x15hawser/v1/types.proto\"\xed\x05\n" +
+	"\x15hawser/v1/state.proto\x12\thawser.v1\x1a\x1egoogle/protobuf/duration.proto\x1a\x1fgoogle/protobuf/timestamp.proto\x1a\x15hawser/v1/types.proto\"\xa9\x06\n" +
 	"\vSaveRequest\x12&\n" +
 	"\x05agent\x18\x01 \x01(\v2\x10.hawser.v1.AgentR\x05agent\x12.\n" +
 	"\arequest\x18\x02 \x01(\v2\x14.hawser.v1.RequestIDR\arequest\x12,\n" +
@@ -3860,7 +3881,10 @@ const file_hawser_v1_state_proto_rawDesc = "" +
 	"\x04vote\x18\x13 \x01(\v2\x15.hawser.v1.StagedVoteR\x04vote\x12\x18\n" +
 	"\aconsume\x18\f \x03(\x04R\aconsume\x12'\n" +
 	"\x04emit\x18\r \x03(\v2\x13.hawser.v1.EmissionR\x04emit\x12.\n" +
-	"\aeffects\x18\x0e \x03(\v2\x14.hawser.v1.EffectEndR\aeffects\x1a9\n" +
+	"\aeffects\x18\x0e \x03(\v2\x14.hawser.v1.EffectEndR\aeffects\x12\x1b\n" +
+	"\tend_lease\x18\x1f \x01(\fR\bendLease\x12\x1d\n" +
+	"\n" +
+	"if_unowned\x18  \x01(\bR\tifUnowned\x1a9\n" +
 	"\vLabelsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01B\x11\n" +

@@ -154,9 +154,11 @@ type WatchRequest struct {
 	Kinds []EventKind `protobuf:"varint,4,rep,packed,name=kinds,proto3,enum=hawser.v1.EventKind" json:"kinds,omitempty"`
 	// Deliver the events after this position, or only new events if it is empty. A cursor is rejected
 	// if it is older than the retained events or from another generation.
-	Cursor        string `protobuf:"bytes,5,opt,name=cursor,proto3" json:"cursor,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	Cursor string `protobuf:"bytes,5,opt,name=cursor,proto3" json:"cursor,omitempty"`
+	// If set, omit the events of versions that were saved under a claim. Nodes before 0.3.0 ignore it.
+	SkipClaimedSaves bool `protobuf:"varint,6,opt,name=skip_claimed_saves,json=skipClaimedSaves,proto3" json:"skip_claimed_saves,omitempty"`
+	unknownFields    protoimpl.UnknownFields
+	sizeCache        protoimpl.SizeCache
 }
 
 func (x *WatchRequest) Reset() {
@@ -222,6 +224,13 @@ func (x *WatchRequest) GetCursor() string {
 		return x.Cursor
 	}
 	return ""
+}
+
+func (x *WatchRequest) GetSkipClaimedSaves() bool {
+	if x != nil {
+		return x.SkipClaimedSaves
+	}
+	return false
 }
 
 type WatchResponse struct {
@@ -445,13 +454,14 @@ var File_hawser_v1_watch_proto protoreflect.FileDescriptor
 
 const file_hawser_v1_watch_proto_rawDesc = "" +
 	"\n" +
-	"\x15hawser/v1/watch.proto\x12\thawser.v1\x1a\x1fgoogle/protobuf/timestamp.proto\x1a\x15hawser/v1/types.proto\"\x9c\x01\n" +
+	"\x15hawser/v1/watch.proto\x12\thawser.v1\x1a\x1fgoogle/protobuf/timestamp.proto\x1a\x15hawser/v1/types.proto\"\xca\x01\n" +
 	"\fWatchRequest\x12\x1c\n" +
 	"\tnamespace\x18\x01 \x01(\tR\tnamespace\x12\x12\n" +
 	"\x04name\x18\x02 \x01(\tR\x04name\x12\x16\n" +
 	"\x06prefix\x18\x03 \x01(\tR\x06prefix\x12*\n" +
 	"\x05kinds\x18\x04 \x03(\x0e2\x14.hawser.v1.EventKindR\x05kinds\x12\x16\n" +
-	"\x06cursor\x18\x05 \x01(\tR\x06cursor\"|\n" +
+	"\x06cursor\x18\x05 \x01(\tR\x06cursor\x12,\n" +
+	"\x12skip_claimed_saves\x18\x06 \x01(\bR\x10skipClaimedSaves\"|\n" +
 	"\rWatchResponse\x12)\n" +
 	"\x06header\x18\x01 \x01(\v2\x11.hawser.v1.HeaderR\x06header\x12(\n" +
 	"\x06events\x18\x02 \x03(\v2\x10.hawser.v1.EventR\x06events\x12\x16\n" +

@@ -182,6 +182,10 @@ func (m *Manager) appliedLocked(c fsm.Command, res *fsm.Result) {
 		if m.table != nil {
 			m.table.forgetLease(c.Lease)
 		}
+	case *history.Save:
+		if m.table != nil && !c.EndLease.IsZero() && !res.Repeated {
+			m.table.forgetLease(c.EndLease)
+		}
 	case *claim.Release:
 		if m.table != nil && res.Released {
 			m.table.forget(c.Resource.Name, c.Lease)

@@ -274,12 +274,22 @@ func (m *Manager) appliedLocked(c fsm.Command, res *fsm.Result) {
 		}
 	case *claim.Succeed:
 		t.succeeded(c.Resource, c.Token)
-	default: // any other command may have revoked claims, and their holders must be notified
-		for _, e := range res.Events {
-			if e.Kind == hawser.EventClaimEnded {
-				name := hawser.Resource{Kind: hawser.ResourceClaim, Name: e.Name}
-				t.endHold(holdKey{name, e.Lease}, e.Token, e.Reason)
-			}
+	case *history.Save:
+		if c.EndLease.IsZero() {
+			t.endRevoked(res.Events)
+		} else if !res.Repeated {
+			t.end(c.EndLease, false, m.now())
+		}
+	default:
+		t.endRevoked(res.Events)
+	}
+}
+
+// endRevoked records the claims that a command has revoked, so that their holders are notified.
+func (t *table) endRevoked(events []hawser.Event) {
+	for i := range events {
+		if e := &events[i]; e.Kind == hawser.EventClaimEnded {
+			t.endHold(holdKey{claim.Of(e.Name), e.Lease}, e.Token, e.Reason)
 		}
 	}
 }
