@@ -13,7 +13,7 @@ import math
 import secrets
 import threading
 from collections.abc import Callable, Mapping, Sequence
-from dataclasses import asdict, dataclass
+from dataclasses import dataclass
 from typing import TYPE_CHECKING, Any, TypeVar
 
 from ._http import Interrupt
@@ -61,6 +61,8 @@ class Grant:
         """Why the agent was due: ``"wake"``, ``"message"`` or ``"expired"``."""
         self.failures: int = found.get("failures", 0)
         """The number of postponements and expired claims since the agent's last save."""
+        self.since = since
+        """A time on the local clock after which the cluster granted the claim."""
         self.time = time
         """The cluster's time of the grant, in seconds since 1970."""
         self.messages = [Message.of(message) for message in found.get("messages") or ()]
@@ -114,11 +116,11 @@ class Claimer:
         request = {
             "prefix": self._prefix,
             "serve": self._serve,
-            "leases": [secrets.token_hex(16) for _ in range(min(count, MAX_CLAIMS))],
+            "leases": secrets.token_bytes(16 * min(count, MAX_CLAIMS)).hex(" ", 16).split(),
             "ttl_ms": int(1000 * self._ttl),
             "wait_ms": int(1000 * wait),
             "instance": self._db.instance,
-            **({"queues": [asdict(topic) for topic in topics]} if topics else {}),
+            **({"queues": [vars(topic) for topic in topics]} if topics else {}),
         }
         try:
             if self._stopped.is_set():
@@ -132,7 +134,7 @@ class Claimer:
             if interrupt.fired.is_set():
                 self._interrupt = Interrupt(now)
         self._logged = ""
-        since = min(interrupt.sent_at + answer.get("waited_ms", 0) / 1000, now())
+        since = min(interrupt.sent_at + answer.get("waited_ms", 0) / 1001, now())  # the node's clock may be faster
         return [Grant(self._db, found, self._ttl, since, answer["time_ms"] / 1000) for found in answer.get("claims") or ()]
 
     def interrupt(self) -> None:

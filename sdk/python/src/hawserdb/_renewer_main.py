@@ -17,6 +17,7 @@ import select
 import subprocess
 import sys
 import threading
+import time
 from collections import defaultdict
 from pathlib import Path
 from typing import Any
@@ -26,6 +27,7 @@ from ._lease import COVERED, DUE, ENDED, MAX_RENEWALS, OWN, RENEW_FRACTION, SAFE
 
 LATE_FRACTION = 1 / 4  # the renewer takes over when the parent has not renewed for this fraction of the TTL
 MAX_POLL = 1.0  # maximum seconds between two checks of the parent
+READ_PAUSE = 0.04  # seconds between two reads, so that a parent with many short leases does not wake this process for each
 
 
 class Lease:
@@ -109,6 +111,7 @@ def main(parent: int, memory: int) -> None:
                 lease = Lease(words, json.loads(line))
                 leases[lease.slot.index] = lease
                 next_check = min(next_check, now() + RENEW_FRACTION / 2 * lease.ttl)
+            time.sleep(READ_PAUSE)
         at = now()
         if at < next_check:
             continue

@@ -15,9 +15,10 @@ import math
 import secrets
 from collections.abc import Callable, Iterable, Iterator, Mapping
 from dataclasses import dataclass
-from typing import TYPE_CHECKING, Any, Literal, SupportsFloat, TypeVar, overload
+from typing import TYPE_CHECKING, Any, Literal, SupportsFloat, TypeVar, cast, overload
 
 from . import _delta, _hang, _state
+from ._batch import MAX_PART, SaveBatcher
 from ._http import BYTES_PER_SECOND
 from ._wake import wake_labels
 from .effect import Policy, Scalar, bind, resolution_of, run_once
@@ -96,6 +97,10 @@ class Agent:
         """The version and state against which the next delta is computed."""
         self._taken = 0
         """The number of the last message that receive has returned."""
+        self._claim_headers: Mapping[str, str] = {}
+        """The headers with which the next save ends its lease, or requires an unowned agent."""
+        self._batcher: SaveBatcher | None = None
+        """Combines the small saves of this handle with those of other handles."""
 
     def __repr__(self) -> str:
         return f"<{type(self).__name__} {self.name!r} at version {self.head}>"
@@ -222,7 +227,9 @@ class Agent:
         condition = self._condition()
         if overwrite:
             condition = self._latest()
-        all_headers = {"Idempotency-Key": secrets.token_hex(16), **headers, **condition, **self._fence()}
+        all_headers = {"Idempotency-Key": secrets.token_hex(16), **headers, **condition, **self._fence(), **self._claim_headers}
+        if self._batcher and data is not None and len(data) <= MAX_PART and not wait and path in ("state/", "append/"):
+            return cast("Answer", self._batcher.send(method, path + self.name, query, all_headers, data))
         return self._db.call(method, path + self.name, query=query, headers=all_headers, body=data, write=True, wait=wait)
 
     def _condition(self) -> dict[str, str]:

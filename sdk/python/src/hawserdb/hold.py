@@ -303,6 +303,7 @@ class Keeper:
         self._holds: dict[str, Hold] = {}
         self._changed = threading.Condition()
         self._running = False
+        self._wakes_at = -math.inf  # when the waiting thread checks the holds next
 
     def add(self, hold: Hold) -> None:
         """Start renewing a hold."""
@@ -310,7 +311,8 @@ class Keeper:
             self._reset()
         with self._changed:
             self._holds[hold.lease] = hold
-            self._changed.notify()
+            if hold._report or min(hold._confirmed + RENEW_FRACTION * hold.ttl, hold._due) < self._wakes_at:
+                self._changed.notify()
             was_running, self._running = self._running, True
         # Outside the lock: start() switches greenlets, and a lock from before gevent's patching does not exclude them.
         if not was_running:
@@ -322,7 +324,8 @@ class Keeper:
         if self._pid == os.getpid():
             with self._changed:
                 self._holds.pop(hold.lease, None)
-                self._changed.notify()
+                if not self._holds:
+                    self._changed.notify()
 
     def _run(self, changed: threading.Condition) -> None:
         while True:
@@ -352,6 +355,7 @@ class Keeper:
                     min((began if owned else hold._confirmed) + RENEW_FRACTION * hold.ttl - now(), hold.left, hold._due - now())
                     for hold in self._holds.values()
                 )
+                self._wakes_at = now() + pause
                 changed.wait(max(pause, 0.001))
 
     def _renew(self, holds: dict[str, Hold]) -> None:

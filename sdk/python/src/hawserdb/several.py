@@ -69,6 +69,8 @@ def save_all(db: Hawser, savings: Sequence[Saving]) -> list[Version]:
     """Save several agents atomically."""
     body = b"".join(json.dumps(s.head()).encode() + b"\n" + s.data for s in savings)
     headers = {"Idempotency-Key": secrets.token_hex(16), "Hawser-Instance": db.instance}
+    if len(savings) == 1:
+        headers |= savings[0].agent._claim_headers
     results = db.call("POST", "save-all", headers=headers, body=body, write=True).json()["versions"]
     versions = [Version.of(result) for result in results]
     for saving, version, result in zip(savings, versions, results, strict=True):

@@ -38,6 +38,11 @@ class Job:
     execution: Execution | None = None
     waits: int = 0  # for other runs; a job that waits does not count against the threads
 
+    @property
+    def is_abandoned(self) -> bool:
+        """Whether the run was given up while its code was running."""
+        return bool(self.execution and self.execution.is_abandoned)
+
 
 class Capacity:
     """The jobs of a worker."""

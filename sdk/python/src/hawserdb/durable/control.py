@@ -11,6 +11,7 @@ import secrets
 from collections.abc import Callable, Iterable, Iterator, Mapping
 from typing import Any
 
+from .. import _state
 from .._values import printable
 from ..agent import Agent, Owned
 from ..client import Hawser, client_of
@@ -95,6 +96,23 @@ def _answer(run_id: str, value: Any, hawser: Hawser | None, choose: Callable[[Qu
         journal.note(question, kept)
         journal.claim.linger = SAVE_TIMEOUT
         journal.save()
+
+
+def save_if_unowned(agent: Agent, state: bytes, labels: Mapping[str, str]) -> bool:
+    """Save the next version of a run without claiming the run, and report whether that was possible.
+
+    It is impossible if the run has an owner or has changed, and if the nodes are older than 0.3.0.
+    """
+    agent._claim_headers = {"Hawser-If-Unowned": "true"}
+    try:
+        agent._save_encoded(state, _state.JSON, labels=labels)
+    except HawserError as error:
+        if error.retry != "never":
+            raise
+        return False
+    finally:
+        agent._claim_headers = {}
+    return True
 
 
 def send(id: str, value: Any, *, hawser: Hawser | None = None) -> None:  # noqa: A002

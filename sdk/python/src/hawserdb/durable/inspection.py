@@ -5,14 +5,13 @@
 
 from __future__ import annotations
 
-import builtins
 import contextlib
 import datetime
+import json
 import logging
 import math
-import threading
 import time
-from collections.abc import Callable, Iterator, Mapping, Sequence
+from collections.abc import Iterator, Mapping, Sequence
 from concurrent.futures import Future
 from dataclasses import dataclass
 from typing import Any
@@ -23,7 +22,6 @@ from ..client import Hawser, client_of
 from ..errors import HawserError, Invalid, NotFound
 from ..hold import LOG_WAIT_AFTER, now
 from ..version import Version
-from ..watch import Watch
 from .claim import log
 from .journal import (
     CANCELLED,
@@ -42,10 +40,8 @@ from .journal import (
     is_failure,
     wake_of,
 )
-from .parking import parked
-from .stopped import Stopped
-
-MAX_TIMER = 60.0  # seconds between two checks of the wall clock, which may jump
+from .wait import newest as newest
+from .wait import wait_for
 
 
 class RunFailed(HawserError):
@@ -191,57 +187,11 @@ def await_result(
             raise TimeoutError(f"no result after {timeout:g} s: {_status(agent, version, owner)}")
         return min(left, max(quiet - now(), 0.001))
 
-    wait_for(agent, remaining, stop)
-    state = agent.load()
+    sent = wait_for(agent, remaining, stop, while_open=max(min(end, quiet) - now(), 0))
+    state = json.loads(sent) if sent else agent.load()
     if "cancelled" in state:
         raise RunCancelled.of(id, state)
     return Values().unpack("result", state, strict=False)
-
-
-def wait_for(agent: Agent, remaining: Callable[[Version, str], float], stop: Future[None] | None = None) -> None:
-    """Wait until ``remaining`` returns 0 or less. It gets a run's newest version and owner, and returns seconds.
-
-    Raise Stopped when ``stop`` is done.
-    """
-    stop = stop or Future()
-    watches: builtins.list[Watch] = []
-
-    def close(_: object) -> None:
-        for watch in watches:
-            watch.close()
-
-    stop.add_done_callback(close)
-    is_parked = False
-    with contextlib.ExitStack() as stack:
-        while not stop.done():
-            with agent._db.watch(agent.name, kinds=["VERSION_SAVED", "AGENT_DELETED"]) as events:
-                watches[:] = [events]
-                while not stop.done():
-                    if (seconds := remaining(*newest(agent))) <= 0:
-                        return
-                    if not is_parked:
-                        is_parked = True
-                        stack.enter_context(parked())
-                    timer = threading.Timer(min(seconds, MAX_TIMER), events.close)
-                    timer.daemon = True
-                    timer.start()
-                    try:
-                        if next(events, None) is None:
-                            break
-                    finally:
-                        timer.cancel()
-    raise Stopped
-
-
-def newest(agent: Agent) -> tuple[Version, str]:
-    """Return the newest version of a run, and its owner."""
-    with contextlib.suppress(NotFound):
-        found = agent.show()
-        if found.version:
-            if STATUS not in found.version.labels:
-                raise Invalid(f"agent {agent.name!r} is not a durable run")
-            return found.version, found.owner
-    raise NotFound(f"run {agent.name.removeprefix(PREFIX)!r} not found")
 
 
 def _status(agent: Agent, version: Version, owner: str) -> RunStatus:

@@ -18,11 +18,16 @@ worker_counters: set[Counter] = set()
 """Count the waits on threads that a run has started without its context, for each worker of this process."""
 
 
+def counters_of_caller() -> list[Counter]:
+    """Return the counters of the workers whose capacity the caller may be using."""
+    own = run_counter.get()
+    return [own] if own else [] if threading.current_thread() is threading.main_thread() else [*worker_counters]
+
+
 @contextlib.contextmanager
 def parked() -> Iterator[None]:
     """Give the worker's capacity for the caller's run to other runs, for the duration of a block."""
-    own = run_counter.get()
-    counters = [own] if own else [] if threading.current_thread() is threading.main_thread() else [*worker_counters]
+    counters = counters_of_caller()
     for count in counters:
         count(1)
     try:

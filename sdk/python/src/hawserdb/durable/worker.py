@@ -14,6 +14,7 @@ from collections.abc import Callable, Mapping
 from concurrent.futures import Future
 
 from .. import _state
+from .._batch import SaveBatcher
 from .._queue import CONCURRENCY, LIMIT, LISTEN, RATE, Claimer, Grant, postpone
 from ..calls import in_thread
 from ..client import Hawser
@@ -64,6 +65,7 @@ class Worker:
         self._grace, self._signal_delay, self._runner = grace, signal_delay, run_on_new_loop if loop_per_run else None
         self._claimer = Claimer(hawser, PREFIX[:-1], ttl)
         self._capacity = Capacity(hawser, self._workflows, threads, self._claimer.interrupt)
+        self._batcher = SaveBatcher(hawser)
         self._started_at = time.time()
         self._stopped = threading.Event()
         self._draining: Future[None] = Future()
@@ -162,7 +164,8 @@ class Worker:
         except (OwnershipLost, Stopped):
             pass
         except BaseException as error:  # raised by the workflow, or by the cluster
-            self._report(job, grant, error)
+            if not job.is_abandoned:
+                self._report(job, grant, error)
         finally:
             if job.claim:
                 job.claim.close()
@@ -196,7 +199,7 @@ class Worker:
             return PAUSE  # the claim has expired in an outage, and the execution in this process will claim the run again
         labels = grant.version.labels
         journal = Journal(grant.own, lambda: grant.load(_state.decode))
-        job.claim = journal.claim
+        job.claim, grant.own._batcher = journal.claim, self._batcher
         if labels.get(STATUS) == CANCELLED and not journal.needs_cleanup:  # by 0.2.0, or by a process that died halfway
             cancel_children(journal)
             journal.save()
@@ -217,25 +220,22 @@ class Worker:
         return 0
 
     def _execute(self, job: Job, journal: Journal, workflow: AnyWorkflow) -> None:
-        abandoned: Future[None] = Future()
-
         def on_begin(execution: Execution) -> None:
             job.execution = execution
             execution.is_blocking_others = lambda: self._capacity.is_blocking_others(job)
             execution.draining, execution.signal_delay = self._draining, self._signal_delay
-            journal.claim.over.add_done_callback(lambda _: fire(abandoned) if execution.is_abandoned else None)
             if self._stopped.is_set():
                 journal.claim.linger = LINGER
 
-        if self._stopped.is_set():
-            return
-        # Use a separate thread, because a hung step may block its thread forever.
-        ended = in_thread(functools.partial(workflow._resume, journal, on_begin, self._runner, retry=False))
-        concurrent.futures.wait([ended, abandoned], return_when=concurrent.futures.FIRST_COMPLETED)
-        if ended.done():
-            ended.result()
-        else:
-            self.has_left_threads = True
+        def on_over(_: object) -> None:
+            if job.is_abandoned:  # a hung step may block the job's thread forever
+                self.has_left_threads = True
+                journal.claim.own.hold.release()
+                self._capacity.remove(job)
+
+        journal.claim.over.add_done_callback(on_over)
+        if not self._stopped.is_set():
+            workflow._resume(journal, on_begin, self._runner, retry=False)
 
     def _declines(self, grant: Grant, journal: Journal, workflow: AnyWorkflow) -> bool:
         """Report whether this worker's code cannot take the arguments of a run, and log that once.

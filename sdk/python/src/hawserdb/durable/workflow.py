@@ -19,6 +19,7 @@ from collections.abc import Callable, Coroutine, Mapping, Sequence
 from concurrent.futures import Future
 from typing import Any, Concatenate, Generic, ParamSpec, Protocol, TypeVar, cast, overload
 
+from .. import _state
 from .._names import program_of
 from .._queue import LISTEN
 from .._values import Values
@@ -31,11 +32,11 @@ from ..hold import TTL
 from ..version import Version
 from .aio import AnyHawser, sync_client
 from .claim import log
-from .control import propagate_cancellation
+from .control import propagate_cancellation, save_if_unowned
 from .execution import Clock, Execution
 from .futures import await_thread, fire
 from .handle import AsyncRunHandle, RunHandle
-from .inspection import RunCancelled, await_result, wait_for
+from .inspection import RunCancelled, await_result
 from .journal import (
     CANCELLED,
     DONE,
@@ -60,6 +61,7 @@ from .resume import resume
 from .run import AsyncRun, Run
 from .series import EPOCH, Series
 from .stopped import Stopped
+from .wait import wait_for
 
 P = ParamSpec("P")
 R = TypeVar("R")
@@ -168,11 +170,18 @@ class WorkflowFunction(Generic[P, R]):
             state["binds"] = True  # no decorator changes the arguments, so workers can check them against the inner function
         state |= {"questions": {}, "steps": {}}
         labels = labels_of(self._tagged_name, OPEN)
-        if (found := agent.load(default=None)) is None:  # the console would show a refused save as an incident
+        try:
             self._check_call(f"run {agent.name.removeprefix(PREFIX)!r}", args, kwargs)
             if self._limit:
                 state["limit"] = self._limit_of(state)
                 labels |= state["limit"]
+        except Exception:  # these checks do not apply to a run that exists
+            if (found := agent.load(default=None)) is None:
+                raise
+            return found
+        if save_if_unowned(agent, _state.encode(state)[0], labels):
+            return None
+        if (found := agent.load(default=None)) is None:  # the nodes may be older than 0.3.0
             with contextlib.suppress(Conflict, Fenced):
                 agent.save(state, labels=labels)
                 return None

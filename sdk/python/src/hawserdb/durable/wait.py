@@ -1,0 +1,88 @@
+# Copyright 2026 The Hawser Authors
+# SPDX-License-Identifier: Apache-2.0
+
+"""Waits for a run to change. The node holds each request, so the steps of the run cost the waiting process nothing."""
+
+from __future__ import annotations
+
+import base64
+import concurrent.futures
+import contextlib
+import hashlib
+import math
+from collections.abc import Callable
+from concurrent.futures import Future
+from typing import Any
+
+from .._http import Interrupt
+from ..agent import Agent
+from ..errors import HawserError, Invalid, NotFound
+from ..hold import LONG_POLL, now
+from ..version import Version
+from .journal import OPEN, PREFIX, STATUS
+from .parking import counters_of_caller, parked
+from .stopped import Stopped
+
+POLL = 0.2  # seconds between two checks of a run on nodes before 0.3.0, which cannot hold the request
+
+
+def wait_for(
+    agent: Agent, remaining: Callable[[Version, str], float], stop: Future[None] | None = None, *, while_open: float | None = None
+) -> bytes | None:
+    """Wait until ``remaining`` returns 0 or less. It gets a run's newest version and owner, and returns seconds.
+
+    With ``while_open``, the saves of an open run do not end a wait, and the first wait lasts that many seconds.
+    Return the state of a finished run if the node has sent it. Raise Stopped when ``stop`` is done.
+    """
+    stop, interrupt = stop or Future(), Interrupt(now)
+    stop.add_done_callback(lambda _: interrupt.fire())
+    query: dict[str, Any] = {} if while_open is None else {"label": f"{STATUS}={OPEN}"}
+    is_parked = not counters_of_caller()  # a worker must not take another run unless this one really has to wait
+    seconds = (while_open or 0) if is_parked else 0
+    with contextlib.ExitStack() as stack:
+        while not stop.done():
+            found = _show_later(agent, query, min(seconds, LONG_POLL), stop, interrupt)
+            version, owner = _version_of(agent, found)
+            if (seconds := remaining(version, owner)) <= 0:
+                state = base64.b64decode(found.get("state_base64", ""))
+                return state if hashlib.sha256(state).hexdigest() == version.sha256 else None
+            query["version"] = version.number
+            if not is_parked:
+                is_parked = True
+                stack.enter_context(parked())
+    raise Stopped
+
+
+def newest(agent: Agent) -> tuple[Version, str]:
+    """Return the newest version of a run, and its owner."""
+    return _version_of(agent, _show(agent))
+
+
+def _show_later(agent: Agent, query: dict[str, Any], seconds: float, stop: Future[None], interrupt: Interrupt) -> Any:
+    """Describe an agent when it no longer matches a query, or after some seconds."""
+    query = {**query, "wait_ms": math.ceil(1000 * seconds)}
+    try:
+        return agent._db.call("GET", "wait/" + agent.name, query=query, wait=seconds, interrupt=interrupt).json()
+    except HawserError as error:
+        if stop.done():
+            raise Stopped from None
+        if error.code not in ("unimplemented", "not_found"):
+            raise
+        if error.code == "unimplemented" and "version" in query:
+            concurrent.futures.wait([stop], min(seconds, POLL))
+    return _show(agent)
+
+
+def _show(agent: Agent) -> Any:
+    with contextlib.suppress(NotFound):
+        return agent._db.call("GET", "agents/" + agent.name).json()
+    return {}
+
+
+def _version_of(agent: Agent, found: Any) -> tuple[Version, str]:
+    if not found.get("version"):
+        raise NotFound(f"run {agent.name.removeprefix(PREFIX)!r} not found")
+    version = Version.of(found["version"])
+    if STATUS not in version.labels:
+        raise Invalid(f"agent {agent.name!r} is not a durable run")
+    return version, found["owner"]
