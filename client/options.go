@@ -90,6 +90,7 @@ type saveOptions struct {
 	emit        []emission
 	effects     []*hawserv1.EffectEnd
 	readBase    bool
+	patched     *Patched
 	queue       *string     // the queue name that was passed to WakeAt, or nil
 	sha         hawser.Hash // the expected hash; zero disables the check
 }
@@ -112,6 +113,7 @@ type readOptions struct {
 	onProgress  func(to string) bool
 	noMessages  bool
 	isForCache  bool // the caller only wants the state cached, and discards the result
+	sharesBase  bool // the result may be the state of base itself, because the caller does not modify it
 	labels      map[string]string
 	before      uint64       // 0 means no upper bound
 	base        *cachedState // a version that the caller already has, used as the base of deltas

@@ -181,7 +181,7 @@ func (a *Agent) fetch(ctx context.Context, o readOptions, base *cachedState, t *
 
 // verify rebuilds the state from the response, and checks its version number and SHA-256. If the
 // caller asked for a delta, it returns the unverified delta instead. The caller may modify the
-// result.
+// result, unless o.sharesBase is set.
 func (a *Agent) verify(in *restoreReceiver, o readOptions, base *cachedState) (state, difference []byte, err error) {
 	v := in.version
 	corrupt := func(msg string, err error) error {
@@ -195,6 +195,9 @@ func (a *Agent) verify(in *restoreReceiver, o readOptions, base *cachedState) (s
 			return nil, nil, corrupt("the node sent invalid deltas", err)
 		}
 		return nil, difference, nil
+	}
+	if o.sharesBase && base == o.base && in.based && len(in.chain) == 0 && base.sha == v.SHA256 {
+		return base.state, nil, nil
 	}
 	state, err = in.state(base)
 	if err != nil {

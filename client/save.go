@@ -46,6 +46,7 @@ func (a *Agent) Save(ctx context.Context, state []byte, opts ...SaveOption) (haw
 	ctx, cancel := a.client.budget(ctx, len(state))
 	defer cancel()
 	out, req := a.outgoing(state), a.saveRequest(&o)
+	out.patched = o.patched
 	if err := o.checkHash(a.id, out); err != nil {
 		return hawser.Version{}, err
 	}
@@ -214,6 +215,8 @@ type outgoingState struct {
 	// delta is the delta against base, or nil if a delta is not worthwhile.
 	delta *record.Content
 	base  versionMeta
+	// patched holds a delta that the caller supplied, or is nil.
+	patched *Patched
 }
 
 // outgoing hashes state and prepares it for a save.
@@ -241,8 +244,12 @@ func (o *outgoingState) choose(c *cache, id hawser.RequestID) {
 	if base.chain.NeedsKeyframe(0) || record.Unrelated(base.state, o.state) {
 		return
 	}
-	delta, ok := record.EncodeDelta(base.state, o.state)
-	if ok && len(delta.Data) <= record.MaxDelta && !base.chain.NeedsKeyframe(int64(len(delta.Data))) {
+	fits := func(delta record.Content) bool {
+		return len(delta.Data) <= record.MaxDelta && !base.chain.NeedsKeyframe(int64(len(delta.Data)))
+	}
+	if delta, ok := o.patched.content(base.sha, o.state); ok && fits(delta) {
+		o.delta = new(delta)
+	} else if delta, ok := record.EncodeDelta(base.state, o.state); ok && fits(delta) {
 		o.delta = new(delta)
 	}
 }

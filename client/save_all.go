@@ -136,6 +136,7 @@ func (c *Client) newJointSave(saves []Saving) (*jointSave, error) {
 			named++
 		}
 		p.out, p.req = a.outgoing(s.state), a.saveRequest(&p.o)
+		p.out.patched = p.o.patched
 		if err := p.o.checkHash(a.id, p.out); err != nil {
 			return nil, err
 		}

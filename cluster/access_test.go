@@ -694,7 +694,7 @@ func TestAccess_RevokedIdentityIsOut(t *testing.T) {
 func TestAccess_SwitchingOn(t *testing.T) {
 	c := hawsertest.StartCluster(t, 1, simtest.Alone)
 	n := c.Node(0)
-	api, err := gateway.New(gateway.Config{Endpoint: n.ClientAddr(), Dial: n.DialClient})
+	api, err := gateway.New(gateway.Config{Endpoint: n.ClientAddr(), Dial: n.DialClient, Local: n.LocalCalls()})
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -96,6 +96,7 @@ func (n *Node) closeServers(ctx context.Context) (errs []error) {
 	if n.clientGRPC != nil {
 		n.muxServer.Drain()
 		errs = append(errs, n.clientGRPC.Close(drain))
+		n.muxServer.CloseLocal(drain)
 		n.muxServer.Close()
 	}
 	if n.http != nil {

@@ -23,7 +23,7 @@ import (
 func withAPI(t *testing.T, c *hawsertest.Cluster) {
 	t.Helper()
 	n := c.Node(0)
-	api, err := gateway.New(gateway.Config{Endpoint: n.ClientAddr(), Dial: n.DialClient})
+	api, err := gateway.New(gateway.Config{Endpoint: n.ClientAddr(), Dial: n.DialClient, Local: n.LocalCalls()})
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -81,3 +81,7 @@ func (n *Node) DialClient(ctx context.Context) (net.Conn, error) {
 	}
 	return conn, nil
 }
+
+// LocalCalls returns a call option for connections from [Node.DialClient]. With it, the Go client
+// runs unary calls on the caller's goroutine. The node checks and counts them like any other call.
+func (n *Node) LocalCalls() grpc.CallOption { return n.muxServer.Local(n.inProcess.Addr()) }

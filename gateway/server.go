@@ -25,6 +25,7 @@ import (
 	"github.com/hawserdb/hawser/client"
 	clienttracing "github.com/hawserdb/hawser/client/tracing"
 	"github.com/hawserdb/hawser/gateway/console"
+	"github.com/hawserdb/hawser/internal/rpc/mux"
 	"github.com/hawserdb/hawser/internal/rpc/wire"
 )
 
@@ -34,6 +35,9 @@ type Config struct {
 	Endpoint string
 	// Dial connects to the node. By default the server uses a plaintext network connection.
 	Dial func(ctx context.Context) (net.Conn, error)
+	// Local is the result of LocalCalls for the node that Dial connects to. It is optional, and makes
+	// requests cheaper.
+	Local grpc.CallOption
 	// Hosts lists the node's host names, in addition to IP addresses and localhost. A request for
 	// any other host is rejected, because a web page could have sent it through DNS rebinding.
 	Hosts []string
@@ -103,11 +107,17 @@ func New(cfg Config) (*Server, error) {
 	if cfg.Traces != nil {
 		options = append(options, clienttracing.DialOptions(cfg.Traces)...)
 	}
+	if cfg.Local != nil {
+		options = append(options, grpc.WithDefaultCallOptions(cfg.Local))
+	}
 	c, err := client.Dial(client.Config{
 		Endpoints: []string{cfg.Endpoint}, OnlyEndpoints: true, Instance: instance, Logger: cfg.Logger, DialOptions: options[1:],
 	})
 	if err != nil {
 		return nil, fmt.Errorf("http api: %w", err)
+	}
+	if cfg.Local != nil {
+		options = append(options, grpc.WithChainUnaryInterceptor(new(mux.Client).Unary)) // a client with only local calls starts no goroutines
 	}
 	node, err := grpc.NewClient("passthrough:///"+cfg.Endpoint, options...)
 	if err != nil {

@@ -47,15 +47,19 @@ func (s *Server) save(ctx context.Context, in *saveRequest) (*madeAnswer, error)
 	ctx = in.applyTo(ctx)
 	a := in.agent()
 	isDelta := in.ContentType == deltaType
+	options := []client.SaveOption{client.Labels(in.Labels), client.Schema(in.Schema), client.ReadBase(), client.ExpectSHA256(hawser.Hash(in.Digest))}
 	if isDelta {
-		if err := s.rebuild(ctx, a, in); err != nil {
+		patched, err := patch(ctx, a, in)
+		if err != nil {
 			return nil, err
 		}
+		defer patched.Release()
+		in.State, in.ContentType, options = patched.State, in.DeltaOf, append(options, patched)
 	}
+	options = append(options, contentType(in.ContentType))
 	var v hawser.Version
 	err := in.perform(ctx, s, hawser.RequestSave, a, func(writes []client.WriteOption) (err error) {
-		v, err = a.Save(ctx, in.State, withWrites(writes, client.Labels(in.Labels), contentType(in.ContentType), client.Schema(in.Schema),
-			client.ReadBase(), client.ExpectSHA256(hawser.Hash(in.Digest)))...)
+		v, err = a.Save(ctx, in.State, withWrites(writes, options...)...)
 		return err
 	})
 	// The client has already hashed the state and compared the digest. Hash the state again only
@@ -83,46 +87,31 @@ func contentType(declared string) client.SaveOption {
 
 const deltaType = "application/vnd.hawser.delta"
 
-// rebuild applies the delta in the body, and replaces the body with the resulting state.
-func (s *Server) rebuild(ctx context.Context, a *client.Agent, in *saveRequest) error {
+// patch applies the delta in the body to its base version.
+func patch(ctx context.Context, a *client.Agent, in *saveRequest) (*client.Patched, error) {
 	number, isOne := in.Match.one()
 	if !isOne || in.Digest == (digest{}) {
-		return invalid("delta", "requires If-Match with exactly one base version, and the Repr-Digest of the resulting state")
+		return nil, invalid("delta", "requires If-Match with exactly one base version, and the Repr-Digest of the resulting state")
 	}
 	info, err := delta.Inspect(in.State)
 	if err != nil || info.Size > hawser.MaxStateSize || info.BaseSize > hawser.MaxStateSize {
-		return invalid("delta", "the body is not a valid delta, or the resulting state is too large")
+		return nil, invalid("delta", "the body is not a valid delta, or the resulting state is too large")
 	}
 	if err := in.reservation.grow(int(info.Size)); err != nil {
-		return err
+		return nil, err
 	}
-	base, err := restoreHere(ctx, a, number)
-	if errors.Is(err, errLoad) {
-		return err
+	patched, err := a.Patch(ctx, number, in.State)
+	switch {
+	case err == nil || errors.Is(err, errLoad):
+		return patched, err
+	case errors.Is(err, hawser.ErrKeyframeNeeded):
+		return nil, needsWhole(a, fmt.Sprintf("the delta does not apply to version %d", number))
 	}
-	if err != nil {
-		return needsWhole(a, fmt.Sprintf("version %d does not exist", number))
-	}
-	state, err := delta.Apply(base.State, in.State, hawser.MaxStateSize)
-	if err != nil {
-		return needsWhole(a, fmt.Sprintf("the delta does not apply to version %d", number))
-	}
-	in.State, in.ContentType = state, in.DeltaOf
-	return nil
+	return nil, needsWhole(a, fmt.Sprintf("version %d does not exist", number))
 }
 
 func needsWhole(a *client.Agent, why string) error {
 	return &hawser.Error{Code: hawser.CodeKeyframeNeeded, Op: "save", Key: a.ID().String(), Msg: why + "; send the whole state"}
-}
-
-// restoreHere restores a version with a stale read, and falls back to a linearizable read if this
-// node does not have it yet.
-func restoreHere(ctx context.Context, a *client.Agent, number uint64) (client.Checkpoint, error) {
-	cp, err := a.Restore(ctx, client.AtVersion(number), client.Stale())
-	if errors.Is(err, hawser.ErrNotFound) {
-		cp, err = a.Restore(ctx, client.AtVersion(number))
-	}
-	return cp, err
 }
 
 type restoreRequest struct {

@@ -18,6 +18,7 @@ import (
 	"github.com/hawserdb/hawser/cluster/service"
 	"github.com/hawserdb/hawser/internal/auth"
 	"github.com/hawserdb/hawser/internal/flowcontrol"
+	"github.com/hawserdb/hawser/internal/rpc/mux"
 	"github.com/hawserdb/hawser/internal/rpc/wire"
 )
 
@@ -229,13 +230,15 @@ func (a *Admission) End(ctx context.Context, method string) {
 	connOf(ctx).end()
 }
 
-// counterFor returns the counter of calls in flight that applies to a multiplexed call of method,
+// counterFor returns the counter of calls in flight that applies to a multiplexed or local call of method,
 // the amount that the call adds to the counter, and the counter's limit.
 func (a *Admission) counterFor(method string) (counter *atomic.Int64, weight, limit int64) {
 	counter, limit = a.longLived(method)
 	switch {
 	case counter != nil:
 		return counter, 1, limit
+	case !mux.CanMultiplex(method):
+		return &a.calls, 1, a.limit
 	case method == hawserv1.State_Restore_FullMethodName:
 		return &a.shortCalls, restoreWeight, a.shortLimit
 	}

@@ -80,7 +80,7 @@ func serveHTTP(t *testing.T, cluster *hawsertest.Cluster) (addresses []string) {
 	t.Helper()
 	for i := range 3 {
 		node := cluster.Node(i)
-		api, err := gateway.New(gateway.Config{Endpoint: node.ClientAddr(), Dial: node.DialClient})
+		api, err := gateway.New(gateway.Config{Endpoint: node.ClientAddr(), Dial: node.DialClient, Local: node.LocalCalls()})
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -44,6 +44,16 @@ func EncodePlain(base, target []byte, maxLiterals int) ([]byte, bool) {
 	return encode(base, target, maxLiterals, header.appendPlain)
 }
 
+// Compress returns the delta with its literals compressed, if that saves space. It returns a delta
+// that is malformed or already compressed unchanged.
+func Compress(delta []byte) []byte {
+	h, err := parse(delta)
+	if err != nil || h.zstd {
+		return delta
+	}
+	return h.appendPacked(make([]byte, 0, maxHeader+len(h.ops)+len(h.packed)/2), h.packed)
+}
+
 func encode(base, target []byte, maxLiterals int, write func(h header, dst, literals []byte) []byte) ([]byte, bool) {
 	s := scratches.Get().(*scratch)
 	defer s.release()

@@ -71,10 +71,15 @@ func (l *Client) Unary(
 // errDirect means that a call was not executed and must be made directly.
 var errDirect = errors.New("the call cannot be multiplexed")
 
-// call makes a multiplexed call, or returns errDirect.
+// call makes a local or multiplexed call, or returns errDirect.
 func (l *Client) call(ctx context.Context, method string, req, reply any, conn *grpc.ClientConn, opts []grpc.CallOption) error {
-	from, ok := canMultiplex(method, opts)
-	if !ok || conn.GetState() != connectivity.Ready {
+	from, local, ok := readOptions(opts)
+	switch {
+	case !ok || conn.GetState() != connectivity.Ready:
+		return errDirect
+	case local != nil:
+		return local.call(ctx, method, req, reply, from)
+	case !multiplexed[method]:
 		return errDirect
 	}
 	c := newPendingCall(ctx, method, req)
@@ -90,22 +95,21 @@ func (l *Client) call(ctx context.Context, method string, req, reply any, conn *
 	return c.read(reply)
 }
 
-// canMultiplex reports whether a call with this method and these options can be multiplexed. from
-// is the target of a grpc.Peer option, or nil.
-func canMultiplex(method string, opts []grpc.CallOption) (from *peer.Peer, ok bool) {
-	if !multiplexed[method] {
-		return nil, false
-	}
+// readOptions reports whether a call with these options can be multiplexed or run locally. from is
+// the target of a grpc.Peer option, and local is the option of [Server.Local]. Both may be nil.
+func readOptions(opts []grpc.CallOption) (from *peer.Peer, local *localOption, ok bool) {
 	for _, o := range opts {
 		switch o := o.(type) {
 		case grpc.PeerCallOption:
 			from = o.PeerAddr
+		case *localOption:
+			local = o
 		case grpc.StaticMethodCallOption, grpc.MaxSendMsgSizeCallOption, grpc.MaxRecvMsgSizeCallOption: // these options do not affect small calls
 		default:
-			return nil, false
+			return nil, nil, false
 		}
 	}
-	return from, true
+	return from, local, true
 }
 
 // newPendingCall encodes a request. It returns nil if the request is too large or will fail anyway,
@@ -176,11 +180,15 @@ func (c *pendingCall) read(reply any) error {
 		}
 		return s.Err()
 	}
+	return decodeResponse(a.GetResponse(), reply)
+}
+
+func decodeResponse(encoded []byte, reply any) error {
 	m, ok := reply.(proto.Message)
 	if !ok {
 		return status.Errorf(codes.Internal, "unexpected reply type %T", reply)
 	}
-	if err := proto.Unmarshal(a.GetResponse(), m); err != nil {
+	if err := proto.Unmarshal(encoded, m); err != nil {
 		return status.Errorf(codes.Internal, "malformed response: %v", err)
 	}
 	return nil
@@ -227,7 +235,7 @@ func (l *Client) Wait() { l.running.Wait() }
 func (l *Client) Stream(
 	ctx context.Context, desc *grpc.StreamDesc, conn *grpc.ClientConn, method string, open grpc.Streamer, opts ...grpc.CallOption,
 ) (grpc.ClientStream, error) {
-	if _, ok := canMultiplex(method, opts); !ok {
+	if _, _, ok := readOptions(opts); !ok || !multiplexed[method] {
 		return open(ctx, desc, conn, method, opts...)
 	}
 	return &streamingCall{ctx: ctx, line: l, conn: conn, method: method, opts: opts, open: func() (grpc.ClientStream, error) {

@@ -13,6 +13,8 @@
 // stream when calls arrive and closes it after an idle period. Large calls bypass the stream. All
 // calls bypass it while the node rejects streams, as nodes of earlier releases do. The [Server] is
 // the node side, where each call begins in session.dispatch.
+//
+// A client in the node's own process needs no stream at all; see [Server.Local].
 package mux
 
 import hawserv1 "github.com/hawserdb/hawser/api/hawser/v1"
@@ -48,3 +50,6 @@ var multiplexed = map[string]bool{
 	hawserv1.Effects_BeginEffect_FullMethodName:      true,
 	hawserv1.Effects_FinishEffect_FullMethodName:     true,
 }
+
+// CanMultiplex reports whether the calls of a method can share a stream.
+func CanMultiplex(method string) bool { return multiplexed[method] }

@@ -36,6 +36,7 @@ type Server struct {
 	admission Admission
 	intercept grpc.UnaryServerInterceptor
 	methods   map[string]*method
+	local     localCalls
 
 	// work passes a call to an idle worker. idle counts those workers.
 	work chan task
@@ -51,7 +52,7 @@ type Server struct {
 
 var _ grpc.ServiceRegistrar = (*Server)(nil)
 
-// method is a registered method that can be multiplexed.
+// method is a registered method that is unary or can be multiplexed.
 type method struct {
 	name    string
 	service any
@@ -62,18 +63,19 @@ type method struct {
 // caller must call [Server.Close].
 func NewServer(a Admission, intercept grpc.UnaryServerInterceptor) *Server {
 	closed := make(chan struct{})
-	return &Server{
+	s := &Server{
 		admission: a, intercept: intercept, methods: map[string]*method{},
 		work: make(chan task), closing: sync.OnceFunc(func() { close(closed) }), closed: closed,
 	}
+	s.local.ctx, s.local.cancel = context.WithCancel(context.Background())
+	return s
 }
 
 // RegisterService implements grpc.ServiceRegistrar.
 func (s *Server) RegisterService(desc *grpc.ServiceDesc, service any) {
 	add := func(name string, handle grpc.MethodHandler) {
-		if name = "/" + desc.ServiceName + "/" + name; multiplexed[name] {
-			s.methods[name] = &method{name: name, service: service, handle: handle}
-		}
+		name = "/" + desc.ServiceName + "/" + name
+		s.methods[name] = &method{name: name, service: service, handle: handle}
 	}
 	for _, m := range desc.Methods {
 		add(m.MethodName, m.Handler)

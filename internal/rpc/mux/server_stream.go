@@ -103,7 +103,7 @@ func (x *session) receive() error {
 func (x *session) dispatch(c envelope) *status.Status {
 	m := x.server.methods[string(c.method)]
 	switch {
-	case m == nil:
+	case m == nil || !multiplexed[m.name]:
 		return errMethod
 	case len(c.request) > maxRequest:
 		return status.Newf(codes.ResourceExhausted, "the request has %d bytes, the limit is %d; call the method directly", len(c.request), maxRequest)
@@ -217,7 +217,7 @@ func (x *session) send() {
 	}
 }
 
-// IsMultiplexed reports whether ctx belongs to a multiplexed call.
+// IsMultiplexed reports whether ctx belongs to a multiplexed or local call.
 func IsMultiplexed(ctx context.Context) bool {
 	_, ok := grpc.ServerTransportStreamFromContext(ctx).(*method)
 	return ok

@@ -38,8 +38,8 @@ func serveAPI(node *cluster.Node, cfg cluster.Config, hosts, origins []string) (
 		hosts = append(hosts, cfg.AdvertiseHost)
 	}
 	api, err := gateway.New(gateway.Config{
-		Endpoint: node.ClientAddr(), Dial: node.DialClient, Hosts: hosts, Origins: origins, Logger: cfg.Logger.With("component", "http"),
-		Advice: conditionAdvice(), Traces: cfg.Traces,
+		Endpoint: node.ClientAddr(), Dial: node.DialClient, Local: node.LocalCalls(), Hosts: hosts, Origins: origins,
+		Logger: cfg.Logger.With("component", "http"), Advice: conditionAdvice(), Traces: cfg.Traces,
 	})
 	if err != nil {
 		return nil, err

@@ -1,0 +1,89 @@
+// Copyright 2026 The Hawser Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package client
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"sync"
+
+	"github.com/hawserdb/hawser"
+	"github.com/hawserdb/hawser/internal/codec/delta"
+	"github.com/hawserdb/hawser/internal/codec/record"
+)
+
+// Patched is the state that results from applying a delta to a version; see [Agent.Patch]. It is
+// also a [SaveOption]. A save of State with this option stores the delta, instead of computing one.
+type Patched struct {
+	// State must not be modified. It is valid until [Patched.Release] is called.
+	State []byte
+
+	base  hawser.Hash
+	delta []byte
+}
+
+// maxPooledState is the capacity in bytes of the largest buffer that stateBuffers keeps.
+const maxPooledState = 64 << 20
+
+// stateBuffers holds the buffers of released Patched values, as *[]byte.
+var stateBuffers sync.Pool
+
+// Patch applies a delta (internal/codec/delta/FORMAT.md) to the version with the given number. It
+// is meant for proxies whose senders compute deltas. It reads the version from any node that has it,
+// and does not move the handle's position. The delta must not be modified while the result is in
+// use.
+//
+// The error matches hawser.ErrKeyframeNeeded if the delta does not apply to the version. Other
+// errors are those of [Agent.Restore].
+func (a *Agent) Patch(ctx context.Context, number uint64, difference []byte) (*Patched, error) {
+	if a.err != nil {
+		return nil, a.err
+	}
+	ctx, cancel := a.client.budget(ctx, 0)
+	defer cancel()
+	kept := a.client.cache.acquire(a.id)
+	defer a.client.cache.release(kept)
+	// The version is requested even if it is cached, so that the node checks the caller's right to read it.
+	read := readOptions{version: number, stale: true, noMessages: true, base: kept, sharesBase: true}
+	cp, _, err := a.restore(ctx, read)
+	if errors.Is(err, hawser.ErrNotFound) { // the node has not applied that version yet
+		read.stale = false
+		cp, _, err = a.restore(ctx, read)
+	}
+	if err != nil {
+		return nil, err
+	}
+	var spare []byte
+	if buffer, ok := stateBuffers.Get().(*[]byte); ok {
+		spare = *buffer
+	}
+	state, err := delta.ApplyInto(spare, cp.State, difference, hawser.MaxStateSize)
+	if err != nil {
+		return nil, &hawser.Error{
+			Code: hawser.CodeKeyframeNeeded, Op: "patch", Key: a.id.String(), Msg: fmt.Sprintf("the delta does not apply to version %d: %v", number, err),
+		}
+	}
+	return &Patched{State: state, base: cp.Version.SHA256, delta: difference}, nil
+}
+
+// Release lets a later call of [Agent.Patch] reuse the memory of p.State. Calling it is optional.
+func (p *Patched) Release() {
+	if buffer := p.State; buffer != nil && cap(buffer) <= maxPooledState {
+		stateBuffers.Put(&buffer)
+	}
+	p.State = nil
+}
+
+func (p *Patched) applySave(o *saveOptions) { o.patched = p }
+
+// content returns the stored form of the delta. It returns false if p is nil, or if its delta does
+// not turn the version with the hash base into state.
+func (p *Patched) content(base hawser.Hash, state []byte) (record.Content, bool) {
+	if p == nil || p.base != base || len(state) == 0 || len(state) != len(p.State) || &state[0] != &p.State[0] {
+		return record.Content{}, false
+	}
+	packed := delta.Compress(p.delta)
+	return record.Content{Kind: record.Delta, Encoding: record.Raw, Size: uint64(len(packed)), CRC32C: record.Checksum(packed), Data: packed}, true
+}
