@@ -103,7 +103,7 @@ def test_a_save_sends_the_whole_where_the_node_cannot_use_a_delta(hawser: testin
         client._transport.is_local = False
         mine = client.agent(agent.name)
         mine.save("a" * 100000)
-        mine._base = (mine.head, b"b" * 100000)
+        mine._cache.base = (mine.head, b"b" * 100000)
         assert mine.save("b" * 100000).number == 2
         _, delta, whole = relay.requests
         assert delta["Idempotency-Key"] == whole["Idempotency-Key"]

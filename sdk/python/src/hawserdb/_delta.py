@@ -5,40 +5,54 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator
+from collections.abc import Iterator, Sequence
+from typing import NamedTuple
+
+from ._crc32c import crc32c
 
 CONTENT_TYPE = "application/vnd.hawser.delta"
 ANCHOR = 16  # bytes that are matched to resynchronize after a change
 REACH = 16  # bytes from a change to the first anchor; each further anchor is four times as far
-MAX_INSERTED = 1 << 20  # max inserted bytes; their checksum takes 50 ms
+MAX_INSERTED = 1 << 20  # max inserted bytes
 MAX_COPIES = 1000  # finding this many copies takes 30 ms
+MIN_SEARCHED = 1 << 10  # bytes between two known copies below which the encoder does not search for more
 
 
-def encode(base: bytes, new: bytes) -> bytes | None:
+class Copy(NamedTuple):
+    """A range of ``size`` bytes at offset ``source`` of the base that is at offset ``target`` of the new state."""
+
+    source: int
+    target: int
+    size: int
+
+
+def encode(base: bytes, new: bytes, known: Sequence[Copy] = ()) -> bytes | None:
     """Return a delta that turns ``base`` into ``new``, or None if they differ too much.
 
     The encoder finds insertions, replacements and deletions, in about 1 ms per MiB if there are few changes.
-    Reordered parts are encoded as insertions.
+    Reordered parts are encoded as insertions. It searches only between the ``known`` copies, which must be in the
+    order of ``new``.
 
     A save may send the delta instead of the state. It then sends :data:`CONTENT_TYPE` as Content-Type, the state's
     content type in Hawser-Content-Type, the version of ``base`` in If-Match, and the Repr-Digest of ``new``. The
     error ``keyframe_needed`` requests the whole state.
     """
     operations, literals = bytearray(), bytearray()
-    at = done = copies = 0  # at is the offset in base where the last copy ended
-    while done < len(new):
-        start, insert, same = _next_copy(base, at, new, done)
-        copies += 1
-        if len(literals) + insert > min(len(new) // 2, MAX_INSERTED) or copies > MAX_COPIES:
+    at = done = 0  # the offsets in base and in new where the last copy ended
+    limit = min(len(new) // 2, MAX_INSERTED)
+    for count, copy in enumerate(_copies(base, new, known)):
+        if len(literals) + copy.target - done > limit or count >= MAX_COPIES + len(known):
             return None
-        literals += new[done : done + insert]
-        operations += _uvarint(insert)
-        if same:
-            operations += _svarint(start - at) + _uvarint(same)
-        at = start + same
-        done += insert + same
+        literals += new[done : copy.target]
+        operations += _uvarint(copy.target - done) + _svarint(copy.source - at) + _uvarint(copy.size)
+        at, done = copy.source + copy.size, copy.target + copy.size
+    if done < len(new):
+        if len(literals) + len(new) - done > limit:
+            return None
+        literals += new[done:]
+        operations += _uvarint(len(new) - done)
     lengths = b"".join(map(_uvarint, (len(base), len(new), len(literals), len(operations))))
-    return b"\x10" + lengths + _crc32c(literals).to_bytes(4, "big") + operations + literals
+    return b"\x10" + lengths + crc32c(literals).to_bytes(4, "big") + operations + literals
 
 
 def apply(base: bytes, delta: bytes) -> bytes:
@@ -59,6 +73,32 @@ def apply(base: bytes, delta: bytes) -> bytes:
             parts.append(old[copied : copied + same])
             made, copied = made + same, copied + same
     return b"".join(parts)
+
+
+def common_prefix(a: bytes, b: bytes) -> int:
+    """Return the number of leading bytes that are equal."""
+    return _match_length(a, 0, b, 0)
+
+
+def _copies(base: bytes, new: bytes, known: Sequence[Copy]) -> Iterator[Copy]:
+    """Yield the known copies and those that a search finds between them."""
+    at = done = 0
+    for copy in (*known, Copy(len(base), len(new), 0)):
+        if not known or min(copy.source - at, copy.target - done) >= MIN_SEARCHED:
+            for found in _search(base[at : copy.source], new[done : copy.target]):
+                yield Copy(at + found.source, done + found.target, found.size)
+        if copy.size:
+            yield copy
+        at, done = copy.source + copy.size, copy.target + copy.size
+
+
+def _search(base: bytes, new: bytes) -> Iterator[Copy]:
+    at = done = 0
+    while done < len(new):
+        start, insert, same = _next_copy(base, at, new, done)
+        if same:
+            yield Copy(start, done + insert, same)
+        at, done = start + same, done + insert + same
 
 
 def _next_copy(base: bytes, at: int, new: bytes, done: int) -> tuple[int, int, int]:
@@ -116,22 +156,3 @@ def _numbers(data: bytes, at: int) -> Iterator[int]:
 
 def _svarint(number: int) -> bytes:
     return _uvarint(2 * number if number >= 0 else -2 * number - 1)
-
-
-def _table() -> list[int]:
-    table = []
-    for crc in range(256):
-        for _ in range(8):
-            crc = crc >> 1 ^ (0x82F63B78 if crc & 1 else 0)
-        table.append(crc)
-    return table
-
-
-_CRC = _table()
-
-
-def _crc32c(data: bytes | bytearray) -> int:
-    crc = 0xFFFFFFFF
-    for byte in data:
-        crc = _CRC[(crc ^ byte) & 255] ^ crc >> 8
-    return crc ^ 0xFFFFFFFF

@@ -19,6 +19,9 @@ from typing import Any
 from .errors import Invalid
 
 JSON, BYTES = "application/json", "application/octet-stream"
+BINARY = (bytes, bytearray, memoryview)
+
+_dumps = json.JSONEncoder(ensure_ascii=False, allow_nan=False, check_circular=False, separators=(",", ":")).encode
 
 
 class _Unencodable(Exception):
@@ -29,24 +32,46 @@ class _Unencodable(Exception):
         self.path: list[str] = []
 
 
+ENCODING_ERRORS = (_Unencodable, RecursionError, ValueError)
+"""The errors of :func:`to_json` and :func:`native_to_json`."""
+
+
 def encode(state: Any, what: str = "state") -> tuple[bytes, str]:
     """Return a state's bytes and content type. Raise Invalid, which calls the value ``what``, if it would not round-trip."""
-    if isinstance(state, (bytes, bytearray, memoryview)):
+    if isinstance(state, BINARY):
         return bytes(state), BYTES
     try:
-        text = json.dumps(_plain(state), ensure_ascii=False, separators=(",", ":"))
+        return to_json(state), JSON
     except _Unencodable as error:
         raise Invalid(f"{what}{''.join(reversed(error.path))}: {error}") from None
     except RecursionError:
         raise Invalid("the state has a circular reference or is nested too deeply") from None
     except ValueError as cause:  # an integer that exceeds Python's limit on digits
         raise Invalid(f"the state is not JSON serializable: {cause}") from None
-    return text.encode(), JSON
+
+
+def to_json(value: Any) -> bytes:
+    """Return the JSON of a value."""
+    return native_to_json(_plain(value))
+
+
+def native_to_json(value: Any) -> bytes:
+    """Return the JSON of a value that needs no conversion, and whose keys are all strings."""
+    return _dumps(value).encode()
+
+
+def is_record(value: Any) -> bool:
+    """Report whether a value is a dataclass that is encoded by its fields."""
+    return dataclasses.is_dataclass(value) and not isinstance(value, _NOT_RECORDS)
+
+
+_NOT_RECORDS = (type, enum.Enum, str, int, float, Mapping, list, tuple, datetime.date, datetime.time, uuid.UUID)
 
 
 def _plain(value: Any) -> Any:
     """Convert a value to dicts, lists, strings and numbers that keep their meaning after loading."""
-    if value is None or value is True or value is False:
+    kind = type(value)
+    if (kind is str and value.isascii()) or kind is int or kind is bool or value is None:
         return value
     if isinstance(value, enum.Enum):
         return _plain(value.value)
@@ -63,16 +88,16 @@ def _plain(value: Any) -> Any:
         if not math.isfinite(value):
             raise _Unencodable(f"JSON cannot represent {float(value)!r}; use None or a string")
         return float(value)
-    if isinstance(value, Mapping):
-        return {_key(key): _inner(item, f"[{key!r}]") for key, item in value.items()}
+    if kind is dict or isinstance(value, Mapping):
+        return {_key(key): _inner(item, "[{!r}]", key) for key, item in value.items()}
     if isinstance(value, (list, tuple)):
-        return [_inner(item, f"[{i}]") for i, item in enumerate(value)]
+        return [_inner(item, "[{}]", i) for i, item in enumerate(value)]
     if isinstance(value, (datetime.datetime, datetime.date, datetime.time)):
         return value.isoformat()
     if isinstance(value, uuid.UUID):
         return str(value)
     if dataclasses.is_dataclass(value) and not isinstance(value, type):
-        return {f.name: _inner(getattr(value, f.name), f".{f.name}") for f in dataclasses.fields(value)}
+        return {f.name: _inner(getattr(value, f.name), ".{}", f.name) for f in dataclasses.fields(value)}
     dump = getattr(value, "model_dump", None)  # pydantic
     if callable(dump) and not isinstance(value, type):
         return _plain(dump(mode="json"))
@@ -94,15 +119,18 @@ def kind_of(state: Any) -> Any:
     return type(state) if has_class else None
 
 
-def _inner(value: Any, step: str) -> Any:
+def _inner(value: Any, step: str, key: object) -> Any:
+    """Convert a part of a value. For the path in an error, ``step`` formats the part's key."""
     try:
         return _plain(value)
     except _Unencodable as error:
-        error.path.append(step)
+        error.path.append(step.format(key))
         raise
 
 
 def _key(key: Any) -> str:
+    if type(key) is str and key.isascii():
+        return key
     if isinstance(key, enum.Enum):
         key = key.value
     if not isinstance(key, str):

@@ -20,6 +20,7 @@ from typing import TYPE_CHECKING, Any, Literal, SupportsFloat, TypeVar, cast, ov
 from . import _delta, _hang, _state
 from ._batch import MAX_PART, SaveBatcher
 from ._http import BYTES_PER_SECOND
+from ._save_cache import SaveCache
 from ._wake import wake_labels
 from .effect import Policy, Scalar, bind, resolution_of, run_once
 from .errors import Conflict, Corrupt, HawserError, Invalid, NotFound, OutcomeUnknown
@@ -36,9 +37,9 @@ T = TypeVar("T")
 D = TypeVar("D")
 log = logging.getLogger("hawserdb")
 
-# A handle caches the last state if its size is in this range, and sends deltas to remote nodes. That adds 1 ms of work for 64
-# KiB and 4 ms for 1 MiB, client and node together, and reduces the request to a few hundred bytes.
-MIN_DELTA, MAX_DELTA = 64 << 10, 64 << 20
+# A handle searches for a delta if a state has at least this size and the node is remote. The search takes about 1 ms per MiB.
+# A delta that follows from the encoding of a JSON state needs no search, so the handle sends it to every node.
+MIN_DELTA = 64 << 10
 
 
 def time_for(size: int) -> float:
@@ -93,8 +94,7 @@ class Agent:
         self._lost: _UnconfirmedSave | None = None
         self._saves_often = False
         """Whether the handle makes frequent small changes. It then also sends deltas for small states and to local nodes."""
-        self._base = (0, b"")
-        """The version and state against which the next delta is computed."""
+        self._cache = SaveCache()
         self._taken = 0
         """The number of the last message that receive has returned."""
         self._claim_headers: Mapping[str, str] = {}
@@ -146,7 +146,7 @@ class Agent:
             TooLarge: The state or a message exceeds its limit.
             OutcomeUnknown: The response was lost, and the state may have been saved.
         """
-        data, content_type = _state.encode(state)
+        data, content_type = self._cache.encode(state)
         if wake is not None:
             labels = {**(labels or {}), **wake_labels(self.name, wake)}
         messages = Messages([m.number for m in consume], [(to, _state.encode(payload)[0], {}) for to, payload in send])
@@ -165,10 +165,10 @@ class Agent:
         """Save bytes of any content type, as :meth:`save` does."""
         if overwrite and messages:
             raise Invalid("cannot overwrite in a save with messages: load the agent, then save")
-        digest = hashlib.sha256(data)
+        digest = self._cache.sha256(data)
         headers = {
             "Content-Type": content_type,
-            "Repr-Digest": f"sha-256=:{base64.b64encode(digest.digest()).decode()}:",
+            "Repr-Digest": f"sha-256=:{base64.b64encode(digest).decode()}:",
             "Hawser-Instance": self._db.instance,
             **header_of(labels),
         }
@@ -180,7 +180,7 @@ class Agent:
                 return save_all(self._db, [Saving(self, data, content_type, labels or {}, schema, messages)])[0]
             return self._made(self._put(data, headers, overwrite), data)
 
-        this = _UnconfirmedSave(self.head, digest.hexdigest(), labels or {}, schema, messages)
+        this = _UnconfirmedSave(self.head, digest.hex(), labels or {}, schema, messages)
         try:
             return write()
         except OutcomeUnknown:
@@ -199,8 +199,8 @@ class Agent:
 
     def _put(self, data: bytes, headers: dict[str, str], overwrite: bool) -> Answer:
         """Send a state, or a delta against the previous state."""
-        number, base = self._base
-        delta = _delta.encode(base, data) if base and number == self.head and not overwrite else None
+        base = self._cache.base[1]
+        delta = None if overwrite else self._cache.delta(self.head, data, may_search=self._may_search(base))
         if delta is None:
             return self._write("PUT", data, headers, overwrite)
         headers = {**headers, "Idempotency-Key": secrets.token_hex(16)}
@@ -247,9 +247,11 @@ class Agent:
     def _at(self, head: int, seen: str, state: bytes = b"") -> None:
         """Record the version on which the next save builds, and its state if known."""
         self.head, self._seen, self._lost = head, seen, None
-        use_delta = self._saves_often or (len(state) >= MIN_DELTA and not self._db._transport.is_local)
-        is_kept = use_delta and len(state) <= MAX_DELTA
-        self._base = (head, state if is_kept else b"")
+        self._cache.keep(head, state, may_search=self._may_search(state))
+
+    def _may_search(self, base: bytes) -> bool:
+        """Report whether searching for a delta against ``base`` is worth its CPU time."""
+        return self._saves_often or (len(base) >= MIN_DELTA and not self._db._transport.is_local)
 
     def _latest(self) -> dict[str, str]:
         """Return the condition headers for a write that overwrites the current version."""

@@ -435,7 +435,13 @@ class Runner(Generic[S]):
             self._voter = Voter(own, self._saved, self._state_schema, self._prepare)
         while True:
             self._between_steps(own, lambda: None)
-            turn = Turn(own, self._decode(), lambda turn: self._save(own, turn, {}), self._limit, lambda: self._ensure_version(own))
+            turn = Turn(
+                own,
+                self._state_for_step(own),
+                lambda turn: self._save(own, turn, {}),
+                self._limit,
+                lambda: self._ensure_version(own),
+            )
             turn._voter = self._voter
             try:
                 with detector.stepping(is_retry=bool(self._last_error)):
@@ -543,6 +549,14 @@ class Runner(Generic[S]):
         state: S = self._state_schema.decode(self._saved)
         return state
 
+    def _state_for_step(self, own: Owned) -> S:
+        """Return the saved state. A large JSON state reuses the unchanged items of the previous step's state."""
+        is_plain = self._state_schema.kind is None and self._content_type == _state.JSON
+        if not is_plain or self._last_error:  # a failed step may have left work running that still changes its items
+            return self._decode()
+        state: S = own._cache.decode(self._saved)
+        return state
+
     def _is_finished(self, newest: Version) -> bool:
         """Report whether a step has finished the agent since this process began to wait, or at any time with ``once``."""
         return FINISHED in newest.labels and newest.origin is None and (self._once or newest.number > self._since)
@@ -557,7 +571,7 @@ class Runner(Generic[S]):
 
     def _save(self, own: Owned, turn: Turn[S], labels: dict[str, str]) -> None:
         """Save the state and messages of a step. If the save fails, the turn keeps its messages."""
-        data, content_type = _state.encode(turn.state)
+        data, content_type = own._cache.encode(turn.state)
         self._write(own, data, content_type, labels, turn._messages())
         self._saved, self._pause = data, MIN_BACKOFF
         if self._voter:

@@ -181,7 +181,9 @@ class DueRunner(Runner[S]):
     def _take_turn(self, woke: bool, cause: int) -> bool:
         """Run and save a step, and report whether it was the last. ``cause`` is the message that alone caused the step, or 0."""
         own = self._own
-        turn: ServeTurn[S] = ServeTurn(own, self._decode(), functools.partial(self._save_unfinished, self.retries + 1), self._limit)
+        turn: ServeTurn[S] = ServeTurn(
+            own, self._state_for_step(own), functools.partial(self._save_unfinished, self.retries + 1), self._limit
+        )
         turn.woke, turn._wake, turn._clock = woke, None if woke else self._wake, self._clock
         try:
             with self._health.pulse.stepping(is_retry=False):
