@@ -4,7 +4,7 @@
 import { type Saving, type Sending, saveAll } from "./batch.js";
 import { base64, hex, random, sha256 } from "./bytes.js";
 import type { Hawser } from "./client.js";
-import { deltaType, difference } from "./delta.js";
+import { deltaType } from "./delta.js";
 import {
   type AnyEffectOptions,
   type EffectOptions,
@@ -20,14 +20,15 @@ import { type ClaimOptions, type Hold, hold, longPoll } from "./lease.js";
 import { Message } from "./message.js";
 import { answers } from "./question.js";
 import type { IfChanged } from "./recorded.js";
+import { SaveCache } from "./save-cache.js";
 import { decode, type Encoded, encode, json } from "./state.js";
 import { type AgentInfo, type Diff, labelHeader, labelQuery, lastSave, type Version } from "./version.js";
 import { type Wake, wakeLabels } from "./wake.js";
 
-// If a state's size in bytes is between `minDelta` and `maxDelta`, an agent handle caches the
-// state. The handle then sends its next save to a remote node as a delta.
+// A handle searches for a delta if a state has at least this many bytes and the node is remote. A
+// delta that follows from the encoding of a JSON state needs no search, so the handle sends it to every node.
 const minDelta = 64 << 10;
-const maxDelta = 16 << 20;
+const maxDelta = 16 << 20; // the largest state in which a handle searches
 
 /** Options for `Agent.save`. */
 export interface SaveOptions {
@@ -77,12 +78,12 @@ export class Agent {
   readonly db: Hawser;
   /** @internal Extra time in ms that a node may take to restore the state. */
   loadTime = 0;
+  /** @internal */
+  readonly cache = new SaveCache();
   #head = 0;
   #seen: string | undefined;
   /** A save whose response was lost. The next save finds out whether it was applied. */
   #lostSave: { parent: number; sha256: string; what: string } | undefined;
-  /** The base state for the next delta, if a delta is worthwhile. */
-  #base: Encoded["data"] | undefined;
   /** The number of the last message that receive has returned. */
   #taken = 0;
 
@@ -111,11 +112,15 @@ export class Agent {
 
   /** @internal Sets the version that the next save is based on. */
   setBase(head: number, seen?: string | null, state?: Encoded["data"]): void {
-    const usesDeltas = this.db.sendsDeltas && state && state.length >= minDelta && state.length <= maxDelta;
-    this.#base = usesDeltas ? state : undefined;
+    this.cache.keep(state, this.#maySearch(state?.length ?? 0));
     this.#head = head;
     this.#seen = seen ?? undefined;
     this.#lostSave = undefined;
+  }
+
+  /** Reports whether searching for a delta against a state of `size` bytes is worth its CPU time. */
+  #maySearch(size: number): boolean {
+    return this.db.sendsDeltas && size >= minDelta && size <= maxDelta;
   }
 
   /**
@@ -125,7 +130,7 @@ export class Agent {
   async save(state: unknown, options: SaveOptions = {}): Promise<Version> {
     const { schema, contentType, overwrite, consume = [], send = [], wake } = options;
     const labels = wake ? { ...options.labels, ...wakeLabels(this.name, wake) } : options.labels;
-    const encoded = encode(state);
+    const encoded = this.cache.encode(state);
     if (contentType) encoded.type = contentType;
     const messages = {
       consume: Array.from(consume, (message) => message.number),
@@ -139,7 +144,7 @@ export class Agent {
     const { data, type, labels, schema, consume = [], send = [] } = saving;
     const hasMessages = consume.length + send.length > 0;
     if (overwrite && hasMessages) throw invalid("cannot overwrite in a save with messages: load the agent, then save");
-    const digest = await sha256(data);
+    const digest = await this.cache.sha256(data);
     const headers: Record<string, string> = {
       "Content-Type": type,
       "Repr-Digest": digestHeader(digest),
@@ -162,7 +167,7 @@ export class Agent {
           found && found.parent === lost?.parent && found.sha256 === lost.sha256 && found.instance === this.db.instance;
         if (isOwn) {
           this.#head = found.version;
-          this.#base = undefined;
+          this.cache.clear();
           if (found.sha256 === hex(digest) && lost.what === what()) return found;
         } else if (!overwrite) throw error; // with overwrite, retry: another writer has just created the agent
       }
@@ -173,7 +178,8 @@ export class Agent {
   async #put(data: Encoded["data"], headers: Record<string, string>, overwrite: boolean): Promise<Answer> {
     if (overwrite) return this.#change("PUT", "state", data, headers, await this.#latest());
     const condition = this.#condition();
-    const delta = this.#base && difference(this.#base, data);
+    const baseSize = this.cache.base?.length ?? 0;
+    const delta = this.cache.delta(data, this.#maySearch(baseSize));
     if (!delta) return this.#change("PUT", "state", data, headers, condition);
     const key = { "Idempotency-Key": random(16) };
     const types = { "Content-Type": deltaType, "Hawser-Content-Type": headers["Content-Type"] as string };
@@ -186,7 +192,7 @@ export class Agent {
         delta,
         { ...headers, ...types, ...key },
         condition,
-        timeFor((this.#base?.length ?? 0) + data.length),
+        timeFor(baseSize + data.length),
       );
     } catch (error) {
       if (!hasCode(error, "keyframe_needed")) throw error;

@@ -11,26 +11,36 @@ const firstReach = 16; // bytes from a change to the first search anchor; each f
 const maxInserted = 1 << 20;
 const maxCopies = 1000;
 const maxProbes = 1 << 20; // max positions to compare while searching for matches; this many take 0.3 s
+const minSearched = 1 << 10; // bytes between two known copies below which the encoder does not search for more
+
+/** A range of `size` bytes at the offset `source` of the base that is at the offset `target` of the new state. */
+export interface Copy {
+  source: number;
+  target: number;
+  size: number;
+}
 
 /**
  * Returns a delta that turns `base` into `state`, or undefined if they differ too much. It detects
- * insertions, replacements and deletions. Reordered parts are inserted again.
+ * insertions, replacements and deletions. Reordered parts are inserted again. It searches only
+ * between the `known` copies, which must be in the order of `state`.
  */
-export function difference(base: Bytes, state: Bytes): Bytes | undefined {
+export function difference(base: Bytes, state: Bytes, known: readonly Copy[] = []): Bytes | undefined {
   const operations: number[] = [];
   const literals: Bytes[] = [];
   let inserted = 0;
   let at = 0; // the offset in `base` at which the last copied range ended
+  let done = 0;
   const probes = { left: maxProbes };
-  for (let done = 0, copies = 1; done < state.length; copies++) {
-    const { start, insert, same } = nextCopy(base, at, state, done, probes);
-    inserted += insert;
-    if (inserted > Math.min(state.length / 2, maxInserted) || copies > maxCopies || probes.left < 0) return undefined;
-    literals.push(state.subarray(done, done + insert));
-    operations.push(...uvarint(insert));
-    if (same > 0) operations.push(...uvarint(start >= at ? 2 * (start - at) : 2 * (at - start) - 1), ...uvarint(same));
-    at = start + same;
-    done += insert + same;
+  for (const { source, target, size } of copies(base, state, known, probes)) {
+    inserted += target - done;
+    const isTooLong = inserted > Math.min(state.length / 2, maxInserted) || literals.length > maxCopies + known.length;
+    if (isTooLong || probes.left < 0) return undefined;
+    literals.push(state.subarray(done, target));
+    if (size > 0 || target > done) operations.push(...uvarint(target - done));
+    if (size > 0) operations.push(...uvarint(source >= at ? 2 * (source - at) : 2 * (at - source) - 1), ...uvarint(size));
+    at = source + size;
+    done = target + size;
   }
   const lengths = [base.length, state.length, inserted, operations.length].flatMap(uvarint);
   const text = join(literals);
@@ -72,6 +82,26 @@ export function apply(base: Bytes, delta: Bytes): Bytes {
     copied += same;
   }
   return state;
+}
+
+/** Yields the known copies and those that a search finds between them, and then an empty copy at the end of `state`. */
+function* copies(base: Bytes, state: Bytes, known: readonly Copy[], probes: { left: number }): Generator<Copy> {
+  let from = 0;
+  let to = 0;
+  for (const copy of [...known, { source: base.length, target: state.length, size: 0 }]) {
+    if (known.length === 0 || Math.min(copy.source - from, copy.target - to) >= minSearched) {
+      const [before, after] = [base.subarray(from, copy.source), state.subarray(to, copy.target)];
+      for (let at = 0, done = 0; done < after.length; ) {
+        const { start, insert, same } = nextCopy(before, at, after, done, probes);
+        if (same > 0) yield { source: from + start, target: to + done + insert, size: same };
+        at = start + same;
+        done += insert + same;
+      }
+    }
+    yield copy;
+    from = copy.source + copy.size;
+    to = copy.target + copy.size;
+  }
 }
 
 /**
@@ -137,6 +167,6 @@ const table = Uint32Array.from({ length: 256 }, (_, crc) => {
 
 function crc32c(data: Bytes): number {
   let crc = -1;
-  for (const byte of data) crc = (table[(crc ^ byte) & 255] as number) ^ (crc >>> 8);
+  for (let i = 0; i < data.length; i++) crc = (table[(crc ^ (data[i] as number)) & 255] as number) ^ (crc >>> 8);
   return ~crc;
 }

@@ -453,7 +453,7 @@ export class Runner<S> {
       this.options.signal?.throwIfAborted();
       let firstSave: Promise<void> | undefined; // saves the agent's first version at most once, however many questions the step asks
       const found = () => (firstSave ??= this.#ensureVersion(own));
-      const turn = new Turn(own, this.state(), (turn) => this.save(own, turn), this.options.stepLimit, found);
+      const turn = new Turn(own, this.stateForStep(own), (turn) => this.save(own, turn), this.options.stepLimit, found);
       turn.voter = this.#voter;
       let isLast: boolean;
       try {
@@ -571,6 +571,12 @@ export class Runner<S> {
     return this.#decode(this.saved);
   }
 
+  /** Returns the saved state for a step. A large JSON state reuses the unchanged items of the previous step's state. */
+  protected stateForStep(own: Owned): S {
+    // `parse` expects objects that it has not seen, and a failed step may have left work running that still changes its items.
+    return this.options.parse || this.#lastFailure ? this.state() : (own.cache.decode(this.saved) as S);
+  }
+
   #decode({ data, type }: Encoded): S {
     const state = decode(data, type);
     try {
@@ -599,7 +605,7 @@ export class Runner<S> {
 
   /** Saves the step's state and messages. If the save fails, `turn` keeps the messages for the next save. */
   protected async save(own: Owned, turn: Turn<S>, labels: Record<string, string> = {}): Promise<void> {
-    const state = encode(turn.state);
+    const state = own.cache.encode(turn.state);
     await turn.carry((messages) => this.write(own, { ...state, ...messages, labels }));
     this.saved = state;
     if (this.#voter) this.#voter.saved = state;

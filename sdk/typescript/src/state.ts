@@ -61,8 +61,14 @@ function mark(): string {
 export function stringify(value: unknown, name: string): string {
   let integers = false;
   const above = new Set<object>();
-  const check = (value: unknown, path: string): void => {
-    const refuse = (reason: string) => invalid(`${path}: ${reason}`);
+  const path: (string | number)[] = [];
+  const refuse = (reason: string) => invalid(`${name}${path.map(pathStep).join("")}: ${reason}`);
+  const checkMember = (key: string | number, member: unknown): void => {
+    path.push(key);
+    check(member);
+    path.pop();
+  };
+  const check = (value: unknown): void => {
     switch (typeof value) {
       case "string":
         if (!value.isWellFormed()) throw refuse("the string contains a lone surrogate");
@@ -86,21 +92,18 @@ export function stringify(value: unknown, name: string): string {
     const kind = Object.prototype.toString.call(value).slice(8, -1);
     if ("toJSON" in value && typeof value.toJSON === "function") {
       if (kind === "Date" && Number.isNaN(Number(value))) throw refuse("the date is invalid");
-      check(value.toJSON(""), path);
+      check(value.toJSON(""));
     } else if (Array.isArray(value)) {
-      for (let i = 0; i < value.length; i++) check(value[i], `${path}[${i}]`);
+      for (let i = 0; i < value.length; i++) checkMember(i, value[i]);
     } else if (kind !== "Object") {
       throw refuse(`${kind} is not JSON serializable${hints[kind] ?? ""}`);
     } else {
-      for (const [key, item] of Object.entries(value)) {
-        if (item !== undefined)
-          check(item, /^[A-Za-z_$][\w$]*$/.test(key) ? `${path}.${key}` : `${path}[${JSON.stringify(key)}]`);
-      }
+      for (const [key, item] of Object.entries(value)) if (item !== undefined) checkMember(key, item);
     }
     above.delete(value);
   };
   try {
-    check(value, name);
+    check(value);
   } catch (cause) {
     if (cause instanceof RangeError) throw invalid(`${name} is nested too deeply`, cause);
     throw cause;
@@ -108,6 +111,11 @@ export function stringify(value: unknown, name: string): string {
   if (!integers) return JSON.stringify(value);
   const text = JSON.stringify(value, (_, item) => (typeof item === "bigint" ? mark() + item : item));
   return text.replace(new RegExp(`"${mark()}(-?\\d+)"`, "g"), "$1");
+}
+
+/** Returns the part of a path that selects a member. */
+function pathStep(key: string | number): string {
+  return typeof key === "string" && /^[A-Za-z_$][\w$]*$/.test(key) ? `.${key}` : `[${JSON.stringify(key)}]`;
 }
 
 const hints: Record<string, string> = {

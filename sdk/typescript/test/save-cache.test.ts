@@ -1,0 +1,222 @@
+// Copyright 2026 The Hawser Authors
+// SPDX-License-Identifier: Apache-2.0
+
+// The cache of a handle must never change what is saved, or what a step of a run receives.
+
+import assert from "node:assert/strict";
+import { createHash, randomInt } from "node:crypto";
+import { after, before, type TestContext, test } from "node:test";
+import { apply, deltaType } from "../src/delta.js";
+import { done, Hawser } from "../src/index.js";
+import { limits } from "../src/layout.js";
+import { cacheLimits, SaveCache } from "../src/save-cache.js";
+import { decode, encode } from "../src/state.js";
+import { type Server, startServer } from "../src/testing.js";
+import { relayTo } from "./relay.js";
+
+let hawser: Server;
+before(async () => {
+  hawser = await startServer();
+});
+after(() => hawser.stop());
+
+type Container = Record<string, unknown> | unknown[];
+
+/** Replaces some limits until the end of a test. */
+function override<T extends object>(t: TestContext, target: T, values: Partial<T>): void {
+  const old = { ...target };
+  Object.assign(target, values);
+  t.after(() => Object.assign(target, old));
+}
+
+/** Its JSON depends on its key and on a field that is not enumerable. */
+class Counter {
+  #count = 0;
+  increment() {
+    this.#count++;
+  }
+  toJSON(key: string) {
+    return `${key}: ${this.#count}`;
+  }
+}
+
+/** Returns the objects in a value. A shared object is listed once for each place. */
+function objectsOf(value: unknown): object[] {
+  return typeof value === "object" && value !== null ? [value, ...Object.values(value).flatMap(objectsOf)] : [];
+}
+
+/** Generates states and changes from a seed. */
+class Mutator {
+  #state: number;
+
+  constructor(seed: number) {
+    this.#state = seed >>> 0;
+  }
+
+  below(limit: number): number {
+    this.#state = (Math.imul(this.#state, 1664525) + 1013904223) >>> 0;
+    return Math.floor((this.#state / 2 ** 32) * limit);
+  }
+
+  choose<T>(options: readonly T[]): T {
+    return options[this.below(options.length)] as T;
+  }
+
+  key(): string {
+    return this.choose([`k${this.below(30)}`, `k${this.below(30)}`, `${this.below(9)}`, "é"]);
+  }
+
+  value(depth = 1): unknown {
+    const kind = this.below(depth < 3 ? 40 : 25);
+    if (kind === 0) return this.choose([new Date(0), new Counter()]);
+    if (kind < 18) return this.choose([0, -0, 1, "1", 1n, 2n ** 70n, true, false, null, "", 'é"\n→']);
+    if (kind < 25) return "x".repeat(this.below(120));
+    const items = Array.from({ length: this.below(6) }, () => this.value(depth + 1));
+    return kind < 32 ? items : Object.fromEntries(items.map((item) => [this.key(), item]));
+  }
+
+  state(): unknown {
+    const messages = Array.from({ length: 40 }, () => this.value());
+    const files = Object.fromEntries(Array.from({ length: 20 }, (_, n) => [n ? `f${n}` : "__proto__", this.value()]));
+    return this.below(4) > 0 ? { step: 0, messages, agent: { files, text: "x".repeat(300) } } : messages;
+  }
+
+  /** Makes one random change in place. */
+  change(state: unknown): void {
+    const objects = objectsOf(state);
+    const largest = [...objects].sort((a, b) => Object.keys(b).length - Object.keys(a).length).slice(0, 3);
+    const target = this.choose(this.below(2) ? objects : largest);
+    const shared = objectsOf(this.choose(objects));
+    const value = this.below(7) === 0 && shared.length < 10 && !shared.includes(target) ? shared[0] : this.value();
+    if (target instanceof Date) target.setTime(target.getTime() + 1);
+    else if (target instanceof Counter) target.increment();
+    else this.#changeContainer(target as Container, value);
+  }
+
+  #changeContainer(target: Container, value: unknown): void {
+    const action = this.below(5);
+    if (Array.isArray(target)) {
+      const index = this.below(target.length);
+      if (action < 2) target.push(value);
+      else if (action === 2) target[index] = value;
+      else if (action === 3) target.splice(index, 1 + this.below(3));
+      else target.splice(this.below(target.length), 0, ...target.splice(index, 1));
+      return;
+    }
+    const key = (action >= 2 && this.choose(Object.keys(target).filter((name) => name !== "__proto__"))) || this.key();
+    const old = target[key];
+    if (action < 3) target[key] = action === 0 && this.below(3) === 0 ? undefined : value;
+    else delete target[key];
+    if (action === 4) target[key] = old; // changes only the order
+  }
+}
+
+function errorOf(call: () => unknown): string {
+  try {
+    call();
+  } catch (error) {
+    return String(error);
+  }
+  assert.fail("the state was not rejected");
+}
+
+for (const isRun of [false, true]) {
+  test(`random changes give the same results as without a cache, ${isRun ? "in a run" : "in saves"}`, async (t) => {
+    override(t, limits, { minSize: 60, blockSize: 250, firstItems: 2, maxFields: 8 });
+    override(t, cacheLimits, { hashChunk: 16 });
+    const seed = Number(process.env.TEST_SEED || randomInt(2 ** 32));
+    t.diagnostic(`TEST_SEED=${seed} repeats this test`);
+    const random = new Mutator(seed);
+    let deltas = 0;
+    for (let history = 0; history < 25; history++) {
+      const cache = new SaveCache();
+      let state = random.state();
+      let saved = new Uint8Array(0);
+      for (let step = 0; step < 60; step++) {
+        for (let changes = random.below(3); changes > 0; changes--) random.change(state);
+        const list = random.below(10) === 0 && random.choose(objectsOf(state).filter(Array.isArray));
+        if (list) {
+          list.push(random.choose([Number.NaN, "\ud800", undefined, new Map(), new Date(Number.NaN), list]));
+          assert.equal(
+            errorOf(() => cache.encode(state)),
+            errorOf(() => encode(state)),
+          );
+          list.pop();
+        }
+        const encoded = cache.encode(state);
+        const { data } = encoded;
+        assert.deepEqual(encoded, encode(state));
+        assert.deepEqual(Buffer.from(await cache.sha256(data)), createHash("sha256").update(data).digest());
+        const delta = cache.delta(data, false);
+        if (delta) {
+          assert.deepEqual(apply(saved, delta), data);
+          deltas++;
+        }
+        if (random.below(10) === 0) continue; // the save fails
+        saved = data;
+        cache.keep(data, false);
+        if (!isRun) continue;
+        if (random.below(10) === 0) random.change(state); // a change after the save must not reach the next step
+        if (random.below(10) === 0) Object.freeze(random.choose(objectsOf(state)));
+        state = cache.decode(encoded);
+        assert.deepEqual(state, decode(data, encoded.type));
+        assert.deepEqual(encode(state), encoded);
+        assert.equal(new Set(objectsOf(state).filter(Object.isExtensible)).size, objectsOf(state).length);
+      }
+    }
+    assert.ok(deltas > 300, `${deltas} deltas`);
+  });
+}
+
+const messages = (count: number) => Array.from({ length: count }, (_, n) => ({ n, text: `${n} `.repeat(250), tags: [1] }));
+
+test("a save encodes and sends only the changes", async (t) => {
+  await using relay = await relayTo(hawser.url);
+  const client = new Hawser({ url: relay.url });
+  const state = { step: 0, agent: { messages: messages(1000) } };
+  const history = state.agent.messages;
+  const agent = client.agent("changes");
+  await agent.save(state);
+  const stringify = t.mock.method(JSON, "stringify");
+  const edits: [() => unknown, number][] = [
+    [() => history.push({ n: 0, text: "new", tags: [] }), 200],
+    [() => history[500]?.tags.fill(2), 2 * limits.blockSize],
+    [() => history.splice(100, 300), 3 * limits.blockSize],
+  ];
+  for (const [edit, maxBytes] of edits) {
+    edit();
+    state.step++;
+    stringify.mock.resetCalls();
+    await agent.save(state);
+    assert.ok(stringify.mock.calls.reduce((bytes, call) => bytes + String(call.result).length, 0) < maxBytes);
+    assert.equal(relay.requests.at(-1)?.["content-type"], deltaType);
+    assert.ok(Number(relay.requests.at(-1)?.["content-length"]) < maxBytes);
+    assert.deepEqual(await hawser.agent("changes").load(), state);
+  }
+});
+
+test("a run parses only the changes", async (t) => {
+  const parse = t.mock.method(JSON, "parse");
+  const start = { step: 0, messages: messages(100) as unknown[] };
+  const step = ({ state }: { state: typeof start }) => {
+    if (state.step === 2) parse.mock.resetCalls();
+    if (state.step === 6) {
+      assert.ok(parse.mock.calls.every((call) => call.arguments[0].length < 5000));
+      assert.equal(state.messages.at(-1), new Date(5).toJSON());
+      return done;
+    }
+    state.messages.push(new Date(state.step++));
+    return undefined;
+  };
+  assert.equal((await hawser.run("parses", step, { start })).messages.length, 106);
+});
+
+test("all caches together stay within their limit", (t) => {
+  override(t, cacheLimits, { maxBytes: 300_000 });
+  const caches = Array.from({ length: 10 }, () => new SaveCache());
+  for (const cache of caches) cache.keep(cache.encode(messages(100)).data, false);
+  assert.deepEqual(
+    caches.map((cache) => cache.base !== undefined),
+    [...Array(7).fill(false), ...Array(3).fill(true)],
+  );
+});
