@@ -35,6 +35,7 @@ from hawserdb import (
     dev,
     testing,
 )
+from hawserdb._waits import block
 from hawserdb.run import Runner, is_transient
 
 EXAMPLE = pathlib.Path(__file__).parents[1] / "examples/researcher.py"
@@ -414,7 +415,7 @@ def test_reports_how_it_does(hawser: testing.Server, agent: Agent) -> None:
 
 def test_a_long_error_fits_into_the_report_of_health(hawser: testing.Server, agent: Agent) -> None:
     runner = Runner(hawser, agent.name, lambda _: None, {}, 3, False, None, is_transient, "", {})
-    runner._back_off(ConnectionError("\N{ROWBOAT}" * 100))
+    block(runner._back_off(ConnectionError("\N{ROWBOAT}" * 100)))
     assert 0 < len(runner._report()["waits_for"].encode()) <= 256
 
 

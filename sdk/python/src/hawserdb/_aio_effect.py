@@ -6,17 +6,20 @@
 from __future__ import annotations
 
 import asyncio
+import contextlib
 import inspect
 from collections.abc import Awaitable, Callable
 from typing import Any
 
+from ._scheduler import blocking
+from ._waits import Pending
 from .effect import NotCalled
 
 
 class LoopCall:
-    """Calls a function on the effect's thread, and awaits its result on the caller's event loop.
+    """Calls a function on a thread of the scheduler, and awaits its result on the caller's event loop.
 
-    The thread waits until a cancelled coroutine has finished, so a result that arrives despite the cancellation is
+    The effect waits until a cancelled coroutine has finished, so a result that arrives despite the cancellation is
     recorded.
     """
 
@@ -29,10 +32,11 @@ class LoopCall:
     def __call__(self, /, *args: Any, **kwargs: Any) -> Any:
         if self._is_cancelled:
             raise NotCalled
-        result = self._function(*args, **kwargs)
+        with contextlib.nullcontext() if inspect.iscoroutinefunction(self._function) else blocking():
+            result = self._function(*args, **kwargs)
         if not inspect.isawaitable(result):
             return result
-        return asyncio.run_coroutine_threadsafe(self._run(result), self._loop).result()
+        return Pending(asyncio.run_coroutine_threadsafe(self._run(result), self._loop))
 
     async def _run(self, awaitable: Awaitable[Any]) -> Any:
         self._task = asyncio.current_task()

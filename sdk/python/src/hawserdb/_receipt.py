@@ -15,6 +15,8 @@ from collections.abc import Iterator
 from dataclasses import dataclass, field
 from typing import Any
 
+from ._scheduler import blocking
+
 GRACE_PERIOD = 30.0  # seconds that an effect's function gets to finish while another call waits for it
 MAX_RECEIPTS, MAX_BYTES = 10_000, 64 << 20
 VALUE_BYTES = 1 << 20  # assumed size of a result without a JSON form, whose real size is unknown
@@ -59,8 +61,10 @@ class Receipts:
         """Yield an effect's receipt. Wait for a concurrent call: indefinitely while it records, GRACE_PERIOD while it runs."""
         key = (agent, name)
         with self._changed:
-            self._changed.wait_for(lambda: key not in self._running, GRACE_PERIOD)
-            self._changed.wait_for(lambda: key not in self._running or self._running[key].stage != Stage.NOT_RECORDED)
+            if key in self._running:
+                with blocking():  # the concurrent call may need a thread of the same pool
+                    self._changed.wait_for(lambda: key not in self._running, GRACE_PERIOD)
+                    self._changed.wait_for(lambda: key not in self._running or self._running[key].stage != Stage.NOT_RECORDED)
             receipt = self._running[key] = self._take(key) or Receipt()
         try:
             yield receipt

@@ -15,9 +15,14 @@ from __future__ import annotations
 import math
 import socket
 import threading
+import time
 import types
 from collections.abc import Callable, Coroutine, Generator
-from typing import Any, TypeVar
+from dataclasses import dataclass
+from typing import TYPE_CHECKING, Any, TypeVar
+
+if TYPE_CHECKING:
+    import concurrent.futures
 
 T = TypeVar("T")
 
@@ -57,6 +62,65 @@ class Wait:
         lock.acquire()
         self.on_end(lock.release)
         lock.acquire(timeout=max(self.timeout, 0) if self.timeout < threading.TIMEOUT_MAX else -1)
+
+
+class Notifier:
+    """Lets coroutines wait for a condition that other threads change."""
+
+    def __init__(self) -> None:
+        self._waits: set[Wait] = set()
+
+    def notify(self) -> None:
+        """Make all waiters check their conditions again."""
+        for wait in self._waits.copy():
+            wait.end()
+
+    async def wait_for(self, condition: Callable[[], object], timeout: float = math.inf) -> bool:
+        """Wait until a condition holds or the timeout has passed, and report whether the condition holds."""
+        end = time.monotonic() + timeout
+        while True:
+            wait = Wait(end - time.monotonic())
+            self._waits.add(wait)  # before the check, so that no notification is missed
+            try:
+                if condition():
+                    return True
+                if wait.timeout <= 0:
+                    return False
+                await wait
+            finally:
+                self._waits.discard(wait)
+
+
+class Flag(Notifier):
+    """A threading.Event for coroutines."""
+
+    is_set = False
+
+    def set(self) -> None:
+        """Set the flag permanently."""
+        self.is_set = True
+        self.notify()
+
+    async def wait(self, timeout: float) -> bool:
+        """Wait until the flag is set or the timeout has passed, and report whether the flag is set."""
+        return await self.wait_for(lambda: self.is_set, timeout)
+
+
+@dataclass(frozen=True)
+class Pending:
+    """Stands for the result of a user's coroutine that runs on the program's event loop."""
+
+    future: concurrent.futures.Future[Any]
+
+
+async def resolve(result: Any) -> Any:
+    """Return the result of a user's function. If it is :class:`Pending`, wait for the real result."""
+    if not isinstance(result, Pending):
+        return result
+    wait = Wait()
+    result.future.add_done_callback(lambda _: wait.end())
+    await wait
+    return result.future.result()
 
 
 @types.coroutine

@@ -1,7 +1,7 @@
 # Copyright 2026 The Hawser Authors
 # SPDX-License-Identifier: Apache-2.0
 
-"""Claims due agents for :meth:`Hawser.serve`, and gives each a thread."""
+"""Claims due agents for :meth:`Hawser.serve`, and gives each a thread or a task."""
 
 from __future__ import annotations
 
@@ -13,6 +13,7 @@ from typing import TYPE_CHECKING, Any
 
 from . import _state
 from ._queue import Claimer, Grant, postpone
+from ._scheduler import spawn
 from ._scrub import scrub
 from ._takeover import log_loss
 from ._wake import checked_prefix
@@ -33,10 +34,22 @@ MAX_STUCK, MAX_STUCK_PER_AGENT = 1000, 3
 
 
 class Worker:
-    """One call of :meth:`Hawser.serve`. ``options`` are passed to :class:`DueRunner`."""
+    """One call of :meth:`Hawser.serve`. ``options`` are passed to :class:`DueRunner`.
+
+    With ``is_scheduled``, the agents are tasks of the scheduler. Otherwise each agent has a thread.
+    """
 
     def __init__(
-        self, db: Hawser, prefix: str, step: Callable[[Any], object], concurrency: int, ttl: float, grace: float, **options: Any
+        self,
+        db: Hawser,
+        prefix: str,
+        step: Callable[[Any], object],
+        concurrency: int,
+        ttl: float,
+        grace: float,
+        *,
+        is_scheduled: bool = False,
+        **options: Any,
     ) -> None:
         require_functions(step=step, check=options["check"])
         for what, function in (("the step", step), ("check", options["check"])):
@@ -51,6 +64,7 @@ class Worker:
         _state.encode(options["start"])
         prefix = checked_prefix(prefix)
         self._step, self._concurrency, self._grace, self._options = step, concurrency, min(grace, threading.TIMEOUT_MAX), options
+        self._ttl, self._is_scheduled = ttl, is_scheduled
         self._claimer = Claimer(db, prefix, ttl, serve=True)
         self._health = HealthMonitor(db.agent(prefix), failover=False)  # makes an idle worker ready
         self._changed = threading.Condition()
@@ -89,7 +103,13 @@ class Worker:
             running = list(self._running)
         for grant in running:
             grant.own.hold._lose("serve has stopped")
-        concurrent.futures.wait([in_thread(grant.release) for grant in running])  # in parallel, because each may time out
+
+        async def release(grant: Grant) -> None:
+            grant.release()
+
+        # The releases run in parallel, because each may time out. After the TTL, the remaining claims have expired.
+        releases = [spawn(release(grant), "hawserdb call", is_scheduled=self._is_scheduled) for grant in running]
+        concurrent.futures.wait(releases, 2 * self._ttl)
 
     def _free(self) -> int:
         return self._concurrency - len(self._running) - max(len(self._stuck) - MAX_STUCK, 0)
@@ -105,7 +125,7 @@ class Worker:
                 self._start(grant)
 
     def _start(self, grant: Grant) -> None:
-        """Serve an agent on a new thread, or return it to the queue."""
+        """Serve an agent in the background, or return it to the queue."""
         own = grant.own
         own.hold._log_loss = lambda reason: self._on_loss(grant, reason)
         with self._changed:
@@ -114,7 +134,7 @@ class Worker:
             if is_accepted:
                 self._running.add(grant)
         if is_accepted:
-            in_thread(self._serve, grant)
+            spawn(self._serve(grant), "hawserdb call", is_scheduled=self._is_scheduled)
             return
         if is_declined:
             log.error("agent %r has %d steps that hang in this process; restart the process", own.name, MAX_STUCK_PER_AGENT)
@@ -130,9 +150,9 @@ class Worker:
                 self._stuck.add(grant)
                 self._changed.notify_all()
 
-    def _serve(self, grant: Grant) -> None:
+    async def _serve(self, grant: Grant) -> None:
         try:
-            if (delay := self._run_steps(grant)) is not None:
+            if (delay := await self._run_steps(grant)) is not None:
                 postpone(grant.own, delay)
         finally:
             grant.release()
@@ -141,12 +161,12 @@ class Worker:
                 self._stuck.discard(grant)
                 self._changed.notify_all()
 
-    def _run_steps(self, grant: Grant) -> float | None:
+    async def _run_steps(self, grant: Grant) -> float | None:
         """Return the seconds to postpone the agent, or None."""
         runner = None
         try:
             runner = DueRunner(grant, self._step, **self._options)
-            return runner.serve(lambda: self._is_stopped)
+            return await runner.serve(lambda: self._is_stopped)
         except BaseException as error:  # not even sys.exit() in a step may stop the other agents
             if grant.own.hold._reason:
                 return None

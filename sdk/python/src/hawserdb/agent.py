@@ -21,6 +21,7 @@ from . import _delta, _hang, _state
 from ._batch import MAX_PART, SaveBatcher
 from ._http import BYTES_PER_SECOND
 from ._save_cache import SaveCache
+from ._waits import block
 from ._wake import wake_labels
 from .effect import Policy, Scalar, bind, resolution_of, run_once
 from .errors import Conflict, Corrupt, HawserError, Invalid, NotFound, OutcomeUnknown
@@ -534,28 +535,31 @@ class Agent:
         Returns:
             The message, or None after the timeout.
         """
-        message = self._next_message(timeout)
+        message = block(self._next_message(timeout))
         if message:
             self._taken = message.number
         return message
 
-    def _next_message(self, timeout: float | None, is_stopped: Callable[[], bool] = lambda: False) -> Message | None:
+    async def _next_message(self, timeout: float | None) -> Message | None:
         """Return the next message as receive does, without advancing the handle's position in the inbox."""
         end, after = None if timeout is None else now() + timeout, self._taken
-        while not is_stopped():
-            messages = self._inbox(after, self._poll if end is None else min(max(end - now(), 0), self._poll))
+        while True:
+            messages = await self._await_inbox(after, self._poll if end is None else min(max(end - now(), 0), self._poll))
             for message in messages:
                 if ANSWERS not in message.labels:  # Turn.ask consumes or drops answers
                     return message
                 after = message.number
             if not messages and end is not None and now() >= end:
-                break
-        return None
+                return None
 
     def _inbox(self, after: int, wait: float) -> list[Message]:
+        return block(self._await_inbox(after, wait))
+
+    async def _await_inbox(self, after: int, wait: float) -> list[Message]:
         """Return the oldest messages after number ``after``, waiting up to ``wait`` seconds if there are none."""
         query = {"after": after, "wait_ms": int(1000 * wait)}
-        return [Message.of(m) for m in self._db.call("GET", "messages/" + self.name, query=query, wait=wait).json()["messages"]]
+        answer = await self._db._request("GET", "messages/" + self.name, query=query, wait=wait)
+        return [Message.of(m) for m in answer.json()["messages"]]
 
     @overload
     def effect(
@@ -641,11 +645,21 @@ class Agent:
         >>> agent.effect("pay order 7", pay, "order 7")
         'receipt'
         """
-        function = bind(id, call, args, kwargs, key_as)
+        return block(self._effect(id, bind(id, call, args, kwargs, key_as), args, on_unknown, key_as, as_))
+
+    async def _effect(
+        self,
+        name: str,
+        function: Callable[..., Any],
+        args: tuple[Any, ...],
+        on_unknown: Policy | None,
+        key_as: str | None,
+        as_: Any,
+    ) -> Any:
         with contextlib.ExitStack() as stack:
             for detector in self._hang_detectors():
                 stack.enter_context(detector.in_effect())
-            return run_once(self, id, function, args, on_unknown, key_as, as_)
+            return await run_once(self, name, function, args, on_unknown, key_as, as_)
 
     def resolve_effect(
         self,
@@ -769,7 +783,7 @@ class Owned(Agent):
     def _hang_detectors(self) -> set[_hang.HangDetector]:
         return {self.hold._hang_detector, *super()._hang_detectors()}
 
-    def _inbox(self, after: int, wait: float) -> list[Message]:
+    async def _await_inbox(self, after: int, wait: float) -> list[Message]:
         self.check()
         with self.hold._hang_detector.waiting():
-            return super()._inbox(after, wait)
+            return await super()._await_inbox(after, wait)

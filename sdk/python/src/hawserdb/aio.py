@@ -1,7 +1,7 @@
 # Copyright 2026 The Hawser Authors
 # SPDX-License-Identifier: Apache-2.0
 
-"""The asyncio API. Its methods run the synchronous client on threads, so that the logic exists only once."""
+"""The asyncio API. It shares all logic with the synchronous client, and runs that logic in the module _scheduler."""
 
 from __future__ import annotations
 
@@ -11,16 +11,18 @@ import contextlib
 import contextvars
 import functools
 import inspect
-import os
 import sys
-import threading
 from collections.abc import AsyncIterator, Awaitable, Callable, Coroutine, Iterator, Mapping, Sequence
 from typing import TYPE_CHECKING, Any, Concatenate, Generic, ParamSpec, TypeVar, cast, overload
 
 from ._aio_effect import LoopCall
 from ._receipt import GRACE_PERIOD
+from ._scheduler import MAX_WORKERS as MAX_WORKERS
+from ._scheduler import Task, blocking, scheduler
+from ._waits import Pending, block, resolve
 from ._worker import GRACE, STEP_LIMIT, Worker
 from .agent import Agent, Owned
+from .calls import in_thread
 from .client import ASKER_TTL, Hawser
 from .effect import Policy, Scalar, bind
 from .errors import OwnershipLost
@@ -33,7 +35,7 @@ from .run import Runner, Turn, is_transient, require_functions
 from .serve import ServeTurn
 from .several import Transaction
 from .version import Version
-from .votes import TIMEOUT, TxnRequest
+from .votes import TIMEOUT, TxnRequest, transact
 from .watch import Event, Watch
 
 if TYPE_CHECKING:
@@ -43,46 +45,65 @@ P = ParamSpec("P")
 T = TypeVar("T")
 S = TypeVar("S")
 
-MAX_WORKERS = 32  # concurrent short calls; further calls are queued
 CONCURRENCY = 100  # the default of serve
 
 
-@functools.lru_cache(maxsize=1)
-def _pool(_pid: int) -> concurrent.futures.ThreadPoolExecutor:
-    """Return the thread pool for short calls. A forked process gets a new pool."""
-    return concurrent.futures.ThreadPoolExecutor(MAX_WORKERS, thread_name_prefix="hawserdb")
+async def _call(function: Callable[..., T], *args: Any, always: bool = False) -> T:
+    """Await a short call, which waits only for a node's response. Unless ``always``, a cancellation drops a queued call."""
+    loop, context = asyncio.get_running_loop(), contextvars.copy_context()
+    done: asyncio.Future[None] = loop.create_future()
+    results: list[T] = []
+    errors: list[BaseException] = []
 
-
-async def _call(function: Callable[..., T], *args: Any) -> T:
-    """Await a short call, which waits only for a node's response."""
-    run = functools.partial(contextvars.copy_context().run, function, *args)
-    return await asyncio.get_running_loop().run_in_executor(_pool(os.getpid()), run)
-
-
-async def _wait(function: Callable[[], T], stop: Callable[[], object], *, leave: bool = False) -> T:
-    """Await a call that may block for long, on a dedicated thread.
-
-    If the task is cancelled, ``stop`` is called to end the thread. With ``leave``, the caller does not wait for the
-    thread to end.
-    """
-    outcome: concurrent.futures.Future[T] = concurrent.futures.Future()
+    def finish() -> None:
+        if not done.cancelled():
+            done.set_result(None)
 
     def run() -> None:
+        if done.cancelled() and not always:
+            return
         try:
-            outcome.set_result(function())
+            results.append(context.run(function, *args))
         except BaseException as error:
-            outcome.set_exception(error)
+            errors.append(error)
+        with contextlib.suppress(RuntimeError):  # the loop is closed
+            loop.call_soon_threadsafe(finish)
 
-    threading.Thread(target=contextvars.copy_context().run, args=(run,), name="hawserdb", daemon=True).start()
+    scheduler().calls.submit(run)
+    await done
+    if errors:
+        raise errors.pop()
+    return results.pop()
+
+
+async def _finish(outcome: concurrent.futures.Future[T], stop: Callable[[], object] | None, *, leave: bool = False) -> T:
+    """Await work of another thread. A cancellation calls ``stop``, and waits until the work has ended unless ``leave``."""
     waiter = asyncio.wrap_future(outcome)
     try:
         return await asyncio.shield(waiter)
     except asyncio.CancelledError:
         waiter.add_done_callback(lambda done: done.cancelled() or done.exception())  # the outcome is no longer needed
-        await _call(stop)
+        if stop:
+            await _call(stop, always=True)
         if not leave:
             await asyncio.wait([waiter])
         raise
+
+
+async def _wait(function: Callable[[], T], stop: Callable[[], object], *, leave: bool = False) -> T:
+    """Await a call that may block for long, on a dedicated thread. See :func:`_finish` for ``stop`` and ``leave``."""
+    return cast("T", await _finish(in_thread(function), stop, leave=leave))
+
+
+async def _run(coroutine: Coroutine[Any, Any, T], stop: Callable[[], object] | None = None, *, leave: bool = False) -> T:
+    """Await a coroutine of the package as a task of the scheduler. See :func:`_finish` for ``stop`` and ``leave``."""
+    return await _finish(Task(coroutine).outcome, stop, leave=leave)
+
+
+async def _poll(coroutine: Coroutine[Any, Any, T], *, leave: bool = True) -> T:
+    """Do what :func:`_run` does for a coroutine that a cancellation may interrupt at any wait."""
+    task = Task(coroutine)
+    return await _finish(task.outcome, task.cancel, leave=leave)
 
 
 class _LoopBridge:
@@ -93,16 +114,23 @@ class _LoopBridge:
         self._running: concurrent.futures.Future[Any] | None = None
         self._closed = False
 
-    def call(self, function: Callable[..., Any], *args: Any, **kwargs: Any) -> Any:
+    def call(self, function: Callable[..., Any], *args: Any) -> Any:
+        """Call a function, and block until its coroutine has ended."""
+        with blocking():
+            return block(resolve(self.start(function, *args)))
+
+    def start(self, function: Callable[..., Any], *args: Any) -> Any:
+        """Call a function, and return its result, or :class:`Pending` if it has returned a coroutine."""
         if self._closed:
             raise concurrent.futures.CancelledError
-        result = function(*args, **kwargs)
+        with contextlib.nullcontext() if inspect.iscoroutinefunction(function) else blocking():
+            result = function(*args)
         if not inspect.iscoroutine(result):
             return result
-        self._running = asyncio.run_coroutine_threadsafe(result, self.loop)
+        running = self._running = asyncio.run_coroutine_threadsafe(result, self.loop)
         if self._closed:
-            self._running.cancel()
-        return self._running.result()
+            running.cancel()
+        return Pending(running)
 
     def cancel(self) -> None:
         """Cancel the running coroutine."""
@@ -152,15 +180,15 @@ async def _held(hold: Hold, timeout: float | None) -> AsyncIterator[None]:
             task.cancel()
 
     try:
-        await _wait(functools.partial(hold._acquire, timeout), hold.release)
-        hold.on_lost = lambda: loop.call_soon_threadsafe(cancel)
-        is_inside = True
         try:
+            await _poll(hold._await_ownership(timeout), leave=False)
+            hold.on_lost = lambda: loop.call_soon_threadsafe(cancel)
+            is_inside = True
             hold.check()  # the loop may have been blocked since the grant
             yield
         finally:
             is_inside = False
-            await _call(hold.release)
+            await _call(hold.release, always=True)
     except asyncio.CancelledError:
         if not is_lost:
             raise
@@ -202,8 +230,7 @@ class AsyncAgent:
 
     async def receive(self, *, timeout: float | None = None) -> Message | None:
         """Wait for the agent's next message. See :meth:`Agent.receive` for parameters and result."""
-        stopped = threading.Event()
-        message = await _wait(functools.partial(self.sync._next_message, timeout, stopped.is_set), stopped.set, leave=True)
+        message = await _poll(self.sync._next_message(timeout))
         if message:
             self.sync._taken = message.number
         return message
@@ -276,7 +303,7 @@ class AsyncAgent:
             else:
                 on_loop.cancel(0)
 
-        return await _wait(lambda: self.sync.effect(id, on_loop, *args, on_unknown=on_unknown, key_as=key_as, as_=as_), stop)
+        return await _run(self.sync._effect(id, on_loop, args, on_unknown, key_as, as_), stop)
 
     @contextlib.asynccontextmanager
     async def claim(self, *, ttl: float = TTL, timeout: float | None = None, priority: int = 0) -> AsyncIterator[AsyncOwned]:
@@ -336,25 +363,24 @@ class AsyncTurn(Generic[S]):
     async def _resume(self) -> None:
         if voter := self.sync._voter:
             with self.sync._waiting("a transaction"):
-                await _wait(voter.close, lambda: None)
-            self.sync._resume()
+                await _run(voter.close())
+            block(self.sync._resume())  # this does not wait, because the voter is closed
 
     async def wait(self, call: Awaitable[Any] | Callable[..., Awaitable[Any]] | None = None, *args: Any) -> Any:
         """Let transactions change the state while a call or a coroutine is awaited. See :meth:`Turn.wait`."""
         if call is not None:
             async with self._allow_transactions():
                 return await (call(*args) if callable(call) else call)
-        stopped = threading.Event()
-        change = functools.partial(self.sync._voting().await_change, self.agent.head, stopped.is_set)
+        voter, head = self.sync._voting(), self.agent.head
         async with self._allow_transactions(is_operand=False):
             with self.sync._waiting("a transaction"):
-                return await _wait(change, stopped.set, leave=True)
+                return await _poll(voter.await_change(head))
 
     async def transact(self, payloads: Mapping[str, Any], *, timeout: float = TIMEOUT) -> dict[str, int]:
         """Start a transaction in which this agent may take part. See :meth:`Turn.transact`."""
         async with self._allow_transactions(is_operand=False):
             with self.sync._waiting("a transaction"):
-                return await _wait(lambda: self.sync.agent._db.transact(payloads, timeout=timeout), lambda: None, leave=True)
+                return await _run(transact(self.sync.agent._db, payloads, timeout), leave=True)
 
     @overload
     async def effect(
@@ -429,15 +455,13 @@ class AsyncTurn(Generic[S]):
 
     async def ask(self, agent: str, question: Any, *, timeout: float | None = None) -> Message | None:
         """Send a question to another agent, and wait for the answer. See :meth:`Turn.ask` for parameters, result and errors."""
-        stopped = threading.Event()
-        ask = functools.partial(self.sync._questions.ask, agent, question, timeout, stopped.is_set)
         with self.sync._waiting("an answer"):
-            return await _wait(ask, stopped.set, leave=True)
+            return await _poll(self.sync._questions.ask(agent, question, timeout))
 
     async def save(self) -> None:
         """Save the state in the middle of the step. See :meth:`Turn.save` for details and errors."""
         await self._resume()
-        await _wait(self.sync.save, lambda: None)  # a cancelled step must not run again while its save is in flight
+        await _run(self.sync._save_now())  # a cancelled step must not run again while its save is in flight
 
 
 class AsyncServeTurn(AsyncTurn[S]):
@@ -465,7 +489,13 @@ class AsyncWatch:
         self._watch: Watch | None = None
 
     async def __aenter__(self) -> Self:
-        self._watch = await _call(self._begin)
+        watch = self._begin()
+        try:
+            await _poll(watch._connect())
+        except BaseException:
+            watch.close()
+            raise
+        self._watch = watch
         return self
 
     async def __aexit__(self, *_: object) -> None:
@@ -483,7 +513,11 @@ class AsyncWatch:
         if self._watch is None:
             await self.__aenter__()
         watch = cast("Watch", self._watch)
-        event: Event | None = await _wait(functools.partial(next, watch, None), watch.close)
+        try:
+            event = watch._events.popleft() if watch._events else await _poll(watch._next(), leave=False)
+        except asyncio.CancelledError:
+            watch.close()
+            raise
         if event is None:
             raise StopAsyncIteration
         return event
@@ -582,7 +616,7 @@ class AsyncHawser:
 
     async def transact(self, payloads: Mapping[str, Any], *, timeout: float = TIMEOUT) -> dict[str, int]:
         """Ask the owners of agents to change them together. See :meth:`Hawser.transact`."""
-        return await _wait(functools.partial(self.sync.transact, payloads, timeout=timeout), lambda: None, leave=True)
+        return await _run(transact(self.sync, payloads, timeout), leave=True)
 
     @contextlib.asynccontextmanager
     async def register(
@@ -602,7 +636,7 @@ class AsyncHawser:
             await _wait(registration.start, lambda: None, leave=True)
             yield
         finally:
-            await _call(registration.stop)
+            await _call(registration.stop, always=True)
             bridge.close()
 
     def service(self, name: str, **policy: Any) -> AsyncService:
@@ -611,15 +645,14 @@ class AsyncHawser:
 
     def watch(self, prefix: str = "", *, kinds: Sequence[str] = (), after: str | None = None) -> AsyncWatch:
         """Watch the events of agents and locks, with ``async for``. See :meth:`Hawser.watch` for parameters."""
-        return AsyncWatch(functools.partial(self.sync.watch, prefix, kinds=kinds, after=after))
+        return AsyncWatch(functools.partial(Watch, self.sync, prefix, list(kinds), after))
 
     async def ask(self, agent: str, question: Any, *, timeout: float | None = None) -> Message | None:
         """Send a question to an agent, and wait for the answer. See :meth:`Hawser.ask` for parameters and result."""
-        stopped = threading.Event()
         async with AsyncAgent(self.sync._asker()).claim(ttl=ASKER_TTL) as own:
             questions = Questions(own.sync)
             try:
-                return await _wait(functools.partial(questions.ask, agent, question, timeout, stopped.is_set), stopped.set)
+                return await _poll(questions.ask(agent, question, timeout), leave=False)
             finally:
                 await _call(questions.close)
 
@@ -655,12 +688,12 @@ class AsyncHawser:
         require_functions(check=check, prepare=prepare)
         bridge, callback_bridge = _LoopBridge(), _LoopBridge()
 
-        def on_thread(turn: Turn[S]) -> object:
+        def start_step(turn: Turn[S]) -> object:
             turn.agent.hold.on_lost = bridge.cancel
-            return bridge.call(step, AsyncTurn(turn))
+            return bridge.start(step, AsyncTurn(turn))
 
         def finish(check: Coroutine[Any, Any, object], timeout: float) -> object:
-            return asyncio.run_coroutine_threadsafe(asyncio.wait_for(check, timeout), bridge.loop).result()
+            return Pending(asyncio.run_coroutine_threadsafe(asyncio.wait_for(check, timeout), bridge.loop))
 
         options: dict[str, Any] = {
             "wait_for_resolution": wait_for_resolution,
@@ -668,14 +701,14 @@ class AsyncHawser:
             "prepare": prepare and (lambda state, request: callback_bridge.call(prepare, state, request)),
             "health": HealthMonitor(self.sync.agent(name), checks, failover, step_limit, finish),
         }
-        runner = Runner(self.sync, name, on_thread, start, ttl, once, step_limit, transient, schema, migrations or {}, **options)
+        runner = Runner(self.sync, name, start_step, start, ttl, once, step_limit, transient, schema, migrations or {}, **options)
 
         def stop() -> None:
             bridge.close()
             runner.stop()
             callback_bridge.close()
 
-        return await _wait(runner.run, stop)
+        return await _run(runner.run(), stop)
 
     async def serve(
         self,
@@ -700,13 +733,14 @@ class AsyncHawser:
         require_functions(step=step, check=check)
         loop = asyncio.get_running_loop()
 
-        def on_thread(turn: ServeTurn[S]) -> object:
+        def start_step(turn: ServeTurn[S]) -> object:
             bridge = _LoopBridge(loop)
             turn.agent.hold.on_lost = bridge.close
             turn.check()
-            return bridge.call(step, AsyncServeTurn(turn))
+            return bridge.start(step, AsyncServeTurn(turn))
 
         options: dict[str, Any] = {"start": start, "limit": step_limit, "schema": schema, "migrations": migrations or {}}
         options["check"] = check and (lambda state: _LoopBridge(loop).call(check, state))
-        worker = Worker(self.sync, prefix, on_thread, CONCURRENCY if concurrency is None else concurrency, ttl, grace, **options)
+        concurrency = CONCURRENCY if concurrency is None else concurrency
+        worker = Worker(self.sync, prefix, start_step, concurrency, ttl, grace, is_scheduled=True, **options)
         await _wait(functools.partial(worker.run, (stop or asyncio.Event()).is_set), worker.abort)

@@ -20,7 +20,7 @@ from ._credentials import Credentials, environment
 from ._folder import Folder, is_folder
 from ._http import DEFAULT_URL, Answer, Transport
 from ._setting import parse_addresses
-from ._waits import can_suspend
+from ._waits import block, can_suspend
 from ._worker import GRACE, STEP_LIMIT, Worker
 from .agent import Agent
 from .calls import CallPolicy
@@ -294,7 +294,9 @@ class Hawser:
         Returns:
             An iterator of events. Close it, or use it in a ``with`` block.
         """
-        return Watch(self, prefix, list(kinds), after)
+        watch = Watch(self, prefix, list(kinds), after)
+        block(watch._connect())
+        return watch
 
     def run(
         self,
@@ -359,7 +361,8 @@ class Hawser:
         """
         health = HealthMonitor(self.agent(name), checks, failover, step_limit)
         options: dict[str, Any] = {"check": check, "prepare": prepare, "health": health, "wait_for_resolution": wait_for_resolution}
-        return Runner(self, name, step, start, ttl, once, step_limit, transient, schema, migrations or {}, **options).run()
+        runner = Runner(self, name, step, start, ttl, once, step_limit, transient, schema, migrations or {}, **options)
+        return block(runner.run())
 
     def serve(
         self,
@@ -409,8 +412,8 @@ class Hawser:
             Invalid: An argument is out of range, or ``start`` cannot be stored.
             HawserError: The cluster permanently refuses to hand out the agents, for example without a permission.
         """
-        options = {"start": start, "limit": step_limit, "schema": schema, "migrations": migrations or {}, "check": check}
-        worker = Worker(self, prefix, step, CONCURRENCY if concurrency is None else concurrency, ttl, grace, **options)
+        options: dict[str, Any] = {"start": start, "limit": step_limit, "schema": schema, "migrations": migrations or {}}
+        worker = Worker(self, prefix, step, CONCURRENCY if concurrency is None else concurrency, ttl, grace, check=check, **options)
         worker.run((stop or threading.Event()).is_set)
 
     def transact(self, payloads: Mapping[str, Any], *, timeout: float = TIMEOUT) -> dict[str, int]:
@@ -432,7 +435,7 @@ class Hawser:
             NotFound: One of the agents does not exist.
             Invalid: ``timeout`` is out of range.
         """
-        return transact(self, payloads, timeout)
+        return block(transact(self, payloads, timeout))
 
     @contextmanager
     def register(
@@ -512,7 +515,7 @@ class Hawser:
         with self._asker().claim(ttl=ASKER_TTL) as own:
             questions = Questions(own)
             try:
-                return questions.ask(agent, question, timeout)
+                return block(questions.ask(agent, question, timeout))
             finally:
                 questions.close()
 

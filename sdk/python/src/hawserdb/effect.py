@@ -19,6 +19,7 @@ from . import _state
 from ._convert import convert
 from ._receipt import Receipt, Stage, receipts_of
 from ._values import Values
+from ._waits import Wait, resolve
 from .errors import EffectFailed, EffectResultGone, EffectSkipped, EffectUnknown, HawserError, Invalid, NotDone, TooLarge
 from .message import payload_of
 
@@ -66,7 +67,7 @@ def bind(
     return functools.partial(call, **kwargs)
 
 
-def run_once(
+async def run_once(
     agent: Agent, name: str, call: Callable[..., Any], args: Sequence[Any], on_unknown: Policy | None, key_as: str | None, as_: Any
 ) -> Any:
     """Make a call unless the journal has its result, and return the result. See :meth:`Agent.effect`."""
@@ -76,7 +77,7 @@ def run_once(
         raise TypeError(f"as_= of effect {name!r} must be a type, not the string {as_!r}")
     with receipts_of(agent._db).use(agent.name, name) as receipt:
         effect = _Effect(agent, name, on_unknown or ("retry" if key_as else "ask"), receipt, as_)
-        result = effect.run(lambda key: call(*args, **({key_as: key} if key_as else {})))
+        result = await effect.run(lambda key: call(*args, **({key_as: key} if key_as else {})))
     try:
         return result if as_ is None else convert(result, as_)
     except Invalid as error:
@@ -91,7 +92,7 @@ class _Effect:
         self._what = f"effect {name!r} of {agent.name!r}"
         self._fence = agent._fence()  # the outcome is recorded with this fence, even if the claim has ended by then
 
-    def run(self, call: Callable[[str], Any]) -> Any:
+    async def run(self, call: Callable[[str], Any]) -> Any:
         receipt = self._receipt
         try:
             entry = self._begin()
@@ -105,19 +106,19 @@ class _Effect:
         self._agent._fence()  # this process may have been paused since it began the effect
         receipt.stage = Stage.NOTHING
         try:
-            result = call(entry["key"])
+            result = await resolve(call(entry["key"]))
         except NotCalled:
             receipt.stage = Stage.NOT_CALLED
             raise
         except NotDone as reason:
             receipt.stage, receipt.failed = Stage.NOT_RECORDED, _reason_of(reason)
-            self._record()
+            await self._record()
             raise
         if inspect.isawaitable(result):
             self._refuse(result)
         receipt.stage, receipt.data = Stage.NOT_RECORDED, _encode_as(result, self._as)
         receipt.value = result if receipt.data is None else None
-        self._record()
+        await self._record()
         return self._result()
 
     def _refuse(self, awaitable: object) -> NoReturn:
@@ -174,7 +175,7 @@ class _Effect:
             receipt.stage = Stage.NOTHING
         return receipt.value if receipt.data is None else _decode(receipt.data)
 
-    def _record(self) -> None:
+    async def _record(self) -> None:
         """Record the outcome, retrying while the cluster is unavailable."""
         end = time.monotonic() + RECORD_TIME
         while True:
@@ -184,7 +185,7 @@ class _Effect:
                 if (error.retry == "never" and error.code not in ("deadline", "canceled")) or time.monotonic() >= end:
                     raise
                 log.warning("the outcome of %s is not recorded yet: %s", self._what, error)
-                time.sleep(0.1)
+            await Wait(0.1)
 
     def _finish(self) -> None:
         """Send the outcome to the journal. A result that is too long or has no JSON form is recorded as not kept."""

@@ -6,7 +6,6 @@
 from __future__ import annotations
 
 import contextlib
-import http.server
 import inspect
 import json
 import math
@@ -18,11 +17,15 @@ from typing import TYPE_CHECKING, Any
 from . import _hang
 from ._hang import HangDetector
 from ._lease import hang, now
+from ._scheduler import blocking, spawn_background
 from ._scrub import scrub
+from ._waits import Flag, block, resolve
 from .errors import HawserError
 from .hold import Hold, held
 
 if TYPE_CHECKING:
+    import http.server
+
     from .agent import Agent
 
 FAILURES = 3  # consecutive failed runs after which a check counts as failing
@@ -67,7 +70,7 @@ def _truncate(text: str, limit: int) -> str:
 
 
 class _CheckRunner:
-    """Runs one check on a dedicated thread, so that a hung check does not delay the others."""
+    """Runs one check independently, so that a hung check does not delay the others."""
 
     def __init__(self, name: str, check: Check, finish: Callable[[Any, float], object]) -> None:
         self.name, self.check, self._finish = name, check, finish
@@ -76,21 +79,22 @@ class _CheckRunner:
         self._failures, self._error = 0, ""
         self._began = math.inf
 
-    def run(self, stopped: threading.Event) -> None:
-        while not stopped.is_set():
+    async def run(self, stopped: Flag) -> None:
+        while not stopped.is_set:
             began = self._began = now()
-            self._error = self._once()
+            self._error = await self._once()
             if not self._error and now() - began > self.check.timeout:
                 self._error = f"timed out after {self.check.timeout:g} s"
             self._began, self._failures = math.inf, self._failures + 1 if self._error else 0
             self.has_passed |= not self._error
-            stopped.wait(began + self.check.interval - now())
+            await stopped.wait(began + self.check.interval - now())
 
-    def _once(self) -> str:
+    async def _once(self) -> str:
         try:
-            result = self.check.function()
+            with contextlib.nullcontext() if inspect.iscoroutinefunction(self.check.function) else blocking():
+                result = self.check.function()
             if inspect.iscoroutine(result):
-                result = self._finish(result, self.check.timeout)
+                result = await resolve(self._finish(result, self.check.timeout))
             values = result.items() if isinstance(result, Mapping) else [("", result)]
             numbers = {key: value for key, value in values if isinstance(value, (int, float)) and not isinstance(value, bool)}
             self.metrics = {f"{self.name} {key}".strip(): value for key, value in numbers.items() if math.isfinite(value)}
@@ -126,6 +130,7 @@ class HealthMonitor:
         self._is_default = failover and limit is None
         self.pulse = HangDetector(None if self._is_default else limit or math.inf)
         self._hold: Hold | None = None  # the claim that the process has or waits for
+        self._stopped = Flag()  # also notified when a claim ends
         self._runners = [
             _CheckRunner(name, check if isinstance(check, Check) else Check(check), finish)
             for name, check in (checks or {}).items()
@@ -135,13 +140,14 @@ class HealthMonitor:
         """Monitor the steps that run under a claim."""
         self._hold, hold._hang_detector, self.pulse.changed = hold, self.pulse, hold._sync_report
         self.pulse.is_owner = lambda: not hold._reason
+        hold._on_end.append(lambda: self._stopped.notify())
 
     @contextlib.contextmanager
-    def running(self) -> Iterator[None]:
-        """Run the checks, and include the agent in probes, during a block."""
-        stopped = threading.Event()
+    def running(self, *, is_scheduled: bool = False) -> Iterator[None]:
+        """Run the checks, and include the agent in probes, during a block. The checks get threads unless ``is_scheduled``."""
+        stopped = self._stopped = Flag()
         for work in [runner.run for runner in self._runners] + [self._report_while_hung] * self._is_default:
-            threading.Thread(target=work, args=(stopped,), name="hawserdb health", daemon=True).start()
+            spawn_background(work(stopped), "hawserdb health", is_scheduled=is_scheduled)
         _running.add(self)
         before = _hang.current.set(self.pulse)
         try:
@@ -176,17 +182,18 @@ class HealthMonitor:
         """Report whether a step is still running although its claim is lost."""
         return bool(self._hold and self._hold._reason and self.pulse.silence)
 
-    def _report_while_hung(self, stopped: threading.Event) -> None:
+    async def _report_while_hung(self, stopped: Flag) -> None:
         """Keep the agent in health listings while its step hangs and no other process claims it."""
-        since = now()
-        while not stopped.wait(1):
-            if not self._is_stuck():
-                since = now()
-            elif now() - since > STUCK:
-                with contextlib.suppress(HawserError):  # the cluster is unavailable, or another process claimed the agent first
-                    self._claim_to_report_hang(stopped)
+        while not stopped.is_set:
+            await stopped.wait_for(lambda: stopped.is_set or (self._hold and self._hold._reason))
+            since = now()
+            while not await stopped.wait(1) and self._is_stuck():
+                if now() - since > STUCK:
+                    # The cluster may be unavailable, or another process may claim the agent first.
+                    with contextlib.suppress(HawserError), blocking():
+                        self._claim_to_report_hang(stopped)
 
-    def _claim_to_report_hang(self, stopped: threading.Event) -> None:
+    def _claim_to_report_hang(self, stopped: Flag) -> None:
         """Hold a claim that runs no steps, only to report the hang."""
         db, name, silence = self._agent._db, self._agent.name, self.pulse.silence
 
@@ -202,7 +209,7 @@ class HealthMonitor:
             "problem": hang((silence[0], 0), adaptive=True) + ": the step is still running after the claim was lost",
         }
         with held(hold, 0):
-            while not stopped.wait(1) and self._is_stuck() and hold.left > 0 and claimants() == 1:
+            while not block(stopped.wait(1)) and self._is_stuck() and hold.left > 0 and claimants() == 1:
                 pass
 
 
@@ -232,22 +239,6 @@ def probe(path: str) -> tuple[int, list[dict[str, Any]]]:
     return 200 if is_healthy[path] else 503, agents
 
 
-class _Probes(http.server.BaseHTTPRequestHandler):
-    timeout = 10
-
-    def do_GET(self) -> None:
-        status, agents = probe(self.path)
-        body = json.dumps(agents).encode()
-        self.send_response(status)
-        self.send_header("Content-Type", "application/json")
-        self.send_header("Content-Length", str(len(body)))
-        self.end_headers()
-        self.wfile.write(body)
-
-    def log_message(self, *_: object) -> None:
-        """Suppress the access log."""
-
-
 def serve_probes(address: int | str) -> http.server.HTTPServer:
     """Serve the paths of :func:`probe` over HTTP on a background thread.
 
@@ -260,7 +251,24 @@ def serve_probes(address: int | str) -> http.server.HTTPServer:
     Raises:
         OSError: The address cannot be bound.
     """
+    import http.server  # most programs serve no probes, and need not wait for this import
+
+    class Probes(http.server.BaseHTTPRequestHandler):
+        timeout = 10
+
+        def do_GET(self) -> None:
+            status, agents = probe(self.path)
+            body = json.dumps(agents).encode()
+            self.send_response(status)
+            self.send_header("Content-Type", "application/json")
+            self.send_header("Content-Length", str(len(body)))
+            self.end_headers()
+            self.wfile.write(body)
+
+        def log_message(self, *_: object) -> None:
+            """Suppress the access log."""
+
     host, _, port = str(address).rpartition(":")
-    server = http.server.ThreadingHTTPServer((host, int(port)), _Probes)
+    server = http.server.ThreadingHTTPServer((host, int(port)), Probes)
     threading.Thread(target=server.serve_forever, name="hawserdb probes", daemon=True).start()
     return server

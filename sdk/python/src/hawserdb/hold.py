@@ -18,6 +18,7 @@ from ._hang import HangDetector
 from ._lease import COVERED, DUE, ENDED, MAX_RENEWALS, OWN, RENEW_FRACTION, SAFE_FRACTION, Slot, renew, report_step_limit
 from ._lease import now as now
 from ._renewer import renewer
+from ._waits import block
 from .errors import Busy, HawserError, Invalid, NotFound, OwnershipLost
 
 if TYPE_CHECKING:
@@ -59,6 +60,7 @@ class Hold:
         self._seen: str | None = None
         self.on_lost: Callable[[], object] | None = None
         """Called once on a thread of the package when the ownership is lost."""
+        self._on_end: list[Callable[[], None]] = []  # wake the waiters when the ownership is lost or released
         self._log_loss: Callable[[str], None] | None = None  # gets the reason when a granted ownership is lost
         self.waits_for = ""
         """What the owner is waiting for, as shown in health reports."""
@@ -107,6 +109,8 @@ class Hold:
                 return
             self._reason = reason
             self._unshare()
+        for wake in self._on_end:
+            wake()
         if self._log_loss and self.fence:
             self._log_loss(reason)
         if self.on_lost:
@@ -175,17 +179,20 @@ class Hold:
         return max(self._confirmed, covered) + SAFE_FRACTION * self.ttl - at
 
     def _acquire(self, timeout: float | None) -> None:
+        block(self._await_ownership(timeout))
+
+    async def _await_ownership(self, timeout: float | None) -> None:
         """Wait for the ownership, indefinitely if ``timeout`` is None. A failed wait leaves the queue."""
         try:
             if self._borrow():
                 return
             try:
-                self._wait(now() + (LOG_WAIT_AFTER if timeout is None else timeout))
+                await self._await_grant(now() + (LOG_WAIT_AFTER if timeout is None else timeout))
             except Busy:
                 if timeout is not None:
                     raise
                 self._log_holders()
-                self._wait(None)
+                await self._await_grant(None)
         except BaseException:
             self.release()
             raise
@@ -218,6 +225,9 @@ class Hold:
         return True
 
     def _wait(self, end: float | None) -> None:
+        block(self._await_grant(end))
+
+    async def _await_grant(self, end: float | None) -> None:
         late = 0  # grants that arrived after the lease had expired
         while not self._released:
             remaining = LONG_POLL if end is None else min(max(end - now(), 0), LONG_POLL)
@@ -226,7 +236,7 @@ class Hold:
             self._share(DUE, min(self._due, now() + QUEUE_TIMEOUT))
             query = {**self._query, "lease": self.lease, "wait_ms": int(1000 * remaining)}
             try:
-                answer = self._db.call("POST", self._path, query=query, wait=remaining)
+                answer = await self._db._request("POST", self._path, query=query, wait=remaining)
             except OwnershipLost:  # the process was paused while it waited
                 self._db._keeper.remove(self)
                 self.lease = ""
@@ -278,6 +288,8 @@ class Hold:
         if not (self.lease or self.fence) or self._pid != os.getpid():
             return
         self._reason = self._reason or "it was released"  # set before another process can acquire the ownership
+        for wake in self._on_end:
+            wake()
         self._close()
 
 

@@ -41,7 +41,7 @@ class Questions:
         self._sessions: set[str] = set()
         self._seen: set[int] = set()
 
-    def ask(self, to: str, question: Any, timeout: float | None, is_stopped: Callable[[], bool] = lambda: False) -> Message | None:
+    async def ask(self, to: str, question: Any, timeout: float | None) -> Message | None:
         """Send a question, and return the answer, or None after the timeout."""
         own = self._own
         to = own._db._name_of(to)
@@ -55,7 +55,7 @@ class Questions:
         self._sessions.add(session)
         end = None if timeout is None else now() + timeout
         after, is_sent = 0, False
-        while not is_stopped():
+        while True:
             remaining = (
                 0.0
                 if not is_sent
@@ -63,7 +63,7 @@ class Questions:
                 if end is None
                 else min(max(end - now(), 0), POLL_INTERVAL, own._poll)
             )
-            messages = own._inbox(after, remaining)
+            messages = await own._await_inbox(after, remaining)
             for message in messages:
                 after = message.number
                 if ANSWERS in message.labels:
@@ -74,12 +74,11 @@ class Questions:
             if messages:
                 continue
             if is_sent and end is not None and now() >= end:
-                break
+                return None
             self._check_answerer(to)
             if not is_sent:
                 self._send(to, payload, session)
                 is_sent = True
-        return None
 
     def _send(self, to: str, payload: bytes, session: str) -> None:
         """Send a question. The session id deduplicates a question that was already sent."""

@@ -11,22 +11,23 @@ import functools
 import inspect
 import logging
 import random
-import threading
-from collections.abc import Callable, Iterator, Mapping
+from collections.abc import Awaitable, Callable, Iterator, Mapping
 from typing import TYPE_CHECKING, Any, Generic, TypeVar, overload
 
 from . import _state
 from ._lease import now
 from ._resolution import ResolutionWait, unknown_effect
+from ._scheduler import blocking, spawn_background
 from ._schema import StateSchema
 from ._scrub import scrub
 from ._takeover import log_loss, log_takeover
+from ._waits import Flag, block, can_suspend, resolve
 from .agent import Owned
 from .effect import Policy, Scalar
 from .errors import Conflict, Corrupt, EffectUnknown, Fenced, HawserError, Invalid, NotFound, OwnershipLost, VersionGone
 from .errors import Done as Done
 from .health import HealthMonitor
-from .hold import Hold, held
+from .hold import Hold
 from .message import ANSWER_TO, ANSWERS, Message, Messages
 from .question import Questions
 from .transient import is_transient as is_transient
@@ -78,7 +79,7 @@ class Turn(Generic[S]):
         self,
         own: Owned,
         state: S,
-        save: Callable[[Turn[S]], None],
+        save: Callable[[Turn[S]], Awaitable[None]],
         limit: float | None,
         ensure_version: Callable[[], None] = lambda: None,
     ) -> None:
@@ -168,7 +169,7 @@ class Turn(Generic[S]):
                 return call(*args)
         voter, head = self._voting(), self.agent.head
         with self._allow_transactions(is_operand=False), self._waiting("a transaction"):
-            return voter.await_change(head)
+            return block(voter.await_change(head))
 
     def transact(self, payloads: Mapping[str, Any], *, timeout: float = TIMEOUT) -> dict[str, int]:
         """Start a transaction in which this agent may take part. See :meth:`Hawser.transact` for parameters, result and errors.
@@ -191,13 +192,13 @@ class Turn(Generic[S]):
         try:
             yield
         finally:
-            self._resume()
+            block(self._resume())
 
-    def _resume(self) -> None:
+    async def _resume(self) -> None:
         """Wait for a pending transaction's decision, and return control of the state to the step."""
         if voter := self._voter:
             with self._waiting("a transaction"):
-                self._state = voter.resume(self.state)
+                self._state = await voter.resume(self.state)
 
     def _consume(self, message: Message) -> None:
         """Mark a message as consumed by the next save."""
@@ -233,7 +234,7 @@ class Turn(Generic[S]):
             Invalid: The agent asks itself.
         """
         with self._waiting("an answer"):
-            return self._questions.ask(agent, question, timeout)
+            return block(self._questions.ask(agent, question, timeout))
 
     def answer(self, question: Message, payload: Any) -> None:
         """Answer a question, atomically with the save after this step.
@@ -262,9 +263,12 @@ class Turn(Generic[S]):
         Raises:
             OwnershipLost: This process no longer owns the agent.
         """
-        self._resume()
+        block(self._save_now())
+
+    async def _save_now(self) -> None:
+        await self._resume()
         with self._waiting(""):
-            self._save(self)
+            await self._save(self)
 
     def check(self) -> None:
         """Check that this process still owns the agent. Call it during long steps.
@@ -342,7 +346,7 @@ class Turn(Generic[S]):
 
 
 class Runner(Generic[S]):
-    """One call of :meth:`Hawser.run`."""
+    """One call of :meth:`Hawser.run`. The module _waits describes how its coroutines run."""
 
     def __init__(
         self,
@@ -376,15 +380,15 @@ class Runner(Generic[S]):
         self._pause = MIN_BACKOFF
         self._hold: Hold | None = None
         self._voter: Voter | None = None
-        self._stopped = threading.Event()
+        self._stopped = Flag()
         self._generation = 0  # the cluster's generation, or 0 while it is unknown
 
-    def run(self) -> S:
+    async def run(self) -> S:
         """Run steps, or wait while another process runs them, until the agent is done."""
-        with self._health.running():
-            return self._run()
+        with self._health.running(is_scheduled=await can_suspend()):
+            return await self._run()
 
-    def _run(self) -> S:
+    async def _run(self) -> S:
         try:
             answer = self._agent._db.call("GET", "agents/" + self._agent.name)
             self._since, self._generation = AgentInfo.of(answer.json()).head, _generation(answer.headers.get("Hawser-Seen"))
@@ -395,11 +399,14 @@ class Runner(Generic[S]):
             self._hold._report = self._report
             self._hold._log_loss = functools.partial(log_loss, self._hold)
             self._health.monitor(self._hold)
-            if self._stopped.is_set():
+            if self._stopped.is_set:
                 raise OwnershipLost(f"{self._agent.name!r} is no longer being run")
             try:
-                with held(self._hold, None):
-                    return self._work(Owned(self._agent._db, self._hold))
+                await self._hold._await_ownership(None)
+                try:
+                    return await self._work(Owned(self._agent._db, self._hold))
+                finally:
+                    self._hold.release()
             except _Reclaim:
                 log.info("claiming agent %r again so that its effect can be resolved", self._agent.name)
             except _Moved as moved:
@@ -407,7 +414,7 @@ class Runner(Generic[S]):
             except HawserError as error:
                 if not self._transient(error):
                     raise
-                self._back_off(error)
+                await self._back_off(error)
 
     def _report(self) -> dict[str, Any]:
         """Return the agent's health report, which `hawser agent health` shows."""
@@ -415,12 +422,12 @@ class Runner(Generic[S]):
         return {"steps": self._steps, "waiting": bool(waits_for), "waits_for": waits_for, **self._health.report()}
 
     def stop(self) -> None:
-        """Stop the thread in run: release the agent, or stop waiting for it."""
+        """Stop :meth:`run`: release the agent, or stop waiting for it."""
         self._stopped.set()
         if self._hold:
             self._hold.release()
 
-    def _work(self, own: Owned) -> S:
+    async def _work(self, own: Owned) -> S:
         """Run steps for as long as this process owns the agent."""
         self._check_cluster(own)
         log_takeover(own.hold)
@@ -431,36 +438,32 @@ class Runner(Generic[S]):
         detector = self._health.pulse
         detector.own(own.hold._epoch, own.hold._grant["version"]["epoch"] if newest else 0)
         if self._prepare:
-            self._ensure_version(own)
+            await self._ensure_version(own)
             self._voter = Voter(own, self._saved, self._state_schema, self._prepare)
+            spawn_background(self._voter.run(), "hawserdb votes", is_scheduled=await can_suspend())
         while True:
-            self._between_steps(own, lambda: None)
-            turn = Turn(
-                own,
-                self._state_for_step(own),
-                lambda turn: self._save(own, turn, {}),
-                self._limit,
-                lambda: self._ensure_version(own),
-            )
+            await self._between_steps(own, None)
+            save = functools.partial(self._save, own, labels={})
+            turn = Turn(own, self._state_for_step(own), save, self._limit, lambda: block(self._ensure_version(own)))
             turn._voter = self._voter
             try:
                 with detector.stepping(is_retry=bool(self._last_error)):
-                    done = self._run_step(turn)
+                    done = await self._run_step(turn)
             except Exception as error:
                 self._check(own)  # the loss of the claim may have caused the error
                 turn._has_failed = True
                 own.hold.progress(None)  # step_limit does not apply to the pause
                 if self._wait_for_resolution and (unknown := unknown_effect(error)):
-                    self._between_steps(own, functools.partial(self._await_resolution, own, unknown))
+                    await self._between_steps(own, functools.partial(self._await_resolution, own, unknown))
                 elif self._transient(error):
-                    self._between_steps(own, functools.partial(self._back_off, error, own))
+                    await self._between_steps(own, functools.partial(self._back_off, error, own))
                 else:
                     raise
                 self._check(own)
                 continue
             finally:
                 own.hold.progress(None)
-            self._save(own, turn, {FINISHED: "true"} if done else {})
+            await self._save(own, turn, {FINISHED: "true"} if done else {})
             detector.saved()
             if done:
                 return self._decode()
@@ -476,26 +479,27 @@ class Runner(Generic[S]):
             )
         self._generation = generation
 
-    def _run_step(self, turn: Turn[S]) -> bool:
+    async def _run_step(self, turn: Turn[S]) -> bool:
         """Run a step, and report whether it was the last."""
         try:
             try:
-                done = self._step(turn) is Done  # returned instead of raised
+                done = await resolve(self._step(turn)) is Done  # returned instead of raised
             except Done:
                 done = True
-            turn._resume()  # the step may have left a wait unfinished
+            await turn._resume()  # the step may have left a wait unfinished
             return done
         finally:
             turn._voter = None
 
-    def _between_steps(self, own: Owned, pause: Callable[[], None]) -> None:
+    async def _between_steps(self, own: Owned, pause: Callable[[], Awaitable[object]] | None) -> None:
         """Call ``pause`` while transactions may change the saved state."""
         if not self._voter:
-            pause()
+            if pause:
+                await pause()
             return
         own.hold.progress(None)
         try:
-            self._saved = self._voter.between_steps(pause)
+            self._saved = await self._voter.between_steps(pause)
         except OwnershipLost as lost:
             raise _Moved(lost.detail) from lost
 
@@ -531,7 +535,8 @@ class Runner(Generic[S]):
                     f"from it to {self._schema!r}; run the program that wrote it, or add a migration",
                     code="schema",
                 )
-            data, _ = _state.encode(self._migrations[version.schema](_state.decode(data, version.content_type)))
+            with blocking():
+                data, _ = _state.encode(self._migrations[version.schema](_state.decode(data, version.content_type)))
         self._state_schema.verify(data)
         return data
 
@@ -561,25 +566,25 @@ class Runner(Generic[S]):
         """Report whether a step has finished the agent since this process began to wait, or at any time with ``once``."""
         return FINISHED in newest.labels and newest.origin is None and (self._once or newest.number > self._since)
 
-    def _ensure_version(self, own: Owned) -> None:
+    async def _ensure_version(self, own: Owned) -> None:
         """Save the initial state as the first version, if the agent has none.
 
         An agent without a version disappears with its process, and answers to it would be dropped.
         """
         if not own.head:
-            self._write(own, self._initial, self._content_type, {}, Messages())
+            await self._write(own, self._initial, self._content_type, {}, Messages())
 
-    def _save(self, own: Owned, turn: Turn[S], labels: dict[str, str]) -> None:
+    async def _save(self, own: Owned, turn: Turn[S], labels: dict[str, str]) -> None:
         """Save the state and messages of a step. If the save fails, the turn keeps its messages."""
         data, content_type = own._cache.encode(turn.state)
-        self._write(own, data, content_type, labels, turn._messages())
+        await self._write(own, data, content_type, labels, turn._messages())
         self._saved, self._pause = data, MIN_BACKOFF
         if self._voter:
             self._voter.saved = data
         self._steps, self._last_error = self._steps + 1, ""
         turn._forget()
 
-    def _write(self, own: Owned, data: bytes, content_type: str, labels: dict[str, str], messages: Messages) -> None:
+    async def _write(self, own: Owned, data: bytes, content_type: str, labels: dict[str, str], messages: Messages) -> None:
         """Retry a save until it succeeds, fails permanently, or the claim is lost."""
         while True:
             try:
@@ -592,7 +597,7 @@ class Runner(Generic[S]):
                 if len(others) < len(messages.send):
                     messages = dataclasses.replace(messages, send=others)  # drop the answers to an agent that no longer exists
                 elif error.agent and self._transient(error):
-                    self._back_off(error)
+                    await self._back_off(error)
                 else:
                     raise
             except HawserError as error:
@@ -604,11 +609,11 @@ class Runner(Generic[S]):
                     self._check(own)
                 if error.retry == "never" and error.code != "txn_locked":
                     raise
-                self._back_off(error)
+                await self._back_off(error)
             else:
                 return
 
-    def _back_off(self, error: Exception, own: Owned | None = None) -> None:
+    async def _back_off(self, error: Exception, own: Owned | None = None) -> None:
         """Wait before a retry. The backoff grows until a step is saved, and is at least the delay that a service requests."""
         requested = retry_after(error)
         when = f"in {requested:.0f} s" if requested > MAX_BACKOFF else "shortly"
@@ -616,16 +621,16 @@ class Runner(Generic[S]):
         log.warning("agent %r will retry %s: %s", self._agent.name, when, message)
         reason = f"no agent {error.agent}" if isinstance(error, NotFound) and error.agent else message
         self._last_error = reason[:MAX_REASON] or type(error).__name__
-        self._sleep(max(self._next_pause(), requested), own)
+        await self._sleep(max(self._next_pause(), requested), own)
 
     def _next_pause(self) -> float:
         pause, self._pause = self._pause, min(2 * self._pause, MAX_BACKOFF)
         return pause * random.uniform(0.5, 1)  # noqa: S311
 
-    def _sleep(self, seconds: float, own: Owned | None) -> bool:
+    async def _sleep(self, seconds: float, own: Owned | None) -> bool:
         """Wait, and report whether the time passed without a stop or the loss of the claim."""
         end, logged = now() + seconds, now()
-        while not self._stopped.wait(max(min(end - now(), POLL), 0)) and not (own and own.hold._reason):
+        while not await self._stopped.wait(max(min(end - now(), POLL), 0)) and not (own and own.hold._reason):
             if now() >= end:
                 return True
             if own and not own.hold.lease and now() - logged > MAX_BACKOFF:  # `hawser agent run` treats a lack of output as a hang
@@ -633,13 +638,13 @@ class Runner(Generic[S]):
                 logged = now()
         return False
 
-    def _await_resolution(self, own: Owned, unknown: EffectUnknown) -> None:
+    async def _await_resolution(self, own: Owned, unknown: EffectUnknown) -> None:
         """Wait until an effect with an unknown outcome is resolved, or until the claim ends."""
         log.warning("agent %r is waiting for an effect to be resolved: %s", own.name, unknown)
         wait = ResolutionWait(own, unknown)
         self._last_error = wait.reason[:MAX_REASON]
         pause = self._next_pause()
-        while self._sleep(pause, own) and wait.is_open():
+        while await self._sleep(pause, own) and wait.is_open():
             if wait.needs_release:
                 raise _Reclaim
             pause = POLL

@@ -15,6 +15,7 @@ from typing import Any, TypeVar
 from ._lease import now
 from ._queue import CONCURRENCY, LIMIT, LISTEN, RATE, TOPIC, Grant
 from ._takeover import log_takeover
+from ._waits import can_suspend
 from ._wake import QUEUE, WAKE, finite_seconds, millis
 from .agent import Owned
 from .health import HealthMonitor
@@ -106,9 +107,9 @@ class _DueAgent(Owned):
         super().__init__(grant.own._db, grant.own.hold)
         self._unread = grant.messages
 
-    def _inbox(self, after: int, wait: float) -> list[Message]:
+    async def _await_inbox(self, after: int, wait: float) -> list[Message]:
         self.check()
-        return [message for message in self._unread if message.number > after] or super()._inbox(after, wait)
+        return [message for message in self._unread if message.number > after] or await super()._await_inbox(after, wait)
 
     def _save_encoded(self, data: bytes, content_type: str, *, messages: Messages = NO_MESSAGES, **options: Any) -> Version:
         version = super()._save_encoded(data, content_type, messages=messages, **options)
@@ -145,7 +146,7 @@ class DueRunner(Runner[S]):
         self._is_unfinished = UNFINISHED in labels
         self.retries = max(int(_number(labels.get(RETRIES)) or 0), 0)
 
-    def serve(self, is_stopped: Callable[[], bool]) -> float | None:
+    async def serve(self, is_stopped: Callable[[], bool]) -> float | None:
         """Run steps while the agent has work. Return the seconds to postpone the agent, or None. Raise the error of a step."""
         own, failures = self._own, self._grant.failures
         if self._grant.reason == "expired" and failures > 1:  # a step that keeps hanging or crashing must not stay first in line
@@ -154,7 +155,7 @@ class DueRunner(Runner[S]):
         self._health.monitor(own.hold)
         if self._grant.reason == "expired":
             log_takeover(own.hold)
-        with self._health.running():
+        with self._health.running(is_scheduled=await can_suspend()):
             own.hold.progress(self._limit)  # the program's check and migrations can hang too
             self._saved = self._restore(own, self._grant.version)
             own.hold.progress(None)
@@ -166,9 +167,9 @@ class DueRunner(Runner[S]):
                 woke = self._wake is not None and self._wake <= 1000 * self._clock()
                 first = 0 if self._kept.get(LISTEN) == "false" else own._first_unread()
                 if not (woke or first or self._is_unfinished):
-                    self._drop_answers()
+                    await self._drop_answers()
                     break
-                if self._take_turn(woke, 0 if woke or self._is_unfinished else first):
+                if await self._take_turn(woke, 0 if woke or self._is_unfinished else first):
                     break
                 if self.retries:
                     return self._defer_message(first)
@@ -178,7 +179,7 @@ class DueRunner(Runner[S]):
         """Return the cluster's time, in seconds since 1970."""
         return self._grant.time + now() - self._began
 
-    def _take_turn(self, woke: bool, cause: int) -> bool:
+    async def _take_turn(self, woke: bool, cause: int) -> bool:
         """Run and save a step, and report whether it was the last. ``cause`` is the message that alone caused the step, or 0."""
         own = self._own
         turn: ServeTurn[S] = ServeTurn(
@@ -187,20 +188,20 @@ class DueRunner(Runner[S]):
         turn.woke, turn._wake, turn._clock = woke, None if woke else self._wake, self._clock
         try:
             with self._health.pulse.stepping(is_retry=False):
-                done = self._run_step(turn)
+                done = await self._run_step(turn)
         finally:
             turn._has_failed = True  # an effect that the step has left running must not set a deadline
             own.hold.progress(None)
         is_ignored = cause and cause == own._first_unread() and cause not in turn._consumed
         retries = self.retries + 1 if is_ignored else 0
-        self._save(own, turn, {**self._labels(turn._wake, retries), **({FINISHED: "true"} if done else {})})
+        await self._save(own, turn, {**self._labels(turn._wake, retries), **({FINISHED: "true"} if done else {})})
         self._wake, self._is_unfinished, self.retries = turn._wake, False, retries
         return done
 
-    def _save_unfinished(self, retries: int, turn: Any) -> None:
+    async def _save_unfinished(self, retries: int, turn: Any) -> None:
         """Save in the middle of a step. The step must be repeated after a failure, although its message may be consumed."""
         wake = self._wake if turn._wake is None and turn.woke else turn._wake
-        self._save(self._own, turn, {**self._labels(0, retries), UNFINISHED: "none" if wake is None else f"{wake:.0f}"})
+        await self._save(self._own, turn, {**self._labels(0, retries), UNFINISHED: "none" if wake is None else f"{wake:.0f}"})
 
     def _labels(self, wake: float | None, retries: int) -> dict[str, str]:
         return {**self._kept, **({} if wake is None else {WAKE: f"{wake:.0f}"}), **({RETRIES: str(retries)} if retries else {})}
@@ -211,13 +212,13 @@ class DueRunner(Runner[S]):
         delay = retry_delay(self.retries - 1)
         return delay if self._wake is None else min(delay, self._wake / 1000 - self._clock())
 
-    def _drop_answers(self) -> None:
+    async def _drop_answers(self) -> None:
         """Consume late answers. No step receives them, so they would keep the agent due."""
         if late := [message.number for message in self._own._unread if ANSWERS in message.labels][:MAX_CONSUMED]:
-            self._write(self._own, self._saved, self._content_type, self._labels(self._wake, 0), Messages(late))
+            await self._write(self._own, self._saved, self._content_type, self._labels(self._wake, 0), Messages(late))
 
     def _read(self, own: Owned, version: Version) -> bytes:
         return self._grant.load(lambda data, _: data) if version.number == own.head else super()._read(own, version)
 
-    def _back_off(self, error: Exception, own: Owned | None = None) -> None:
+    async def _back_off(self, error: Exception, own: Owned | None = None) -> None:
         raise error  # the agent waits in the queue instead, where it needs no thread

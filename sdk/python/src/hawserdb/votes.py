@@ -13,12 +13,14 @@ import logging
 import secrets
 import threading
 import time
-from collections.abc import Callable, Mapping
+from collections.abc import Awaitable, Callable, Mapping
 from typing import TYPE_CHECKING, Any
 
 from . import _state
+from ._scheduler import blocking
 from ._schema import StateSchema
 from ._scrub import scrub
+from ._waits import Notifier, Wait
 from .calls import in_thread
 from .errors import Aborted, Conflict, Fenced, HawserError, Invalid, NotFound, OutcomeUnknown, OwnershipLost, VoteNo
 from .hold import LONG_POLL
@@ -64,7 +66,7 @@ class TxnRequest:
 Prepare = Callable[[Any, TxnRequest], Any]
 
 
-def transact(db: Hawser, payloads: Mapping[str, Any], timeout: float) -> dict[str, int]:
+async def transact(db: Hawser, payloads: Mapping[str, Any], timeout: float) -> dict[str, int]:
     """Begin a transaction and wait for its decision. See :meth:`Hawser.transact`."""
     if not 0 < timeout <= MAX_TIMEOUT:
         raise Invalid(f"the transaction timeout must be greater than 0 and at most {MAX_TIMEOUT:g} s, not {timeout!r}")
@@ -73,7 +75,7 @@ def transact(db: Hawser, payloads: Mapping[str, Any], timeout: float) -> dict[st
     txn = secrets.token_hex(16)
     body = json.dumps({"id": txn, "deadline": deadline.isoformat(), "participants": parts}).encode()
     try:  # a retry at another node joins the same transaction; no attempt starts exactly at the deadline
-        decided = db.call("POST", "transactions", body=body, timeout=timeout + SLACK, attempt=0.4 * timeout).json()
+        decided = (await db._request("POST", "transactions", body=body, timeout=timeout + SLACK, attempt=0.4 * timeout)).json()
     except NotFound as error:
         raise NotFound(error.detail, retry="backoff") from None  # agents start at different times
     except HawserError as error:
@@ -102,7 +104,7 @@ def _aborted(db: Hawser, txn: str, detail: str) -> Aborted:
 
 
 class Voter:
-    """Votes for an agent during one claim, on a dedicated thread.
+    """Votes for an agent during one claim, while :meth:`run` runs in the background.
 
     The steps own the state, except between ``open`` and ``close``. The voter sees only bytes: the saved state, and
     a copy of the state of a waiting step. A vote contains none of that step's changes, so the step stays atomic
@@ -117,11 +119,12 @@ class Voter:
         self._before: bytes | None = None  # that state when the step began to wait
         self._is_operand = False  # the step may add the wait's result to a value that it read before the wait
         self._unread: tuple[bytes, bytes] | None = None  # the state before and after such a wait, until the step reads it
-        self._changed = threading.Condition()  # guards the fields below
+        self._changed = Notifier()
+        own.hold._on_end.append(self._changed.notify)
+        self._lock = threading.Lock()  # guards the fields below
         self._is_open = False
         self._is_wanted = False  # a transaction holds the states, or is waiting for them
         self._failure: Exception | None = None
-        threading.Thread(target=self._run, name="hawserdb votes", daemon=True).start()
 
     def open(self, state: Any, *, is_operand: bool) -> None:
         """Allow transactions while a step with this state waits."""
@@ -131,19 +134,22 @@ class Voter:
         self._open()
 
     def _open(self) -> None:
-        with self._changed:
+        with self._lock:
             self._is_open = True
-            self._changed.notify_all()
+        self._changed.notify()
 
-    def close(self) -> None:
+    async def close(self) -> None:
         """Wait for the pending transaction, if any, and block further transactions."""
-        with self._changed:
-            self._await(lambda: not (self._is_open and self._is_wanted))
-            self._is_open = False
 
-    def resume(self, state: Any) -> Any:
+        def try_to_close() -> bool:
+            self._is_open = self._is_open and self._is_wanted
+            return not self._is_open
+
+        await self._await(try_to_close)
+
+    async def resume(self, state: Any) -> Any:
         """Block transactions, and return the step's state with their changes applied."""
-        self.close()
+        await self.close()
         if self._before is not None and self._unsaved != self._before:
             if _state.encode(state)[0] != self._before:  # if the step catches this error, it is raised again before any save
                 raise HawserError("the step and a transaction both changed the state while the step was waiting", retry="backoff")
@@ -164,36 +170,40 @@ class Voter:
         if self._unread:
             raise HawserError(OVERWRITTEN, retry="backoff")
 
-    def between_steps(self, rest: Callable[[], None]) -> bytes:
-        """Allow transactions while ``rest`` runs between two steps, and return the saved state."""
-        self.close()
+    async def between_steps(self, pause: Callable[[], Awaitable[object]] | None) -> bytes:
+        """Allow transactions while ``pause`` runs between two steps, and return the saved state."""
+        await self.close()
         self._before, self._unread, self._unsaved = None, None, self.saved
         self._open()
-        rest()
-        self.close()
+        if pause:
+            await pause()
+        await self.close()
         return self.saved
 
-    def await_change(self, head: int, is_stopped: Callable[[], bool] = lambda: False) -> None:
+    async def await_change(self, head: int) -> None:
         """Wait until a transaction has created a version after ``head``."""
-        with self._changed:
-            self._await(lambda: self._own.head != head or is_stopped())
+        await self._await(lambda: self._own.head != head)
 
-    def _await(self, condition: Callable[[], object]) -> None:
-        while True:
+    async def _await(self, condition: Callable[[], bool]) -> None:
+        """Wait until a condition holds, which is checked under the lock. Raise if the claim is lost or voting has failed."""
+
+        def holds() -> bool:
             if self._failure:
                 raise self._failure
             self._own.check()
-            if condition():
-                return
-            self._changed.wait(MAX_POLL)
+            with self._lock:
+                return condition()
 
-    def _run(self) -> None:
+        while not await self._changed.wait_for(holds, LONG_POLL):
+            pass
+
+    async def run(self) -> None:
         """Vote until the claim ends."""
         own = self._own
         while True:
             try:
-                if self._poll_requests(min(own._poll, LONG_POLL)).get("turn"):
-                    self._take_turn()
+                if (await self._poll_requests(min(own._poll, LONG_POLL))).get("turn"):
+                    await self._take_turn()
             except (OwnershipLost, Fenced) as lost:
                 own.hold._lose(lost.detail)
                 return
@@ -202,33 +212,34 @@ class Voter:
                     self._failure = error
                     return
                 log.warning("agent %r will retry voting shortly: %s", own.name, scrub(str(error)))
-                time.sleep(MAX_POLL)
+                await Wait(MAX_POLL)
             finally:
-                with self._changed:
+                with self._lock:
                     self._is_wanted = False
-                    self._changed.notify_all()
+                self._changed.notify()
 
-    def _poll_requests(self, wait: float) -> Any:
+    async def _poll_requests(self, wait: float) -> Any:
         """Return the agent's pending transaction requests, and acknowledge the decisions that an earlier owner left open."""
         own = self._own
         own.check()
-        duties = own._db.call("GET", "votes/" + own.name, query={"wait_ms": int(1000 * wait)}, wait=wait).json()
+        duties = (await own._db._request("GET", "votes/" + own.name, query={"wait_ms": int(1000 * wait)}, wait=wait)).json()
         for txn in duties["decided"]:
             query = {"txn": txn["txn"], "committed": json.dumps(txn["state"] == "COMMITTED")}
             with contextlib.suppress(NotFound):
                 own._db.call("DELETE", "votes/" + own.name, query=query, headers=own._fence())
         return duties
 
-    def _take_turn(self) -> None:
+    async def _take_turn(self) -> None:
         """Wait for access to the states, and hold it from the vote until the decision."""
-        with self._changed:
+        with self._lock:
             self._is_wanted = True
-            self._await(lambda: self._is_open)
-        duties = self._poll_requests(0)  # the step may have outlasted the transaction
+        await self._await(lambda: self._is_open)
+        duties = await self._poll_requests(0)  # the step may have outlasted the transaction
         if duties["head"] > self._own.head:
             raise OwnershipLost(f"version {duties['head']}, which a previous owner voted for, must be loaded first")
         if duties.get("turn"):
-            self._vote(TxnRequest(duties["turn"]["txn"], payload_of(duties, "payload")))
+            with blocking():  # prepare and the decision may depend on other agents of this process
+                self._vote(TxnRequest(duties["turn"]["txn"], payload_of(duties, "payload")))
 
     def _change(self, data: bytes, request: TxnRequest) -> bytes:
         """Apply prepare to a state, and return the validated result."""

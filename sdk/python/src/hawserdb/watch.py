@@ -56,7 +56,6 @@ class Watch:
         self._events: collections.deque[Event] = collections.deque()
         self._stream: Stream | None = None
         self._closed = False
-        block(self._connect())
 
     def __iter__(self) -> Self:
         return self

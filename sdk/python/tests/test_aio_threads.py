@@ -1,0 +1,219 @@
+# Copyright 2026 The Hawser Authors
+# SPDX-License-Identifier: Apache-2.0
+
+"""Async agents occupy no thread while they wait."""
+
+import asyncio
+import contextlib
+import contextvars
+import logging
+import resource
+import threading
+import time
+
+import pytest
+from wait import until
+
+from hawserdb import AsyncHawser, Done, Hawser, _hang, _scheduler, hold, question, testing
+from hawserdb._http import Transport
+
+AGENTS = 1000
+MAX_THREADS = 2 * _scheduler.MAX_WORKERS + 10
+TTL = 600  # no claim expires on a busy machine
+
+
+@pytest.fixture(scope="module")
+def node():
+    limits = resource.getrlimit(resource.RLIMIT_NOFILE)
+    resource.setrlimit(resource.RLIMIT_NOFILE, (max(limits[0], 4 * AGENTS), limits[1]))
+    with testing.server() as server:
+        yield server
+    resource.setrlimit(resource.RLIMIT_NOFILE, limits)
+
+
+number = contextvars.ContextVar("number of the agent", default=None)
+
+
+@pytest.fixture
+def waiting(monkeypatch):
+    """The numbers of the agents that have begun a long poll or a stream."""
+    numbers, request = set(), Transport.request
+
+    def counted(*args, **options):
+        if (options.get("wait") or options.get("stream")) and number.get() is not None:
+            numbers.add(number.get())
+        return request(*args, **options)
+
+    monkeypatch.setattr(Transport, "request", counted)
+    monkeypatch.setattr(hold, "LOG_WAIT_AFTER", 60)  # fewer polls make the test cheaper
+    monkeypatch.setattr(question, "POLL_INTERVAL", 60)
+    return numbers
+
+
+def waiting_sockets():
+    loop = _scheduler.scheduler()._loop
+    return len(loop._selector.get_map()) - 1 if loop else 0
+
+
+async def eventually(condition, tasks=()):
+    end = time.monotonic() + 300
+    while not condition():
+        assert time.monotonic() < end
+        assert not [task.result() for task in tasks if task.done()]
+        await asyncio.sleep(0.02)
+
+
+async def claim(db, name):
+    async with db.agent(name).claim(ttl=TTL):
+        pass
+
+
+async def lock(db, name):
+    async with db.lock(name, ttl=TTL):
+        pass
+
+
+async def watch(db, name):
+    async for _ in db.watch(name):
+        pass
+
+
+def run_with(step, **options):
+    return lambda db, name: db.run(name, step, start=0, ttl=TTL, **options)
+
+
+async def receive(turn):
+    await turn.receive()
+
+
+async def healthy():
+    pass
+
+
+# Each function starts one wait. The waits for "held/N" find that agent or lock held.
+WAITS = {
+    "message": lambda db, i: db.agent(f"message/{i}").receive(),
+    "claim": lambda db, i: claim(db, f"held/{i % 20}"),
+    "lock": lambda db, i: lock(db, f"held/{i % 20}"),
+    "answer": lambda db, i: db.ask(f"held/{i % 20}", "why?"),
+    "watch": lambda db, i: watch(db, f"watch/{i}"),
+    "standby": lambda db, i: run_with(receive)(db, f"held/{i % 20}"),
+    "message in run": lambda db, i: run_with(receive, checks={"up": healthy})(db, f"run/{i}"),
+}
+
+
+async def count_threads(tasks, is_waiting):
+    """Return the number of new threads when all tasks wait, and then cancel the tasks."""
+    before = threading.active_count()
+    try:
+        await eventually(is_waiting, tasks)
+        return threading.active_count() - before
+    finally:
+        for task in tasks:
+            task.cancel()
+        ends = await asyncio.gather(*tasks, return_exceptions=True)
+        assert {type(end) for end in ends} == {asyncio.CancelledError}
+
+
+@pytest.mark.parametrize("kind", WAITS)
+def test_waits_need_no_threads_and_end_when_cancelled(node, waiting, kind):
+    async def wait(db, i):
+        number.set(i)
+        await WAITS[kind](db, i)
+
+    async def main():
+        async with AsyncHawser(node.url, timeout=120) as db:
+            tasks = [asyncio.ensure_future(wait(db, i)) for i in range(AGENTS)]
+            assert await count_threads(tasks, lambda: len(waiting) == AGENTS) <= MAX_THREADS
+
+    with contextlib.ExitStack() as held:
+        for i in range(20):
+            held.enter_context(node.lock(f"held/{i}", ttl=TTL))
+            held.enter_context(node.agent(f"held/{i}").claim(ttl=TTL)).save(0)
+        asyncio.run(main())
+        assert node.call("GET", "claims/held/0").json()["waiters"] == node.call("GET", "locks/held/0").json()["waiters"] == []
+    until(lambda: waiting_sockets() == 0)
+
+
+@pytest.mark.parametrize("kind", ["effect", "backoff", "serve", "transaction"])
+def test_steps_need_no_threads(node, kind, caplog):
+    caplog.set_level(logging.ERROR, "hawserdb")
+    entered = set()
+
+    async def forever(name):
+        entered.add(name)
+        await asyncio.Event().wait()
+
+    async def step(turn):
+        if kind == "effect":
+            await turn.effect("call", forever, turn.agent.name)
+        if kind == "transaction":
+            entered.add(turn.agent.name)
+            await turn.wait()
+        if kind == "backoff":
+            entered.add(turn.agent.name)
+            raise type("Later", (ConnectionError,), {"retry_after": 300})
+        await forever(turn.agent.name)
+
+    async def main():
+        async with AsyncHawser(node.url, timeout=120) as db:
+            if kind == "serve":
+                await asyncio.gather(*(db.agent(f"serve/{i}").send("go", create=True) for i in range(AGENTS)))
+                tasks = [asyncio.ensure_future(db.serve("serve", step, start=0, ttl=TTL, concurrency=AGENTS))]
+            else:
+                run = run_with(step, prepare=(lambda *_: None) if kind == "transaction" else None)
+                tasks = [asyncio.ensure_future(run(db, f"{kind}/{i}")) for i in range(AGENTS)]
+            assert await count_threads(tasks, lambda: len(entered) == AGENTS) <= MAX_THREADS
+
+    asyncio.run(main())
+
+
+def test_blocking_functions_do_not_exhaust_the_pool(hawser, agent):
+    count = _scheduler.MAX_WORKERS + 8
+    together = threading.Barrier(count, timeout=120)
+
+    async def step(turn):
+        turn.state = await turn.effect("meet", together.wait)
+        raise Done
+
+    async def main():
+        async with AsyncHawser(hawser.url) as db:
+            return await asyncio.gather(*(run_with(step)(db, f"{agent.name}/{i}") for i in range(count)))
+
+    assert sorted(asyncio.run(main())) == list(range(count))
+
+
+def test_a_blocked_loop_keeps_its_claim(hawser, agent):
+    async def main():
+        async with AsyncHawser(hawser.url) as db, db.agent(agent.name).claim(ttl=3) as own:
+            granted = own.hold._confirmed
+            until(lambda: own.hold._confirmed > granted + 3)  # blocks the loop for longer than the TTL
+            await own.save(1)
+
+    asyncio.run(main())
+
+
+def test_an_agent_that_is_granted_to_a_blocked_loop_counts_as_hung(hawser, agent, monkeypatch):
+    monkeypatch.setattr(_hang, "LONG_SILENCE", 0.2)
+
+    def claim_of():
+        return hawser.call("GET", "claims/" + agent.name).json()
+
+    async def main():
+        async with AsyncHawser(hawser.url) as db:
+            with agent.claim():
+                standby = asyncio.ensure_future(db.run(agent.name, receive, start=0))
+                await eventually(lambda: claim_of()["waiting"])
+            until(lambda: [holder["instance"] for holder in claim_of()["holders"]] == [db.instance])
+            with Hawser(hawser.url) as other:  # the loop is blocked from the release above until the end of this block
+                assert other.run(agent.name, lambda _: Done, start=7) == 7
+            standby.cancel()
+            await asyncio.gather(standby, return_exceptions=True)
+
+    asyncio.run(main())
+
+
+def test_stop_iteration_of_a_function_reaches_the_caller(agent):
+    agent.save(0)
+    with pytest.raises(StopIteration):
+        agent.effect("next", lambda: next(iter(())))
