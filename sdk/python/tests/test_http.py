@@ -4,6 +4,7 @@
 from __future__ import annotations
 
 import ctypes
+import gc
 import json
 import socket
 import socketserver
@@ -147,3 +148,29 @@ def test_explains_that_endpoints_are_ignored(monkeypatch):
     monkeypatch.setenv("HAWSER_ENDPOINTS", "n1.test:7420")
     with Hawser(timeout=0.1) as client, pytest.raises(Unavailable, match="HAWSER_ENDPOINTS applies only to Go"):
         client.agent("a").load()
+
+
+def test_a_dropped_watch_closes_its_connection(hawser):
+    """The garbage collector finalizes the objects of a cycle in any order, so the socket must not be part of the cycle."""
+    cycle = [watch := hawser.watch()]
+    cycle.append(cycle)
+    sock = watch._stream._sock
+    del cycle, watch
+    gc.collect()
+    assert sock.fileno() == -1
+
+
+def test_a_call_during_garbage_collection_leaves_no_connection(hawser):
+    def calls_at_its_end(client):
+        try:
+            yield
+        finally:
+            client.call("GET", "agents")
+
+    client = Hawser(hawser.url)
+    [endpoint] = client._transport._endpoints
+    client.cycle = calls_at_its_end(client)
+    next(client.cycle)
+    del client
+    gc.collect()
+    assert not endpoint._idle

@@ -322,6 +322,7 @@ def test_people_answer_interrupts(saver: HawserSaver, hawser: testing.Server, is
         assert waiting(saver) == []
         assert next(answered) == config
         graph.invoke(None, config)
+    answered.close()
     assert graph.get_state(config).values == {"log": ["yes", {"sure": 1.5}]}
 
 
