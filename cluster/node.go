@@ -240,6 +240,13 @@ func (n *Node) quarantine(err error) {
 // ID returns the node's ServerID.
 func (n *Node) ID() string { return n.id }
 
+// Cluster returns the ID of the node's cluster, the ID of the cluster that it has replaced, and its
+// generation. An ID is zero if there is no such cluster.
+func (n *Node) Cluster() (id, continues [16]byte, generation hawser.Generation) {
+	info := n.machine.Info()
+	return info.ClusterID, info.Continues, info.Generation
+}
+
 // ClientAddr returns the address at which clients reach the node.
 func (n *Node) ClientAddr() string { return n.clientAddr }
 

@@ -48,6 +48,9 @@ type Config struct {
 	// It rejects the request by returning hawser.ErrUnauthenticated or hawser.ErrPermissionDenied.
 	// If it is nil, this server admits every caller.
 	Identify func(r *http.Request) (context.Context, error)
+	// Cluster returns the ID of the node's cluster, the ID of the cluster that it has replaced, and
+	// its generation. If it is nil, this server ignores the header Cluster-Id.
+	Cluster func() (id, continues [16]byte, generation hawser.Generation)
 	// Advice maps the name of a node condition to advice for operators. It is optional.
 	Advice map[string]Advice
 	// Traces, if not nil, receives the spans of requests that have a traceparent header.
@@ -194,6 +197,9 @@ func (s *Server) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	defer s.end()
 	defer s.recover(w, r)
 	r, err := s.admit(r) //nolint:contextcheck // admit uses the request's context
+	if err == nil {
+		err = s.checkPin(w, r)
+	}
 	if err != nil {
 		fail(w, r, err)
 		return

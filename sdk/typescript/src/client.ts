@@ -7,7 +7,7 @@ import { random } from "./bytes.js";
 import { CallPolicy, type CallPolicyOptions } from "./calls.js";
 import { Credentials, environment } from "./credentials.js";
 import { Folder, isFolder } from "./folder.js";
-import { type Answer, type Call, defaultUrl, Transport } from "./http.js";
+import { type Answer, type Call, defaultUrl, parseCluster, Transport } from "./http.js";
 import { hold, LeaseKeeper, type Lock, type LockOptions } from "./lease.js";
 import { type Message, Sender } from "./message.js";
 import { Questions } from "./question.js";
@@ -88,9 +88,10 @@ export class Hawser {
     this.#instance = options.instance || variable("HAWSER_INSTANCE");
     const url = options.url || lookup("HAWSER_URL") || defaultUrl;
     const timeout = options.timeout ?? 10_000;
+    const cluster = options.url ? undefined : lookup("HAWSER_CLUSTER"); // an explicit URL may name any cluster
     this.#transport = isFolder(url)
       ? new Transport("", timeout, new Credentials({}, () => undefined), new Folder(url))
-      : new Transport(parseAddresses(url), timeout, new Credentials(options, lookup));
+      : new Transport(parseAddresses(url), timeout, new Credentials(options, lookup), undefined, parseCluster(cluster));
     this.isLocal = this.#transport.isLocal;
     this.sendsDeltas = !this.isLocal;
     this.keeper = new LeaseKeeper(this.#transport);

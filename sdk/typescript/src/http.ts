@@ -80,6 +80,7 @@ export const sleep = (ms: number, signal?: AbortSignal): Promise<void> =>
 export interface Settings extends CredentialSettings {
   urls: string;
   folder?: FolderSettings | undefined;
+  cluster: string;
 }
 
 /** Sends requests to nodes, and retries retryable errors until the timeout. */
@@ -93,14 +94,22 @@ export class Transport {
   readonly isLocal: boolean;
   #best = 0; // index of the node to try first, normally the one that responded last
   #hasResponse = false; // whether any node has ever sent an HTTP response
+  /**
+   * The value of the header `Cluster-Id`: the cluster that responded first, or its replacement. The
+   * nodes of other clusters reject a request with this header.
+   */
+  cluster: string;
+  readonly #isClusterGiven: boolean;
 
   /** With a folder, `urls` is empty, and the folder's node provides the only address and the token. */
-  constructor(urls: string, timeout: number, credentials: Credentials, folder?: Folder) {
+  constructor(urls: string, timeout: number, credentials: Credentials, folder?: Folder, cluster?: string) {
     this.#urls = urls.split(",").flatMap((url) => (url.trim() ? [origin(url.trim())] : []));
     if (this.#urls.length === 0 && !folder) {
       throw invalid(`the URL contains no address; use for example ${defaultUrl} or file:agents.hawser`);
     }
     this.#folder = folder;
+    this.cluster = cluster || "any";
+    this.#isClusterGiven = Boolean(cluster);
     this.isLocal = this.#urls.every((url) => /^https?:\/\/(localhost|127\.[\d.]+|\[::1\])(:\d+)?$/.test(url));
     this.#given = urls;
     this.#timeout = timeout;
@@ -108,12 +117,12 @@ export class Transport {
   }
 
   /** Recreates the transport of another thread. Each of its calls needs a `timeout`. */
-  static of({ urls, sources, texts, folder }: Settings): Transport {
-    return new Transport(urls, 0, new Credentials(sources, () => undefined, texts), folder && new Folder(folder));
+  static of({ urls, sources, texts, folder, cluster }: Settings): Transport {
+    return new Transport(urls, 0, new Credentials(sources, () => undefined, texts), folder && new Folder(folder), cluster);
   }
 
   settings(): Settings {
-    return { urls: this.#given, folder: this.#folder?.settings, ...this.#credentials.settings() };
+    return { urls: this.#given, folder: this.#folder?.settings, cluster: this.cluster, ...this.#credentials.settings() };
   }
 
   /** Returns a node's response, or throws the node's error. */
@@ -134,7 +143,10 @@ export class Transport {
     let sent = 0;
     let pause = minBackoff;
     const notBefore = new Map<number, number>(); // maps a node's index to the time at which its Retry-After ends
+    const foreign = new Set<number>(); // the nodes that belong to another cluster
+    let refusal: HawserError | undefined; // the last error from such a node
     for (let attempt = 1; ; attempt++) {
+      const pin = this.cluster;
       if (this.#folder) {
         const began = performance.now();
         const node = await this.#folder.node(call.signal).catch((error) => {
@@ -143,6 +155,9 @@ export class Transport {
         this.#urls[0] = node.url;
         headers.Authorization = `Bearer ${node.token}`;
         if (call.timeout === undefined) end += performance.now() - began; // the time spent starting the node does not count toward the timeout
+      } else {
+        const isReplaced = this.isLocal && foreign.size === this.#urls.length && !this.#isClusterGiven;
+        headers["Cluster-Id"] = isReplaced ? `${pin}; or-newer` : pin; // `hawser dev` was restarted
       }
       const { place } = this.#nextNode(notBefore);
       const url = this.#urls[place] as string;
@@ -160,7 +175,7 @@ export class Transport {
         headers["Progress-Id"] = id;
         idleTimeout.ask = (signal) => fetchIdleTime(url, id, headers.Authorization, this.#credentials, signal);
       }
-      const { answer, error, reached, delay } = await exchange(
+      const { answer, error, reached, delay, cluster } = await exchange(
         url,
         method,
         target,
@@ -169,6 +184,7 @@ export class Transport {
         idleTimeout,
         this.#credentials,
       );
+      if (cluster && this.cluster === pin) this.cluster = cluster; // a late response to an earlier pin changes nothing
       end += idleTimeout.blocked;
       // Extend the deadline by the time in which the transfer made progress, minus a quarter of the
       // timeout. Without that deduction, a transfer that keeps failing could be retried forever.
@@ -177,6 +193,10 @@ export class Transport {
       if (answer) return answer;
       if (error.retry === "never") throw error;
       if (reached && error.retry === "same-id") sent++;
+      if (error.code === "wrong_cluster") {
+        foreign.add(place);
+        refusal = error;
+      }
       if (delay) notBefore.set(place, performance.now() + delay);
       if (this.#best === place) this.#best = (place + 1) % this.#urls.length;
       let rest = 0;
@@ -188,7 +208,8 @@ export class Transport {
       rest = Math.max(rest, requested);
       const next = performance.now() + rest;
       if (next >= end) {
-        const final = this.#giveUp(error, Boolean(call.write) && sent > 0, reached);
+        const last = refusal && error.cause ? refusal : error;
+        const final = this.#giveUp(last, Boolean(call.write) && sent > 0, reached || last === refusal);
         if (!requested) throw final;
         // Use up the timeout, so that a caller's own loop does not retry at once.
         await sleep(Math.max(end - performance.now(), 0), call.signal);
@@ -253,6 +274,12 @@ export function timeFor(size: number): number {
   return 1000 * Math.floor((2 * size) / bytesPerMs / 1000);
 }
 
+/** Returns the cluster id in `$HAWSER_CLUSTER`, or an empty string if there is none. */
+export function parseCluster(id = ""): string {
+  if (/^([0-9a-f]{32})?$/i.test(id)) return id;
+  throw invalid('$HAWSER_CLUSTER must be a cluster id of 32 hex digits; "hawser cluster status" shows the id');
+}
+
 function origin(text: string): string {
   try {
     const url = new URL(text.includes("//") ? text : `http://${text}`);
@@ -272,9 +299,10 @@ function search(query: NonNullable<Call["query"]>): string {
   return all.size > 0 ? `?${all}` : "";
 }
 
-type Exchange =
+type Exchange = { cluster?: string | null } & (
   | { answer: Answer; error?: never; reached: true; delay?: never }
-  | { answer?: never; error: HawserError; reached: boolean; delay?: number };
+  | { answer?: never; error: HawserError; reached: boolean; delay?: number }
+);
 
 /** Sends one request. `reached` reports whether a node may have received it. */
 async function exchange(
@@ -295,13 +323,15 @@ async function exchange(
   };
   try {
     const reply = await send({ method, url: url + target, headers, body: call.body, signal, tls: credentials.tls(url), moved });
+    const cluster = reply.headers.get("Cluster-Id");
     if (call.silence && isResult(reply)) {
       const stream = idleTimeout.each(reply.chunks(), call.silence);
-      return { answer: answerOf(reply, new Uint8Array(), stream), reached: true };
+      return { answer: answerOf(reply, new Uint8Array(), stream), reached: true, cluster };
     }
     const answer = answerOf(reply, await reply.bytes(onChunk));
     idleTimeout.end();
-    return isResult(answer) ? { answer, reached: true } : { error: errorOf(answer), reached: true, delay: delayOf(answer) };
+    if (isResult(answer)) return { answer, reached: true, cluster };
+    return { error: errorOf(answer), reached: true, delay: delayOf(answer), cluster };
   } catch (cause) {
     idleTimeout.end();
     call.signal?.throwIfAborted();

@@ -12,12 +12,14 @@ import type { LeaseUpdate } from "./renewer.js";
 
 const late = 1 / 4; // this thread renews a lease once this fraction of its TTL has passed without a confirmed renewal
 
-const clients = new Map<number, { keeper: LeaseKeeper; holds: Map<string, Hold> }>();
+const clients = new Map<number, { transport: Transport; keeper: LeaseKeeper; holds: Map<string, Hold> }>();
 
 follow(workerData as Moment);
 
 parentPort?.on("message", (update: LeaseUpdate) => {
-  const client = clients.get(update.client) ?? { keeper: new LeaseKeeper(Transport.of(update.settings), late), holds: new Map() };
+  const transport = clients.get(update.client)?.transport ?? Transport.of(update.settings);
+  transport.cluster = update.settings.cluster; // the main thread may have switched to a recovered cluster
+  const client = clients.get(update.client) ?? { transport, keeper: new LeaseKeeper(transport, late), holds: new Map() };
   clients.set(update.client, client);
   const known = client.holds.get(update.lease);
   const held: Hold = known ?? new Hold("", update.ttl, new Times(update.memory));

@@ -26,12 +26,12 @@ test("an agent ends when its cluster is replaced", { timeout: 240_000 }, async (
     await Promise.all([old.stop(), next.stop()]);
   });
   await once(address, "listening");
-  const hawser = new Hawser(`http://127.0.0.1:${(address.address() as AddressInfo).port}`);
 
   // Test both ways in which the process can notice the replaced cluster: when it saves, and when it
   // claims the agent again after losing it.
   for (const isLostFirst of [false, true]) {
     target = old.url;
+    const hawser = new Hawser(`http://127.0.0.1:${(address.address() as AddressInfo).port}`);
     const running = hawser.run(
       `counter-${isLostFirst}`,
       async (turn) => {

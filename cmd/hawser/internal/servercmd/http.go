@@ -39,7 +39,7 @@ func serveAPI(node *cluster.Node, cfg cluster.Config, hosts, origins []string) (
 	}
 	api, err := gateway.New(gateway.Config{
 		Endpoint: node.ClientAddr(), Dial: node.DialClient, Local: node.LocalCalls(), Hosts: hosts, Origins: origins,
-		Logger: cfg.Logger.With("component", "http"), Advice: conditionAdvice(), Traces: cfg.Traces,
+		Logger: cfg.Logger.With("component", "http"), Advice: conditionAdvice(), Traces: cfg.Traces, Cluster: node.Cluster,
 	})
 	if err != nil {
 		return nil, err

@@ -22,6 +22,7 @@ from dataclasses import dataclass
 from typing import Any
 from urllib.parse import quote, quote_plus, urlencode
 
+from . import _pin
 from ._credentials import Credentials
 from ._endpoint import DEFAULT_URL as DEFAULT_URL
 from ._endpoint import Endpoint, receive, shut_down
@@ -100,13 +101,16 @@ class Interrupt:
 class Transport:
     """Sends requests to nodes, and retries retryable errors until the timeout."""
 
-    def __init__(self, urls: str, *, timeout: float, credentials: Credentials, folder: Folder | None = None) -> None:
+    def __init__(
+        self, urls: str, *, timeout: float, credentials: Credentials, folder: Folder | None = None, cluster: str = ""
+    ) -> None:
         """With a folder, ``urls`` is empty, and the folder's node provides the only endpoint and the token."""
         self._endpoints = [Endpoint(url.strip(), credentials) for url in urls.split(",") if url.strip()]
         if not self._endpoints and not folder:
             raise Invalid(f"the URL contains no address; use for example {DEFAULT_URL} or file:agents.hawser")
         self._folder = folder
         self._node_key = ""
+        self._pin = _pin.Pin(cluster)  # unused for a folder, whose token is valid for only one node
         self.is_local = all(endpoint.is_local for endpoint in self._endpoints)
         self._timeout = timeout
         self._credentials = credentials
@@ -125,13 +129,20 @@ class Transport:
     def from_settings(cls, settings: Mapping[str, Any]) -> Transport:
         """Recreate the transport of another process. Each of its calls needs a ``timeout``."""
         folder = Folder(**settings["folder"]) if "folder" in settings else None
-        return cls(settings["urls"], timeout=0, credentials=Credentials(**settings["proof"]), folder=folder)
+        return cls(
+            settings["urls"],
+            timeout=0,
+            credentials=Credentials(**settings["proof"]),
+            folder=folder,
+            cluster=settings.get("cluster", ""),
+        )
 
     def settings(self) -> dict[str, Any]:
         """Return the settings that another process needs to call the same nodes with the same credentials."""
         if self._folder:
             return {"urls": "", "proof": self._credentials.settings(), "folder": self._folder.settings()}
-        return {"urls": ",".join(endpoint.url for endpoint in self._endpoints), "proof": self._credentials.settings()}
+        urls = ",".join(endpoint.url for endpoint in self._endpoints)
+        return {"urls": urls, "proof": self._credentials.settings(), "cluster": self._pin.value}
 
     def call(self, method: str, path: str, **options: Any) -> Answer:
         """Do what :meth:`request` does, and block the thread meanwhile."""
@@ -173,12 +184,18 @@ class Transport:
         attempts, sent, pause = 0, 0, MIN_BACKOFF
         expected, may_extend = time.monotonic(), timeout is None
         not_before: dict[int, float] = {}  # for each endpoint that sent Retry-After
+        foreign: set[int] = set()  # the endpoints that belong to another cluster
+        refusal: HawserError | None = None  # the last error from such an endpoint
         while True:
+            pin = self._pin.value
             if self._folder:
                 began = time.monotonic()
                 all_headers["Authorization"] = "Bearer " + self._attach(self._folder, bool(write and sent)).token
                 if timeout is None:  # starting the node does not count
                     end, expected = end + time.monotonic() - began, expected + time.monotonic() - began
+            else:
+                is_replaced = self.is_local and len(foreign) == len(self._endpoints) and not self._pin.is_given
+                all_headers[_pin.HEADER] = pin + "; or-newer" if is_replaced else pin  # `hawser dev` was restarted
             index = self._next_endpoint(not_before)[0] if not_before else self._preferred
             limit = max(end - time.monotonic(), wait + attempt if wait else 0.001)  # a retry gets the full wait again
             if len(self._endpoints) > 1:
@@ -190,6 +207,7 @@ class Transport:
             latest = math.inf if timeout is None else max(end, time.monotonic() + limit)
             exchange = _Exchange(self._endpoints[index], limit, stream, latest, interrupt)
             error = await exchange.run(method, target, body, all_headers, max(limit - wait, min(limit, attempt)))
+            self._pin.update(pin, exchange.cluster)
             expected += limit + exchange.duration
             if timeout is None:  # a failed transfer still uses up part of the timeout, or the call could retry forever
                 end += max(exchange.duration - self._timeout / 4, 0)
@@ -200,6 +218,9 @@ class Transport:
                 raise error
             sent += exchange.sent and error.retry == "same-id"
             attempts += 1
+            if error.code == "wrong_cluster":
+                foreign.add(index)
+                refusal = error
             if exchange.delay:
                 not_before[index] = time.monotonic() + exchange.delay
             if self._preferred == index:
@@ -215,7 +236,7 @@ class Transport:
             sleep = max(sleep, delay)
             expected = time.monotonic() + sleep
             if expected >= end:
-                final = self._give_up(error, bool(write and sent))
+                final = self._give_up(refusal if refusal and error.__cause__ else error, bool(write and sent))
                 if delay:  # use up the timeout, so that a caller's own loop does not retry at once
                     await _sleep(max(end - time.monotonic(), 0))
                     vars(final)["retry_after"] = max(expected - time.monotonic(), 0)  # for transient.retry_after
@@ -309,6 +330,7 @@ class _Exchange:
         self._endpoint, self._limit, self._stream, self._end, self._interrupt = endpoint, limit, stream, end, interrupt
         self._transfer: Transfer | None = None
         self.sent = False
+        self.cluster: str | None = None  # the cluster that the response names
         self.delay = 0.0  # seconds that an error response asks the caller to wait
         self.duration = 0.0  # seconds during which the transfer of a state made progress
 
@@ -324,6 +346,7 @@ class _Exchange:
             error = kind(f"{method} {self._endpoint.url}{target}: {str(cause) or type(cause).__name__}")
             error.__cause__ = cause
             return error
+        self.cluster = answer.headers.get(_pin.HEADER)
         if _is_result(answer):
             return answer
         self.delay = _delay_of(answer)

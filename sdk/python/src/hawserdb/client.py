@@ -19,6 +19,7 @@ from . import _state
 from ._credentials import Credentials, environment
 from ._folder import Folder, is_folder
 from ._http import DEFAULT_URL, Answer, Transport
+from ._pin import parse_cluster
 from ._setting import parse_addresses
 from ._waits import block, can_suspend
 from ._worker import GRACE, STEP_LIMIT, Worker
@@ -79,6 +80,7 @@ class Hawser:
     ) -> None:
         setting = environment(context, has_url=bool(url))
         self.namespace = namespace or setting("HAWSER_NAMESPACE") or "default"
+        cluster = None if url else setting("HAWSER_CLUSTER")  # an explicit URL may name any cluster
         url = url or setting("HAWSER_URL") or DEFAULT_URL
         if is_folder(url):
             self._transport = Transport("", timeout=timeout, credentials=Credentials(), folder=Folder(url))
@@ -92,7 +94,9 @@ class Hawser:
                 tls_client_cert or setting("HAWSER_TLS_CLIENT_CERT"),
                 tls_client_key or setting("HAWSER_TLS_CLIENT_KEY"),
             )
-            self._transport = Transport(parse_addresses(url), timeout=timeout, credentials=credentials)
+            self._transport = Transport(
+                parse_addresses(url), timeout=timeout, credentials=credentials, cluster=parse_cluster(cluster)
+            )
         self._keeper = Keeper(self._transport)
         self._sender = Sender(self)
         self._pid, self._instance = 0, ""
