@@ -14,7 +14,7 @@ import time
 import pytest
 from wait import until
 
-from hawserdb import AsyncHawser, Done, Hawser, _hang, _scheduler, hold, question, testing
+from hawserdb import AsyncHawser, Done, Hawser, _hang, _scheduler, durable, hold, question, testing
 from hawserdb._http import Transport
 
 AGENTS = 1000
@@ -90,6 +90,11 @@ async def healthy():
     pass
 
 
+@durable.workflow
+def never_executed(run):
+    pass
+
+
 # Each function starts one wait. The waits for "held/N" find that agent or lock held.
 WAITS = {
     "message": lambda db, i: db.agent(f"message/{i}").receive(),
@@ -97,6 +102,7 @@ WAITS = {
     "lock": lambda db, i: lock(db, f"held/{i % 20}"),
     "answer": lambda db, i: db.ask(f"held/{i % 20}", "why?"),
     "watch": lambda db, i: watch(db, f"watch/{i}"),
+    "result": lambda db, i: durable.result_async("never", timeout=600, hawser=db),
     "standby": lambda db, i: run_with(receive)(db, f"held/{i % 20}"),
     "message in run": lambda db, i: run_with(receive, checks={"up": healthy})(db, f"run/{i}"),
 }
@@ -126,6 +132,7 @@ def test_waits_need_no_threads_and_end_when_cancelled(node, waiting, kind):
             tasks = [asyncio.ensure_future(wait(db, i)) for i in range(AGENTS)]
             assert await count_threads(tasks, lambda: len(waiting) == AGENTS) <= MAX_THREADS
 
+    never_executed.start("never", hawser=node)
     with contextlib.ExitStack() as held:
         for i in range(20):
             held.enter_context(node.lock(f"held/{i}", ttl=TTL))

@@ -1,7 +1,7 @@
 # Copyright 2026 The Hawser Authors
 # SPDX-License-Identifier: Apache-2.0
 
-"""The awaitable forms of the functions that read and change runs. They call the blocking forms on threads."""
+"""The awaitable forms of the functions that read and change runs. They share their logic with the blocking forms."""
 
 from __future__ import annotations
 
@@ -9,7 +9,7 @@ import functools
 from collections.abc import AsyncIterator
 from typing import Any
 
-from ..aio import AsyncHawser, _call
+from ..aio import AsyncHawser, _call, _poll
 from ..client import Hawser
 from . import control, inspection
 from .futures import await_thread
@@ -37,8 +37,7 @@ async def list_async(prefix: str = "", *, ended: bool = False, hawser: AnyHawser
 
 async def result_async(id: str, *, timeout: float | None = None, hawser: AnyHawser = None) -> Any:  # noqa: A002
     """Wait until a run is done, and return its result. See :func:`durable.result` for parameters and errors."""
-    client = sync_client(hawser)
-    return await await_thread(lambda stop: inspection.await_result(id, timeout, client, waits_for_again=False, stop=stop))
+    return await _poll(inspection.await_result(id, timeout, sync_client(hawser), waits_for_again=False))
 
 
 async def answer_async(id: str, value: Any, *, question: str = "", hawser: AnyHawser = None) -> None:  # noqa: A002

@@ -12,11 +12,11 @@ import logging
 import math
 import time
 from collections.abc import Iterator, Mapping, Sequence
-from concurrent.futures import Future
 from dataclasses import dataclass
 from typing import Any
 
 from .._values import Values
+from .._waits import block
 from ..agent import Agent
 from ..client import Hawser, client_of
 from ..errors import HawserError, Invalid, NotFound
@@ -151,17 +151,10 @@ def result(id: str, *, timeout: float | None = None, hawser: Hawser | None = Non
         RunCancelled: The run was cancelled.
         TimeoutError: The timeout has passed. The message describes the run's status.
     """
-    return await_result(id, timeout, hawser, waits_for_again=False)
+    return block(await_result(id, timeout, hawser, waits_for_again=False))
 
 
-def await_result(
-    id: str,  # noqa: A002
-    timeout: float | None,
-    hawser: Hawser | None,
-    *,
-    waits_for_again: bool,
-    stop: Future[None] | None = None,
-) -> Any:
+async def await_result(id: str, timeout: float | None, hawser: Hawser | None, *, waits_for_again: bool) -> Any:  # noqa: A002
     """Do what :func:`result` does. With ``waits_for_again`` a failure is logged, and the wait continues."""
     if timeout is not None and not (isinstance(timeout, (int, float)) and timeout >= 0):
         raise Invalid(f"timeout must be a non-negative number of seconds, not {timeout!r}")
@@ -187,7 +180,7 @@ def await_result(
             raise TimeoutError(f"no result after {timeout:g} s: {_status(agent, version, owner)}")
         return min(left, max(quiet - now(), 0.001))
 
-    sent = wait_for(agent, remaining, stop, while_open=max(min(end, quiet) - now(), 0))
+    sent = await wait_for(agent, remaining, while_open=max(min(end, quiet) - now(), 0))
     state = json.loads(sent) if sent else agent.load()
     if "cancelled" in state:
         raise RunCancelled.of(id, state)

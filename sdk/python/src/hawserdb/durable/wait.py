@@ -6,7 +6,6 @@
 from __future__ import annotations
 
 import base64
-import concurrent.futures
 import contextlib
 import hashlib
 import math
@@ -15,6 +14,7 @@ from concurrent.futures import Future
 from typing import Any
 
 from .._http import Interrupt
+from .._waits import Wait
 from ..agent import Agent
 from ..errors import HawserError, Invalid, NotFound
 from ..hold import LONG_POLL, now
@@ -26,7 +26,7 @@ from .stopped import Stopped
 POLL = 0.2  # seconds between two checks of a run on nodes before 0.3.0, which cannot hold the request
 
 
-def wait_for(
+async def wait_for(
     agent: Agent, remaining: Callable[[Version, str], float], stop: Future[None] | None = None, *, while_open: float | None = None
 ) -> bytes | None:
     """Wait until ``remaining`` returns 0 or less. It gets a run's newest version and owner, and returns seconds.
@@ -41,7 +41,7 @@ def wait_for(
     seconds = (while_open or 0) if is_parked else 0
     with contextlib.ExitStack() as stack:
         while not stop.done():
-            found = _show_later(agent, query, min(seconds, LONG_POLL), stop, interrupt)
+            found = await _show_later(agent, query, min(seconds, LONG_POLL), stop, interrupt)
             version, owner = _version_of(agent, found)
             if (seconds := remaining(version, owner)) <= 0:
                 state = base64.b64decode(found.get("state_base64", ""))
@@ -58,18 +58,18 @@ def newest(agent: Agent) -> tuple[Version, str]:
     return _version_of(agent, _show(agent))
 
 
-def _show_later(agent: Agent, query: dict[str, Any], seconds: float, stop: Future[None], interrupt: Interrupt) -> Any:
+async def _show_later(agent: Agent, query: dict[str, Any], seconds: float, stop: Future[None], interrupt: Interrupt) -> Any:
     """Describe an agent when it no longer matches a query, or after some seconds."""
     query = {**query, "wait_ms": math.ceil(1000 * seconds)}
     try:
-        return agent._db.call("GET", "wait/" + agent.name, query=query, wait=seconds, interrupt=interrupt).json()
+        return (await agent._db._request("GET", "wait/" + agent.name, query=query, wait=seconds, interrupt=interrupt)).json()
     except HawserError as error:
         if stop.done():
             raise Stopped from None
         if error.code not in ("unimplemented", "not_found"):
             raise
         if error.code == "unimplemented" and "version" in query:
-            concurrent.futures.wait([stop], min(seconds, POLL))
+            await Wait(min(seconds, POLL))
     return _show(agent)
 
 

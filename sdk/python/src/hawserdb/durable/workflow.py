@@ -23,8 +23,9 @@ from .. import _state
 from .._names import program_of
 from .._queue import LISTEN
 from .._values import Values
+from .._waits import block
 from ..agent import Agent, Owned
-from ..aio import _call
+from ..aio import _call, _poll
 from ..calls import in_thread
 from ..client import Hawser, client_of
 from ..errors import Busy, Conflict, Fenced, HawserError, Invalid, OwnershipLost
@@ -347,7 +348,7 @@ class WorkflowFunction(Generic[P, R]):
                 before = executions
                 try:
                     if not is_first:
-                        wait_for(agent, remaining, stop)
+                        block(wait_for(agent, remaining, stop))
                     with contextlib.suppress(Stopped, OwnershipLost), contextlib.ExitStack() as stack:
                         try:
                             own = stack.enter_context(agent.claim(ttl=ttl, timeout=PAUSE if stop else None))
@@ -370,12 +371,11 @@ class WorkflowFunction(Generic[P, R]):
 
         Without a ``timeout`` a failed run raises no error: the call logs a warning, and waits until the run is retried.
         """
-        return cast("R", await_result(id, timeout, hawser, waits_for_again=timeout is None))
+        return cast("R", block(await_result(id, timeout, hawser, waits_for_again=timeout is None)))
 
     async def result_async(self, id: str, *, timeout: float | None = None, hawser: AnyHawser = None) -> R:  # noqa: A002
         """Wait until a run is done, and return its result. See :meth:`durable.WorkflowFunction.result`."""
-        wait = functools.partial(await_result, id, timeout, sync_client(hawser), waits_for_again=timeout is None)
-        return cast("R", await await_thread(lambda stop: wait(stop=stop)))
+        return cast("R", await _poll(await_result(id, timeout, sync_client(hawser), waits_for_again=timeout is None)))
 
     def _check_call(self, caller: str, args: Sequence[Any], kwargs: Mapping[str, Any]) -> None:
         """Raise TypeError if the function cannot take the arguments. A decorator that wraps it may add arguments."""
