@@ -46,6 +46,8 @@ var held = []hawser.Code{hawser.CodeBusy, hawser.CodeLeaseExpired, hawser.CodeOu
 // routes lists all routes of the API.
 var routes = []route{
 	on("PUT", "/v1/state/{name...}", "Save", http.StatusCreated, "Save a state as the agent's next version", (*Server).save, append(writes, hawser.CodeKeyframeNeeded, hawser.CodeBusy)...),
+	on("POST", "/v1/append/{name...}", "Save", http.StatusCreated, "Save a state that consists of the start of an earlier version and the body", (*Server).appendState,
+		append(writes, hawser.CodeKeyframeNeeded, hawser.CodeMessageGone, hawser.CodeBusy)...),
 	on("GET", "/v1/state/{name...}", "Restore", http.StatusOK, "Restore the newest state or a given version", (*Server).restore, append(gone, hawser.CodeConflict)...),
 	on("HEAD", "/v1/state/{name...}", "Show", http.StatusOK, "Return the headers of GET without the state", (*Server).headState, append(gone, hawser.CodeConflict)...),
 	on("DELETE", "/v1/state/{name...}", "Delete", http.StatusNoContent, "Delete the agent and all of its versions", (*Server).remove, append(writes, hawser.CodeNotFound)...),

@@ -23,6 +23,7 @@ type eachPart struct {
 	Agent   string            `json:"agent" required:"true" exact:"true"`
 	Size    int               `json:"size" required:"true" doc:"size in bytes of the state or delta that follows this line"`
 	Headers map[string]string `json:"headers,omitempty" doc:"the headers that PUT /v1/state would take for this save"`
+	Append  string            `json:"append,omitempty" doc:"the query string of POST /v1/append, without the namespace. If it is set, the part is a request to that route"`
 }
 
 type saveEachRequest struct {
@@ -42,7 +43,10 @@ type saveEachAnswer struct {
 	Results []eachResult `json:"results" doc:"in the order of the parts"`
 }
 
-var saveParameters = parametersOf(reflect.TypeFor[saveRequest]())
+var (
+	saveParameters   = parametersOf(reflect.TypeFor[saveRequest]())
+	appendParameters = parametersOf(reflect.TypeFor[appendRequest]())
+)
 
 // saveEach runs several saves concurrently, so that they can share log entries. Each save succeeds or
 // fails on its own. A malformed part fails the whole request before any save begins.
@@ -75,7 +79,7 @@ func (s *Server) saveEach(ctx context.Context, in *saveEachRequest) (*saveEachAn
 	return out, nil
 }
 
-// savePart handles one part as the route PUT /v1/state handles a request.
+// savePart handles one part as the route PUT /v1/state or POST /v1/append handles a request.
 func (s *Server) savePart(ctx context.Context, all *saveEachRequest, p *eachPart, state []byte) (saved *madeAnswer, err error) {
 	r := &http.Request{Method: http.MethodPut, URL: &url.URL{Path: "/v1/state/" + p.Agent}, Header: make(http.Header, len(p.Headers)+1)}
 	defer func() {
@@ -90,6 +94,9 @@ func (s *Server) savePart(ctx context.Context, all *saveEachRequest, p *eachPart
 	}
 	if all.Attempt > 1 {
 		r.Header.Set("Hawser-Attempt", strconv.FormatUint(all.Attempt, 10))
+	}
+	if p.Append != "" {
+		return s.appendPart(ctx, r, all.Namespace, p.Append, state)
 	}
 	in := new(saveRequest)
 	if err := saveParameters.setAll(r, nil, reflect.ValueOf(in).Elem()); err != nil {
@@ -106,4 +113,21 @@ func (s *Server) savePart(ctx context.Context, all *saveEachRequest, p *eachPart
 	}
 	in.carry(held)
 	return s.save(flowcontrol.WithMemoryBudget(ctx, held), in)
+}
+
+// appendPart handles a part that appends. r contains the part's agent and headers.
+func (s *Server) appendPart(ctx context.Context, r *http.Request, namespace, rawQuery string, tail []byte) (*madeAnswer, error) {
+	query, err := url.ParseQuery(rawQuery)
+	if err != nil {
+		return nil, invalid("append", "is not a query string")
+	}
+	in := new(appendRequest)
+	if err := appendParameters.setAll(r, query, reflect.ValueOf(in).Elem()); err != nil {
+		return nil, err
+	}
+	in.Namespace, in.Tail = namespace, tail
+	if err := in.open(s, appendParameters.instance(r)); err != nil {
+		return nil, err
+	}
+	return s.appendState(ctx, in)
 }

@@ -38,6 +38,7 @@ func (s *Service) Save(ctx context.Context, r *hawserv1.SaveRequest) (*hawserv1.
 	if err != nil {
 		return nil, err
 	}
+	command.Appends = b.appends(r)
 	kind := id.Kind
 	if vote != nil {
 		kind = hawser.RequestTxn
@@ -239,6 +240,12 @@ func (s *Service) acceptInline(ctx context.Context, b *Backend, command *history
 		return b.checkDelta(command)
 	}
 	return verifyKeyframe(command)
+}
+
+// appends reports whether a save is proposed under the rules of [history.Save.Appends]. Below
+// feature level 4 it is an ordinary delta, and the client saves the whole state if that is rejected.
+func (b *Backend) appends(r *hawserv1.SaveRequest) bool {
+	return r.GetPayload().GetBase().GetAppends() && r.GetVote() == nil && b.Machine.Info().Level >= table.Level4
 }
 
 // verifyKeyframe decompresses and hashes an inline keyframe.

@@ -55,6 +55,7 @@ func (s *Service) SaveParts(stream grpc.ClientStreamingServer[hawserv1.SaveParts
 	if err != nil {
 		return err
 	}
+	command.Appends = b.appends(first.GetSave())
 	resp, err := b.saveParts(stream.Context(), incomingSave{first: first, command: command, vote: vote, id: id, next: sender.next})
 	if err != nil {
 		return err
@@ -370,7 +371,7 @@ func checkPreconditions(view *fsm.View, command *history.Save, id hawser.Request
 	switch base := command.Base; {
 	case id.Expect != nil && *id.Expect != head.Number:
 		return &hawser.ConflictError{Agent: command.Agent, Expected: id.Expect, Head: head}
-	case base != nil && (base.Number != head.Number || base.SHA256 != head.SHA256 || head.State != hawser.VersionLive):
+	case base != nil && !command.Appends && (base.Number != head.Number || base.SHA256 != head.SHA256 || head.State != hawser.VersionLive):
 		return &hawser.Error{
 			Code: hawser.CodeKeyframeNeeded, Op: "save", Key: command.Agent.String(), Msg: "the delta's base is not the newest version; save the whole state",
 		}

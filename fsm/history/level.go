@@ -9,7 +9,7 @@ import (
 
 // FieldLevel returns the feature level that the agent's name and the newer fields need.
 func (s *Save) FieldLevel() uint32 {
-	if s.creates() || s.ReplacesClaimCall() {
+	if s.creates() || s.Appends || s.ReplacesClaimCall() {
 		return table.Level4
 	}
 	return table.JoinerLevel(s.Agent)

@@ -55,6 +55,9 @@ type Save struct {
 	Size   uint64
 	// Base is the version that a delta starts from; nil with a keyframe.
 	Base *Base
+	// Appends is set for a delta that appends to its base. The base may then be any version of the
+	// agent, and only the length of the chain is limited, not its size. It needs [table.Level4].
+	Appends bool
 	// Content is a keyframe if Base is nil, and otherwise a delta. The proposing node has verified
 	// a keyframe and dry-run a delta. If Content has Parts, they must all be staged, and the save
 	// adopts them.
@@ -84,7 +87,7 @@ func (s *Save) Fields(f *table.Fields) {
 	f.Optional(&s.Expect)
 	f.Uint(&s.Fence)
 	creates, endsLease := s.creates(), !s.EndLease.IsZero()
-	if table.Flags(f, &s.Force, &creates, &s.IfUnowned, &endsLease); endsLease {
+	if table.Flags(f, &s.Force, &creates, &s.IfUnowned, &endsLease, &s.Appends); endsLease {
 		f.Raw(s.EndLease[:])
 		f.Check(!s.EndLease.IsZero())
 	}
@@ -256,49 +259,65 @@ func (s *Save) Check() error {
 	return nil
 }
 
-// storeDelta stores a delta that is based on the agent's head. It appends the delta to the head's
-// segment if the head is that segment's last content, and otherwise starts a new segment.
-func (c Histories) storeDelta(a *table.Agent, base *Base, content Stored) (at table.Place, refusal, err error) {
-	head, s, refusal, err := c.checkDelta(a, base, content)
+// storeDelta stores the delta of a save. It appends the delta to the segment of its base if the base
+// is that segment's last content, and otherwise starts a new segment.
+func (c Histories) storeDelta(a *table.Agent, save *Save, content Stored) (at table.Place, refusal, err error) {
+	base, s, refusal, err := c.checkDelta(a, save, content)
 	if err != nil || refusal != nil {
 		return table.Place{}, refusal, err
 	}
-	if head.Position == s.tip() {
+	if base.Position == s.tip() {
 		return c.extend(s, content), nil, nil
 	}
-	s.refer(head.Position)
-	return c.newSegment(head.Place(), s.chain(head.Position), content), nil, nil
+	s.refer(base.Position)
+	return c.newSegment(base.Place(), s.chain(base.Position), content), nil, nil
 }
 
-// checkDelta checks that a delta can follow the head, and returns the head and its segment. It changes
-// nothing.
-func (c Histories) checkDelta(a *table.Agent, base *Base, content Stored) (head *table.VersionRecord, s *segment, refusal, err error) {
-	if a.Live == 0 {
-		return nil, nil, keyframeNeeded(a.ID, "the agent has no version"), nil
+// checkDelta checks that the delta of a save can follow its base, and returns the base and its
+// segment. It changes nothing.
+func (c Histories) checkDelta(a *table.Agent, save *Save, content Stored) (base *table.VersionRecord, s *segment, refusal, err error) {
+	if base, refusal, err = c.baseOf(a, save); err != nil || refusal != nil {
+		return nil, nil, refusal, err
 	}
-	if a.Live != base.Number {
-		return nil, nil, keyframeNeeded(a.ID, fmt.Sprintf("the newest version is %d, but the delta's base is version %d", a.Live, base.Number)), nil
-	}
-	head, err = c.Record(a.ID, a.Live)
-	switch {
-	case err != nil:
-		return nil, nil, nil, err
-	case head == nil:
-		return nil, nil, nil, table.DamagedKey("record", a.ID, a.Live)
-	case head.SHA != base.SHA256:
-		return nil, nil, keyframeNeeded(a.ID, fmt.Sprintf("version %d does not match the delta's base", a.Live)), nil
-	case head.State != hawser.VersionLive:
-		return nil, nil, keyframeNeeded(a.ID, fmt.Sprintf("version %d is %s", a.Live, head.State)), nil
-	}
-	if s, err = c.placeOf(head); err != nil {
+	if s, err = c.placeOf(base); err != nil {
 		return nil, nil, nil, err
 	}
-	chain := s.chain(head.Position)
-	if chain.NeedsKeyframe(int64(content.Bytes)) || head.Position == math.MaxUint32 {
+	chain := s.chain(base.Position)
+	isFull := chain.NeedsKeyframe(int64(content.Bytes))
+	if save.Appends { // appended bytes remain part of the state, so a keyframe would be about as large as the chain
+		isFull = chain.Deltas >= record.MaxChain-1
+	}
+	if isFull || base.Position == math.MaxUint32 {
 		return nil, nil, keyframeNeeded(a.ID, fmt.Sprintf("the delta chain is full (new delta: %d bytes, keyframe: %d bytes, %d earlier deltas: %d bytes)",
 			content.Bytes, chain.Keyframe, chain.Deltas, chain.DeltaBytes)), nil
 	}
-	return head, s, nil, nil
+	return base, s, nil, nil
+}
+
+// baseOf returns the version that the delta of a save starts from. It must be the head, unless the
+// save appends.
+func (c Histories) baseOf(a *table.Agent, save *Save) (base *table.VersionRecord, refusal, err error) {
+	number := save.Base.Number
+	switch {
+	case a.Live == 0:
+		return nil, keyframeNeeded(a.ID, "the agent has no version"), nil
+	case number != a.Live && (!save.Appends || number > a.Live || number <= a.Floor):
+		return nil, keyframeNeeded(a.ID, fmt.Sprintf("the newest version is %d, but the delta's base is version %d", a.Live, number)), nil
+	}
+	base, err = c.Record(a.ID, number)
+	switch {
+	case err != nil:
+		return nil, nil, err
+	case base == nil && number == a.Live:
+		return nil, nil, table.DamagedKey("record", a.ID, number)
+	case base == nil:
+		return nil, keyframeNeeded(a.ID, fmt.Sprintf("version %d was removed", number)), nil
+	case base.SHA != save.Base.SHA256:
+		return nil, keyframeNeeded(a.ID, fmt.Sprintf("version %d does not match the delta's base", number)), nil
+	case base.State != hawser.VersionLive:
+		return nil, keyframeNeeded(a.ID, fmt.Sprintf("version %d is %s", number, base.State)), nil
+	}
+	return base, nil, nil
 }
 
 func keyframeNeeded(id hawser.AgentID, msg string) error {
@@ -307,7 +326,7 @@ func keyframeNeeded(id hawser.AgentID, msg string) error {
 
 // StoreContent stores the content of s, which must have been checked, and returns the record of the
 // new version. The new version holds the only reference to the content. StoreContent rejects a
-// delta that cannot follow the head.
+// delta that cannot follow its base.
 func (s *Save) StoreContent(c Histories, a *table.Agent, content Stored) (rec *table.VersionRecord, refusal, err error) {
 	if refusal, err := quota.Check(c.Tx, "save", quota.Growth{Agent: a, Bytes: content.Bytes}); err != nil || refusal != nil {
 		return nil, refusal, err
@@ -315,7 +334,7 @@ func (s *Save) StoreContent(c Histories, a *table.Agent, content Stored) (rec *t
 	var at table.Place
 	if s.Base == nil {
 		at = c.newSegment(table.Place{}, record.Chain{}, content)
-	} else if at, refusal, err = c.storeDelta(a, s.Base, content); err != nil || refusal != nil {
+	} else if at, refusal, err = c.storeDelta(a, s, content); err != nil || refusal != nil {
 		return nil, refusal, err
 	}
 	return s.record(at, content.Bytes), nil, nil

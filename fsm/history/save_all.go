@@ -133,7 +133,7 @@ func (s *SaveAll) execute(c Histories, agents []*table.Agent, results []table.Re
 	for i, save := range s.Saves {
 		var refusal, err error
 		if contents[i], refusal, err = c.Staged(save.Content); err == nil && refusal == nil && save.Base != nil {
-			_, _, refusal, err = c.checkDelta(agents[i], save.Base, contents[i])
+			_, _, refusal, err = c.checkDelta(agents[i], save, contents[i])
 		}
 		if err != nil {
 			return table.Result{}, err

@@ -196,11 +196,11 @@ func (b *rebuilder) step(next table.Place) (int64, error) {
 	if content, err = b.v.Load(content); err != nil {
 		return 0, err
 	}
-	state, err := content.Apply(b.spare, b.state, hawser.MaxStateSize)
+	state, spare, err := content.ApplyOver(b.spare, b.state, hawser.MaxStateSize)
 	if err != nil {
 		return int64(len(content.Data)), err
 	}
-	b.at, b.state, b.spare = next, state, b.state
+	b.at, b.state, b.spare = next, state, spare
 	return int64(len(content.Data)), nil
 }
 

@@ -587,7 +587,11 @@ type Base struct {
 	state  protoimpl.MessageState `protogen:"open.v1"`
 	Number uint64                 `protobuf:"varint,1,opt,name=number,proto3" json:"number,omitempty"`
 	// The SHA-256 of the base version's content.
-	Sha256        []byte `protobuf:"bytes,2,opt,name=sha256,proto3" json:"sha256,omitempty"`
+	Sha256 []byte `protobuf:"bytes,2,opt,name=sha256,proto3" json:"sha256,omitempty"`
+	// Set in a save whose delta appends to the base. The base may then be any version of the agent, and
+	// only the length of the chain is limited, not its size. Ignored below feature level 4, in votes
+	// and by SaveAll.
+	Appends       bool `protobuf:"varint,3,opt,name=appends,proto3" json:"appends,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -634,6 +638,13 @@ func (x *Base) GetSha256() []byte {
 		return x.Sha256
 	}
 	return nil
+}
+
+func (x *Base) GetAppends() bool {
+	if x != nil {
+		return x.Appends
+	}
+	return false
 }
 
 // Chain summarizes how a version is stored: as a keyframe and the deltas after it. A client uses it
@@ -1687,10 +1698,11 @@ const file_hawser_v1_types_proto_rawDesc = "" +
 	"\x04size\x18\x04 \x01(\x04R\x04size\x12#\n" +
 	"\x04base\x18\x05 \x01(\v2\x0f.hawser.v1.BaseR\x04base\x12\x14\n" +
 	"\x05parts\x18\x06 \x01(\rR\x05partsJ\x04\b\a\x10\n" +
-	"\"6\n" +
+	"\"P\n" +
 	"\x04Base\x12\x16\n" +
 	"\x06number\x18\x01 \x01(\x04R\x06number\x12\x16\n" +
-	"\x06sha256\x18\x02 \x01(\fR\x06sha256\"g\n" +
+	"\x06sha256\x18\x02 \x01(\fR\x06sha256\x12\x18\n" +
+	"\aappends\x18\x03 \x01(\bR\aappends\"g\n" +
 	"\x05Chain\x12%\n" +
 	"\x0ekeyframe_bytes\x18\x01 \x01(\x04R\rkeyframeBytes\x12\x16\n" +
 	"\x06deltas\x18\x02 \x01(\rR\x06deltas\x12\x1f\n" +

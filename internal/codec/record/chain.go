@@ -63,14 +63,15 @@ func Materialise(chain []Content, limit int64) ([]byte, error) {
 		if c.Kind != Delta {
 			return nil, corrupt("unexpected %s within a chain", c.Kind)
 		}
-		next, err := c.applyTo(spare, state, limit)
+		if ours {
+			state, spare, err = c.ApplyOver(spare, state, limit)
+		} else {
+			state, err = c.applyTo(nil, state, limit)
+		}
 		if err != nil {
 			return nil, fmt.Errorf("delta %d of %d: %w", i+1, len(chain)-1, err)
 		}
-		if ours {
-			spare = state
-		}
-		state, ours = next, true
+		ours = true
 	}
 	return state, nil
 }
@@ -82,6 +83,19 @@ func (c Content) Apply(spare, base []byte, limit int64) ([]byte, error) {
 		return nil, corrupt("unexpected %s within a chain", c.Kind)
 	}
 	return c.applyTo(spare, base, limit)
+}
+
+// ApplyOver is like Apply, but may overwrite base. It also returns a buffer to pass as spare to the
+// next call. See [delta.ApplyOver].
+func (c Content) ApplyOver(spare, base []byte, limit int64) (state, unused []byte, err error) {
+	if c.Kind != Delta {
+		return nil, nil, corrupt("unexpected %s within a chain", c.Kind)
+	}
+	ops, err := c.Decode(math.MaxInt64) // the limit applies to states only
+	if err != nil {
+		return nil, nil, err
+	}
+	return delta.ApplyOver(spare, base, ops, limit)
 }
 
 // applyTo is like Apply but does not check c.Kind.
