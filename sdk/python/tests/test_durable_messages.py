@@ -14,7 +14,8 @@ from outside import command, output, working
 from runs import advance, idle_in
 from wait import until
 
-from hawserdb import Agent, Invalid, OutcomeUnknown, durable
+from hawserdb import Invalid, OutcomeUnknown, durable
+from hawserdb.durable.appends import Appender
 from hawserdb.durable.async_steps import Scheduler
 
 DAY = datetime.timedelta(days=1)
@@ -69,17 +70,16 @@ def test_a_timeout_keeps_its_first_deadline(db):
 
 
 def test_a_lost_response_neither_repeats_nor_loses_a_message(db, monkeypatch):
-    save, lost = Agent._save_encoded, []
+    save, lost = Appender.save, []
 
-    def lose_claim_and_response(self, *args, **options):
-        version = save(self, *args, **options)
-        if options.get("messages") and not lost:
-            lost.append(self.hold._lose("an outage"))
-            self.head -= 1
+    def lose_claim_and_response(self, own, state, labels, messages):
+        save(self, own, state, labels, messages)
+        if messages and not lost:
+            lost.append(own.hold._lose("an outage"))
+            own.head -= 1
             raise OutcomeUnknown("no response")
-        return version
 
-    monkeypatch.setattr(Agent, "_save_encoded", lose_claim_and_response)
+    monkeypatch.setattr(Appender, "save", lose_claim_and_response)
     chat = durable.workflow(lambda run: [run.receive(timeout=0) for _ in range(3)])
     handle = chat.start("a")
     handle.send(1)

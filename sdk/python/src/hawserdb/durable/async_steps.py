@@ -129,7 +129,9 @@ class AsyncStep(Step):
                 self._execution.note_error(self.key, error)
             raise
         finally:
-            self._scheduler.undelivered.pop(self.key, None)
+            if self.key in self._scheduler.undelivered:
+                self._journal.apply_order()
+                del self._scheduler.undelivered[self.key]
             if task and not task.done():
                 task.add_done_callback(lambda _: self.leave())
             else:
@@ -226,8 +228,13 @@ class AsyncStep(Step):
                 self._journal.put(self.key, without(record, "unseen") | stamp)
             return
         del self._scheduler.undelivered[self.key]
-        self._journal.put(self.key, without(record, "unseen", "after") | super()._order() | stamp, last=True)
-        self._journal.move_to_end(self._scheduler.undelivered)
+        delivered = without(record, "unseen", "after") | super()._order() | stamp
+        # Without a timer or another step, nothing can overtake this outcome in a replay.
+        is_minor = not stamp and len(self._execution.running) == 1 and delivered.get("after") == record.get("after")
+        with self._journal.changing:
+            delivered |= self._execution.timers.take_past() if stamp and self._journal.format == FORMAT else {}
+            self._journal.put(self.key, delivered, last=True, is_minor=is_minor)
+        self._journal.keep_last(self._scheduler.undelivered)
 
     def _stamp(self) -> dict[str, float]:
         return {} if self._outer else self._execution.timers.stamp()

@@ -5,7 +5,6 @@
 
 from __future__ import annotations
 
-import hashlib
 import logging
 import math
 import random
@@ -13,22 +12,28 @@ import threading
 from collections.abc import Mapping, Sequence
 from concurrent.futures import Future, wait
 
-from .. import _state
 from ..agent import Owned
 from ..errors import Busy, Conflict, Fenced, HawserError, OwnershipLost
 from ..hold import Hold, now
 from ..message import NO_MESSAGES, Messages
 from ..version import Version
+from .appends import Appender, Document
 from .futures import fire
 
 MIN_PAUSE, MAX_PAUSE = 0.05, 0.5
+BEGIN_WINDOW = 0.1
+"""Seconds after the sending of a successful save in which a step may begin without another save.
+
+A step never begins after ``cancel`` has returned, because ``cancel`` gets the claim only when the owner has released it or
+its TTL has passed. This limit only stops an owner soon whose claim an operator has revoked.
+"""
 log = logging.getLogger("hawserdb")
 
 
 class Claim:
     """Saves a run. When the claim lapses, it claims the run again, and continues if no other process has saved meanwhile.
 
-    That is safe because every execution saves before it calls anything.
+    That is safe because every execution saves before it calls its first step.
     """
 
     def __init__(self, own: Owned) -> None:
@@ -40,13 +45,20 @@ class Claim:
         """Seconds for which a save waits for the cluster."""
         self._lock = threading.Lock()  # one save or new claim at a time
         self._sent = ""  # the SHA-256 of the last state that was sent
+        self._saved_at = -math.inf  # when the last successful save was first sent
+        self._appender = Appender()
         self._due = math.inf
 
-    def save(self, data: bytes, labels: Mapping[str, str], messages: Messages = NO_MESSAGES) -> None:
+    def save(self, data: Document, labels: Mapping[str, str], messages: Messages = NO_MESSAGES) -> None:
         """Save a state, however long the cluster is unavailable. Raise OwnershipLost if another process has taken the run."""
         with self._lock:
-            self._sent = hashlib.sha256(data).hexdigest()
+            self._sent, sent_at = data.digest().hex(), now()
             self._retry(data, labels, messages)
+            self._saved_at = sent_at
+
+    def is_fresh(self) -> bool:
+        """Report whether this process surely owns the run, and has saved it within BEGIN_WINDOW."""
+        return not self.over.done() and self.own.hold.left > 0 and now() < self._saved_at + BEGIN_WINDOW
 
     def confirm(self) -> None:
         """Return when this process surely owns the run, or raise OwnershipLost."""
@@ -64,7 +76,7 @@ class Claim:
         fire(self.over)
         self.own.hold.release()
 
-    def _retry(self, data: bytes | None, labels: Mapping[str, str], messages: Messages) -> None:
+    def _retry(self, data: Document | None, labels: Mapping[str, str], messages: Messages) -> None:
         """Retry until this process owns the run and has saved the data, if there is any."""
         pause, is_fenced, began = MIN_PAUSE, False, now()
         while not self.over.done():
@@ -87,10 +99,10 @@ class Claim:
             pause = min(2 * pause, MAX_PAUSE)
         raise OwnershipLost(f"{self.own.name!r} is no longer owned by this process")
 
-    def _write(self, data: bytes, labels: Mapping[str, str], messages: Messages) -> None:
+    def _write(self, data: Document, labels: Mapping[str, str], messages: Messages) -> None:
         """Save a state, without the messages that are gone or cannot be delivered. A parent also polls its children."""
         try:
-            self.own._save_encoded(data, _state.JSON, labels=labels, messages=messages)
+            self._appender.save(self.own, data, labels, messages)
         except HawserError as error:
             if error.code == "message_gone" and (present := self._in_inbox(messages.consume)) != messages.consume:
                 self._write(data, labels, Messages(present, messages.send))

@@ -118,12 +118,13 @@ class Execution:
         self.is_to_replay = False  # the next attempt of a step needs a new execution
         self.error: Exception | None = None
         """The reason why the execution stopped, if the caller of the run needs to know it."""
-        self.timers = Timers(journal.about, self.now)
         records = journal.steps()
+        self.timers = Timers(journal.about, records.values(), self.now)
         # the steps that were running when the last process ended
         self._interrupted = {key for key, record in records.items() if "began" in record and "cancelled" not in record}
-        self._raised: list[tuple[BaseException, str, int]] = []  # each error, with its step and self.count at that time
-        self._replay = Replay(records, "", self.now)
+        # by id: each error, and the steps that raised it with self.count at that time
+        self._raised: dict[int, tuple[BaseException, dict[str, int]]] = {}
+        self._replay = Replay(records, "", self.now, journal.step)
         self.attempts: set[Attempt] = set()
         self._pauses: dict[str, float] = {}  # the end of the pause, by key of each pausing step
         self._waits: dict[str, Wait] = {}  # by key of each pausing step that also waits for a source
@@ -141,7 +142,9 @@ class Execution:
         if attempt.is_over:
             raise Stopped
         with self.lock:
-            attempt.replay = attempt.replay or Replay(self.journal.steps(), attempt.key, self.now)
+            attempt.replay = attempt.replay or Replay(
+                self.journal.steps_inside(attempt.key), attempt.key, self.now, self.journal.step
+            )
         return attempt.replay, attempt.key
 
     def is_unwinding(self, outer: str) -> bool:
@@ -311,7 +314,7 @@ class Execution:
     def note_error(self, key: str, error: BaseException) -> None:
         """Note that a step raises an error. The members of a group count too, because ``except*`` makes new groups."""
         with self.lock:
-            self._raised.append((error, key, self.count))
+            self._raised.setdefault(id(error), (error, {}))[1][key] = self.count
         for member in members_of(error):
             self.note_error(key, member)
 
@@ -322,7 +325,8 @@ class Execution:
         """
         if error is None or depth > MAX_CAUSES:
             return set()
-        if counts := {key: count for raised, key, count in self._raised if raised is error}:
+        if id(error) in self._raised:
+            counts = self._raised[id(error)][1].copy()
             return set(counts) if is_sure or self.count in counts.values() else set()
         found = {key for member in members_of(error) for key in self.culprits(member, is_sure=is_sure, depth=depth + 1)}
         cause = error.__cause__
@@ -333,8 +337,10 @@ class Execution:
         found: set[str] = set()
         error = sys.exc_info()[1]
         for _ in range(MAX_CAUSES):
+            if error is None:
+                break
             found |= self.culprits(error)
-            error = error.__context__ if error is not None else None
+            error = error.__context__
         return sorted(found)
 
     def note_outcome(self, key: str) -> None:

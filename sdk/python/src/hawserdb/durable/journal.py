@@ -7,11 +7,10 @@ from __future__ import annotations
 
 import contextlib
 import hashlib
-import json
 import math
 import secrets
 import threading
-from collections.abc import Callable, Iterable, Mapping, Sequence
+from collections.abc import Callable, Collection, Mapping, Sequence
 from typing import Any
 
 from .._queue import LISTEN, RATE
@@ -19,9 +18,12 @@ from .._values import Values
 from ..agent import Agent, Owned
 from ..client import Hawser, client_of
 from ..errors import HawserError, Invalid, NotFound
+from ..hold import now
 from ..message import Messages
 from ..version import FINISHED
+from .appends import Document
 from .claim import Claim
+from .records import POSITIONS, Records, encode
 
 PREFIX = "runs/"
 FORMAT = 3  # the format of new runs; 0.1.0 wrote format 1, and 0.2.0 format 2
@@ -40,6 +42,9 @@ PARENT = "hawser.parent"  # the label of a finished child; retention keeps the c
 NOTICE = "hawser.run-ended"  # the label of the message with which a child tells its parent that it has ended or failed
 TYPED = "hawser.run-value"  # the label of a message whose payload is a recorded value with its types
 MAX_PARENT_ID = 300  # bytes of a parent's id in the id of its child
+STABLE = ("format", "workflow", "started_at", "input", "input_types", "keywords", "keywords_types", "detached")
+"""The fields that are stored before the steps. Only the journal may change them."""
+SHORT_ATTEMPT = 0.1  # seconds for which the record of a running attempt may remain unsaved, apart from the monitor's tick
 MAX_BUFFERED = 200  # messages that move from the inbox into the state before the workflow receives them
 
 
@@ -155,7 +160,9 @@ def in_doubt(key: str) -> str:
 class Journal:
     """The state of a run that this process owns, for all threads.
 
-    It is one JSON object. Changes are kept by the next save; saves that come while another one
+    It is one JSON object, laid out as :mod:`.records` describes.
+
+    Changes are kept by the next save; saves that come while another one
     is in flight are combined. Nodes and older clients answer questions in it, so ``questions`` keeps its form.
     """
 
@@ -163,7 +170,7 @@ class Journal:
         self.claim = Claim(own)
         found = (load or own.load)()
         check_is_run(own.name, found)
-        self._steps = {key: (step, _encode(key) + b":" + _encode(step)) for key, step in found.pop("steps").items()}
+        self._records = Records(found.pop("steps"), found.pop(POSITIONS, ()), may_reorder=format_of(found) == FORMAT)
         self.questions: dict[str, dict[str, Any]] = found.pop("questions")
         self.about: dict[str, Any] = found
         """The workflow's name, its input, how its executions ended, and at the end its result."""
@@ -181,6 +188,12 @@ class Journal:
         self._has_notified = False
         self._changes = self._saved = 0
         self._status = OPEN, math.inf
+        self._document = Document()  # the state as of the last save
+        self._is_first_stale = True  # whether the document lacks a change of the questions or the STABLE fields
+        self._last = b""  # the document's fields after the steps
+        self._has_changed = False  # whether a record has changed since the last save
+        self._last_keys: Collection[str] = ()
+        self._unsaved_attempt = "", math.inf  # the key of an attempt that began without a save, and when it began
 
     @property
     def needs_cleanup(self) -> bool:
@@ -205,30 +218,74 @@ class Journal:
 
     def step(self, key: str) -> dict[str, Any] | None:
         """Return the record of a step. Do not change it."""
-        found = self._steps.get(key)
-        return found[0] if found else None
+        return self._records.get(key)
 
     def steps(self) -> dict[str, dict[str, Any]]:
         """Return all records, in the order in which the steps ended."""
         with self.changing:
-            return {key: step for key, (step, _) in self._steps.items()}
+            self.apply_order()
+            return self._records.all()
 
-    def put(self, key: str, step: dict[str, Any], *, last: bool = False) -> None:
-        """Replace the record of a step. With ``last`` it moves to the end."""
-        data = _encode(key) + b":" + _encode(step)
+    def steps_inside(self, outer: str) -> dict[str, dict[str, Any]]:
+        """Return the records that a replay of the steps inside of a step needs, in order."""
         with self.changing:
-            replaced = self._steps[key][0].get("attached") if key in self._steps else None
-            if replaced is not None and replaced != step.get("attached"):  # the attachments of other steps may refer to it
-                self.about["detached"] = [*self.about.get("detached", ()), replaced]
-            if last:
-                self._steps.pop(key, None)
-            self._steps[key] = (step, data)
+            self.apply_order()
+            return self._records.inside(outer)
 
-    def move_to_end(self, keys: Iterable[str]) -> None:
-        """Move the records of some steps to the end."""
+    def put(self, key: str, step: dict[str, Any], *, last: bool = False, is_minor: bool = False) -> None:
+        """Replace the record of a step. With ``last`` it moves to the end. The next step does not wait to save a minor change."""
         with self.changing:
-            for key in keys:
-                self._steps[key] = self._steps.pop(key)
+            if old := self._records.get(key):
+                replaced = old.get("attached")
+                if replaced is not None and replaced != step.get("attached"):  # the attachments of other steps may refer to it
+                    self.about["detached"] = [*self.about.get("detached", ()), replaced]
+                    self._is_first_stale = True
+                if "timers" in old:  # these timers belong to the run, not to the step
+                    step = {**step, "timers": old["timers"] | step.get("timers", {})}
+            self._records.put(key, step, last=last)
+            self._has_changed |= not is_minor
+
+    def keep_last(self, keys: Collection[str]) -> None:
+        """Move the records of some steps to the end, when the order is next needed. The collection may change until then."""
+        with self.changing:
+            if keys is not self._last_keys:
+                self.apply_order()
+            self._last_keys = keys
+
+    def apply_order(self) -> None:
+        """Move the records that were passed to :meth:`keep_last`."""
+        with self.changing:
+            keys, self._last_keys = [*self._last_keys], ()
+            self._records.move_to_end(keys)
+
+    def begin_without_save(self, key: str, step: dict[str, Any]) -> bool:
+        """Put the record of a new step's first attempt, if the last save can take the place of a save of that record.
+
+        That is so if the save has just proved the ownership and contains all changes. The record must also be needed neither
+        by the cleanup of a cancelled run nor to find the step at which processes die. Report whether the record was put.
+        """
+        with self.changing:
+            if (
+                self.format != FORMAT
+                or self._has_changed
+                or self._saving.locked()
+                or self._records.get(key)
+                or self.about.get("cleanup")
+                or self.about.get("starts", 0) > 1
+                or not self.claim.is_fresh()
+                or self._is_first_stale
+                or self._last != self._encode_last()
+            ):
+                return False
+            self.put(key, step)
+            self._unsaved_attempt = key, now()
+            return True
+
+    def save_slow_attempt(self) -> None:
+        """Save the record of an attempt that began without a save and is still running, so that the status shows it."""
+        key, began = self._unsaved_attempt
+        if now() > began + SHORT_ATTEMPT and key in self._records.running:
+            self.save()
 
     def drop_fields(self, key: str, *names: str) -> None:
         """Remove some fields from the record of a step."""
@@ -240,6 +297,7 @@ class Journal:
         with self.changing:
             if question not in self.questions:
                 self.questions[question] = {"id": secrets.token_hex(4), **({"choices": list(choices)} if choices else {})}
+                self._is_first_stale = True
             return self.questions[question]
 
     def is_answered(self, question: str) -> bool:
@@ -249,13 +307,14 @@ class Journal:
     def note(self, question: str, known: dict[str, Any]) -> dict[str, Any]:
         """Replace the record of a question, and return the new record."""
         with self.changing:
+            self._is_first_stale |= self.questions.get(question) != known
             self.questions[question] = known
             return known
 
     def forget(self, question: str) -> None:
         """Remove a question, so that it can be asked again."""
         with self.changing:
-            self.questions.pop(question, None)
+            self._is_first_stale |= self.questions.pop(question, None) is not None
 
     def open_questions(self) -> dict[str, Sequence[Any]]:
         """Return the questions that have no answer, each with its choices."""
@@ -272,13 +331,30 @@ class Journal:
             if self._saved >= change:
                 return
             with self.changing:
-                change, data, labels, consumed = self._changes, self._data(), self._labels(), [*self.consumed]
+                change, labels, consumed = self._changes, self._labels(), [*self.consumed]
                 has_failed = labels[STATUS] == WAITING and any(is_failure(*asked) for asked in self.open_questions().items())
-            notices = self._notices() if has_failed or FINISHED in labels else []
-            self.claim.save(data, labels, Messages(consumed, notices))
+                self._update_document()
+            try:
+                notices = self._notices() if has_failed or FINISHED in labels else []
+                self.claim.save(self._document, labels, Messages(consumed, notices))
+            except BaseException:
+                self._has_changed = True
+                raise
             with self.changing:
                 del self.consumed[: len(consumed)]
             self._saved, self._has_notified = change, self._has_notified or bool(notices)
+
+    def _update_document(self) -> None:
+        first, last = None, self._encode_last()
+        if self._is_first_stale:
+            first = encode({**{name: self.about[name] for name in STABLE if name in self.about}, "questions": self.questions})
+        self.apply_order()
+        self._records.write(self._document, first, last)
+        self._is_first_stale, self._last = False, last
+        self._has_changed, self._unsaved_attempt = False, ("", math.inf)
+
+    def _encode_last(self) -> bytes:
+        return encode({name: value for name, value in self.about.copy().items() if name not in STABLE})
 
     def _notices(self) -> list[tuple[str, bytes, Mapping[str, str]]]:
         """Return the message that wakes the parent. A finished parent gets none, because retention keeps agents with messages."""
@@ -307,17 +383,7 @@ class Journal:
             labels[LISTEN] = "true"
         elif status == WAITING:
             labels[QUESTION] = line_of(" | ".join(self.open_questions()))
-        elif status == OPEN and (
-            running := {key: step for key, (step, _) in self._steps.items() if "began" in step and "cancelled" not in step}
-        ):
+        elif status == OPEN and (running := self._records.running):
             untimed = [key for key, step in running.items() if TIMED not in step]
             labels |= {STEP: line_of(untimed[-1])} if untimed else {TIMED: "true"}
         return labels
-
-    def _data(self) -> bytes:
-        head = _encode({**self.about, "questions": self.questions})
-        return head[:-1] + b',"steps":{' + b",".join(b"\n" + data for _, data in self._steps.values()) + b"}}"
-
-
-def _encode(value: Mapping[str, Any] | str) -> bytes:
-    return json.dumps(value, ensure_ascii=False, separators=(",", ":")).encode(errors="backslashreplace")

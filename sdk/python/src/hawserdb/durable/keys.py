@@ -73,7 +73,8 @@ def _caller_has_line(digest: str) -> bool:
 class KeyPool:
     """The recorded keys of one scope that no step of this replay has taken. The caller holds the execution's lock."""
 
-    def __init__(self, records: Mapping[str, Record], outer: str, taken: Container[str]) -> None:
+    def __init__(self, records: Mapping[str, Record], outer: str, taken: Container[str], is_used: Callable[[str], object]) -> None:
+        self._is_used = is_used
         self._records, self._taken, self._prefix = records, taken, f"{outer} / " if outer else ""
         self._last_number: collections.Counter[str] = collections.Counter()
         self._by_family: dict[str, collections.deque[str]] = collections.defaultdict(collections.deque)
@@ -172,7 +173,7 @@ class KeyPool:
             self._last_number[family] += 1
             number = self._last_number[family]
             key = self._prefix + (f"(sleep {number})" if family == SLEEP else f"{family} #{number}" if number > 1 else family)
-            if key not in self._records and key not in self._taken:
+            if key not in self._taken and not self._is_used(key):
                 return key
 
     def _parse(self, key: str) -> tuple[int, str]:

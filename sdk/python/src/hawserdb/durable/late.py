@@ -13,24 +13,26 @@ from typing import Any
 from ..errors import Busy, HawserError, OwnershipLost
 from ..hold import now
 from .claim import MAX_PAUSE, Claim, log
-from .journal import OPEN, PREFIX, Journal, in_doubt
+from .journal import OPEN, Journal, in_doubt
 
 MAX_WAIT = 3600.0  # seconds for which a process tries to change a run that it has lost
 CLEANUP_WAIT = 10.0  # seconds after which the cleanup of a cancelled run assumes that a silent former owner is dead
 
 
-def record_outcome(lost: Claim, key: str, attempt: str, record: dict[str, Any]) -> None:
+def record_outcome(lost: Journal, key: str, attempt: str, record: dict[str, Any]) -> None:
     """Record the outcome of an attempt, unless the step has ended or was attempted again since."""
 
     def is_open(state: Mapping[str, Any]) -> bool:
-        return "result" not in state and state["steps"].get(key, {}).get("began") == attempt
+        if key not in state["steps"]:  # the attempt began without a save, and only a cancelled run will not repeat it
+            return "cancelled" in state and state.get("started_at") == lost.about.get("started_at")
+        return "result" not in state and state["steps"][key].get("began") == attempt
 
     def change(journal: Journal) -> None:
         journal.put(key, record, last=True)
         journal.forget(in_doubt(key))
 
-    if _amend(lost, is_open, change) is None:
-        log.warning("run %r: the outcome of step %r could not be recorded", lost.own.name.removeprefix(PREFIX), key)
+    if _amend(lost.claim, is_open, change) is None:
+        log.warning("run %r: the outcome of step %r could not be recorded", lost.id, key)
 
 
 def postpone_cleanup(lost: Claim, seconds: float) -> bool:

@@ -49,6 +49,7 @@ def _monitor(execution: Execution, ended: threading.Event) -> None:
     try:
         while not ended.wait(TICK):
             journal.claim.confirm()
+            journal.save_slow_attempt()
             if execution.is_waiting and execution.is_stopped and execution.attempts and shown < len(journal.questions):
                 shown = len(journal.questions)
                 journal.save(WAITING, execution.wake)  # people see the question while the other steps end

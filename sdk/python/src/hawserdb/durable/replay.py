@@ -51,8 +51,11 @@ class Replay:
     optional  it has no turn, because it was missing and the run continued without it
     """
 
-    def __init__(self, records: Mapping[str, Mapping[str, Any]], outer: str, clock: Callable[[], float]) -> None:
-        self._records, self._outer, self._clock = records, outer, clock
+    def __init__(
+        self, records: Mapping[str, Mapping[str, Any]], outer: str, clock: Callable[[], float], is_used: Callable[[str], object]
+    ) -> None:
+        """``records`` contains at least the steps of the scope. ``is_used`` reports whether a step of any scope has a key."""
+        self._records, self._outer, self._clock, self._is_used = records, outer, clock, is_used
         self._began = self._polled = clock()
         self._idle = 0.0  # seconds since the last turn, without those in which the process was suspended
         self.seen: dict[str, tuple[int, str]] = {}
@@ -91,7 +94,7 @@ class Replay:
     @functools.cached_property
     def keys(self) -> KeyPool:
         """The keys for steps that the program does not name."""
-        return KeyPool(self._records, self._outer, self.seen)
+        return KeyPool(self._records, self._outer, self.seen, self._is_used)
 
     def elapsed(self) -> float:
         """Return the seconds since the scope began."""

@@ -15,7 +15,8 @@
 
 A step that waits for a message or a child makes no attempts: it goes from new to ended; see :mod:`.mailbox`.
 
-Each state is saved before the program acts on it. The machine is written once, as coroutines.
+Each state is saved before the program acts on it, with one exception: a step that may be repeated can begin
+without a save right after another save (see ``Journal.begin_without_save``). The machine is written once, as coroutines.
 Step waits by blocking, so its coroutines never suspend. AsyncStep waits on the event loop.
 """
 
@@ -338,7 +339,8 @@ class Step:
                 return await self._save(self._record or self._base)
             began = {**self._base, "began": secrets.token_hex(8), "failures": failures, **({"once": True} if policy.once else {})}
             began |= {TIMED: True} if policy.timeout else {}
-            await self._save(began)
+            if policy.once or not self._journal.begin_without_save(self.key, began):
+                await self._save(began)
             ended = None if self._is_cancelled else await self._make_attempt(began)
             if ended is None:
                 return await self._save({**self._base, "failures": failures})
@@ -464,7 +466,7 @@ class Step:
             await self._save(record)
         except Stopped:
             if "last" not in record:
-                await self._wait(in_thread(record_outcome, self._journal.claim, self.key, began["began"], record), None)
+                await self._wait(in_thread(record_outcome, self._journal, self.key, began["began"], record), None)
             raise
         if not self._is_cancelled and (doubt := self._in_doubt_question(saved := self._record or {})):
             self._execution.decide(doubt, error=Invalid(saved["unkept"]))
@@ -493,7 +495,7 @@ class Step:
         if error is not None and self._execution.may_be_shutdown(error):
             return
         if isinstance(error, Exception) or (error is None and not inspect.isawaitable(value)):
-            record_outcome(self._journal.claim, self.key, began["began"], self._ended(value, error, began))
+            record_outcome(self._journal, self.key, began["began"], self._ended(value, error, began))
 
     def outcome(self) -> Any:
         """Return the recorded value, or raise the recorded error."""

@@ -16,13 +16,14 @@ import collections
 import contextlib
 import contextvars
 import math
-from collections.abc import Callable, Iterator
+from collections.abc import Callable, Iterable, Iterator, Mapping
 from dataclasses import dataclass
 from typing import Any
 
 from .keys import short_digest
 
 MAX_RECORDED = 10  # timers after each step; a branch that polls would otherwise fill the journal
+MAX_RECENT = 16  # recorded timers that every save repeats; older ones move into the record of a step
 RECHECK = 0.05  # seconds between two checks of a timer that is paused
 
 CallAt = Callable[[float, Callable[[], None]], asyncio.TimerHandle]
@@ -54,8 +55,9 @@ _enclosing: contextvars.ContextVar[tuple[_Timer, ...]] = contextvars.ContextVar(
 class Timers:
     """The clock of a run, and the timers of one execution. It is used on the thread of the event loop."""
 
-    def __init__(self, about: dict[str, Any], clock: Callable[[], float]) -> None:
+    def __init__(self, about: dict[str, Any], records: Iterable[Mapping[str, Any]], clock: Callable[[], float]) -> None:
         self._about, self._clock = about, clock
+        self._past = {name: entry for record in records for name, entry in record.get("timers", {}).items()}
         self._origin = clock()
         self._counts: collections.Counter[str] = collections.Counter()
         self._timers: list[_Timer] = []
@@ -76,7 +78,7 @@ class Timers:
         delay = round(when - loop_time(), 3)
         timer = _Timer(name, delay, self.now() + delay, callback, lambda seconds, call: call_at(loop_time() + seconds, call))
         timer.handle = call_at(when, lambda: self._expire(timer))
-        due, recorded_delay = self._about.get("timers", {}).get(name, (None, 0))
+        due, recorded_delay = self._about.get("timers", {}).get(name) or self._past.get(name, (None, 0))
         if due is not None and math.isclose(delay, recorded_delay, rel_tol=0.2, abs_tol=0.25):
             timer.due, timer.is_recorded = due, True
             self._arm(timer)
@@ -93,6 +95,15 @@ class Timers:
     def note_delivery(self) -> None:
         """Record that the workflow gets an outcome now."""
         self._last_delivery = self.now()
+
+    def take_past(self) -> dict[str, Any]:
+        """If many timers are recorded, remove the timers that are due by now, and return them as a field for a step's record."""
+        timers = self._about.get("timers", {})
+        if len(timers) <= MAX_RECENT:
+            return {}
+        past = {name: timers.pop(name) for name, entry in [*timers.items()] if entry[0] <= self._last_delivery}
+        self._past |= past
+        return {"timers": past} if past else {}
 
     def advance(self, moment: float) -> bool:
         """Advance the clock towards a time. Return True if a recorded timer fired before that time; then call again."""
