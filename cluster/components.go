@@ -40,7 +40,7 @@ func (n *Node) openComponents() error {
 		return err
 	}
 	n.hub = hub
-	n.replica = &replica{open: n.openRaft, halt: n.halt}
+	n.replica = &replica{open: n.openRaft, halt: n.halt, electionChanged: make(chan struct{}, 1)}
 	n.scrubber = n.newScrubber()
 	if n.digests, err = n.newDigestChecker(); err != nil {
 		return err
@@ -185,7 +185,7 @@ func (n *Node) claims() (claims, error) {
 func (n *Node) newDetector() *failover.Detector {
 	client := failover.RPCClient{Port: n.port}
 	return failover.New(failover.Config{
-		Self: n.id, Alone: n.cfg.Tuning.Alone,
+		Self: n.id, Alone: n.cfg.Tuning.Alone, Changed: n.replica.electionChanged,
 		Standing:  func() consensus.ElectionState { return fromRaft(n.replica, (*consensus.Replica).ElectionState) },
 		LastEntry: n.replica.lastEntry, Voters: n.replica.voters, Campaign: n.replica.campaign,
 		Fetching: func() bool { return n.catchUp.Progress().Source != "" },

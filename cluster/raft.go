@@ -23,6 +23,8 @@ type replica struct {
 	halt halt.Func
 	// proposer is paused during a leadership transfer.
 	proposer *propose.Proposer
+	// electionChanged has capacity 1, and signals that the term, the leader or the role may have changed.
+	electionChanged chan struct{}
 
 	// startMu is held while Raft is being started. It is taken before mu.
 	startMu sync.Mutex
@@ -250,5 +252,11 @@ func (n *Node) raftConfig() consensus.Config {
 		OnConfiguration: n.onConfiguration,
 		OnOffer:         n.catchUp.OnOffer,
 		CheckHealthy:    n.checkStateHealthy,
+		OnElectionChange: func() {
+			select {
+			case n.replica.electionChanged <- struct{}{}:
+			default:
+			}
+		},
 	}
 }

@@ -80,6 +80,9 @@ type Config struct {
 	// OnConfiguration receives the latest configuration after a change, on the same goroutine as
 	// OnLeadership. May be nil.
 	OnConfiguration func(Configuration)
+	// OnElectionChange is called when the result of [Replica.ElectionState] may have a new term,
+	// leader or role, on the same goroutine as OnLeadership. It must not block. May be nil.
+	OnElectionChange func()
 	// CheckHealthy returns an error if the state machine's state must not be sent to another
 	// replica. If CheckHealthy is nil, the state may always be sent.
 	CheckHealthy func() error
@@ -109,8 +112,8 @@ type Timeouts struct {
 	// Lease is the time after which a leader without contact with a quorum steps down. The default
 	// is 1.2 s.
 	Lease time.Duration
-	// Commit is raft's commit timeout. In an idle cluster, a follower learns of a commit within
-	// twice this time. The default is 10 ms.
+	// Commit is raft's commit timeout. If no write follows a commit, a follower learns of the commit
+	// within twice this time. The default is 10 ms.
 	Commit time.Duration
 	// RPC is the timeout of a dial or a call between replicas. The default is 5 s.
 	RPC time.Duration

@@ -108,6 +108,9 @@ type PeerProgress struct {
 	// Contact is when the member last answered this leader. Followed is when it last confirmed a
 	// matching index. Each is zero if that never happened.
 	Contact, Followed time.Time
+	// committed holds the commit index and the leader's term of the last replication request, if
+	// the member accepted that request. Otherwise it is zero.
+	committed entryID
 }
 
 func (p *peerProgress) with(id string, f func(*PeerProgress)) {

@@ -63,6 +63,8 @@ type logStore struct {
 	last      uint64  // 0 if the log is empty
 	installed entryID // the snapshot that was installed last
 	configs   configHistory
+	// nextAppend is closed by the next append. It is nil while no goroutine waits for an append.
+	nextAppend chan struct{}
 }
 
 // logProgress is the view of the replica that a logStore needs.
@@ -256,6 +258,10 @@ func (s *logStore) stored(logs []raft.Log) {
 		s.configs.add(&logs[i])
 	}
 	changed := s.configs.latest().index != before
+	if s.nextAppend != nil {
+		close(s.nextAppend)
+		s.nextAppend = nil
+	}
 	s.mu.Unlock()
 	if changed && s.onConfiguration != nil {
 		s.onConfiguration()

@@ -246,6 +246,9 @@ func (r *Replica) control() {
 			return
 		case <-r.wake:
 			r.report(&seen, r.leadership())
+			if r.cfg.OnElectionChange != nil {
+				r.cfg.OnElectionChange()
+			}
 		}
 	}
 }

@@ -37,6 +37,7 @@ const maxRPCsInFlight = 1
 //   - Vote, pre-vote and TimeoutNow RPCs are retried if a pooled connection is stale. Raft would
 //     count the error as a rejection and wait a whole election timeout.
 //   - Batch sizes and RPC timeouts adapt to the speed of the link; see linkRate.
+//   - Requests and heartbeats without new information are delayed; see transport_idle.go.
 //   - Entries are verified before raft sees them. Raft never receives a snapshot, after which it
 //     could reject all entries (raft#697); see transport_receive.go.
 //   - After the replica fails, the transport neither sends nor receives.
@@ -47,10 +48,14 @@ type transport struct {
 	timeout time.Duration
 	// batchTime is the maximum estimated transfer time of a batch of entries.
 	batchTime time.Duration
-	failStop  *failStop
-	logger    *slog.Logger
-	receiver  receiver
-	peers     peerProgress
+	// idleDelay is the max delay of a request that has no new information for the peer.
+	// heartbeatDelay is the time after a replication request in which no heartbeat is sent.
+	idleDelay, heartbeatDelay time.Duration
+
+	failStop *failStop
+	logger   *slog.Logger
+	receiver receiver
+	peers    peerProgress
 	// offerTimeout is defaultOfferTimeout, except in tests.
 	offerTimeout time.Duration
 
@@ -76,6 +81,7 @@ func newTransport(c Config, l *failStop, r receiver) *transport {
 			Logger:          logging.HCLog(newRaftLogHandler(c.Logger.Handler())).Named("raft-net"),
 		}),
 		id: raft.ServerID(c.ID), streams: streams, timeout: c.Timeouts.RPC, batchTime: c.Timeouts.Lease / 2,
+		idleDelay: c.Timeouts.Lease / idleDelayShare, heartbeatDelay: c.Timeouts.Lease / heartbeatDelayShare,
 		failStop: l, logger: c.Logger, receiver: r,
 		offerTimeout: defaultOfferTimeout, consumer: make(chan raft.RPC), stopping: make(chan struct{}),
 	}
@@ -117,9 +123,14 @@ func (t *transport) TimeoutNow(id raft.ServerID, target raft.ServerAddress, args
 	return t.retryStale(func() error { return t.NetworkTransport.TimeoutNow(id, target, args, resp) })
 }
 
-// AppendEntries implements raft.Transport. It may shorten args.Entries, and raft then continues
-// after the last remaining entry.
+// AppendEntries implements raft.Transport. It may shorten or extend args.Entries, and raft then
+// continues after the last entry that was sent.
 func (t *transport) AppendEntries(id raft.ServerID, target raft.ServerAddress, args *raft.AppendEntriesRequest, resp *raft.AppendEntriesResponse) error {
+	if isHeartbeat(args) {
+		t.delayHeartbeat(string(id), args.Term)
+	} else {
+		t.delayIfIdle(string(id), args)
+	}
 	if err := t.failStop.Err(); err != nil {
 		return err
 	}
@@ -155,6 +166,12 @@ func (t *transport) append(id raft.ServerID, target raft.ServerAddress, args *ra
 		t.peers.matched(string(id), args.PrevLogEntry+uint64(len(args.Entries)), time.Now())
 	default:
 		t.peers.with(string(id), func(peer *PeerProgress) { peer.Contact = time.Now() })
+	}
+	switch {
+	case err != nil || !resp.Success: // the peer may have restarted and forgotten the commit index
+		t.peers.with(string(id), func(peer *PeerProgress) { peer.committed = entryID{} })
+	case !isHeartbeat(args):
+		t.peers.with(string(id), func(peer *PeerProgress) { peer.committed = entryID{args.LeaderCommitIndex, args.Term} })
 	}
 	return err
 }

@@ -33,6 +33,10 @@ type receiver interface {
 	Behind() bool
 	// SendsTo reports whether raft is the leader in term and the peer is a member.
 	SendsTo(id string, term uint64) bool
+	// Appended returns a channel that is closed when the log may have an entry after the given index.
+	Appended(after uint64) <-chan struct{}
+	// Entry returns the log entry at index, or nil if the log lacks that entry.
+	Entry(index uint64) *raft.Log
 }
 
 // dispatch passes incoming requests to raft.

@@ -29,7 +29,13 @@ type fakeReceiver struct {
 	holds         entryID
 	adopted       bool
 	leads, behind bool
+	// appended and entry are the results of Appended and Entry.
+	appended chan struct{}
+	entry    *raft.Log
 }
+
+func (f *fakeReceiver) Appended(uint64) <-chan struct{} { return f.appended }
+func (f *fakeReceiver) Entry(uint64) *raft.Log          { return f.entry }
 
 func (f *fakeReceiver) Term() uint64          { return f.term }
 func (f *fakeReceiver) Holds(id entryID) bool { return id == f.holds }

@@ -39,6 +39,9 @@ type Config struct {
 	// Alone means that the cluster has no other node. While this node is the leader, the detector
 	// then runs its checks less often.
 	Alone bool
+	// Changed signals that Standing may return a new term, leader or role. The detector then need
+	// not poll while the leader is healthy. If Changed is nil, the detector always polls.
+	Changed <-chan struct{}
 	// These functions return this node's Raft status, its last log entry, and the voters of its
 	// latest configuration.
 	Standing  func() consensus.ElectionState
@@ -141,6 +144,8 @@ func (d *Detector) run(ctx context.Context) {
 			return
 		case <-d.wake:
 			timer.Stop()
+		case <-d.cfg.Changed:
+			timer.Stop()
 		case <-timer.C:
 		}
 	}
@@ -165,7 +170,22 @@ func (d *Detector) check(ctx context.Context) time.Duration {
 	if d.cfg.Alone && standing.Leader == d.cfg.Self {
 		return aloneInterval
 	}
+	if calm := calmFor(e.LeaderView); calm > checkInterval && d.cfg.Changed != nil {
+		return calm
+	}
 	return d.nextDelay(e.Asked, election)
+}
+
+// calmFor returns the time in which no check can find a reason to ping or suspect the leader, unless
+// the election state or the liveness connection changes. Both of those changes wake the detector.
+func calmFor(s policy.LeaderView) time.Duration {
+	switch {
+	case s.Role == policy.Leader:
+		return pingAfter
+	case s.Role == policy.Follower && s.Heard && s.Line == policy.ConnUp && s.Gossip == policy.Alive && s.Answered >= policy.WellAnswered:
+		return pingAfter - s.Silent
+	}
+	return 0
 }
 
 // electorate collects the inputs of the election decision that are available without polling other

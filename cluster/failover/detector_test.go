@@ -34,6 +34,7 @@ type world struct {
 	standing consensus.ElectionState
 	attempts []time.Time
 	pings    int
+	changed  chan struct{}
 }
 
 type fakeConn struct {
@@ -73,7 +74,7 @@ func (w *world) start(t *testing.T) *Detector {
 	t.Helper()
 	d := New(Config{
 		Self: "n2", Voters: func() []string { return []string{"n1", "n2", "n3"} }, Fetching: func() bool { return false },
-		Logger: slog.New(slog.DiscardHandler), LastEntry: func() (uint64, uint64) { return 5, 100 },
+		Changed: w.changed, Logger: slog.New(slog.DiscardHandler), LastEntry: func() (uint64, uint64) { return 5, 100 },
 		Standing: func() (s consensus.ElectionState) {
 			w.do(func() {
 				s = w.standing
@@ -266,4 +267,33 @@ func TestDetector_AnswersAndFollows(t *testing.T) {
 			t.Errorf("of the same one, elected anew: %+v, notes %q", a, d.Notes())
 		}
 	})
+}
+
+// A detector that does not poll a healthy leader starts the election as early as one that polls.
+func TestDetector_CalmPeriodsDelayNoElection(t *testing.T) {
+	for phase := time.Duration(0); phase < pingAfter; phase += 35 * time.Millisecond {
+		synctest.Test(t, func(t *testing.T) {
+			w := newWorld()
+			w.changed, w.standing.Leader = make(chan struct{}, 1), ""
+			w.start(t)
+			time.Sleep(time.Second + phase)
+			w.do(func() { w.standing.Leader = "n1" })
+			w.changed <- struct{}{}
+			synctest.Wait()
+			w.do(func() {
+				if len(w.lines) != 1 {
+					t.Errorf("%d liveness connections right after the election, want 1", len(w.lines))
+				}
+			})
+			time.Sleep(time.Second + phase)
+			frozen := time.Now()
+			w.do(func() { w.beating, w.contact, w.mute, w.gossip = false, frozen, true, policy.Dead })
+			time.Sleep(time.Second)
+			w.do(func() {
+				if limit := pingAfter + policy.MuteAfter + 2*checkInterval; len(w.attempts) == 0 || w.attempts[0].Sub(frozen) > limit {
+					t.Errorf("frozen at %v: elections at %v, want one within %v", frozen, w.attempts, limit)
+				}
+			})
+		})
+	}
 }
