@@ -12,7 +12,6 @@ import (
 	"unicode"
 
 	gometrics "github.com/armon/go-metrics"
-	gometricsprom "github.com/armon/go-metrics/prometheus"
 	"github.com/prometheus/client_golang/prometheus"
 	"github.com/prometheus/client_golang/prometheus/collectors"
 	dto "github.com/prometheus/client_model/go"
@@ -29,16 +28,13 @@ import (
 // report to one process-wide sink, so all nodes in a process share it.
 var libraryMetrics = sync.OnceValues(func() (prometheus.Gatherer, error) {
 	registry := prometheus.NewRegistry()
-	sink, err := gometricsprom.NewPrometheusSinkFrom(gometricsprom.PrometheusOpts{Registerer: registry, Name: "hawser_libraries"})
-	if err != nil {
-		return nil, fmt.Errorf("metrics sink: %w", err)
-	}
+	sink := &librarySink{}
 	config := gometrics.DefaultConfig("hawser")
 	config.EnableHostname, config.EnableRuntimeMetrics = false, false
 	if _, err := gometrics.NewGlobal(config, sink); err != nil {
 		return nil, fmt.Errorf("metrics: %w", err)
 	}
-	registry.MustRegister(collectors.NewGoCollector(), collectors.NewProcessCollector(collectors.ProcessCollectorOpts{}))
+	registry.MustRegister(sink, collectors.NewGoCollector(), collectors.NewProcessCollector(collectors.ProcessCollectorOpts{}))
 	return registry, nil
 })
 

@@ -129,7 +129,7 @@ func (p *Port) connect(ctx context.Context, d dialParams) (*authConn, error) {
 
 // secure runs the handshake over raw and checks the remote identity.
 func (p *Port) secure(ctx context.Context, raw net.Conn, d dialParams) (*authConn, error) {
-	below := &bufferedConn{Conn: raw}
+	below := &bufferedConn{Conn: direct(raw)}
 	c, theirs, secret, err := p.greet(ctx, below, d)
 	if err != nil {
 		return nil, err
