@@ -20,7 +20,9 @@
 // the callers of the previous entry have submitted again, for at most as long as that entry took. A
 // full entry does not wait, and a single caller never does. Waiting is useless if callers do not
 // return, or submit without waiting for results. In that case the next 96 entries are proposed
-// immediately, and then the Proposer tries waiting again.
+// immediately, and then the Proposer tries waiting again. After an entry with transactions, the next
+// entry waits for the votes of the agents whose turn has come, and for the initiators of the
+// committed transactions.
 //
 // # Lanes
 //

@@ -226,7 +226,7 @@ func (p *Proposer) OnApplied(applied []fsm.Applied) {
 		now := time.Now()
 		if b != nil {
 			if !b.bulk {
-				p.mu.pace.answer(b.proposals, b.age(now), now)
+				p.mu.pace.answer(b.proposals, a.Results, b.age(now), now)
 			}
 			p.maybeWakeLocked(now)
 		}

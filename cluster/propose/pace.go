@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/hawserdb/hawser"
+	"github.com/hawserdb/hawser/fsm"
 )
 
 const (
@@ -30,7 +31,8 @@ type pacer struct {
 	// is when the wait ends.
 	answered, arrived int
 	until             time.Time
-	// probe is the agent that one caller of the previous entry saved, or zero. isProbeBack is set
+	// probe is the agent that one caller of the previous entry saved, an agent whose turn to vote
+	// has come, or zero. isProbeBack is set
 	// when another command for that agent arrives, which shows that callers submit again after they
 	// get their results.
 	probe       hawser.AgentID
@@ -39,16 +41,28 @@ type pacer struct {
 	// relative to firstCredit. skip is the number of upcoming entries that are proposed without
 	// waiting for callers.
 	earned, skip int
+	// turns predicts the commands that follow an entry with transactions.
+	turns turns
 }
 
-// answer records that a log entry has just delivered its results to the callers of proposals, who
+// answer records that a log entry has just delivered results to the callers of proposals, who
 // may now submit again. took is the latency of that entry.
-func (p *pacer) answer(proposals []*proposal, took time.Duration, now time.Time) {
+func (p *pacer) answer(proposals []*proposal, results []fsm.Result, took time.Duration, now time.Time) {
+	callers, voter := p.turns.advance(results)
+	for _, c := range proposals {
+		if !c.isTxn {
+			callers++
+		}
+	}
+	probe := voter
+	if !proposals[0].isTxn {
+		probe = proposals[0].agent
+	}
 	switch {
 	case p.skip > 0:
 		p.skip--
-	case len(proposals) > 1: // never wait for the caller of an entry that had only one command
-		p.answered, p.probe = p.answered+len(proposals), proposals[0].agent
+	case callers > 1: // never wait for a single caller
+		p.answered, p.probe = p.answered+callers, probe
 		p.until = now.Add(min(took, maxPace))
 	}
 }

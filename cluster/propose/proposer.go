@@ -15,6 +15,7 @@ import (
 	"github.com/hawserdb/hawser/fsm"
 	"github.com/hawserdb/hawser/fsm/audit"
 	"github.com/hawserdb/hawser/fsm/table"
+	"github.com/hawserdb/hawser/fsm/twophase"
 	"github.com/hawserdb/hawser/internal/async"
 )
 
@@ -126,7 +127,13 @@ func (p *Proposer) Submit(ctx context.Context, c fsm.Command) (fsm.Result, error
 		note = p.cfg.Note(ctx, c)
 	}
 	waiting := p.encode(c, note, traits.Bytes)
-	waiting.delayable, waiting.agent = p.votes.canDelay(c), traits.New.ID
+	waiting.delayable, waiting.agent, waiting.isTxn = p.votes.canDelay(c), traits.New.ID, false
+	switch c := c.(type) {
+	case *twophase.BeginTxn:
+		waiting.isTxn = true
+	case *twophase.VoteTxn:
+		waiting.isTxn, waiting.agent = true, c.Agent
+	}
 	if err := p.enqueue(waiting, traits.Bulk); err != nil {
 		p.reuse(waiting)
 		return fsm.Result{}, err

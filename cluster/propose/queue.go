@@ -21,7 +21,10 @@ type proposal struct {
 	// delayable is set if the command may wait so that it shares a log entry with later commands;
 	// see voteTracker.
 	delayable bool
-	// agent is the agent that the command saves, or zero. The pacer uses it to detect callers that
+	// isTxn is set if the command begins a transaction or votes. Its result alone causes no further
+	// command; see turns.
+	isTxn bool
+	// agent is the agent that saves or votes, or zero. The pacer uses it to detect callers that
 	// submit again after each result.
 	agent hawser.AgentID
 

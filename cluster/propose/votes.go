@@ -4,6 +4,7 @@
 package propose
 
 import (
+	"strings"
 	"sync"
 	"time"
 
@@ -46,6 +47,52 @@ func (b *voteTracker) canDelay(c fsm.Command) bool {
 			return true
 		}
 		delete(b.missing, c.ID)
+	}
+	return false
+}
+
+// turns counts the undecided transactions of each agent, from the events of this leader's entries.
+// An agent votes in one transaction at a time, so the counts predict which agents vote next. A wrong
+// count affects only the pacing.
+type turns map[hawser.AgentID]int
+
+// advance processes the results of an entry. It returns the number of commands that the entry is
+// likely to cause: a vote for each agent whose turn has come, and a command from the initiator of
+// each committed transaction. voter is one of those agents, or zero.
+func (t *turns) advance(results []fsm.Result) (commands int, voter hawser.AgentID) {
+	for i := range results {
+		committed := false
+		for k := range results[i].Events {
+			e := &results[i].Events[k]
+			committed = committed || e.Kind == hawser.EventTxnCommitted
+			if t.hasNewTurn(e) {
+				commands, voter = commands+1, e.Name
+			}
+		}
+		if committed {
+			commands++
+		}
+	}
+	return commands, voter
+}
+
+// hasNewTurn counts an event, and reports whether its agent may now vote in another transaction.
+func (t *turns) hasNewTurn(e *hawser.Event) bool {
+	switch e.Kind { //nolint:exhaustive // other events do not change an agent's queue of transactions
+	case hawser.EventTxnBegun:
+		if *t == nil || len(*t) >= maxTrackedTxns {
+			*t = turns{}
+		}
+		// The name may point into the log entry, which the map must not retain.
+		id := hawser.AgentID{Namespace: strings.Clone(e.Name.Namespace), Name: strings.Clone(e.Name.Name)}
+		(*t)[id]++
+		return (*t)[id] == 1
+	case hawser.EventTxnCommitted, hawser.EventTxnAborted:
+		if left := (*t)[e.Name] - 1; left > 0 {
+			(*t)[e.Name] = left
+			return true
+		}
+		delete(*t, e.Name)
 	}
 	return false
 }
