@@ -272,7 +272,13 @@ func TestQueues_RunWithCleanupDoesNotExpire(t *testing.T) {
 	q.see(func(v *fsm.View) error {
 		expired, _, _, err := v.Expired(hawser.AgentID{}, 10, v.Info().Time.Add(time.Hour))
 		if len(expired) != 1 || expired[0].Agent.Name != "runs/cleaned" {
-			t.Errorf("expired: %+v, want only runs/cleaned", expired)
+			t.Fatalf("expired: %+v, want only runs/cleaned", expired)
+		}
+		for name, want := range map[string]bool{"runs/cleaned": true, "runs/pending": false, "runs/missing": false} {
+			e, is, err := v.Expiry(hawser.AgentID{Namespace: expired[0].Agent.Namespace, Name: name}, v.Info().Time.Add(time.Hour))
+			if err != nil || is != want || is && e != expired[0] {
+				t.Errorf("expiry of %s: %+v, %t, %v; want %t", name, e, is, err, want)
+			}
 		}
 		return err
 	})

@@ -83,6 +83,8 @@ type Scrubber struct {
 	stop     context.CancelFunc
 	done     sync.WaitGroup
 	counts   counts
+	// saved is the time of the last applied save, in Unix nanoseconds.
+	saved atomic.Int64
 	// inspecting is a lock (capacity 1) that serialises Inspect calls.
 	inspecting chan struct{}
 
@@ -142,6 +144,7 @@ func (s *Scrubber) OnApplied(applied []fsm.Applied) {
 		for i := range a.Results {
 			for _, e := range a.Results[i].Events {
 				if e.Kind == hawser.EventVersionSaved {
+					s.saved.Store(now.UnixNano())
 					s.queue.addShort(e.Name, e.Number, shortOf(&a.Results[i], e.Name, e.Number), now)
 				}
 			}
@@ -217,7 +220,7 @@ func (s *Scrubber) suspect(ctx context.Context) time.Duration {
 func (s *Scrubber) step(ctx context.Context) time.Duration {
 	start := time.Now()
 	if t, ok := s.queue.next(start); ok {
-		share, done := headPauseFactor(start.Sub(t.due)), work{}
+		share, done := s.catchUpFactor(start, headPauseFactor(start.Sub(t.due))), work{}
 		s.handleError("verify new versions", s.view(func(v View) error { return s.verifyDue(ctx, v, t, start, &done) }))
 		return pauseAfter(time.Since(start), done, share)
 	}
@@ -226,13 +229,27 @@ func (s *Scrubber) step(ctx context.Context) time.Duration {
 	}
 	if s.recent.running {
 		s.queueRecent()
-		return pauseAfter(time.Since(start), work{}, passPauseFactor)
+		return pauseAfter(time.Since(start), work{}, s.catchUpFactor(start, passPauseFactor))
 	}
 	if s.pass.running || start.Sub(s.pass.ended) >= passInterval {
 		done := s.passStep(ctx, start)
 		return pauseAfter(time.Since(start), done, passPauseFactor)
 	}
 	return min(idlePause, s.cfg.Delay)
+}
+
+// catchUpFactor returns the pause after work on new versions, as a multiple of the time taken. If a
+// burst of saves has left a long backlog and has ended, the scrubber may use half a core. Otherwise
+// catchUpFactor returns usual.
+func (s *Scrubber) catchUpFactor(now time.Time, usual int) int {
+	saved := s.saved.Load()
+	if saved == 0 || now.Sub(time.Unix(0, saved)) < idlePause {
+		return usual
+	}
+	if pending, _ := s.queue.waiting(now); s.recent.running || pending > maxQueuedTasks/4 {
+		return 1
+	}
+	return usual
 }
 
 // headPauseFactor returns the pause after verifying new versions, as a multiple of the time taken. It

@@ -22,6 +22,8 @@ const (
 	// passVersions and walkAgents are the numbers of versions and of agents visited per view.
 	passVersions = 64
 	walkAgents   = 100
+	// passAgents is the max number of agents in one step of the verification of all versions.
+	passAgents = 32
 	// recentTime is the max age, in cluster time, of the versions that the scrubber queues for
 	// verification when it scans for saves that it has missed. Older versions were already verified
 	// before this node restarted, or by other nodes.
@@ -85,41 +87,26 @@ func (s *Scrubber) queueRecent() {
 	}
 }
 
-// passStep verifies some versions of one agent, as one step of the periodic verification of all
-// versions.
+// passStep verifies the next versions, as one step of the periodic verification of all versions. A
+// step covers as many agents as fit into stepTime, because a pause costs more than a small agent.
 func (s *Scrubber) passStep(ctx context.Context, now time.Time) (done work) {
 	w := &s.pass
 	if !w.running {
 		w.begin()
 	}
 	err := s.view(func(v View) error {
-		ids, err := v.AgentsAfter(w.after, 1)
+		ids, err := v.AgentsAfter(w.after, passAgents)
 		if err != nil {
 			return err
 		}
 		if len(ids) == 0 {
 			w.end(now)
 			s.cfg.Logger.Info("all stored versions were verified", "suspects", s.suspects.len())
-			return nil
 		}
-		seen, last := 0, uint64(0)
-		next, waited, err := s.cfg.Gate.Verify(ctx, v, ids[0], w.number, 0, func(found history.Verdict) bool {
-			done.bytes += found.Bytes
-			s.found(found)
-			seen, last = seen+1, found.Version.Number
-			return seen < passVersions
-		})
-		done.waited = waited
-		if err != nil {
-			return err
-		}
-		switch {
-		case next != 0:
-			w.number = next
-		case seen == passVersions:
-			w.number = last + 1
-		default:
-			w.after, w.number = ids[0], 0
+		for _, id := range ids {
+			if err := s.passAgent(ctx, v, id, &done); err != nil || w.number != 0 || time.Since(now) >= stepTime {
+				return err
+			}
 		}
 		return nil
 	})
@@ -128,4 +115,27 @@ func (s *Scrubber) passStep(ctx context.Context, now time.Time) (done work) {
 		s.handleError("verify all versions", err)
 	}
 	return done
+}
+
+// passAgent verifies the next versions of one agent, and adds the cost of that work to done.
+func (s *Scrubber) passAgent(ctx context.Context, v View, id hawser.AgentID, done *work) error {
+	w := &s.pass
+	seen, last := 0, uint64(0)
+	next, waited, err := s.cfg.Gate.Verify(ctx, v, id, w.number, 0, func(found history.Verdict) bool {
+		done.bytes += found.Bytes
+		s.found(found)
+		seen, last = seen+1, found.Version.Number
+		return seen < passVersions
+	})
+	done.waited += waited
+	switch {
+	case err != nil:
+	case next != 0:
+		w.number = next
+	case seen == passVersions:
+		w.number = last + 1
+	default:
+		w.after, w.number = id, 0
+	}
+	return err
 }

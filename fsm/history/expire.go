@@ -142,6 +142,26 @@ func (v *View) Expired(after hawser.AgentID, limit int, now time.Time) (list []E
 	return list, last, true, nil
 }
 
+// Expiry is like [View.Expired] for one agent, which need not exist. It reports whether the agent
+// has expired.
+func (v *View) Expiry(id hawser.AgentID, now time.Time) (e Expire, expired bool, err error) {
+	if !table.ValidAgent(id) || v.State.Importing {
+		return e, false, nil
+	}
+	a, err := v.agentOrFloor(id)
+	if err != nil || a.Live == 0 {
+		return e, false, err
+	}
+	rules, _, err := v.RetentionOf(id)
+	if err != nil {
+		return e, false, err
+	}
+	s := retentionScan{v: v, now: now}
+	e = Expire{Agent: id, Head: a.Live, Stamp: v.State.Retention}
+	expired, e.Finished, err = s.isExpired(id, a, rules)
+	return e, expired, err
+}
+
 // isExpired reports whether the rules require deleting the agent now, and whether the rule for
 // finished agents is the reason.
 func (s *retentionScan) isExpired(id hawser.AgentID, a table.AgentRecord, rules hawser.Retention) (expired, finished bool, err error) {

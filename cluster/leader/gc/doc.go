@@ -13,6 +13,9 @@
 //   - It removes abandoned uploads and the tombstones of long-deleted agents.
 //   - It raises the feature level once every member supports the level.
 //
+// With many agents, most passes read only the agents that have changed or whose time is near; see
+// search.go.
+//
 // The state machine makes the final decisions, in bounded commands, so two janitors that both
 // believe they lead do no harm.
 //

@@ -147,14 +147,11 @@ const expireBatchSize = 16
 
 // idleScan is the state of one scan for agents that have been idle for too long.
 type idleScan struct {
-	// ended is when the previous scan ended. last is the cursor of the current scan.
-	ended time.Time
-	last  hawser.AgentID
-	// stamp is the change counter of the retention policies at the time when the scan began.
-	stamp uint64
+	// ended is when the previous scan ended. running is set while a scan is in progress.
+	ended   time.Time
+	running bool
 	// deleted counts the agents that the scan has deleted.
 	deleted int
-	cost    scanCost
 }
 
 // expireAgents deletes agents that have expired, and reports whether there may be more.
@@ -164,16 +161,15 @@ func (j *Janitor) expireAgents(ctx context.Context) bool {
 	var list []history.Expire
 	var more bool
 	err := j.view(func(v view) (err error) {
-		stamp := v.RetentionStamp()
-		if scan.last.IsZero() && stamp == scan.stamp && time.Since(scan.ended) < scan.cost.interval(v.Info().Revision) {
-			return errNothing
+		if !scan.running {
+			if v.RetentionStamp() == j.expirable.stamp && time.Since(scan.ended) < j.expirable.interval(v.Info().Revision) {
+				return errNothing
+			}
+			if err := j.expirable.begin(v, j.term.Now()); err != nil {
+				return err
+			}
 		}
-		if scan.last.IsZero() {
-			scan.cost = scanCost{revision: v.Info().Revision}
-		}
-		scan.stamp = stamp
-		list, scan.last, more, err = v.Expired(scan.last, scanAgents, j.term.Now())
-		scan.cost.took += time.Since(start)
+		list, more, err = j.expirable.next(v, j.term.Now())
 		return err
 	})
 	if errors.Is(err, errNothing) {
@@ -181,13 +177,6 @@ func (j *Janitor) expireAgents(ctx context.Context) bool {
 	}
 	if err != nil {
 		j.term.Logger.Warn("failed to scan for expired agents", "error", err)
-	}
-	if err != nil || !more {
-		if scan.deleted > 0 {
-			j.term.Logger.Info("agents expired", "agents", scan.deleted)
-		}
-		*scan = idleScan{ended: time.Now(), stamp: scan.stamp, cost: scan.cost}
-		return false
 	}
 	for some := range slices.Chunk(list, expireBatchSize) {
 		commands := make([]fsm.Command, len(some))
@@ -204,6 +193,13 @@ func (j *Janitor) expireAgents(ctx context.Context) bool {
 		if ctx.Err() != nil {
 			return false
 		}
+	}
+	if scan.running = err == nil && more; !scan.running {
+		if scan.deleted > 0 {
+			j.term.Logger.Info("agents expired", "agents", scan.deleted)
+		}
+		*scan = idleScan{ended: time.Now()}
+		return false
 	}
 	return async.Sleep(ctx, pauseFactor*time.Since(start))
 }

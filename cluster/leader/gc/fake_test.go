@@ -232,6 +232,16 @@ func (v fakeView) Expired(after hawser.AgentID, limit int, _ time.Time) (list []
 	return list, last, more, nil
 }
 
+// The fake machine has too few agents for a shortlist, so the janitor calls none of the next four methods.
+
+func (fakeView) Prunable(hawser.AgentID, time.Time) (history.Prunable, error) { panic("unexpected") }
+
+func (fakeView) Expiry(hawser.AgentID, time.Time) (history.Expire, bool, error) { panic("unexpected") }
+
+func (fakeView) Events(hawser.Revision, int) ([]hawser.Event, error) { panic("unexpected") }
+
+func (fakeView) EventBounds() (trimmed, newest hawser.Revision, count uint64) { panic("unexpected") }
+
 func (v fakeView) AgentsAfter(after hawser.AgentID, limit int) (ids []hawser.AgentID, _ error) {
 	v.locked(func(m *fakeMachine) { ids = sorted(m.states, after) })
 	return ids[:min(limit, len(ids))], nil

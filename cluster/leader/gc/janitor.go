@@ -28,6 +28,10 @@ type view interface {
 	RetentionStamp() uint64
 	PruneScan(after hawser.AgentID, limit int, now time.Time) (items []history.Prunable, last hawser.AgentID, more bool, err error)
 	Expired(after hawser.AgentID, limit int, now time.Time) (list []history.Expire, last hawser.AgentID, more bool, err error)
+	Prunable(id hawser.AgentID, now time.Time) (history.Prunable, error)
+	Expiry(id hawser.AgentID, now time.Time) (e history.Expire, expired bool, err error)
+	Events(after hawser.Revision, limit int) ([]hawser.Event, error)
+	EventBounds() (trimmed, newest hawser.Revision, count uint64)
 	AgentsAfter(after hawser.AgentID, limit int) ([]hawser.AgentID, error)
 	Agent(id hawser.AgentID) (hawser.Agent, error)
 	Rewrites(id hawser.AgentID, before uint64) (list []history.Rewrite, next uint64, err error)
@@ -64,10 +68,13 @@ type Janitor struct {
 	open func() (view, error)
 	pace pace
 	pass pass
+	// prunable and expirable find the work of the retention passes and of the scans for idle agents.
+	prunable  search[history.Prunable, pruneQuery]
+	expirable search[history.Expire, expiryQuery]
 	// rewriting queues the agents whose segments may contain unused bytes, oldest first.
 	rewriting []hawser.AgentID
 	// walked is the last agent that the background scan over all agents has visited. walkedAt is
-	// when the last such scan ended.
+	// when that scan took its last step.
 	walked   hawser.AgentID
 	walkedAt time.Time
 	erasing  eraseScan
@@ -112,6 +119,7 @@ func (j *Janitor) run(ctx context.Context) {
 // begin starts a term, and discards the pending work of the previous term.
 func (j *Janitor) begin(t leader.Term, open func() (view, error)) {
 	j.term, j.open, j.pace, j.pass, j.rewriting, j.erasing, j.idle = t, open, newPace(j.Pacer), pass{}, nil, eraseScan{}, idleScan{}
+	j.prunable, j.expirable = search[history.Prunable, pruneQuery]{}, search[history.Expire, expiryQuery]{}
 }
 
 // work runs all tasks round-robin, one small step at a time, until none has work left. A task that

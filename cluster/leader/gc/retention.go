@@ -15,7 +15,7 @@ import (
 )
 
 const (
-	// passInterval is the interval at which all agents are scanned for versions that retention no
+	// passInterval is the interval at which the janitor searches for versions that retention no
 	// longer keeps.
 	passInterval = time.Minute
 	// scanAgents is the number of agents scanned per view.
@@ -37,14 +37,11 @@ type pass struct {
 	// stamp is the change counter of the retention policies at the time when the retention pass
 	// began.
 	stamp uint64
-	// last is the last agent that the current retention pass has scanned. due lists the versions
-	// that the pass has found to be removable but has not yet removed.
-	last hawser.AgentID
-	due  []history.Prunable
+	// due lists the versions that the pass has found to be removable but has not yet removed.
+	due []history.Prunable
 	// ending is set once the retention pass has scanned the last agent.
 	ending bool
 	pruned uint64
-	cost   scanCost
 }
 
 // prune runs one step of a retention pass: it either scans more agents or removes a batch of
@@ -100,21 +97,22 @@ func (j *Janitor) scan() bool {
 			if p.pruned > 0 {
 				j.term.Logger.Info("retention removed versions", "versions", p.pruned, "duration", time.Since(p.started).Round(time.Millisecond))
 			}
-			*p = pass{started: p.started, stamp: p.stamp, cost: p.cost}
+			*p = pass{started: p.started, stamp: p.stamp}
 		}
 		if !p.running || p.stamp != stamp {
-			if stamp == p.stamp && time.Since(p.started) < p.cost.interval(v.Info().Revision) {
+			if stamp == p.stamp && time.Since(p.started) < j.prunable.interval(v.Info().Revision) {
 				return errNothing
 			}
-			*p = pass{started: time.Now(), running: true, stamp: stamp, cost: scanCost{revision: v.Info().Revision}}
+			if err := j.prunable.begin(v, j.term.Now()); err != nil {
+				return err
+			}
+			*p = pass{started: time.Now(), running: true, stamp: stamp}
 		}
-		began := time.Now()
-		items, last, more, err := v.PruneScan(p.last, scanAgents, j.term.Now())
-		p.cost.took += time.Since(began)
+		items, more, err := j.prunable.next(v, j.term.Now())
 		if err != nil {
 			return err
 		}
-		p.due, p.last, p.ending = items, last, !more
+		p.due, p.ending = items, !more
 		return nil
 	})
 	if err != nil && !errors.Is(err, errNothing) {

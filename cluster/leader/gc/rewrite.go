@@ -23,8 +23,9 @@ const (
 	// queue is full, the periodic walk over all agents finds the remaining agents.
 	maxRewriting = 10_000
 	// walkAgents is the number of agents that the janitor's background scan over all agents visits
-	// per tick.
-	walkAgents = 20
+	// per step, and walkPause is the time between two steps. A large step costs less per agent.
+	walkAgents = 200
+	walkPause  = 10 * time.Second
 	// walkInterval is the time from the end of one background scan over all agents to the start of
 	// the next.
 	walkInterval = 10 * time.Minute
@@ -41,7 +42,11 @@ func (j *Janitor) queueRewrite(id hawser.AgentID) {
 // walk continues the background scan over all agents. It queues the next agents for a check of
 // their unused space, and reports whether there were any.
 func (j *Janitor) walk(agents int) bool {
-	if j.walked.IsZero() && !j.walkedAt.IsZero() && time.Since(j.walkedAt) < walkInterval {
+	pause := walkPause
+	if j.walked.IsZero() {
+		pause = walkInterval
+	}
+	if !j.walkedAt.IsZero() && time.Since(j.walkedAt) < pause {
 		return false
 	}
 	var ids []hawser.AgentID
@@ -57,7 +62,7 @@ func (j *Janitor) walk(agents int) bool {
 		j.walked, j.walkedAt = hawser.AgentID{}, time.Now()
 		return false
 	}
-	j.walked = ids[len(ids)-1]
+	j.walked, j.walkedAt = ids[len(ids)-1], time.Now()
 	j.rewriting = append(j.rewriting, ids...)
 	return true
 }
@@ -97,13 +102,17 @@ func (j *Janitor) rewrite(ctx context.Context) bool {
 // the time since the agent last saved.
 func (j *Janitor) rewriteCandidates(id hawser.AgentID, before uint64) (found []history.Rewrite, next uint64, idle time.Duration, err error) {
 	err = j.view(func(v view) error {
+		var err error
+		if found, next, err = v.Rewrites(id, before); err != nil || len(found) == 0 {
+			return err
+		}
 		a, err := v.Agent(id)
 		if errors.Is(err, hawser.ErrNotFound) || err == nil && a.Version == nil {
+			found, next = nil, 0
 			return nil
 		}
 		if err == nil {
 			idle = j.term.Now().Sub(a.Version.CreatedAt)
-			found, next, err = v.Rewrites(id, before)
 		}
 		return err
 	})
