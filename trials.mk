@@ -9,7 +9,7 @@ PROMETHEUS ?= prometheus
 RELEASED ?= 8fa9f673
 
 .PHONY: sim sim-mutants jepsen-soak jepsen-liveness jepsen-mutants drill outages pool fleet takeover claims-judge bank messages examples-soak failover calm alerts-live operator
-.PHONY: bench bench-peers bench-python frameworks-bench frameworks-newest neighbours growth queues console-large
+.PHONY: bench bench-peers bench-python frameworks-bench frameworks-newest neighbours growth queues cluster-costs console-large
 
 jepsen-soak: ## run after run for DURATION (8h); the report is soak.md in OUT (a new /tmp/hawser-soak-TIME)
 	$(GO) run ./jepsen -duration 1m -soak $(or $(DURATION),8h) -out $(or $(OUT),/tmp/hawser-soak-$$(date +%Y%m%d-%H%M%S))
@@ -96,9 +96,12 @@ growth: ## save and restore with a thousand agents and with AGENTS (1000000), wi
 	$(GO) test -count=1 -v -timeout 90m -run '^TestGrowth$$' ./cmd/hawser -args -growth.agents=$(or $(AGENTS),1000000) \
 		-growth.versions=$(or $(VERSIONS),10) -growth.clients=$(or $(CLIENTS),64) -growth.duration=$(or $(DURATION),60s) $(if $(DELTAS),-growth.deltas)
 
-queues: ## compare workers with AGENTS (1000000) finished runs or sleeping agents and with none, and a wake-up with a save
-	$(GO) test -count=1 -v -timeout 60m -run '^TestQueueCosts$$' ./cmd/hawser -args -queues.agents=$(or $(AGENTS),1000000) \
+queues: ## compare workers with AGENTS (1000000) finished runs or sleeping agents and with none, and a wake-up with a save; PART=sleeping runs one part
+	$(GO) test -count=1 -v -timeout 60m -run '^TestQueueCosts$$/$(PART)' ./cmd/hawser -args -queues.agents=$(or $(AGENTS),1000000) \
 		-queues.duration=$(or $(DURATION),60s) -queues.settle=$(or $(SETTLE),5)
+
+cluster-costs: ## compare three idle nodes with one, and voted transactions with saves, in ROUNDS (3) of DURATION (4s)
+	$(GO) test -count=1 -v -timeout 30m -run '^TestClusterCosts$$' ./cmd/hawser -args -costs.rounds=$(or $(ROUNDS),3) -costs.duration=$(or $(DURATION),4s)
 
 console-large: ## say how long the web console takes with 100,000 agents and 20,000 versions (needs Node.js and Chromium)
 	$(GO) build -o bin/ ./cmd/hawser

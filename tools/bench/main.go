@@ -132,7 +132,7 @@ func (o options) run(ctx context.Context) error {
 	if err := o.countFsyncs(ctx, r); err != nil {
 		return err
 	}
-	fmt.Print(r.table())
+	fmt.Print(r.table(), r.cpuRatios())
 	return nil
 }
 

@@ -165,6 +165,24 @@ func (r *report) table() string {
 	return strings.TrimSpace(b.String()) + "\n"
 }
 
+// cpuRatios returns one line per workload and system, with the CPU time of nodes and client per call
+// as a multiple of etcd's.
+func (r *report) cpuRatios() string {
+	var b strings.Builder
+	for _, w := range allWorkloads {
+		etcd, found := r.median("etcd", w.name)
+		if !found || etcd.Error != "" {
+			continue
+		}
+		for _, s := range allSystems {
+			if x, found := r.median(s.name, w.name); found && x.Error == "" && s.name != "etcd" {
+				fmt.Fprintf(&b, "%s: %s uses %.2f times the CPU time of etcd\n", w.title, s.title, (x.NodesCPU+x.ClientCPU)/(etcd.NodesCPU+etcd.ClientCPU))
+			}
+		}
+	}
+	return b.String()
+}
+
 // fsyncs formats the number of fsyncs per call, summed over all nodes. It returns "" if that is
 // unknown.
 func (r *report) fsyncs(system, work string) string {
