@@ -9,13 +9,13 @@ import threading
 from concurrent.futures import ThreadPoolExecutor
 
 import pytest
-import runs
+from outside import working
+from runs import idle_in
 from wait import until
 
-from hawserdb import Conflict, Hawser, OutcomeUnknown, Unavailable, _batch
+from hawserdb import Conflict, Hawser, OutcomeUnknown, Unavailable, _batch, durable
 from hawserdb._http import Transport
-
-db = runs.db
+from hawserdb._queue import Claimer, Topic
 
 
 @pytest.fixture
@@ -85,3 +85,55 @@ def test_a_stalled_request_does_not_block_later_saves(db):
     batcher, agent = _batch.SaveBatcher(db), db.agent("a")
     batcher._in_flight, agent._batcher = 1, batcher
     assert agent.save(1).number == 1
+
+
+@pytest.fixture
+def on_time(monkeypatch):
+    """Keep a busy machine from causing the saves and requests that slow runs need."""
+    monkeypatch.setattr(durable.claim, "BEGIN_WINDOW", 600)
+    monkeypatch.setattr(durable.journal, "SHORT_ATTEMPT", 600)
+    monkeypatch.setattr(durable.inspection, "LOG_WAIT_AFTER", 600)
+
+
+@pytest.mark.usefixtures("on_time")
+def test_a_run_needs_one_save_for_each_step_and_one_at_each_end(db, routes):
+    job = durable.workflow(lambda run: [run.step(f"step {number}", int) for number in range(10)])
+    with working(Hawser(), job):
+        until(lambda: routes.count("locks") == 2 and "queues" in routes)
+        routes.clear()
+        assert job.start("a", hawser=db).result() == [0] * 10
+        used = [route for route in routes if route != "queues"]
+    assert (used.count("wait"), used.count("state") + used.count("append"), len(used)) == (1, 12, 13)
+    assert (db.agent("runs/a").show().head, durable.status("a").owner) == (12, "")
+
+
+@pytest.mark.usefixtures("on_time")
+def test_an_answer_needs_two_requests(db, routes):
+    job = durable.workflow(lambda run: run.ask("Which?", choices=["a", "b"]))
+    with working(Hawser(), job):
+        job.start("a")
+        idle_in("a", "waiting")
+    routes.clear()
+    durable.answer("a", "b", hawser=db)
+    assert routes == ["state", "state"]
+    assert job.run("a") == "b"
+
+
+def test_a_process_that_dies_before_its_first_save_is_counted(db):
+    job = durable.workflow(lambda run: db.agent("runs/a").load()["starts"])
+    job.start("a")
+    (grant,) = Claimer(db, "runs", 0.5).claim(1, [Topic(job._tagged_name)], 60)
+    grant.own.hold._lose("the process has died")
+    with working(Hawser(), job):
+        assert job.result("a", timeout=120) == 2
+
+
+def test_starting_a_run_again_is_not_recorded_as_a_refused_write(db):
+    job = durable.workflow(lambda run: 1)
+    job.run("a")
+    job.start("a")
+    with db.agent("runs/a").claim():
+        job.start("a")
+    assert "refused" not in str(
+        [m for m in db._transport.call("GET", "cluster/history").json()["moments"] if db.namespace in str(m)]
+    )

@@ -177,8 +177,10 @@ def test_more_workers_make_no_more_calls(db, monkeypatch):
 
     monkeypatch.setattr(Transport, "call", counted)
     monkeypatch.setattr(Claimer.claim, "__defaults__", ((), 60))
+    monkeypatch.setattr(durable.claim, "BEGIN_WINDOW", 600)  # a slow step needs another save
+    monkeypatch.setattr(durable.journal, "SHORT_ATTEMPT", 600)
     one, many = calls_with(1), calls_with(4)
-    assert one["PUT", "state"] == many["PUT", "state"] == 80
+    assert one["PUT", "state"] + one["POST", "append"] == 40
     assert many.total() <= 1.1 * one.total()
 
 

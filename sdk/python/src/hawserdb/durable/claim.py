@@ -33,7 +33,7 @@ log = logging.getLogger("hawserdb")
 class Claim:
     """Saves a run. When the claim lapses, it claims the run again, and continues if no other process has saved meanwhile.
 
-    That is safe because every execution saves before it calls its first step.
+    That is safe because a process calls only steps that may be repeated until it has saved.
     """
 
     def __init__(self, own: Owned) -> None:
@@ -43,22 +43,33 @@ class Claim:
         """Done when this process has given up the run."""
         self.linger = math.inf
         """Seconds for which a save waits for the cluster."""
+        self.proved_at = -math.inf
+        """When the last successful save, or the request for the claim, was sent. This process owned the run after that."""
+        self.can_end_lease = False
+        """Whether the nodes are known to support a save that also ends the claim."""
         self._lock = threading.Lock()  # one save or new claim at a time
         self._sent = ""  # the SHA-256 of the last state that was sent
-        self._saved_at = -math.inf  # when the last successful save was first sent
         self._appender = Appender()
         self._due = math.inf
 
-    def save(self, data: Document, labels: Mapping[str, str], messages: Messages = NO_MESSAGES) -> None:
-        """Save a state, however long the cluster is unavailable. Raise OwnershipLost if another process has taken the run."""
+    def save(self, data: Document, labels: Mapping[str, str], messages: Messages = NO_MESSAGES, *, is_last: bool = False) -> None:
+        """Save a state, however long the cluster is unavailable. Raise OwnershipLost if another process has taken the run.
+
+        With ``is_last``, the same request gives up the run if the nodes support that.
+        """
         with self._lock:
-            self._sent, sent_at = data.digest().hex(), now()
+            self._sent, sent_at, own = data.digest().hex(), now(), self.own
+            ends_lease = is_last and self.can_end_lease
+            own._claim_headers = {"Hawser-End-Lease": own.hold.lease} if ends_lease else {}
             self._retry(data, labels, messages)
-            self._saved_at = sent_at
+            self.proved_at = sent_at
+        if ends_lease:
+            own.hold._ended_lease = own.hold.lease  # if the run was claimed again meanwhile, close ends the new lease
+            self.close()
 
     def is_fresh(self) -> bool:
-        """Report whether this process surely owns the run, and has saved it within BEGIN_WINDOW."""
-        return not self.over.done() and self.own.hold.left > 0 and now() < self._saved_at + BEGIN_WINDOW
+        """Report whether this process surely owns the run, and has claimed or saved it within BEGIN_WINDOW."""
+        return not self.over.done() and self.own.hold.left > 0 and now() < self.proved_at + BEGIN_WINDOW
 
     def confirm(self) -> None:
         """Return when this process surely owns the run, or raise OwnershipLost."""

@@ -25,6 +25,7 @@ from .journal import (
     CLEANED,
     DONE,
     FORMAT,
+    OPEN,
     PREFIX,
     STATUS,
     TYPED,
@@ -32,9 +33,13 @@ from .journal import (
     agent_of,
     check_is_run,
     children_of,
+    format_of,
     is_failure,
+    labels_of,
+    limit_labels,
     values_of,
 )
+from .records import encode
 
 ABOVE_OWNERS = 2  # the priority of a claim that cancels; an owner that has lost its claim comes back with 1
 SAVE_TIMEOUT = 10  # seconds after which the caller gets the error of an outage
@@ -78,24 +83,35 @@ def _choose(run_id: str, questions: Questions, beginning: str) -> str:
 
 
 def _answer(run_id: str, value: Any, hawser: Hawser | None, choose: Callable[[Questions], str]) -> None:
-    """Choose one of a run's open questions, wait for the claim, and answer the question if it is still open."""
+    """Choose one of a run's open questions, and answer it. If the run has an owner or changes, wait for the claim first."""
     agent = agent_of(run_id, hawser)
     if (state := agent.load(default=None)) is None:
         raise NotFound(f"run {run_id!r} not found")
     check_is_run(agent.name, state)
     question = choose(state["questions"])
+    if not state.keys() & {"cancelled", "result"}:
+        questions = {**state["questions"], question: _pack_answer(value, question, state["questions"], format_of(state))}
+        labels = labels_of(state["workflow"], OPEN) | limit_labels(state)
+        if save_if_unowned(agent, encode({**state, "questions": questions}), labels):
+            return
     if any("began" in record for record in state["steps"].values()) and (owner := agent.show().owner):
         log.info("waiting for %s to finish the steps of run %r before answering", owner, run_id)
     with agent.claim() as own, contextlib.closing((journal := Journal(own)).claim):
-        choices = journal.open_questions().get(question)
-        if choices is None or journal.questions[question].get("id") != state["questions"][question].get("id"):
+        if question not in journal.open_questions() or journal.questions[question].get("id") != state["questions"][question].get(
+            "id"
+        ):
             raise Invalid(f"run {run_id!r} no longer asks {question!r}; the question was answered or withdrawn")
-        kept = values_of(journal.format).pack("answer", value, "the answer")
-        if choices and kept["answer"] not in choices:
-            raise Invalid(f"{value!r} is not a valid answer to {question!r}; choose one of: {', '.join(map(str, choices))}")
-        journal.note(question, kept)
+        journal.note(question, _pack_answer(value, question, journal.questions, journal.format))
         journal.claim.linger = SAVE_TIMEOUT
         journal.save()
+
+
+def _pack_answer(value: Any, question: str, questions: Questions, run_format: int) -> dict[str, Any]:
+    """Return the record of an answered question. Raise Invalid if the value is not among the choices."""
+    kept, choices = values_of(run_format).pack("answer", value, "the answer"), questions[question].get("choices")
+    if choices and kept["answer"] not in choices:
+        raise Invalid(f"{value!r} is not a valid answer to {question!r}; choose one of: {', '.join(map(str, choices))}")
+    return kept
 
 
 def save_if_unowned(agent: Agent, state: bytes, labels: Mapping[str, str]) -> bool:

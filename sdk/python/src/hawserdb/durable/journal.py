@@ -13,7 +13,7 @@ import threading
 from collections.abc import Callable, Collection, Mapping, Sequence
 from typing import Any
 
-from .._queue import LISTEN, RATE
+from .._queue import LISTEN, RATE, Grant
 from .._values import Values
 from ..agent import Agent, Owned
 from ..client import Hawser, client_of
@@ -192,6 +192,7 @@ class Journal:
         self._is_first_stale = True  # whether the document lacks a change of the questions or the STABLE fields
         self._last = b""  # the document's fields after the steps
         self._has_changed = False  # whether a record has changed since the last save
+        self._may_skip_count = self._has_expired = False  # see adopt
         self._last_keys: Collection[str] = ()
         self._unsaved_attempt = "", math.inf  # the key of an attempt that began without a save, and when it began
 
@@ -258,6 +259,35 @@ class Journal:
             keys, self._last_keys = [*self._last_keys], ()
             self._records.move_to_end(keys)
 
+    def adopt(self, grant: Grant) -> None:
+        """Let a claim from a queue do the work of the saves that would begin and end an execution. Call it before any change."""
+        self.claim.can_end_lease = True
+        if grant.version.labels.get(STATUS) != OPEN:
+            return
+        self._has_expired = grant.reason == "expired"
+        if not grant.failures:
+            self._update_document()
+            self.claim.proved_at = grant.since
+            self._may_skip_count = True
+
+    def deaths(self) -> int:
+        """Return the number of consecutive executions that died without progress. The last may have died before any save."""
+        return max(int(self.about.get("starts", 0)), int(self._has_expired))
+
+    def count_start(self, starts: int) -> bool:
+        """Record the number of executions without progress, and report whether that needed a save.
+
+        The first execution under an adopted claim needs none. If its process dies, the queue reports the expired claim.
+        """
+        with self.changing:
+            is_skipped = self._may_skip_count and starts == 1 and self._last == self._encode_last()
+            self.about["starts"], self._may_skip_count, self._has_expired = starts, False, False
+            if is_skipped:
+                self._last = self._encode_last()
+                return False
+        self.save()
+        return True
+
     def begin_without_save(self, key: str, step: dict[str, Any]) -> bool:
         """Put the record of a new step's first attempt, if the last save can take the place of a save of that record.
 
@@ -320,8 +350,8 @@ class Journal:
         """Return the questions that have no answer, each with its choices."""
         return {text: asked.get("choices", ()) for text, asked in self.questions.items() if "answer" not in asked}
 
-    def save(self, status: str = "", wake: float = math.inf) -> None:
-        """Save all changes so far, and a new status. The call waits for the cluster, as Claim.save does."""
+    def save(self, status: str = "", wake: float = math.inf, *, is_last: bool = False) -> None:
+        """Save all changes so far, and a new status. Claim.save describes the wait for the cluster, and ``is_last``."""
         if "cancelled" in self.about and not self.needs_cleanup:  # also after a late outcome
             status = CANCELLED
         with self.changing:
@@ -336,7 +366,7 @@ class Journal:
                 self._update_document()
             try:
                 notices = self._notices() if has_failed or FINISHED in labels else []
-                self.claim.save(self._document, labels, Messages(consumed, notices))
+                self.claim.save(self._document, labels, Messages(consumed, notices), is_last=is_last)
             except BaseException:
                 self._has_changed = True
                 raise

@@ -92,7 +92,8 @@ def resume(
         if execution.awaited and not execution.is_waiting:
             execution.mailbox.suspend(execution.awaited, execution.wake)
         else:
-            journal.save(WAITING if execution.is_waiting else SLEEPING if execution.wake < math.inf else OPEN, execution.wake)
+            status = WAITING if execution.is_waiting else SLEEPING if execution.wake < math.inf else OPEN
+            journal.save(status, execution.wake, is_last=not execution.error)
         if execution.is_waiting:
             log.info("run %r is waiting for an answer: %s", execution.id, " | ".join(journal.open_questions()))
         elif execution.wake < math.inf and not execution.awaited:
@@ -155,18 +156,23 @@ def _reopen(journal: Journal, retry: bool) -> None:
 def _counted(execution: Execution) -> Iterator[None]:
     """Count an execution before it begins. The count stays if the process dies before the run makes progress."""
     journal = execution.journal
-    deaths = journal.about.get("starts", 0)
+    deaths = journal.deaths()
     if deaths >= MAX_DEATHS:
         log.warning("run %r needs an answer to continue: %d processes died while executing it", execution.id, deaths)
         execution.decide(DIED, ["again"])
         deaths = SUSPECT
     if deaths >= SUSPECT:
         _isolate(execution, SUSPECT_WAIT * 4 ** (deaths - SUSPECT))
+    is_saved = True
     try:
-        journal.about["starts"] = deaths + 1
         with execution.saving():
-            journal.save()
+            is_saved = journal.count_start(deaths + 1)
         yield
+    except BaseException as error:
+        if not (is_saved or isinstance(error, (*FAILURES, Stopped, KeyboardInterrupt))):  # a crash without an expired claim
+            with contextlib.suppress(HawserError):
+                journal.save()
+        raise
     finally:
         journal.about["starts"] = 0
         fire(execution.progressed)
@@ -210,7 +216,7 @@ def _succeed(execution: Execution, result: Any) -> None:
     kept = execution.values.pack("result", result, "the result of the run")
     journal.about |= kept
     try:
-        journal.save(DONE)
+        journal.save(DONE, is_last=True)
     except TooLarge:
         journal.about = {name: part for name, part in journal.about.items() if name not in kept}
         raise

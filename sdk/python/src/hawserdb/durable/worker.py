@@ -200,6 +200,7 @@ class Worker:
         labels = grant.version.labels
         journal = Journal(grant.own, lambda: grant.load(_state.decode))
         job.claim, grant.own._batcher = journal.claim, self._batcher
+        journal.adopt(grant)
         if labels.get(STATUS) == CANCELLED and not journal.needs_cleanup:  # by 0.2.0, or by a process that died halfway
             cancel_children(journal)
             journal.save()
