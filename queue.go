@@ -30,6 +30,11 @@ const (
 	// LabelRate sets a rate limit in the form "N/MS". Claims of agents that have this label and the
 	// same [LabelLimit] are at least MS/N milliseconds apart.
 	LabelRate = "hawser.rate"
+	// LabelLease is the id of the lease of a process that works on the agent without a claim. The
+	// agent counts as running while the lease is open, and is due once the lease has ended. Claiming
+	// such an agent from its queue does not make later writes require a fence. The label needs
+	// [LabelQueue]. A rollback or a fork of a version with this label is in no queue.
+	LabelLease = "hawser.lease"
 )
 
 // MaxDueClaims is the max number of due agents that one call claims.

@@ -15,6 +15,10 @@ const LabelAnswerTo = "hawser.answer-to"
 // question, shortened to one line.
 const LabelAsks = "hawser.asks"
 
+// LabelCrashed marks a version whose agent is no longer resumed, because it keeps crashing its
+// process. Its value is the number of crashes.
+const LabelCrashed = "hawser.crashed"
+
 // WaitingKind is the type of a [Waiting] item. Values are sent over the network: append only.
 type WaitingKind uint8
 
@@ -30,10 +34,14 @@ const (
 	WaitingTransaction
 	// WaitingQuarantine is a quarantined agent, which no process may run.
 	WaitingQuarantine
+	// WaitingCrash is an agent whose process died during a run, and that no process has resumed. See
+	// [LabelLease] and [LabelCrashed].
+	WaitingCrash
 )
 
 var waitingNames = [...]string{
 	WaitingQuestion: "question", WaitingMessage: "message", WaitingEffect: "effect", WaitingTransaction: "transaction", WaitingQuarantine: "quarantine",
+	WaitingCrash: "crash",
 }
 
 // String returns the name of the kind, such as "question".
@@ -50,7 +58,7 @@ type Waiting struct {
 	Agent AgentID
 	// ID is the id of the effect or transaction.
 	ID string
-	// Number is the number of the message, or of the version that asks the question.
+	// Number is the number of the message, or of the version that asks the question or crashed.
 	Number uint64
 	Since  time.Time
 	// Text is a one-line description.

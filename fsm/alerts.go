@@ -70,7 +70,7 @@ func (v *View) maySignalIn(from []byte, limit int) (found []hawser.AgentID, next
 func maySignal(name string, labels alert.Labels, checkRun bool) bool {
 	_, asks := labels.Question(name)
 	_, isDue := labels.Due()
-	return asks || checkRun && isDue && strings.HasPrefix(name, alert.Runs) || labels.IsQuarantine() && strings.HasPrefix(name, alert.Records)
+	return asks || labels[hawser.LabelCrashed] != "" || checkRun && isDue && strings.HasPrefix(name, alert.Runs) || labels.IsQuarantine() && strings.HasPrefix(name, alert.Records)
 }
 
 // withInbox finds the agents that have messages, for MaySignal. An agent can have messages without

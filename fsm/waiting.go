@@ -131,7 +131,7 @@ func (w *waitingScanner) itemsOf(id hawser.AgentID, rec *table.AgentRecord, isSu
 			return nil, err
 		}
 	}
-	asks, err := w.labelQuestion(id, rec.Live)
+	asks, err := w.labelItems(id, rec.Live, owner != nil)
 	if err != nil {
 		return nil, err
 	}
@@ -172,8 +172,9 @@ func (w *waitingScanner) effects(id hawser.AgentID, owner *claim.Holder) (found 
 	return found, err
 }
 
-// labelQuestion returns the question in the labels of the agent's head version, if any.
-func (w *waitingScanner) labelQuestion(id hawser.AgentID, number uint64) ([]hawser.Waiting, error) {
+// labelItems returns the crash or the question that the labels of the agent's head version
+// describe, if any.
+func (w *waitingScanner) labelItems(id hawser.AgentID, number uint64, isOwned bool) ([]hawser.Waiting, error) {
 	if number == 0 {
 		return nil, nil
 	}
@@ -184,13 +185,24 @@ func (w *waitingScanner) labelQuestion(id hawser.AgentID, number uint64) ([]haws
 	if version == nil {
 		return nil, table.DamagedKey("record", id, number)
 	}
-	question, asks := alert.Labels(version.Labels).Question(id.Name)
-	if !asks {
-		return nil, nil
+	kind, text := hawser.WaitingCrash, alert.CrashText(version)
+	if lease, ok := version.RunLease(); ok && !isOwned && w.tx.State.Level >= table.Level4 {
+		isOpen, err := w.claims.IsOpen(lease)
+		if err != nil {
+			return nil, err
+		}
+		if !isOpen {
+			text = "its process died during a run, and no process has resumed it"
+		}
 	}
-	return []hawser.Waiting{{
-		Kind: hawser.WaitingQuestion, Agent: id, Number: number, Since: table.Unix(version.Created), Text: question, Instance: version.Instance,
-	}}, nil
+	if text == "" {
+		question, asks := alert.Labels(version.Labels).Question(id.Name)
+		if !asks {
+			return nil, nil
+		}
+		kind, text = hawser.WaitingQuestion, question
+	}
+	return []hawser.Waiting{{Kind: kind, Agent: id, Number: number, Since: table.Unix(version.Created), Text: text, Instance: version.Instance}}, nil
 }
 
 // quarantine returns a [hawser.Waiting] item if the agent's supervisor has quarantined the agent.

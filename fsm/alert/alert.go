@@ -30,6 +30,7 @@ const (
 const (
 	UnknownEffect = kindCount + iota // Key.Number is the revision at which the effect began
 	ServiceWait                      // Key.Number is the epoch of the owner's claim
+	Crashing                         // Key.Number is the version with [hawser.LabelCrashed]
 	kindEnd
 )
 
@@ -45,7 +46,7 @@ func (k Kind) Level() uint32 {
 // names, so a released name must never change.
 var names = [kindEnd]string{
 	Question: "agent-waits", Message: "agent-waits", Hang: "run-stalled", NoWorker: "worker-missing", Quarantine: "agent-quarantined", Token: "token-ends",
-	UnknownEffect: "effect-unknown", ServiceWait: "service-unavailable",
+	UnknownEffect: "effect-unknown", ServiceWait: "service-unavailable", Crashing: "agent-crashed",
 }
 
 // String returns the user-visible name. Questions and messages have the same name.
@@ -129,9 +130,9 @@ func (c *Counts) Fields(f *table.Fields) {
 	}
 	// Omit the counters of the signal kinds added in feature level 4 until such a signal has
 	// occurred, so that the record keeps its level 3 encoding until then.
-	hasLevel4 := func() bool { return c.Begun[UnknownEffect]+c.Begun[ServiceWait] > 0 }
+	hasLevel4 := func() bool { return c.Begun[UnknownEffect]+c.Begun[ServiceWait]+c.Begun[Crashing] > 0 }
 	if f.More(hasLevel4()) {
-		f.Uint(&c.Open[UnknownEffect], &c.Begun[UnknownEffect], &c.Open[ServiceWait], &c.Begun[ServiceWait])
+		f.Uint(&c.Open[UnknownEffect], &c.Begun[UnknownEffect], &c.Open[ServiceWait], &c.Begun[ServiceWait], &c.Open[Crashing], &c.Begun[Crashing])
 		f.Check(hasLevel4())
 	}
 }

@@ -61,7 +61,7 @@ func Find(tx *table.Tx, id hawser.AgentID, now time.Time) (found Found, err erro
 		return Found{}, err
 	}
 	f.Owner = owner
-	for _, check := range []func(*table.VersionRecord, *claim.Holder) error{f.question, f.messages, f.run, f.quarantine, f.effects} {
+	for _, check := range []func(*table.VersionRecord, *claim.Holder) error{f.question, f.messages, f.run, f.quarantine, f.effects, f.crashing} {
 		if err := check(head, owner); err != nil {
 			return Found{}, err
 		}
@@ -157,6 +157,14 @@ func (f *finder) quarantine(*table.VersionRecord, *claim.Holder) error {
 		}
 		return ""
 	})
+}
+
+func (f *finder) crashing(head *table.VersionRecord, _ *claim.Holder) error {
+	if text := CrashText(head); text != "" && f.claims.State.Level >= Crashing.Level() {
+		f.recheckAt(f.now.Add(Poll)) // check again later, because the save that ends the signal does not notify the leader
+		f.add(Crashing, head.Number, text)
+	}
+	return nil
 }
 
 // messages finds the questions in the inbox of an agent without an owner. A signal that is already

@@ -13,6 +13,7 @@ import (
 	"unicode/utf8"
 
 	"github.com/hawserdb/hawser"
+	"github.com/hawserdb/hawser/fsm/table"
 )
 
 const (
@@ -45,6 +46,20 @@ func (l Labels) Question(name string) (text string, asks bool) {
 
 // IsQuarantine reports whether the labels of a supervisor's record put its agent in quarantine.
 func (l Labels) IsQuarantine() bool { return l["action"] == "quarantine" }
+
+// CrashText returns the description of an agent that keeps crashing its process, or "" if head is
+// not the version of such an agent. A rollback or a fork of such a version does not count.
+func CrashText(head *table.VersionRecord) string {
+	label := head.Labels[hawser.LabelCrashed]
+	if label == "" || !head.Origin.IsZero() {
+		return ""
+	}
+	crashes, err := strconv.ParseUint(label, 10, 32)
+	if err != nil {
+		return ""
+	}
+	return fmt.Sprintf("its process died %d times at the same step, so it is no longer resumed", crashes)
+}
 
 // IsOpen reports whether a run is unfinished and is not waiting for a person or a timer.
 func (l Labels) IsOpen() bool { return l["run"] == "open" }

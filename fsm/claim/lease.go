@@ -181,7 +181,11 @@ func (c Claims) releaseAll(l *lease, rankings []Ranking) (more bool, err error) 
 			return false, err
 		}
 	}
-	if !more {
+	moreLeased, err := c.TouchLeased(l.id, maxEnds)
+	if err != nil {
+		return false, err
+	}
+	if more = more || moreLeased; !more {
 		l.LeaseRecord, l.Changed = LeaseRecord{}, true
 	}
 	return more, nil

@@ -84,6 +84,12 @@ func (c Claims) Lease(id hawser.LeaseID) (info LeaseInfo, ok bool, err error) {
 	return l.info(id), l.Exists(), nil
 }
 
+// IsOpen reports whether a lease is open.
+func (c Claims) IsOpen(id hawser.LeaseID) (bool, error) {
+	l, err := c.lease(id)
+	return err == nil && l.IsOpen(), err
+}
+
 func (l *LeaseRecord) info(id hawser.LeaseID) LeaseInfo {
 	return LeaseInfo{
 		ID: id, Instance: l.Instance, TTL: time.Duration(l.TTL), OpenedAt: table.Unix(l.Opened), Held: l.Held, Ended: l.Ended != "",

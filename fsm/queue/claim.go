@@ -204,6 +204,13 @@ func (s *selection) grant(id hawser.AgentID, lease hawser.LeaseID, isRepeated bo
 	if served != nil && served.prefix == s.command.Prefix.Name && served.wakeLabel != "" {
 		a.Fenced = wasFenced // a claim from a queue with a wake label does not fence writes; see [Serve].WakeLabel
 	}
+	head, err := s.Record(id, a.Live)
+	if err != nil || head == nil {
+		return table.DamagedOr(err, "record", id, a.Live)
+	}
+	if _, hasLease := head.RunLease(); hasLease {
+		a.Fenced = wasFenced // the agent's other writers use no claims
+	}
 	if err := s.Refresh(); err != nil {
 		return err
 	}

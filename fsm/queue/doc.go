@@ -10,7 +10,10 @@
 // [Index.Refresh] after each command. No other command knows about the index, and archives do not
 // contain it. An entry also remembers whether the last claim expired or was postponed.
 //
-// An agent has an entry only while it is claimed or has a time at which it is due. The flag
+// An agent with [hawser.LabelLease] also depends on that lease. The index lists such agents by lease,
+// and the end of the lease touches them.
+//
+// An agent has an entry only while it is running or has a time at which it is due. The flag
 // [table.AgentRecord].Indexed marks those agents, so other agents cost no read.
 //
 // A backfill indexes agents that no command has touched: all agents after an upgrade or an import,
@@ -39,6 +42,7 @@
 //	m                           counters
 //	q queue                     counts of a queue
 //	t queue time name           agent on the timeline
+//	w lease 0 ns 0 name         agent that is due when the lease ends
 //	x time limit                unused limit key, by the time at which its rate stops mattering
 //	z queue time name           agent whose time was in the future when it was indexed
 //

@@ -33,6 +33,8 @@ type placement struct {
 	prefix, topic, limit string
 	bounds
 	isRunning bool
+	// lease is set if the agent is running without a claim; see [hawser.LabelLease].
+	lease hawser.LeaseID
 	// time is the time from which an unclaimed agent is due.
 	time int64
 }
@@ -63,6 +65,10 @@ func (e *entry) Fields(f *table.Fields) {
 	f.Byte((*byte)(&e.reason))
 	f.Int63(&e.time, &e.expired, &e.notBefore)
 	f.Uint(&e.epoch, &e.failures, &e.version)
+	if f.More(!e.lease.IsZero()) {
+		f.Raw(e.lease[:])
+		f.Check(!e.lease.IsZero())
+	}
 	f.Check(e.exists())
 }
 
@@ -140,6 +146,12 @@ func (x Index) derive(a *table.Agent, old *entry, edit func(*attempts)) (e entry
 		}
 		return e, granted, err
 	}
+	if r.hasLease {
+		if isOpen, err := (claim.Claims{Tx: x.Tx}).IsOpen(r.lease); isOpen || err != nil {
+			e.isRunning, e.lease = true, r.lease
+			return e, 0, err
+		}
+	}
 	if e.time, e.reason, err = x.dueTime(a.ID, head, r, e.attempts); err != nil || e.time == never {
 		return entry{}, 0, err
 	}
@@ -183,6 +195,9 @@ func (x Index) dueTime(id hawser.AgentID, head *table.VersionRecord, r rules, a 
 			at, reason = sent, hawser.DueMessage
 		}
 	}
+	if r.hasLease {
+		at, reason = head.Created, hawser.DueExpired
+	}
 	if a.expired != 0 {
 		at, reason = min(at, a.expired), hawser.DueExpired
 	}
@@ -221,6 +236,9 @@ func (x Index) remove(id hawser.AgentID, e *entry, isGranted bool) error {
 	if err != nil {
 		return err
 	}
+	if !e.lease.IsZero() {
+		x.Drop(table.LeasedKey(e.lease, id))
+	}
 	switch {
 	case e.isRunning:
 		q.running--
@@ -256,6 +274,9 @@ func (x Index) add(id hawser.AgentID, e *entry, granted int64) error {
 	q, err := x.queue(of)
 	if err != nil {
 		return err
+	}
+	if !e.lease.IsZero() {
+		x.PutListed(table.LeasedKey(e.lease, id), marker())
 	}
 	switch e.isTimer = !e.isRunning && e.time > x.State.Time; {
 	case e.isRunning:

@@ -44,6 +44,9 @@ type rules struct {
 	// wake is the agent's wake time in Unix nanoseconds, or the constant never.
 	wake               int64
 	listen, isFinished bool
+	// hasLease is set if the agent is due once lease has ended; see [hawser.LabelLease].
+	hasLease bool
+	lease    hawser.LeaseID
 }
 
 // rulesOf returns the queue settings of an agent whose newest version is head. ok is false if the
@@ -57,6 +60,11 @@ func (x Index) rulesOf(id hawser.AgentID, head *table.VersionRecord) (r rules, o
 		r.prefix, r.wake = prefix, parseTime(labels[hawser.LabelWake], 1)
 		if topic := labels[hawser.LabelTopic]; isKeyText(topic) {
 			r.topic = topic
+		}
+		if labels[hawser.LabelLease] != "" {
+			if r.lease, r.hasLease = head.RunLease(); !r.hasLease && !head.Origin.IsZero() {
+				return r, false, nil
+			}
 		}
 	case strings.HasPrefix(id.Name, Runs+"/") && labels["run"] != "" && isKeyText(workflow):
 		r.prefix, r.topic, r.listen = Runs, workflow, labels[hawser.LabelListen] == "true"

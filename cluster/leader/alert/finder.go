@@ -261,13 +261,13 @@ func (f *Finder) OnApplied(applied []fsm.Applied) {
 	}
 }
 
-// mayAsk reports whether a command might add or answer a question for a person. For speed it
-// examines only the most frequent commands, and returns true for all others.
+// mayAsk reports whether a command might add or answer a question for a person, or report repeated
+// crashes. For speed it examines only the most frequent commands, and returns true for all others.
 func mayAsk(command fsm.Command) bool {
 	switch c := command.(type) {
 	case *history.Save:
 		_, asks := c.Labels[hawser.LabelAsks]
-		return asks || slices.ContainsFunc(c.Emit, func(e inbox.Emission) bool { return e.Labels[hawser.LabelAnswerTo] != "" })
+		return asks || c.Labels[hawser.LabelCrashed] != "" || slices.ContainsFunc(c.Emit, func(e inbox.Emission) bool { return e.Labels[hawser.LabelAnswerTo] != "" })
 	case *history.SaveAll:
 		return slices.ContainsFunc(c.Saves, func(s *history.Save) bool { return mayAsk(s) })
 	case *inbox.SendMessage:

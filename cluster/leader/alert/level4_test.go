@@ -136,3 +136,17 @@ func TestWaiting_QuarantineWithoutAgent(t *testing.T) {
 		return err
 	})
 }
+
+// Claim: an agent that keeps crashing raises a signal until its next save. A single crash raises no
+// signal, although no worker serves its queue.
+func TestFinder_Crashes(t *testing.T) {
+	l := newTestLeader(t, table.Level4)
+	l.after(time.Second, 0)
+	l.save("chat/once", "hawser.queue=chat", "hawser.lease=00000000000000000000000000000000")
+	l.save("chat/often", "hawser.crashed=4")
+	l.after(time.Second, 1, "chat/often agent-crashed: its process died 4 times at the same step, so it is no longer resumed")
+	l.after(time.Minute, 1)
+	l.after(time.Minute, 1)
+	l.save("chat/often")
+	l.after(time.Minute, 0)
+}

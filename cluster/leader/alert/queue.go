@@ -66,6 +66,17 @@ func (w *queueWatch) check(tx *table.Tx, b queue.Backlog, earlier map[queue.ID]t
 	if err != nil || text == "" {
 		return err
 	}
+	a, err := tx.Agent(b.Oldest)
+	if err != nil {
+		return err
+	}
+	head, err := tx.Record(b.Oldest, a.Live)
+	if err != nil || head == nil {
+		return err
+	}
+	if _, hasLease := head.RunLease(); hasLease { // resuming crashed runs is optional, so their queue needs no worker
+		return nil
+	}
 	since, isKnown := earlier[b.ID]
 	if !isKnown {
 		since = now
@@ -82,11 +93,8 @@ func (w *queueWatch) check(tx *table.Tx, b queue.Backlog, earlier map[queue.ID]t
 	if now.Sub(since) < alert.Poll || now.Sub(b.Since) < alert.Poll {
 		return nil
 	}
-	a, err := tx.Agent(b.Oldest)
-	if err == nil {
-		w.signals[b.Oldest] = alert.Signal{Key: alert.Key{Agent: b.Oldest, Kind: alert.NoWorker, Number: a.Live}, Text: alert.Clip(text)}
-	}
-	return err
+	w.signals[b.Oldest] = alert.Signal{Key: alert.Key{Agent: b.Oldest, Kind: alert.NoWorker, Number: a.Live}, Text: alert.Clip(text)}
+	return nil
 }
 
 // missingWorker returns the text of the signal for a queue without a worker, or "" if the queue may

@@ -84,7 +84,7 @@ groups:
           runbook_url: "https://github.com/hawserdb/hawser/blob/main/docs/alerts.md#hawseragentsunhealthy"
 
       - alert: HawserStandstill
-        expr: max by (job, cluster, name) (hawser_signals_open{name=~"run-stalled|worker-missing|agent-quarantined|effect-unknown|service-unavailable"}) > 0
+        expr: max by (job, cluster, name) (hawser_signals_open{name=~"run-stalled|worker-missing|agent-quarantined|effect-unknown|service-unavailable|agent-crashed"}) > 0
         labels: {severity: warning}
         annotations:
           summary: "Runs or agents are stalled: {{ $labels.name }}"

@@ -193,6 +193,9 @@ func WaitingCommand(env *cmdutil.Env) *cli.Command {
                  hawser txn resolve TXN AGENT
    quarantine    the agent is quarantined:
                  hawser agent unquarantine AGENT
+   crash         the process of a LangGraph thread died during a run:
+                 call saver.resume(graph) in your program, or dismiss the run:
+                 hawser state rollback AGENT VERSION
 
 PREFIX matches whole name segments: "crew" shows crew and crew/a, not crewman.
 

@@ -341,6 +341,9 @@ func (s *agentScan) checkWaiting(ctx context.Context, conn *client.Client) error
 		}
 		switch w.Kind { //nolint:exhaustive // all other kinds become an agent-waits finding
 		case hawser.WaitingQuarantine: // checkQuarantines reports quarantines
+		case hawser.WaitingCrash:
+			problem := fmt.Sprintf("%s; its last save was %s ago", w.Text, cmdutil.FormatDuration(max(s.now.Sub(w.Since), 0)))
+			s.add(s.agentFinding(alert.Crashing.String(), w.Agent, problem))
 		case hawser.WaitingEffect:
 			problem := fmt.Sprintf("effect %q began %s ago, and its outcome is unknown: %s", w.ID, cmdutil.FormatDuration(max(s.now.Sub(w.Since), 0)), w.Text)
 			s.add(s.agentFinding(alert.UnknownEffect.String(), w.Agent, strings.TrimSuffix(problem, ": ")))

@@ -33,6 +33,19 @@ func TestAgentScan_RecordedHealth(t *testing.T) {
 	}
 }
 
+// Claim: the doctor reports a thread whose lease has ended during a run.
+func TestAgentScan_Crashes(t *testing.T) {
+	t.Parallel()
+	conn := hawsertest.StartCluster(t, 1).Client()
+	_, err := conn.Agent("langgraph/t").Save(t.Context(), []byte("{}"), client.Label(hawser.LabelLease, "00000000000000000000000000000001"))
+	cmdtest.NoError(t, err)
+	s := &agentScan{counts: map[[2]string]int{}}
+	cmdtest.NoError(t, s.checkWaiting(t.Context(), conn))
+	if found := s.findings(); len(found) != 1 || found[0].Name != "agent-crashed" || found[0].About != "default/langgraph/t" {
+		t.Errorf("%+v", found)
+	}
+}
+
 // Claim: the doctor reports runs and agents that have stalled for long enough, and ignores finished
 // ones. Method: run the checks with a time in the future.
 func TestAgentScan_Stalls(t *testing.T) {

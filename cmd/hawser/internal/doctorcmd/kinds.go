@@ -75,6 +75,13 @@ var ProblemKinds = []condition.Kind{
 		Do:      "hawser agent decisions AGENT\nhawser agent unquarantine AGENT --reason TEXT   # after you have fixed the cause", More: "troubleshooting.md#agents-are-stuck",
 	},
 	{
+		Name: "agent-crashed", Help: "The process of a LangGraph thread died during a run, and no process has resumed the thread.",
+		Follows: "The run stays unfinished until a program resumes the thread or gives it new input.",
+		Do: "hawser agent waiting AGENT   # shows the version; call saver.resume(graph) in your program to resume such threads\n" +
+			"hawser state rollback AGENT VERSION   # leaves the run unfinished, and ends this finding",
+		More: "reference/langgraph.md#takeover",
+	},
+	{
 		Name: "effect-unknown", Help: "A process stopped during an effect that must not run twice, so the outcome of the effect is unknown.",
 		Follows: "The agent cannot continue until a person checks the other system and resolves the effect.",
 		Do: "hawser agent waiting AGENT   # names the effect\n" +
