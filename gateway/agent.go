@@ -13,6 +13,7 @@ import (
 	"github.com/hawserdb/hawser/client"
 	runner "github.com/hawserdb/hawser/client/agent"
 	"github.com/hawserdb/hawser/internal/rpc/jsonview"
+	"github.com/hawserdb/hawser/internal/thread"
 )
 
 // space holds the namespace parameter. The request types of routes that take a namespace embed it.
@@ -202,7 +203,7 @@ func (s *Server) remove(ctx context.Context, in *removeRequest) (*removeAnswer, 
 	if _, isOne := in.Match.one(); in.Key != nil && !isOne {
 		return nil, invalid("Idempotency-Key", "a delete with a key needs If-Match with one version: otherwise a retry could delete an agent that was created in between")
 	}
-	err := in.perform(ctx, s, hawser.RequestDelete, a, func(options []client.WriteOption) error {
+	err := in.performExpecting(ctx, s, hawser.RequestDelete, a, func(options []client.WriteOption, expect *uint64) error {
 		deletes := make([]client.DeleteOption, len(options))
 		for i, o := range options {
 			deletes[i] = o
@@ -210,13 +211,14 @@ func (s *Server) remove(ctx context.Context, in *removeRequest) (*removeAnswer, 
 		if in.Purge {
 			deletes = append(deletes, client.Purge())
 		}
-		return a.Delete(ctx, deletes...)
+		cond := thread.Condition{Expect: expect, Fence: uint64(in.Fence)}
+		return thread.Delete(ctx, in.client, in.Name, cond, in.Purge, func() error { return a.Delete(ctx, deletes...) })
 	})
 	return &removeAnswer{seenBy(a)}, err
 }
 
 func (s *Server) undelete(ctx context.Context, in *named) (*jsonview.Version, error) {
-	v, err := in.agent().Undelete(ctx)
+	v, err := thread.Undelete(ctx, in.client, in.agent())
 	return new(jsonview.OfVersion(v)), err
 }
 

@@ -9,6 +9,7 @@ import (
 	"github.com/hawserdb/hawser"
 	"github.com/hawserdb/hawser/client"
 	"github.com/hawserdb/hawser/internal/rpc/jsonview"
+	"github.com/hawserdb/hawser/internal/thread"
 )
 
 type rollbackRequest struct {
@@ -24,12 +25,15 @@ type rollbackRequest struct {
 func (s *Server) rollback(ctx context.Context, in *rollbackRequest) (*madeAnswer, error) {
 	a := in.agent()
 	var v hawser.Version
-	err := in.perform(ctx, s, hawser.RequestRollback, a, func(options []client.WriteOption) (err error) {
+	err := in.performExpecting(ctx, s, hawser.RequestRollback, a, func(options []client.WriteOption, expect *uint64) error {
 		if in.To.Force {
 			options = append(options, client.Force())
 		}
-		v, err = a.Rollback(ctx, in.To.Version, options...)
-		return err
+		cond := thread.Condition{Expect: expect, Fence: uint64(in.Fence), Force: in.To.Force}
+		return thread.Rollback(ctx, in.client, in.Name, in.To.Version, cond, func() (err error) {
+			v, err = a.Rollback(ctx, in.To.Version, options...)
+			return err
+		})
 	})
 	return made(a, v), err
 }
@@ -64,7 +68,11 @@ func (s *Server) fork(ctx context.Context, in *forkRequest) (*madeAnswer, error)
 		w := writing{Key: in.Key, Seen: in.Seen, Attempt: in.Attempt}
 		options = append(options, w.request(s, hawser.RequestFork, in.id, new(uint64)))
 	}
-	v, err := source.agent().Fork(ctx, in.id.Name, options...)
+	var v hawser.Version
+	err = thread.Fork(ctx, source.client, source.Name, in.Fork.From.Version, in.id.Name, func() (err error) {
+		v, err = source.agent().Fork(ctx, in.id.Name, options...)
+		return err
+	})
 	if err != nil {
 		return nil, err
 	}

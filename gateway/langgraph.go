@@ -14,12 +14,12 @@ import (
 
 	"github.com/hawserdb/hawser"
 	"github.com/hawserdb/hawser/client"
+	"github.com/hawserdb/hawser/internal/thread"
 )
 
 // sdk/python and sdk/typescript-langgraph store a LangGraph thread as one JSON header line followed
 // by the serialized values.
 const (
-	threadType      = "application/vnd.langgraph.checkpoint"
 	checkpointLabel = "checkpoint"
 	answeredLabel   = "answered" // this label lets the program find the threads that are ready to resume
 
@@ -57,7 +57,7 @@ func answerThread(ctx context.Context, c *client.Client, name string, version ui
 	if _, asks := head.Version.Labels[hawser.LabelAsks]; !asks || head.Version.Number != version {
 		return refuse(hawser.CodeNotFound, "version %d is not waiting for an answer", version)
 	}
-	if head.Version.ContentType != threadType {
+	if head.Version.ContentType != thread.ContentType {
 		return refuse(hawser.CodeRefused, "the agent is not a LangGraph thread; answer in the program that asked")
 	}
 	t, err := parseThread(head.State)
@@ -73,20 +73,22 @@ func answerThread(ctx context.Context, c *client.Client, name string, version ui
 	if err := t.resume(answer); err != nil {
 		return refuse(hawser.CodeRefused, "%s", err)
 	}
-	delete(labels, hawser.LabelAsks)
+	for _, key := range []string{hawser.LabelAsks, hawser.LabelLease, hawser.LabelQueue, hawser.LabelTopic, hawser.LabelCrashed} {
+		delete(labels, key)
+	}
 	delete(t.Labels, hawser.LabelAsks)
 	labels[answeredLabel] = "true"
 	state, err := t.pack()
 	if err != nil {
 		return fmt.Errorf("answer: %w", err)
 	}
-	_, err = save(ctx, state, client.Labels(labels), client.ContentType(threadType), client.Schema(head.Version.Schema))
+	_, err = save(ctx, state, client.Labels(labels), client.ContentType(thread.ContentType), client.Schema(head.Version.Schema))
 	return err
 }
 
 // newestOf finds the newest checkpoint of a thread in the agent's earlier versions. It is needed
 // when the agent's head version holds an older checkpoint.
-func newestOf(ctx context.Context, a *client.Agent, head *thread) (*thread, map[string]string, error) {
+func newestOf(ctx context.Context, a *client.Agent, head *checkpoint) (*checkpoint, map[string]string, error) {
 	for v, err := range a.Versions(ctx, client.HasLabel(checkpointLabel, head.Newest)) {
 		if err != nil {
 			return nil, nil, err
@@ -108,8 +110,8 @@ func newestOf(ctx context.Context, a *client.Agent, head *thread) (*thread, map[
 	return nil, nil, &hawser.Error{Code: hawser.CodeNotFound, Op: "answer", Key: a.ID().String(), Msg: "the checkpoint with the question no longer exists"}
 }
 
-// thread is the stored form of a LangGraph checkpoint.
-type thread struct {
+// checkpoint is the stored form of a LangGraph checkpoint.
+type checkpoint struct {
 	Format int               `json:"format"`
 	Thread string            `json:"thread"`
 	NS     string            `json:"ns"`
@@ -179,9 +181,9 @@ func (p *part) write() (w taskWrite, ok bool) {
 	return w, true
 }
 
-func parseThread(state []byte) (*thread, error) {
+func parseThread(state []byte) (*checkpoint, error) {
 	head, data, _ := bytes.Cut(state, []byte("\n"))
-	t := new(thread)
+	t := new(checkpoint)
 	d := json.NewDecoder(bytes.NewReader(head))
 	d.DisallowUnknownFields()
 	if err := d.Decode(t); err != nil || t.Format != 1 {
@@ -197,7 +199,7 @@ func parseThread(state []byte) (*thread, error) {
 }
 
 // resume adds the write that LangGraph itself makes for Command(resume=answer).
-func (t *thread) resume(answer json.RawMessage) error {
+func (t *checkpoint) resume(answer json.RawMessage) error {
 	first := -1 // index of the first write
 	finished := map[string]bool{}
 	var asking []taskWrite
@@ -249,7 +251,7 @@ func interrupts(w taskWrite) int {
 	return 0
 }
 
-func (t *thread) pack() ([]byte, error) {
+func (t *checkpoint) pack() ([]byte, error) {
 	var b bytes.Buffer
 	e := json.NewEncoder(&b) // Encode appends the newline
 	e.SetEscapeHTML(false)

@@ -34,12 +34,17 @@ type writing struct {
 // condition, an expected head version. For other preconditions, perform reads the head and
 // evaluates the preconditions against it. It then writes with that head as the expected version.
 func (w *writing) perform(ctx context.Context, s *Server, kind hawser.RequestKind, a *client.Agent, write func([]client.WriteOption) error) error {
+	return w.performExpecting(ctx, s, kind, a, func(options []client.WriteOption, _ *uint64) error { return write(options) })
+}
+
+// performExpecting is like perform, but also passes the expected head version, or nil, to write.
+func (w *writing) performExpecting(ctx context.Context, s *Server, kind hawser.RequestKind, a *client.Agent, write func([]client.WriteOption, *uint64) error) error {
 	on := func(expect *uint64) error {
 		options, err := w.options(s, kind, a, expect)
 		if err != nil {
 			return err
 		}
-		return write(options)
+		return write(options, expect)
 	}
 	switch number, isOne := w.Match.one(); {
 	case w.Match == nil && w.NoneMatch == nil:

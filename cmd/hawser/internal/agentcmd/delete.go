@@ -16,6 +16,7 @@ import (
 	"github.com/hawserdb/hawser"
 	"github.com/hawserdb/hawser/client"
 	"github.com/hawserdb/hawser/cmd/hawser/internal/cmdutil"
+	"github.com/hawserdb/hawser/internal/thread"
 )
 
 const flagPurge = "purge"
@@ -30,7 +31,8 @@ func DeleteCommand(env *cmdutil.Env) *cli.Command {
 		Description: `The command deletes the agent only if the head has not changed since the command
 started, or is the version in --expect-version. Version numbers are never reused: a new
 agent with the same name continues the numbering. "hawser agent undelete" can restore the
-agent for 7 days, unless the nodes need the disk space.
+agent for 7 days, unless the nodes need the disk space. A LangGraph thread is deleted with
+its subgraphs.
 
 Older archives still contain the agent, and restoring such an archive restores the agent.
 With --purge the cluster also removes the agent from its own archives, and the command
@@ -61,10 +63,10 @@ Examples:
 			return cmdutil.WithClient(c, func(ctx context.Context, conn *client.Client) error {
 				agent := conn.Agent(c.Args().First())
 				if !c.Bool(flagPurge) {
-					return deleteAgent(ctx, env, c, agent)
+					return deleteAgent(ctx, env, c, conn, agent)
 				}
 				_, unknown := agent.Show(ctx)
-				if err := deleteAgent(ctx, env, c, agent); err != nil {
+				if err := deleteAgent(ctx, env, c, conn, agent); err != nil {
 					return err
 				}
 				if errors.Is(unknown, hawser.ErrNotFound) {
@@ -77,15 +79,16 @@ Examples:
 	}
 }
 
-func deleteAgent(ctx context.Context, env *cmdutil.Env, c *cli.Context, agent *client.Agent) error {
-	options, err := deleteOptions(c)
+func deleteAgent(ctx context.Context, env *cmdutil.Env, c *cli.Context, conn *client.Client, agent *client.Agent) error {
+	options, expect, err := deleteOptions(c)
 	if err != nil {
 		return err
 	}
 	if c.Bool(flagPurge) {
 		options = append(options, client.Purge())
 	}
-	if err := agent.Delete(ctx, options...); err != nil {
+	remove := func() error { return agent.Delete(ctx, options...) }
+	if err := thread.Delete(ctx, conn, c.Args().First(), thread.Condition{Expect: expect}, c.Bool(flagPurge), remove); err != nil {
 		return err
 	}
 	return env.Result(c, struct {
@@ -189,21 +192,21 @@ func archiveNotice(status client.Status) string {
 		cmdutil.FormatAge(status.BackupEvery))
 }
 
-// deleteOptions returns the precondition of the delete. Without a flag it returns none, and the
-// client deletes whichever head it finds.
-func deleteOptions(c *cli.Context) ([]client.DeleteOption, error) {
+// deleteOptions returns the precondition of the delete, and the head version that it expects.
+// Without a flag it returns neither, and the client deletes whichever head it finds.
+func deleteOptions(c *cli.Context) ([]client.DeleteOption, *uint64, error) {
 	switch {
 	case c.IsSet(cmdutil.FlagRequestID) && c.IsSet(cmdutil.FlagExpectVersion):
-		return nil, cmdutil.UsageErrorf("--%s and --%s are mutually exclusive", cmdutil.FlagExpectVersion, cmdutil.FlagRequestID)
+		return nil, nil, cmdutil.UsageErrorf("--%s and --%s are mutually exclusive", cmdutil.FlagExpectVersion, cmdutil.FlagRequestID)
 	case c.IsSet(cmdutil.FlagExpectVersion) && c.Uint64(cmdutil.FlagExpectVersion) == 0:
-		return nil, cmdutil.UsageErrorf("--%s 0: must be at least 1", cmdutil.FlagExpectVersion)
+		return nil, nil, cmdutil.UsageErrorf("--%s 0: must be at least 1", cmdutil.FlagExpectVersion)
 	case c.IsSet(cmdutil.FlagExpectVersion):
-		return []client.DeleteOption{client.ExpectVersion(c.Uint64(cmdutil.FlagExpectVersion))}, nil
+		return []client.DeleteOption{client.ExpectVersion(c.Uint64(cmdutil.FlagExpectVersion))}, new(c.Uint64(cmdutil.FlagExpectVersion)), nil
 	case c.IsSet(cmdutil.FlagRequestID):
 		id, err := cmdutil.ParseRequestID(c, hawser.RequestDelete)
-		return []client.DeleteOption{client.WithRequestID(id)}, err
+		return []client.DeleteOption{client.WithRequestID(id)}, &id.Seen, err
 	}
-	return nil, nil
+	return nil, nil, nil
 }
 
 // UndeleteCommand returns the "hawser agent undelete" command.
@@ -211,7 +214,8 @@ func UndeleteCommand(env *cmdutil.Env) *cli.Command {
 	return &cli.Command{
 		Name: "undelete", Usage: "restore a deleted agent", ArgsUsage: "[AGENT]",
 		Description: `Restores an agent that was deleted in the last 7 days, with all its versions,
-pins and effects. Its pending messages and its owner's claim are not restored.
+pins and effects. Its pending messages and its owner's claim are not restored. A LangGraph
+thread is restored with its subgraphs.
 
 If a program has created a new agent with that name, the deleted versions are inserted before
 the new versions, and the head does not change. The command prints how to continue from
@@ -235,7 +239,7 @@ Examples:
 			}
 			return cmdutil.WithClient(c, func(ctx context.Context, conn *client.Client) error {
 				agent := conn.Agent(c.Args().First())
-				v, err := agent.Undelete(ctx)
+				v, err := thread.Undelete(ctx, conn, agent)
 				if err != nil {
 					return err
 				}

@@ -13,6 +13,7 @@ import (
 	"github.com/hawserdb/hawser"
 	"github.com/hawserdb/hawser/client"
 	"github.com/hawserdb/hawser/cmd/hawser/internal/cmdutil"
+	"github.com/hawserdb/hawser/internal/thread"
 )
 
 // ForkCommand returns the "hawser agent fork" command.
@@ -21,18 +22,22 @@ func ForkCommand(env *cmdutil.Env) *cli.Command {
 		Name: "fork", Usage: "create an agent from a version of another agent", ArgsUsage: "SOURCE[@VERSION] TARGET",
 		Description: `The target's first version is the source's head, or VERSION if given. A fork
 costs one small log entry, regardless of the state's size. Later changes to one agent do not
-affect the other. The target must not exist.
+affect the other. The target must not exist. A LangGraph thread is forked with its subgraphs.
 
 Examples:
    hawser agent fork researcher-7 researcher-7b
    hawser agent fork researcher-7@1 researcher-7c`,
 		Flags: []cli.Flag{&cli.StringFlag{Name: cmdutil.FlagRequestID, Usage: "retry the fork that printed this request `ID`, with the same arguments"}},
 		Action: cmdutil.Online(func(ctx context.Context, c *cli.Context, conn *client.Client) error {
-			source, options, err := forkSource(c)
+			source, number, options, err := forkSource(c)
 			if err != nil {
 				return err
 			}
-			v, err := conn.Agent(source).Fork(ctx, c.Args().Get(1), options...)
+			var v hawser.Version
+			err = thread.Fork(ctx, conn, source, number, c.Args().Get(1), func() (err error) {
+				v, err = conn.Agent(source).Fork(ctx, c.Args().Get(1), options...)
+				return err
+			})
 			switch {
 			case errors.Is(err, hawser.ErrConflict):
 				return cmdutil.WithHint(err, "the target already exists: choose another name, or delete the target first")
@@ -47,23 +52,22 @@ Examples:
 
 // forkSource parses the argument SOURCE[@VERSION] and --request-id. The version follows the last @,
 // so the user must give a version if the source's name contains an @.
-func forkSource(c *cli.Context) (string, []client.ForkOption, error) {
-	source := c.Args().First()
-	var options []client.ForkOption
+func forkSource(c *cli.Context) (source string, number uint64, options []client.ForkOption, err error) {
+	source = c.Args().First()
 	if strings.Contains(source, "@") {
 		ref, err := cmdutil.ParseVersionRef(c, source)
 		if err != nil {
-			return "", nil, err
+			return "", 0, nil, err
 		}
-		source = ref.Agent.Name
+		source, number = ref.Agent.Name, ref.Number
 		options = append(options, client.AtVersion(ref.Number))
 	}
 	if c.IsSet(cmdutil.FlagRequestID) {
 		id, err := hawser.ParseRequestID(c.String(cmdutil.FlagRequestID))
 		if err != nil {
-			return "", nil, err
+			return "", 0, nil, err
 		}
 		options = append(options, client.WithRequestID(id))
 	}
-	return source, options, nil
+	return source, number, options, nil
 }

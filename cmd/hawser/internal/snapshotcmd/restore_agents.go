@@ -20,6 +20,7 @@ import (
 	"github.com/hawserdb/hawser/client"
 	"github.com/hawserdb/hawser/cmd/hawser/internal/cmdutil"
 	"github.com/hawserdb/hawser/internal/rpc/wire"
+	"github.com/hawserdb/hawser/internal/thread"
 	"github.com/hawserdb/hawser/snapshot"
 )
 
@@ -67,21 +68,31 @@ func restoreAgents(env *cmdutil.Env, c *cli.Context, a *snapshot.Archive, conn *
 			cmdutil.Notef(env.Stderr, "hawser: the archive was created earlier, at %s, and does not contain later saves\n", cmdutil.FormatTime(made))
 		}
 	}
+	entries, subgraphsAt, err := withSubgraphs(env, c, a, entries, at)
+	if err != nil {
+		return fmt.Errorf("nothing was restored: %w", err)
+	}
 	targets, unknown := findTargets(c, entries, conn)
+	restored := map[string]bool{}
 	numbers, tooNew := make([]uint64, len(entries)), 0
 	var changed []target
 	for i, e := range entries {
 		if err := c.Err(); err != nil {
 			return err
 		}
-		v, _, err := rebuild(c.Context, env, a, e, versionSelector{c.Uint64(cmdutil.FlagVersion), at})
+		which, isSubgraph := versionSelector{c.Uint64(cmdutil.FlagVersion), at}, c.String(cmdutil.FlagAgent) != "" && i < len(entries)-1
+		if isSubgraph {
+			which = versionSelector{at: subgraphsAt}
+		}
+		v, _, err := rebuild(c.Context, env, a, e, which)
 		switch {
-		case errors.Is(err, errNoVersionYet) && c.String(cmdutil.FlagAgent) == "":
+		case errors.Is(err, errNoVersionYet) && (isSubgraph || c.String(cmdutil.FlagAgent) == ""):
 			tooNew++
 		case err != nil:
 			return fmt.Errorf("nothing was restored: %w", err)
-		default:
-			if numbers[i] = v.Number; unknown == nil && !targets[i].has(v) {
+		case unknown == nil:
+			numbers[i], restored[targets[i].id.Name] = v.Number, true
+			if !targets[i].has(v) {
 				changed = append(changed, targets[i])
 			}
 		}
@@ -106,6 +117,11 @@ func restoreAgents(env *cmdutil.Env, c *cli.Context, a *snapshot.Archive, conn *
 		v, state, err := rebuild(c.Context, env, a, e, versionSelector{number: numbers[i]})
 		if err != nil {
 			return errors.Join(err, printRestored(env, c, done))
+		}
+		if v.ContentType == thread.ContentType && targets[i].head != 0 && !c.Bool(cmdutil.FlagDryRun) {
+			if err := emptyLaterSubgraphs(c, conn, targets[i].id.Name, restored); err != nil {
+				return errors.Join(err, printRestored(env, c, done))
+			}
 		}
 		one, err := restoreOne(env, c, a, conn, hawser.VersionRef{Agent: e.ID, Number: v.Number}, targets[i], v, state)
 		if err != nil {
@@ -261,6 +277,8 @@ func renamed(c *cli.Context, id hawser.AgentID) (hawser.AgentID, error) {
 			return id, err
 		}
 		as = strings.TrimSuffix(as, "/") + strings.TrimPrefix(id.Name, strings.TrimSuffix(prefix, "/"))
+	} else if root, err := hawser.NewAgentID(id.Namespace, c.String(cmdutil.FlagAgent)); err == nil && root != id {
+		as = thread.Prefix(as) + strings.TrimPrefix(id.Name, thread.Prefix(root.Name))
 	}
 	return hawser.NewAgentID(id.Namespace, as)
 }
@@ -322,6 +340,7 @@ func restoreLabels(env *cmdutil.Env, a *snapshot.Archive, from hawser.VersionRef
 	for _, key := range slices.Sorted(maps.Keys(v.Labels)) {
 		switch {
 		case key == labelArchive: // drop the label from an earlier restore, because this restore sets its own
+		case isRunLabel(v, key):
 		case len(options) == hawser.MaxLabels-1:
 			cmdutil.Notef(env.Stderr, "hawser: %s: too many labels; dropped %q to add %s\n", cmdutil.Escape(from.String()), cmdutil.Escape(key), labelArchive)
 		default:

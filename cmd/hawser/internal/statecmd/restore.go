@@ -14,6 +14,7 @@ import (
 	"github.com/hawserdb/hawser"
 	"github.com/hawserdb/hawser/client"
 	"github.com/hawserdb/hawser/cmd/hawser/internal/cmdutil"
+	"github.com/hawserdb/hawser/internal/thread"
 )
 
 // RestoreCommand returns the "hawser state restore" command.
@@ -69,7 +70,7 @@ func RollbackCommand(env *cmdutil.Env) *cli.Command {
 		Description: `Nothing is removed: the agent's head becomes a new version with the content of
 the old one. The command rolls back only if the head has not changed since the command
 started, or is the version in --expect-version. Instead of VERSION, --at chooses the
-version that the agent had at a given time.
+version that the agent had at a given time. A LangGraph thread is rolled back with its subgraphs.
 
 Examples:
    hawser state rollback researcher-7 1
@@ -100,7 +101,7 @@ Examples:
 					return err
 				}
 			}
-			return rollback(ctx, env, c, agent, number)
+			return rollback(ctx, env, c, conn, agent, number)
 		}),
 	}
 }
@@ -121,8 +122,8 @@ func numberAt(ctx context.Context, agent *client.Agent, at time.Time) (uint64, e
 		"no version from before %s; the oldest retained version is %d, saved at %s", cmdutil.FormatTime(at), oldest.Number, cmdutil.FormatTime(oldest.CreatedAt))
 }
 
-func rollback(ctx context.Context, env *cmdutil.Env, c *cli.Context, agent *client.Agent, number uint64) error {
-	option, err := rollbackCondition(ctx, c, agent)
+func rollback(ctx context.Context, env *cmdutil.Env, c *cli.Context, conn *client.Client, agent *client.Agent, number uint64) error {
+	option, expect, err := rollbackCondition(ctx, c, agent)
 	if err != nil {
 		return err
 	}
@@ -130,7 +131,11 @@ func rollback(ctx context.Context, env *cmdutil.Env, c *cli.Context, agent *clie
 	if c.Bool(cmdutil.FlagForce) {
 		options = append(options, client.Force())
 	}
-	v, err := agent.Rollback(ctx, number, options...)
+	var v hawser.Version
+	err = thread.Rollback(ctx, conn, c.Args().First(), number, thread.Condition{Expect: expect, Force: c.Bool(cmdutil.FlagForce)}, func() (err error) {
+		v, err = agent.Rollback(ctx, number, options...)
+		return err
+	})
 	switch {
 	case errors.Is(err, hawser.ErrFenced):
 		return cmdutil.WithHint(err, "--%s ends the claim: the next owner resumes from the old version", cmdutil.FlagForce)
@@ -143,16 +148,17 @@ func rollback(ctx context.Context, env *cmdutil.Env, c *cli.Context, agent *clie
 		v.Number, cmdutil.Escape(v.Agent.String()), number, v.Size, v.SHA256)
 }
 
-func rollbackCondition(ctx context.Context, c *cli.Context, agent *client.Agent) (client.WriteOption, error) {
+// rollbackCondition returns the precondition of the rollback, and the head version that it expects.
+func rollbackCondition(ctx context.Context, c *cli.Context, agent *client.Agent) (client.WriteOption, *uint64, error) {
 	switch {
 	case c.IsSet(cmdutil.FlagRequestID) && c.IsSet(cmdutil.FlagExpectVersion):
-		return nil, cmdutil.UsageErrorf("--%s and --%s are mutually exclusive", cmdutil.FlagExpectVersion, cmdutil.FlagRequestID)
+		return nil, nil, cmdutil.UsageErrorf("--%s and --%s are mutually exclusive", cmdutil.FlagExpectVersion, cmdutil.FlagRequestID)
 	case c.IsSet(cmdutil.FlagRequestID):
 		id, err := cmdutil.ParseRequestID(c, hawser.RequestRollback)
-		return client.WithRequestID(id), err
+		return client.WithRequestID(id), id.Expect, err
 	case c.IsSet(cmdutil.FlagExpectVersion):
-		return client.ExpectVersion(c.Uint64(cmdutil.FlagExpectVersion)), nil
+		return client.ExpectVersion(c.Uint64(cmdutil.FlagExpectVersion)), new(c.Uint64(cmdutil.FlagExpectVersion)), nil
 	}
 	head, err := headNumber(ctx, agent)
-	return client.ExpectVersion(head), err
+	return client.ExpectVersion(head), &head, err
 }

@@ -1,0 +1,130 @@
+// Copyright 2026 The Hawser Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package thread
+
+import (
+	"context"
+	"errors"
+
+	"github.com/hawserdb/hawser"
+	"github.com/hawserdb/hawser/client"
+)
+
+// Delete deletes the subgraphs of a thread, and then calls remove. With purge, it also purges the
+// subgraphs in the trash. Without purge, it undeletes the subgraphs if a step is rejected.
+func Delete(ctx context.Context, c *client.Client, name string, cond Condition, purge bool, remove func() error) error {
+	info, err := show(ctx, c.Agent(name))
+	if err == nil && purge && info.Version == nil && cond.Expect == nil {
+		info, err = undeleteForPurge(ctx, c, name)
+	}
+	if err != nil {
+		return err
+	}
+	cond.Force = true // a delete without a fence ends any claim
+	if !isThread(info) || !cond.isMetBy(info) {
+		return remove()
+	}
+	heads, err := Subgraphs(ctx, c, info.ID.Name)
+	if err != nil {
+		return err
+	}
+	var names []string
+	for _, head := range heads {
+		names = append(names, head.Agent.Name)
+	}
+	var options []client.DeleteOption
+	if purge {
+		_, trashed, err := inTrash(ctx, c, info.ID.Name)
+		if err != nil {
+			return err
+		}
+		for _, d := range trashed {
+			if !d.Recreated {
+				names = append(names, d.ID.Name)
+			}
+		}
+		options = append(options, client.Purge())
+	}
+	var undo []func() error
+	for _, subgraph := range names {
+		if err := c.Agent(subgraph).Delete(ctx, options...); err != nil && !errors.Is(err, hawser.ErrNotFound) {
+			return abort(subgraphError(subgraph, err), undo)
+		}
+		if !purge {
+			undo = append(undo, func() error {
+				_, err := c.Agent(subgraph).Undelete(ctx)
+				return err
+			})
+		}
+	}
+	return abort(remove(), undo)
+}
+
+// undeleteForPurge undeletes and describes an agent if the trash also has agents directly below it.
+// The trash does not list content types, so this is the only way to recognize a deleted thread.
+func undeleteForPurge(ctx context.Context, c *client.Client, name string) (hawser.Agent, error) {
+	a := c.Agent(name)
+	self, below, err := inTrash(ctx, c, a.ID().Name)
+	if err != nil || self.ID.IsZero() || len(below) == 0 {
+		return hawser.Agent{}, err
+	}
+	if _, err := a.Undelete(ctx); err != nil {
+		return hawser.Agent{}, err
+	}
+	return show(ctx, a)
+}
+
+// Undelete undeletes an agent. For a thread, it also undeletes the subgraphs that were deleted after
+// the thread's last save. If a new thread has the name, the subgraphs regain their history without
+// changing the new thread's state.
+func Undelete(ctx context.Context, c *client.Client, a *client.Agent) (hawser.Version, error) {
+	self, below, err := inTrash(ctx, c, a.ID().Name)
+	if err != nil {
+		return hawser.Version{}, err
+	}
+	head, err := a.Undelete(ctx)
+	if err != nil || head.ContentType != ContentType {
+		return head, err
+	}
+	for _, d := range below {
+		if !self.Recreated && d.DeletedAt.Before(head.CreatedAt) {
+			continue
+		}
+		v, err := c.Agent(d.ID.Name).Undelete(ctx)
+		if err == nil && self.Recreated && !d.Recreated && v.ContentType == ContentType {
+			_, err = Empty(ctx, c, v)
+		}
+		if err != nil {
+			return hawser.Version{}, subgraphError(d.ID.Name, err)
+		}
+	}
+	return head, nil
+}
+
+// inTrash returns the trash's entry for an agent, or zero, and its entries one segment below that
+// agent. It returns no entries if the node or the caller's role does not allow the listing.
+func inTrash(ctx context.Context, c *client.Client, name string) (self hawser.DeletedAgent, below []hawser.DeletedAgent, err error) {
+	if name == "" { // the name is invalid, which the operation itself reports
+		return self, nil, nil
+	}
+	prefixes := []string{name}
+	if Prefix(name) != name+"/" {
+		prefixes = append(prefixes, Prefix(name))
+	}
+	for _, prefix := range prefixes {
+		for d, err := range c.DeletedAgents(ctx, prefix) {
+			switch {
+			case errors.Is(err, hawser.ErrUnimplemented) || errors.Is(err, hawser.ErrPermissionDenied):
+				return hawser.DeletedAgent{}, nil, nil
+			case err != nil:
+				return hawser.DeletedAgent{}, nil, err
+			case d.ID.Name == name:
+				self = d
+			case IsSubgraph(name, d.ID.Name):
+				below = append(below, d)
+			}
+		}
+	}
+	return self, below, nil
+}

@@ -1,0 +1,174 @@
+// Copyright 2026 The Hawser Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package thread
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/hawserdb/hawser"
+	"github.com/hawserdb/hawser/client"
+)
+
+// Rollback returns the subgraphs of a thread to their state at the time of the thread's version
+// number, and then calls rollback. If a step is rejected, Rollback restores the subgraphs.
+func Rollback(ctx context.Context, c *client.Client, name string, number uint64, cond Condition, rollback func() error) error {
+	info, err := show(ctx, c.Agent(name))
+	if err != nil {
+		return err
+	}
+	if !isThread(info) || !cond.isMetBy(info) {
+		return rollback()
+	}
+	subgraphs, err := subgraphsAt(ctx, c, info, number)
+	if err != nil {
+		return err
+	}
+	var undo []func() error
+	for _, s := range subgraphs {
+		if s.then.SHA256 == s.head.SHA256 || s.then.Number == 0 && IsEmpty(s.head) {
+			continue
+		}
+		a := c.Agent(s.head.Agent.Name)
+		var v hawser.Version
+		if s.then.Number == 0 {
+			v, err = Empty(ctx, c, s.head)
+		} else {
+			v, err = a.Rollback(ctx, s.then.Number, client.ExpectVersion(s.head.Number))
+		}
+		if err != nil {
+			return abort(subgraphError(s.head.Agent.Name, err), undo)
+		}
+		undo = append(undo, func() error {
+			_, err := a.Rollback(ctx, s.head.Number, client.ExpectVersion(v.Number))
+			return err
+		})
+	}
+	return abort(rollback(), undo)
+}
+
+// Fork copies the subgraphs of source as they were at the time of its version number, and then
+// calls fork. Number 0 means the newest version. If a step is rejected, Fork deletes the copies.
+func Fork(ctx context.Context, c *client.Client, source string, number uint64, target string, fork func() error) error {
+	info, err := show(ctx, c.Agent(source))
+	if err != nil {
+		return err
+	}
+	if !isThread(info) {
+		return fork()
+	}
+	existing, err := show(ctx, c.Agent(target))
+	if err != nil {
+		return err
+	}
+	if _, err := hawser.NewAgentID(info.ID.Namespace, target); err != nil || existing.Version != nil {
+		return fork()
+	}
+	subgraphs, err := subgraphsAt(ctx, c, info, cmp.Or(number, info.Version.Number))
+	if err != nil {
+		return err
+	}
+	var undo []func() error
+	for _, s := range subgraphs {
+		if s.then.Number == 0 || IsEmpty(s.then) {
+			continue
+		}
+		name := Prefix(target) + strings.TrimPrefix(s.head.Agent.Name, Prefix(info.ID.Name))
+		v, err := c.Agent(s.head.Agent.Name).Fork(ctx, name, client.AtVersion(s.then.Number))
+		if conflict, ok := errors.AsType[*hawser.ConflictError](err); ok && conflict.Head.SHA256 == s.then.SHA256 {
+			continue // an interrupted attempt has created this copy
+		}
+		if err != nil {
+			return abort(subgraphError(name, err), undo)
+		}
+		undo = append(undo, func() error { return c.Agent(name).Delete(ctx, client.ExpectVersion(v.Number)) })
+	}
+	return abort(fork(), undo)
+}
+
+// abort undoes the changes to subgraphs if err means that the operation was rejected. It returns
+// err, or nil if err is nil.
+func abort(err error, undo []func() error) error {
+	if err == nil || errors.Is(err, hawser.ErrOutcomeUnknown) {
+		return err
+	}
+	for _, step := range slices.Backward(undo) {
+		if failure := step(); failure != nil && !errors.Is(failure, hawser.ErrConflict) {
+			return fmt.Errorf("%w; some subgraphs of the thread have changed, so repeat the operation", err)
+		}
+	}
+	return err
+}
+
+func subgraphError(name string, err error) error { return fmt.Errorf("subgraph %q: %w", name, err) }
+
+// subgraph holds the newest version of a subgraph, and its version at an earlier time. then is zero
+// if the subgraph did not exist at that time.
+type subgraph struct{ head, then hawser.Version }
+
+// subgraphsAt returns the subgraphs of a thread as of one of its versions. The newest version
+// selects the present, because subgraphs can advance while the thread saves nothing. The result is
+// empty if the version does not exist.
+func subgraphsAt(ctx context.Context, c *client.Client, thread hawser.Agent, number uint64) ([]subgraph, error) {
+	var at hawser.Version
+	for v, err := range c.Agent(thread.ID.Name).Versions(ctx, client.Before(number+1), client.Limit(1)) {
+		if err != nil {
+			return nil, err
+		}
+		at = v
+	}
+	if at.Number != number || at.State != hawser.VersionLive {
+		return nil, nil
+	}
+	heads, err := Subgraphs(ctx, c, thread.ID.Name)
+	if err != nil {
+		return nil, err
+	}
+	subgraphs := make([]subgraph, len(heads))
+	for i, head := range heads {
+		subgraphs[i] = subgraph{head, head}
+		if number != thread.Version.Number && isAfter(head, at) {
+			if subgraphs[i].then, err = versionAt(ctx, c.Agent(head.Agent.Name), at); err != nil {
+				return nil, err
+			}
+		}
+	}
+	return subgraphs, nil
+}
+
+func isAfter(v, other hawser.Version) bool {
+	return cmp.Or(v.CreatedAt.Compare(other.CreatedAt), cmp.Compare(v.Revision, other.Revision)) > 0
+}
+
+// versionAt returns the version that a subgraph had when the thread saved version at, or zero if
+// the subgraph was created later.
+func versionAt(ctx context.Context, a *client.Agent, at hawser.Version) (hawser.Version, error) {
+	var next hawser.Version
+	for v, err := range a.Versions(ctx, client.Limit(0)) {
+		if err != nil {
+			return hawser.Version{}, err
+		}
+		if isAfter(v, at) {
+			next = v
+			continue
+		}
+		if next.Parent == v.Number || next.Parent == 0 { // a parent of 0 means that the subgraph was deleted and created again
+			return v, nil
+		}
+		break
+	}
+	if next.Parent == 0 {
+		return hawser.Version{}, nil
+	}
+	info, err := a.Show(ctx)
+	if err != nil || info.CreatedAt.After(at.CreatedAt) {
+		return hawser.Version{}, err
+	}
+	return hawser.Version{}, hawser.Errorf(hawser.CodeVersionGone, "subgraph", a.ID().String(),
+		"the version that belongs to version %d of the thread was removed; choose a later version of the thread", at.Number)
+}

@@ -1,0 +1,96 @@
+// Copyright 2026 The Hawser Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package thread
+
+import (
+	"context"
+	"errors"
+	"strings"
+
+	"github.com/hawserdb/hawser"
+	"github.com/hawserdb/hawser/client"
+)
+
+// ContentType is the content type of the versions of a thread or a subgraph.
+const ContentType = "application/vnd.langgraph.checkpoint"
+
+const (
+	// emptiedLabel marks a version that hides all earlier checkpoints of a subgraph.
+	emptiedLabel = "emptied"
+	// emptyState is the content of such a version. The savers of all releases read it as a
+	// subgraph without checkpoints.
+	emptyState = `{"format":1,"thread":"","ns":"","id":"","parent":"","labels":{},"newest":"","last":"","parts":[]}` + "\n"
+)
+
+// Prefix returns the name prefix of a thread's subgraphs, with a trailing slash. The savers encode
+// a trailing space only at the end of a whole name.
+func Prefix(name string) string {
+	if stem, ok := strings.CutSuffix(name, "%20"); ok {
+		return stem + " /"
+	}
+	return name + "/"
+}
+
+// IsSubgraph reports whether name is exactly one segment below the thread.
+func IsSubgraph(thread, name string) bool {
+	rest, ok := strings.CutPrefix(name, Prefix(thread))
+	return ok && !strings.Contains(rest, "/")
+}
+
+// Subgraphs returns the newest version of each subgraph of a thread.
+func Subgraphs(ctx context.Context, c *client.Client, thread string) (heads []hawser.Version, err error) {
+	for a, err := range c.Agents(ctx, Prefix(thread)) {
+		if err != nil {
+			return nil, err
+		}
+		if isThread(a) && IsSubgraph(thread, a.ID.Name) {
+			heads = append(heads, *a.Version)
+		}
+	}
+	return heads, nil
+}
+
+// Empty saves a version without checkpoints after head, the newest version of a subgraph. Unlike a
+// delete, this keeps the history in which a later rollback finds the subgraph's checkpoints.
+func Empty(ctx context.Context, c *client.Client, head hawser.Version) (hawser.Version, error) {
+	return c.Agent(head.Agent.Name).Save(ctx, []byte(emptyState),
+		client.ExpectVersion(head.Number), client.ContentType(ContentType), client.Label(emptiedLabel, "true"))
+}
+
+// IsEmpty reports whether v is a version that [Empty] has saved.
+func IsEmpty(v hawser.Version) bool { return v.Labels[emptiedLabel] != "" }
+
+func isThread(a hawser.Agent) bool { return a.Version != nil && a.Version.ContentType == ContentType }
+
+// show describes an agent. It returns the zero value for an agent that does not exist or that the
+// caller may not read, so that the operation itself reports the error.
+func show(ctx context.Context, a *client.Agent) (hawser.Agent, error) {
+	info, err := a.Show(ctx)
+	if errors.Is(err, hawser.ErrNotFound) || errors.Is(err, hawser.ErrPermissionDenied) || errors.Is(err, hawser.ErrInvalid) {
+		return hawser.Agent{}, nil
+	}
+	return info, err
+}
+
+// Condition repeats the conditions of the operation on a thread's own agent. The subgraphs are left
+// unchanged if that operation is certain to fail, or is a retry of one that has succeeded.
+type Condition struct {
+	// Expect is the required number of the newest version, or nil.
+	Expect *uint64
+	// Fence is the fencing token of the caller's claim, or 0.
+	Fence uint64
+	// Force is set if the operation ends another process's claim.
+	Force bool
+}
+
+func (cond Condition) isMetBy(a hawser.Agent) bool {
+	if cond.Expect != nil && *cond.Expect != a.Version.Number {
+		return false
+	}
+	if cond.Fence == 0 {
+		return cond.Force || !a.Fenced
+	}
+	_, epoch := hawser.SplitToken(cond.Fence)
+	return a.Owner != "" && epoch == a.Epoch
+}
