@@ -31,7 +31,7 @@ def builder_of(node: Any) -> Any:
 def test_the_agent_survives_its_crash(hawser: testing.Server, monkeypatch: pytest.MonkeyPatch, tmp_path: pathlib.Path) -> None:
     monkeypatch.setenv("HAWSER_URL", hawser.url)
     monkeypatch.setenv("HAWSER_NAMESPACE", "crash")
-    (_, program, _), [transcript] = blocks("langgraph.md", "python"), blocks("langgraph.md", "console")
+    (_, program, *_), [transcript] = blocks("langgraph.md", "python"), blocks("langgraph.md", "console")
     (tmp_path / "agent.py").write_text(program)
     check_transcript(transcript, tmp_path, monkeypatch)
 
@@ -62,6 +62,8 @@ def test_the_other_samples_run(hawser: testing.Server, monkeypatch: pytest.Monke
     }
     exec(blocks("langgraph.md", "python")[0], names)
     names["graph"].invoke({"messages": ["hello"]}, config)
+    names["saver"] = names["graph"].checkpointer
+    eval(blocks("langgraph.md", "python")[2].partition("#")[0], names).stop()
     for page in ("frameworks/langgraph-memory.md", "reference/langgraph.md"):
         for block in blocks(page, "python"):
             exec(compile(block, page, "exec"), names)

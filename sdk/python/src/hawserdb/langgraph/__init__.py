@@ -7,7 +7,9 @@ from .._extra import extra
 
 with extra("langgraph"):
     from ._migrate import copy_threads, verify_threads
-    from .saver import CheckpointGone, ConcurrentRun, HawserSaver
+    from .errors import CheckpointGone, ConcurrentRun
+    from .resumer import Resumer
+    from .saver import HawserSaver
     from .store import HawserStore
 
-__all__ = ["CheckpointGone", "ConcurrentRun", "HawserSaver", "HawserStore", "copy_threads", "verify_threads"]
+__all__ = ["CheckpointGone", "ConcurrentRun", "HawserSaver", "HawserStore", "Resumer", "copy_threads", "verify_threads"]

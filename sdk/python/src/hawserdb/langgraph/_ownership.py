@@ -12,6 +12,8 @@ from types import TracebackType
 from ..agent import Owned
 from ..aio import AsyncOwned, _held
 from ..hold import Hold, held
+from ._run import end_runs_under
+from ._takeover import current_takeover
 from ._thread import CheckpointLog
 
 
@@ -32,15 +34,22 @@ class Ownership:
         try:
             yield
         finally:
+            end_runs_under(self._log, self._hold)
             self._log.write_as(self._db.agent(self._hold.name))
 
     @contextlib.contextmanager
     def _own(self) -> Iterator[Owned]:
+        if takeover := current_takeover(self._log):  # waiting for the claim that the caller holds would deadlock
+            yield takeover.grant.own
+            return
         with held(self._hold, self._timeout), self._write():
             yield Owned(self._db, self._hold)
 
     @contextlib.asynccontextmanager
     async def _aown(self) -> AsyncIterator[AsyncOwned]:
+        if takeover := current_takeover(self._log):
+            yield AsyncOwned(takeover.grant.own)
+            return
         async with _held(self._hold, self._timeout):
             with self._write():
                 yield AsyncOwned(Owned(self._db, self._hold))

@@ -15,10 +15,14 @@ from ..agent import Agent, Unchanged, time_for
 from ..client import Hawser
 from ..errors import Conflict, Fenced, NotFound, OutcomeUnknown, Unavailable
 from ._interrupts import ASKS, without_question
+from ._status import LEASE, ThreadStatus
+from .errors import ConcurrentRun
 from .place import Place
 from .record import CONTENT_TYPE, Record, Unpacked, Value, pack, unpack
 
 ID = "checkpoint"  # the label with the id of a version's record
+EMPTIED = "emptied"  # the label of a version by which a rollback of a thread has emptied a subgraph
+RESTORED = "hawser.archive"  # the label of a version that was restored from an archive
 MAX_CACHED = 4  # records that a log caches
 LOOKAHEAD = 32  # records that a listing reads ahead to sort late writes
 MAX_CONFLICTS = 100
@@ -72,6 +76,10 @@ class CheckpointLog:
         """The greatest id before the thread was deleted. Late writes up to this id are dropped."""
         self.size = 0
         """The size of the newest state in bytes."""
+        self.status = ThreadStatus()
+        """The runs on the thread. A subgraph has none."""
+        self.is_taken_over = False
+        """Whether this process holds the claim by which it resumes the thread after a crash."""
         self._is_covered = False  # whether this log has saved another record after the newest checkpoint
         self._records: dict[str, Record] = {}  # cached records, as of version agent.head
         self._changes: list[Change] = []
@@ -157,7 +165,10 @@ class CheckpointLog:
                 self._is_known = self._is_covered = False
 
     def _check_owner(self) -> None:
-        """Raise Fenced if the claim on this log's agent would reject a write."""
+        """Raise the error that a write to this log's agent would get because of another owner."""
+        if self.status.is_in_doubt:
+            self.refresh()
+        self._check_superseded()
         fence = self.agent._fence().get("Hawser-Fence")
         claim = self.agent._db.call("GET", "claims/" + self.agent.name).json()
         owners = [holder for holder in claim["holders"] if not holder["ending"]]
@@ -166,7 +177,55 @@ class CheckpointLog:
             error.owner = owners[0]["instance"] if owners else ""
             raise error
 
+    def _check_superseded(self) -> None:
+        if self.status.is_superseded:
+            raise ConcurrentRun(f"this process lost its lease, and another process has continued thread {self.place.thread!r}")
+
+    def relabel(self, *, at: int = 0, unless: Mapping[str, str] | None = None) -> bool:
+        """Save the newest checkpoint again with the current status, and report whether it was saved.
+
+        Nothing is saved if another process saves first, if ``at`` is given and is not the newest version, or if the
+        newest version has the labels in ``unless``.
+        """
+        with self._lock:
+            if unless and unless.items() <= self._newest_labels().items():
+                return False
+            if not self._is_known:
+                self.refresh()
+            record = self.find(self.newest or self.last)
+            if not record or (at and at != self.agent.head) or self.status.is_superseded:
+                return False
+            try:
+                self._save(record)
+            except BaseException as error:
+                self._is_known = False
+                if isinstance(error, Conflict):
+                    return False
+                raise
+            return True
+
+    def replace_lease(self, labels: dict[str, str]) -> None:
+        """Replace this process's lease in the labels of the newest version, unless another run has started."""
+        with self._lock:
+            lease = self.status.lease
+            if not lease or self.status.active():
+                return
+            self.refresh()
+            if self._newest_labels().get(LEASE) == lease:
+                with self.status.lock:
+                    if self.status.active():
+                        return
+                    self.status.stop(self.newest, labels)
+                self.relabel()
+
+    def _newest_labels(self) -> Mapping[str, str]:
+        with contextlib.suppress(NotFound):
+            if version := self.agent.show().version:
+                return version.labels
+        return {}
+
     def _save(self, record: Record) -> None:
+        self._check_superseded()
         last = max(self.last, record.id)
         newest = max(self.newest, record.id) if record.checkpoint else self.newest
         state = pack(self.place, record, newest, last)
@@ -175,22 +234,29 @@ class CheckpointLog:
         current = record if record.id >= newest else self.find(newest)
         question = current.labels.get(ASKS) if current else None
         labels = {ID: record.id, **without_question(record.labels), **({} if question is None else {ASKS: question})}
-        self.agent._save_encoded(state, CONTENT_TYPE, labels=labels)
+        status = self.status.labels(newest)
+        self.agent._save_encoded(state, CONTENT_TYPE, labels={**labels, **status})
+        self.status.on_saved(status)
         self._remember(record)
         self.newest, self.last, self._is_covered = newest, last, record.id != newest
 
     def refresh(self) -> None:
         """Load the changes of other processes."""
         with self._lock:
+            head = self.agent.head
             try:
                 stored = self._load(unless=self.agent.head if self._is_known else 0)
             except Unchanged:
                 return
             except NotFound:
+                if head:
+                    self.status.on_foreign_save()
                 self.deleted = max(self.deleted, self.last)
                 self.newest = self.last = ""
                 self._records.clear()
             else:
+                if head != self.agent.head:
+                    self.status.on_foreign_save()
                 self.newest, self.last, self.size = stored.newest, stored.last, stored.size
                 self.place = self.place.resolve(stored.place)
                 self._records = {stored.record.id: stored.record}
@@ -347,7 +413,7 @@ def newest_first(hawser: Hawser, name: str, id: str | None = None) -> Iterator[R
     """
     seen: set[str] = set()
     ahead: list[RecordVersion] = []
-    for version in _versions(hawser, name, label=[f"{ID}={id}"] if id else []):
+    for version in _versions(hawser, name, label=[f"{ID}={id}"]) if id else _current_versions(hawser, name):
         record_id = version["labels"][ID]
         if record_id not in seen:
             seen.add(record_id)
@@ -355,6 +421,25 @@ def newest_first(hawser: Hawser, name: str, id: str | None = None) -> Iterator[R
         if len(ahead) > LOOKAHEAD:
             yield ahead.pop()
     yield from reversed(ahead)
+
+
+def _current_versions(hawser: Hawser, name: str) -> Iterator[dict[str, Any]]:
+    """Yield the versions of records, newest first, without those that a rollback or a restore has undone."""
+    max_version, max_id = None, None
+    with contextlib.suppress(NotFound):
+        for version in hawser._pages("versions/" + name, "versions", {}, None):
+            labels, origin = version["labels"], version.get("origin")
+            if version["state"] != "live" or (max_version and version["version"] > max_version):
+                continue
+            if EMPTIED in labels:
+                return
+            if ID not in labels or (max_id and labels[ID] > max_id):
+                continue
+            if origin and origin["agent"] == version["agent"]:
+                max_version = origin["version"]
+            elif RESTORED in labels:
+                max_id = labels[ID]
+            yield version
 
 
 def _versions(hawser: Hawser, name: str, **query: Any) -> Iterator[dict[str, Any]]:

@@ -4,22 +4,22 @@
 """Determines why LangGraph reads a checkpoint.
 
 LangGraph does not notify a checkpointer when a run starts or ends, so this module searches the call stack for
-LangGraph's functions. If it finds no run, the saver cannot refuse that run before its first checkpoint.
+LangGraph's functions. If it finds no run, the saver cannot refuse that run before its first checkpoint, and no
+other process can take it over.
 """
 
 from __future__ import annotations
 
 import contextvars
 import inspect
-from collections.abc import Callable
+import linecache
+from collections.abc import Callable, Container
 from types import FrameType
 from typing import Any, TypeVar
 
-from langchain_core.callbacks import BaseCallbackHandler
 from langchain_core.callbacks.manager import BaseRunManager
 
 from ..aio import _call
-from ..hold import Hold
 
 T = TypeVar("T")
 DEPTH = 12  # stack frames that are searched; subclasses and wrappers of the saver add some
@@ -38,11 +38,47 @@ def _find(module: str, *functions: str) -> FrameType | None:
     return next((f for f in _callers() if f.f_code.co_name in functions and f.f_globals.get("__name__") == module), None)
 
 
-def starting_run() -> BaseRunManager | None:
-    """Return the callbacks of the run that reads its first checkpoint by this call, or None for any other read."""
+class Loop:
+    """The parts of LangGraph's loop that the saver reads. ``frame`` belongs to the generator of ``stream`` or ``astream``."""
+
+    def __init__(self, loop: Any, frame: FrameType | None) -> None:
+        self._loop, self._frame = loop, frame
+        names = frame.f_locals if frame else {}
+        self._queue = getattr(names.get("stream"), "_queue", ())
+        self.manager: BaseRunManager = loop.manager
+        self.input: object = getattr(loop, "input", None)
+        self.name: str | None = getattr(names.get("self"), "name", None)
+        """The name of the graph."""
+        self.triggers: Container[str] = getattr(loop, "trigger_to_nodes", ())
+        """The channels whose updates start nodes."""
+
+    @property
+    def is_done(self) -> bool:
+        """Whether the graph has no work left."""
+        return getattr(self._loop, "status", "") == "done"
+
+    def unread_position(self) -> object:
+        """Return None unless the stream waits for its reader. Otherwise return a value that changes when the stream is read."""
+        frame = self._frame
+        if not frame or frame.f_back:  # only a running generator has a caller
+            return None
+        line = frame.f_lineno
+        if not linecache.getline(frame.f_code.co_filename, line).lstrip().startswith("yield"):  # it is suspended at an await
+            return None
+        try:
+            first = id(self._queue[0])
+        except IndexError:
+            first = 0
+        return line, getattr(self._loop, "step", 0), first
+
+
+def starting_run() -> Loop | None:
+    """Return the loop of the run that reads its first checkpoint by this call, or None for any other read."""
     frame = _find("langgraph.pregel._loop", "__enter__", "__aenter__")
     loop = frame and frame.f_locals.get("self")
-    return None if hasattr(loop, "checkpoint") else getattr(loop, "manager", None)
+    if hasattr(loop, "checkpoint") or not getattr(loop, "manager", None):
+        return None
+    return Loop(loop, _find("langgraph.pregel.main", "stream", "astream"))
 
 
 def is_walking() -> bool:
@@ -57,24 +93,3 @@ async def read(function: Callable[..., T], *args: Any) -> T:
         return await _call(function, *args)
     finally:
         _awaiting.reset(token)
-
-
-class _Release(BaseCallbackHandler):
-    """Releases a lock when a run ends, including by an error, an interrupt or a cancellation."""
-
-    def __init__(self, hold: Hold) -> None:
-        self._hold = hold
-
-    def on_chain_end(self, *_: Any, **__: Any) -> None:
-        """Release the lock."""
-        self._hold.release()
-
-    on_chain_error = on_chain_end
-
-
-def hold_until_end(run: BaseRunManager, hold: Hold) -> bool:
-    """Arrange to release a lock when a run ends. Return False if the run already has a lock."""
-    is_first = not any(isinstance(handler, _Release) for handler in run.handlers)
-    if is_first:
-        run.handlers = [*run.handlers, _Release(hold)]
-    return is_first

@@ -5,17 +5,18 @@
 
 from __future__ import annotations
 
+import asyncio
 import contextlib
 import functools
 import heapq
 import itertools
+import os
 import re
 import secrets
-from collections.abc import AsyncIterator, Iterable, Iterator, Mapping, Sequence
+from collections.abc import AsyncIterator, Callable, Iterable, Iterator, Mapping, Sequence
 from dataclasses import replace
-from typing import Any, Literal, cast
+from typing import TYPE_CHECKING, Any, Literal, cast
 
-from langchain_core.callbacks.manager import BaseRunManager
 from langchain_core.runnables import RunnableConfig
 from langgraph.checkpoint.base import (
     WRITES_IDX_MAP,
@@ -32,26 +33,39 @@ from langgraph.checkpoint.base import (
 from langgraph.checkpoint.serde.base import SerializerProtocol
 from langgraph.checkpoint.serde.encrypted import EncryptedSerializer
 from langgraph.checkpoint.serde.jsonplus import JsonPlusSerializer
+from langgraph.checkpoint.serde.types import INTERRUPT
 
 from .._cache import LRUCache
 from ..agent import Owned, time_for
 from ..aio import _call, _wait
 from ..client import Hawser, client_of
-from ..errors import Busy, HawserError, Invalid, NotFound, VersionGone
-from ..hold import TTL, Hold
+from ..errors import Invalid, NotFound
+from ..hold import TTL, Hold, checked_ttl
 from ..several import load_all
+from ._connection import Connection, Ready, connect
 from ._interrupts import ANSWERED, ASKS, with_question
+from ._monitor import RunMonitor, monitor_of
 from ._ownership import Ownership
+from ._run import Run, run_of, topic_of
+from ._status import DONE, STATUS, WAITING
+from ._takeover import current_takeover, takeovers
 from ._thread import Change, CheckpointLog, RecordVersion, newest_first
-from .caller import hold_until_end, is_walking, read, starting_run
+from .caller import Loop, is_walking, read, starting_run
+from .errors import CheckpointGone as CheckpointGone
+from .errors import ConcurrentRun as ConcurrentRun
 from .labels import Filter, label_of, labels_of
 from .listed import Listed
 from .place import HASHED, Place, many, place_at, place_of, thread_of
 from .record import ChannelVersion, History, Record, Value, Write, unpack
+from .resumer import Resumer
 from .transcript import KIND as TRANSCRIPT
 from .transcript import dump_transcript, is_transcript, load_transcript, ref_to
 from .values import dump, load
 
+if TYPE_CHECKING:
+    from typing_extensions import Self
+
+CONCURRENCY = 8  # the default of resume
 BATCH = 16  # checkpoints that are read together
 WAIT = TTL + 1  # seconds that a run waits for another run; the lock of a crashed process expires in that time
 DIGITS = 32  # digits in a channel version, as in LangGraph's Agent Server; LangGraph compares versions as strings
@@ -64,19 +78,6 @@ CHILD = "__hawser_child"  # in a parent's config during a walk over ancestors: t
 REPLAYS = "__pregel_replay_state"  # in the config of a subgraph whose thread continues from an old checkpoint
 
 
-class ConcurrentRun(HawserError):
-    """Another run is working on the thread, or has advanced it since this run read it. Nothing of this step was saved."""
-
-    code = "conflict"
-    advice = "Run the graph again to continue from the other run's latest checkpoint"
-
-
-class CheckpointGone(VersionGone):
-    """The checkpoint from which a run or an update should continue does not exist. Nothing was saved."""
-
-    advice = "Retention or prune() may have removed it. Choose a checkpoint from get_state_history(), or omit the checkpoint id"
-
-
 class HawserSaver(BaseCheckpointSaver[str]):
     """Stores LangGraph checkpoints in Hawser, for ``invoke`` and for ``ainvoke``.
 
@@ -86,6 +87,8 @@ class HawserSaver(BaseCheckpointSaver[str]):
     With ``writers="one"``, a run waits up to 4 s for another run on its thread, and then fails with
     :class:`ConcurrentRun`. With ``"any"``, both runs proceed, as with other checkpointers, and the thread continues
     from the newest checkpoint.
+
+    If the process dies or stalls for ``ttl`` seconds during a run, :meth:`resume` in any process takes over the thread.
     """
 
     def __init__(
@@ -95,6 +98,7 @@ class HawserSaver(BaseCheckpointSaver[str]):
         prefix: str = "langgraph",
         writers: Literal["any", "one"] = "any",
         serde: SerializerProtocol | None = None,
+        ttl: float = TTL,
     ) -> None:
         super().__init__(serde=serde)
         if writers not in ("any", "one"):
@@ -104,7 +108,40 @@ class HawserSaver(BaseCheckpointSaver[str]):
         self.hawser = client_of(hawser)
         self._prefix = prefix
         self._writers = writers
+        self._ttl = checked_ttl(ttl)
+        self._monitor: RunMonitor | None = None
         self._logs = LRUCache(lambda name: CheckpointLog(self.hawser.agent(name), place_at(prefix, name) or Place("")))
+
+    @classmethod
+    def from_conn_string(cls, conn_string: str, *, pipeline: bool = False, **options: Any) -> Connection[Self]:
+        """Create a saver as ``PostgresSaver`` and ``AsyncPostgresSaver`` do, for a ``with`` or ``async with`` block.
+
+        Args:
+            conn_string: The addresses of nodes, or ``file:PATH`` for a local folder.
+            pipeline: Ignored.
+            **options: Further arguments of the class.
+
+        Returns:
+            A context manager that yields the saver, and closes its connections.
+
+        Raises:
+            Invalid: The connection string is for PostgreSQL, or is not a valid address.
+        """
+        saver = cls(connect(conn_string), **options)
+        return Connection(saver, saver._close)
+
+    def _close(self) -> None:
+        if self._monitor:
+            self._monitor.close()
+        self.hawser.close()
+
+    def setup(self) -> Ready:
+        """Do nothing, because Hawser needs no tables. The method exists for programs that were written for PostgreSQL.
+
+        Returns:
+            An object that async programs can await.
+        """
+        return Ready()
 
     @property
     def _is_secret(self) -> bool:
@@ -120,13 +157,15 @@ class HawserSaver(BaseCheckpointSaver[str]):
     def get_tuple(self, config: RunnableConfig) -> CheckpointTuple | None:
         """Return the checkpoint that a config names, by default the newest one of its thread."""
         place, id = place_of(config), get_checkpoint_id(config)  # noqa: A001
-        log, run = self._log(place), starting_run()
-        if hold := self._lock_for(run, place):
-            _acquire_run_lock(hold, place)
+        log, loop = self._log(place), starting_run()
+        if run := self._run_of(loop, place):
+            run.acquire_lock(WAIT)
         record = log.read(id)
+        if record is None and loop and id and log.newest:
+            raise _gone(place, id)
+        if run:
+            run.begin()
         if record is None:
-            if run and id and log.newest:
-                raise _gone(place, id)
             child = config["configurable"].get(CHILD)
             return self._placeholder_parent(place, child) if child else None
         about = self._tuple_fields(place, record)
@@ -136,12 +175,19 @@ class HawserSaver(BaseCheckpointSaver[str]):
             about["config"]["configurable"][FOLLOWS] = not id
         return CheckpointTuple(checkpoint=self._checkpoint(record), **about)
 
-    def _lock_for(self, run: BaseRunManager | None, place: Place) -> Hold | None:
-        """Return the lock that a run has to take before it starts, if any. The end of the run releases it."""
-        if not run or self._writers == "any" or place.ns or isinstance((agent := self._log(place).agent), Owned):
+    def _run_of(self, loop: Loop | None, place: Place) -> Run | None:
+        """Return the object that follows a starting run of a root graph, and create that object at the first call."""
+        if not loop or place.ns:
             return None
-        hold = Hold(self.hawser, "locks", f"{agent.name}/run", TTL, {"capacity": 1})
-        return hold if hold_until_end(run, hold) else None
+        if run := run_of(loop.manager):
+            return run
+        if not self._monitor or self._monitor.pid != os.getpid():
+            self._monitor = monitor_of(self.hawser, self._ttl)
+        log = self._log(place)
+        run = Run(log, self._prefix, self._monitor, loop, current_takeover(log))
+        if self._writers == "one" and (log.is_taken_over or not isinstance(log.agent, Owned)):
+            run.lock = Hold(self.hawser, "locks", f"{log.agent.name}/run", TTL, {"capacity": 1})
+        return run
 
     def _placeholder_parent(self, place: Place, child: Record) -> CheckpointTuple:
         """Return a substitute for a removed parent, with the history of the child's delta channels.
@@ -235,6 +281,8 @@ class HawserSaver(BaseCheckpointSaver[str]):
                     elif name not in fresh:
                         fresh[name] = dump(self.serde, value, old[1] if old else None)
                     channels[name] = version, fresh[name]
+            if (run := log.status.active()) and checkpoint["id"] >= log.newest and not run.has_work(checkpoint):
+                log.status.stop(checkpoint["id"], {STATUS: DONE})
             return Record(
                 checkpoint["id"],
                 parent,
@@ -274,6 +322,8 @@ class HawserSaver(BaseCheckpointSaver[str]):
             after = before.add(dumped())
             if not place.ns:  # the root graph also receives the interrupts of its subgraphs
                 after = replace(after, labels=with_question(after.labels, writes, is_secret=self._is_secret))
+                if id >= log.newest and log.status.active() and any(channel == INTERRUPT for channel, _ in writes):
+                    log.status.stop(id, {STATUS: WAITING})
             return record if after == before else after
 
         log, change = self._log(place), Change(id, apply, may_be_early=True)
@@ -390,6 +440,64 @@ class HawserSaver(BaseCheckpointSaver[str]):
         """
         return Ownership(self._log(place_of({"configurable": {"thread_id": thread_id}})), ttl, timeout)
 
+    def unfinished(self, graph: Any = None) -> Iterator[RunnableConfig]:
+        """Yield the threads whose process died during a run, and end when none is left.
+
+        No other process gets a thread until the loop continues, so resume each thread inside the loop::
+
+            for config in saver.unfinished():
+                graph.invoke(None, config)
+
+        If threads appear to be running, the loop waits ``ttl`` + 1 seconds, in which the lease of a dead process expires.
+
+        Args:
+            graph: Yield only the threads of graphs with this graph's name. By default all threads are yielded.
+
+        Yields:
+            The config of a thread, with the strings and numbers from the config of the crashed run.
+        """
+        with contextlib.closing(takeovers(self, None if graph is None else topic_of(graph.name))) as found:
+            for takeover in found:
+                yield takeover.enter()
+
+    async def aunfinished(self, graph: Any = None) -> AsyncIterator[RunnableConfig]:
+        """Async version of :meth:`unfinished`."""
+        found = takeovers(self, None if graph is None else topic_of(graph.name))
+        try:
+            while takeover := await _wait(lambda: next(found, None), lambda: None):
+                yield takeover.enter()
+        finally:
+            await _call(found.close)
+
+    def resume(
+        self, graph: Any, *, run: Callable[[RunnableConfig], object] | None = None, concurrency: int = CONCURRENCY
+    ) -> Resumer:
+        """Resume a graph's threads in the background whenever their process dies. Exactly one process resumes each thread.
+
+        A thread that waits at an interrupt, has finished, has failed or was abandoned by its caller is not resumed.
+        After three takeovers without a new checkpoint, a thread is left to a person.
+
+        Args:
+            graph: A graph that was compiled with this saver. Graphs that share a prefix need different names.
+            run: A function that resumes the thread of a config, for example with a ``context``. The default calls
+                ``graph.invoke(None, config, durability="sync")``.
+            concurrency: The max number of threads that are resumed at once.
+
+        Returns:
+            An object that stops the background work. It is also a context manager.
+
+        Raises:
+            Invalid: The graph has another checkpointer, or ``concurrency`` is below 1.
+        """
+        return Resumer(self, graph, run or (lambda config: graph.invoke(None, config, durability="sync")), concurrency, None)
+
+    def aresume(
+        self, graph: Any, *, run: Callable[[RunnableConfig], object] | None = None, concurrency: int = CONCURRENCY
+    ) -> Resumer:
+        """Async version of :meth:`resume`, which calls ``graph.ainvoke`` or ``run`` in the caller's event loop."""
+        run = run or (lambda config: graph.ainvoke(None, config, durability="sync"))
+        return Resumer(self, graph, run, concurrency, asyncio.get_running_loop())
+
     def answered(self) -> Iterator[RunnableConfig]:
         """Yield the threads whose questions were answered in the console: first the existing ones, then each new one.
 
@@ -410,7 +518,7 @@ class HawserSaver(BaseCheckpointSaver[str]):
 
     def delete_thread(self, thread_id: str) -> None:
         """Delete all checkpoints of a thread, with those of its subgraphs. An empty id deletes nothing."""
-        for name in self._agents_of(thread_id):
+        for name in tuple(self._agents_of(thread_id)):
             self._logs[name].delete()
 
     def delete_for_runs(self, run_ids: Sequence[str]) -> None:
@@ -464,9 +572,9 @@ class HawserSaver(BaseCheckpointSaver[str]):
 
     async def aget_tuple(self, config: RunnableConfig) -> CheckpointTuple | None:
         """Async version of :meth:`get_tuple`."""
-        place = place_of(config)
-        if hold := self._lock_for(starting_run(), place):  # wait on a dedicated thread, because the active run needs the pool
-            await _wait(functools.partial(_acquire_run_lock, hold, place), hold.release, leave=True)
+        run = self._run_of(starting_run(), place_of(config))
+        if run and run.lock and not run.lock.fence:  # wait on a dedicated thread, because the active run needs the pool
+            await _wait(functools.partial(run.acquire_lock, WAIT), run.lock.release, leave=True)
         return await read(self.get_tuple, config)
 
     async def aput(
@@ -544,13 +652,6 @@ def _pad_version(version: ChannelVersion, record: Record) -> ChannelVersion:
         return version.zfill(DIGITS + 9) if SHORT_VERSION.fullmatch(version) else version
     is_typescript = record.checkpoint and record.checkpoint.kind == "json"
     return f"{version:0{DIGITS}}.0" if is_typescript and isinstance(version, int) else version
-
-
-def _acquire_run_lock(hold: Hold, place: Place) -> None:
-    try:
-        hold._acquire(WAIT)
-    except Busy:
-        raise ConcurrentRun(f"another run is in progress on thread {place.thread!r}") from None
 
 
 def _gone(place: Place, id: str) -> CheckpointGone:  # noqa: A002

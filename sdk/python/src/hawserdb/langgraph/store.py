@@ -16,7 +16,7 @@ import threading
 import warnings
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from concurrent.futures import Future
-from typing import Any, NamedTuple
+from typing import TYPE_CHECKING, Any, NamedTuple
 
 from langgraph.store.base import (
     BaseStore,
@@ -42,9 +42,13 @@ from ..client import Hawser, client_of
 from ..errors import HawserError, Invalid
 from ..several import load_all
 from ..version import Version
+from ._connection import Connection, Ready, connect
 from ._namespace import EXPIRES, NamespaceItems, Stored, is_expired, is_stale, may_have_expired
 from ._vectors import Vector, pack, score, texts_of, unit
 from .items import fits, matches, plain, sanitize
+
+if TYPE_CHECKING:
+    from typing_extensions import Self
 
 BATCH, SMALL = 100, 64 << 10  # namespaces of up to SMALL bytes are read in batches; larger ones are cached
 MAX_NAME, MAX_STEM = 512, 400  # bytes of an agent's name, and of its part before a hash
@@ -92,6 +96,44 @@ class HawserStore(BaseStore):
         self._omits = (ttl or {}).get("omit_expired", True)
         self._namespace_cache = LRUCache(lambda name: NamespaceItems(self.hawser.agent(name)))
         self._sweeper: tuple[threading.Thread, Future[None]] | None = None
+
+    @classmethod
+    def from_conn_string(
+        cls,
+        conn_string: str,
+        *,
+        pipeline: bool = False,
+        pool_config: object = None,
+        **options: Any,
+    ) -> Connection[Self]:
+        """Create a store as ``PostgresStore`` and ``AsyncPostgresStore`` do, for a ``with`` or ``async with`` block.
+
+        Args:
+            conn_string: The addresses of nodes, or ``file:PATH`` for a local folder.
+            pipeline: Ignored.
+            pool_config: Ignored.
+            **options: Further arguments of the class, such as ``index`` and ``ttl``.
+
+        Returns:
+            A context manager that yields the store, and then stops its sweeper and closes its connections.
+
+        Raises:
+            Invalid: The connection string is for PostgreSQL, or is not a valid address.
+        """
+        store = cls(connect(conn_string), **options)
+        return Connection(store, store._close)
+
+    def _close(self) -> None:
+        self.stop_ttl_sweeper()
+        self.hawser.close()
+
+    def setup(self) -> Ready:
+        """Do nothing, because Hawser needs no tables. The method exists for programs that were written for PostgreSQL.
+
+        Returns:
+            An object that async programs can await.
+        """
+        return Ready()
 
     def _name(self, namespace: tuple[str, ...]) -> str:
         """Return the name of a namespace's agent. It ends in a hash if it would be too long."""

@@ -1,0 +1,270 @@
+# Copyright 2026 The Hawser Authors
+# SPDX-License-Identifier: Apache-2.0
+
+"""Follows one run of a graph from its start to its end."""
+
+from __future__ import annotations
+
+import asyncio
+import contextlib
+from collections.abc import Mapping
+from typing import TYPE_CHECKING, Any
+
+from langchain_core.callbacks import AsyncCallbackHandler, BaseCallbackHandler
+from langchain_core.callbacks.manager import AsyncRunManager, BaseRunManager
+from langgraph.checkpoint.base import Checkpoint
+from langgraph.checkpoint.serde.types import TASKS
+from langgraph.types import Command
+
+from ..agent import Owned
+from ..aio import _call
+from ..errors import Busy, HawserError
+from ..hold import Hold
+from ._monitor import RunMonitor
+from ._status import CANCELLED, DONE, EXITED, FAILED, NO_LEASE, STATUS, WAITING, running_labels
+from ._thread import CheckpointLog
+from .caller import Loop
+from .errors import ConcurrentRun
+from .labels import label_of
+
+if TYPE_CHECKING:
+    from ._takeover import Takeover
+
+IDLE_POLLS = 4  # consecutive polls without a read after which a stream counts as abandoned
+DEFAULT_NAME = "LangGraph"  # the name of a graph that was compiled without one
+
+
+def topic_of(name: str | None) -> str:
+    """Return the topic of the queue for the crashed threads of a graph with this name."""
+    return "" if not name or name == DEFAULT_NAME else label_of(name)
+
+
+class Run:
+    """A run of a root graph. It keeps the thread's lock, and the lease in the thread's labels, while it is in progress."""
+
+    def __init__(self, log: CheckpointLog, prefix: str, monitor: RunMonitor, loop: Loop, takeover: Takeover | None) -> None:
+        self._log, self._prefix, self._monitor, self._takeover = log, prefix, monitor, takeover
+        self._loop: Loop | None = loop
+        self._topic, self._triggers = topic_of(loop.name), loop.triggers
+        self.lock: Hold | None = None
+        """The lock of ``writers="one"``."""
+        self.hold: Hold | None = None
+        """The lease under which the run has last saved. It is None if the cluster cannot take over threads."""
+        self.is_idle = False
+        """Whether the caller has stopped reading the run's stream."""
+        self.is_superseded = False
+        """Whether another process has saved the thread after this run lost its lease."""
+        self._is_claimed = False  # whether ``hold`` is a claim on the thread, which needs no monitoring
+        self._has_begun = self._has_ended = False
+        self._resumed_at = ""  # the checkpoint at which this run has taken over
+        self._position: object = None
+        self._idle_polls = 0
+        self._was_running = False  # whether the thread had work left when the run became idle
+        self._unsaved: dict[str, str] | None = None  # the labels that must still replace the lease
+        handler = _AsyncEnd(self) if isinstance(loop.manager, AsyncRunManager) else _End(self)
+        loop.manager.handlers = [*loop.manager.handlers, handler]
+
+    def acquire_lock(self, wait: float) -> None:
+        """Acquire the lock, unless the run has it or needs none."""
+        if self.lock and not self.lock.fence:
+            try:
+                self.lock._acquire(wait)
+            except Busy:
+                raise ConcurrentRun(f"another run is in progress on thread {self._log.place.thread!r}") from None
+
+    def begin(self) -> None:
+        """Register the run after it has read its first checkpoint."""
+        if self._has_begun or not (loop := self._loop):
+            return
+        self._has_begun = True
+        log, agent = self._log, self._log.agent
+        self._monitor.add(self)
+        if self._takeover or self._monitor.has_queues():
+            claim = agent.hold if isinstance(agent, Owned) and agent.hold.lease else None
+            self._is_claimed = bool(claim and (self._takeover or not log.is_taken_over))
+            self.hold = claim if self._is_claimed else self._monitor.lease()
+        with log.status.lock:
+            if not self._has_ended:
+                log.status.runs.append(self)
+                log.status.proceed()
+        try:
+            if self._takeover and not self._takeover.has_begun:
+                self._resumed_at = log.newest
+                self._takeover.begin()
+            elif self.hold and log.newest and _starts_without_save(loop.input):
+                log.relabel(unless={STATUS: DONE})
+        finally:
+            if self._has_ended:  # the run was cancelled while this thread was waiting for a node
+                self.finish()
+
+    def labels(self, newest: str) -> dict[str, str]:
+        """Return the labels of a version that this run saves. A new checkpoint resets the count of takeovers."""
+        assert self.hold  # noqa: S101
+        resumes = self._takeover.resumes + 1 if self._takeover and newest == self._resumed_at else 0
+        hold = self.hold if self._is_claimed else self._monitor.hold or self.hold
+        return running_labels(self._prefix, self._topic, hold.lease, resumes)
+
+    def has_work(self, checkpoint: Checkpoint) -> bool:
+        """Report whether nodes may have to run after a checkpoint."""
+        updated = checkpoint.get("updated_channels")
+        if updated is None or not self._triggers:
+            return True
+        return bool(checkpoint["channel_values"].get(TASKS)) or any(name in self._triggers for name in updated)
+
+    @property
+    def is_in_doubt(self) -> bool:
+        """Whether the lease may have ended since the run's last save."""
+        return self.hold is not None and not self._is_claimed and not self.is_idle and self.hold.left <= 0
+
+    def confirm(self) -> None:
+        """Record that no other process has taken over the thread so far."""
+        if self.hold and not self._is_claimed:
+            self.hold = self._monitor.hold or self.hold
+
+    def poll(self) -> None:
+        """Detect an abandoned stream, and repair the thread's labels after a failure."""
+        if self._has_ended:
+            self.finish()
+            return
+        position = self._loop.unread_position() if self._loop else None
+        self._idle_polls = self._idle_polls + 1 if position is not None and position == self._position else 0
+        self._position = position
+        if self._idle_polls >= IDLE_POLLS:
+            if not self.is_idle:
+                self._leave({STATUS: CANCELLED}, is_idle=True)
+            self._release()
+        elif self.is_idle:
+            self._continue()
+        elif self.is_in_doubt and not self.is_superseded and (hold := self._monitor.hold) and hold.left > 0:
+            self._log.relabel()
+
+    def _continue(self) -> None:
+        """Take the lock and label the thread again, because the caller has continued to read the stream."""
+        with self._log.status.lock:
+            if self._has_ended:
+                return
+            self.is_idle, self._unsaved = False, None
+            self.confirm()
+            if self._was_running:
+                self._log.status.proceed()
+        if old := self.lock:
+            self.lock = Hold(old._db, "locks", old.name, old.ttl, {"capacity": 1})
+            with contextlib.suppress(ConcurrentRun):  # if the other run advances the thread, this run fails at its next checkpoint
+                self.acquire_lock(0)
+        try:
+            if self._was_running:
+                self._log.relabel()
+        finally:
+            if self._has_ended:
+                self.finish()
+
+    def end(self, error: BaseException | None) -> bool:
+        """Record the end of the run, and report whether the caller must call ``finish``, which waits for nodes."""
+        loop, self._loop = self._loop, None
+        if not loop:
+            return False
+        status = self._status_after(error) if error else DONE if loop.is_done else WAITING
+        labels = {STATUS: status}
+        if status == EXITED:
+            resumes = self._takeover.resumes + 1 if self._takeover else 0
+            labels = running_labels(self._prefix, self._topic, NO_LEASE, resumes)
+        self._leave(labels, is_idle=False)
+        if self.lock or self._unsaved:
+            return True
+        self._monitor.remove(self)
+        return False
+
+    def _status_after(self, error: BaseException) -> str:
+        is_interrupted = isinstance(error, (asyncio.CancelledError, KeyboardInterrupt))
+        if isinstance(error, SystemExit) or (is_interrupted and self._takeover):  # a takeover has no caller that could abandon it
+            return EXITED
+        return FAILED if isinstance(error, Exception) and type(error).__name__ != "GraphDrained" else CANCELLED
+
+    def _leave(self, labels: dict[str, str], *, is_idle: bool) -> None:
+        """Stop counting as a run in progress. If no other run remains, ``labels`` replace the lease."""
+        status = self._log.status
+        with status.lock:
+            if is_idle and self._has_ended:
+                return
+            was_idle, self.is_idle, self._has_ended = self.is_idle, is_idle, not is_idle
+            if self._has_ended and self in status.runs:
+                status.runs.remove(self)
+            if self.hold and not was_idle and not status.active():
+                self._was_running = bool(status.lease)
+                if status.lease:
+                    self._unsaved = labels
+                status.stop(self._log.newest, labels if status.lease else status.labels(self._log.newest))
+
+    def finish(self) -> None:
+        """Remove the lease from the thread's labels, and release the lock. After an outage, the monitor retries."""
+        with contextlib.suppress(HawserError):
+            self._release()
+            self._monitor.remove(self)
+
+    def _release(self) -> None:
+        try:
+            if labels := self._unsaved:
+                self._log.replace_lease(labels)
+                self._unsaved = None
+        except HawserError as error:
+            if error.retry != "never":
+                raise
+            self._unsaved = None
+        finally:
+            if self.lock and not self.lock._released:
+                self.lock.release()
+
+
+def run_of(manager: BaseRunManager) -> Run | None:
+    """Return the run that follows these callbacks, if there is one."""
+    return next((handler.run for handler in manager.handlers if isinstance(handler, (_End, _AsyncEnd))), None)
+
+
+def end_runs_under(log: CheckpointLog, claim: Hold) -> None:
+    """End the runs that are left when a claim is released, such as a stream that was not read to its end."""
+    for run in tuple(log.status.runs):
+        if run.hold is claim and run.end(GeneratorExit()):
+            run.finish()
+
+
+def _starts_without_save(given: object) -> bool:
+    """Report whether LangGraph may run a node before it saves anything for this input."""
+    if isinstance(given, Command):
+        return isinstance(given.resume, Mapping)
+    return given is None
+
+
+class _End(BaseCallbackHandler):
+    """Receives the end of a sync run."""
+
+    def __init__(self, run: Run) -> None:
+        self.run = run
+
+    def on_chain_end(self, *_: Any, **__: Any) -> None:
+        """End the run."""
+        if self.run.end(None):
+            self.run.finish()
+
+    def on_chain_error(self, error: BaseException, **_: Any) -> None:
+        """End the run."""
+        if self.run.end(error):
+            self.run.finish()
+
+
+class _AsyncEnd(AsyncCallbackHandler):
+    """Receives the end of an async run."""
+
+    run_inline = True
+
+    def __init__(self, run: Run) -> None:
+        self.run = run
+
+    async def on_chain_end(self, *_: Any, **__: Any) -> None:
+        """End the run."""
+        if self.run.end(None):
+            await _call(self.run.finish)
+
+    async def on_chain_error(self, error: BaseException, **_: Any) -> None:
+        """End the run."""
+        if self.run.end(error):
+            await _call(self.run.finish)

@@ -1,0 +1,96 @@
+# Copyright 2026 The Hawser Authors
+# SPDX-License-Identifier: Apache-2.0
+
+"""Derives the labels that report whether a thread has a run in progress. The TypeScript package writes the same labels.
+
+Every save of a run carries the id of a lease, and the save of its last checkpoint omits that id. If the lease ends
+first, the cluster makes the thread due. A run that ends normally therefore needs no additional save.
+"""
+
+from __future__ import annotations
+
+import threading
+from typing import TYPE_CHECKING
+
+from .._queue import TOPIC
+from .._wake import QUEUE
+
+if TYPE_CHECKING:
+    from ._run import Run
+
+LEASE = "hawser.lease"  # the lease of the process that runs the thread
+CRASHED = "hawser.crashed"  # the number of crashes after which the thread is no longer resumed
+RESUMES = "resumes"  # the number of takeovers since the newest checkpoint
+STATUS = "status"  # how the last run has ended
+DONE, WAITING, FAILED, CANCELLED = "done", "waiting", "failed", "cancelled"
+EXITED = "exited"  # the process is exiting, so the thread is due at once; this status is never stored
+NO_LEASE = "0" * 32  # the id of a lease that is never open
+
+
+class ThreadStatus:
+    """The runs of this process on one thread. The status describes the thread's newest checkpoint."""
+
+    def __init__(self) -> None:
+        self.lock = threading.RLock()
+        """Guards this object. Its holder never waits for a node."""
+        self.runs: list[Run] = []
+        self.lease = ""
+        """The lease that this process may have left in the labels of the newest version."""
+        self._stop: tuple[str, dict[str, str]] | None = None  # the checkpoint at which the runs have stopped, and its labels
+
+    def active(self) -> Run | None:
+        """Return the newest run that is in progress and has a lease."""
+        return next((run for run in reversed(self.runs) if run.hold and not run.is_idle and not run.is_superseded), None)
+
+    def stop(self, id: str, labels: dict[str, str]) -> None:  # noqa: A002
+        """Use ``labels`` instead of a run's labels for as long as ``id`` is the newest checkpoint."""
+        self._stop = id, labels
+
+    def proceed(self) -> None:
+        """Undo ``stop``, because a run continues from the newest checkpoint."""
+        self._stop = None
+
+    def labels(self, newest: str) -> dict[str, str]:
+        """Return the labels for the next version, in which ``newest`` is the newest checkpoint."""
+        with self.lock:
+            if self._stop and self._stop[0] == newest:
+                return self._stop[1]
+            if not (run := self.active()):
+                return {}
+            labels = run.labels(newest)
+            self.lease = labels[LEASE]
+            return labels
+
+    def on_saved(self, labels: dict[str, str]) -> None:
+        """Record that the newest version has the labels from ``labels``."""
+        with self.lock:
+            self.lease = "" if labels.get(LEASE) == NO_LEASE else labels.get(LEASE, "")
+            for run in self.runs:
+                run.confirm()
+
+    def on_foreign_save(self) -> None:
+        """Record a save of another process. That process may have taken over each run that has lost its lease."""
+        with self.lock:
+            for run in self.runs:
+                run.is_superseded = run.is_superseded or run.is_in_doubt
+
+    @property
+    def is_in_doubt(self) -> bool:
+        """Whether a run has lost its lease since its last save."""
+        return any(run.is_in_doubt for run in tuple(self.runs))
+
+    @property
+    def is_superseded(self) -> bool:
+        """Whether another process has taken over all runs."""
+        runs = tuple(self.runs)
+        return bool(runs) and all(run.is_superseded for run in runs)
+
+
+def running_labels(prefix: str, topic: str, lease: str, resumes: int) -> dict[str, str]:
+    """Return the labels of a thread that is due when a lease ends."""
+    labels = {QUEUE: prefix, LEASE: lease}
+    if topic:
+        labels[TOPIC] = topic
+    if resumes:
+        labels[RESUMES] = str(resumes)
+    return labels

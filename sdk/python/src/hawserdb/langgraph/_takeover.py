@@ -1,0 +1,151 @@
+# Copyright 2026 The Hawser Authors
+# SPDX-License-Identifier: Apache-2.0
+
+"""Claims the threads whose process died during a run."""
+
+from __future__ import annotations
+
+import contextlib
+import contextvars
+import logging
+from collections.abc import Generator
+from typing import TYPE_CHECKING, Any
+
+from langchain_core.runnables import RunnableConfig
+
+from .._queue import Claimer, Grant, Topic, postpone
+from ..hold import LONG_POLL, now
+from ._monitor import has_queues
+from ._run import end_runs_under
+from ._status import CRASHED, FAILED, LEASE, RESUMES, STATUS
+from ._thread import CheckpointLog
+from .errors import ConcurrentRun
+from .place import place_at
+from .record import CONTENT_TYPE
+
+if TYPE_CHECKING:
+    from .saver import HawserSaver
+
+MAX_RESUMES = 3  # takeovers at one checkpoint after which a thread is no longer resumed
+MAX_TOPICS = 64  # per claim call
+RETRY = 5.0  # seconds after which a thread is offered again that this process could not resume
+# LangGraph adds these keys to a checkpoint's metadata. Most other keys come from the config of the run.
+OWN_KEYS = ("source", "step", "parents", "writes", "run_id", "counters_since_delta_snapshot")
+
+log = logging.getLogger("hawserdb")
+
+_current: contextvars.ContextVar[Takeover | None] = contextvars.ContextVar("hawserdb takeover", default=None)
+
+
+def current_takeover(thread: CheckpointLog) -> Takeover | None:
+    """Return the takeover of a thread, if the calling code is resuming that thread."""
+    takeover = _current.get()
+    return takeover if takeover and takeover._log is thread else None
+
+
+class Takeover:
+    """A claim on a crashed thread. The claim excludes other takeovers, but does not fence ordinary runs."""
+
+    def __init__(self, saver: HawserSaver, grant: Grant) -> None:
+        self._saver, self.grant = saver, grant
+        self._log: CheckpointLog | None = None  # set between ``open`` and ``close``
+        count = grant.version.labels.get(RESUMES, "")
+        self.resumes = int(count) if count.isdecimal() else 0
+        """The number of earlier takeovers at the newest checkpoint."""
+        self.has_begun = False
+        """Whether a run has started under this takeover."""
+        self.config: RunnableConfig = {}
+        self.channels: list[str] = []
+        """The channels that the newest checkpoint has updated."""
+
+    def open(self) -> bool:
+        """Make the saver write under the claim, and report whether the thread must be resumed. Always call ``close``."""
+        own, version, saver = self.grant.own, self.grant.version, self._saver
+        place = place_at(saver._prefix, own.name)
+        if not place or place.ns or version.content_type != CONTENT_TYPE or LEASE not in version.labels:
+            postpone(own, RETRY)  # the agent belongs to another kind of worker
+            return False
+        thread = saver._logs[own.name]
+        if thread.status.active() or thread.is_taken_over:  # this process was only paused, and its run continues
+            postpone(own, RETRY)
+            return False
+        self._log, thread.is_taken_over = thread, True
+        thread.write_as(own)
+        record = thread.read(None)
+        if own.head != version.number:
+            return False
+        if record is None or self.resumes >= MAX_RESUMES:
+            self._give_up(thread, {CRASHED: str(self.resumes + 1)} if record else {STATUS: FAILED})
+            return False
+        stored: dict[str, Any] = saver._load(record.metadata)
+        given = {key: value for key, value in stored.items() if key not in OWN_KEYS}
+        self.config = {"configurable": {**given, "thread_id": thread.place.thread}}
+        self.channels = saver._load(record.checkpoint).get("updated_channels") or []
+        return True
+
+    def _give_up(self, thread: CheckpointLog, labels: dict[str, str]) -> None:
+        thread.status.stop(thread.newest, labels)
+        if thread.relabel(at=self.grant.version.number) and CRASHED in labels:
+            log.error("thread %r is no longer resumed: its process died %s times at one step", thread.place.thread, labels[CRASHED])
+
+    def enter(self) -> RunnableConfig:
+        """Assign the runs of the calling context to this takeover, and return the thread's config."""
+        _current.set(self)
+        return self.config
+
+    def begin(self) -> None:
+        """Count the attempt before any node runs. The save also stops a former process that was only paused."""
+        assert self._log  # noqa: S101
+        if not self._log.relabel(at=self.grant.version.number):
+            raise ConcurrentRun(f"another process has continued thread {self._log.place.thread!r}")
+        self.has_begun = True
+
+    def detach(self) -> None:
+        """Make the saver write without the claim again."""
+        thread, self._log = self._log, None
+        if thread:
+            end_runs_under(thread, self.grant.own.hold)
+            if thread.agent is self.grant.own:
+                thread.write_as(self._saver.hawser.agent(thread.agent.name))
+            thread.is_taken_over = False
+
+    def close(self) -> None:
+        """Release the thread."""
+        try:
+            self.detach()
+        finally:
+            self.grant.release()
+
+
+def takeovers(saver: HawserSaver, topic: str | None) -> Generator[Takeover, None, None]:
+    """Yield open takeovers until no thread is due. A topic of None selects all graphs."""
+    queues = [queue for queue in _queues(saver) if queue["prefix"] == saver._prefix and topic in (None, queue["topic"])]
+    # A thread counts as running until the lease of its dead process has expired.
+    end = now() + (saver._ttl + 1 if any(queue["running"] for queue in queues) else 0)
+    claimer, seen = Claimer(saver.hawser, saver._prefix, saver._ttl), set[tuple[str, int]]()
+    with contextlib.ExitStack() as skipped:  # keep the claims of skipped threads, which would otherwise be due again at once
+        for i in range(0, len(queues), MAX_TOPICS):
+            topics = [Topic(queue["topic"]) for queue in queues[i : i + MAX_TOPICS]]
+            while (grants := claimer.claim(1, topics, min(max(end - now(), 0), LONG_POLL))) or now() < end:
+                for grant in grants:
+                    takeover, key = Takeover(saver, grant), (grant.own.name, grant.version.number)
+                    try:
+                        if key not in seen and takeover.open():
+                            yield takeover
+                    except BaseException:
+                        takeover.close()
+                        raise
+                    if (takeover.config and not takeover.has_begun) or key in seen:
+                        skipped.callback(takeover.close)
+                        takeover.detach()
+                    else:
+                        takeover.close()
+                        if not takeover.has_begun:
+                            seen.add(key)
+
+
+def _queues(saver: HawserSaver) -> list[dict[str, Any]]:
+    if not has_queues(saver.hawser):
+        log.warning("finding crashed threads needs feature level 4, so upgrade all nodes to 0.3.0 or later")
+        return []
+    return list(saver.hawser.call("GET", "queues", query={"prefix": saver._prefix}).json()["queues"])

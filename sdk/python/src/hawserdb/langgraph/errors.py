@@ -1,0 +1,21 @@
+# Copyright 2026 The Hawser Authors
+# SPDX-License-Identifier: Apache-2.0
+
+"""The errors of the LangGraph checkpointer."""
+
+from __future__ import annotations
+
+from ..errors import HawserError, VersionGone
+
+
+class ConcurrentRun(HawserError):
+    """Another run is working on the thread, or has advanced it since this run read it. Nothing of this step was saved."""
+
+    code = "conflict"
+    advice = "Run the graph again to continue from the other run's latest checkpoint"
+
+
+class CheckpointGone(VersionGone):
+    """The checkpoint from which a run or an update should continue does not exist. Nothing was saved."""
+
+    advice = "Retention or prune() may have removed it. Choose a checkpoint from get_state_history(), or omit the checkpoint id"

@@ -1,0 +1,162 @@
+# Copyright 2026 The Hawser Authors
+# SPDX-License-Identifier: Apache-2.0
+
+"""Resumes crashed threads in the background."""
+
+from __future__ import annotations
+
+import asyncio
+import concurrent.futures
+import contextlib
+import inspect
+import logging
+import threading
+from collections.abc import Callable, Generator
+from typing import TYPE_CHECKING, Any
+
+from langchain_core.runnables import RunnableConfig
+
+from .._queue import Claimer, Grant, Topic, postpone
+from .._scrub import scrub
+from ..aio import _wait
+from ..calls import in_thread
+from ..errors import HawserError, Invalid
+from ._run import topic_of
+from ._takeover import RETRY, Takeover
+
+if TYPE_CHECKING:
+    from typing_extensions import Self
+
+    from .saver import HawserSaver
+
+GRACE = 30.0  # default seconds for which a stop waits for the runs in progress
+
+log = logging.getLogger("hawserdb")
+
+
+class Resumer:
+    """Resumes the crashed threads of one graph, from :meth:`HawserSaver.resume` or :meth:`HawserSaver.aresume`.
+
+    It runs until :meth:`stop`, the end of its ``with`` or ``async with`` block, or the end of the process.
+    """
+
+    def __init__(
+        self,
+        saver: HawserSaver,
+        graph: Any,
+        run: Callable[[RunnableConfig], object],
+        concurrency: int,
+        loop: asyncio.AbstractEventLoop | None,
+    ) -> None:
+        if getattr(getattr(graph, "checkpointer", None), "_logs", None) is not saver._logs:
+            raise Invalid("the graph must be compiled with this saver as its checkpointer")
+        if not isinstance(concurrency, int) or concurrency < 1:
+            raise Invalid(f"concurrency must be a whole number of at least 1, not {concurrency!r}")
+        if loop is None and inspect.iscoroutinefunction(run):
+            raise TypeError("run is a coroutine function; use aresume")
+        self._saver, self._graph, self._run, self._concurrency, self._loop = saver, graph, run, concurrency, loop
+        self._claimer = Claimer(saver.hawser, saver._prefix, saver._ttl)
+        self._changed = threading.Condition()
+        self._running: set[Grant] = set()
+        self._is_stopped = False
+        # Repeated attempts run one at a time, so that a thread that kills its process does not use up the attempts of others.
+        self._alone = threading.Lock()
+        self._claiming = in_thread(self._claim_all)
+
+    def stop(self, grace: float = GRACE) -> None:
+        """Stop claiming threads, and wait for the runs in progress. In an event loop, use :meth:`astop`.
+
+        Args:
+            grace: The seconds to wait. Other processes then take over the remaining runs, which fail at their next save.
+        """
+        self._stop_claiming()
+        try:
+            with self._changed:
+                self._changed.wait_for(lambda: not self._running, min(grace, threading.TIMEOUT_MAX))
+        finally:
+            self._release_all()
+        concurrent.futures.wait([self._claiming], GRACE)
+
+    async def astop(self, grace: float = GRACE) -> None:
+        """Async version of :meth:`stop`."""
+        await _wait(lambda: self.stop(grace), self._release_all, leave=True)
+
+    def __enter__(self) -> Self:
+        return self
+
+    def __exit__(self, *_: object) -> None:
+        self.stop()
+
+    async def __aenter__(self) -> Self:
+        return self
+
+    async def __aexit__(self, *_: object) -> None:
+        await self.astop()
+
+    def __await__(self) -> Generator[Any, None, Self]:
+        return self.__aenter__().__await__()
+
+    def _stop_claiming(self) -> None:
+        with self._changed:
+            self._is_stopped = True
+            self._changed.notify_all()
+        self._claimer.stop()
+
+    def _release_all(self) -> None:
+        with self._changed:
+            running = list(self._running)
+        concurrent.futures.wait([in_thread(grant.release) for grant in running])  # in parallel, because each may time out
+
+    def _claim_all(self) -> None:
+        topics = [Topic(topic_of(self._graph.name))]
+        while True:
+            with self._changed:
+                self._changed.wait_for(lambda: self._is_stopped or len(self._running) < self._concurrency)
+                if self._is_stopped or (self._loop and self._loop.is_closed()):
+                    return
+                free = self._concurrency - len(self._running)
+            try:
+                grants = self._claimer.claim(free, topics)
+            except HawserError as error:
+                log.error("stopped resuming the threads under %r: %s", self._saver._prefix, error)
+                return
+            with self._changed:
+                self._running.update(grants)
+            for grant in grants:
+                in_thread(self._take_over, grant)
+
+    def _take_over(self, grant: Grant) -> None:
+        takeover = Takeover(self._saver, grant)
+        try:
+            with self._alone if takeover.resumes else contextlib.nullcontext():
+                if not self._is_stopped and not (self._loop and self._loop.is_closed()) and takeover.open():
+                    self._resume(takeover)
+                    if not takeover.has_begun:
+                        postpone(grant.own, RETRY)
+        except BaseException as error:  # not even sys.exit() in a node may stop the other threads
+            if not grant.own.hold._reason:
+                reason = scrub(f"{type(error).__name__}: {error}")
+                log.warning("resuming %r has failed: %s", grant.own.name, reason, exc_info=not isinstance(error, HawserError))
+                postpone(grant.own, RETRY)
+        finally:
+            takeover.close()
+            with self._changed:
+                self._running.discard(grant)
+                self._changed.notify_all()
+
+    def _resume(self, takeover: Takeover) -> None:
+        name = takeover.grant.own.name
+        if unknown := [channel for channel in takeover.channels if channel not in self._graph.channels]:
+            if not takeover.grant.failures:
+                log.warning("not resuming %r, because this graph has no channel %r; give each graph a name", name, unknown[0])
+            return
+        log.info("resuming %r, whose process has died", name)
+        config = takeover.enter()
+        if self._loop:
+            asyncio.run_coroutine_threadsafe(self._run_async(config), self._loop).result()
+        else:
+            self._run(config)
+
+    async def _run_async(self, config: RunnableConfig) -> None:
+        if inspect.isawaitable(result := self._run(config)):
+            await result
