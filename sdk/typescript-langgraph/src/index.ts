@@ -8,5 +8,8 @@
  */
 
 export { aes, type Cipher } from "./aes.js";
-export { CheckpointGone, ConcurrentRun, HawserSaver, type HawserSaverOptions } from "./saver.js";
+export { CheckpointGone, ConcurrentRun } from "./errors.js";
+export type { Graph } from "./run.js";
+export { HawserSaver, type HawserSaverOptions } from "./saver.js";
 export { HawserStore, type HawserStoreOptions } from "./store.js";
+export type { ResumeOptions } from "./takeover.js";

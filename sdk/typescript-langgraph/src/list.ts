@@ -7,6 +7,8 @@ import { type Agent, type Hawser, hasCode, type Version } from "hawserdb";
 import { type Unpacked, unpack } from "./record.js";
 
 export const idLabel = "checkpoint"; // the label that holds the id of the checkpoint stored in a version
+const emptiedLabel = "emptied"; // the label of a version by which a rollback of a thread has emptied a subgraph
+const restoredLabel = "hawser.archive"; // the label of a version that was restored from an archive
 const ahead = 32; // how many checkpoints a listing reads ahead to sort them by id
 export const batch = 16; // max concurrent requests
 
@@ -33,6 +35,27 @@ export async function* recordsOf(agent: Agent, id?: string): AsyncGenerator<Vers
   return undefined;
 }
 
+/** Yields the same versions as `recordsOf`, without those that a rollback or a restore has undone. */
+async function* currentRecordsOf(agent: Agent): AsyncGenerator<Version, undefined> {
+  let maxVersion = Number.POSITIVE_INFINITY;
+  let maxId = "";
+  try {
+    for await (const version of agent.versions()) {
+      const { labels, origin } = version;
+      if (version.state !== "live" || version.version > maxVersion) continue;
+      if (labels[emptiedLabel]) break;
+      const id = labels[idLabel];
+      if (id === undefined || (maxId && id > maxId)) continue;
+      if (origin?.agent === version.agent) maxVersion = origin.version;
+      else if (labels[restoredLabel]) maxId = id;
+      yield version;
+    }
+  } catch (error) {
+    if (!hasCode(error, "not_found")) throw error;
+  }
+  return undefined;
+}
+
 /**
  * Yields the checkpoints that an agent stores, in descending order of id. With `id`, it yields only
  * that checkpoint.
@@ -44,7 +67,7 @@ export async function* recordsOf(agent: Agent, id?: string): AsyncGenerator<Vers
 export async function* newestFirst(agent: Agent, id?: string): AsyncGenerator<Found, undefined> {
   const seen = new Set<string>();
   const found: Found[] = []; // in ascending order of id
-  for await (const { version, labels } of recordsOf(agent, id)) {
+  for await (const { version, labels } of id ? recordsOf(agent, id) : currentRecordsOf(agent)) {
     const id = labels[idLabel] as string;
     if (seen.has(id)) continue;
     seen.add(id);

@@ -33,6 +33,12 @@ export function hasWork({ channel_values: values }: Checkpoint): boolean {
   return hasSends || Object.keys(values).some((name) => name === "__start__" || name.startsWith("branch:to:"));
 }
 
+/** Reports whether nodes may have to run after a checkpoint, including nodes that wait for several others. */
+export function mayHaveWork(checkpoint: Checkpoint): boolean {
+  const joins = Object.entries(checkpoint.channel_values).filter(([name]) => name.startsWith("join:"));
+  return hasWork(checkpoint) || joins.some(([, seen]) => [seen].flat(2).some((node) => typeof node === "string"));
+}
+
 /**
  * Returns the record with its "running" label set to the current time, or removed if `isRunning` is
  * false.

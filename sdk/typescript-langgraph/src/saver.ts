@@ -11,7 +11,9 @@ import {
   type CheckpointPendingWrite,
   type CheckpointTuple,
   type DeltaChannelHistory,
+  ERROR,
   getCheckpointId,
+  INTERRUPT,
   JsonPlusSerializer,
   maxChannelVersion,
   type PendingWrite,
@@ -21,14 +23,18 @@ import {
   WRITES_IDX_MAP,
 } from "@langchain/langgraph-checkpoint";
 import { type ClaimOptions, Hawser, hasCode } from "hawserdb";
-import { optionsOf, Recent } from "hawserdb/adapter";
+import { optionsOf, ProcessLease, Recent } from "hawserdb/adapter";
 import type { Cipher } from "./aes.js";
+import { connect } from "./connection.js";
+import { CheckpointGone, ConcurrentRun } from "./errors.js";
 import { Filter, labelOf, labelsOf, type Metadata } from "./labels.js";
 import { batch, type Found, merge, newestFirst, unpacked } from "./list.js";
 import { idOf, locationAt, locationOf, many, short, ThreadLocation } from "./location.js";
 import { answeredLabel, asksLabel, labelled, withQuestion } from "./questions.js";
 import { type History, type Record, unpack, type Value, type Write, withWrites } from "./record.js";
-import { continuesAfter, hasWork, isInProgress, runEnded, unmarkOnAbort, withMark } from "./running.js";
+import { type Graph, Run, RunHandler, topicOf } from "./run.js";
+import { continuesAfter, hasWork, isInProgress, mayHaveWork, runEnded, unmarkOnAbort, withMark } from "./running.js";
+import { type ResumeOptions, resume, type Threads, unfinished } from "./takeover.js";
 import { ThreadLog } from "./thread-log.js";
 import { load, readerOf, seal } from "./values.js";
 
@@ -36,36 +42,6 @@ import { load, readerOf, seal } from "./values.js";
 // explicitly chosen checkpoint. The key is missing if the thread had no checkpoint.
 const followsKey = "__hawser_follows";
 const replaysKey = "__pregel_replay_state"; // LangGraph sets this key in a subgraph's config when the thread resumes from an old checkpoint
-
-/**
- * Thrown if another run is working on the thread, or has advanced it since this run read it.
- * Nothing of this step was saved.
- */
-export class ConcurrentRun extends Error {
-  /** The name of the class. */
-  override readonly name = "ConcurrentRun";
-
-  /** @internal */
-  constructor(thread: string, what: string) {
-    super(`thread ${JSON.stringify(thread)} ${what}. Run the graph again to continue from the other run's latest checkpoint`);
-  }
-}
-
-/**
- * Thrown if a run or an update continues from a checkpoint that does not exist. Nothing was saved.
- */
-export class CheckpointGone extends Error {
-  /** The name of the class. */
-  override readonly name = "CheckpointGone";
-
-  /** @internal */
-  constructor({ thread, ns }: ThreadLocation, id: string) {
-    const where = `thread ${JSON.stringify(thread)}${ns && `, subgraph ${JSON.stringify(ns)},`}`;
-    const advice =
-      "Retention or prune() may have removed it. Choose a checkpoint from getStateHistory(), or omit the checkpoint id";
-    super(`${where} has no checkpoint ${id} to continue from. ${advice}`);
-  }
-}
 
 /** Options for `HawserSaver`. */
 export interface HawserSaverOptions {
@@ -83,6 +59,8 @@ export interface HawserSaverOptions {
   serde?: SerializerProtocol;
   /** A cipher for the values, such as `aes()`. Nodes then see only names, sizes and times. */
   cipher?: Cipher;
+  /** The time in ms for which this process may be dead or stalled before another one resumes its runs. Default: 3000. */
+  ttl?: number;
 }
 
 /**
@@ -98,17 +76,79 @@ export class HawserSaver extends BaseCheckpointSaver {
   readonly #hasOneWriter: boolean;
   readonly #cipher: Cipher | undefined;
   readonly #logs: Recent<ThreadLog>;
+  readonly #threads: Threads;
+  readonly #runs = new Map<string, Run | undefined>(); // by LangChain's run id
 
   constructor(options: HawserSaverOptions = {}) {
     super(options.serde);
-    const { hawser = new Hawser(), prefix = "langgraph", writers = "any", cipher } = optionsOf(options);
+    const { hawser = new Hawser(), prefix = "langgraph", writers = "any", cipher, ttl = 3000 } = optionsOf(options);
     if (writers !== "any" && writers !== "one") throw new TypeError(`writers must be "any" or "one", not ${writers}`);
     if (!prefix) throw new TypeError('the prefix must not be empty: use a name such as "langgraph"');
+    if (!(ttl >= 500 && ttl <= 3_600_000)) throw new TypeError(`ttl must be between 500 and 3600000 ms, not ${ttl}`);
     this.hawser = hawser;
     this.#prefix = prefix;
     this.#hasOneWriter = writers === "one";
     this.#cipher = cipher;
     this.#logs = new Recent((name) => new ThreadLog(hawser.agent(name), locationAt(prefix, name) ?? new ThreadLocation("")));
+    const logOf = (name: string) => (locationAt(prefix, name)?.ns === "" ? this.#logs.get(name) : undefined);
+    this.#threads = { hawser, prefix, ttl, lease: ProcessLease.of(hawser, ttl), logOf, load: (value) => this.#load(value) };
+  }
+
+  /**
+   * Creates a saver as `PostgresSaver` does, from the addresses of nodes or from `file:PATH`. It
+   * rejects a connection string for PostgreSQL, and ignores `schema`.
+   */
+  static fromConnString(connString: string, options: Omit<HawserSaverOptions, "hawser"> & { schema?: string } = {}): HawserSaver {
+    return new HawserSaver({ ...options, hawser: connect(connString) });
+  }
+
+  /** Does nothing, because Hawser needs no tables. It exists for programs that were written for PostgreSQL. */
+  async setup(): Promise<void> {}
+
+  /** Does nothing, because idle connections close by themselves. It exists for programs that were written for PostgreSQL. */
+  async end(): Promise<void> {}
+
+  /**
+   * Returns a copy of a graph that reports its runs to this saver. If the process dies during such
+   * a run, `resume` and `unfinished` in any process take over the thread.
+   */
+  track<G extends Graph>(graph: G): G {
+    const begin = (thread: unknown, startsWithoutSave: boolean) => this.#begin(thread, topicOf(graph), startsWithoutSave);
+    return graph.withConfig({ callbacks: [new RunHandler(this.#runs, begin)] }) as G;
+  }
+
+  async #begin(thread: unknown, topic: string, startsWithoutSave: boolean): Promise<Run | undefined> {
+    const log = await this.#log(new ThreadLocation(idOf(thread, "the thread id")));
+    if (log.takeover && !log.takeover.run) return log.takeover.begin();
+    if (!(await this.#threads.lease.hasQueues())) return undefined;
+    const run = new Run(log, this.#prefix, topic);
+    try {
+      if ((await run.begin(log.ownersLease || this.#threads.lease)) && startsWithoutSave) await log.relabel(0, "done");
+    } catch (error) {
+      await run.end("failed");
+      throw error;
+    }
+    return run;
+  }
+
+  /**
+   * Yields the threads whose process died during a tracked run, and ends when none is left. With a
+   * graph, it yields only the threads of graphs with that name. No other process gets a thread until
+   * the loop continues: `for await (const config of saver.unfinished()) await graph.invoke(null,
+   * config)`. If threads appear to be running, the loop waits a second longer than `ttl`.
+   */
+  unfinished(graph?: Graph): AsyncGenerator<RunnableConfig> {
+    return unfinished(this.#threads, graph);
+  }
+
+  /**
+   * Resumes a graph's threads whenever their process dies during a tracked run, until the signal
+   * aborts. Exactly one process resumes each thread. A thread that waits at an interrupt, has
+   * finished, has failed or was aborted is not resumed. After three takeovers without a new
+   * checkpoint, a thread is left to a person. Graphs that share a prefix need different names.
+   */
+  resume(graph: Graph, options: ResumeOptions = {}): Promise<void> {
+    return resume(this.#threads, graph, options);
   }
 
   /** Whether a thread's contents must be hidden from nodes. */
@@ -130,6 +170,11 @@ export class HawserSaver extends BaseCheckpointSaver {
     const place = locationOf(config);
     const id = getCheckpointId(config);
     const log = await this.#log(place);
+    if (!place.ns && "control" in config) {
+      if (log.takeover && !log.takeover.run) await log.takeover.begin();
+      const { signal } = config as RunnableConfig;
+      if (signal) [...log.status.runs].some((run) => run.follow(signal));
+    }
     const record = await log.read(id);
     if (!record && "control" in config && id && log.newest) throw new CheckpointGone(place, id); // throw only during a graph run, whose config has the key "control"
     if (!record) return undefined;
@@ -251,6 +296,9 @@ export class HawserSaver extends BaseCheckpointSaver {
         histories: historiesOf(before, channels, metadata),
         labels: labelled(labels, record?.labels[asksLabel]),
       };
+      if (log.status.active && checkpoint.id >= log.newest && !mayHaveWork(checkpoint)) {
+        log.status.stop = { id: checkpoint.id, labels: { status: "done" } };
+      }
       return withMark(made, isMarked && !config.signal?.aborted && continuesAfter(made.writes) !== false);
     });
     await saved.catch(async (error) => {
@@ -288,6 +336,10 @@ export class HawserSaver extends BaseCheckpointSaver {
       });
       const after = withWrites(record ?? early(id, await log.find(log.newest)), added);
       if (place.ns) return after;
+      const stop = writes.find(([channel]) => channel === INTERRUPT || channel === ERROR);
+      if (stop && log.status.active && id >= log.newest) {
+        log.status.stop = { id, labels: { status: stop[0] === ERROR ? "failed" : "waiting" } };
+      }
       const continues = this.#hasOneWriter ? continuesAfter(added) : undefined;
       const marked = continues === undefined ? after : withMark(after, continues);
       return withQuestion(marked, writes, this.#isSecret); // LangGraph also writes the interrupts of subgraphs to the root graph
@@ -424,7 +476,9 @@ export class HawserSaver extends BaseCheckpointSaver {
 
   /** Deletes all checkpoints of a thread and its subgraphs. It rejects an empty id. */
   override async deleteThread(threadId: string): Promise<void> {
-    for await (const name of this.#agentsOf(threadId)) await this.#logs.get(name).delete();
+    const names: string[] = []; // list them first, because the node deletes the subgraphs with the thread
+    for await (const name of this.#agentsOf(threadId)) names.push(name);
+    for (const name of names) await this.#logs.get(name).delete();
   }
 
   /**

@@ -20,6 +20,7 @@ import {
 } from "@langchain/langgraph-checkpoint";
 import { type Agent, Hawser, hasCode } from "hawserdb";
 import { optionsOf, Recent, Remembered, savable, segmentOf, textOfSegment } from "hawserdb/adapter";
+import { connect } from "./connection.js";
 import { maxConflicts } from "./limits.js";
 
 const batch = 100; // max namespaces that are loaded in one request
@@ -117,6 +118,17 @@ export class HawserStore extends BaseStore {
     this.#prefix = prefix;
     this.#namespaceCache = new Recent((name) => new NamespaceItems(hawser.agent(name)));
   }
+
+  /**
+   * Creates a store as `PostgresStore` does, from the addresses of nodes or from `file:PATH`. It
+   * rejects a connection string for PostgreSQL, and ignores `schema`.
+   */
+  static fromConnString(connString: string, options: Omit<HawserStoreOptions, "hawser"> & { schema?: string } = {}): HawserStore {
+    return new HawserStore({ ...options, hawser: connect(connString) });
+  }
+
+  /** Does nothing, because Hawser needs no tables. It exists for programs that were written for PostgreSQL. */
+  async setup(): Promise<void> {}
 
   /** Returns the name of a namespace's agent. It ends in a hash if it would be too long. */
   async #name(namespace: string[]): Promise<string> {

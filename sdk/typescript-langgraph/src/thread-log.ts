@@ -3,14 +3,17 @@
 
 // The agent that stores the checkpoints of one thread or subgraph, and the queue of changes to it.
 
-import { type Agent, type ClaimOptions, hasCode, type Version } from "hawserdb";
-import { checkOwner, patiently, Remembered } from "hawserdb/adapter";
+import { type Agent, type ClaimOptions, hasCode, type Owned, type Version } from "hawserdb";
+import { checkOwner, leaseOf, patiently, Remembered } from "hawserdb/adapter";
+import { ConcurrentRun } from "./errors.js";
 import { maxConflicts } from "./limits.js";
 import { idLabel, newestFirst, recordsOf } from "./list.js";
 import type { ThreadLocation } from "./location.js";
 import { asksLabel, labelled } from "./questions.js";
 import { contentType, pack, type Record, type Unpacked, unpack } from "./record.js";
 import { withMark } from "./running.js";
+import { type Labels, leaseLabel, ThreadStatus } from "./status.js";
+import type { Takeover } from "./takeover.js";
 
 const maxCached = 4; // records that are cached per thread
 const maxRemoved = 512; // max versions that one call removes
@@ -49,6 +52,10 @@ export class ThreadLog extends Remembered {
    * a smaller id are dropped.
    */
   deleted = "";
+  /** The runs on the thread. A subgraph has none. */
+  readonly status = new ThreadStatus();
+  /** The takeover by which this process resumes the thread after a crash. */
+  takeover: Takeover | undefined;
   readonly #unclaimed: Agent; // the handle for writes without a claim
   #agent: Agent;
   #last = ""; // the greatest id of any record; it exceeds `newest` if writes arrive before their checkpoint
@@ -63,9 +70,81 @@ export class ThreadLog extends Remembered {
     this.#unclaimed = this.#agent = agent;
   }
 
-  /** Whether this object writes as the owner of its agent. */
+  /** Whether this object writes as the owner of its agent, and no other process can write. */
   get isOwned(): boolean {
-    return this.#agent !== this.#unclaimed;
+    return this.#agent !== this.#unclaimed && !this.takeover;
+  }
+
+  /** The lease under which this object owns its agent, or "". */
+  get ownersLease(): string {
+    return this.isOwned ? leaseOf(this.#agent as Owned) : "";
+  }
+
+  /** Writes under the claim of a takeover, or without a claim again. */
+  async takeOver(takeover: Takeover | undefined, own = this.#unclaimed): Promise<void> {
+    const before = this.takeover?.claim.own;
+    this.takeover = takeover;
+    this.users += takeover ? 1 : -1;
+    await this.inTurn(async () => (takeover || this.#agent === before) && this.#writeAs(own));
+  }
+
+  /**
+   * Saves the newest checkpoint again with the current status, and reports whether it was saved.
+   * Nothing is saved if another process saves first, if `at` is not 0 or the newest version, or if
+   * the newest version has the status `unless`.
+   */
+  relabel(at = 0, unless?: string): Promise<boolean> {
+    return this.inTurn(async () => {
+      if (unless && (await this.#newestLabels()).status === unless) return false;
+      await this.#refresh();
+      return (at === 0 || at === this.#agent.head) && this.#relabel();
+    });
+  }
+
+  async #relabel(): Promise<boolean> {
+    const record = await this.find(this.newest || this.#last);
+    if (!record || this.status.isSuperseded) return false;
+    try {
+      await this.#save(record);
+      return true;
+    } catch (error) {
+      this.#isKnown = false;
+      if (hasCode(error, "conflict")) return false;
+      throw error;
+    }
+  }
+
+  /** Replaces this process's lease in the labels of the newest version, unless another run has started. */
+  replaceLease(labels: Labels): Promise<void> {
+    return this.inTurn(async () => {
+      if (!this.status.lease) return;
+      await this.#refresh();
+      if ((await this.#newestLabels())[leaseLabel] !== this.status.lease || this.status.active) return;
+      this.status.stop = { id: this.newest, labels };
+      await this.#relabel();
+    });
+  }
+
+  async #newestLabels(): Promise<Labels> {
+    try {
+      return (await this.#agent.show()).version?.labels ?? {};
+    } catch (error) {
+      if (hasCode(error, "not_found")) return {};
+      throw error;
+    }
+  }
+
+  /** Throws the error that a write to this object's agent would get because of another owner. */
+  async #checkOwner(): Promise<void> {
+    if (this.status.isInDoubt) await this.inTurn(() => this.#refresh());
+    this.#checkSuperseded();
+    await checkOwner(this.#agent);
+  }
+
+  #checkSuperseded(): void {
+    if (this.status.isSuperseded) {
+      throw new ConcurrentRun(this.place.thread, "was continued by another process after this process lost its lease");
+    }
   }
 
   /** Changes a record, and returns once the change is saved. */
@@ -107,7 +186,7 @@ export class ThreadLog extends Remembered {
         }
       }
       if (!record || record === before) return;
-      if (this.root) await checkOwner(this.root.#agent);
+      if (this.root) await this.root.#checkOwner();
       try {
         return await this.#save(record);
       } catch (error) {
@@ -132,6 +211,7 @@ export class ThreadLog extends Remembered {
   }
 
   async #save(record: Record): Promise<void> {
+    this.#checkSuperseded();
     const last = greater(this.#last, record.id);
     const newest = record.checkpoint ? greater(this.newest, record.id) : this.newest;
     const state = pack({ place: this.place, record, newest, last });
@@ -139,7 +219,9 @@ export class ThreadLog extends Remembered {
     // version needs that label even if it stores an old checkpoint that received a late write.
     const current = record.id >= newest ? record : await this.find(newest);
     const labels = { [idLabel]: record.id, ...labelled(record.labels, current?.labels[asksLabel]) };
-    await this.#agent.save(state, { contentType, labels });
+    const status = this.status.labels(newest);
+    await this.#agent.save(state, { contentType, labels: { ...labels, ...status } });
+    this.status.onSaved(status);
     this.#remember(record);
     this.newest = newest;
     this.#last = last;
@@ -149,11 +231,13 @@ export class ThreadLog extends Remembered {
 
   /** Loads changes by other processes. */
   async #refresh(): Promise<void> {
+    const { head } = this.#agent;
     try {
       const state = await patiently(this.#agent, (agent) =>
         this.#isKnown ? agent.loadNewer<Uint8Array>() : agent.load<Uint8Array>(),
       );
       if (!state) return;
+      if (head !== this.#agent.head) this.status.onForeignSave();
       const found = this.#unpack(state);
       this.newest = found.newest;
       this.#last = found.last;
@@ -164,6 +248,7 @@ export class ThreadLog extends Remembered {
       await this.#checkNewest();
     } catch (error) {
       if (!hasCode(error, "not_found")) throw error;
+      if (head !== 0) this.status.onForeignSave();
       this.deleted = greater(this.deleted, this.#last);
       this.newest = this.#last = "";
       this.#records.clear();
@@ -324,6 +409,8 @@ export class ThreadLog extends Remembered {
 
   /** Owns the agent while `work` runs. */
   async own<T>(work: (signal: AbortSignal) => Promise<T>, options?: ClaimOptions): Promise<T> {
+    // Waiting for the claim of a takeover would deadlock the loop that resumes the thread.
+    if (this.takeover?.config && !this.takeover.run) return work(this.takeover.claim.own.signal);
     this.users++;
     try {
       return await this.#unclaimed.claim(async (own) => {

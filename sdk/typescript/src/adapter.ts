@@ -12,6 +12,16 @@ import { Hawser } from "./client.js";
 import { HawserError, hasCode } from "./errors.js";
 import { timeFor } from "./http.js";
 
+export {
+  claimTopics,
+  type DueClaim,
+  type LeaseTerm,
+  leaseOf,
+  mayClaimLater,
+  ProcessLease,
+  type TopicOptions,
+} from "./process-lease.js";
+
 const plain = /%(20|24|26|2B|2C|3A|3B|3D|40|7C)/g; // " $&+,:;=@|" stay as they are
 const maxEntries = 256;
 const maxBytes = 32 << 20; // max total size of the cached states

@@ -77,7 +77,7 @@ export async function claimDue(db: Hawser, options: DueOptions): Promise<void> {
           });
           await (signal ? unlessAborted(free, signal) : free);
         }
-        for (const grant of await claim(db, options, Math.ceil(concurrency - running.size))) {
+        for (const grant of await claimOnce(db, options, Math.ceil(concurrency - running.size))) {
           const handled = handle(db, options, grant).finally(() => {
             running.delete(grant.hold);
             onFree();
@@ -102,12 +102,31 @@ export async function claimDue(db: Hawser, options: DueOptions): Promise<void> {
   }
 }
 
-/** Claims up to `count` due agents, and waits if none is due. */
-async function claim(db: Hawser, { prefix, wakeLabel, ttl, signal }: DueOptions, count: number): Promise<Grant[]> {
+/**
+ * Claims up to `count` due agents, and waits if none is due. With `only`, it claims from the given
+ * topics, and does not register the prefix as served.
+ */
+export async function claimOnce(
+  db: Hawser,
+  { prefix, wakeLabel, ttl, signal }: Pick<DueOptions, "prefix" | "wakeLabel" | "ttl"> & { signal?: AbortSignal | undefined },
+  count: number,
+  only?: { topics: string[]; wait: number },
+): Promise<Grant[]> {
+  const wait = only?.wait ?? longPoll;
+  const queues = only?.topics.map((topic) => ({ topic }));
   const leases = Array.from({ length: Math.min(count, maxClaims) }, () => random(16));
-  const request = { prefix, serve: true, wake_label: wakeLabel, leases, ttl_ms: ttl, wait_ms: longPoll, instance: db.instance };
+  const request = {
+    prefix,
+    serve: !only,
+    wake_label: wakeLabel,
+    queues,
+    leases,
+    ttl_ms: ttl,
+    wait_ms: wait,
+    instance: db.instance,
+  };
   const [steady, wall] = now();
-  const answer = await db.call("POST", "queues/claim", { body: JSON.stringify(request), wait: longPoll, signal });
+  const answer = await db.call("POST", "queues/claim", { body: JSON.stringify(request), wait, signal });
   const received = performance.now();
   const { claims, waited_ms, time_ms } = answer.json() as { claims: WireClaim[]; waited_ms: number; time_ms: number };
   return claims.map(({ agent, lease, fence, seen, version, reason, failures, state_base64, messages, more_messages }) => {
@@ -121,17 +140,22 @@ async function claim(db: Hawser, { prefix, wakeLabel, ttl, signal }: DueOptions,
   });
 }
 
+/** Makes a claimed agent due after a delay in ms, and not earlier. */
+export async function postpone(db: Hawser, hold: Hold, delay: number): Promise<void> {
+  if (hold.left <= 0) return;
+  const body = JSON.stringify({
+    agent: hold.name,
+    fence: hold.fence,
+    delay_ms: Math.ceil(Math.min(Math.max(delay, 0), maxDelay)),
+  });
+  await db.call("POST", "queues/postpone", { body, timeout: hold.ttl }).catch(() => {}); // on failure, the agent is due sooner
+}
+
 async function handle(db: Hawser, options: DueOptions, grant: Grant): Promise<void> {
   const { hold } = grant;
   try {
     const delay = options.signal?.aborted || hold.left <= 0 ? undefined : await options.handle(grant);
-    if (delay === undefined || hold.left <= 0) return;
-    const body = JSON.stringify({
-      agent: hold.name,
-      fence: hold.fence,
-      delay_ms: Math.ceil(Math.min(Math.max(delay, 0), maxDelay)),
-    });
-    await db.call("POST", "queues/postpone", { body, timeout: hold.ttl }).catch(() => {}); // on failure, the agent is due sooner
+    if (delay !== undefined) await postpone(db, hold, delay);
   } finally {
     if (hold.times.end !== "stalled") await release(db, hold); // a stalled claim expires, which counts as a failure
   }

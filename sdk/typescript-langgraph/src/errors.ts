@@ -1,0 +1,36 @@
+// Copyright 2026 The Hawser Authors
+// SPDX-License-Identifier: Apache-2.0
+
+// The errors of the checkpointer.
+
+import type { ThreadLocation } from "./location.js";
+
+/**
+ * Thrown if another run is working on the thread, or has advanced it since this run read it.
+ * Nothing of this step was saved.
+ */
+export class ConcurrentRun extends Error {
+  /** The name of the class. */
+  override readonly name = "ConcurrentRun";
+
+  /** @internal */
+  constructor(thread: string, what: string) {
+    super(`thread ${JSON.stringify(thread)} ${what}. Run the graph again to continue from the other run's latest checkpoint`);
+  }
+}
+
+/**
+ * Thrown if a run or an update continues from a checkpoint that does not exist. Nothing was saved.
+ */
+export class CheckpointGone extends Error {
+  /** The name of the class. */
+  override readonly name = "CheckpointGone";
+
+  /** @internal */
+  constructor({ thread, ns }: ThreadLocation, id: string) {
+    const where = `thread ${JSON.stringify(thread)}${ns && `, subgraph ${JSON.stringify(ns)},`}`;
+    const advice =
+      "Retention or prune() may have removed it. Choose a checkpoint from getStateHistory(), or omit the checkpoint id";
+    super(`${where} has no checkpoint ${id} to continue from. ${advice}`);
+  }
+}

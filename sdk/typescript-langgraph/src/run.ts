@@ -1,0 +1,174 @@
+// Copyright 2026 The Hawser Authors
+// SPDX-License-Identifier: Apache-2.0
+
+// Follows one run of a graph from its start to its end.
+
+import { BaseCallbackHandler } from "@langchain/core/callbacks/base";
+import { HawserError } from "hawserdb";
+import type { LeaseTerm, ProcessLease } from "hawserdb/adapter";
+import { labelOf } from "./labels.js";
+import { type Active, type Labels, type Outcome, runningLabels } from "./status.js";
+import type { ThreadLog } from "./thread-log.js";
+
+const defaultName = "LangGraph"; // the name of a graph that was compiled without one
+const retryPause = 1000; // ms between attempts to record the end of a run during an outage
+const maxRetries = 25; // the process's lease outlasts these attempts
+
+/** A compiled graph, or an agent that wraps one. */
+export interface Graph {
+  name?: string | undefined;
+  // biome-ignore lint/suspicious/noExplicitAny: the types of the input and the config depend on the graph
+  invoke(input: any, config?: any): Promise<unknown>;
+  // biome-ignore lint/suspicious/noExplicitAny: as above
+  withConfig(config: any): unknown;
+}
+
+/** Returns the compiled graph inside an agent of LangChain, or the argument. */
+export function compiledOf(graph: Graph): { name?: string | undefined; channels?: object } {
+  return (graph as { graph?: Graph }).graph ?? graph;
+}
+
+/** Returns the topic of the queue for the crashed threads of a graph. */
+export function topicOf(graph: Graph): string {
+  const { name } = compiledOf(graph);
+  return !name || name === defaultName ? "" : labelOf(name);
+}
+
+/** A run of a root graph. It keeps a lease in the thread's labels while it is in progress. */
+export class Run implements Active {
+  isSuperseded = false;
+  /** For a takeover: its number, and the checkpoint at which it began. */
+  resumed: { count: number; at: string } | undefined;
+  /** Called when the run has ended. */
+  onEnd: (() => void) | undefined;
+  readonly #log: ThreadLog;
+  readonly #prefix: string;
+  readonly #topic: string;
+  #process: ProcessLease | undefined; // unset if the run has a claim on the thread, and uses that claim's lease
+  #term: LeaseTerm | undefined;
+  #signal: AbortSignal | undefined;
+  #ended: Promise<void> | undefined;
+
+  constructor(log: ThreadLog, prefix: string, topic: string) {
+    this.#log = log;
+    this.#prefix = prefix;
+    this.#topic = topic;
+  }
+
+  /** Registers the run, and reports whether it has a lease. */
+  async begin(lease: ProcessLease | string): Promise<boolean> {
+    if (typeof lease === "string") this.#term = { lease, left: Number.POSITIVE_INFINITY };
+    else {
+      this.#process = lease;
+      this.#term = await lease.join(this.#onNewTerm);
+    }
+    this.#log.users++;
+    if (!this.#term) return false;
+    this.#log.status.runs.add(this);
+    this.#log.status.stop = undefined;
+    return true;
+  }
+
+  readonly #onNewTerm = (): void => {
+    if (this.isInDoubt && !this.isSuperseded) this.#log.relabel().catch(() => {}); // on failure, the run's next save does the same
+  };
+
+  get isInDoubt(): boolean {
+    return this.#term !== undefined && this.#term.left <= 0;
+  }
+
+  confirm(): void {
+    this.#term = this.#process?.term ?? this.#term;
+  }
+
+  labels(newest: string): Labels {
+    const resumes = this.resumed?.at === newest ? this.resumed.count : 0;
+    return runningLabels(this.#prefix, this.#topic, this.#term as LeaseTerm, resumes);
+  }
+
+  follow(signal: AbortSignal): boolean {
+    if (this.#signal) return this.#signal === signal;
+    this.#signal = signal;
+    if (signal.aborted) this.#onAbort();
+    else signal.addEventListener("abort", this.#onAbort, { once: true });
+    return true;
+  }
+
+  readonly #onAbort = (): void => void this.end("cancelled");
+
+  /** Ends the run. If the thread's labels still have its lease, the outcome replaces that lease. */
+  end(outcome: Outcome): Promise<void> {
+    this.#ended ??= this.#end({ status: outcome });
+    return this.#ended;
+  }
+
+  async #end(labels: Labels): Promise<void> {
+    const { status } = this.#log;
+    this.#signal?.removeEventListener("abort", this.#onAbort);
+    if (status.runs.delete(this) && status.lease && !status.active) {
+      status.stop = { id: this.#log.newest, labels };
+      await this.#replaceLease(labels, maxRetries);
+    }
+    this.#process?.leave(this.#onNewTerm);
+    this.#log.users--;
+    this.onEnd?.();
+  }
+
+  async #replaceLease(labels: Labels, retries: number): Promise<void> {
+    try {
+      await this.#log.replaceLease(labels);
+    } catch (error) {
+      if (retries === 0 || !(error instanceof HawserError) || error.retry === "never") return;
+      setTimeout(() => void this.#replaceLease(labels, retries - 1), retryPause).unref();
+    }
+  }
+}
+
+/** Starts following the run on a thread. `startsWithoutSave` is set if a node may run before the first save. */
+export type Begin = (thread: unknown, startsWithoutSave: boolean) => Promise<Run | undefined>;
+
+/** Receives the starts and the ends of a graph's runs. */
+export class RunHandler extends BaseCallbackHandler {
+  override name = "HawserRunHandler";
+  override awaitHandlers = true;
+  override raiseError = true;
+  readonly #begin: Begin;
+  readonly #runs: Map<string, Run | undefined>;
+
+  /** All handlers of a saver share `runs`, so that a graph with several handlers has one `Run`. */
+  constructor(runs: Map<string, Run | undefined>, begin: Begin) {
+    super();
+    this.#runs = runs;
+    this.#begin = begin;
+  }
+
+  override async handleChainStart(
+    _chain: unknown,
+    inputs: { input?: unknown; lg_name?: unknown; resume?: unknown },
+    id: string,
+    _parent?: string,
+    _tags?: string[],
+    metadata: { [key: string]: unknown } = {},
+  ): Promise<void> {
+    const { thread_id: thread, langgraph_node: node, checkpoint_ns: ns } = metadata;
+    if (thread === undefined || thread === null || thread === "" || node !== undefined || ns || this.#runs.has(id)) return;
+    this.#runs.set(id, undefined);
+    const startsWithoutSave =
+      inputs.lg_name === "Command" ? typeof inputs.resume === "object" : "input" in inputs && inputs.input == null;
+    try {
+      const run = await this.#begin(thread, startsWithoutSave);
+      if (run) run.onEnd = () => this.#runs.delete(id); // LangGraph reports no end for a cancelled stream
+      this.#runs.set(id, run);
+    } finally {
+      if (!this.#runs.get(id)) this.#runs.delete(id);
+    }
+  }
+
+  override async handleChainEnd(_outputs: unknown, id: string): Promise<void> {
+    await this.#runs.get(id)?.end("waiting"); // the last checkpoint of a finished run has already replaced the lease
+  }
+
+  override async handleChainError(_error: unknown, id: string): Promise<void> {
+    await this.#runs.get(id)?.end("failed");
+  }
+}

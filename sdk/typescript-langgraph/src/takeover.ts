@@ -1,0 +1,201 @@
+// Copyright 2026 The Hawser Authors
+// SPDX-License-Identifier: Apache-2.0
+
+// Claims and resumes the threads whose process died during a run.
+
+import { setTimeout as sleep } from "node:timers/promises";
+import type { RunnableConfig } from "@langchain/core/runnables";
+import type { Hawser } from "hawserdb";
+import { claimTopics, type DueClaim, leaseOf, mayClaimLater, type ProcessLease } from "hawserdb/adapter";
+import { ConcurrentRun } from "./errors.js";
+import { contentType, type Value } from "./record.js";
+import { compiledOf, type Graph, Run, topicOf } from "./run.js";
+import { crashedLabel, leaseLabel, type Outcome, resumesLabel } from "./status.js";
+import type { ThreadLog } from "./thread-log.js";
+
+const maxResumes = 3; // takeovers at one checkpoint after which a thread is no longer resumed
+const maxTopics = 64; // per claim call
+const retry = 5000; // ms after which a thread is offered again that this process could not resume
+const longPoll = 20_000;
+const pause = 1000; // ms before a failed claim call is repeated
+// LangGraph adds these keys to a checkpoint's metadata. Most other keys come from the config of the run.
+const ownKeys = ["source", "step", "parents", "writes", "run_id", "counters_since_delta_snapshot"];
+
+/** The parts of a saver that takeovers use. */
+export interface Threads {
+  hawser: Hawser;
+  prefix: string;
+  ttl: number;
+  lease: ProcessLease;
+  /** Returns the log of the thread that an agent stores, or `undefined` for any other agent. */
+  logOf(name: string): ThreadLog | undefined;
+  load(value: Value | undefined): Promise<unknown>;
+}
+
+/** Options for `HawserSaver.resume`. */
+export interface ResumeOptions {
+  /** Stops the claiming of threads. `resume` then waits for the runs in progress. */
+  signal?: AbortSignal;
+  /** The max number of threads that are resumed at once. Default: 8. */
+  concurrency?: number;
+  /** Resumes the thread of a config. Default: `graph.invoke(null, { ...config, durability: "sync" })`. */
+  run?: (config: RunnableConfig) => Promise<unknown>;
+}
+
+/** A claim on a crashed thread. The claim excludes other takeovers, but does not fence ordinary runs. */
+export class Takeover {
+  readonly claim: DueClaim;
+  /** The number of earlier takeovers at the newest checkpoint. */
+  readonly resumes: number;
+  /** The thread's config, if the thread must be resumed. */
+  config: RunnableConfig | undefined;
+  /** The channels that start the next nodes. */
+  channels: string[] = [];
+  /** The run that resumes the thread, once it has started. */
+  run: Run | undefined;
+  readonly #threads: Threads;
+  #log: ThreadLog | undefined; // set between `open` and `detach`
+
+  constructor(threads: Threads, claim: DueClaim) {
+    this.#threads = threads;
+    this.claim = claim;
+    this.resumes = Number(claim.version.labels[resumesLabel]) || 0;
+  }
+
+  /** Makes the saver write under the claim, and sets `config` if the thread must be resumed. */
+  async open(): Promise<void> {
+    const { own, version } = this.claim;
+    const log = version.content_type === contentType && version.labels[leaseLabel] ? this.#threads.logOf(own.name) : undefined;
+    if (!log || log.status.active || log.takeover) return; // with an active run, this process was only paused
+    this.#log = log;
+    await log.takeOver(this, own);
+    const record = await log.read("");
+    if (own.head !== version.version) return;
+    if (!record || this.resumes >= maxResumes) {
+      log.status.stop = { id: log.newest, labels: record ? { [crashedLabel]: String(this.resumes + 1) } : { status: "failed" } };
+      if ((await log.relabel(version.version)) && record) {
+        console.error(`hawserdb: ${own.name} is no longer resumed: its process died ${this.resumes + 1} times at one step`);
+      }
+      return;
+    }
+    const stored = Object.entries((await this.#threads.load(record.metadata)) as object);
+    const given = Object.fromEntries(stored.filter(([key]) => !ownKeys.includes(key)));
+    this.config = { configurable: { ...given, thread_id: log.place.thread }, signal: own.signal };
+    this.channels = [...record.channels.keys()].filter((name) => name.startsWith("branch:to:"));
+  }
+
+  /** Counts the attempt before any node runs. The save also stops a former process that was only paused. */
+  async begin(): Promise<Run> {
+    const log = this.#log as ThreadLog;
+    const { own, version } = this.claim;
+    const run = new Run(log, this.#threads.prefix, version.labels["hawser.topic"] ?? "");
+    run.resumed = { count: this.resumes + 1, at: log.newest };
+    this.run = run;
+    await run.begin(leaseOf(own));
+    if (!(await log.relabel(version.version))) throw new ConcurrentRun(log.place.thread, "was continued by another process");
+    return run;
+  }
+
+  /** Ends the run, and makes the saver write without the claim again. */
+  async detach(outcome: Outcome = "waiting"): Promise<void> {
+    const log = this.#log;
+    this.#log = undefined;
+    await this.run?.end(outcome);
+    await log?.takeOver(undefined);
+  }
+
+  /** Releases the thread. A thread that was not resumed is due again after `delay` ms. */
+  async close(outcome?: Outcome, delay?: number): Promise<void> {
+    await this.detach(outcome);
+    await this.claim.release(this.run ? undefined : delay);
+  }
+}
+
+/** Yields the configs of crashed threads until none is due. Without a graph, it selects all topics. */
+export async function* unfinished(threads: Threads, graph: Graph | undefined): AsyncGenerator<RunnableConfig> {
+  const { hawser, prefix, ttl } = threads;
+  if (!(await threads.lease.hasQueues())) {
+    console.warn("hawserdb: finding crashed threads needs feature level 4, so upgrade all nodes to 0.3.0 or later");
+    return;
+  }
+  const answer = await hawser.call("GET", "queues", { query: { prefix } });
+  const all = (answer.json() as { queues: { prefix: string; topic: string; running: number }[] }).queues;
+  const queues = all.filter((queue) => queue.prefix === prefix && (!graph || queue.topic === topicOf(graph)));
+  // A thread counts as running until the lease of its dead process has expired.
+  const end = performance.now() + (queues.some(({ running }) => running > 0) ? ttl + 1000 : 0);
+  const held = new Set<Takeover>(); // keeps the claims of skipped threads, which would otherwise be due again at once
+  try {
+    for (let i = 0; i < queues.length; ) {
+      const topics = queues.slice(i, i + maxTopics).map(({ topic }) => topic);
+      const wait = Math.ceil(Math.min(Math.max(end - performance.now(), 0), longPoll));
+      const [claim] = await claimTopics(hawser, { prefix, topics, count: 1, ttl, wait });
+      if (!claim) {
+        if (performance.now() >= end) i += maxTopics;
+        continue;
+      }
+      const takeover = new Takeover(threads, claim);
+      held.add(takeover);
+      await takeover.open();
+      if (takeover.config) yield takeover.config;
+      if (takeover.run && held.delete(takeover)) await takeover.close();
+      else await takeover.detach();
+    }
+  } finally {
+    await Promise.all([...held].map((takeover) => takeover.close("cancelled")));
+  }
+}
+
+/** Resumes the crashed threads of a graph until the signal aborts. */
+export async function resume(threads: Threads, graph: Graph, options: ResumeOptions): Promise<void> {
+  const { signal, concurrency = 8, run = (config) => graph.invoke(null, { ...config, durability: "sync" }) } = options;
+  if (!Number.isInteger(concurrency) || concurrency < 1) {
+    throw new TypeError(`concurrency must be a whole number of at least 1, not ${concurrency}`);
+  }
+  const { hawser, prefix, ttl } = threads;
+  const running = new Set<Promise<void>>();
+  let alone = Promise.resolve();
+  let isWarned = false;
+
+  async function takeOver(takeover: Takeover): Promise<void> {
+    const { own, failures } = takeover.claim;
+    let outcome: Outcome = "waiting";
+    try {
+      if (!signal?.aborted) await takeover.open();
+      const { channels } = compiledOf(graph);
+      const unknown = channels && takeover.channels.find((name) => !(name in channels));
+      if (unknown && failures === 0) {
+        console.warn(`hawserdb: not resuming ${own.name}, because this graph has no channel ${unknown}; give each graph a name`);
+      }
+      if (takeover.config && !unknown) await run(takeover.config);
+    } catch (error) {
+      outcome = "failed";
+      if (!own.signal.aborted) console.warn(`hawserdb: resuming ${own.name} has failed:`, error);
+    }
+    await takeover.close(outcome, signal?.aborted ? undefined : retry);
+  }
+
+  try {
+    while (!signal?.aborted) {
+      if (running.size >= concurrency) await Promise.race(running);
+      try {
+        const count = concurrency - running.size;
+        for (const claim of await claimTopics(hawser, { prefix, topics: [topicOf(graph)], count, ttl, wait: longPoll, signal })) {
+          const takeover = new Takeover(threads, claim);
+          // Repeated attempts run one at a time, so that a thread that kills its process does not use up the attempts of others.
+          if (takeover.resumes > 0) alone = alone.then(() => takeOver(takeover));
+          const done: Promise<void> = (takeover.resumes > 0 ? alone : takeOver(takeover)).finally(() => running.delete(done));
+          running.add(done);
+        }
+        isWarned = false;
+      } catch (error) {
+        if (signal?.aborted) break;
+        if (!mayClaimLater(error)) throw error;
+        if (!isWarned) console.warn(`hawserdb: cannot claim the crashed threads under ${prefix}, retrying: ${error}`);
+        isWarned = true;
+        await sleep(pause);
+      }
+    }
+  } finally {
+    await Promise.all(running);
+  }
+}
