@@ -30,6 +30,7 @@ export function SubmitOperation({
       await fetchJSON(operation.call.route, {
         method: operation.call.method,
         body: operation.call.body,
+        headers: operation.call.headers ?? {},
         query: { namespace: here().query.ns },
       });
       done(operation);

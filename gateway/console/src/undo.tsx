@@ -6,6 +6,7 @@
 import { useState } from "preact/hooks";
 import { Action } from "./actions";
 import { type Agent, fetchJSON, isAllowed, path, type Version } from "./api";
+import { checkpointType } from "./checkpoint";
 import { AgentLink, Failure, Name } from "./components";
 import { capitalize, command, count, formatTime, targetArgs, zone } from "./format";
 import { useLoad } from "./hooks";
@@ -173,7 +174,11 @@ async function plan(namespace: string | undefined, prefix: string, at: number, s
     if (found?.sha256 !== version?.sha256) steps.push({ agent, was: found, later: head - (found?.version ?? 0) });
   });
   if (failed.length > 0) throw new Error(failed.join("\n"));
-  return { at, steps: steps.sort((a, b) => a.agent.localeCompare(b.agent)) };
+  // The node rolls back and deletes the subgraphs of a LangGraph thread together with the thread.
+  const graphs = new Set(changed.filter(({ version }) => version?.content_type === checkpointType).map(({ agent }) => agent));
+  const planned = new Set(steps.map(({ agent }) => agent).filter((agent) => graphs.has(agent)));
+  const separate = steps.filter(({ agent }) => !(graphs.has(agent) && planned.has(agent.replace(/\/[^/]*$/, "")) && agent.includes("/")));
+  return { at, steps: separate.sort((a, b) => a.agent.localeCompare(b.agent)) };
 }
 
 /** Runs `act` for all items with limited concurrency, and returns the error messages. */

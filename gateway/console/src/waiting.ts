@@ -14,11 +14,11 @@ const maxFound = 2000;
 
 /** An item that is blocked until a person acts. */
 export interface Waiting {
-  kind: "question" | "message" | "effect" | "transaction" | "quarantine";
+  kind: "question" | "message" | "effect" | "transaction" | "quarantine" | "crash";
   agent: string;
   /** The id of the effect or transaction. */
   id?: string;
-  /** The number of the message, or of the version that contains the question. */
+  /** The number of the message, or of the version that contains the question or crashed. */
   number?: number;
   since: string;
   text?: string;
@@ -106,7 +106,7 @@ export interface Operation {
   next?: string;
   commands: string[];
   /** The API call, or undefined if the operation can be performed only in a terminal. */
-  call?: { method: string; route: string; body: unknown };
+  call?: { method: string; route: string; body: unknown; headers?: Record<string, string> };
 }
 
 /**
@@ -210,6 +210,18 @@ export function resolveEffect(
       route: path("resolve", agent),
       body: { id, state, reason, ...(state === "done" && result ? { result } : {}) },
     },
+  };
+}
+
+/** Returns the operation that leaves the crashed run of a LangGraph thread unfinished. */
+export function dismiss(namespace: string | undefined, { agent, number = 0 }: Waiting): Operation {
+  const version = String(number);
+  return {
+    title: "Dismiss",
+    past: "Dismissed the run of",
+    follows: "The thread keeps its checkpoints, and is not resumed automatically.",
+    commands: [command("hawser", "state", "rollback", "--force", "--expect-version", version, ...targetArgs(namespace, agent, version))],
+    call: { method: "POST", route: path("rollback", agent), body: { version: number, force: true }, headers: { "If-Match": `"${version}"` } },
   };
 }
 

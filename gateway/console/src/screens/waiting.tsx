@@ -16,6 +16,7 @@ import {
   acknowledge,
   answerMessage,
   answerRun,
+  dismiss,
   idOf,
   isRun,
   type Waiting as One,
@@ -71,8 +72,8 @@ export function Waiting({ place }: { place: Place }) {
       )}
       {isComplete && all?.length === 0 && (
         <p class="empty">
-          This page lists questions from agents, effects with an unknown outcome, unacknowledged transactions, and quarantined
-          agents.
+          This page lists questions from agents, effects with an unknown outcome, unacknowledged transactions, quarantined
+          agents, and crashed threads.
         </p>
       )}
       <ul class="needs">
@@ -177,6 +178,16 @@ const parts: Record<
     summary: "Release",
     action: "save",
     Form: QuarantineForm,
+  },
+  crash: {
+    cause: ({ agent, text }) => (
+      <>
+        <AgentLink name={agent} /> has crashed: {text}
+      </>
+    ),
+    summary: "Resume or dismiss",
+    action: "rollback",
+    Form: CrashForm,
   },
 };
 
@@ -359,6 +370,18 @@ function TransactionForm({ namespace, one, done }: ItemProps) {
       </p>
       <TextField label="How the agent's part was handled" value={reason} set={setReason} />
       <SubmitOperation operation={acknowledge(namespace, one, reason)} isReady={reason.trim() !== ""} done={done} />
+    </Fields>
+  );
+}
+
+function CrashForm({ namespace, one, done }: ItemProps) {
+  return (
+    <Fields>
+      <p>
+        A program that calls <code>saver.resume(graph)</code> resumes crashed threads. If the thread keeps crashing, fix the cause,
+        and invoke the graph on the thread without input.
+      </p>
+      <SubmitOperation operation={dismiss(namespace, one)} isReady={true} done={done} />
     </Fields>
   );
 }
