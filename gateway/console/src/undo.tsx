@@ -177,7 +177,9 @@ async function plan(namespace: string | undefined, prefix: string, at: number, s
   // The node rolls back and deletes the subgraphs of a LangGraph thread together with the thread.
   const graphs = new Set(changed.filter(({ version }) => version?.content_type === checkpointType).map(({ agent }) => agent));
   const planned = new Set(steps.map(({ agent }) => agent).filter((agent) => graphs.has(agent)));
-  const separate = steps.filter(({ agent }) => !(graphs.has(agent) && planned.has(agent.replace(/\/[^/]*$/, "")) && agent.includes("/")));
+  const separate = steps.filter(
+    ({ agent }) => !(graphs.has(agent) && planned.has(agent.replace(/\/[^/]*$/, "")) && agent.includes("/")),
+  );
   return { at, steps: separate.sort((a, b) => a.agent.localeCompare(b.agent)) };
 }
 

@@ -220,8 +220,15 @@ export function dismiss(namespace: string | undefined, { agent, number = 0 }: Wa
     title: "Dismiss",
     past: "Dismissed the run of",
     follows: "The thread keeps its checkpoints, and is not resumed automatically.",
-    commands: [command("hawser", "state", "rollback", "--force", "--expect-version", version, ...targetArgs(namespace, agent, version))],
-    call: { method: "POST", route: path("rollback", agent), body: { version: number, force: true }, headers: { "If-Match": `"${version}"` } },
+    commands: [
+      command("hawser", "state", "rollback", "--force", "--expect-version", version, ...targetArgs(namespace, agent, version)),
+    ],
+    call: {
+      method: "POST",
+      route: path("rollback", agent),
+      body: { version: number, force: true },
+      headers: { "If-Match": `"${version}"` },
+    },
   };
 }
 

@@ -172,6 +172,7 @@ export class HawserSaver extends BaseCheckpointSaver {
     const log = await this.#log(place);
     if (!place.ns && "control" in config) {
       if (log.takeover && !log.takeover.run) await log.takeover.begin();
+      if (!log.status.active) log.status.stop = undefined; // the status of a tracked run does not apply to an untracked one
       const { signal } = config as RunnableConfig;
       if (signal) [...log.status.runs].some((run) => run.follow(signal));
     }
@@ -299,6 +300,7 @@ export class HawserSaver extends BaseCheckpointSaver {
       if (log.status.active && checkpoint.id >= log.newest && !mayHaveWork(checkpoint)) {
         log.status.stop = { id: checkpoint.id, labels: { status: "done" } };
       }
+      if (metadata.source === "loop") log.status.advance(parent, checkpoint.id);
       return withMark(made, isMarked && !config.signal?.aborted && continuesAfter(made.writes) !== false);
     });
     await saved.catch(async (error) => {

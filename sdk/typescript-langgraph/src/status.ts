@@ -62,6 +62,11 @@ export class ThreadStatus {
     return labels;
   }
 
+  /** Keeps the status of a cancelled run for a checkpoint that the run had already queued. */
+  advance(parent: string, id: string): void {
+    if (this.stop?.id === parent && this.stop.labels.status === "cancelled") this.stop.id = id;
+  }
+
   /** Records that the newest version has the labels from `labels`. */
   onSaved(labels: Labels): void {
     this.lease = labels[leaseLabel] ?? "";

@@ -42,7 +42,8 @@ export function supervisor(saver: HawserSaver, folder: string, dies = "", interr
 
 if (process.argv[1] === fileURLToPath(import.meta.url)) {
   const [url, prefix, folder, mode] = process.argv.slice(2) as [string, string, string, string];
-  const saver = new HawserSaver({ hawser: new Hawser(url), prefix });
+  const ttl = mode === "resume" ? 8000 : 3000; // a claim that expires on a busy machine would use up an attempt
+  const saver = new HawserSaver({ hawser: new Hawser(url), prefix, ttl });
   const graph = saver.track(supervisor(saver, folder, "dies"));
   const start = { rounds: 0 };
   if (mode === "resume") await saver.resume(graph);

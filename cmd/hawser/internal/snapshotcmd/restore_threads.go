@@ -20,7 +20,7 @@ import (
 )
 
 // withSubgraphs adds the archived subgraphs if --agent names a LangGraph thread. It also returns the
-// time as of which the subgraphs are restored, which is zero for their newest versions.
+// time to restore them to. The zero time selects their newest versions.
 func withSubgraphs(env *cmdutil.Env, c *cli.Context, a *snapshot.Archive, entries []snapshot.Entry, at time.Time) ([]snapshot.Entry, time.Time, error) {
 	if c.String(cmdutil.FlagAgent) == "" {
 		return entries, at, nil

@@ -72,8 +72,8 @@ export function Waiting({ place }: { place: Place }) {
       )}
       {isComplete && all?.length === 0 && (
         <p class="empty">
-          This page lists questions from agents, effects with an unknown outcome, unacknowledged transactions, quarantined
-          agents, and crashed threads.
+          This page lists questions from agents, effects with an unknown outcome, unacknowledged transactions, quarantined agents,
+          and crashed threads.
         </p>
       )}
       <ul class="needs">
@@ -378,8 +378,8 @@ function CrashForm({ namespace, one, done }: ItemProps) {
   return (
     <Fields>
       <p>
-        A program that calls <code>saver.resume(graph)</code> resumes crashed threads. If the thread keeps crashing, fix the cause,
-        and invoke the graph on the thread without input.
+        A program that calls <code>saver.resume(graph)</code> resumes crashed threads. If the thread keeps crashing, fix the
+        cause, and invoke the graph on the thread without input.
       </p>
       <SubmitOperation operation={dismiss(namespace, one)} isReady={true} done={done} />
     </Fields>

@@ -102,6 +102,6 @@ def stop_in_every_way(url: str, prefix: str, folder: pathlib.Path) -> None:
 
 def resume_forever(url: str, prefix: str, folder: pathlib.Path, dies: str) -> None:
     """Resume threads until the process dies."""
-    saver = HawserSaver(Hawser(url), prefix=prefix)
+    saver = HawserSaver(Hawser(url), prefix=prefix, ttl=8)  # a claim that expires on a busy machine would use up an attempt
     saver.resume(supervisor(saver, folder, dies))
     time.sleep(600)

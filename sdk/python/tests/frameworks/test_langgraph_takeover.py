@@ -156,7 +156,8 @@ def test_a_paused_process_cannot_write_after_the_takeover(saver, start, tmp_path
         expired = time.monotonic() + TTL
         until(lambda: is_done(saver, "paused") and time.monotonic() > expired)
     head = saver.hawser.agent(f"{saver._prefix}/paused").show().head
-    until(lambda: os.kill(process.pid, signal.SIGCONT) or process.exitcode is not None)
+    with contextlib.suppress(ProcessLookupError):
+        until(lambda: os.kill(process.pid, signal.SIGCONT) or process.exitcode is not None)
     assert (tmp_path / "rejected").exists()
     assert calls(tmp_path, "paused") == ALL
     assert saver.hawser.agent(f"{saver._prefix}/paused").show().head == head

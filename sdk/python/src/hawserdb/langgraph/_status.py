@@ -46,6 +46,11 @@ class ThreadStatus:
         """Use ``labels`` instead of a run's labels for as long as ``id`` is the newest checkpoint."""
         self._stop = id, labels
 
+    def advance(self, parent: str, id: str) -> None:  # noqa: A002
+        """Keep the status of a cancelled run for a checkpoint that the run had already queued."""
+        if self._stop == (parent, {STATUS: CANCELLED}):
+            self._stop = id, {STATUS: CANCELLED}
+
     def proceed(self) -> None:
         """Undo ``stop``, because a run continues from the newest checkpoint."""
         self._stop = None

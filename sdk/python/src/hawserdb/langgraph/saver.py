@@ -283,6 +283,8 @@ class HawserSaver(BaseCheckpointSaver[str]):
                     channels[name] = version, fresh[name]
             if (run := log.status.active()) and checkpoint["id"] >= log.newest and not run.has_work(checkpoint):
                 log.status.stop(checkpoint["id"], {STATUS: DONE})
+            elif metadata.get("source") == "loop":
+                log.status.advance(parent, checkpoint["id"])
             return Record(
                 checkpoint["id"],
                 parent,
