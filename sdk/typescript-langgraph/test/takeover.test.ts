@@ -21,7 +21,9 @@ let prefix: string;
 let folder: string;
 beforeAll(async () => {
   hawser = await startServer();
-  await until(async () => expect((await hawser.call("GET", "cluster", { query: { namespace: undefined } })).json()).toMatchObject({ feature_level: 4 }));
+  await until(async () =>
+    expect((await hawser.call("GET", "cluster", { query: { namespace: undefined } })).json()).toMatchObject({ feature_level: 4 }),
+  );
 });
 afterAll(() => hawser.stop());
 beforeEach(() => {
