@@ -19,7 +19,7 @@ from typing import Any, NamedTuple
 
 from . import _state
 from ._delta import Copy
-from ._snapshot import Snapshot, are_identical
+from ._identity import Snapshot, are_identical
 
 MIN_SIZE = 4 << 10  # bytes of JSON below which encoding a value is cheaper than tracking it
 BLOCK_SIZE = 32 << 10  # bytes of JSON that a block should not exceed
