@@ -3,6 +3,7 @@
 
 from __future__ import annotations
 
+import asyncio
 import json
 import os
 import ssl
@@ -15,7 +16,7 @@ from pathlib import Path
 
 import pytest
 
-from hawserdb import Hawser, Invalid, Unavailable
+from hawserdb import AsyncHawser, Hawser, Invalid, Unavailable, _scheduler
 
 seen: list[str] = []
 
@@ -116,3 +117,20 @@ def test_explains_certificate_errors(secure, tmp_path):
         with Hawser(url, tls_ca=tls_ca, timeout=1) as client, pytest.raises(Unavailable) as error:
             client.call("GET", "cluster")
         assert advice in str(error.value)
+
+
+def test_async_waits_over_tls_need_no_threads(secure, tmp_path, monkeypatch):
+    """Session tickets make a TLS socket readable before the response arrives."""
+    count = _scheduler.MAX_WORKERS + 1
+    together = threading.Barrier(count, timeout=60)
+
+    def respond_when_all_wait(handler):
+        together.wait()
+        handler.wfile.write(b'HTTP/1.1 200 OK\r\nContent-Type: application/json\r\n\r\n{"messages": []}')
+
+    async def main():
+        async with AsyncHawser(secure, tls_ca=str(tmp_path / "ca.pem"), timeout=120) as db:
+            return await asyncio.gather(*(db.agent("a").receive(timeout=0) for _ in range(count)))
+
+    monkeypatch.setattr(Handler, "do_GET", respond_when_all_wait)
+    assert asyncio.run(main()) == [None] * count

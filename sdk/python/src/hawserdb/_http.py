@@ -185,7 +185,7 @@ class Transport:
         expected, may_extend = time.monotonic(), timeout is None
         not_before: dict[int, float] = {}  # for each endpoint that sent Retry-After
         foreign: set[int] = set()  # the endpoints that belong to another cluster
-        refusal: HawserError | None = None  # the last error from such an endpoint
+        refusal: HawserError | None = None  # the last error that explains more than a later timeout would
         while True:
             pin = self._pin.value
             if self._folder:
@@ -220,6 +220,7 @@ class Transport:
             attempts += 1
             if error.code == "wrong_cluster":
                 foreign.add(index)
+            if error.code == "wrong_cluster" or isinstance(error.__cause__, ssl.SSLCertVerificationError):
                 refusal = error
             if exchange.delay:
                 not_before[index] = time.monotonic() + exchange.delay
