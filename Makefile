@@ -164,7 +164,7 @@ AT_MOST_4M := $(if $(shell command -v timeout),timeout --signal=INT --kill-after
 jepsen-short-runs: jepsen-short
 
 frameworks-short: # test the adapters, without the tests that take longest
-	bash .ci/frameworks '$(PYTHON_DIR)' -k 'not leader and not 200'
+	bash .ci/frameworks '$(PYTHON_DIR)' -k 'not leader and not 200 and not graph_tests'
 
 kubernetes-short: # run the Kubernetes scenarios that cover the most in a few minutes
 	$(MAKE) kubernetes SCENARIOS='install restart lost_majority'

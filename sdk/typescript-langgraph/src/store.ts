@@ -224,7 +224,9 @@ export class HawserStore extends BaseStore {
   async #list({ matchConditions = [], maxDepth, limit = 100, offset = 0 }: ListNamespacesOperation): Promise<string[][]> {
     for (const { path } of matchConditions) segmentsOf(path);
     const found = new Map<string, string[]>();
-    for (const { namespace } of await this.#namespaces()) {
+    const prefix = matchConditions.find(({ matchType }) => matchType === "prefix")?.path ?? [];
+    const literal = prefix.includes("*") ? prefix.slice(0, prefix.indexOf("*")) : prefix;
+    for (const { namespace } of await this.#namespaces(literal)) {
       if (!matchConditions.every((condition) => fits(condition, namespace))) continue;
       const cut = namespace.slice(0, maxDepth);
       found.set(cut.join("\0"), cut);
@@ -300,13 +302,23 @@ function fits({ matchType, path }: MatchCondition, namespace: string[]): boolean
 const operators: { [name: string]: (value: unknown, other: unknown) => boolean } = {
   $eq: isDeepStrictEqual,
   $ne: (value, other) => !isDeepStrictEqual(value, other),
-  $gt: (value, other) => Number(value) > Number(other),
-  $gte: (value, other) => Number(value) >= Number(other),
-  $lt: (value, other) => Number(value) < Number(other),
-  $lte: (value, other) => Number(value) <= Number(other),
+  $gt: (value, other) => compare(value, other) > 0,
+  $gte: (value, other) => compare(value, other) >= 0,
+  $lt: (value, other) => compare(value, other) < 0,
+  $lte: (value, other) => compare(value, other) <= 0,
   $in: (value, others) => Array.isArray(others) && others.some((other) => isDeepStrictEqual(value, other)),
   $nin: (value, others) => !(Array.isArray(others) && others.some((other) => isDeepStrictEqual(value, other))),
 };
+
+/**
+ * Returns a negative number, zero or a positive number for the order of two values, or NaN if they
+ * have none. Values are compared as numbers if possible. Other strings, such as dates, are sorted.
+ */
+function compare(value: unknown, other: unknown): number {
+  const difference = Number(value) - Number(other);
+  if (!Number.isNaN(difference) || typeof value !== "string" || typeof other !== "string") return difference;
+  return value < other ? -1 : Number(value > other);
+}
 
 /** Reports whether a value matches a filter, by equality of the named fields or by operators. */
 function matches(value: unknown, wanted: unknown): boolean {
@@ -316,8 +328,8 @@ function matches(value: unknown, wanted: unknown): boolean {
       const has = typeof value === "object" && value !== null && Object.hasOwn(value, key);
       return matches(has ? (value as { [key: string]: unknown })[key] : undefined, other);
     }
-    const compare = operators[key];
-    if (!compare) throw new TypeError(`unknown filter operator ${key}; expected one of ${Object.keys(operators).join(", ")}`);
-    return compare(value, other);
+    const operator = operators[key];
+    if (!operator) throw new TypeError(`unknown filter operator ${key}; expected one of ${Object.keys(operators).join(", ")}`);
+    return operator(value, other);
   });
 }

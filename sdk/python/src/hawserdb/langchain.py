@@ -18,6 +18,7 @@ from typing import Annotated, Any
 from . import _state
 from ._context import TrackedStep, ignores_instructions
 from ._extra import extra
+from ._release import Release
 from .durable import AsyncRun, Run
 from .durable.execution import inside
 
@@ -34,6 +35,8 @@ with extra("langchain"):
     from langgraph.types import Command
     from typing_extensions import NotRequired, TypedDict
 
+RELEASE = Release("LangChain", "langchain", "1.7.0")
+PARTS = {f"langchain_core.language_models.BaseChatModel.{name}": "self messages" for name in ("generate", "agenerate")}
 COMMANDS = JsonPlusSerializer()
 FIELD = "hawser_middleware"  # a state field with the middleware's token; it appears in no input, output or checkpoint
 MODEL = "the middleware after HawserMiddleware"  # the name in errors for the only code in a model step that receives the context
@@ -163,6 +166,7 @@ def _record_other_calls() -> None:
 
     A call outside of an agent with HawserMiddleware passes through.
     """
+    RELEASE.check(PARTS)
     generate, agenerate = BaseChatModel.generate, BaseChatModel.agenerate
 
     def dump(result: LLMResult) -> Any:

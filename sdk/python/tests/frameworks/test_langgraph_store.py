@@ -233,3 +233,29 @@ def test_expired_items_are_not_shown_and_few_reads_save(store: HawserStore, monk
     short.save(short.load())  # without labels, as TypeScript saves
     assert (store.sweep_ttl(), store.sweep_ttl()) == (2, 0)
     assert store.list_namespaces() == [("for ever",), long]
+
+
+def test_filters_accept_other_forms_of_a_value(store):
+    store.put(
+        ("orders",), "17", {"tags": ("new", "paid"), "count": 5, "price": "9.5", "day": "2026-12-20", "by": {1: [{"a": 1, "b": 2}]}}
+    )
+    matching = [
+        {"tags": ("new", "paid")},
+        {"tags": {"$eq": ("new", "paid")}},
+        {"count": {"$gte": "3"}},
+        {"price": {"$lt": 10}},
+        {"price": {"$lt": "10"}},
+        {"day": {"$gt": "2026-12-03"}},
+        {"by": {1: [{"a": 1}]}},
+    ]
+    others = [{"tags": ("new",)}, {"count": {"$gt": "5"}}, {"day": {"$gt": 3}}, {"missing": {"$lt": 3}}]
+    assert [wanted for wanted in matching + others if store.search(("orders",), filter=wanted)] == matching
+
+
+def test_a_list_reads_only_the_namespaces_below_its_prefix(store, monkeypatch):
+    for user in "abc":
+        store.put(("users", user, "notes"), "key", {})
+    listed, agents = [], store.hawser.agents
+    monkeypatch.setattr(store.hawser, "agents", lambda prefix: (listed.append(agent) or agent for agent in agents(prefix)))
+    assert store.list_namespaces(prefix=("users", "b", "*")) == [("users", "b", "notes")]
+    assert len(listed) == 1

@@ -4,15 +4,19 @@
 from __future__ import annotations
 
 import asyncio
+import contextlib
 import os
 import pathlib
 import re
 import subprocess
 import sys
+import types
 from typing import Any
 
 import pytest
+from agents import Agent, Model, ModelResponse, Runner, SQLiteSession, Usage
 from agents.memory import OpenAIResponsesCompactionSession, Session, SessionSettings
+from openai.types.responses import ResponseOutputMessage, ResponseOutputText
 from outages import check_in_outages
 from relay import Relay
 from upstream import source
@@ -154,3 +158,57 @@ def test_takes_any_id_and_any_text(hawser: testing.Server, name: str) -> None:
     asyncio.run(HawserSession(name, hawser).add_items(items(1) + odd))
     assert asyncio.run(HawserSession(name, hawser, session_settings={"limit": 1}).get_items()) == odd
     assert asyncio.run(HawserSession(name + " ", hawser).get_items()) == []
+
+
+@pytest.mark.parametrize("limit", [2, 3, 10, None])
+def test_compacts_like_sqlite(hawser, limit):
+    """A limit must not give the model a tool result without its call, or prevent the compaction."""
+    past = [
+        {"role": "user", "content": "Book a berth."},
+        {"type": "function_call", "call_id": "c1", "name": "book", "arguments": "{}"},
+        {"type": "function_call_output", "call_id": "c1", "output": "berth 4"},
+        {"role": "assistant", "content": "You have berth 4."},
+    ]
+
+    async def turn(inner):
+        seen = []
+
+        class Scripted(Model):
+            stream_response = None
+
+            async def get_response(self, system_instructions, input, *_, **__):  # noqa: A002
+                seen.append(input)
+                text = ResponseOutputText(type="output_text", text="Yes.", annotations=[])
+                message = ResponseOutputMessage(id="m1", type="message", role="assistant", status="completed", content=[text])
+                return ModelResponse([message], Usage(), "r1")
+
+        async def compact(**request):
+            seen.append(request["input"])
+            return types.SimpleNamespace(output=[{"type": "compaction", "encrypted_content": "summary"}])
+
+        await inner.add_items(past)
+        client = types.SimpleNamespace(responses=types.SimpleNamespace(compact=compact))
+        session = OpenAIResponsesCompactionSession(
+            "chat", inner, client=client, compaction_mode="input", should_trigger_compaction=lambda _: True
+        )
+        await Runner.run(Agent(name="harbour", model=Scripted()), "Is it free?", session=session)
+        return seen, await inner.get_items(100)
+
+    with contextlib.closing(SQLiteSession("chat", session_settings={"limit": limit})) as sqlite:
+        expected = asyncio.run(turn(sqlite))
+    assert expected[1][-1]["type"] == "compaction"
+    assert asyncio.run(turn(HawserSession(f"compact-{limit}", hawser, session_settings={"limit": limit}))) == expected
+
+
+def test_a_compaction_keeps_what_another_process_has_added(hawser):
+    async def run():
+        one, two = HawserSession("raced", hawser), HawserSession("raced", hawser)
+        await one.add_items(items(1, 2, 2))
+        snapshot = await one._get_compaction_snapshot(2)
+        await two.add_items(items(2))
+        assert not await snapshot.replace_suffix(0, items(9))
+        snapshot = await one._get_compaction_snapshot(2, prune_prefix=lambda item: item == items(1)[0])
+        assert await snapshot.replace_suffix(0, items(9))
+        assert await two.get_items() == items(2, 9)
+
+    asyncio.run(run())

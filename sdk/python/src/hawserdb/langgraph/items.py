@@ -5,8 +5,10 @@
 
 from __future__ import annotations
 
+import contextlib
 import json
 import math
+import operator
 from collections.abc import Callable, Mapping
 from typing import Any
 
@@ -18,6 +20,15 @@ from .._state import encode
 def plain(value: Any) -> Any:
     """Return an independent copy of a value after a round trip through JSON."""
     return json.loads(encode({"value": sanitize(value)}, "item")[0])["value"]
+
+
+def plain_filter(wanted: Any) -> Any:
+    """Return a filter whose values have the form in which items are stored. Numbers, including infinity, stay."""
+    if isinstance(wanted, Mapping):
+        return {_key(key): plain_filter(item) for key, item in wanted.items()}
+    if isinstance(wanted, (list, tuple)):
+        return [plain_filter(item) for item in wanted]
+    return wanted if isinstance(wanted, (int, float)) else plain(wanted)
 
 
 def sanitize(value: Any) -> Any:
@@ -43,18 +54,38 @@ def fits(condition: MatchCondition, namespace: tuple[str, ...]) -> bool:
     return len(part) == len(path) and all(wanted in ("*", actual) for wanted, actual in zip(path, part, strict=True))
 
 
+def _ordered(compare: Callable[[Any, Any], bool]) -> Callable[[Any, Any], bool]:
+    """Return a comparison that reads text as a number if it can, as LangGraph's stores do. Other text, such as dates, is sorted."""
+
+    def ordered(value: Any, other: Any) -> bool:
+        if isinstance(value, str) or isinstance(other, str):
+            with contextlib.suppress(TypeError, ValueError, OverflowError):
+                return compare(float(value), float(other))
+        try:
+            return compare(value, other)
+        except TypeError:  # for example, a missing field and a number have no order
+            return False
+
+    return ordered
+
+
 _OPERATORS: dict[str, Callable[[Any, Any], bool]] = {
-    "$eq": lambda value, other: value == other,
-    "$ne": lambda value, other: value != other,
-    "$gt": lambda value, other: value > other,
-    "$gte": lambda value, other: value >= other,
-    "$lt": lambda value, other: value < other,
-    "$lte": lambda value, other: value <= other,
+    "$eq": operator.eq,
+    "$ne": operator.ne,
+    "$gt": _ordered(operator.gt),
+    "$gte": _ordered(operator.ge),
+    "$lt": _ordered(operator.lt),
+    "$lte": _ordered(operator.le),
 }
 
 
 def matches(value: Any, wanted: Any) -> bool:
-    """Report whether a value matches a filter: by equality, by the named fields, or by comparison operators."""
+    """Report whether a value matches a filter: by equality, by the named fields, or by comparison operators.
+
+    The filter must be a result of :func:`plain_filter`.
+    """
+    if isinstance(wanted, list):
+        return isinstance(value, list) and len(value) == len(wanted) and all(map(matches, value, wanted))
     if not isinstance(wanted, Mapping):
         return bool(value == wanted)
     if not any(key.startswith("$") for key in wanted):
@@ -62,7 +93,4 @@ def matches(value: Any, wanted: Any) -> bool:
     unknown = wanted.keys() - _OPERATORS.keys()
     if unknown:
         raise ValueError(f"unknown filter operator {min(unknown)}; expected one of {', '.join(_OPERATORS)}")
-    try:
-        return all(_OPERATORS[key](value, other) for key, other in wanted.items())
-    except TypeError:  # strings and numbers are not comparable
-        return False
+    return all(_OPERATORS[key](value, other) for key, other in wanted.items())

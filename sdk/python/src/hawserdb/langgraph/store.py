@@ -45,7 +45,7 @@ from ..version import Version
 from ._connection import Connection, Ready, connect
 from ._namespace import EXPIRES, NamespaceItems, Stored, is_expired, is_stale, may_have_expired
 from ._vectors import Vector, pack, score, texts_of, unit
-from .items import fits, matches, plain, sanitize
+from .items import fits, matches, plain, plain_filter, sanitize
 
 if TYPE_CHECKING:
     from typing_extensions import Self
@@ -269,9 +269,11 @@ class HawserStore(BaseStore):
         if op.query and query is None:
             _warn("search() ignores the query, and returns the newest items that match the filter")
 
+        wanted = plain_filter(op.filter or {})
+
         def scored() -> Iterator[tuple[float | None, LocatedItem]]:
             for entry in self._items(self._namespaces(op.namespace_prefix)):
-                if matches(entry.item["value"], op.filter or {}):
+                if matches(entry.item["value"], wanted):
                     similarity = score(query, entry.item.get("vectors", ())) if query else None
                     if query and similarity is None and "vectors" in entry.item:
                         warnings.warn("HawserStore has items whose vectors have a different length: put() them again", stacklevel=1)
@@ -290,9 +292,9 @@ class HawserStore(BaseStore):
         conditions = op.match_conditions or ()
         for condition in conditions:
             _segments(condition.path)
-        candidates = [
-            (namespace, version) for namespace, version in self._namespaces() if all(fits(c, namespace) for c in conditions)
-        ]
+        prefix = next((condition.path for condition in conditions if condition.match_type == "prefix"), ())
+        below = self._namespaces(tuple(itertools.takewhile(lambda part: part != "*", prefix)))
+        candidates = [(namespace, version) for namespace, version in below if all(fits(c, namespace) for c in conditions)]
         unsure = {
             namespace: version
             for namespace, version in candidates

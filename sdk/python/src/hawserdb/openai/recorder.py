@@ -5,27 +5,44 @@
 
 from __future__ import annotations
 
+import contextlib
 import contextvars
 import dataclasses
-from collections.abc import Callable
+import functools
+import threading
+from collections.abc import Callable, Iterator
 from typing import Any
 
 from agents import Agent, FunctionTool, Handoff, Model, ModelProvider, RunConfig, Tool
 from agents.run import get_default_agent_runner, set_default_agent_runner
 from agents.tool_context import ToolContext
 
+from .._release import Release
 from . import tools
 from .steps import RecordedSession, Steps, recorded_model
+
+RELEASE = Release("the OpenAI Agents SDK", "openai-agents", "0.28.0")
+PARTS = {
+    "agents.run.AgentRunner.run": "self starting_agent input",
+    "agents.run.AgentRunner.run_streamed": "self starting_agent input",
+    "agents.FunctionTool._agent_instance": "",
+}
 
 Prepare = Callable[[dict[str, Any]], tuple[Agent[Any], dict[str, Any]]]  # returns the agent and the options to run
 
 _agent_tool: contextvars.ContextVar[tuple[Agent[Any], Prepare] | None] = contextvars.ContextVar("hawserdb tool", default=None)
 
 
+@functools.cache
+def _check_release() -> None:
+    RELEASE.check(PARTS)
+
+
 class Recorder:
     """Creates the recording copies for one call of an agent."""
 
     def __init__(self, steps: Steps, config: RunConfig) -> None:
+        _check_release()
         self._steps = steps
         self._agents: dict[int, tuple[Agent[Any], Agent[Any]]] = {}  # holds the original too, so that its id is not reused
         self._inner: dict[str, Recorder] = {}  # recorders for calls of agents that are used as tools
@@ -88,12 +105,10 @@ class Recorder:
                     self._inner[key] = Recorder(Steps(run, tool._agent_instance.name, f"{key} / "), config)
                 return self._inner[key].agent(tool._agent_instance), self._inner[key].options(given)
 
-            runner: Any = get_default_agent_runner()
-            if not isinstance(runner, _Runner):
-                set_default_agent_runner(_Runner(runner))  # type: ignore[arg-type]
             token = _agent_tool.set((tool._agent_instance, prepare))
             try:
-                return await tool.on_invoke_tool(context, arguments)
+                with _wrapped_runner():
+                    return await tool.on_invoke_tool(context, arguments)
             finally:
                 _agent_tool.reset(token)
 
@@ -115,6 +130,8 @@ class _Runner:
 
     def __init__(self, runner: Any) -> None:
         self._runner = runner
+        self.users = 0
+        """The number of agent tools that are running and need this wrapper."""
 
     def __getattr__(self, name: str) -> Any:
         attribute = getattr(self._runner, name)
@@ -126,3 +143,24 @@ class _Runner:
             return attribute(starting_agent, input, **options)
 
         return run if name in ("run", "run_streamed") else attribute
+
+
+_wrapping = threading.Lock()
+
+
+@contextlib.contextmanager
+def _wrapped_runner() -> Iterator[None]:
+    """Make a _Runner the SDK's default runner, and restore the previous runner when the last agent tool has ended."""
+    with _wrapping:
+        runner: Any = get_default_agent_runner()
+        if not isinstance(runner, _Runner):
+            runner = _Runner(runner)
+            set_default_agent_runner(runner)
+        runner.users += 1
+    try:
+        yield
+    finally:
+        with _wrapping:
+            runner.users -= 1
+            if not runner.users and get_default_agent_runner() is runner:  # the program may have set its own runner meanwhile
+                set_default_agent_runner(runner._runner)

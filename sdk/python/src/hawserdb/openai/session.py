@@ -5,11 +5,14 @@
 
 from __future__ import annotations
 
+import dataclasses
+import itertools
 import json
+from collections.abc import Awaitable, Callable
 from typing import Any
 
 from agents.items import TResponseInputItem
-from agents.memory import SessionSettings
+from agents.memory import SessionABC, SessionSettings
 from agents.memory.session import _await_mutation
 from agents.memory.session_settings import coerce_session_settings
 
@@ -19,7 +22,16 @@ from ..client import Hawser, client_of
 from ..errors import Invalid
 
 
-class HawserSession:
+@dataclasses.dataclass(frozen=True)
+class _Snapshot:
+    """The newest items of a session, in the form that the SDK's compaction expects from its own sessions."""
+
+    items: list[TResponseInputItem]
+    complete: bool
+    replace_suffix: Callable[[int, list[TResponseInputItem]], Awaitable[bool]]
+
+
+class HawserSession(SessionABC):
     """A session whose history is stored in a Hawser agent, ``sessions/<session_id>``.
 
     Several processes may use a session concurrently without losing items. Added items remain if the run that added
@@ -46,10 +58,43 @@ class HawserSession:
         """Return the history, or its newest ``limit`` items, oldest first."""
         if limit is None and self.session_settings:
             limit = self.session_settings.limit
+        # The SDK needs the limit to drop tool results whose calls were cut off. Older releases lack this hook.
+        if hasattr(self, "_take_history_window") and (window := self._take_history_window()):
+            window.limit = limit
         lines = await _call(self._lines.read) or []
         if limit is not None:
             lines = lines[-limit:] if limit > 0 else []
         return [json.loads(line) for line in lines]
+
+    _windowed_get_items = get_items  # the SDK offers its window only to this method, and not to a subclass's override
+
+    async def _get_compaction_snapshot(
+        self, limit: int, *, prune_prefix: Callable[[TResponseInputItem], bool] | None = None
+    ) -> _Snapshot | None:
+        """Return the newest items for the SDK's compaction, which can then replace some of them atomically.
+
+        The replacement also removes the oldest items for which ``prune_prefix`` returns true.
+        """
+        if (type(self).get_items, type(self).add_items) != (HawserSession.get_items, HawserSession.add_items):
+            return None  # the snapshot would bypass a subclass that transforms items
+        seen = await _call(self._lines.read) or []
+        first = max(len(seen) - limit, 0)
+
+        async def replace_suffix(start: int, output: list[TResponseInputItem]) -> bool:
+            if first + start >= len(seen):
+                return False
+            kept = itertools.dropwhile(lambda line: prune_prefix and prune_prefix(json.loads(line)), seen[: first + start])
+            new, is_replaced = [*kept, *map(line_of, output)], False
+
+            def replace(lines: list[bytes]) -> list[bytes] | None:
+                nonlocal is_replaced
+                is_replaced = lines == seen
+                return new if is_replaced else None
+
+            await _await_mutation(_call(self._lines.change, replace))
+            return is_replaced
+
+        return _Snapshot([json.loads(line) for line in seen[first:]], first == 0, replace_suffix)
 
     async def add_items(self, items: list[TResponseInputItem]) -> None:
         """Append items to the history atomically."""

@@ -6,9 +6,9 @@
 from .._extra import extra
 
 with extra("pydantic-ai"):
-    from .release import checked_release
+    from .release import PARTS, RELEASE
 
-with checked_release():
+with RELEASE.checked(PARTS):
     from .conversations import HawserConversationStore
     from .durability import HawserDurability
 

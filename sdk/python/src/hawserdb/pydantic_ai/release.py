@@ -1,39 +1,34 @@
 # Copyright 2026 The Hawser Authors
 # SPDX-License-Identifier: Apache-2.0
 
-"""The private parts of Pydantic AI that the adapter needs. Any release may remove them."""
+"""The parts of Pydantic AI that the adapter patches, and the private parts that it reads. Any release may change them."""
 
 from __future__ import annotations
 
-import contextlib
-import pkgutil
-from collections.abc import Iterator
+import pydantic_ai  # noqa: F401  # a missing framework needs other advice than an unsupported release
 
-import pydantic_ai
+from .._release import Release
 
-TESTED = "2.82.0"
-PRIVATE = {  # in addition to those that the adapter imports
-    "RunContext": "_appended_messages _cancellation _compaction_requests _publish_event _queue_pending _tool_call_order",
-    "capabilities.CombinedCapability": "_before_model_request_step",
+RELEASE = Release("Pydantic AI", "pydantic-ai-slim", "2.82.0")
+
+_PATCHED = {
+    "RunContext._publish_event": "self event",
+    "RunContext._queue_pending": "self pending",
+    "capabilities.AbstractCapability.process_history": "self ctx messages",
+    "capabilities.CombinedCapability._before_model_request_step": "self ctx request_context",
+    "capabilities.CombinedCapability.after_model_request": "self ctx",
+    "capabilities.CombinedCapability.on_model_request_error": "self ctx",
+    "capabilities.CombinedCapability.prepare_model_request": "self ctx request_context",
+    "capabilities.CombinedCapability.wrap_model_request": "self ctx request_context handler",
+}
+_READ = {  # in addition to the names that the adapter imports
+    "RunContext": "_appended_messages _cancellation _compaction_requests _tool_call_order",
     "models.Model": "_refresh_http_client _run_scope",
     "models.ModelRequestContext": "_usage_responses streaming",
     "external_events": "_current_waiter _IN_PROCESS_WAITER",
     "_usage_attribution": "record_request record_tool_call record_usage",
 }
-
-
-@contextlib.contextmanager
-def checked_release() -> Iterator[None]:
-    """Wrap the adapter's imports, and reject a release that lacks a private part before any model call is paid for."""
-    try:
-        yield
-        for path, names in PRIVATE.items():
-            owner = pkgutil.resolve_name(f"pydantic_ai.{path}")
-            for name in names.split():
-                if name not in getattr(owner, "__dataclass_fields__", ()):
-                    getattr(owner, name)
-    except (ImportError, AttributeError) as error:
-        raise ImportError(
-            f"Hawser's adapter does not work with Pydantic AI {pydantic_ai.__version__}: {error}. "
-            f"Upgrade hawserdb, or install the tested release: pip install pydantic-ai-slim=={TESTED}"
-        ) from error
+PARTS = {
+    **{f"pydantic_ai.{path}": parameters for path, parameters in _PATCHED.items()},
+    **{f"pydantic_ai.{path}.{name}": "" for path, names in _READ.items() for name in names.split()},
+}
