@@ -274,7 +274,8 @@ def test_a_repeated_start_tries_no_save(db: Hawser, monkeypatch: pytest.MonkeyPa
     assert job.run("a") == 7
 
 
-def test_labels_name_the_running_step_and_the_question(db: Hawser) -> None:
+def test_labels_name_the_running_step_and_the_question(db: Hawser, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(durable.claim, "BEGIN_WINDOW", 0)  # every attempt saves its start
     seen: list[list[str | None]] = []
 
     def look() -> None:

@@ -19,8 +19,9 @@ T = TypeVar("T")
 
 def fire(event: Future[None]) -> None:
     """Complete a future, unless it is done."""
-    with contextlib.suppress(InvalidStateError):
-        event.set_result(None)
+    if not event.done():  # the check is faster than the exception
+        with contextlib.suppress(InvalidStateError):
+            event.set_result(None)
 
 
 async def wait_for_future(future: Future[Any], seconds: float | None) -> None:

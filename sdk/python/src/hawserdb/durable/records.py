@@ -62,9 +62,9 @@ class Records:
         self._written: list[int] = []  # the places of the ended records in the document
         self._stale = math.inf  # the document is outdated from this place on
         keys = [*stored]
-        ended = len(keys) - len(positions)
+        ended = max(len(keys) - len(positions), 0)
         for position, key in zip(reversed(positions), reversed(keys[ended:]), strict=False):
-            keys.insert(position, key)
+            keys.insert(min(position, ended), key)  # no record is lost, even if a person has edited the state
         for key in keys[: len(stored)]:
             self.put(key, stored[key])
 
