@@ -234,6 +234,7 @@ def test_cancel_ends_a_run_during_a_step_and_keeps_its_receipt(db: Hawser) -> No
         running = pool.submit(order.run, "a")
         try:
             assert began.wait(120)
+            until(lambda: durable.status("a").steps)  # the start of a step may be saved in the background
             durable.cancel("a")
             durable.cancel("a")
             assert durable.status("a").steps == {"pay": "has begun attempt 1"}
