@@ -44,7 +44,7 @@ class Loop:
     def __init__(self, loop: Any, frame: FrameType | None) -> None:
         self._loop, self._frame = loop, frame
         names = frame.f_locals if frame else {}
-        self._queue = getattr(names.get("stream"), "_queue", ())
+        self._queue: Any = getattr(names.get("stream"), "_queue", ())
         self.manager: BaseRunManager = loop.manager
         self.input: object = getattr(loop, "input", None)
         self.name: str | None = getattr(names.get("self"), "name", None)
