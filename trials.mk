@@ -9,7 +9,7 @@ PROMETHEUS ?= prometheus
 RELEASED ?= 8fa9f673
 
 .PHONY: sim sim-mutants jepsen-soak jepsen-liveness jepsen-mutants drill outages pool fleet takeover claims-judge bank messages examples-soak failover calm alerts-live operator
-.PHONY: bench bench-peers bench-python frameworks-bench frameworks-newest neighbours growth queues cluster-costs console-large
+.PHONY: bench bench-peers bench-python frameworks-bench frameworks-newest neighbours growth large-store clusters queues cluster-costs console-large
 
 jepsen-soak: ## run after run for DURATION (8h); the report is soak.md in OUT (a new /tmp/hawser-soak-TIME)
 	$(GO) run ./jepsen -duration 1m -soak $(or $(DURATION),8h) -out $(or $(OUT),/tmp/hawser-soak-$$(date +%Y%m%d-%H%M%S))
@@ -95,6 +95,13 @@ neighbours: ## measure how much large saves, archives and other work slow the sm
 growth: ## save and restore with a thousand agents and with AGENTS (1000000), with VERSIONS (10) each; DELTAS=1 saves differences
 	$(GO) test -count=1 -v -timeout 90m -run '^TestGrowth$$' ./cmd/hawser -args -growth.agents=$(or $(AGENTS),1000000) \
 		-growth.versions=$(or $(VERSIONS),10) -growth.clients=$(or $(CLIENTS),64) -growth.duration=$(or $(DURATION),60s) $(if $(DELTAS),-growth.deltas)
+
+large-store: ## save, restore, restart and catch up with a store of ten times a node's MEMORY (256 MiB; as root)
+	$(GO) test -count=1 -v -timeout 90m -run '^TestLargeStore$$' ./cmd/hawser -args -growth.memory=$(or $(MEMORY),256) \
+		-growth.agents=$$((400 * $(or $(MEMORY),256))) -growth.versions=10 -growth.size=2500 -growth.clients=64 -growth.duration=$(or $(DURATION),20s)
+
+clusters: ## compare the saves of 1, 2 and 4 independent clusters whose nodes have equal CPU quotas (as root)
+	$(GO) test -count=1 -v -timeout 30m -run '^TestIndependentClusters$$' ./cmd/hawser -args -clusters.duration=$(or $(DURATION),8s) -clusters.rounds=$(or $(ROUNDS),3)
 
 queues: ## compare workers with AGENTS (1000000) finished runs or sleeping agents and with none, and a wake-up with a save; PART=sleeping runs one part
 	$(GO) test -count=1 -v -timeout 60m -run '^TestQueueCosts$$/$(PART)' ./cmd/hawser -args -queues.agents=$(or $(AGENTS),1000000) \

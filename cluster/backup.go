@@ -23,9 +23,7 @@ import (
 )
 
 const (
-	// archiveRate is the maximum rate, in bytes per second, at which a backup reads the state. The
-	// backup checks that limit after every archiveChunkBytes.
-	archiveRate       = 64 << 20
+	// archiveChunkBytes is the number of bytes that a backup reads between two checks of its rate.
 	archiveChunkBytes = 128 << 10
 	// leaderTimeout limits the request for the cluster's time.
 	leaderTimeout = 10 * time.Second
@@ -74,7 +72,7 @@ func (n *Node) startBackup() {
 	n.backups = backup.Start(backup.Config{
 		To: cfg.To, Every: cfg.Every, Keep: cfg.Keep, Turn: n.backupRank, Write: n.writeArchive, Secrets: n.cfg.encryptionKey().Read,
 		Cluster: func() string { return backupstore.ClusterOf(n.machine.Info().ClusterID) }, Logger: n.componentLog("backup"),
-		Now: n.leaderTime, Unchanged: n.unchangedSince, Purges: n.purges, Rest: flowcontrol.NewThrottle(archiveRate, &n.machine.Disk().Pacer).Wait,
+		Now: n.leaderTime, Unchanged: n.unchangedSince, Purges: n.purges, Rest: flowcontrol.NewThrottle(n.cfg.Resources.BackupRate, &n.machine.Disk().Pacer).Wait,
 	})
 }
 
@@ -154,6 +152,18 @@ func (n *Node) backupRank() (before int, eligible bool) {
 	return before, before >= 0 && leader != "" && info.Generation != 0 && !info.Importing && !awaitsRestore
 }
 
+// announceArchiveSize gives the backup destination the size of the store, as an estimate of the size
+// of a full archive.
+func (n *Node) announceArchiveSize() {
+	hinter, ok := n.cfg.Backup.To.(backupstore.SizeHinter)
+	if !ok {
+		return
+	}
+	if metrics, err := n.machine.Metrics(); err == nil { // an upload also works without an estimate
+		hinter.ExpectSize(int64(metrics.DiskBytes)) //nolint:gosec // a disk size fits in an int64
+	}
+}
+
 // writeArchive writes an archive that contains every write acknowledged before the call.
 func (n *Node) writeArchive(ctx context.Context, f io.Writer, at time.Time) (err error) {
 	view, err := n.linearizableView(ctx)
@@ -165,6 +175,7 @@ func (n *Node) writeArchive(ctx context.Context, f io.Writer, at time.Time) (err
 	if err != nil {
 		return err
 	}
+	n.announceArchiveSize()
 	w, err := snapshot.NewWriter(f, header)
 	if err != nil {
 		return err
@@ -172,7 +183,7 @@ func (n *Node) writeArchive(ctx context.Context, f io.Writer, at time.Time) (err
 	if err := access.Each(w.Append); err != nil {
 		return err
 	}
-	reading, read := flowcontrol.NewThrottle(archiveRate, &n.machine.Disk().Pacer), 0
+	reading, read := flowcontrol.NewThrottle(n.cfg.Resources.BackupRate, &n.machine.Disk().Pacer), 0
 	var encoded []byte
 	err = view.ExportAll(ctx, "", "", func(item snapshot.Item) error {
 		encoded = snapshot.AppendItem(encoded[:0], item)

@@ -4,6 +4,7 @@
 package cluster
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"path/filepath"
@@ -20,7 +21,7 @@ import (
 func (n *Node) openCatchUp() error {
 	source, err := catchup.NewSource(catchup.SourceConfig{
 		Dir: filepath.Join(n.dir.Path(), "send", "catchup"), FS: n.dir.FS(), Checkpoint: n.machine.Checkpoint, Keys: n.keys,
-		BytesPerSecond: n.cfg.Tuning.FetchBytesPerSecond, Pacer: &n.machine.Disk().Pacer, Logger: n.componentLog("catchup"),
+		BytesPerSecond: cmp.Or(n.cfg.Tuning.FetchBytesPerSecond, n.cfg.Resources.CatchUpRate), Pacer: &n.machine.Disk().Pacer, Logger: n.componentLog("catchup"),
 	})
 	if err != nil {
 		return &halt.Error{Reason: halt.Directory, Where: n.dir.Path(), Err: err}

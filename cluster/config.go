@@ -101,6 +101,8 @@ type Config struct {
 	EncryptionKeyFile, EncryptionKeyCommand string
 	// Backup configures scheduled backups.
 	Backup Backup
+	// Resources limits the caches and the rates of background copies.
+	Resources Resources
 	// WebhookFile is the file that holds the URL to which the node posts signals while it leads.
 	// Default: no webhook.
 	WebhookFile string
@@ -126,6 +128,7 @@ func (c Config) withDefaults() Config {
 	set(&c.GossipAddr, DefaultGossipAddr)
 	set(&c.HTTPAddr, DefaultHTTPAddr)
 	set(&c.LogStore, "wal")
+	c.Resources = c.Resources.withDefaults()
 	if c.Voters == 0 {
 		c.Voters = max(DefaultVoters, c.BootstrapExpect)
 	}
@@ -191,7 +194,7 @@ func (c Config) Validate() error {
 	if err := alert.CheckWebhook(c.WebhookFile); err != nil {
 		errs = append(errs, err)
 	}
-	errs = append(errs, c.checkSecurity()...)
+	errs = slices.Concat(errs, c.Resources.validate(), c.checkSecurity())
 	slices.SortFunc(errs, func(a, b error) int { return compareText(a, b) })
 	return errors.Join(errs...)
 }
@@ -285,9 +288,10 @@ type Tuning struct {
 	Stabilise time.Duration
 	// BallastBytes is the size of the ballast file. A negative value disables the file.
 	BallastBytes int64
-	// CacheBytes and MemTableBytes are the sizes of the storage engine's cache and memtable.
+	// CacheBytes and MemTableBytes are the sizes of the storage engine's cache and memtable. They
+	// replace the sizes that Resources.CacheSize implies.
 	CacheBytes, MemTableBytes int64
-	// FetchBytesPerSecond limits the total rate at which lagging members fetch this node's state.
+	// FetchBytesPerSecond replaces Resources.CatchUpRate, and may be below its minimum.
 	FetchBytesPerSecond int64
 	// ScrubDelay is the time from a save to its verification.
 	ScrubDelay time.Duration

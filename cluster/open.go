@@ -136,9 +136,9 @@ func (n *Node) openDirectory(ctx context.Context) error {
 }
 
 func (n *Node) openMachine() error {
-	machine, err := fsm.Open(filepath.Join(n.dir.Path(), "state"), fsm.Options{
-		FS: n.dir.FS(), Logger: n.componentLog("state"), Halt: n.halt, Keys: n.keys, CacheBytes: n.cfg.Tuning.CacheBytes, MemTableBytes: n.cfg.Tuning.MemTableBytes,
-	})
+	opts := n.cfg.storeOptions()
+	opts.FS, opts.Logger, opts.Halt, opts.Keys = n.dir.FS(), n.componentLog("state"), n.halt, n.keys
+	machine, err := fsm.Open(filepath.Join(n.dir.Path(), "state"), opts)
 	n.machine = machine
 	if err != nil {
 		return err

@@ -72,6 +72,14 @@ http-addr: 127.0.0.1:7480
 # Minimum free disk space in bytes. Default: 5 % of the disk, at least 2 GiB.
 #min-free-disk: 10737418240
 
+# Total size of the caches. Default: an eighth of the memory of the machine or its cgroup.
+#cache-size: 2GiB
+
+# Bytes per second at which the store is copied to a new node, and read for a backup.
+# Default: 32 MiB per CPU, from 64 MiB to 1 GiB.
+#catch-up-rate: 256MiB
+#backup-rate: 256MiB
+
 # Level: debug, info, warn, error, or a file that contains one of these. Format: text or json.
 #log-level: info
 #log-format: text

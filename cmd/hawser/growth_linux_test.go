@@ -25,6 +25,7 @@ import (
 	"github.com/hawserdb/hawser/client"
 	"github.com/hawserdb/hawser/cmd/hawser/internal/cmdtest"
 	"github.com/hawserdb/hawser/fsm"
+	"github.com/hawserdb/hawser/internal/proc/localcluster"
 	"github.com/hawserdb/hawser/internal/proc/procfs"
 	"github.com/hawserdb/hawser/internal/telemetry/histogram"
 	"github.com/hawserdb/hawser/internal/testutil"
@@ -74,7 +75,7 @@ func TestGrowth(t *testing.T) {
 	}
 	for _, agents := range slices.Compact([]int{1000, *growthAgents}) {
 		t.Run(fmt.Sprint(agents), func(t *testing.T) {
-			g := startGrowing(t, agents)
+			g := startGrowing(t, agents, nil)
 			g.measureSaves(t)
 			memory, disk := g.size(t)
 			g.measure(t, *growthTime/3, g.restore) // discard this first measurement, which overlaps with compactions left over from the saves
@@ -92,13 +93,19 @@ func TestGrowth(t *testing.T) {
 }
 
 // startGrowing starts three nodes with the given number of agents, and waits until the nodes have
-// loaded them into memory.
-func startGrowing(t *testing.T, agents int) *growing {
+// loaded them into memory. If wrapper is not nil, it starts each node, and the nodes share no files.
+func startGrowing(t *testing.T, agents int, wrapper func(node int) []string) *growing {
 	t.Helper()
 	store := grownStore(t, agents)
-	g := &growing{testCluster: startCluster(t, 3), heads: slices.Repeat([]uint64{uint64(*growthVersions)}, agents)} //nolint:gosec // a small, non-negative count
+	dir := t.TempDir()
+	plan, err := localcluster.PlanFree(dir, 3)
+	cmdtest.NoError(t, err)
+	g := &growing{testCluster: startClusterWith(t, dir, plan, wrapper), heads: slices.Repeat([]uint64{uint64(*growthVersions)}, agents)} //nolint:gosec // a small, non-negative count
 	cmdtest.NoError(t, g.StopAll(t.Context()))
 	g.adopt(t, store)
+	if wrapper != nil {
+		g.unshareTables(t)
+	}
 	begin := time.Now()
 	cmdtest.NoError(t, g.StartAll())
 	g.waitReady(t)

@@ -28,6 +28,12 @@ type Place interface {
 	Remove(ctx context.Context, f File) error
 }
 
+// SizeHinter is a [Place] that can store a large file better if it knows the approximate size.
+type SizeHinter interface {
+	// ExpectSize announces the size of a file, in bytes. Call it before the first write.
+	ExpectSize(size int64)
+}
+
 // Upload is a file that is being written. It appears under its name at Commit.
 type Upload interface {
 	io.Writer

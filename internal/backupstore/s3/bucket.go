@@ -10,6 +10,7 @@ import (
 	"io/fs"
 	"net/http"
 	"strings"
+	"sync/atomic"
 	"time"
 
 	"github.com/aws/aws-sdk-go-v2/aws"
@@ -33,6 +34,8 @@ const (
 type Bucket struct {
 	address
 	client *s3.Client
+	// expected is the size of the largest archive that was announced or listed, in bytes.
+	expected atomic.Int64
 }
 
 var _ backupstore.Place = (*Bucket)(nil)
@@ -65,7 +68,7 @@ func (a address) open(by http.RoundTripper) *Bucket {
 	if a.endpoint != "" {
 		options.BaseEndpoint = aws.String(a.endpoint)
 	}
-	return &Bucket{a, s3.New(options)}
+	return &Bucket{address: a, client: s3.New(options)}
 }
 
 // signer leaves Accept-Encoding out of the signature. Google Cloud Storage and some proxies change
@@ -122,6 +125,7 @@ func (b *Bucket) List(ctx context.Context) ([]backupstore.File, error) {
 		for _, o := range page.Contents {
 			if f, ok := backupstore.NewFile(strings.TrimPrefix(aws.ToString(o.Key), b.prefix), aws.ToInt64(o.Size)); ok {
 				files = append(files, f)
+				b.ExpectSize(f.Size) // a purge writes a copy of each listed archive
 			}
 		}
 	}

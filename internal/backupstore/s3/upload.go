@@ -11,20 +11,15 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
+	"slices"
 	"strings"
+	"time"
 
 	"github.com/aws/aws-sdk-go-v2/aws"
 	"github.com/aws/aws-sdk-go-v2/service/s3"
 	"github.com/aws/aws-sdk-go-v2/service/s3/types"
 
 	"github.com/hawserdb/hawser/internal/backupstore"
-)
-
-const (
-	// partSize is the size of every part except the last. Some services require equal sizes.
-	partSize = 32 << 20
-	// maxParts is the protocol's limit, which gives 312 GiB in total.
-	maxParts = 10_000
 )
 
 // upload sends an archive part by part.
@@ -36,6 +31,8 @@ type upload struct {
 	// data buffers the next part. parts lists the uploaded parts.
 	data  []byte
 	parts []types.CompletedPart
+	// firstSize is the size of the first parts. The first write chooses it.
+	firstSize int64
 }
 
 // Create implements backupstore.Place.
@@ -57,10 +54,17 @@ func (b *Bucket) Create(ctx context.Context, name string) (backupstore.Upload, e
 
 // Write implements io.Writer.
 func (u *upload) Write(p []byte) (int, error) {
+	if u.firstSize == 0 {
+		u.firstSize = firstPartSize(u.bucket.expected.Load())
+	}
 	for rest := p; len(rest) > 0; {
-		n := min(len(rest), partSize-len(u.data))
+		size := partSize(u.firstSize, len(u.parts))
+		n := min(int64(len(rest)), size-int64(len(u.data)))
+		if len(u.data) >= minPartSize { // allocate a large part once, because append would copy it many times
+			u.data = slices.Grow(u.data, int(size)-len(u.data))
+		}
 		u.data, rest = append(u.data, rest[:n]...), rest[n:]
-		if len(u.data) < partSize {
+		if int64(len(u.data)) < size {
 			continue
 		}
 		if err := u.send(); err != nil {
@@ -72,12 +76,13 @@ func (u *upload) Write(p []byte) (int, error) {
 
 func (u *upload) send() error {
 	if len(u.parts) == maxParts {
-		return u.bucket.wrapError("write "+u.name, fmt.Errorf("the archive exceeds the limit of %d GiB for buckets; use a directory", int64(maxParts)*partSize>>30))
+		return u.bucket.wrapError("write "+u.name, fmt.Errorf("the archive exceeds the %d parts that a bucket allows; use a directory", maxParts))
 	}
 	number := int32(len(u.parts) + 1) //nolint:gosec // at most maxParts
 	// Object Lock requires a checksum, and MD5 is the only one that all services support.
-	sum := md5.Sum(u.data) //nolint:gosec // MD5 is only a transfer checksum here
-	sent, err := withTimeout(u.ctx, transferTimeout, func(ctx context.Context) (*s3.UploadPartOutput, error) {
+	sum := md5.Sum(u.data)                                        //nolint:gosec // MD5 is only a transfer checksum here
+	timeout := transferTimeout * time.Duration(1+len(u.data)>>28) // a larger part gets one more timeout for every 256 MiB
+	sent, err := withTimeout(u.ctx, timeout, func(ctx context.Context) (*s3.UploadPartOutput, error) {
 		return u.bucket.client.UploadPart(ctx, &s3.UploadPartInput{
 			Bucket: &u.bucket.bucket, Key: u.bucket.key(u.name), UploadId: &u.id, PartNumber: &number, Body: bytes.NewReader(u.data),
 			ContentMD5: aws.String(base64.StdEncoding.EncodeToString(sum[:])),

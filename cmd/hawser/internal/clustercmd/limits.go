@@ -6,9 +6,6 @@ package clustercmd
 import (
 	"context"
 	"fmt"
-	"math/bits"
-	"strconv"
-	"strings"
 
 	"github.com/urfave/cli/v2"
 
@@ -134,7 +131,7 @@ func limitChange(c *cli.Context) (func(*hawser.Limits), error) {
 		n := c.Uint64(name)
 		if name == "bytes" || name == "traffic" {
 			var err error
-			if n, err = parseSize(name, c.String(name)); err != nil {
+			if n, err = cmdutil.ParseSize(name, c.String(name)); err != nil {
 				return nil, err
 			}
 		}
@@ -148,21 +145,6 @@ func limitChange(c *cli.Context) (func(*hawser.Limits), error) {
 			change(l)
 		}
 	}, nil
-}
-
-// parseSize parses a number of bytes with an optional unit.
-func parseSize(flag, text string) (uint64, error) {
-	digits, shift := text, 0
-	for i, unit := range []string{"KiB", "MiB", "GiB", "TiB"} {
-		if number, found := strings.CutSuffix(text, unit); found {
-			digits, shift = number, 10*(i+1)
-		}
-	}
-	n, err := strconv.ParseUint(digits, 10, 64)
-	if err != nil || bits.Len64(n)+shift > 63 {
-		return 0, cmdutil.UsageErrorf("--%s %q: invalid size; expected a value such as 500MiB or 10GiB", flag, text)
-	}
-	return n << shift, nil
 }
 
 func printLimits(env *cmdutil.Env, c *cli.Context, limited []client.Limited) error {

@@ -14,6 +14,8 @@ import (
 // of use ends when ctx ends or the node halts.
 func ServeWhile(ctx context.Context, cfg cluster.Config, use func(context.Context, *cluster.Node) error) error {
 	defer tuneGC(ctx, false)()
+	// The node shares its machine with the agents, so its caches do not grow with the machine.
+	cfg.Resources.CacheSize = min(cluster.ResourcesFor(availableMemory(), 1).CacheSize, cluster.DefaultCacheSize)
 	node, err := cluster.Open(ctx, cfg)
 	if err != nil {
 		return err

@@ -17,7 +17,7 @@ const (
 	// targetGarbage is the number of bytes by which a medium-sized heap may grow between two
 	// garbage collections.
 	targetGarbage = 128 << 20
-	// minMemoryLimit is the lower bound of the soft memory limit.
+	// minMemoryLimit is the lower bound of the soft memory limit, unless the machine is small.
 	minMemoryLimit = 1280 << 20
 )
 
@@ -28,11 +28,15 @@ type gcSettings struct {
 }
 
 // gcSettingsFor returns the garbage collector settings for a process with used bytes of live heap
-// and stacks. The memory limit always exceeds used, because the collector would otherwise run
-// continuously.
-func gcSettingsFor(used uint64) gcSettings {
+// and stacks, on a machine or in a cgroup with the given bytes of memory (0 if unknown). The memory
+// limit always exceeds used, because the collector would otherwise run continuously.
+func gcSettingsFor(used uint64, memory int64) gcSettings {
 	percent := min(100, max(25, 100*targetGarbage/max(used, 1)))
-	return gcSettings{int(percent), int64(max(minMemoryLimit, used+used/4))}
+	limit := int64(minMemoryLimit)
+	if memory > 0 {
+		limit = min(limit, memory/3*2) // the page cache needs the remaining third
+	}
+	return gcSettings{int(percent), max(limit, int64(used+used/4))}
 }
 
 // set applies the settings, and returns the previous ones. It briefly stops all goroutines.
@@ -50,14 +54,15 @@ func (r gcSettings) set(keepPercent bool) gcSettings {
 // limit.
 func tuneGC(ctx context.Context, keepPercent bool) (end func()) {
 	ctx, cancel := context.WithCancel(ctx)
-	current := gcSettingsFor(0)
+	memory := availableMemory()
+	current := gcSettingsFor(0, memory)
 	before := current.set(keepPercent)
 	samples := []metrics.Sample{{Name: "/gc/heap/live:bytes"}, {Name: "/memory/classes/heap/stacks:bytes"}}
 	var watching sync.WaitGroup
 	watching.Go(func() {
 		async.Every(ctx, 250*time.Millisecond, func() {
 			metrics.Read(samples)
-			if next := gcSettingsFor(samples[0].Value.Uint64() + samples[1].Value.Uint64()); next != current {
+			if next := gcSettingsFor(samples[0].Value.Uint64()+samples[1].Value.Uint64(), memory); next != current {
 				current = next
 				next.set(keepPercent)
 			}

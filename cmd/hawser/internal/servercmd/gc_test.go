@@ -12,8 +12,11 @@ func TestGCSettingsFor(t *testing.T) {
 		0: {100, minMemoryLimit}, 100 << 20: {100, minMemoryLimit}, 256 << 20: {50, minMemoryLimit},
 		1 << 30: {25, minMemoryLimit}, 4 << 30: {25, 5 << 30},
 	} {
-		if got := gcSettingsFor(used); got != want {
+		if got := gcSettingsFor(used, 0); got != want {
 			t.Errorf("with %d bytes in use: %v, want %v", used, got, want)
 		}
+	}
+	if got := gcSettingsFor(100<<20, 300<<20); got.limit != 200<<20 {
+		t.Errorf("with 300 MiB of memory, the limit is %d", got.limit)
 	}
 }

@@ -101,6 +101,8 @@ func readServerFlags(env *cmdutil.Env, c *cli.Context, level *logLevel) (cfg clu
 	cfg.HTTPHosts, badHost = httpHostsFromFlag(c)
 	origins, badOrigin = OriginsFromFlag(c)
 	cfg.Backup, errs = backupConfig(c)
+	resources, badResources := resourcesFromFlags(c)
+	cfg.Resources, errs = resources, append(errs, badResources...)
 	errs = append([]error{level.read(), badFormat, badHold, badHost, badOrigin, checkProfilerPort(c.Int(flagPprof)), checkTraceTo(c.String(flagTraceTo))}, errs...)
 	return cfg, origins, slices.DeleteFunc(errs, func(err error) bool { return err == nil })
 }
