@@ -225,7 +225,8 @@ export class Agent {
     condition: Record<string, string>,
     wait = 0,
   ): Promise<Answer> {
-    const all: Record<string, string> = { "Idempotency-Key": random(16), ...headers, ...condition, ...this.fence() };
+    const all: Record<string, string> = { ...headers, ...condition, ...this.fence() };
+    all["Idempotency-Key"] ??= random(16);
     if (method !== "DELETE") all["Hawser-Instance"] = this.db.instance;
     return this.db.call(method, `${route}/${this.name}`, {
       headers: all,

@@ -5,9 +5,13 @@ import { builtin } from "./runtime.js";
 
 export type Bytes = Uint8Array<ArrayBuffer>;
 
+const hexDigits = Array.from({ length: 256 }, (_, byte) => byte.toString(16).padStart(2, "0"));
+
 /** Returns bytes as hex digits. */
 export function hex(bytes: Uint8Array): string {
-  return Array.from(bytes, (byte) => byte.toString(16).padStart(2, "0")).join("");
+  let text = "";
+  for (const byte of bytes) text += hexDigits[byte];
+  return text;
 }
 
 /** Returns `bytes` random bytes, hex-encoded. */

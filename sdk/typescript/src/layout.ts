@@ -26,6 +26,7 @@ export const limits = {
 };
 const maxItems = 4096; // items in a block
 const maxDepth = 4; // levels of records
+const spareSize = 4 << 10; // bytes of a buffer for short texts; a UTF-16 code unit needs at most three
 const overhead = 512; // approximate bytes of memory for a block or a field
 
 interface Block {
@@ -67,6 +68,7 @@ class Writer {
   readonly copies: Copy[] = [];
   readonly #previous: Bytes;
   #size = 0;
+  #spare = new Uint8Array(0);
 
   constructor(previous: Bytes) {
     this.#previous = previous;
@@ -140,7 +142,16 @@ class Writer {
   }
 
   #text(text: string): void {
-    if (text) this.#append(encoder.encode(text));
+    if (!text) return;
+    if (3 * text.length > spareSize) {
+      this.#append(encoder.encode(text));
+      return;
+    }
+    // Short texts share a buffer, because allocating an array costs more than encoding them.
+    if (3 * text.length > this.#spare.length) this.#spare = new Uint8Array(spareSize);
+    const { written } = encoder.encodeInto(text, this.#spare);
+    this.#append(this.#spare.subarray(0, written));
+    this.#spare = this.#spare.subarray(written);
   }
 
   #append(part: Uint8Array): void {

@@ -11,6 +11,7 @@
 export type Snapshot = unknown[];
 
 const maxDepth = 64;
+const isOwn = Object.prototype.hasOwnProperty; // V8 optimizes it within a for-in loop
 
 type Fields = Record<string, unknown>;
 
@@ -67,12 +68,13 @@ function match(snapshot: Snapshot, start: number, value: unknown, isWritable: bo
     for (let i = 0; at >= 0 && i < value.length; i++) at = match(snapshot, at, value[i], isWritable);
     return at;
   }
-  const keys = Object.keys(value);
-  if (snapshot[at++] !== keys.length) return -1;
-  for (const key of keys) {
-    if (snapshot[at++] !== key) return -1;
+  let remaining = snapshot[at++] as number;
+  // Unlike Object.keys, this loop allocates nothing.
+  for (const key in value) {
+    if (!isOwn.call(value, key)) continue;
+    if (remaining-- === 0 || snapshot[at++] !== key) return -1;
     at = match(snapshot, at, (value as Fields)[key], isWritable);
     if (at < 0) return -1;
   }
-  return at;
+  return remaining === 0 ? at : -1;
 }
