@@ -15,12 +15,12 @@ import (
 )
 
 // Patched is the state that results from applying a delta to a version; see [Agent.Patch]. It is
-// also a [SaveOption]. A save of State with this option stores the delta, instead of computing one.
+// also a [SaveOption]. A save of State with this option shortens and stores that delta, which is
+// cheaper than computing a new one.
 type Patched struct {
 	// State must not be modified. It is valid until [Patched.Release] is called.
 	State []byte
 
-	base  hawser.Hash
 	delta []byte
 }
 
@@ -65,7 +65,7 @@ func (a *Agent) Patch(ctx context.Context, number uint64, difference []byte) (*P
 			Code: hawser.CodeKeyframeNeeded, Op: "patch", Key: a.id.String(), Msg: fmt.Sprintf("the delta does not apply to version %d: %v", number, err),
 		}
 	}
-	return &Patched{State: state, base: cp.Version.SHA256, delta: difference}, nil
+	return &Patched{State: state, delta: difference}, nil
 }
 
 // Release lets a later call of [Agent.Patch] reuse the memory of p.State. Calling it is optional.
@@ -79,11 +79,14 @@ func (p *Patched) Release() {
 func (p *Patched) applySave(o *saveOptions) { o.patched = p }
 
 // content returns the stored form of the delta. It returns false if p is nil, or if its delta does
-// not turn the version with the hash base into state.
-func (p *Patched) content(base hawser.Hash, state []byte) (record.Content, bool) {
-	if p == nil || p.base != base || len(state) == 0 || len(state) != len(p.State) || &state[0] != &p.State[0] {
+// not turn base into state.
+func (p *Patched) content(base, state []byte) (record.Content, bool) {
+	if p == nil {
 		return record.Content{}, false
 	}
-	packed := delta.Compress(p.delta)
-	return record.Content{Kind: record.Delta, Encoding: record.Raw, Size: uint64(len(packed)), CRC32C: record.Checksum(packed), Data: packed}, true
+	d, ok := delta.Refine(base, p.delta, state)
+	if !ok || !delta.Produces(base, d, state) {
+		return record.Content{}, false
+	}
+	return record.Content{Kind: record.Delta, Encoding: record.Raw, Size: uint64(len(d)), CRC32C: record.Checksum(d), Data: d}, true
 }

@@ -247,7 +247,7 @@ func (o *outgoingState) choose(c *cache, id hawser.RequestID) {
 	fits := func(delta record.Content) bool {
 		return len(delta.Data) <= record.MaxDelta && !base.chain.NeedsKeyframe(int64(len(delta.Data)))
 	}
-	if delta, ok := o.patched.content(base.sha, o.state); ok && fits(delta) {
+	if delta, ok := o.patched.content(base.state, o.state); ok && fits(delta) {
 		o.delta = new(delta)
 	} else if delta, ok := record.EncodeDelta(base.state, o.state); ok && fits(delta) {
 		o.delta = new(delta)

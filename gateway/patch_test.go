@@ -15,8 +15,8 @@ import (
 	"github.com/hawserdb/hawser/internal/testutil/simtest"
 )
 
-// A node stores the operations of the caller's delta with compressed literals, and a keyframe when
-// the chain is full. A delta that does not produce the announced state saves nothing.
+// A node stores a shortened form of the caller's delta, and a keyframe when the chain is
+// full. A delta that does not produce the announced state saves nothing.
 func TestSave_KeepsTheCallersDelta(t *testing.T) {
 	simtest.Run(t, func(t *testing.T) {
 		c := simtest.StartCluster(t, 1, simtest.InMemory)
@@ -26,9 +26,12 @@ func TestSave_KeepsTheCallersDelta(t *testing.T) {
 		_, _ = rand.NewChaCha8([32]byte{}).Read(state)
 		a.call("PUT", "/v1/state/x", string(state)).want(t, 201, "")
 		for number := 1; number <= record.MaxChain+1; number++ {
-			next := slices.Concat(state, bytes.Repeat([]byte{byte(number)}, 5000))
-			// This delta inserts some bytes that it could have copied, so it is longer than the node's own.
-			wasteful, _ := delta.EncodePlain(slices.Concat(make([]byte, repeated), state[repeated:]), next, len(next))
+			next := slices.Concat(state, state[number*repeated:][:repeated], bytes.Repeat([]byte{byte(number)}, 5000))
+			// This delta inserts a distant part of the base twice. The node finds the first insertion in
+			// the base, but only a full search would find the second.
+			masked := slices.Clone(state)
+			clear(masked[number*repeated:][:repeated])
+			wasteful, _ := delta.EncodePlain(masked, next, len(next))
 			headers := []string{"Content-Type: application/vnd.hawser.delta", fmt.Sprint("If-Match: ", number)}
 			a.call("PUT", "/v1/state/x", string(wasteful), append(headers, "Repr-Digest: "+digestOf(string(state)))...).want(t, 409, "keyframe_needed")
 			a.call("PUT", "/v1/state/x", string(wasteful), append(headers, "Repr-Digest: "+digestOf(string(next)))...).want(t, 201, "")

@@ -44,16 +44,6 @@ func EncodePlain(base, target []byte, maxLiterals int) ([]byte, bool) {
 	return encode(base, target, maxLiterals, header.appendPlain)
 }
 
-// Compress returns the delta with its literals compressed, if that saves space. It returns a delta
-// that is malformed or already compressed unchanged.
-func Compress(delta []byte) []byte {
-	h, err := parse(delta)
-	if err != nil || h.zstd {
-		return delta
-	}
-	return h.appendPacked(make([]byte, 0, maxHeader+len(h.ops)+len(h.packed)/2), h.packed)
-}
-
 func encode(base, target []byte, maxLiterals int, write func(h header, dst, literals []byte) []byte) ([]byte, bool) {
 	s := scratches.Get().(*scratch)
 	defer s.release()
@@ -61,11 +51,16 @@ func encode(base, target []byte, maxLiterals int, write func(h header, dst, lite
 	if !s.match(base, target, maxLiterals) {
 		return nil, false
 	}
+	return s.result(base, target, write), true
+}
+
+// result returns the delta that consists of the ops and literals in s.
+func (s *scratch) result(base, target []byte, write func(h header, dst, literals []byte) []byte) []byte {
 	h := header{
 		Info:     Info{BaseSize: int64(len(base)), Size: int64(len(target))},
 		literals: int64(len(s.w.literals)), crc: checksum(s.w.literals), ops: s.w.ops,
 	}
-	return write(h, make([]byte, 0, maxHeader+len(h.ops)+len(s.w.literals)/2), s.w.literals), true
+	return write(h, make([]byte, 0, maxHeader+len(h.ops)+len(s.w.literals)/2), s.w.literals)
 }
 
 // appendPlain appends the delta with uncompressed literals.

@@ -116,6 +116,11 @@ type matcher struct {
 func (m *matcher) run(to, maxLiterals int) bool {
 	around := min(margin*(len(m.target)-m.done), maxMargin)
 	m.index.build(m.base, max(m.done-around, 0), min(to+around, len(m.base)))
+	return m.scan(maxLiterals)
+}
+
+// scan is like run, but uses the index as it is.
+func (m *matcher) scan(maxLiterals int) bool {
 	for i := m.done; i+hashed <= len(m.target); {
 		if i = m.skip(i, m.done+maxLiterals-len(m.w.literals)); i+hashed > len(m.target) {
 			break
