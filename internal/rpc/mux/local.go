@@ -107,6 +107,8 @@ func (o *localOption) call(ctx context.Context, name string, req, reply any, fro
 }
 
 // run calls the handler of m with a context that ends when ctx ends.
+//
+//nolint:contextcheck,nolintlint // the handler must not see the caller's context values
 func (o *localOption) run(ctx context.Context, m *method, headers metadata.MD, request []byte) (any, error) {
 	s := o.server
 	in := grpc.NewContextWithServerTransportStream(metadata.NewIncomingContext(peer.NewContext(s.local.ctx, o.from), headers), m)
@@ -118,12 +120,12 @@ func (o *localOption) run(ctx context.Context, m *method, headers metadata.MD, r
 	}
 	defer cancel()
 	defer context.AfterFunc(ctx, cancel)()
-	if err := s.admission.Begin(in, m.name); err != nil { //nolint:contextcheck // the handler must not see the caller's context values
-		return nil, err //nolint:wrapcheck // the error is a gRPC status
+	if err := s.admission.Begin(in, m.name); err != nil {
+		return nil, err
 	}
-	defer s.admission.End(in, m.name) //nolint:contextcheck // the handler must not see the caller's context values
+	defer s.admission.End(in, m.name)
 	t := task{request: request}
-	return m.handle(m.service, in, t.decode, s.intercept) //nolint:contextcheck // the handler must not see the caller's context values
+	return m.handle(m.service, in, t.decode, s.intercept)
 }
 
 // copyResponse copies the response of a handler into the caller's reply.
