@@ -126,6 +126,8 @@ var (
 			Agent: sampleSave.Agent, Force: true, Content: sampleSave.Content,
 			Emit: []inbox.Emission{{Agent: sampleSave.Agent, Payload: []byte("p")}, {Agent: sampleSave.Agent, Payload: []byte("q"), Create: true}},
 		},
+		&history.Save{Agent: sampleSave.Agent, IfUnowned: true, Content: sampleSave.Content},
+		&history.Save{Agent: sampleSave.Agent, Fence: 300, EndLease: sampleLease, Content: sampleSave.Content},
 		&alert.Set{
 			Begin: []alert.Signal{{Key: alert.Key{Agent: sampleSave.Agent, Kind: alert.Hang, Number: 300}, Text: "t"}},
 			End:   []alert.Key{{Agent: alert.Cluster, Kind: alert.Token, Number: 1e18}}, Sent: []alert.Key{{Agent: sampleRef.Agent, Kind: alert.Question}},

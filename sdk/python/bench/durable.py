@@ -5,7 +5,7 @@
 
 ``WORKS`` lists the measurements: ``one`` (a run at a time), ``many`` (``AT_ONCE`` runs at a time), ``answer`` (from an
 answer to the next step) and ``calls`` (round trips and log entries, with one worker and with ``WORKERS``). ``STEPS`` is
-the number of steps of a run, and ``RUNS`` the number of runs in a round with one run at a time.
+the number of steps of a run. A round of ``one`` has ``RUNS`` runs, and a round of ``many`` or ``calls`` six times as many.
 
 DBOS polls its queue and its results every 50 ms here, instead of every second. The CPU times exclude its idle polling.
 """
@@ -75,8 +75,13 @@ def hawser_engine(workers: int) -> Engine:
     for _ in range(workers):
         threading.Thread(target=Worker(Hawser(), {flow.full_name: flow}, AT_ONCE).run, daemon=True).start()
     db = Hawser()
+
+    def start(run_id: str, asks: bool) -> Callable[[], float]:
+        flow.start(run_id, asks, hawser=db)
+        return lambda: flow.result(run_id, timeout=600, hawser=db)
+
     return Engine(
-        lambda run_id, asks: flow.start(run_id, asks, hawser=db).result,
+        start,
         lambda run_id: durable.answer(run_id, "yes", hawser=db),
         lambda: next(counter) - next(reads),
     )
@@ -161,7 +166,7 @@ def count_calls(workers: int, at_once: int) -> Figures:
         def totals() -> Figures:
             return {"round trips": sum(one.call("requests") for one in clients), "log entries": log_entries(system)}
 
-        count, before = max(3 * RUNS, 6 * at_once), totals()
+        count, before = 6 * RUNS, totals()
         clients[0].call("runs", count, at_once)
         return {name: (total - before[name]) / count for name, total in totals().items()}
 
@@ -195,7 +200,7 @@ def main() -> None:
         if "one" in works:
             compare(f"A run of {STEPS} steps", [*callers], runs(RUNS, 1))
         if "many" in works:
-            compare(f"A run of {STEPS} steps, {AT_ONCE} at once", [*callers], runs(6 * AT_ONCE, AT_ONCE))
+            compare(f"A run of {STEPS} steps, {AT_ONCE} at once", [*callers], runs(6 * RUNS, AT_ONCE))
         if "answer" in works:
             compare("From an answer to the next step", [*callers], lambda one: {"wall": callers[one].call("answers", 11)}, "wall")
     if "calls" in works:

@@ -16,6 +16,7 @@ from wait import until
 from hawserdb import Conflict, Hawser, OutcomeUnknown, Unavailable, _batch, durable
 from hawserdb._http import Transport
 from hawserdb._queue import Claimer, Topic
+from hawserdb.errors import from_problem
 
 
 @pytest.fixture
@@ -137,3 +138,22 @@ def test_starting_a_run_again_is_not_recorded_as_a_refused_write(db):
     assert "refused" not in str(
         [m for m in db._transport.call("GET", "cluster/history").json()["moments"] if db.namespace in str(m)]
     )
+
+
+def test_nodes_without_these_requests_still_start_answer_and_await_a_run(db, monkeypatch):
+    call = Transport.request
+
+    def like_an_old_node(self, method, path, **options):
+        if path.startswith("wait/"):
+            raise from_problem({"code": "unimplemented", "retry": "never"})
+        if "Hawser-If-Unowned" in (options.get("headers") or {}):
+            raise from_problem({"code": "invalid", "retry": "never"})
+        return call(self, method, path, **options)
+
+    monkeypatch.setattr(Transport, "request", like_an_old_node)
+    job = durable.workflow(lambda run: run.ask("Which?"))
+    with working(Hawser(), job):
+        handle = job.start("a")
+        idle_in("a", "waiting")
+        durable.answer("a", "b")
+        assert handle.result(timeout=120) == "b"

@@ -6,6 +6,7 @@
 from __future__ import annotations
 
 import datetime
+import functools
 import re
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
@@ -29,7 +30,12 @@ def header_of(labels: Mapping[str, str] | None) -> dict[str, str]:
     for key, value in labels.items():
         if not isinstance(key, str) or not isinstance(value, str):
             raise TypeError(f"label {key!r} is {value!r}: label names and values must be strings")
-    return {"Hawser-Label": ", ".join(f"{quote(k, safe='')}={quote(v, safe='')}" for k, v in labels.items())}
+    return {"Hawser-Label": ", ".join(_label_text(key, value) for key, value in labels.items())}
+
+
+@functools.lru_cache(256)  # most saves repeat the labels of earlier ones
+def _label_text(key: str, value: str) -> str:
+    return f"{quote(key, safe='')}={quote(value, safe='')}"
 
 
 @dataclass(frozen=True)

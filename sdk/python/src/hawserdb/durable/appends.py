@@ -138,7 +138,8 @@ class Appender:
             **header_of(labels),
         }
         try:
-            agent._made(agent._write("POST", tail, headers, path="append/", query=query))
+            answer = agent._write("POST", tail, headers, path="append/", query=query)
+            agent._at(answer.json()["version"], answer.headers["Hawser-Seen"])
         except OutcomeUnknown:
             agent._lost = _UnconfirmedSave(agent.head, state.digest().hex(), labels, "", messages)
             raise
