@@ -339,7 +339,7 @@ class Step:
                 return await self._save(self._record or self._base)
             began = {**self._base, "began": secrets.token_hex(8), "failures": failures, **({"once": True} if policy.once else {})}
             began |= {TIMED: True} if policy.timeout else {}
-            if policy.once or not self._journal.begin_without_save(self.key, began):
+            if policy.once or not (self._runs_alone() and self._journal.begin_without_save(self.key, began)):
                 await self._save(began)
             ended = None if self._is_cancelled else await self._make_attempt(began)
             if ended is None:
@@ -358,6 +358,11 @@ class Step:
             if policy.replays:
                 execution.is_to_replay = True
                 execution.stop()
+
+    def _runs_alone(self) -> bool:
+        """Report whether no step runs beside this one. In a replay, such a step may be about to restore its recorded outcome."""
+        with self._execution.lock:
+            return all(key == self.key or self.key.startswith(f"{key} / ") for key in self._execution.running)
 
     async def _await_source(self, wait: Wait) -> None:
         """Wait for a message or a child until the step has an outcome or is cancelled, and record that."""
