@@ -71,8 +71,8 @@ const MaxLimited = 1_000
 // field means no limit.
 type Limits struct {
 	// Bytes, Agents and Versions are storage quotas, which apply only to namespaces. Bytes limits
-	// the total size of all versions, as Agent.StoredSize counts it. Agents limits the number of
-	// agents, and Versions limits the total number of versions.
+	// the total size of all versions, as Agent.StoredSize counts it, and of all output streams.
+	// Agents limits the number of agents, and Versions limits the total number of versions.
 	Bytes, Agents, Versions uint64
 	// Requests limits the calls per second on each node. Traffic limits the bytes per second on
 	// each node, counting both directions. Streams limits the open streams on each node.

@@ -124,6 +124,7 @@ func (n *Node) closeComponents(ctx context.Context, leave bool) error {
 	n.catchUp.Close()
 	n.tracker.Close()
 	n.hub.Close()
+	n.streams.Close()
 	n.reads.Close()
 	n.proposer.Close()
 	err := errors.Join(n.discovery.close(), n.replica.shutdown(ctx), n.checkpoints.Source.Close())

@@ -21,6 +21,7 @@ import (
 	"github.com/hawserdb/hawser/cluster/readindex"
 	"github.com/hawserdb/hawser/cluster/scrub"
 	"github.com/hawserdb/hawser/cluster/service"
+	"github.com/hawserdb/hawser/cluster/streams"
 	"github.com/hawserdb/hawser/cluster/watch"
 	"github.com/hawserdb/hawser/fsm"
 	"github.com/hawserdb/hawser/fsm/claim"
@@ -39,7 +40,7 @@ func (n *Node) openComponents() error {
 	if err != nil {
 		return err
 	}
-	n.hub = hub
+	n.hub, n.streams = hub, streams.NewHub(n.machine.View)
 	n.replica = &replica{open: n.openRaft, halt: n.halt, electionChanged: make(chan struct{}, 1)}
 	n.scrubber = n.newScrubber()
 	if n.digests, err = n.newDigestChecker(); err != nil {
@@ -100,7 +101,7 @@ func (n *Node) startMemberComponents() {
 		Self: n.id, Machine: n.machine, Gate: n.gate, Proposer: n.proposer, Reads: n.reads, Members: n.manager,
 		Leader: n.leader, Term: n.replica.Term, Conn: n.port.Conn, Describe: n.status,
 		Compact: n.compact, Trend: n.trend.Points, Leases: n.leases, Health: n.health, Hub: n.hub, Dispatcher: &n.dispatcher, Now: n.now,
-		LastCopy: n.lastCopy, Access: n.guard, CheckUpgraded: func() error { return n.upgrade().CheckUpgraded() },
+		LastCopy: n.lastCopy, Access: n.guard, Streams: n.streams, CheckUpgraded: func() error { return n.upgrade().CheckUpgraded() },
 	})
 	n.catchUp.Start()
 }
@@ -115,6 +116,7 @@ func (n *Node) onApplied(applied []fsm.Applied) {
 	n.health.OnApplied(applied)
 	n.proposer.OnApplied(applied)
 	n.dispatcher.OnApplied(applied)
+	n.streams.OnApplied(applied)
 	n.hub.OnApplied(applied)
 	n.scrubber.OnApplied(applied)
 	n.digests.OnApplied(applied)
@@ -130,6 +132,7 @@ func (n *Node) onStateReplaced() {
 		n.log.Error("failed to reload the access rules; keeping the previous rules", "error", err)
 	}
 	n.encryption.rescan()
+	n.streams.WakeAll()
 	if err := n.digests.OnSwapped(); err != nil {
 		n.log.Warn("failed to read the replica digest of the new state", "error", err)
 	}

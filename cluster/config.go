@@ -22,6 +22,7 @@ import (
 	"github.com/hawserdb/hawser/cluster/leader/alert"
 	"github.com/hawserdb/hawser/cluster/listener"
 	"github.com/hawserdb/hawser/gossip"
+	"github.com/hawserdb/hawser/internal/proc/fdlimit"
 	"github.com/hawserdb/hawser/internal/storage/disk"
 )
 
@@ -195,11 +196,28 @@ func (c Config) Validate() error {
 		errs = append(errs, err)
 	}
 	errs = slices.Concat(errs, c.Resources.validate(), c.checkSecurity())
+	if err := c.checkHTTPConnections(); err != nil {
+		errs = append(errs, err)
+	}
 	slices.SortFunc(errs, func(a, b error) int { return compareText(a, b) })
 	return errors.Join(errs...)
 }
 
 const maxVoters = 7
+
+// minHTTPConnections leaves connections for probes and short requests.
+const minHTTPConnections = 16
+
+func (c Config) checkHTTPConnections() error {
+	n, files := c.Tuning.HTTPConnections, fdlimit.Limit()
+	switch {
+	case n != 0 && n < minHTTPConnections:
+		return fmt.Errorf("--http-connections %d: must be at least %d", n, minHTTPConnections)
+	case n > fdlimit.MaxHTTP(files):
+		return fmt.Errorf("--http-connections %d: the limit of %d open files allows only %d; raise that limit (LimitNOFILE, ulimit -n)", n, files, fdlimit.MaxHTTP(files))
+	}
+	return nil
+}
 
 func (c Config) checkSecurity() (errs []error) {
 	if c.SecretFile == "" && !c.isStandalone() {

@@ -29,6 +29,7 @@ func (n *Node) startJobs() {
 	}, leader.Jobs{
 		"janitor":  n.janitor.Run,
 		"sweeper":  gc.Sweep,
+		"streams":  gc.ExpireStreams,
 		"handover": n.transferWhenSlow,
 		"digest":   n.digests.Propose,
 		"trail":    audit.ExpireEntries,

@@ -57,6 +57,10 @@ var gauges = []nodeMetric{
 	}},
 	{"hawser_log_bytes", "Size of the Raft log in bytes.", fromStats(func(s consensus.Stats) float64 { return float64(s.LogBytes) })},
 	{"hawser_revision", "Revision of the state machine.", func(n *Node) float64 { return float64(n.machine.Info().Revision) }},
+	{"hawser_stream_readers", "Number of open readers of output streams.", func(n *Node) float64 {
+		readers, _ := n.streams.Stats()
+		return float64(readers)
+	}},
 	{"hawser_agents", "Number of agents with at least one version.", func(n *Node) float64 { return float64(n.machine.Info().Agents) }},
 	{"hawser_instances_unhealthy", "Number of unhealthy agent instances. Reported by the leader.", instancesOf(hawser.HealthUnhealthy)},
 	{"hawser_instances_degrading", "Number of agent instances that fail intermittently. Reported by the leader.", instancesOf(hawser.HealthDegrading)},
@@ -112,6 +116,10 @@ var gauges = []nodeMetric{
 var counters = []nodeMetric{
 	{"hawser_snapshots_taken_total", "Total number of snapshots, which make the state durable so that the log can be truncated.", fromStats(func(s consensus.Stats) float64 { return float64(s.Snapshots) })},
 	{"hawser_installs_total", "Always 0. Nodes fetch checkpoints themselves; see hawser_fetches_total.", func(*Node) float64 { return 0 }},
+	{"hawser_stream_events_delivered_total", "Total number of events that readers of output streams have read from this node.", func(n *Node) float64 {
+		_, delivered := n.streams.Stats()
+		return float64(delivered)
+	}},
 	{"hawser_fetches_total", "Total number of checkpoints fetched from other members and installed.", func(n *Node) float64 {
 		checkpoints, _ := n.catchUp.Fetched()
 		return float64(checkpoints)

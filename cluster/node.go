@@ -37,6 +37,7 @@ import (
 	"github.com/hawserdb/hawser/cluster/readindex"
 	"github.com/hawserdb/hawser/cluster/scrub"
 	"github.com/hawserdb/hawser/cluster/service"
+	"github.com/hawserdb/hawser/cluster/streams"
 	"github.com/hawserdb/hawser/cluster/watch"
 	"github.com/hawserdb/hawser/fsm"
 	"github.com/hawserdb/hawser/gossip"
@@ -82,9 +83,10 @@ type Node struct {
 	clientGRPC, peerGRPC *listener.GRPCServer
 	http                 *httpServer
 	// muxServer serves the client calls that are multiplexed on one stream.
-	muxServer  *mux.Server
-	grpcHealth *grpchealth.Server
-	service    *service.Service
+	interceptor *service.Interceptor
+	muxServer   *mux.Server
+	grpcHealth  *grpchealth.Server
+	service     *service.Service
 	// guard authenticates and authorizes callers.
 	guard *authz.Guard
 	idle  idleClock
@@ -119,6 +121,7 @@ type Node struct {
 	leases   *lease.Manager
 	health   *health.Manager
 	hub      *watch.Hub
+	streams  *streams.Hub
 	scrubber *scrub.Scrubber
 	digests  *digest.Checker
 	// gate limits how many versions this node rebuilds concurrently.

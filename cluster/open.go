@@ -92,6 +92,7 @@ func (n *Node) open(ctx context.Context) error {
 	n.tasks.Go(n.run)
 	n.tasks.Go(n.runSelfChecks)
 	n.tasks.Go(n.recordTrend)
+	n.tasks.Go(func(ctx context.Context) { n.streams.WatchLeader(ctx, n.hasLeader) })
 	n.tasks.Go(n.recoverAccess)
 	n.tasks.Go(n.bootstrapAccess)
 	n.tasks.Go(func(ctx context.Context) { runReloader(ctx, n.secret, n.secret.reloadNow) })
@@ -196,7 +197,7 @@ func (n *Node) serve(ports listener.Set) error {
 	}
 	n.limits = ratelimit.New(n.machine)
 	n.peerGRPC = listener.ServeGRPC(n.newPeerServer(), n.port.RPC())
-	n.connections = listener.LimitConns(ports.Client, n.componentLog("clients"))
+	n.connections = listener.LimitConns(ports.Client, n.cfg.Tuning.HTTPConnections, n.componentLog("clients"))
 	n.auditLog = n.startAudit()
 	n.clientGRPC = listener.ServeGRPC(n.newClientServer(calls, secure...), n.connections, n.inProcess)
 	if n.certificate != nil {

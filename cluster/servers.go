@@ -16,6 +16,7 @@ import (
 	hawserv1 "github.com/hawserdb/hawser/api/hawser/v1"
 	"github.com/hawserdb/hawser/cluster/listener"
 	"github.com/hawserdb/hawser/cluster/service"
+	"github.com/hawserdb/hawser/internal/rpc/feed"
 	"github.com/hawserdb/hawser/internal/rpc/mux"
 )
 
@@ -63,6 +64,7 @@ func (n *Node) newClientServer(calls *callMetrics, secure ...grpc.ServerOption) 
 		grpc.ChainUnaryInterceptor(admitted.Unary, path.Unary),
 		grpc.ChainStreamInterceptor(admitted.Stream, path.Stream, admitted.FairShare()),
 	}, secure...)...)
+	n.interceptor = path
 	n.muxServer = mux.NewServer(admitted, path.Unary)
 	n.service.Register(server)
 	n.service.Register(n.muxServer)
@@ -70,6 +72,11 @@ func (n *Node) newClientServer(calls *callMetrics, secure ...grpc.ServerOption) 
 	hawserv1.RegisterCallsServer(server, n.muxServer)
 	grpc_health_v1.RegisterHealthServer(server, n.grpcHealth)
 	return server
+}
+
+// OpenStream opens an in-process reader of an agent's output stream. The HTTP API uses it.
+func (n *Node) OpenStream(ctx context.Context, r feed.Request) (feed.Reader, error) {
+	return n.interceptor.OpenStream(ctx, r)
 }
 
 // DialClient opens an in-process connection to the client port. The connection is plain text even

@@ -45,6 +45,8 @@ http-addr: 127.0.0.1:7480
 #http-host: [hawser.example.com]
 # Origins of web pages that may call the API (CORS).
 #http-origin: [https://app.example.com]
+# The max number of HTTP connections. Each reader of a stream holds one.
+#http-connections: 2048
 
 # Serve other machines without TLS and access control. Each start logs a warning.
 #insecure: false

@@ -8,6 +8,7 @@ import (
 
 	"github.com/hawserdb/hawser/fsm/audit"
 	"github.com/hawserdb/hawser/fsm/queue"
+	"github.com/hawserdb/hawser/fsm/stream"
 	"github.com/hawserdb/hawser/fsm/table"
 	"github.com/hawserdb/hawser/internal/halt"
 )
@@ -140,6 +141,9 @@ func applyCommands(tx *table.Tx, data []byte, out *Applied) error {
 		}
 		tx.Begin()
 		if out.Results[i], err = cmd.Apply(tx); err != nil {
+			return err
+		}
+		if err := stream.Refresh(tx); err != nil {
 			return err
 		}
 		if err := (queue.Index{Tx: tx}).Refresh(); err != nil {

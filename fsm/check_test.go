@@ -225,6 +225,7 @@ func (k *checker) value(key, value []byte) (err error) {
 	case key[0] == table.PrefixMetric: // the TestMetrics_ tests check these keys
 	case key[0] == table.PrefixSignal: // the tests of cluster/leader/alert check these keys
 	case key[0] == table.PrefixDueIndex || key[0] == table.PrefixServed: // TestQueues_MatchRecomputation checks these keys
+	case key[0] == table.PrefixStream || key[0] == table.PrefixStreamUsage: // the TestStreams_ tests check these keys
 	case key[0] == table.PrefixJournal:
 		return k.effects.value(key, value)
 	default:

@@ -5,6 +5,7 @@ package fsm
 
 import (
 	"bytes"
+	"encoding/json"
 	"errors"
 	"reflect"
 	"strings"
@@ -23,6 +24,7 @@ import (
 	"github.com/hawserdb/hawser/fsm/metric"
 	"github.com/hawserdb/hawser/fsm/queue"
 	"github.com/hawserdb/hawser/fsm/quota"
+	"github.com/hawserdb/hawser/fsm/stream"
 	"github.com/hawserdb/hawser/fsm/table"
 	"github.com/hawserdb/hawser/fsm/twophase"
 	"github.com/hawserdb/hawser/internal/auth"
@@ -117,6 +119,12 @@ var (
 			Prefix: sampleSave.Agent, Topics: []queue.Topic{{Name: "t", Max: 300, Priority: -301, Running: 302}}, Leases: []hawser.LeaseID{{1}},
 			Instance: "i", Owner: "o", TTL: 303,
 		},
+		&stream.Append{
+			Agent: sampleSave.Agent, Fence: 300, Writer: [16]byte{1}, Sequence: 301, TTL: 302, Close: true,
+			Entries: []hawser.StreamEntry{{Step: "s", Attempt: "a", Values: []json.RawMessage{[]byte("1")}, Reset: true, Commit: true}},
+		},
+		&stream.Expire{Agents: []hawser.AgentID{sampleSave.Agent}},
+		&stream.SetKey{Key: [32]byte{1}},
 		&queue.Postpone{Agent: sampleSave.Agent, Fence: 300, Delay: 301},
 		&queue.Serve{Prefix: sampleSave.Agent, WakeLabel: "due"},
 		&queue.Unserve{Prefix: sampleSave.Agent},

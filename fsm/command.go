@@ -17,6 +17,7 @@ import (
 	"github.com/hawserdb/hawser/fsm/metric"
 	"github.com/hawserdb/hawser/fsm/queue"
 	"github.com/hawserdb/hawser/fsm/quota"
+	"github.com/hawserdb/hawser/fsm/stream"
 	"github.com/hawserdb/hawser/fsm/table"
 	"github.com/hawserdb/hawser/fsm/twophase"
 )
@@ -114,6 +115,9 @@ var commandTypes = [...]struct {
 	71: {table.Level4, newCommand[queue.Unserve]},
 	72: {table.Level4, newCommand[queue.Backfill]},
 	73: {table.Level4, newCommand[history.SendCreating]},
+	74: {table.Level4, newCommand[stream.Append]},
+	75: {table.Level4, newCommand[stream.Expire]},
+	76: {table.Level4, newCommand[stream.SetKey]},
 }
 
 func newCommand[T any, P interface {

@@ -123,6 +123,9 @@ func describe(err error) problem {
 // fail writes err as the response.
 func fail(w http.ResponseWriter, r *http.Request, err error) {
 	p := describe(err)
+	if failAsEvent(w, r, p) {
+		return
+	}
 	h := w.Header()
 	for _, name := range []string{"ETag", "Repr-Digest", "Content-Length"} { // remove headers that were set for the successful response
 		h.Del(name)

@@ -33,6 +33,9 @@ func secure(h http.Header) {
 // admit rejects a request that a web page may have forged through a user's browser, and identifies
 // the caller.
 func (s *Server) admit(r *http.Request) (*http.Request, error) {
+	if isSigned(r) {
+		return r, checkPath(r)
+	}
 	if err := s.checkHost(r); err != nil {
 		return r, err
 	}
@@ -146,22 +149,28 @@ func (s *Server) isAllowed(r *http.Request) bool {
 
 // shareWithOrigin sets the CORS headers that let a page of [Config.Origins] read the response,
 // including an error response. If the request is a preflight, shareWithOrigin responds to it and
-// returns true. It requires no token, because preflights carry none.
+// returns true. It requires no token, because preflights carry none. Any page may read a signed URL.
 func (s *Server) shareWithOrigin(w http.ResponseWriter, r *http.Request) (isAnswered bool) {
-	if len(s.cfg.Origins) == 0 {
-		return false
-	}
 	h := w.Header()
-	h.Add("Vary", "Origin")
-	if !s.isAllowed(r) {
+	switch {
+	case isSigned(r):
+		h.Set("Access-Control-Allow-Origin", "*")
+	case len(s.cfg.Origins) == 0:
 		return false
+	default:
+		if h.Add("Vary", "Origin"); !s.isAllowed(r) {
+			return false
+		}
+		h.Set("Access-Control-Allow-Origin", r.Header.Get("Origin"))
 	}
-	h.Set("Access-Control-Allow-Origin", r.Header.Get("Origin"))
 	h.Set("Access-Control-Expose-Headers", "*")
 	if r.Method != http.MethodOptions || r.Header.Get("Access-Control-Request-Method") == "" {
 		return false
 	}
 	h.Set("Access-Control-Allow-Methods", "GET, HEAD, POST, PUT, DELETE")
+	if isSigned(r) {
+		h.Set("Access-Control-Allow-Methods", "GET, HEAD")
+	}
 	h.Set("Access-Control-Allow-Headers", "Authorization, *") // the wildcard does not cover Authorization
 	h.Set("Access-Control-Max-Age", "600")
 	w.WriteHeader(http.StatusNoContent)

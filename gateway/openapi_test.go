@@ -163,6 +163,10 @@ func (d document) responses(r route) object {
 			all["416"] = object{"description": "the state has no such Range"}
 		}
 	}
+	if r.in == reflect.TypeFor[followRequest]() && r.method == http.MethodGet {
+		all["204"] = object{"description": "the stream has ended at the given end event, or a long poll found no event"}
+		all["304"] = object{"description": "with offset: the page matches If-None-Match"}
+	}
 	byStatus := map[int][]string{}
 	for _, code := range slices.Concat(everywhere, r.codes) {
 		f := faults[code]

@@ -137,11 +137,19 @@ type writer interface {
 	write(w http.ResponseWriter, r *http.Request)
 }
 
+// completer is implemented by JSON responses that depend on the HTTP request itself.
+type completer interface {
+	complete(h http.Header, r *http.Request)
+}
+
 // write sends the value out as the HTTP response.
 func write(w http.ResponseWriter, r *http.Request, status int, out any) {
 	if itself, ok := out.(writer); ok {
 		itself.write(w, r)
 		return
+	}
+	if c, ok := out.(completer); ok {
+		c.complete(w.Header(), r)
 	}
 	if status == http.StatusNoContent {
 		w.WriteHeader(status)

@@ -156,6 +156,12 @@ var routes = []route{
 		hawser.CodeOutcomeUnknown),
 	on("DELETE", "/v1/sessions", "EndSessions", http.StatusOK, "End all sender sessions of an identity", (*Server).endSessions, hawser.CodeOutcomeUnknown),
 
+	on("POST", "/v1/streams/{name...}", "AppendStream", http.StatusOK, "Append to an agent's output stream", (*Server).appendStream,
+		hawser.CodeNotFound, hawser.CodeFenced, hawser.CodeRefused, hawser.CodeWrongGeneration, hawser.CodeOutcomeUnknown, hawser.CodeTooLarge, hawser.CodeStorageFull),
+	followRoute("GET", "Follow an agent's output stream as server-sent events", hawser.CodeCompacted, hawser.CodeNotFound),
+	followRoute("HEAD", "Return the position of a stream's newest event, in Stream-Next-Offset", hawser.CodeNotFound),
+	on("POST", "/v1/stream-urls/{name...}", "SignStream", http.StatusOK, "Create a signed URL that reads one stream", (*Server).signStream),
+
 	on("GET", "/v1/access", "ShowAccess", http.StatusOK, "Show access rules and tokens, without their secrets", (*Server).showAccess),
 	on("PUT", "/v1/access/rules", "SetRule", http.StatusNoContent, "Grant an identity a role on a set of agents", (*Server).grant, hawser.CodeRefused, hawser.CodeOutcomeUnknown),
 	on("DELETE", "/v1/access/rules", "SetRule", http.StatusNoContent, "Revoke a role", (*Server).ungrant, hawser.CodeNotFound, hawser.CodeRefused, hawser.CodeOutcomeUnknown),

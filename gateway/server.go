@@ -25,6 +25,7 @@ import (
 	"github.com/hawserdb/hawser/client"
 	clienttracing "github.com/hawserdb/hawser/client/tracing"
 	"github.com/hawserdb/hawser/gateway/console"
+	"github.com/hawserdb/hawser/internal/rpc/feed"
 	"github.com/hawserdb/hawser/internal/rpc/mux"
 	"github.com/hawserdb/hawser/internal/rpc/wire"
 )
@@ -38,6 +39,9 @@ type Config struct {
 	// Local is the result of LocalCalls for the node that Dial connects to. It is optional, and makes
 	// requests cheaper.
 	Local grpc.CallOption
+	// OpenStream opens the node's readers of output streams. If it is nil, the server rejects such
+	// reads.
+	OpenStream feed.Open
 	// Hosts lists the node's host names, in addition to IP addresses and localhost. A request for
 	// any other host is rejected, because a web page could have sent it through DNS rebinding.
 	Hosts []string

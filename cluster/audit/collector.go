@@ -197,9 +197,10 @@ func (g *Collector) Ended(ctx context.Context, method string, req any, err error
 }
 
 // isAudited reports whether a call is audited even if it is allowed. Exports are always audited.
-// Restores, and claims of due agents, which return states, are audited only if reads are audited.
+// Calls that give access to states or output streams are audited only if reads are audited.
 func (g *Collector) isAudited(method string) bool {
-	isRead := method == hawserv1.State_Restore_FullMethodName || method == hawserv1.Queues_ClaimDue_FullMethodName
+	isRead := method == hawserv1.State_Restore_FullMethodName || method == hawserv1.Queues_ClaimDue_FullMethodName ||
+		method == hawserv1.Streams_FollowStream_FullMethodName || method == hawserv1.Streams_SignStream_FullMethodName
 	return method == hawserv1.Archive_Export_FullMethodName || isRead && g.reads.Load()
 }
 

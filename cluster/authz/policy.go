@@ -23,15 +23,18 @@ type policy struct {
 	enforced bool
 	tokens   map[auth.Hash]access.Token
 	rules    *auth.Rules
+	// tokenHashes maps the ID of each token to its key in tokens.
+	tokenHashes map[access.TokenID]auth.Hash
 	// ending holds the tokens that will expire and have no replacement.
 	ending []condition.Token
 }
 
 func newPolicy(r *access.Record) *policy {
 	p := &policy{enforced: r.Enforced, tokens: make(map[auth.Hash]access.Token, len(r.Tokens)), rules: auth.NewRules(r.Rules)}
+	p.tokenHashes = make(map[access.TokenID]auth.Hash, len(r.Tokens))
 	lives := make([]condition.Token, len(r.Tokens))
 	for i, t := range r.Tokens {
-		p.tokens[t.Hash] = t
+		p.tokens[t.Hash], p.tokenHashes[t.ID] = t, t.Hash
 		lives[i].Identity, lives[i].Begins = t.Identity, time.Unix(0, t.Created)
 		if t.Expires != 0 {
 			lives[i].Ends = time.Unix(0, t.Expires)

@@ -231,6 +231,10 @@ var Table = []Row{
 	agentRow[*hawserv1.ListMessagesRequest](hawserv1.Messages_ListMessages_FullMethodName, auth.Read),
 	agentRow[*hawserv1.DropMessageRequest](hawserv1.Messages_DropMessage_FullMethodName, auth.Operate),
 
+	agentRow[*hawserv1.AppendStreamRequest](hawserv1.Streams_AppendStream_FullMethodName, auth.Write),
+	agentRow[*hawserv1.FollowStreamRequest](hawserv1.Streams_FollowStream_FullMethodName, auth.Read),
+	agentRow[*hawserv1.SignStreamRequest](hawserv1.Streams_SignStream_FullMethodName, auth.Read),
+
 	on(hawserv1.Cuts_MakeCut_FullMethodName, auth.Write, "the cut's name and each agent", func(q *permissionCheck, r *hawserv1.MakeCutRequest) {
 		q.agent(auth.Write, r.GetName())
 		if r.GetByPrefix() {

@@ -55,9 +55,10 @@ type ConnLimiter struct {
 }
 
 // LimitConns wraps l with a connection limit that is derived from the limit on open files.
-func LimitConns(l net.Listener, log *slog.Logger) *ConnLimiter {
+// httpConns is [Config].HTTPConnections.
+func LimitConns(l net.Listener, httpConns int, log *slog.Logger) *ConnLimiter {
 	files := fdlimit.Limit()
-	limit := min(fdlimit.Clients(files)-spareSlots, maxClients)
+	limit := min(fdlimit.Clients(files-max(httpConns-fdlimit.HTTP(files), 0))-spareSlots, maxClients)
 	if limit < maxClients {
 		log.Warn("the open file limit is low; raise it to allow more clients (LimitNOFILE, ulimit -n)", "files", files, "most_clients", limit)
 	}

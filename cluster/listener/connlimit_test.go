@@ -38,7 +38,7 @@ func serveClients(t *testing.T, limit int) (*ConnLimiter, *stalled, func() *grpc
 	if err != nil {
 		t.Fatal(err)
 	}
-	l := LimitConns(tcp, slog.New(slog.DiscardHandler))
+	l := LimitConns(tcp, 0, slog.New(slog.DiscardHandler))
 	l.limit = limit
 	a := &Admission{limit: 100, firstMessageTimeout: time.Minute}
 	server := grpc.NewServer(grpc.InTapHandle(a.Tap), grpc.ChainUnaryInterceptor(a.Unary), grpc.ChainStreamInterceptor(a.Stream))

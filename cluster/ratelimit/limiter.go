@@ -211,17 +211,12 @@ func (s *limitedStream) RecvMsg(m any) error {
 		return s.pay(m)
 	}
 	s.begun = true
-	taken, err := s.keeper.Take(s.Context(), s.method, m)
+	slot, err := s.keeper.Open(s.Context(), s.method, m)
 	if err != nil {
 		return err
 	}
-	closed, err := open(taken.meters)
-	if err != nil {
-		taken.Undo()
-		return err
-	}
-	s.close = closed
-	s.meters.Store(&taken.meters)
+	s.close = slot.Close
+	s.meters.Store(&slot.meters)
 	return nil
 }
 

@@ -18,6 +18,7 @@ import (
 	"github.com/hawserdb/hawser/cluster/leader/health"
 	"github.com/hawserdb/hawser/cluster/leader/lease"
 	"github.com/hawserdb/hawser/cluster/scrub"
+	"github.com/hawserdb/hawser/cluster/streams"
 	"github.com/hawserdb/hawser/cluster/watch"
 	"github.com/hawserdb/hawser/fsm"
 	"github.com/hawserdb/hawser/fsm/history"
@@ -62,6 +63,8 @@ type Backend struct {
 	Leases *lease.Manager
 	Health *health.Manager
 	Hub    *watch.Hub
+	// Streams serves this node's readers of output streams.
+	Streams *streams.Hub
 	// Dispatcher gives due agents to waiting workers while the node is the leader.
 	Dispatcher *dispatch.Dispatcher
 	// Leader returns the leader and its client address, if known.
@@ -103,7 +106,7 @@ type Disk struct {
 }
 
 // Service implements the State, Archive, Coordination, Transactions, Messages,
-// Queues, Health, Watch, Access and Cluster services. Make one with [New].
+// Queues, Streams, Health, Watch, Access and Cluster services. Make one with [New].
 type Service struct {
 	hawserv1.UnimplementedStateServer
 	hawserv1.UnimplementedClusterServer
@@ -117,12 +120,15 @@ type Service struct {
 	hawserv1.UnimplementedHealthServer
 	hawserv1.UnimplementedAccessServer
 	hawserv1.UnimplementedQueuesServer
+	hawserv1.UnimplementedStreamsServer
 
 	backend atomic.Pointer[Backend]
 	forests health.Forests
 	sizes   sizeCache
 	stopped atomic.Bool
 	waiting func() string
+	// streamPacer paces the writers of output streams while the node is the leader.
+	streamPacer streams.Pacer
 	// These channels are semaphores for expensive calls:
 	//   - uploads limits multi-part saves, and slowUploads limits those with slow senders.
 	//   - unpacking limits the decompression of large states.
@@ -150,7 +156,7 @@ func (s *Service) Register(server grpc.ServiceRegistrar) {
 	for _, desc := range []*grpc.ServiceDesc{
 		&hawserv1.State_ServiceDesc, &hawserv1.Cluster_ServiceDesc, &hawserv1.Archive_ServiceDesc, &hawserv1.Coordination_ServiceDesc,
 		&hawserv1.Transactions_ServiceDesc, &hawserv1.Messages_ServiceDesc, &hawserv1.Cuts_ServiceDesc, &hawserv1.Effects_ServiceDesc,
-		&hawserv1.Health_ServiceDesc, &hawserv1.Access_ServiceDesc, &hawserv1.Queues_ServiceDesc,
+		&hawserv1.Health_ServiceDesc, &hawserv1.Access_ServiceDesc, &hawserv1.Queues_ServiceDesc, &hawserv1.Streams_ServiceDesc,
 	} {
 		server.RegisterService(desc, s)
 	}

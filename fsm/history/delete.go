@@ -8,6 +8,7 @@ import (
 	"github.com/hawserdb/hawser/fsm/audit"
 	"github.com/hawserdb/hawser/fsm/claim"
 	"github.com/hawserdb/hawser/fsm/metric"
+	"github.com/hawserdb/hawser/fsm/stream"
 	"github.com/hawserdb/hawser/fsm/table"
 )
 
@@ -130,6 +131,9 @@ func (c Histories) deleteAgent(a *table.Agent, d *Delete, reason string) (table.
 		if err := c.Revoke(a, claim.ReasonDeleted); err != nil {
 			return table.Result{}, err
 		}
+	}
+	if err := stream.Erase(c.Tx, a); err != nil {
+		return table.Result{}, err
 	}
 	c.State.Agents--
 	c.Revise()

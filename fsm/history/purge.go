@@ -7,6 +7,7 @@ import (
 	"crypto/sha256"
 
 	"github.com/hawserdb/hawser"
+	"github.com/hawserdb/hawser/fsm/stream"
 	"github.com/hawserdb/hawser/fsm/table"
 )
 
@@ -91,6 +92,9 @@ func (c Histories) purge(id hawser.AgentID) (*purgeCounts, []byte, error) {
 // needs no new revision.
 func (c Histories) purgeDeleted(a *table.Agent) (table.Result, error) {
 	if err := c.emptyTrash(a.ID); err != nil {
+		return table.Result{}, err
+	}
+	if err := stream.Erase(c.Tx, a); err != nil { // an owner may stream before the agent's first version
 		return table.Result{}, err
 	}
 	a.Deleted, a.Changed = c.State.Time, true // restart the tombstone's retention period, because the purge is remembered at least as long as the tombstone

@@ -31,7 +31,11 @@ func Check(tx *table.Tx, op string, versions ...Growth) (refusal, err error) {
 		if !u.Exists() || !u.Complete || u.Count != tx.State.Counts {
 			continue
 		}
-		agents, bytes, count := u.Agents, u.Bytes, u.Versions
+		used, err := usedBytes(tx, u)
+		if err != nil {
+			return nil, err
+		}
+		agents, bytes, count := u.Agents, used, u.Versions
 		for _, v := range versions[:i+1] {
 			if v.Agent.ID.Namespace != u.Namespace {
 				continue
@@ -44,14 +48,37 @@ func Check(tx *table.Tx, op string, versions ...Growth) (refusal, err error) {
 		}
 		switch {
 		case u.Limits.Agents != 0 && v.Agent.Live == 0 && agents > u.Limits.Agents:
-			return quotaError(op, v.Agent, u.Agents, u.Limits.Agents, "agents"), nil
+			return quotaError(op, v.Agent.ID, u.Agents, u.Limits.Agents, "agents"), nil
 		case u.Limits.Versions != 0 && count > u.Limits.Versions:
-			return quotaError(op, v.Agent, u.Versions, u.Limits.Versions, "versions"), nil
+			return quotaError(op, v.Agent.ID, u.Versions, u.Limits.Versions, "versions"), nil
 		case u.Limits.Bytes != 0 && v.Bytes > 0 && bytes > u.Limits.Bytes:
-			return quotaError(op, v.Agent, u.Bytes, u.Limits.Bytes, "bytes"), nil
+			return quotaError(op, v.Agent.ID, used, u.Limits.Bytes, "bytes"), nil
 		}
 	}
 	return nil, nil
+}
+
+// usedBytes returns the size of the versions and output streams of a namespace.
+func usedBytes(tx *table.Tx, u *table.Usage) (uint64, error) {
+	streamed, err := tx.StreamBytes(u.Namespace)
+	return u.Bytes + streamed, err
+}
+
+// CheckStream rejects an append of the given size to an agent's stream if the namespace would then
+// exceed its storage limit.
+func CheckStream(tx *table.Tx, op string, id hawser.AgentID, bytes uint64) (refusal, err error) {
+	if tx.State.Counts == 0 {
+		return nil, nil
+	}
+	u, err := table.Usages.Get(tx, id.Namespace)
+	if err != nil || !u.Exists() || !u.Complete || u.Count != tx.State.Counts || u.Limits.Bytes == 0 {
+		return nil, err
+	}
+	used, err := usedBytes(tx, u)
+	if err != nil || used+bytes <= u.Limits.Bytes {
+		return nil, err
+	}
+	return quotaError(op, id, used, u.Limits.Bytes, "bytes"), nil
 }
 
 // CheckJournal rejects a new effect if the size of the namespace's versions plus the argument bytes
@@ -74,9 +101,9 @@ func journalFull(op string, a *table.Agent, has, adds, limit uint64) error {
 			"raise the limit (hawser limits set), or forget old effects (hawser effect forget AGENT --through VERSION)", a.ID.Namespace, has, adds, limit)
 }
 
-func quotaError(op string, a *table.Agent, has, limit uint64, what string) error {
-	return hawser.Errorf(hawser.CodeStorageFull, op, a.ID.String(),
-		"namespace %q has %d %s of the %d that it may have; try again once some are removed, or raise the limit (hawser limits set)", a.ID.Namespace, has, what, limit)
+func quotaError(op string, id hawser.AgentID, has, limit uint64, what string) error {
+	return hawser.Errorf(hawser.CodeStorageFull, op, id.String(),
+		"namespace %q has %d %s of the %d that it may have; try again once some are removed, or raise the limit (hawser limits set)", id.Namespace, has, what, limit)
 }
 
 // counts matches the usage figures in the message of a quota error.

@@ -152,5 +152,6 @@ func Of(tx *table.Tx, namespace string) (Used, bool, error) {
 	if u.Count != tx.State.Counts {
 		return Used{}, true, nil
 	}
-	return Used{Agents: u.Agents, Versions: u.Versions, Bytes: u.Bytes, Complete: u.Complete}, true, nil
+	bytes, err := usedBytes(tx, u)
+	return Used{Agents: u.Agents, Versions: u.Versions, Bytes: bytes, Complete: u.Complete}, true, err
 }

@@ -64,6 +64,8 @@ type AgentRecord struct {
 	Journal uint64
 	// Indexed is set if the agent has an entry in the index of due agents, from [Level4] on.
 	Indexed bool
+	// Streaming is set if the agent's output stream has an open turn, from [Level4] on.
+	Streaming bool
 }
 
 // Fields implements [Record].
@@ -72,7 +74,8 @@ func (a *AgentRecord) Fields(f *Fields) {
 	f.Uint(&a.Head, &a.Live, &a.Floor, &a.Cleared, &a.Oldest, &a.Stubs, &a.MissingUpTo, &a.Versions, &a.Stored, &a.Pins)
 	f.Int(&a.Created, &a.Deleted)
 	f.Uint(&a.Epoch, &a.Queued, &a.Turn, &a.Open, &a.Journal)
-	f.Bool(&a.Fenced, &a.Busy)
+	f.Bool(&a.Fenced)
+	Flags(f, &a.Busy, &a.Streaming)
 	Flags(f, &a.Locked, &a.Indexed)
 	f.Check(a.Cleared <= a.Floor && a.Floor <= a.Head && a.Live <= a.Head && (a.Live == 0 || a.Live > a.Floor) && a.Stubs <= a.Head && a.MissingUpTo <= a.Head &&
 		(!a.Locked || a.Queued > 0) && (a.Turn == 0) == (a.Queued == 0))

@@ -73,6 +73,8 @@ import (
 //	S                        alert counters
 //	S n|s ns 0 name 0 kind number
 //	                         open alert: new, or sent to the webhook
+//	T                        output streams; see package stream
+//	W ns                     size of a namespace's output streams
 //	U ns                     usage of a namespace that has a quota
 //	P ns 0 txn               finished transaction that committed
 //	P ns 0 0 slot            slot in the list of remembered transactions
@@ -118,6 +120,9 @@ const (
 	PrefixSignal    = 'S'
 	PrefixUsage     = 'U'
 	PrefixPurge     = 'V'
+
+	PrefixStream      = 'T'
+	PrefixStreamUsage = 'W'
 )
 
 // AccessKey returns the key of the record that holds the tokens and access rules. The record

@@ -27,6 +27,9 @@ func (tx *Tx) Touch(t Touched) {
 	tx.cache.touched = append(list, t)
 }
 
+// Touched is like [Tx.TakeTouched], but does not clear the list.
+func (tx *Tx) Touched() []Touched { return tx.cache.touched }
+
 // TakeTouched returns the agents that were passed to [Tx.Touch], and clears that list. The result
 // is valid until the next call of Touch.
 func (tx *Tx) TakeTouched() []Touched {

@@ -25,6 +25,10 @@ func Tables(limit int) int { return min(maxTables, limit/tableShare) }
 // HTTP returns how many connections the HTTP API, probes and scrapers may have.
 func HTTP(limit int) int { return min(maxHTTP, limit/httpShare) }
 
+// MaxHTTP returns the highest limit on HTTP connections that leaves enough descriptors for the rest
+// of the node.
+func MaxHTTP(limit int) int { return max(limit-Tables(limit)-reserved-4*minClients, HTTP(limit)) }
+
 // Clients returns how many connections are left for the clients of a node.
 func Clients(limit int) int {
 	return max(limit-Tables(limit)-HTTP(limit)-reserved, minClients)

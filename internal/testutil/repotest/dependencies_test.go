@@ -50,6 +50,7 @@ var arrows = []struct {
 	{name: "fsm/twophase", forbidden: above("fsm/twophase")},
 	{name: "fsm/history", forbidden: above("fsm/history")},
 	{name: "fsm/alert", forbidden: above("fsm/alert")},
+	{name: "fsm/stream", forbidden: above("fsm/stream")},
 	{name: "fsm/queue", forbidden: above("fsm/queue", "fsm/effect")},
 	{name: "fsm/effect", forbidden: above("fsm/effect", "fsm/inbox")},
 	{name: "fsm/inbox", forbidden: above("fsm/inbox")},
@@ -77,7 +78,7 @@ var arrows = []struct {
 
 // machine lists the packages of the state machine from the top down, as ARCHITECTURE.md does.
 var machine = []string{
-	"fsm/cut", "fsm/twophase", "fsm/history", "fsm/alert", "fsm/queue", "fsm/effect", "fsm/inbox",
+	"fsm/cut", "fsm/twophase", "fsm/history", "fsm/alert", "fsm/stream", "fsm/queue", "fsm/effect", "fsm/inbox",
 	"fsm/claim", "fsm/access", "fsm/metric", "fsm/quota", "fsm/audit", "fsm/table",
 }
 

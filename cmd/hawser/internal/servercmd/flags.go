@@ -25,6 +25,7 @@ const (
 	flagGossipAddr      = "gossip-addr"
 	flagHTTPAddr        = "http-addr"
 	flagHTTPHost        = "http-host"
+	flagHTTPConnections = "http-connections"
 	flagAdvertiseHost   = "advertise-host"
 	flagBootstrapExpect = "bootstrap-expect"
 	flagJoin            = "join"
@@ -59,6 +60,7 @@ func serverFlags() []cli.Flag {
 		&cli.StringFlag{Name: flagHTTPAddr, Value: "127.0.0.1:7480", Usage: "`ADDRESS` to listen on for the HTTP API, /healthz, /readyz and /metrics"},
 		&cli.StringSliceFlag{Name: flagHTTPHost, Usage: "`HOSTS` that the HTTP API accepts in addition to IP addresses, localhost and --advertise-host; comma-separated or repeated"},
 		OriginFlag(),
+		&cli.IntFlag{Name: flagHTTPConnections, Usage: "accept up to `N` HTTP connections; each reader of a stream holds one", DefaultText: "1/16 of the limit on open files, at most 2048"},
 		&cli.StringFlag{Name: flagAdvertiseHost, Usage: "`HOST` to advertise to clients and peers if the node listens on all interfaces"},
 		&cli.StringFlag{Name: cmdutil.FlagSecretFile, Usage: "`FILE` with the cluster secret from \"hawser secret generate\""},
 		&cli.IntFlag{Name: flagBootstrapExpect, Usage: "bootstrap a new cluster once `N` nodes, all listed in --join, can reach each other; 0 joins an existing cluster"},
@@ -120,6 +122,8 @@ func serverConfig(c *cli.Context) cluster.Config {
 		AdminTokenFile: config.ExpandHome(c.String(cmdutil.FlagAdminTokenFile)),
 		OpenProbes:     c.Bool(flagOpenProbes),
 		WebhookFile:    config.ExpandHome(c.String(flagWebhookFile)),
+
+		Tuning: cluster.Tuning{HTTPConnections: c.Int(flagHTTPConnections)},
 	}
 }
 
@@ -137,7 +141,7 @@ func logConfig(logger *slog.Logger, cfg cluster.Config) {
 	logger.Info("effective configuration",
 		"data_dir", cfg.DataDir, "name", cfg.Name,
 		"client_addr", cfg.ClientAddr, "peer_addr", cfg.PeerAddr, "gossip_addr", cfg.GossipAddr, "http_addr", cfg.HTTPAddr,
-		"advertise_host", cfg.AdvertiseHost, "http_hosts", cfg.HTTPHosts, "cluster_secret_file", loggedPath(cfg.SecretFile),
+		"advertise_host", cfg.AdvertiseHost, "http_hosts", cfg.HTTPHosts, "http_connections", cfg.Tuning.HTTPConnections, "cluster_secret_file", loggedPath(cfg.SecretFile),
 		"bootstrap_expect", cfg.BootstrapExpect, "await_archive", cfg.AwaitArchive, "join", cfg.Join,
 		"voters", cmp.Or(cfg.Voters, max(cluster.DefaultVoters, cfg.BootstrapExpect)),
 		"log_store", cfg.LogStore, "min_free_disk", cfg.MinFreeDisk, "hold_upgrade", hold,

@@ -38,7 +38,7 @@ func serveAPI(node *cluster.Node, cfg cluster.Config, hosts, origins []string) (
 		hosts = append(hosts, cfg.AdvertiseHost)
 	}
 	api, err := gateway.New(gateway.Config{
-		Endpoint: node.ClientAddr(), Dial: node.DialClient, Local: node.LocalCalls(), Hosts: hosts, Origins: origins,
+		Endpoint: node.ClientAddr(), Dial: node.DialClient, Local: node.LocalCalls(), OpenStream: node.OpenStream, Hosts: hosts, Origins: origins,
 		Logger: cfg.Logger.With("component", "http"), Advice: conditionAdvice(), Traces: cfg.Traces, Cluster: node.Cluster,
 	})
 	if err != nil {

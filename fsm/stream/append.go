@@ -1,0 +1,186 @@
+// Copyright 2026 The Hawser Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package stream
+
+import (
+	"slices"
+	"time"
+
+	"github.com/hawserdb/hawser"
+	"github.com/hawserdb/hawser/fsm/claim"
+	"github.com/hawserdb/hawser/fsm/queue"
+	"github.com/hawserdb/hawser/fsm/quota"
+	"github.com/hawserdb/hawser/fsm/table"
+)
+
+// These limits are part of [table.Level4] and must not change.
+const (
+	// maxBytes limits the stored events of one stream.
+	maxBytes = 64 << 20
+	// maxAppends limits the appends to one stream per second.
+	maxAppends = 200
+	// maxWriters is the number of writers whose retries a stream recognizes.
+	maxWriters = 16
+	// maxTTL limits the lifetime of an event.
+	maxTTL = 366 * 24 * time.Hour
+)
+
+const opAppend = "append to stream"
+
+// Append adds events to an agent's stream. Result.Number is the number of the stream's newest event.
+type Append struct {
+	Agent hawser.AgentID
+	// Fence is the token of the writer's claim, or 0.
+	Fence uint64
+	// Writer and Sequence identify the request. The command does nothing if the stream has seen the
+	// same or a higher sequence number from the writer.
+	Writer   [16]byte
+	Sequence uint64
+	// TTL replaces the lifetime of the stream's events.
+	TTL time.Duration
+	// Close ends the stream after Entries.
+	Close bool
+	// Entries holds values that the proposing node has validated as JSON without line breaks.
+	Entries []hawser.StreamEntry
+}
+
+// Fields implements [table.Record].
+func (c *Append) Fields(f *table.Fields) {
+	f.Agent(&c.Agent)
+	f.Uint(&c.Fence, &c.Sequence)
+	f.Raw(c.Writer[:])
+	f.Int((*int64)(&c.TTL))
+	f.Bool(&c.Close)
+	for i := range table.Items(f, 5, &c.Entries) {
+		e := &c.Entries[i]
+		f.String(&e.Step, &e.Attempt)
+		f.Bool(&e.Reset, &e.Commit)
+		valuesFields(f, &e.Values)
+	}
+}
+
+// Traits implements fsm.Treated.
+func (c *Append) Traits() table.Traits {
+	size := c.growth()
+	return table.Traits{Bytes: size, Grows: size > 0}
+}
+
+// growth returns the size of the entries that count against limits. Resets do not count, so that a
+// writer can always withdraw its chunks.
+func (c *Append) growth() (size int) {
+	for i := range c.Entries {
+		if e := &c.Entries[i]; !e.Reset {
+			size += e.Size() + len(e.Values)
+		}
+	}
+	return size
+}
+
+func (c *Append) isValid() bool {
+	lacksAttempt := func(e hawser.StreamEntry) bool { return len(e.Values) > 0 && e.Attempt == "" }
+	return table.ValidAgent(c.Agent) && c.TTL > 0 && c.TTL <= maxTTL && !slices.ContainsFunc(c.Entries, lacksAttempt)
+}
+
+// Apply appends the entries. It checks, in this order: fields, retry, fence, agent, rate and size.
+func (c *Append) Apply(tx *table.Tx) (table.Result, error) {
+	if !c.isValid() {
+		return tx.Refuse(table.Invalid(opAppend, "invalid agent name, TTL or entry"))
+	}
+	s, err := records.Get(tx, c.Agent)
+	if err != nil {
+		return table.Result{}, err
+	}
+	res := tx.Result()
+	if slices.ContainsFunc(s.writers, func(w writer) bool { return w.id == c.Writer && w.sequence >= c.Sequence }) {
+		res.Number, res.Repeated = s.last, true
+		return res, nil
+	}
+	a, err := tx.Agent(c.Agent)
+	if err != nil {
+		return table.Result{}, err
+	}
+	hasChunks := slices.ContainsFunc(c.Entries, func(e hawser.StreamEntry) bool { return len(e.Values) > 0 })
+	if refusal, err := c.checkWriter(tx, a, hasChunks); err != nil || refusal != nil {
+		return tx.RefuseOr(refusal, err)
+	}
+	if !s.Exists() && !hasChunks && !c.Close {
+		return res, nil
+	}
+	if refusal, err := c.checkLimits(tx, s); err != nil || refusal != nil {
+		return tx.RefuseOr(refusal, err)
+	}
+	if err := s.create(tx); err != nil {
+		return table.Result{}, err
+	}
+	c.register(s, tx.State.Time, a.Epoch)
+	w := &edit{tx: tx, stream: s, agent: a}
+	for i := range c.Entries {
+		if err := w.apply(&c.Entries[i]); err != nil {
+			return table.Result{}, err
+		}
+	}
+	s.isClosed = c.Close || s.isClosed && !hasChunks
+	if s.isClosed && s.due == 0 { // lets Expire remove the record if the agent never gets a version
+		s.schedule(tx, tx.State.Time+s.ttl)
+	}
+	res.Number = s.last
+	return res, s.store(tx, w.runs)
+}
+
+// checkWriter rejects a former owner, a missing agent, and chunks for a finished agent.
+func (c *Append) checkWriter(tx *table.Tx, a *table.Agent, hasChunks bool) (refusal, err error) {
+	if _, refusal, err := (claim.Claims{Tx: tx}).Authorise(opAppend, a, claim.Authority{Fence: c.Fence}); err != nil || refusal != nil {
+		return refusal, err
+	}
+	head, err := headOf(tx, a)
+	switch {
+	case err != nil:
+		return nil, err
+	case head == nil && c.Fence == 0:
+		return table.NotFound(opAppend, c.Agent, "there is no such agent; save or claim it first"), nil
+	case head != nil && hasChunks && queue.IsFinished(head):
+		return hawser.Errorf(hawser.CodeRefused, opAppend, c.Agent.String(), "the agent has finished, so its stream has ended"), nil
+	}
+	return nil, nil
+}
+
+func (c *Append) checkLimits(tx *table.Tx, s *record) (refusal, err error) {
+	size := uint64(c.growth())
+	switch {
+	case s.appends >= maxAppends && tx.State.Time-s.window < int64(time.Second):
+		return hawser.Errorf(hawser.CodeOverloaded, opAppend, c.Agent.String(),
+			"the stream has reached its limit of %d appends per second; send more values in each append", maxAppends), nil
+	case size == 0:
+		return nil, nil
+	case s.bytes+size > maxBytes:
+		return hawser.Errorf(hawser.CodeStorageFull, opAppend, c.Agent.String(),
+			"the stream has reached its limit of %d MiB; stream less, or let its events expire sooner", maxBytes>>20), nil
+	}
+	return quota.CheckStream(tx, opAppend, c.Agent, size)
+}
+
+// register records the request in the stream.
+func (c *Append) register(s *record, now int64, epoch uint64) {
+	if now-s.window >= int64(time.Second) {
+		s.window, s.appends = now, 0
+	}
+	if s.writersEpoch != epoch { // the fence rejects the retries of earlier owners
+		s.writers, s.writersEpoch = nil, epoch
+	}
+	s.writers = slices.DeleteFunc(s.writers, func(w writer) bool { return w.id == c.Writer })
+	s.writers = append(s.writers[max(len(s.writers)+1-maxWriters, 0):], writer{c.Writer, c.Sequence})
+	s.ttl, s.appends, s.Changed = int64(c.TTL), s.appends+1, true
+}
+
+// headOf returns the agent's newest version, or nil if it has none.
+func headOf(tx *table.Tx, a *table.Agent) (*table.VersionRecord, error) {
+	if a.Live == 0 {
+		return nil, nil //nolint:nilnil // nil means no version, as documented
+	}
+	head, err := tx.Record(a.ID, a.Live)
+	if err != nil || head == nil {
+		return nil, table.DamagedOr(err, "record", a.ID, a.Live)
+	}
+	return head, nil
+}

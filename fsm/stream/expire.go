@@ -1,0 +1,143 @@
+// Copyright 2026 The Hawser Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package stream
+
+import (
+	"time"
+
+	"github.com/hawserdb/hawser"
+	"github.com/hawserdb/hawser/fsm/table"
+)
+
+// These limits are part of [table.Level4] and must not change.
+const (
+	// MaxExpired is the max number of streams in one [Expire].
+	MaxExpired = 64
+	// expireBudget limits the work of one [Expire], in bytes. Each batch costs batchCost in addition
+	// to its size.
+	expireBudget, batchCost = 2 << 20, 2 << 10
+	// expireRounds is the max number of times per TTL that the events of a stream are expired.
+	expireRounds = 32
+)
+
+// Due returns up to [MaxExpired] agents whose streams need an [Expire] at the time now.
+func Due(view *table.Tx, now time.Time) (ids []hawser.AgentID, err error) {
+	err = view.Scan(duePrefix(), dueKey(now.UnixNano(), hawser.AgentID{}), func(key, _ []byte) (bool, error) {
+		// SplitAgentKey skips one byte, which here is the last byte of the time.
+		id, ok := table.SplitAgentKey(key[min(len(duePrefix())+7, len(key)):])
+		if !ok {
+			return false, table.Damaged("expiry index of streams", table.ErrMalformed)
+		}
+		ids = append(ids, id)
+		return len(ids) < MaxExpired, nil
+	})
+	return ids, err
+}
+
+// Expire removes the events that are older than their stream's TTL. Result.More is set if the
+// command has reached a limit, so that more events may be due.
+type Expire struct{ Agents []hawser.AgentID }
+
+// Fields implements [table.Record].
+func (c *Expire) Fields(f *table.Fields) {
+	for i := range table.Items(f, 2, &c.Agents) {
+		f.Agent(&c.Agents[i])
+	}
+}
+
+// Apply removes a bounded number of events. It skips streams that are not due.
+func (c *Expire) Apply(tx *table.Tx) (table.Result, error) {
+	budget := expireBudget
+	for _, id := range c.Agents[:min(len(c.Agents), MaxExpired)] {
+		if budget <= 0 || !table.ValidAgent(id) {
+			continue
+		}
+		s, err := records.Get(tx, id)
+		if err == nil && s.due != 0 && s.due <= tx.State.Time {
+			err = s.expire(tx, &budget)
+		}
+		if err != nil {
+			return table.Result{}, err
+		}
+	}
+	res := tx.Result()
+	res.More = budget <= 0 || len(c.Agents) >= MaxExpired && budget < expireBudget
+	return res, nil
+}
+
+// expire removes old batches until the budget is used up, and schedules the next expiry.
+func (s *record) expire(tx *table.Tx, budget *int) error {
+	var (
+		old         []uint64
+		steps       []string
+		next, freed = int64(0), uint64(0)
+		now         = tx.State.Time
+	)
+	err := s.scan(tx, s.expired, func(b *batch, last, size uint64) bool {
+		if b.time+s.ttl > now {
+			next = max(b.time+s.ttl, now+s.ttl/expireRounds)
+			return false
+		}
+		old, freed = append(old, last), freed+size
+		for _, r := range b.runs {
+			if len(steps) == 0 || steps[len(steps)-1] != r.step {
+				steps = append(steps, r.step)
+				*budget -= batchCost
+			}
+		}
+		*budget -= int(size) + batchCost
+		return *budget > 0
+	})
+	if err != nil {
+		return err
+	}
+	for _, last := range old {
+		tx.Drop(s.batchKey(last))
+		s.expired = last
+	}
+	if err := s.expireSteps(tx, steps); err != nil {
+		return err
+	}
+	if err := s.resize(tx, s.bytes-freed); err != nil {
+		return err
+	}
+	switch {
+	case s.expired == s.last:
+		return s.retire(tx)
+	case next != 0:
+		s.schedule(tx, next)
+	}
+	return nil
+}
+
+// expireSteps removes the records of those named steps whose chunks have all expired.
+func (s *record) expireSteps(tx *table.Tx, steps []string) error {
+	for _, name := range steps {
+		known, err := s.step(tx, name)
+		if err != nil {
+			return err
+		}
+		if known.last != 0 && known.last <= s.expired {
+			tx.Drop(s.stepKey(name))
+		}
+	}
+	return nil
+}
+
+// retire handles a stream without events. An agent without a version cannot be deleted, so its
+// stream's record is removed here once the agent has no owner.
+func (s *record) retire(tx *table.Tx) error {
+	a, err := tx.Agent(s.id)
+	switch {
+	case err != nil:
+		return err
+	case a.Live != 0:
+		s.schedule(tx, 0)
+	case a.Busy:
+		s.schedule(tx, tx.State.Time+s.ttl)
+	default:
+		return Erase(tx, a)
+	}
+	return nil
+}

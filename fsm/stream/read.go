@@ -1,0 +1,99 @@
+// Copyright 2026 The Hawser Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package stream
+
+import (
+	"strings"
+
+	"github.com/hawserdb/hawser"
+	"github.com/hawserdb/hawser/fsm/queue"
+	"github.com/hawserdb/hawser/fsm/table"
+)
+
+// pageEvents and pageBytes limit a [Page], and with it the memory that a stalled reader holds.
+const pageEvents, pageBytes = 500, 64 << 10
+
+// Page describes a stream, and holds some of its events.
+type Page struct {
+	// Begun is the number before the stream's first event, or 0 if the agent has no stream. The
+	// stored events have the numbers in (Expired, Last].
+	Begun, Expired, Last uint64
+	Events               []hawser.StreamEvent
+	// End is the reason why the stream ends after the event Last, or empty.
+	End string
+	// Created is the time of the agent's first version, or 0 if the agent has no version.
+	Created int64
+}
+
+// Read returns the oldest stored events of an agent's stream whose numbers are above after.
+func Read(view *table.Tx, id hawser.AgentID, after uint64) (Page, error) {
+	s, err := records.Get(view, id)
+	if err != nil {
+		return Page{}, err
+	}
+	p := Page{Begun: s.begun, Expired: s.expired, Last: s.last}
+	if after = max(after, s.expired); after < s.last {
+		if p.Events, err = s.events(view, after); err != nil {
+			return Page{}, err
+		}
+	}
+	a, err := view.Agent(id)
+	if err != nil {
+		return Page{}, err
+	}
+	head, err := headOf(view, a)
+	if head != nil {
+		p.End, p.Created = endOf(head), a.Created
+	}
+	if p.End == "" && s.isClosed {
+		p.End = "closed"
+	}
+	return p, err
+}
+
+// events returns one page of the events after a number, which must be below s.last.
+func (s *record) events(view *table.Tx, after uint64) (events []hawser.StreamEvent, err error) {
+	position, size := hawser.StreamPosition{Generation: hawser.Generation(view.State.Generation)}, 0
+	err = s.scan(view, after, func(b *batch, last, _ uint64) bool {
+		position.Number = last
+		for i := range b.runs {
+			position.Number -= b.runs[i].events()
+		}
+		for _, r := range b.runs {
+			for i := range r.events() {
+				if position.Number++; position.Number <= after {
+					continue
+				}
+				e := hawser.StreamEvent{Position: position, Type: r.kind, Step: r.step, Version: r.version}
+				if len(r.values) > 0 {
+					e.Value = r.values[i]
+				}
+				events, size = append(events, e), size+len(e.Step)+len(e.Value)
+				if len(events) == pageEvents || size >= pageBytes {
+					return false
+				}
+			}
+		}
+		return last < s.last
+	})
+	if err == nil && (len(events) == 0 || events[0].Position.Number != after+1) {
+		err = table.DamagedKey("stream", s.id, after+1)
+	}
+	return events, err
+}
+
+// endOf returns the reason why an agent's newest version ends its stream, or "". The Python package
+// sets the labels of durable runs.
+func endOf(head *table.VersionRecord) string {
+	state, question := head.Labels["run"], head.Labels["question"]
+	switch isFinished := queue.IsFinished(head); {
+	case isFinished && state == "cancelled":
+		return "cancelled"
+	case isFinished:
+		return "finished"
+	case state == "waiting" && (strings.HasPrefix(question, "The run has failed:") || strings.HasPrefix(question, "The run was set aside:")):
+		return "failed"
+	}
+	return ""
+}

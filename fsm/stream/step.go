@@ -1,0 +1,108 @@
+// Copyright 2026 The Hawser Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package stream
+
+import (
+	"strconv"
+
+	"github.com/hawserdb/hawser"
+	"github.com/hawserdb/hawser/fsm/table"
+)
+
+// edit collects the events that one command adds to a stream.
+type edit struct {
+	tx     *table.Tx
+	stream *record
+	agent  *table.Agent
+	runs   []run
+}
+
+func (w *edit) add(r run) {
+	w.runs = append(w.runs, r)
+	w.stream.last += r.events()
+}
+
+// apply adds the events of one entry.
+func (w *edit) apply(e *hawser.StreamEntry) error {
+	if e.Step == "" {
+		w.applyToTurn(e)
+		return nil
+	}
+	s := w.stream
+	known, err := s.step(w.tx, e.Step)
+	if err != nil {
+		return err
+	}
+	if known.last != 0 && (e.Reset || len(e.Values) > 0 && e.Attempt != known.attempt) {
+		w.add(run{kind: hawser.StreamReset, step: e.Step})
+		w.tx.Drop(s.stepKey(e.Step))
+	}
+	if len(e.Values) > 0 {
+		w.add(run{kind: hawser.StreamChunk, step: e.Step, values: e.Values})
+		w.tx.Put(s.stepKey(e.Step), table.Encode(nil, &stepRecord{e.Attempt, s.last}))
+	}
+	if e.Commit {
+		w.add(run{kind: hawser.StreamCommit, step: e.Step})
+	}
+	return nil
+}
+
+func (w *edit) applyToTurn(e *hawser.StreamEntry) {
+	s, a := w.stream, w.agent
+	if a.Streaming && (e.Reset || len(e.Values) > 0 && e.Attempt != s.turnAttempt) {
+		w.closeTurn(hawser.StreamReset, 0)
+	}
+	if len(e.Values) > 0 {
+		if !a.Streaming {
+			s.turns, s.turnEpoch, s.turnAttempt = s.turns+1, a.Epoch, e.Attempt
+			a.Streaming, a.Changed = true, true
+		}
+		w.add(run{kind: hawser.StreamChunk, step: s.turnName(), values: e.Values})
+	}
+	if a.Streaming && e.Commit {
+		w.closeTurn(hawser.StreamCommit, 0)
+	}
+}
+
+func (s *record) turnName() string { return "turn-" + strconv.FormatUint(s.turns, 10) }
+
+// closeTurn ends the open turn with a reset or a commit.
+func (w *edit) closeTurn(kind hawser.StreamEventType, version uint64) {
+	w.add(run{kind: kind, step: w.stream.turnName(), version: version})
+	w.stream.turnEpoch, w.stream.turnAttempt = 0, ""
+	w.agent.Streaming, w.agent.Changed = false, true
+}
+
+// Refresh commits or resets the open turns of the agents that the current command has touched.
+func Refresh(tx *table.Tx) error {
+	for _, t := range tx.Touched() {
+		a, err := tx.Agent(t.ID)
+		if err == nil && a.Streaming {
+			err = refresh(tx, a)
+		}
+		if err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func refresh(tx *table.Tx, a *table.Agent) error {
+	s, err := records.Get(tx, a.ID)
+	if err != nil || s.turnAttempt == "" {
+		return table.DamagedOr(err, "stream", a.ID, 0)
+	}
+	head, err := headOf(tx, a)
+	if err != nil {
+		return err
+	}
+	w := &edit{tx: tx, stream: s, agent: a}
+	switch {
+	case head != nil && head.Labels[hawser.LabelStreamed] == s.turnAttempt:
+		w.closeTurn(hawser.StreamCommit, head.Number)
+	case a.Epoch != s.turnEpoch:
+		w.closeTurn(hawser.StreamReset, 0)
+	}
+	return s.store(tx, w.runs)
+}
