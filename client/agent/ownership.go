@@ -46,6 +46,8 @@ type ownership[S any] struct {
 	mu        sync.Mutex
 	pending   pendingSave // guarded by mu
 	kept      snapshot    // the newest version that this process created, or the initial state of a new agent; guarded by mu
+	// stream is the writer of the output stream once a step has streamed; guarded by mu.
+	stream *client.StreamWriter
 	// stepWaiting is true while a step is in a wait. The state may then contain unsaved changes.
 	// Holding the lock field is required to access stepWaiting.
 	stepWaiting bool
@@ -91,6 +93,7 @@ func (r *runner[S]) restoreAndRun(ctx, owned context.Context, claim *client.Clai
 	if found.version == 0 { // encode the initial state now: the step may modify it, and Config.New may not return the same state again
 		t.kept.state, _ = t.encode(found.state) // if encoding fails, savedState reports the error later
 	}
+	defer t.closeStream()
 	defer t.tasks.Wait()
 	defer cancel(nil)
 	if r.served == nil { // under Serve, every step is saved at once, so no periodic save is needed
@@ -170,9 +173,11 @@ func (t *ownership[S]) doStep(ctx, owned context.Context) (done bool, err error)
 	if turn.misuse != nil && (err == nil || isDone(err)) {
 		err = turn.misuse
 	}
+	err = turn.commitStream(working, err)
 	done = isDone(err)
 	t.tracker.endStep(err == nil || done)
 	if err != nil && !done {
+		defer turn.resetStream(owned) // runs after recover, which may complete a save that commits the chunks
 		err = &StepError{Agent: t.cfg.Name, Err: err}
 		if t.isOutage(err) && ctx.Err() == nil && owned.Err() == nil {
 			unsaved := t.recover(owned)
@@ -303,15 +308,19 @@ func (t *ownership[S]) saveNow(ctx context.Context, turn *Turn[S]) (hawser.Versi
 	if err != nil {
 		return hawser.Version{}, err
 	}
+	commit, err := turn.flushStream(ctx)
+	if err != nil {
+		return hawser.Version{}, err
+	}
 	f, done, err := t.beginSave(ctx)
 	if err != nil {
 		return hawser.Version{}, err
 	}
 	defer done()
 	turn.closeOpen()
-	a := &attempt[S]{finished: f, state: data, opts: slices.Concat(f.opts, t.served.saveOptions(true), turn.opts), carried: len(turn.opts), load: turn.load}
+	a := &attempt[S]{finished: f, state: data, opts: slices.Concat(f.opts, t.served.saveOptions(true), turn.opts, commit), carried: len(turn.opts), load: turn.load}
 	v, err := t.save(ctx, a)
-	if t.unsettled == a {
+	if turn.output.saved(err, t.unsettled == a); t.unsettled == a {
 		turn.open = a
 	}
 	if err == nil {

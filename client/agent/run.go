@@ -84,6 +84,9 @@ type Config[S any] struct {
 	Interval time.Duration
 	// TTL is how long the claim lasts after this process dies. If zero, hawser.DefaultTTL is used.
 	TTL time.Duration
+	// StreamTTL is the time for which the cluster keeps the chunks of [Turn.Stream]. If zero,
+	// hawser.DefaultStreamTTL is used.
+	StreamTTL time.Duration
 	// Priority ranks this instance among the instances that wait for the agent. Higher values go
 	// first.
 	Priority int32

@@ -23,7 +23,8 @@ var ErrStopping = errors.New("the agent is being stopped")
 var ErrNoMessage = errors.New("the inbox is empty")
 
 // Turn gives a step access to the agent. It is valid until the step returns. Only the step's
-// goroutine may use it, except that [Turn.Effect] and [Turn.Ask] may be called concurrently.
+// goroutine may use it, except that [Turn.Effect], [Turn.Ask] and [Turn.Stream] may be called
+// concurrently.
 type Turn[S any] struct {
 	// State is the agent's state, which the step may modify.
 	State *S
@@ -39,6 +40,7 @@ type Turn[S any] struct {
 	// misuse is an error that fails the step, from a method that cannot return one.
 	misuse error
 	asking asking
+	output output
 }
 
 // forget removes from the turn the save options that the save attempt a has already sent. Options
@@ -86,7 +88,7 @@ func (t *Turn[S]) Version() uint64 { return t.ownership.claim.Agent().Head() }
 func (t *Turn[S]) Unreflected() []hawser.Effect { return slices.Clone(t.ownership.effects) }
 
 // Save saves the current state in the middle of the step, and commits the messages that were
-// consumed and sent so far.
+// consumed and sent so far, and the streamed chunks.
 func (t *Turn[S]) Save(ctx context.Context) (hawser.Version, error) {
 	if err := t.checkNotWaiting(); err != nil {
 		return hawser.Version{}, err
@@ -112,7 +114,7 @@ func (t *Turn[S]) Effect(
 	ctx context.Context, id string, policy hawser.EffectPolicy, run func(ctx context.Context, key string) ([]byte, error), opts ...client.EffectOption,
 ) ([]byte, error) {
 	tracker := t.ownership.tracker
-	result, err := t.ownership.claim.Effect(watchdog.WithTracker(ctx, tracker), id, policy, run, opts...)
+	result, err := t.ownership.claim.Effect(watchdog.WithTracker(ctx, tracker), id, policy, t.streamingEffect(id, run), opts...)
 	if !tracker.hasEffects() {
 		t.Progress(0)
 	}

@@ -24,8 +24,8 @@ import (
 // (see [Participant]). If the step fails later, it runs again with the same messages, from a state
 // that includes only the transaction's changes.
 //
-// The call must not access the state, and must not use any method of the turn except Effect, Ask
-// and Progress. Wait returns the call's error, or the reason that the step cannot continue.
+// The call must not access the state, and must not use any method of the turn except Effect, Ask,
+// Stream and Progress. Wait returns the call's error, or the reason that the step cannot continue.
 func (t *Turn[S]) Wait(ctx context.Context, call func(context.Context) error) error {
 	err := t.checkNotWaiting()
 	if err != nil {

@@ -43,6 +43,12 @@ func escapeExcept(s, kept string) string {
 	return shown.String()
 }
 
+// EscapeText is like [Escape] for running text. It keeps line feeds, tabs, and the joiners in emoji
+// and scripts. A carriage return before a line feed is dropped.
+func EscapeText(s string) string {
+	return escapeExcept(strings.ReplaceAll(s, "\r\n", "\n"), "\n\t\u200c\u200d")
+}
+
 // EscapeLines escapes each line of a message and keeps the line breaks. It also truncates very long
 // words, which occur when a user passes a file's content as a name.
 func EscapeLines(s string) string {

@@ -1,0 +1,197 @@
+// Copyright 2026 The Hawser Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package agent
+
+import (
+	"context"
+	"crypto/rand"
+	"encoding/json"
+	"sync"
+	"sync/atomic"
+
+	"github.com/hawserdb/hawser"
+	"github.com/hawserdb/hawser/client"
+)
+
+// Stream appends value, encoded as JSON, to the agent's output stream. It does not wait for the
+// cluster: the first chunk is sent at once, and later chunks are batched. A step that has streamed
+// is saved as soon as it ends, and readers then receive a commit. If the step fails or the process
+// dies first, readers receive a reset, so they never show a text twice.
+//
+// Within [Turn.Effect], pass the context that the effect's function received. The chunks then belong
+// to the effect: they stay if the step is repeated, because the effect does not run again.
+//
+// Stream may be called concurrently with itself, Effect and Ask, and within [Turn.Wait]. If the
+// cluster rejects a chunk, a later call returns the error, and the step fails.
+func (t *Turn[S]) Stream(ctx context.Context, value any) error {
+	data, err := json.Marshal(value)
+	if err != nil {
+		return &hawser.Error{Code: hawser.CodeInvalid, Op: "stream", Key: t.ownership.cfg.Name, Msg: "cannot encode the value as JSON", Err: err}
+	}
+	e, o := hawser.StreamEntry{Values: []json.RawMessage{data}}, &t.output
+	effect, _ := ctx.Value(effectKey{o}).(*effectOutput)
+	o.mu.Lock()
+	switch {
+	case o.err != nil:
+		err = o.err
+	case effect != nil && effect.isOver.Load():
+		err = errStreamOver
+	case effect != nil:
+		e.Step, e.Attempt = effect.id, effect.attempt
+		effect.hasChunks.Store(true)
+	case o.attempt == "":
+		o.attempt = rand.Text()
+		e.Attempt = o.attempt
+	default:
+		e.Attempt = o.attempt
+	}
+	o.mu.Unlock()
+	if err != nil {
+		return err
+	}
+	return t.appendEntry(ctx, e)
+}
+
+var errStreamOver error = &hawser.Error{Code: hawser.CodeInvalid, Op: "stream", Msg: "the step or effect has already returned"}
+
+// output tracks the chunks that a step has streamed.
+type output struct {
+	mu sync.Mutex // guards the fields below
+	// writer is the writer of the ownership, once the step has used it.
+	writer *client.StreamWriter
+	// attempt identifies the chunks since the step's last save. It is empty if there are none.
+	attempt string
+	// err rejects further chunks.
+	err error
+}
+
+// effectKey is the context key of an [effectOutput]. It includes the turn's output, because an
+// effect's context may be passed to the step of another agent.
+type effectKey struct{ of *output }
+
+// effectOutput tracks the chunks that one attempt of an effect has streamed.
+type effectOutput struct {
+	id, attempt       string
+	hasChunks, isOver atomic.Bool
+}
+
+// appendEntry queues e in the writer that all steps of the ownership share.
+func (t *Turn[S]) appendEntry(ctx context.Context, e hawser.StreamEntry) error {
+	own := t.ownership
+	own.mu.Lock()
+	if own.stream == nil {
+		own.stream = own.claim.StreamWriter(client.StreamOptions{TTL: own.cfg.StreamTTL})
+	}
+	w := own.stream
+	own.mu.Unlock()
+	t.output.mu.Lock()
+	t.output.writer = w
+	t.output.mu.Unlock()
+	return w.Append(ctx, e)
+}
+
+// closeStream stops the ownership's writer. The next entry creates a new one.
+func (t *ownership[S]) closeStream() {
+	t.mu.Lock()
+	w := t.stream
+	t.stream = nil
+	t.mu.Unlock()
+	if w != nil {
+		w.Close()
+	}
+}
+
+// flushStream waits until the cluster has stored the step's chunks. It returns the option with which
+// a save commits them, if there are any.
+func (t *Turn[S]) flushStream(ctx context.Context) ([]client.SaveOption, error) {
+	o := &t.output
+	o.mu.Lock()
+	w, attempt, err := o.writer, o.attempt, o.err
+	o.mu.Unlock()
+	if err == nil && w != nil {
+		defer t.ownership.tracker.saving()() // a step that waits for the cluster is not hung
+		err = w.Flush(ctx)
+	}
+	if err != nil || attempt == "" {
+		return nil, err
+	}
+	return []client.SaveOption{client.Label(hawser.LabelStreamed, attempt)}, nil
+}
+
+// commitStream ends the output of a step that has returned err. If the step has succeeded, it stores
+// the step's chunks, and makes the step's save commit them. It returns the step's resulting error.
+func (t *Turn[S]) commitStream(ctx context.Context, err error) error {
+	if err != nil && !isDone(err) {
+		return err
+	}
+	commit, flushErr := t.flushStream(ctx)
+	if flushErr != nil {
+		return flushErr
+	}
+	if t.output.end() {
+		t.With(commit...)
+	}
+	return err
+}
+
+// saved records the outcome of a save in the middle of the step. If the outcome is unknown, further
+// chunks could belong to either side of that save, so the step must be repeated.
+func (o *output) saved(err error, isUnknown bool) {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	if err == nil {
+		o.attempt = ""
+	} else if isUnknown && o.attempt != "" {
+		o.err = err
+	}
+}
+
+// end rejects further chunks, and reports whether the step has chunks that no save has committed.
+func (o *output) end() (hasChunks bool) {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	o.err = errStreamOver
+	return o.attempt != ""
+}
+
+// resetStream withdraws the chunks of a failed step. It ignores errors, because the cluster also
+// resets the chunks when the claim ends or another attempt streams.
+func (t *Turn[S]) resetStream(ctx context.Context) {
+	hasChunks, w := t.output.end(), t.output.writer
+	if w == nil {
+		return
+	}
+	ctx, cancel := context.WithTimeout(ctx, releaseTimeout)
+	defer cancel()
+	if err := w.Flush(ctx); err != nil && ctx.Err() == nil { // a writer stops after an error
+		t.ownership.closeStream()
+	}
+	if hasChunks && t.appendEntry(ctx, hawser.StreamEntry{Reset: true}) == nil {
+		_ = t.output.writer.Flush(ctx)
+	}
+}
+
+// streamingEffect wraps the function of an effect, so that its chunks are stored before its outcome.
+// An error of the stream does not fail the effect, whose call has happened. It fails the step.
+func (t *Turn[S]) streamingEffect(id string, run func(context.Context, string) ([]byte, error)) func(context.Context, string) ([]byte, error) {
+	return func(ctx context.Context, key string) ([]byte, error) {
+		effect := &effectOutput{id: id, attempt: rand.Text()}
+		result, err := run(context.WithValue(ctx, effectKey{&t.output}, effect), key)
+		effect.isOver.Store(true)
+		if effect.hasChunks.Load() {
+			t.endEffectStream(ctx, hawser.StreamEntry{Step: id, Commit: err == nil, Reset: err != nil})
+		}
+		return result, err
+	}
+}
+
+// endEffectStream stores an effect's chunks and the entry last. It continues after ctx has ended, for
+// a limited time, because the effect's outcome is recorded in that case too.
+func (t *Turn[S]) endEffectStream(ctx context.Context, last hawser.StreamEntry) {
+	flushing, cancel := outlast(t.ownership.ctx, ctx, releaseTimeout)
+	defer cancel()
+	if t.appendEntry(flushing, last) == nil { //nolint:contextcheck // see the function's comment
+		_, _ = t.flushStream(flushing) //nolint:contextcheck // the step's next flush reports an error
+	}
+}
