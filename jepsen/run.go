@@ -200,7 +200,7 @@ func (r *run) choose() (*nemesis.Nemesis, error) {
 		switch {
 		case len(r.Workloads) > 0 && !slices.Contains(r.Workloads, w.Name()):
 		case w.Name() == workload.IdentitiesName && !r.needsAuth() && len(r.Workloads) == 0,
-			w.Name() == workload.QueuesName && r.Previous != "" && len(r.Workloads) == 0: // queues need feature level 4
+			(w.Name() == workload.QueuesName || w.Name() == workload.StreamsName) && r.Previous != "" && len(r.Workloads) == 0: // these need feature level 4
 			r.report.Skipped = append(r.report.Skipped, "the workload "+w.Name())
 		default:
 			r.runner.Workloads = append(r.runner.Workloads, w)

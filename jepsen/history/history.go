@@ -145,6 +145,13 @@ const (
 	// Limit declares the limit key Key of an agent. Number agents with that key may be claimed at
 	// once, or any number if Number is 0. Their claims must be at least TTL apart.
 	Limit Kind = "limit"
+	// Stream appends Number chunks for each of the attempts in Values to the agent's output stream.
+	Stream Kind = "stream"
+	// Streamed records that the reader To received the event Number of the agent's stream. Reason is
+	// the event's type, Key its step, Value its value, and Version the version of a commit.
+	Streamed Kind = "streamed"
+	// Turn records a stored Version whose step streamed Number chunks as the attempt Value.
+	Turn Kind = "turn"
 	// Begun records that the process of Node started, or resumed after a long pause.
 	Begun Kind = "begun"
 	// Semaphore declares how many clients may hold a lock at once. Agent is the lock's name, and

@@ -100,5 +100,17 @@ func Simulated() []Mutant {
 			File: "fsm/queue/limit.go", Change: []string{"if l.isUnused() && l.next <= x.State.Time {", "if l.isUnused() {"},
 			Workloads: []string{"queues"}, Faults: []string{"kill-one"},
 		},
+		{
+			Name: "append-repeated", Defect: "a stream executes the retry of its newest append again",
+			By:   []string{"streams"},
+			File: "fsm/stream/append.go", Change: []string{"w.sequence >= c.Sequence", "w.sequence > c.Sequence"},
+			Workloads: []string{"streams"}, Faults: []string{"lost-answers", "resets", "kill-one"},
+		},
+		{
+			Name: "reset-omitted", Defect: "a new attempt of a step does not reset the chunks of the previous attempt",
+			By:   []string{"streams"},
+			File: "fsm/stream/step.go", Change: []string{"e.Attempt != known.attempt", "e.Attempt == \"\""},
+			Workloads: []string{"streams"}, Faults: []string{"slow-links"},
+		},
 	}
 }

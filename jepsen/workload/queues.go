@@ -142,7 +142,7 @@ func (q *Queues) serve(ctx context.Context, id int, conn *client.Client, concurr
 			return ctx.Err()
 		}
 		if epochOf(claim) <= maxFailingEpoch && rand.N(12) == 0 {
-			return errors.New("the step fails on purpose")
+			return errOnPurpose
 		}
 		return nil
 	})
