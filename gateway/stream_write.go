@@ -17,7 +17,7 @@ import (
 	"github.com/hawserdb/hawser/internal/rpc/wire"
 )
 
-type appendRequest struct {
+type streamAppendRequest struct {
 	named
 	Fence  jsonview.Fence `header:"Hawser-Fence" doc:"the fence of the claim under which the caller writes"`
 	Append struct {
@@ -37,14 +37,14 @@ type streamEntry struct {
 	Commit  bool              `json:"commit,omitempty" doc:"instead of values: mark the step as complete"`
 }
 
-type appendAnswer struct {
+type streamAppendAnswer struct {
 	Last  string `json:"last" doc:"the id of the stream's newest event"`
 	Pause int64  `json:"pause_ms" doc:"the time to leave between this request and the next; it rises with the cluster's load"`
 }
 
 // appendStream makes one call. The node itself retries across an election, and the writer must see
 // an overload at once.
-func (s *Server) appendStream(ctx context.Context, in *appendRequest) (*appendAnswer, error) {
+func (s *Server) appendStream(ctx context.Context, in *streamAppendRequest) (*streamAppendAnswer, error) {
 	a := &in.Append
 	req := &hawserv1.AppendStreamRequest{
 		Agent: wire.AgentToProto(in.id), Fence: uint64(in.Fence), Writer: a.Writer[:], Sequence: a.Sequence, Ttl: millisToProto(a.TTL), Close: a.Close,
@@ -55,7 +55,7 @@ func (s *Server) appendStream(ctx context.Context, in *appendRequest) (*appendAn
 		return nil, wire.FromStatus(err)
 	}
 	last := hawser.StreamPosition{Generation: hawser.Generation(resp.GetHeader().GetGeneration()), Number: resp.GetLast()}
-	return &appendAnswer{Last: last.String(), Pause: resp.GetPause().AsDuration().Milliseconds()}, nil
+	return &streamAppendAnswer{Last: last.String(), Pause: resp.GetPause().AsDuration().Milliseconds()}, nil
 }
 
 // millisToProto converts milliseconds to a duration without overflow.
