@@ -115,6 +115,9 @@ func (n *Node) onApplied(applied []fsm.Applied) {
 	n.leases.OnApplied(applied)
 	n.health.OnApplied(applied)
 	n.proposer.OnApplied(applied)
+	if entry := streams.FirstChunks(applied); entry != nil && n.Leads() {
+		n.replica.announce(entry.Index, entry.Term)
+	}
 	n.dispatcher.OnApplied(applied)
 	n.streams.OnApplied(applied)
 	n.hub.OnApplied(applied)

@@ -66,6 +66,13 @@ func (r *replica) Term() uint64        { return fromRaft(r, (*consensus.Replica)
 func (r *replica) CommitIndex() uint64 { return fromRaft(r, (*consensus.Replica).CommitIndex) }
 func (r *replica) LastIndex() uint64   { return fromRaft(r, (*consensus.Replica).LastIndex) }
 
+// announce makes the followers apply a committed entry without delay.
+func (r *replica) announce(index, term uint64) {
+	if raft := r.current(); raft != nil {
+		raft.Announce(index, term)
+	}
+}
+
 // retainLog keeps the log entries starting at index for a member that is fetching a checkpoint.
 func (r *replica) retainLog(member string, index uint64) {
 	if raft := r.current(); raft != nil {

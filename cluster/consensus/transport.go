@@ -52,10 +52,11 @@ type transport struct {
 	// heartbeatDelay is the time after a replication request in which no heartbeat is sent.
 	idleDelay, heartbeatDelay time.Duration
 
-	failStop *failStop
-	logger   *slog.Logger
-	receiver receiver
-	peers    peerProgress
+	failStop  *failStop
+	logger    *slog.Logger
+	receiver  receiver
+	peers     peerProgress
+	announcer announcer
 	// offerTimeout is defaultOfferTimeout, except in tests.
 	offerTimeout time.Duration
 
@@ -104,6 +105,7 @@ func (t *transport) stop() error {
 	close(t.stopping)
 	err := t.NetworkTransport.Close()
 	t.CloseStreams()
+	t.announcer.stop()
 	t.wg.Wait()
 	return err
 }
@@ -163,7 +165,9 @@ func (t *transport) append(id raft.ServerID, target raft.ServerAddress, args *ra
 	switch {
 	case err != nil:
 	case resp.Success:
-		t.peers.matched(string(id), args.PrevLogEntry+uint64(len(args.Entries)), time.Now())
+		match := args.PrevLogEntry + uint64(len(args.Entries))
+		t.peers.matched(string(id), match, time.Now())
+		t.announce(string(id), match)
 	default:
 		t.peers.with(string(id), func(peer *PeerProgress) { peer.Contact = time.Now() })
 	}

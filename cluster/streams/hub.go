@@ -75,6 +75,19 @@ func (h *Hub) OnApplied(applied []fsm.Applied) {
 	}
 }
 
+// FirstChunks returns the newest of the applied entries that contains the first chunk of an answer,
+// or nil. The readers at followers should get such a chunk without delay.
+func FirstChunks(applied []fsm.Applied) (newest *fsm.Applied) {
+	for i := range applied {
+		for j, command := range applied[i].Commands {
+			if _, isAppend := command.(*stream.Append); isAppend && applied[i].Results[j].Begun {
+				newest = &applied[i]
+			}
+		}
+	}
+	return newest
+}
+
 func (h *Hub) wakeLocked(id hawser.AgentID) {
 	for r := range h.readers[id] {
 		r.wake()

@@ -29,6 +29,7 @@ const (
 const opAppend = "append to stream"
 
 // Append adds events to an agent's stream. Result.Number is the number of the stream's newest event.
+// Result.Begun is set if the command has the first chunk of an attempt, or the first after a pause.
 type Append struct {
 	Agent hawser.AgentID
 	// Fence is the token of the writer's claim, or 0.
@@ -113,6 +114,7 @@ func (c *Append) Apply(tx *table.Tx) (table.Result, error) {
 	if err := s.create(tx); err != nil {
 		return table.Result{}, err
 	}
+	wasIdle := tx.State.Time-s.window >= int64(2*time.Second)
 	c.register(s, tx.State.Time, a.Epoch)
 	w := &edit{tx: tx, stream: s, agent: a}
 	for i := range c.Entries {
@@ -124,7 +126,7 @@ func (c *Append) Apply(tx *table.Tx) (table.Result, error) {
 	if s.isClosed && s.due == 0 { // lets Expire remove the record if the agent never gets a version
 		s.schedule(tx, tx.State.Time+s.ttl)
 	}
-	res.Number = s.last
+	res.Number, res.Begun = s.last, w.beginsAttempt || wasIdle && hasChunks
 	return res, s.store(tx, w.runs)
 }
 

@@ -16,6 +16,8 @@ type edit struct {
 	stream *record
 	agent  *table.Agent
 	runs   []run
+	// beginsAttempt is set if runs has the first chunk of an attempt.
+	beginsAttempt bool
 }
 
 func (w *edit) add(r run) {
@@ -39,6 +41,7 @@ func (w *edit) apply(e *hawser.StreamEntry) error {
 		w.tx.Drop(s.stepKey(e.Step))
 	}
 	if len(e.Values) > 0 {
+		w.beginsAttempt = w.beginsAttempt || known.attempt != e.Attempt
 		w.add(run{kind: hawser.StreamChunk, step: e.Step, values: e.Values})
 		w.tx.Put(s.stepKey(e.Step), table.Encode(nil, &stepRecord{e.Attempt, s.last}))
 	}
@@ -56,7 +59,7 @@ func (w *edit) applyToTurn(e *hawser.StreamEntry) {
 	if len(e.Values) > 0 {
 		if !a.Streaming {
 			s.turns, s.turnEpoch, s.turnAttempt = s.turns+1, a.Epoch, e.Attempt
-			a.Streaming, a.Changed = true, true
+			a.Streaming, a.Changed, w.beginsAttempt = true, true, true
 		}
 		w.add(run{kind: hawser.StreamChunk, step: s.turnName(), values: e.Values})
 	}

@@ -61,7 +61,7 @@ type Result struct {
 	// Saves are the results of the parts of a SaveAll, in their order.
 	Saves []Result
 	// Effect is the state of the command's effect after the command, with its result. Begun is set
-	// if the caller of a BeginEffect may run the effect.
+	// if the caller of a BeginEffect may run the effect; stream.Append also sets it.
 	Effect *hawser.Effect
 	Begun  bool
 	// Events lists the command's events in order, at most 1,000. A retry has none. They must not be

@@ -1,0 +1,82 @@
+// Copyright 2026 The Hawser Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package consensus
+
+import (
+	"sync"
+
+	"github.com/hashicorp/raft"
+)
+
+// announcer sends followers the commit of an entry at once. Raft itself sends the commit index with
+// the next entries, or after [Timeouts].Commit.
+//
+// An announcement is an ordinary AppendEntries request without entries. Its previous entry is the
+// committed entry, so a follower commits nothing that it has not matched with this leader.
+type announcer struct {
+	tasks sync.WaitGroup
+
+	mu sync.Mutex // guards the fields below
+	// isStopped is set once no further goroutine may start.
+	isStopped bool
+	// entry is the newest entry to announce.
+	entry entryID
+	// sent holds the index of the last announcement to each follower. busy holds the followers with
+	// an announcement in flight, which get no second one.
+	sent map[string]uint64
+	busy map[string]bool
+}
+
+// Announce makes the followers apply a committed entry without delay. It does not block, and does
+// nothing unless this replica is the leader of the entry's term.
+func (r *Replica) Announce(index, term uint64) {
+	a := &r.trans.announcer
+	a.mu.Lock()
+	if a.entry.term != term {
+		a.sent = map[string]uint64{}
+	}
+	a.entry = entryID{index, term}
+	a.mu.Unlock()
+	for id, peer := range r.trans.peers.all() {
+		r.trans.announce(id, peer.Match)
+	}
+}
+
+// announce sends the pending announcement to a follower whose log matches up to the index match,
+// if that log contains the entry.
+func (t *transport) announce(id string, match uint64) {
+	a := &t.announcer
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	e := a.entry
+	if e.index > match || e.index <= a.sent[id] || a.busy[id] || a.isStopped {
+		return
+	}
+	if a.busy == nil {
+		a.busy = map[string]bool{}
+	}
+	a.sent[id], a.busy[id] = e.index, true
+	a.tasks.Go(func() {
+		if t.failStop.Err() == nil && t.receiver.SendsTo(id, e.term) {
+			self := t.EncodePeer(t.id, t.LocalAddr())
+			req := &raft.AppendEntriesRequest{
+				RPCHeader: raft.RPCHeader{ProtocolVersion: raft.ProtocolVersionMax, ID: []byte(t.id), Addr: self},
+				Term:      e.term, PrevLogEntry: e.index, PrevLogTerm: e.term, LeaderCommitIndex: e.index,
+			}
+			// Raft's next request has the same effect, so the outcome does not matter.
+			_ = t.NetworkTransport.AppendEntries(raft.ServerID(id), raft.ServerAddress(id), req, &raft.AppendEntriesResponse{})
+		}
+		a.mu.Lock()
+		defer a.mu.Unlock()
+		delete(a.busy, id)
+	})
+}
+
+// stop waits for the announcements in flight. The transport's connections must be closed first.
+func (a *announcer) stop() {
+	a.mu.Lock()
+	a.isStopped = true
+	a.mu.Unlock()
+	a.tasks.Wait()
+}
