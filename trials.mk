@@ -9,7 +9,7 @@ PROMETHEUS ?= prometheus
 RELEASED ?= 8fa9f673
 
 .PHONY: sim sim-mutants jepsen-soak jepsen-liveness jepsen-mutants drill outages pool fleet takeover claims-judge bank messages examples-soak failover calm alerts-live operator
-.PHONY: bench bench-peers bench-python frameworks-bench frameworks-newest neighbours growth large-store clusters queues cluster-costs console-large
+.PHONY: bench bench-peers bench-python frameworks-bench frameworks-newest neighbours growth large-store clusters queues streams cluster-costs console-large
 
 jepsen-soak: ## run after run for DURATION (8h); the report is soak.md in OUT (a new /tmp/hawser-soak-TIME)
 	$(GO) run ./jepsen -duration 1m -soak $(or $(DURATION),8h) -out $(or $(OUT),/tmp/hawser-soak-$$(date +%Y%m%d-%H%M%S))
@@ -109,6 +109,10 @@ queues: ## compare workers with AGENTS (1000000) finished runs or sleeping agent
 
 cluster-costs: ## compare three idle nodes with one, and voted transactions with saves, in ROUNDS (3) of DURATION (4s)
 	$(GO) test -count=1 -v -timeout 30m -run '^TestClusterCosts$$' ./cmd/hawser -args -costs.rounds=$(or $(ROUNDS),3) -costs.duration=$(or $(DURATION),4s)
+
+streams: ## measure a first chunk, STREAMS (500) streams for ROUNDS (2) of DURATION (10s), and READERS (10000) idle readers
+	$(GO) test -count=1 -v -timeout 30m -run '^TestStreamCosts$$' ./cmd/hawser -args -streams.streams=$(or $(STREAMS),500) \
+		-streams.rounds=$(or $(ROUNDS),2) -streams.duration=$(or $(DURATION),10s) -streams.readers=$(or $(READERS),10000)
 
 console-large: ## say how long the web console takes with 100,000 agents and 20,000 versions (needs Node.js and Chromium)
 	$(GO) build -o bin/ ./cmd/hawser

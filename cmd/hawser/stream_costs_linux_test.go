@@ -1,0 +1,262 @@
+// Copyright 2026 The Hawser Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package main
+
+import (
+	"bufio"
+	"bytes"
+	"context"
+	"encoding/json"
+	"flag"
+	"fmt"
+	"net"
+	"net/http"
+	"os"
+	"slices"
+	"strconv"
+	"strings"
+	"sync"
+	"testing"
+	"time"
+
+	"github.com/hawserdb/hawser"
+	"github.com/hawserdb/hawser/client"
+	"github.com/hawserdb/hawser/cmd/hawser/internal/cmdtest"
+	"github.com/hawserdb/hawser/internal/proc/localcluster"
+	"github.com/hawserdb/hawser/internal/proc/procfs"
+	"github.com/hawserdb/hawser/internal/testutil"
+)
+
+var (
+	streamCostSamples = flag.Int("streams.samples", 300, "samples of each latency of a first chunk in TestStreamCosts")
+	streamCostStreams = flag.Int("streams.streams", 500, "concurrent streams in TestStreamCosts")
+	streamCostRate    = flag.Int("streams.rate", 50, "tokens per second in each stream of TestStreamCosts")
+	streamCostTime    = flag.Duration("streams.duration", 10*time.Second, "length of each period with and without streams in TestStreamCosts")
+	streamCostRounds  = flag.Int("streams.rounds", 2, "pairs of periods with and without streams in TestStreamCosts")
+	streamCostReaders = flag.Int("streams.readers", 10_000, "idle readers in TestStreamCosts")
+)
+
+// TestStreamCosts measures output streams on three nodes. Writers use the Go client, and readers use
+// server-sent events. `make streams` runs it, and prints the measurements.
+func TestStreamCosts(t *testing.T) {
+	testutil.Trial(t)
+	t.Run("first chunk", measureFirstChunk)
+	t.Run("many streams", measureManyStreams)
+	t.Run("idle readers", measureIdleReaders)
+}
+
+// followOverHTTP opens the stream of an agent at a node, and returns the body of the response.
+func followOverHTTP(t *testing.T, node localcluster.Node, name string, buffer int) *bufio.Reader {
+	t.Helper()
+	conn, err := new(net.Dialer).DialContext(t.Context(), "tcp", node.HTTP)
+	cmdtest.NoError(t, err)
+	context.AfterFunc(t.Context(), func() { _ = conn.Close() })
+	_, err = fmt.Fprintf(conn, "GET /v1/streams/%s HTTP/1.1\r\nHost: %s\r\nAccept: text/event-stream\r\n\r\n", name, node.HTTP)
+	cmdtest.NoError(t, err)
+	body := bufio.NewReaderSize(conn, buffer)
+	resp, err := http.ReadResponse(body, nil) //nolint:bodyclose // the connection is closed when the test ends
+	if err != nil || resp.StatusCode != http.StatusOK {
+		t.Fatalf("follow %s: %+v, %v", name, resp, err)
+	}
+	return body
+}
+
+// nextToken returns the value of the next chunk, which is a string, or false if the stream has ended.
+// The result is valid until the next read.
+func nextToken(body *bufio.Reader) ([]byte, bool) {
+	for {
+		line, err := body.ReadSlice('\n')
+		if err != nil {
+			return nil, false
+		}
+		if _, value, ok := bytes.Cut(line, []byte(`"value":"`)); ok {
+			return bytes.TrimSuffix(value, []byte("\"}\n")), true
+		}
+	}
+}
+
+func tokenEntry(attempt, text string) hawser.StreamEntry {
+	return hawser.StreamEntry{Step: "answer", Attempt: attempt, Values: []json.RawMessage{[]byte(`"` + text + `"`)}}
+}
+
+// ownStream claims an agent, and returns a writer for its stream.
+func ownStream(t *testing.T, c *client.Client, name string) *client.StreamWriter {
+	t.Helper()
+	claim, err := c.Agent(name).Claim(t.Context(), client.TTL(time.Minute))
+	cmdtest.NoError(t, err)
+	w := claim.StreamWriter(client.StreamOptions{})
+	t.Cleanup(w.Close)
+	return w
+}
+
+func percentileOf(times []time.Duration, percent int) time.Duration {
+	slices.Sort(times)
+	return times[(len(times)-1)*percent/100]
+}
+
+// measureFirstChunk compares a save with the time from the first chunk of an answer to its reader.
+func measureFirstChunk(t *testing.T) {
+	f := startCluster(t, 3)
+	f.awaitLevel(t)
+	c, leader := f.dial(t, "writer"), f.leader(t)
+	saved := c.Agent("saved")
+	for offset, place := range []string{"the leader", "a follower", "the other follower"} {
+		name := fmt.Sprint("chat/", offset)
+		claim, err := c.Agent(name).Claim(t.Context(), client.TTL(time.Minute))
+		cmdtest.NoError(t, err)
+		body := followOverHTTP(t, f.Nodes()[(leader+offset)%3], name, 4096)
+		var saves, chunks []time.Duration
+		for i := range *streamCostSamples {
+			time.Sleep(10 * time.Millisecond)
+			begin := time.Now()
+			_, err := saved.Save(t.Context(), fmt.Append(nil, offset, i))
+			saves = append(saves, time.Since(begin))
+			cmdtest.NoError(t, err)
+			time.Sleep(10 * time.Millisecond)
+			w := claim.StreamWriter(client.StreamOptions{})
+			begin = time.Now()
+			cmdtest.NoError(t, w.Append(t.Context(), tokenEntry(strconv.Itoa(i), "Hello")))
+			if _, ok := nextToken(body); !ok {
+				t.Fatal("the stream has ended")
+			}
+			chunks = append(chunks, time.Since(begin))
+			cmdtest.NoError(t, w.Flush(t.Context()))
+			w.Close()
+		}
+		save, chunk := percentileOf(saves, 50), percentileOf(chunks, 50)
+		t.Logf("RESULT: p50 from the first chunk to a reader at %s: %v; of a save: %v; %.2f times", place, chunk, save, chunk.Seconds()/save.Seconds())
+	}
+}
+
+// tokenReader checks the order of one stream's tokens, and records their delays.
+type tokenReader struct {
+	delays    []time.Duration
+	misplaced int
+}
+
+// read reads count tokens. Each token holds its number and the time since start at which it was due.
+func (r *tokenReader) read(body *bufio.Reader, count int, start time.Time) {
+	for i := range count {
+		token, ok := nextToken(body)
+		if !ok {
+			return
+		}
+		number, due, _ := strings.Cut(string(token), " ")
+		micros, _ := strconv.Atoi(due) // a damaged token shows as a long delay
+		r.delays = append(r.delays, time.Since(start)-time.Duration(micros)*time.Microsecond)
+		if number != strconv.Itoa(i) {
+			r.misplaced++
+		}
+	}
+}
+
+// streamTokens appends count tokens to each writer at the configured rate. The streams are spread
+// over five phases of the interval between tokens.
+func streamTokens(t *testing.T, writers []*client.StreamWriter, count int, start time.Time) {
+	t.Helper()
+	const phases = 5
+	for tick := range count * phases {
+		due := time.Duration(tick) * time.Second / time.Duration(*streamCostRate*phases)
+		time.Sleep(time.Until(start.Add(due)))
+		e := tokenEntry("1", fmt.Sprint(tick/phases, " ", due.Microseconds()))
+		for i := tick % phases; i < len(writers); i += phases {
+			if err := writers[i].Append(t.Context(), e); err != nil {
+				t.Error(err)
+				return
+			}
+		}
+	}
+}
+
+// probeSaves saves a small state every 5 ms for one period, and returns the latencies.
+func probeSaves(t *testing.T, a *client.Agent) (times []time.Duration) {
+	t.Helper()
+	for end := time.Now().Add(*streamCostTime); time.Now().Before(end); time.Sleep(5 * time.Millisecond) {
+		begin := time.Now()
+		_, err := a.Save(t.Context(), fmt.Appendf(nil, "%1000d", len(times)))
+		times = append(times, time.Since(begin))
+		cmdtest.NoError(t, err)
+	}
+	return times
+}
+
+// measureManyStreams alternates between periods without and with streams, and compares the saves of
+// another client.
+func measureManyStreams(t *testing.T) {
+	f := startCluster(t, 3)
+	f.awaitLevel(t)
+	c, other := f.dial(t, "writer"), f.dial(t, "saver").Agent("saved")
+	writers, bodies := make([]*client.StreamWriter, *streamCostStreams), make([]*bufio.Reader, *streamCostStreams)
+	for i := range writers {
+		name := fmt.Sprint("chat/", i)
+		writers[i], bodies[i] = ownStream(t, c, name), followOverHTTP(t, f.Nodes()[i%3], name, 4096)
+	}
+	used := func() (sum time.Duration) {
+		for i := range f.Nodes() {
+			sum += procfs.CPUTime(f.Process(i).PID())
+		}
+		return sum
+	}
+	count := int(streamCostTime.Seconds() * float64(*streamCostRate))
+	var quiet, loaded, delays []time.Duration
+	var nodeTime time.Duration
+	misplaced := 0
+	for range *streamCostRounds {
+		quiet = append(quiet, probeSaves(t, other)...)
+		readers, start, before := make([]tokenReader, len(bodies)), time.Now(), used()
+		var tasks sync.WaitGroup
+		for i := range readers {
+			tasks.Go(func() { readers[i].read(bodies[i], count, start) })
+		}
+		tasks.Go(func() { streamTokens(t, writers, count, start) })
+		loaded = append(loaded, probeSaves(t, other)...)
+		tasks.Wait()
+		nodeTime += used() - before
+		for _, r := range readers {
+			delays, misplaced = append(delays, r.delays...), misplaced+r.misplaced
+		}
+	}
+	sent := count * len(writers) * *streamCostRounds
+	if len(delays) != sent || misplaced > 0 {
+		t.Fatalf("%d of %d tokens arrived, %d of them out of place", len(delays), sent, misplaced)
+	}
+	t.Logf("RESULT: %d streams of %d tokens per second: all %d tokens arrived in order; delay p50 %v, p99 %v; the nodes used %.2f cores",
+		len(writers), *streamCostRate, sent, percentileOf(delays, 50), percentileOf(delays, 99), nodeTime.Seconds()/streamCostTime.Seconds()/float64(*streamCostRounds))
+	for _, percent := range []int{50, 99} {
+		with, without := percentileOf(loaded, percent), percentileOf(quiet, percent)
+		t.Logf("RESULT: p%d of other saves with the streams: %v; without: %v; %.2f times", percent, with, without, with.Seconds()/without.Seconds())
+	}
+}
+
+// measureIdleReaders measures the resident memory of a node before and after its readers connect, and
+// after each reader has received a keep-alive.
+func measureIdleReaders(t *testing.T) {
+	dir := t.TempDir()
+	plan, err := localcluster.PlanFree(dir, 3)
+	cmdtest.NoError(t, err)
+	f := startClusterWith(t, dir, plan, nil, "--http-connections", strconv.Itoa(*streamCostReaders+200))
+	memory := func(field string) float64 {
+		status, err := os.ReadFile(fmt.Sprintf("/proc/%d/status", f.Process(0).PID()))
+		cmdtest.NoError(t, err)
+		var kibibytes float64
+		_, rest, _ := strings.Cut(string(status), field+":")
+		_, err = fmt.Sscan(rest, &kibibytes)
+		cmdtest.NoError(t, err)
+		return kibibytes * 1024 / 1e6
+	}
+	before := memory("VmRSS")
+	bodies := make([]*bufio.Reader, *streamCostReaders)
+	for i := range bodies {
+		bodies[i] = followOverHTTP(t, plan[0], fmt.Sprint("chat/", i), 64)
+	}
+	for _, body := range bodies {
+		for line := ""; !strings.HasPrefix(line, ":"); {
+			line, err = body.ReadString('\n')
+			cmdtest.NoError(t, err)
+		}
+	}
+	after := memory("VmRSS")
+	t.Logf("RESULT: resident memory of a node with %d idle readers: %.0f MB (peak %.0f MB); without: %.0f MB; %.1f kB for each reader",
+		len(bodies), after, memory("VmHWM"), before, (after-before)*1000/float64(len(bodies)))
+}
