@@ -242,13 +242,16 @@ func (w *StreamWriter) takeLocked() (req *hawserv1.AppendStreamRequest, count ui
 // for.
 func (w *StreamWriter) send(req *hawserv1.AppendStreamRequest) (time.Duration, error) {
 	a := w.agent
-	for {
+	for isFirst := true; ; isFirst = false {
 		if err := w.check(); err != nil {
 			return 0, err
 		}
 		resp, err := hawserv1.NewStreamsClient(a.client.change(opAppend, a.id.String())).AppendStream(w.ctx, req)
 		if err == nil || !isRetryable(err) || !async.Sleep(w.ctx, appendRetryPause) {
 			return resp.GetPause().AsDuration(), err
+		}
+		if isFirst {
+			a.client.cfg.Logger.Warn("failed to append to a stream; retrying", "agent", a.id.String(), "error", err)
 		}
 	}
 }

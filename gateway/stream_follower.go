@@ -119,10 +119,13 @@ func (f *follower) detach(w http.ResponseWriter, first feed.Page) error {
 func (f *follower) run() {
 	for due := time.Now().Add(keepAliveInterval); ; {
 		isChanged, isOpen := f.wait(due)
-		if !isOpen {
-			return
+		isSent := false
+		if isOpen && isChanged {
+			isSent, isOpen = f.sendPage()
 		}
-		isSent, isOpen := f.sendPage(!isChanged)
+		if isOpen && !isSent && !time.Now().Before(due) {
+			isSent, isOpen = true, f.keepAlive()
+		}
 		if !isOpen {
 			return
 		}
@@ -132,6 +135,18 @@ func (f *follower) run() {
 	}
 }
 
+var keepAliveComment = []byte(": keep-alive\n\n")
+
+// keepAlive sends a comment, and reports whether the response continues. It does not read the store,
+// which would grow the stack of every idle reader.
+func (f *follower) keepAlive() (isOpen bool) {
+	if err := f.reader.Check(); err != nil {
+		f.write(appendErrorEvent(nil, describe(err)))
+		return false
+	}
+	return f.write(keepAliveComment)
+}
+
 // wait waits until the stream may have changed, the client disconnects, or the time due has come.
 func (f *follower) wait(due time.Time) (isChanged, isOpen bool) {
 	conn := *f.conn.Load()
@@ -139,7 +154,7 @@ func (f *follower) wait(due time.Time) (isChanged, isOpen bool) {
 		_ = conn.SetReadDeadline(due) // if the connection is closed, the read fails too
 		select {
 		case <-f.changed: // checked after the deadline is set, so that no wake is lost
-			return time.Now().Before(due), true
+			return true, true
 		default:
 		}
 		if !time.Now().Before(due) {
@@ -152,8 +167,8 @@ func (f *follower) wait(due time.Time) (isChanged, isOpen bool) {
 	}
 }
 
-// sendPage sends the next page. If the page is empty and keepAlive is set, it sends a comment.
-func (f *follower) sendPage(keepAlive bool) (isSent, isOpen bool) {
+// sendPage sends the next page, unless it is empty.
+func (f *follower) sendPage() (isSent, isOpen bool) {
 	page, err := f.reader.Read()
 	buffer := buffers.Get().(*[]byte) // the pool holds no other type
 	defer buffers.Put(buffer)
@@ -162,8 +177,6 @@ func (f *follower) sendPage(keepAlive bool) (isSent, isOpen bool) {
 		*buffer = appendErrorEvent(text, describe(err))
 	case len(page.Events) > 0 || page.End != "":
 		*buffer = f.format(text, &page, false)
-	case keepAlive:
-		*buffer = append(text, ": keep-alive\n\n"...)
 	default:
 		return false, true
 	}

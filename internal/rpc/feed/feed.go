@@ -36,6 +36,8 @@ type Request struct {
 type Reader interface {
 	// Read returns the next events without waiting. An error is final.
 	Read() (Page, error)
+	// Check returns an error if the caller may no longer read. Read includes this check.
+	Check() error
 	// Identity returns the caller's identity, or that of the signature's issuer. It is empty while
 	// access control is off.
 	Identity() string
