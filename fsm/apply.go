@@ -76,6 +76,7 @@ func (m *Machine) apply(s *store, entries []Entry) ([]Applied, error) {
 	batch := s.db.NewBatch()
 	tx := table.NewTx(s.db, m.cache, batch, p.state)
 	tx.MaxLevel = m.opts.MaxLevel
+	tx.LogChangesTo(&m.changes)
 	for i, e := range entries {
 		out[i] = Applied{Index: e.Index, Term: e.Term}
 		if e.Index <= p.Index {
@@ -107,10 +108,14 @@ func applyEntry(tx *table.Tx, e Entry, out *Applied, meta *Meta, marks *Marks) e
 		meta.ConfigurationIndex = e.Index
 		return nil
 	case EntryCommand:
+		before := tx.State
 		if err := applyCommands(tx, e.Data, out); err != nil {
 			return err
 		}
 		if err := tx.Finish(); err != nil {
+			return err
+		}
+		if err := tx.WriteChanges(&before); err != nil {
 			return err
 		}
 		marks.Applied = Mark{e.Index, tx.Digest(marks.Applied.Digest, e.Index, e.Term, e.Data)}

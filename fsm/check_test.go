@@ -160,6 +160,7 @@ func (k *checker) value(key, value []byte) (err error) {
 	case key[0] == table.PrefixTrash:
 		id, _ := table.SplitAgentKey(key)
 		k.graves[id], err = parseTrash(value)
+	case key[0] == table.PrefixChanges: // checkChain covers the change log
 	case key[0] == table.PrefixPurge && len(key) > 1:
 		k.purges++
 	case key[0] == table.PrefixPurge:

@@ -118,6 +118,8 @@ var commandTypes = [...]struct {
 	74: {table.Level4, newCommand[stream.Append]},
 	75: {table.Level4, newCommand[stream.Expire]},
 	76: {table.Level4, newCommand[stream.SetKey]},
+	77: {table.Level4, newCommand[history.ReplaceFor]},
+	78: {table.Level4, newCommand[history.EraseFor]},
 }
 
 func newCommand[T any, P interface {

@@ -70,7 +70,7 @@ func TestCosts(t *testing.T) {
 }
 
 // stored returns all keys and values in the machine's store.
-func stored(t *testing.T, m *fsm.Machine) map[string]string {
+func stored(t testing.TB, m *fsm.Machine) map[string]string {
 	t.Helper()
 	v, err := m.View()
 	if err != nil {

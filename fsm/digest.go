@@ -17,8 +17,8 @@ import (
 const digestStep = 1000
 
 // Digest returns a hash of the whole state, excluding its position in the Raft log (index, term and
-// configuration). Replicas that applied the same commands have the same digest. It reads the entire
-// store.
+// configuration) and the change log. Replicas that applied the same commands have the same digest.
+// It reads the entire store.
 func (m *Machine) Digest(ctx context.Context) (hawser.Hash, error) {
 	v, err := m.View()
 	if err != nil {
@@ -41,6 +41,9 @@ func (v *View) Digest(ctx context.Context) (hawser.Hash, error) {
 			return hawser.Hash{}, errors.Join(context.Cause(ctx), it.Close())
 		}
 		key, value := it.Key(), it.Value()
+		if key[0] == table.PrefixChanges {
+			continue
+		}
 		switch string(key) {
 		case appliedKey, configurationKey:
 			continue

@@ -29,6 +29,9 @@ type Options struct {
 	// means 128 MiB. A second cache holds the other rows that a save reads. It starts at half of
 	// AgentBytes, and grows to twice AgentBytes if there are many agents.
 	AgentBytes int
+	// ChangeLogBytes limits the log of changed keys, from which incremental backups are made. A save
+	// takes about 80 bytes of it. Zero means 16 MiB.
+	ChangeLogBytes uint64
 	// Halt, if not nil, is called when the engine fails between calls. Later calls also return the
 	// error.
 	Halt halt.Func
@@ -45,9 +48,10 @@ type Machine struct {
 	opts Options
 	home *engine.StoreDir
 
-	// applying serialises Apply, Swap and Close. It guards cache and home.
+	// applying serialises Apply, Swap and Close. It guards cache, changes and home.
 	applying sync.Mutex
 	cache    *table.RowCache
+	changes  table.ChangeLog
 
 	// mu guards the store pointer. The store has its own reference count.
 	mu    sync.RWMutex
@@ -86,6 +90,7 @@ func Open(dir string, opts Options) (*Machine, error) {
 		db.SeparateLongValues()
 	}
 	m := &Machine{opts: opts, home: home, cache: table.NewRowCache(opts.AgentBytes), store: newStore(db)}
+	m.changes.MaxBytes = opts.ChangeLogBytes
 	m.publish(&p)
 	return m, nil
 }

@@ -216,6 +216,7 @@ func messageRun(t *testing.T, rng *rand.Rand) {
 	}
 	check(m)
 	checkArchive(t, m)
+	checkChain(t, entries)
 	check(restore(t, m).m)
 	again := open(t, "state", smallEngine(vfs.NewMem()))
 	for left := entries; len(left) > 0; {

@@ -30,8 +30,11 @@ func TestScripts(t *testing.T) {
 		t.Helper()
 		s := &script{t: t, dir: t.TempDir()}
 		s.m = open(t, s.dir, fsm.Options{})
+		var entries []fsm.Entry
+		s.applied = func(e fsm.Entry, _ fsm.Applied) { entries = append(entries, e) }
 		datadriven.RunTest(t, path, s.run)
 		checkArchive(t, s.m)
+		checkChain(t, entries)
 	})
 }
 

@@ -111,6 +111,7 @@ func (m *Machine) prepareSwap(db *engine.DB, meta Meta) (*progress, error) {
 // install makes next the current store and retires the previous one.
 func (m *Machine) install(next *store, p *progress) {
 	m.cache = table.NewRowCache(m.opts.AgentBytes)
+	m.changes = table.ChangeLog{MaxBytes: m.opts.ChangeLogBytes}
 	m.mu.Lock()
 	old := m.store
 	m.store = next

@@ -13,11 +13,20 @@ import (
 )
 
 // Format is the number of the first archive format. An archive has format 2 if its [Header] has
-// Work set, and format 3 if it has Access set. This package reads and writes all three.
+// Work set, format 3 if it has Access set, and format 4 if it has Extended set. This package reads
+// and writes all four.
 const Format = 1
 
 // workFormat adds work items to the first format, and accessFormat also adds tokens and rules.
-const workFormat, accessFormat = 2, 3
+// extendedFormat adds the retention rule for finished agents.
+const workFormat, accessFormat, extendedFormat = 2, 3, 4
+
+// IncrementFormat is the format number of an increment: a file that contains only the changes since
+// another backup. [Open] rejects an increment.
+const IncrementFormat = 101
+
+// In format 4, these flags replace the format number as the source of Header.Work and Header.Access.
+const flagWork, flagAccess = 1, 2
 
 const (
 	// magic is the first bytes of every archive. It contains a non-ASCII byte and line breaks, so
@@ -47,6 +56,42 @@ type Header struct {
 	// Continues is the ID of the cluster that this cluster replaced, or zero if there is none or it
 	// is unknown.
 	Continues [16]byte
+	// Position is the point in the cluster's changes at which increments continue the archive. It is
+	// zero if no increment can follow.
+	Position Position
+	// Extended indicates that the archive holds an item for which [IsExtended] is true. A [Writer]
+	// sets it when it receives such an item.
+	Extended bool
+}
+
+// Position identifies a state of a cluster's data. Unlike the revision, it advances with every
+// change to the data that an archive contains.
+type Position struct {
+	// Offset increases with each change. Time is the cluster time of the change, in Unix nanoseconds.
+	Offset uint64
+	Time   int64
+}
+
+// Bytes returns the form of p that exports use, or nil if p is zero.
+func (p Position) Bytes() []byte {
+	if p == (Position{}) {
+		return nil
+	}
+	return binary.BigEndian.AppendUint64(binary.BigEndian.AppendUint64(nil, p.Offset), uint64(p.Time))
+}
+
+// PositionOf is the inverse of [Position.Bytes]. It returns zero if b has another length.
+func PositionOf(b []byte) Position {
+	if len(b) != 16 {
+		return Position{}
+	}
+	return Position{binary.BigEndian.Uint64(b), int64(binary.BigEndian.Uint64(b[8:]))}
+}
+
+// IsExtended reports whether item needs archive format 4, which release 0.2.0 cannot read.
+func IsExtended(item Item) bool {
+	p, ok := item.(*Policy)
+	return ok && p.Retention.ExpireFinishedAfter != 0
 }
 
 // Format returns the number of the archive's format.
@@ -54,12 +99,24 @@ func (h Header) Format() int { return int(h.format()) }
 
 func (h Header) format() uint16 {
 	switch {
+	case h.Extended:
+		return extendedFormat
 	case h.Access:
 		return accessFormat
 	case h.Work:
 		return workFormat
 	}
 	return Format
+}
+
+func (h Header) flags() (flags uint16) {
+	if h.Extended && h.Work {
+		flags |= flagWork
+	}
+	if h.Extended && h.Access {
+		flags |= flagAccess
+	}
+	return flags
 }
 
 // Whole reports whether the archive covers all namespaces.
@@ -69,7 +126,7 @@ func (h Header) Whole() bool { return h.Namespace == "" }
 func encodeHeader(h Header) []byte {
 	dst := []byte(magic)
 	dst = binary.BigEndian.AppendUint16(dst, h.format())
-	dst = binary.BigEndian.AppendUint16(dst, 0) // flags
+	dst = binary.BigEndian.AppendUint16(dst, h.flags())
 	dst = binary.BigEndian.AppendUint32(dst, 0) // length, filled in below
 	dst = append(dst, h.ClusterID[:]...)
 	dst = appendUvarints(dst, uint64(h.Generation), uint64(h.Revision), uint64(h.CreatedAt.UnixNano()))
@@ -93,7 +150,7 @@ func readHeader(r io.ReaderAt, size int64) (Header, int64, error) {
 	if len(b) < minHeader {
 		return Header{}, 0, corruptAt(int64(len(b)), "the file is truncated within its header")
 	}
-	if format := binary.BigEndian.Uint16(b[8:]); format < Format || format > accessFormat {
+	if format := binary.BigEndian.Uint16(b[8:]); format < Format || format > extendedFormat {
 		return Header{}, 0, newerFormat(format)
 	}
 	length := binary.BigEndian.Uint32(b[12:])
@@ -105,8 +162,12 @@ func readHeader(r io.ReaderAt, size int64) (Header, int64, error) {
 }
 
 func newerFormat(format uint16) error {
+	if format == IncrementFormat {
+		return hawser.Errorf(hawser.CodeUnimplemented, "archive", "",
+			"the file is an increment; it can be read only under its original name, in the same location as its full archive")
+	}
 	return hawser.Errorf(hawser.CodeUnimplemented, "archive", "",
-		"the archive has format %d, but this program supports formats up to %d; use a newer hawser", format, accessFormat)
+		"the archive has format %d, but this program supports formats up to %d; use a newer hawser", format, extendedFormat)
 }
 
 // parseHeader decodes the header that b holds in full.
@@ -115,12 +176,15 @@ func parseHeader(b []byte) (Header, error) {
 	if got := record.Checksum(body); got != sum {
 		return Header{}, corruptAt(0, "the header has checksum %08x, expected %08x", got, sum)
 	}
-	if flags := binary.BigEndian.Uint16(b[10:]); flags != 0 {
+	format, flags := binary.BigEndian.Uint16(b[8:]), binary.BigEndian.Uint16(b[10:])
+	h := Header{Work: format >= workFormat, Access: format >= accessFormat}
+	if format == extendedFormat {
+		h = Header{Extended: true, Work: flags&flagWork != 0, Access: flags&flagAccess != 0}
+	}
+	if flags != h.flags() {
 		return Header{}, corruptAt(10, "the header has unknown flags %04x; use a newer hawser", flags)
 	}
 	f := decoder(body[minHeader:])
-	format := binary.BigEndian.Uint16(b[8:])
-	h := Header{Work: format >= workFormat, Access: format >= accessFormat}
 	var created int64
 	f.Raw(h.ClusterID[:])
 	f.Uint((*uint64)(&h.Generation), (*uint64)(&h.Revision))
@@ -197,7 +261,7 @@ func parseTrailer(b []byte, header, size int64) (trailer, error) {
 		return trailer{}, corruptAt(at, "the trailer has checksum %08x, expected %08x", got, sum)
 	}
 	t := trailer{format: binary.BigEndian.Uint16(body)}
-	if t.format < Format || t.format > accessFormat || binary.BigEndian.Uint16(body[2:]) != 0 {
+	if t.format < Format || t.format > extendedFormat || binary.BigEndian.Uint16(body[2:]) != 0 {
 		return trailer{}, corruptAt(at, "the trailer has an unknown format")
 	}
 	for i, field := range []*int64{&t.agents, &t.table, &t.index, &t.summary, &t.size} {

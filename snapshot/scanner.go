@@ -103,6 +103,16 @@ func (a *Archive) Items(e Entry) iter.Seq2[Item, error] {
 	}
 }
 
+// Lenders returns the sections of other agents that hold contents which agent e needs. The entries
+// are valid only for [Archive.Items] and [Entry.Offset].
+func (e Entry) Lenders() []Entry {
+	lenders := make([]Entry, len(e.needs))
+	for i, s := range e.needs {
+		lenders[i] = Entry{offset: s.offset, length: s.length}
+	}
+	return lenders
+}
+
 // Encoded returns all items except those of [Archive.Access], in order and in the encoded form that
 // an import accepts. It checks only the frames; [Archive.Verify] checks the items. The sequence
 // ends after its first error.

@@ -31,9 +31,10 @@ type Summary struct {
 	// Tokens and Rules count the items of [Access].
 	Tokens, Rules uint64
 
-	// continues is the Continues field of the [Header]. It is stored in the summary because older
+	// continues and position are fields of the [Header]. They are stored in the summary because older
 	// readers skip unknown tags there.
 	continues [16]byte
+	position  Position
 }
 
 // numbers maps each tag to its counter in the summary. Tags are stored, so existing tags must never
@@ -54,7 +55,9 @@ const (
 	tagNewest       = 8
 	tagWorkBytes    = 16
 	tagContinues    = 23 // the 16-byte cluster ID uses this tag and the next one
-	tagLast         = 24
+	tagOffset       = 25
+	tagOffsetTime   = 26
+	tagLast         = 26
 )
 
 func encodeSummary(s Summary) []byte {
@@ -75,6 +78,10 @@ func encodeSummary(s Summary) []byte {
 			value = uint64(s.WorkBytes)
 		case tagContinues, tagContinues + 1:
 			value = binary.BigEndian.Uint64(s.continues[8*(tag-tagContinues):])
+		case tagOffset:
+			value = s.position.Offset
+		case tagOffsetTime:
+			value = uint64(s.position.Time)
 		default:
 			value = *numbers[tag]
 		}
@@ -111,6 +118,10 @@ func parseSummary(b []byte, offset int64) (Summary, error) {
 			f.Int63(&s.WorkBytes)
 		case tagContinues, tagContinues + 1:
 			binary.BigEndian.PutUint64(s.continues[8*(tag-tagContinues):], f.uvarint())
+		case tagOffset:
+			f.Uint(&s.position.Offset)
+		case tagOffsetTime:
+			f.Int63(&s.position.Time)
 		default:
 			value := f.uvarint()
 			if field := numbers[tag]; field != nil {

@@ -22,6 +22,9 @@ type Writer struct {
 	sum    hash.Hash
 	err    error
 	closed bool
+	// held contains the output until all policies are known, because they determine the format in
+	// the header. It is nil afterwards.
+	held []byte
 
 	kind    frameKind // kind of the frame being built
 	payload []byte    // payload of the frame being built
@@ -39,18 +42,16 @@ type Writer struct {
 	summary Summary
 }
 
-// NewWriter writes an archive header to w and returns a Writer. There is no need to buffer w, which
-// receives frames of up to 1 MiB. Errors come from w or match hawser.ErrInvalid.
+// NewWriter returns a Writer that writes an archive with the given header to w. There is no need to
+// buffer w, which receives frames of up to 1 MiB. Errors match hawser.ErrInvalid.
 func NewWriter(w io.Writer, h Header) (*Writer, error) {
 	x := &Writer{w: w, sum: sha256.New(), kind: frameCluster, deps: newDependencyTracker(), header: h, trailer: trailer{format: h.format()}}
-	x.summary.continues = h.Continues
+	x.summary.continues, x.summary.position = h.Continues, h.Position
 	b := encodeHeader(h)
-	if _, err := parseHeader(b); err != nil || len(b) > maxHeader || h.Access && !h.Work {
+	if _, err := parseHeader(b); err != nil || len(b) > maxHeader || h.Access && !h.Work || h.Position.Time < 0 {
 		return nil, &hawser.Error{Code: hawser.CodeInvalid, Op: "archive", Msg: "invalid header", Err: err}
 	}
-	if err := x.write(b); err != nil {
-		return nil, err
-	}
+	x.held, x.offset = b, int64(len(b))
 	return x, nil
 }
 
@@ -111,6 +112,7 @@ func (w *Writer) record(item Item) error {
 	switch item.(type) {
 	case *Policy:
 		w.summary.Policies++
+		w.header.Extended = w.header.Extended || IsExtended(item)
 		return nil
 	case *Floor:
 		w.summary.Floors++
@@ -190,7 +192,7 @@ func (w *Writer) endSection() error {
 	}
 	if w.section == nil {
 		w.trailer.agents = w.offset
-		return nil
+		return w.release()
 	}
 	e := &w.entry
 	e.length = w.offset - e.offset
@@ -203,6 +205,14 @@ func (w *Writer) endSection() error {
 	w.table.add(*e)
 	w.section = nil
 	return nil
+}
+
+// release writes the header in its final format, and the frames that were held back.
+func (w *Writer) release() error {
+	held := w.held
+	copy(held, encodeHeader(w.header))
+	w.held, w.offset, w.trailer.format = nil, 0, w.header.format()
+	return w.write(held)
 }
 
 // flush writes the buffered items as a frame.
@@ -221,6 +231,10 @@ func (w *Writer) writeFrame(kind frameKind, payload []byte) error {
 }
 
 func (w *Writer) write(b []byte) error {
+	if w.held != nil {
+		w.held, w.offset = append(w.held, b...), w.offset+int64(len(b))
+		return nil
+	}
 	if _, err := w.w.Write(b); err != nil {
 		w.err = err
 		return err

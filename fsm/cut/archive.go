@@ -9,6 +9,7 @@ import (
 	"github.com/hawserdb/hawser"
 	"github.com/hawserdb/hawser/fsm/claim"
 	"github.com/hawserdb/hawser/fsm/table"
+	"github.com/hawserdb/hawser/internal/increment"
 	"github.com/hawserdb/hawser/snapshot"
 )
 
@@ -29,6 +30,22 @@ func (c Cuts) Export(namespace string, yield func(snapshot.Item) error) error {
 			return true, yield(k.item())
 		})
 	})
+}
+
+// ExportChanged exports the cut at key for an increment.
+func (c Cuts) ExportChanged(key []byte, put increment.Put) error {
+	name, ok := table.SplitAgentKey(key)
+	if !ok { // the namespace's counter, not a cut
+		return nil
+	}
+	k, err := c.cut(name)
+	switch {
+	case err != nil:
+		return err
+	case k == nil:
+		return put(increment.CutKey(name), nil)
+	}
+	return put(increment.CutKey(name), nil, k.item())
 }
 
 // item returns the cut for an archive, with as many of the newest rollbacks as an item can hold.

@@ -116,16 +116,21 @@ func (x *exporter) journal(number uint64, owner hawser.AgentID) error {
 			return err
 		}
 	}
+	if err := x.yield(j.item(number, owner)); err != nil {
+		return err
+	}
+	return x.effects(number, below)
+}
+
+// item returns the journal for an archive.
+func (j *journalRecord) item(number uint64, owner hawser.AgentID) *snapshot.Journal {
 	item := &snapshot.Journal{
 		Number: number, Owner: owner, Parent: j.parent, Position: j.position, From: j.from, Inherited: j.inherited, InheritedBytes: j.inheritedBytes,
 	}
 	for _, w := range j.rewinds {
 		item.Rewinds = append(item.Rewinds, snapshot.Rewind{Start: w.start, At: w.at, To: w.to})
 	}
-	if err := x.yield(item); err != nil {
-		return err
-	}
-	return x.effects(number, below)
+	return item
 }
 
 // exportWindow is the number of a journal's effects that an export sorts in memory at a time.

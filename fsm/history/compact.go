@@ -33,7 +33,9 @@ func (r *Replace) Fields(f *table.Fields) {
 }
 
 // Apply replaces a delta with a keyframe. No version changes, so neither does the revision.
-func (r *Replace) Apply(tx *table.Tx) (table.Result, error) {
+func (r *Replace) Apply(tx *table.Tx) (table.Result, error) { return r.apply(tx, hawser.AgentID{}) }
+
+func (r *Replace) apply(tx *table.Tx, user hawser.AgentID) (table.Result, error) {
 	c := Of(tx)
 	if r.Content.Kind != record.Keyframe || r.Content.Encoding != record.Raw && r.Content.Encoding != record.Zstd {
 		return c.Refuse(table.Invalid("replace", "the content is not a keyframe"))
@@ -52,6 +54,7 @@ func (r *Replace) Apply(tx *table.Tx) (table.Result, error) {
 	if refusal != nil {
 		return c.Refuse(refusal)
 	}
+	c.noteRewrite(table.Place{Segment: r.Segment, Position: r.Position}, user)
 	return c.Result(), c.replace(s, r.Position, content)
 }
 

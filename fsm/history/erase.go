@@ -37,7 +37,9 @@ func (e *Erase) Fields(f *table.Fields) {
 }
 
 // Apply replaces the contents. No version changes, so neither does the revision.
-func (e *Erase) Apply(tx *table.Tx) (table.Result, error) {
+func (e *Erase) Apply(tx *table.Tx) (table.Result, error) { return e.apply(tx, hawser.AgentID{}) }
+
+func (e *Erase) apply(tx *table.Tx, user hawser.AgentID) (table.Result, error) {
 	c := Of(tx)
 	if e.Content.Kind != record.Delta || e.Content.Encoding != record.Raw || len(e.Same) == 0 {
 		return c.Refuse(table.Invalid("erase", "the contents are not deltas"))
@@ -68,6 +70,9 @@ func (e *Erase) Apply(tx *table.Tx) (table.Result, error) {
 		}
 	}
 	c.replaceContent(s, e.To, content)
+	for p := e.From; p <= e.To; p++ {
+		c.noteRewrite(table.Place{Segment: e.Segment, Position: p}, user)
+	}
 	s.stamp++
 	return c.Result(), nil
 }

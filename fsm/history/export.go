@@ -199,15 +199,27 @@ func (x *exporter) floors(s table.Selection) error {
 
 // agent yields an agent, the contents that its versions need, and the versions.
 func (x *exporter) agent(ctx context.Context, id hawser.AgentID, a table.AgentRecord) error {
-	if err := x.emit(&snapshot.Agent{
-		ID: id, Head: a.Head, Live: a.Live, Floor: a.Floor, Epoch: a.Epoch, Versions: a.Versions, Created: a.Created, Deleted: a.Deleted,
-	}); err != nil || a.Live == 0 {
+	if err := x.emit(agentItem(id, a)); err != nil || a.Live == 0 {
 		return err
 	}
 	if err := x.segments(ctx, id, a); err != nil {
 		return fmt.Errorf("agent %q: %w", id, err)
 	}
 	return x.versions(id, a)
+}
+
+func agentItem(id hawser.AgentID, a table.AgentRecord) *snapshot.Agent {
+	return &snapshot.Agent{
+		ID: id, Head: a.Head, Live: a.Live, Floor: a.Floor, Epoch: a.Epoch, Versions: a.Versions, Created: a.Created, Deleted: a.Deleted,
+	}
+}
+
+func versionItem(id hawser.AgentID, rec *table.VersionRecord) *snapshot.Version {
+	item := &snapshot.Version{
+		Version: rec.Version(id), Kind: archivedKind(rec.Kind), Nonce: rec.Nonce, Expect: rec.Expect, Segment: rec.Segment, Position: rec.Position,
+	}
+	item.Agent, item.Txn, item.MovedMessages = hawser.AgentID{}, "", false
+	return item
 }
 
 // maxExported limits the version records held in memory.
@@ -230,11 +242,7 @@ func (x *exporter) versions(id hawser.AgentID, a table.AgentRecord) error {
 		return dst, errors.Join(err, it.Close())
 	}
 	return ascend(max(a.Oldest, a.Floor+1), a.Head, maxExported, load, func(rec *table.VersionRecord) (bool, error) {
-		item := &snapshot.Version{
-			Version: rec.Version(id), Kind: archivedKind(rec.Kind), Nonce: rec.Nonce, Expect: rec.Expect, Segment: rec.Segment, Position: rec.Position,
-		}
-		item.Agent, item.Txn, item.MovedMessages = hawser.AgentID{}, "", false
-		return true, x.emit(item)
+		return true, x.emit(versionItem(id, rec))
 	})
 }
 

@@ -9,6 +9,7 @@ import (
 
 	"github.com/hawserdb/hawser"
 	"github.com/hawserdb/hawser/fsm/table"
+	"github.com/hawserdb/hawser/internal/increment"
 	"github.com/hawserdb/hawser/snapshot"
 )
 
@@ -110,6 +111,67 @@ func exportSession(key, value []byte, yield func(snapshot.Item) error) error {
 	return yield(&snapshot.Session{
 		Namespace: ref.Namespace, ID: ref.Session, Instance: s.instance, Owner: s.owner, Deadline: s.deadline, Touched: s.touched, Ended: s.ended,
 		Sequence: s.sequence, Digest: s.digest, Agent: s.agent, Number: s.number, Revision: s.revision, Sent: s.sent,
+	})
+}
+
+// ExportChanged exports the message, inbox or session at key for an increment.
+func (c Inboxes) ExportChanged(key []byte, put increment.Put) error {
+	value, err := c.Get(key)
+	if err != nil {
+		return err
+	}
+	if key[0] == table.PrefixSession {
+		return exportChangedSession(key, value, put)
+	}
+	if ref, _, ok := table.SplitRef(key[1:]); ok {
+		return c.exportChangedMessage(ref, value, put)
+	}
+	id, ok := table.SplitAgentKey(key)
+	if !ok {
+		namespace := string(key[1:])
+		floor, err := c.inboxFloor(namespace)
+		if err != nil {
+			return err
+		}
+		return put(increment.InboxFloorKey(namespace), nil, &snapshot.Inbox{ID: hawser.AgentID{Namespace: namespace}, Last: floor})
+	}
+	users := []hawser.AgentID{id}
+	box, err := c.inbox(id)
+	if err == nil && box.floor > 0 {
+		err = put(increment.DiscardedKey(id), users, &snapshot.Inbox{ID: id, Last: box.floor})
+	}
+	switch {
+	case err != nil:
+		return err
+	case value == nil:
+		return put(increment.InboxKey(id), users)
+	}
+	return put(increment.InboxKey(id), users, &snapshot.Inbox{ID: id, Last: box.last})
+}
+
+func (c Inboxes) exportChangedMessage(ref hawser.VersionRef, value []byte, put increment.Put) error {
+	key, users := increment.MessageKey(ref.Agent, ref.Number), []hawser.AgentID{ref.Agent}
+	if value == nil {
+		return put(key, users)
+	}
+	box, err := c.inbox(ref.Agent)
+	if err != nil {
+		return err
+	}
+	x := exporter{id: ref.Agent, box: &box, yield: func(item snapshot.Item) error { return put(key, users, item) }}
+	return x.message(ref, value)
+}
+
+func exportChangedSession(key, value []byte, put increment.Put) error {
+	ref, ok := splitSessionKey(key)
+	switch {
+	case !ok || ref.Session.IsZero(): // the key of a counter
+		return nil
+	case value == nil:
+		return put(increment.SessionKey(ref.Namespace, ref.Session), nil)
+	}
+	return exportSession(key, value, func(item snapshot.Item) error {
+		return put(increment.SessionKey(ref.Namespace, ref.Session), nil, item)
 	})
 }
 

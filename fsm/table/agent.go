@@ -103,6 +103,7 @@ func (tx *Tx) Agent(id hawser.AgentID) (*Agent, error) {
 		tx.order = append(tx.order, a)
 	}
 	if a.wasLive || a.wasTomb || a.Changed {
+		tx.batch.changes.addOwner(a)
 		return a, nil
 	}
 	floor, err := tx.floor(id.Namespace) // reread the namespace's starting version number, which may have risen since the agent was loaded

@@ -80,6 +80,7 @@ import (
 //	P ns 0 0 slot            slot in the list of remembered transactions
 //	V                        number of purges
 //	V name                   hash of a purged agent's name, which older archives must drop
+//	Z offset                 keys that one log entry changed; see [ChangeLog]
 //
 // Numbers, revisions and times take 8 bytes, and positions and indexes take 4, all big-endian.
 // Upload, session and lease IDs take 16 bytes, a kind 1, and a turn 12.
@@ -120,6 +121,7 @@ const (
 	PrefixSignal    = 'S'
 	PrefixUsage     = 'U'
 	PrefixPurge     = 'V'
+	PrefixChanges   = 'Z'
 
 	PrefixStream      = 'T'
 	PrefixStreamUsage = 'W'

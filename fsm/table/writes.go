@@ -20,6 +20,8 @@ type digestBatch struct {
 	// varies with batching.
 	sum  uint64
 	hash xxhash.Digest
+	// changes receives the keys of the writes. It may be nil.
+	changes *ChangeLog
 }
 
 // Kinds of writes, as hashed into the digest.
@@ -35,6 +37,7 @@ func (w *digestBatch) Set(key []byte, value ...[]byte) {
 		return
 	}
 	w.addToSum(writeSet, key, value...)
+	w.changes.add(key)
 	w.Batch.Set(key, value...)
 }
 
@@ -44,10 +47,12 @@ func (w *digestBatch) Delete(key []byte) {
 		return
 	}
 	w.addToSum(writeDelete, key)
+	w.changes.add(key)
 	w.Batch.Delete(key)
 }
 
-// DeleteRange calls [engine.Batch.DeleteRange] and adds the write to the sum.
+// DeleteRange calls [engine.Batch.DeleteRange] and adds the write to the sum. The change log omits
+// ranges, so the range must contain only data that no archived record refers to.
 func (w *digestBatch) DeleteRange(from, to []byte) {
 	if w.Batch == nil {
 		return

@@ -9,6 +9,7 @@ import (
 
 	"github.com/hawserdb/hawser"
 	"github.com/hawserdb/hawser/fsm/table"
+	"github.com/hawserdb/hawser/internal/increment"
 	"github.com/hawserdb/hawser/snapshot"
 	"github.com/hawserdb/hawser/txn"
 )
@@ -78,6 +79,23 @@ func (c Txns) exportPast(namespace string, past uint64, yield func(snapshot.Item
 		}
 	}
 	return nil
+}
+
+// ExportChanged exports the current or remembered transaction at key for an increment.
+func (c Txns) ExportChanged(key []byte, put increment.Put) error {
+	name, ok := table.SplitAgentKey(key)
+	if !ok || !table.ValidPart(name.Name) { // the key of a slot
+		return nil
+	}
+	id, isPast := hawser.TxnID{Namespace: name.Namespace, ID: name.Name}, key[0] == table.PrefixPast
+	rec, exists, err := table.ReadTxn(c.Source, key, id)
+	switch {
+	case err != nil:
+		return err
+	case !exists:
+		return put(increment.TransactionKey(id, isPast), nil)
+	}
+	return put(increment.TransactionKey(id, isPast), nil, itemOf(&rec, isPast))
 }
 
 func itemOf(t *table.TxnRecord, past bool) *snapshot.Transaction {

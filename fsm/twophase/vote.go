@@ -245,6 +245,7 @@ func (c Txns) publish(t *table.Txn, id hawser.AgentID) error {
 	}
 	a.WriteEpoch = rec.Epoch
 	t.Versions[t.Participant(id)] = rec.Number
+	c.NoteContent(rec)
 	_, err = c.AddVersion(a, rec, false)
 	return err
 }

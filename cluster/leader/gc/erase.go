@@ -97,11 +97,27 @@ func (j *Janitor) eraseRun(ctx context.Context, e history.Erasure) (freed bool, 
 		return false, err
 	}
 	start := time.Now()
-	err = j.propose(ctx, c).Err
+	err = j.propose(ctx, j.withAgent(c, e.Agent)).Err
 	if !async.Sleep(ctx, j.pace.observe(time.Since(start))) || errors.Is(err, hawser.ErrRefused) {
 		return false, nil
 	}
 	return err == nil, err
+}
+
+// withAgent returns the form of a Replace or an Erase that names the agent, if the cluster's feature
+// level allows it. Otherwise it returns c.
+func (j *Janitor) withAgent(c fsm.Command, id hawser.AgentID) fsm.Command {
+	named, level := c, uint32(0)
+	switch c := c.(type) {
+	case *history.Replace:
+		named = &history.ReplaceFor{Agent: id, Replace: *c}
+	case *history.Erase:
+		named = &history.EraseFor{Agent: id, Erase: *c}
+	}
+	if err := j.view(func(v view) error { level = v.Info().Level; return nil }); err != nil || level < fsm.LevelOf(named) {
+		return c
+	}
+	return named
 }
 
 // erasure builds the command that frees a run of consecutive removed versions. If the replacement

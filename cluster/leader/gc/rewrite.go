@@ -139,7 +139,7 @@ func (j *Janitor) replace(ctx context.Context, r history.Rewrite, idle time.Dura
 		return false
 	}
 	start := time.Now()
-	err = j.propose(ctx, &history.Replace{Segment: r.Segment, Position: r.Position, Stamp: r.Stamp, Content: content}).Err
+	err = j.propose(ctx, j.withAgent(&history.Replace{Segment: r.Segment, Position: r.Position, Stamp: r.Stamp, Content: content}, r.Agent)).Err
 	if !async.Sleep(ctx, j.pace.observe(time.Since(start))) {
 		return false
 	}

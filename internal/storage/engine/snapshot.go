@@ -150,6 +150,13 @@ func (i *Iterator) Seek(key []byte) (more bool) {
 	return i.move(func() bool { return pebbleIterator(i).SeekGE(key) })
 }
 
+// Last moves to the last key, and reports whether there is one.
+//
+//go:noinline
+func (i *Iterator) Last() (more bool) {
+	return i.move(func() bool { return pebbleIterator(i).Last() })
+}
+
 func (i *Iterator) move(move func() bool) (more bool) {
 	if i.err != nil {
 		return false

@@ -1,0 +1,183 @@
+// Copyright 2026 The Hawser Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package table
+
+import (
+	"cmp"
+	"encoding/binary"
+	"errors"
+	"slices"
+
+	"github.com/hawserdb/hawser"
+)
+
+const (
+	// defaultChangeLogBytes is enough for about 200,000 saves.
+	defaultChangeLogBytes = 16 << 20
+	// changeTrimBytes is the min number of bytes that one trim removes from the change log.
+	changeTrimBytes = 128 << 10
+	// ContentKeyLen is the length of the key of a content: the prefix, the segment and the position.
+	ContentKeyLen = 1 + 8 + 4
+)
+
+// ChangeLog records the keys that each log entry wrote, so that an incremental backup can find the
+// changed data without a scan. It records every write to a key for which isArchived is true, so
+// commands need no code for it. The log exists from [Level4] on.
+//
+// An entry that wrote such keys gets one row, in the same batch. The row contains the entry's time
+// and the keys. Its own key is the total size of all rows so far, which is equal on all replicas.
+// Each replica removes old rows by its own limit, so the digests do not cover the rows.
+type ChangeLog struct {
+	// MaxBytes is the size above which the oldest rows are removed. Zero means 16 MiB.
+	MaxBytes uint64
+
+	// offset is the key of the newest row, if isLoaded is set. No row is stored below trimmed.
+	offset, trimmed uint64
+	isLoaded        bool
+	// keys holds the keys of the current entry, each after its length.
+	keys []byte
+	// owners lists the agents with a journal that the current entry has loaded. A journal does not
+	// name its agent, so the row lists these agents if wroteJournal is set.
+	owners       []hawser.AgentID
+	wroteJournal bool
+}
+
+// Position identifies a state of the archived data by the newest row of the [ChangeLog]. Time
+// distinguishes equal offsets in copies of a data directory that have diverged.
+type Position struct {
+	Offset uint64
+	Time   int64
+}
+
+// isArchived reports whether a write to key can change the contents of an archive. A new kind of
+// archive item needs its prefix here, and a case in fsm.Changes.
+func isArchived(key []byte) bool {
+	switch key[0] {
+	case PrefixAgent, PrefixTombstone, PrefixChain, PrefixTrash, PrefixFloor, PrefixPolicy,
+		PrefixInbox, PrefixSession, PrefixJournal, PrefixTxn, PrefixPast, PrefixCut:
+		return true
+	case PrefixSegment:
+		return len(key) >= ContentKeyLen
+	}
+	return string(key) == "maccess"
+}
+
+// add records a write. l may be nil.
+func (l *ChangeLog) add(key []byte) {
+	if l != nil && isArchived(key) {
+		l.keys = append(binary.AppendUvarint(l.keys, uint64(len(key))), key...)
+		l.wroteJournal = l.wroteJournal || key[0] == PrefixJournal
+	}
+}
+
+// addOwner records that the current entry has loaded agent a. l may be nil.
+func (l *ChangeLog) addOwner(a *Agent) {
+	if l != nil && a.Journal != 0 && !slices.Contains(l.owners[max(len(l.owners)-1, 0):], a.ID) {
+		l.owners = append(l.owners, a.ID)
+	}
+}
+
+// LogChangesTo makes tx record its writes in l.
+func (tx *Tx) LogChangesTo(l *ChangeLog) { tx.batch.changes = l }
+
+// NoteChange adds key to the change log without writing it.
+func (tx *Tx) NoteChange(key []byte) { tx.batch.changes.add(key) }
+
+// WriteChanges writes the change log's row for a finished entry. before is the state before the
+// entry. An import is not recorded: the log starts again when the import ends.
+func (tx *Tx) WriteChanges(before *State) (err error) {
+	l, now := tx.batch.changes, &tx.State
+	if l.wroteJournal {
+		for _, id := range l.owners {
+			tx.Key = AgentKey(tx.Key[:0], PrefixAgent, id)
+			l.add(tx.Key)
+		}
+	}
+	switch {
+	case now.Level < Level4 || now.Importing:
+	case before.Level < Level4 || before.Importing || before.Generation != now.Generation:
+		if before.Level >= Level4 {
+			tx.batch.Batch.DeleteRange([]byte{PrefixChanges}, []byte{PrefixChanges + 1})
+		}
+		l.offset, l.trimmed, l.isLoaded = 0, 0, true
+		err = tx.writeChangeRow(l)
+	case len(l.keys) > 0:
+		err = tx.writeChangeRow(l)
+	}
+	l.keys, l.owners, l.wroteJournal = l.keys[:0], l.owners[:0], false
+	return err
+}
+
+// writeChangeRow appends a row to l, and removes the oldest rows if l is too large.
+func (tx *Tx) writeChangeRow(l *ChangeLog) error {
+	if !l.isLoaded {
+		newest, err := NewestPosition(tx.Source)
+		if err != nil {
+			return err
+		}
+		l.offset, l.isLoaded = newest.Offset, true
+	}
+	tx.Value = binary.BigEndian.AppendUint64(tx.Value[:0], uint64(tx.State.Time))
+	l.offset += uint64(len(tx.Value) + len(l.keys))
+	tx.Key = changeKey(tx.Key[:0], l.offset)
+	tx.batch.Batch.Set(tx.Key, tx.Value, l.keys)
+	limit := cmp.Or(l.MaxBytes, defaultChangeLogBytes)
+	if l.offset-l.trimmed > limit+min(limit, changeTrimBytes) {
+		tx.batch.Batch.DeleteRange(changeKey(nil, l.trimmed), changeKey(nil, l.offset-limit))
+		l.trimmed = l.offset - limit
+	}
+	return nil
+}
+
+func changeKey(dst []byte, offset uint64) []byte {
+	return binary.BigEndian.AppendUint64(append(dst, PrefixChanges), offset)
+}
+
+// parseChangeRow returns the position and the encoded keys of a row.
+func parseChangeRow(key, value []byte) (Position, []byte, error) {
+	if len(key) != 9 || len(value) < 8 {
+		return Position{}, nil, Damaged("change log", ErrMalformed)
+	}
+	return Position{binary.BigEndian.Uint64(key[1:]), int64(binary.BigEndian.Uint64(value))}, value[8:], nil
+}
+
+// NewestPosition returns the position of the state in src, or zero if src has no change log.
+func NewestPosition(src Source) (p Position, err error) {
+	it, err := src.Iter([]byte{PrefixChanges}, []byte{PrefixChanges + 1})
+	if err != nil {
+		return p, err
+	}
+	if it.Last() {
+		p, _, err = parseChangeRow(it.Key(), it.Value())
+	}
+	return p, errors.Join(err, it.Close())
+}
+
+// ScanChanges calls yield with each key that was written after position since, oldest first, and
+// with the time of the write, until yield returns false. yield must not retain the key. ScanChanges
+// reports whether the change log contains the position; if not, it does not call yield.
+func ScanChanges(src Source, since Position, yield func(key []byte, time int64) bool) (known bool, err error) {
+	it, err := src.Iter(changeKey(nil, since.Offset), []byte{PrefixChanges + 1})
+	if err != nil {
+		return false, err
+	}
+	defer func() { err = errors.Join(err, it.Close()) }()
+	for it.Next() {
+		at, keys, err := parseChangeRow(it.Key(), it.Value())
+		if err != nil || !known && at != since {
+			return false, err
+		}
+		for f := Decoder(keys); known && f.More(false); {
+			var key []byte
+			if f.Bytes(&key); f.Bad() || len(key) == 0 {
+				return false, Damaged("change log", ErrMalformed)
+			}
+			if !yield(key, at.Time) {
+				return true, nil
+			}
+		}
+		known = true
+	}
+	return known, nil
+}

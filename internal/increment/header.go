@@ -1,0 +1,93 @@
+// Copyright 2026 The Hawser Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package increment
+
+import (
+	"encoding/binary"
+	"time"
+
+	"github.com/hawserdb/hawser"
+	"github.com/hawserdb/hawser/internal/codec"
+	"github.com/hawserdb/hawser/internal/codec/record"
+	"github.com/hawserdb/hawser/snapshot"
+)
+
+const (
+	// magic equals the first bytes of an archive. Older programs therefore read the format number
+	// after it, and ask for a newer version.
+	magic = "\x89HAWS\r\n\x1a"
+	// headerSize is the length of the header, including the magic and the checksum.
+	headerSize = 8 + 4 + 2*16 + 7*8 + 4
+)
+
+// Header describes the origin of an increment and the changes that it covers.
+type Header struct {
+	ClusterID, Continues [16]byte
+	// Generation and Revision identify the cluster state at the end of the increment.
+	Generation hawser.Generation
+	Revision   hawser.Revision
+	CreatedAt  time.Time
+	// The increment contains the changes after From, up to and including To.
+	From, To snapshot.Position
+}
+
+// Follows reports whether the increment applies to the state that an archive with header a holds.
+func (h Header) Follows(a snapshot.Header) bool {
+	return h.ClusterID == a.ClusterID && h.Generation == a.Generation && a.Whole() && IsOrdered(h.From, a.Position) && IsOrdered(a.Position, h.To)
+}
+
+// IsOrdered reports whether position a equals or precedes position b.
+func IsOrdered(a, b snapshot.Position) bool {
+	return a == b || a.Offset < b.Offset && a.Time <= b.Time
+}
+
+// Archive returns the header of an archive of the state at the end of the increment, without tokens
+// and rules.
+func (h Header) Archive() snapshot.Header {
+	return snapshot.Header{
+		ClusterID: h.ClusterID, Continues: h.Continues, Generation: h.Generation, Revision: h.Revision, CreatedAt: h.CreatedAt, Position: h.To, Work: true,
+	}
+}
+
+func (h *Header) fields(f *codec.Fields) {
+	f.Raw(h.ClusterID[:])
+	f.Raw(h.Continues[:])
+	for _, n := range []*uint64{(*uint64)(&h.Generation), (*uint64)(&h.Revision), &h.From.Offset, &h.To.Offset} {
+		f.Fixed64(n)
+	}
+	created := h.CreatedAt.UnixNano()
+	for _, t := range []*int64{&created, &h.From.Time, &h.To.Time} {
+		n := uint64(*t)
+		f.Fixed64(&n)
+		*t = int64(n)
+		f.Check(*t >= 0)
+	}
+	h.CreatedAt = time.Unix(0, created).UTC()
+	f.Check(h.From.Offset > 0 && IsOrdered(h.From, h.To))
+}
+
+func encodeHeader(h Header) []byte {
+	f := codec.Encoder(append(binary.BigEndian.AppendUint16([]byte(magic), snapshot.IncrementFormat), 0, 0))
+	h.fields(&f)
+	return binary.BigEndian.AppendUint32(f.Buffer(), record.Checksum(f.Buffer()))
+}
+
+// parseHeader decodes the first headerSize bytes of a file.
+func parseHeader(b []byte) (h Header, err error) {
+	body, sum := b[:headerSize-4], binary.BigEndian.Uint32(b[headerSize-4:])
+	switch format := binary.BigEndian.Uint16(b[8:]); {
+	case string(b[:len(magic)]) != magic || format < snapshot.IncrementFormat:
+		return h, corrupt("the file does not begin with the signature of an increment")
+	case format > snapshot.IncrementFormat:
+		return h, hawser.Errorf(hawser.CodeUnimplemented, "increment", "",
+			"the increment has format %d, but this program supports format %d; use a newer hawser", format, snapshot.IncrementFormat)
+	case record.Checksum(body) != sum:
+		return h, corrupt("the header has checksum %08x, expected %08x", record.Checksum(body), sum)
+	}
+	f := codec.Decoder(body[12:])
+	if h.fields(&f); f.End() != nil || binary.BigEndian.Uint16(b[10:]) != 0 {
+		return Header{}, corrupt("the header is invalid")
+	}
+	return h, nil
+}

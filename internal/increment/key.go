@@ -1,0 +1,126 @@
+// Copyright 2026 The Hawser Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package increment
+
+import (
+	"crypto/sha256"
+	"encoding/binary"
+
+	"github.com/hawserdb/hawser"
+)
+
+// The first byte of a key is its kind. Kinds are stored in files, so they must never change.
+const (
+	kindAccess      = 'A'
+	kindPolicy      = 'B'
+	kindFloor       = 'C'
+	kindAgent       = 'D'
+	kindVersion     = 'E'
+	kindSegment     = 'F'
+	kindInbox       = 'G'
+	kindMessage     = 'H'
+	kindInboxFloor  = 'I'
+	kindDiscarded   = 'J'
+	kindSession     = 'K'
+	kindOwner       = 'L'
+	kindJournal     = 'M'
+	kindTransaction = 'N'
+	kindPast        = 'O'
+	kindCut         = 'P'
+	kindComplete    = 'Q'
+	kindPurged      = 'R'
+)
+
+// Key identifies the archive items of one record. Keys sort in the order of an archive.
+type Key []byte
+
+func nameKey(kind byte, namespace, name string) Key {
+	return append(append(append(Key{kind}, namespace...), 0), name...)
+}
+
+func numberKey(kind byte, id hawser.AgentID, number uint64) Key {
+	return binary.BigEndian.AppendUint64(append(nameKey(kind, id.Namespace, id.Name), 0), number)
+}
+
+// AccessKey returns the key of all tokens and rules.
+func AccessKey() Key { return Key{kindAccess} }
+
+// PolicyKey returns the key of a retention policy.
+func PolicyKey(namespace, prefix string) Key { return nameKey(kindPolicy, namespace, prefix) }
+
+// FloorKey returns the key of a namespace's Floor item. A record can only raise the floor.
+func FloorKey(namespace string) Key { return append(Key{kindFloor}, namespace...) }
+
+// AgentKey returns the key of an Agent item.
+func AgentKey(id hawser.AgentID) Key { return nameKey(kindAgent, id.Namespace, id.Name) }
+
+// CompleteKey returns the key of a record without items, which declares that the increment contains
+// the agent's whole history. That record precedes the agent's other records.
+func CompleteKey(id hawser.AgentID) Key { return nameKey(kindComplete, id.Namespace, id.Name) }
+
+// VersionKey returns the key of a Version item.
+func VersionKey(id hawser.AgentID, number uint64) Key { return numberKey(kindVersion, id, number) }
+
+// SegmentKey returns the key of a Segment item.
+func SegmentKey(segment uint64) Key { return binary.BigEndian.AppendUint64(Key{kindSegment}, segment) }
+
+// ContentKey returns the key of a Content item.
+func ContentKey(segment uint64, position uint32) Key {
+	return binary.BigEndian.AppendUint32(SegmentKey(segment), position)
+}
+
+// PartKey returns the key of a Part item.
+func PartKey(segment uint64, position, index uint32) Key {
+	return binary.BigEndian.AppendUint32(ContentKey(segment, position), index)
+}
+
+// InboxKey returns the key of an agent's Inbox item.
+func InboxKey(id hawser.AgentID) Key { return nameKey(kindInbox, id.Namespace, id.Name) }
+
+// DiscardedKey returns the key of an Inbox item whose field Last is the number of the last message
+// that was deleted with the agent.
+func DiscardedKey(id hawser.AgentID) Key { return nameKey(kindDiscarded, id.Namespace, id.Name) }
+
+// InboxFloorKey returns the key of a namespace's Inbox item. A record can only raise its number.
+func InboxFloorKey(namespace string) Key { return append(Key{kindInboxFloor}, namespace...) }
+
+// MessageKey returns the key of a Message item.
+func MessageKey(id hawser.AgentID, number uint64) Key { return numberKey(kindMessage, id, number) }
+
+// SessionKey returns the key of a Session item.
+func SessionKey(namespace string, id hawser.SessionID) Key {
+	return nameKey(kindSession, namespace, string(id[:]))
+}
+
+// OwnerKey returns the key of a Journal item that assigns a journal to an agent. Only the item's
+// fields Number and Owner count.
+func OwnerKey(id hawser.AgentID) Key { return nameKey(kindOwner, id.Namespace, id.Name) }
+
+// JournalKey returns the key of a Journal item. The item's field Owner does not count.
+func JournalKey(journal uint64) Key { return binary.BigEndian.AppendUint64(Key{kindJournal}, journal) }
+
+// EffectKey returns the key of the Effect items of one effect. The key contains a hash of the ID, so
+// that the record of a removed effect reveals nothing about its agent.
+func EffectKey(journal uint64, id string) Key {
+	sum := sha256.Sum256([]byte(id))
+	return append(JournalKey(journal), sum[:16]...)
+}
+
+// TransactionKey returns the key of a Transaction item, which is current or remembered.
+func TransactionKey(id hawser.TxnID, isPast bool) Key {
+	if isPast {
+		return nameKey(kindPast, id.Namespace, id.ID)
+	}
+	return nameKey(kindTransaction, id.Namespace, id.ID)
+}
+
+// CutKey returns the key of a Cut item.
+func CutKey(name hawser.AgentID) Key { return nameKey(kindCut, name.Namespace, name.Name) }
+
+// purgedKey returns the key of a record without items, which declares that [Without] has removed an
+// agent from the increment.
+func purgedKey(id hawser.AgentID) Key {
+	sum := sha256.Sum256([]byte(id.Namespace + "\x00" + id.Name))
+	return append(Key{kindPurged}, sum[:]...)
+}
