@@ -9,7 +9,7 @@ PROMETHEUS ?= prometheus
 RELEASED ?= 8fa9f673
 
 .PHONY: sim sim-mutants jepsen-soak jepsen-liveness jepsen-mutants drill outages pool fleet takeover claims-judge bank messages examples-soak failover calm alerts-live operator
-.PHONY: bench bench-peers bench-python frameworks-bench frameworks-newest neighbours growth large-store clusters queues streams cluster-costs console-large
+.PHONY: bench bench-peers bench-python frameworks-bench frameworks-newest neighbours growth increments large-store clusters queues streams cluster-costs console-large
 
 jepsen-soak: ## run after run for DURATION (8h); the report is soak.md in OUT (a new /tmp/hawser-soak-TIME)
 	$(GO) run ./jepsen -duration 1m -soak $(or $(DURATION),8h) -out $(or $(OUT),/tmp/hawser-soak-$$(date +%Y%m%d-%H%M%S))
@@ -95,6 +95,11 @@ neighbours: ## measure how much large saves, archives and other work slow the sm
 growth: ## save and restore with a thousand agents and with AGENTS (1000000), with VERSIONS (10) each; DELTAS=1 saves differences
 	$(GO) test -count=1 -v -timeout 90m -run '^TestGrowth$$' ./cmd/hawser -args -growth.agents=$(or $(AGENTS),1000000) \
 		-growth.versions=$(or $(VERSIONS),10) -growth.clients=$(or $(CLIENTS),64) -growth.duration=$(or $(DURATION),60s) $(if $(DELTAS),-growth.deltas)
+
+increments: ## measure the bytes of increments, their time with AGENTS (1000000) idle agents, and saves during ROUNDS (12) of them
+	$(GO) test -run '^$$' -bench '^BenchmarkIncrement_' -benchtime $(or $(ROUNDS),12)x -timeout 30m ./fsm -args -increments.idle=$(or $(AGENTS),1000000)
+	$(GO) test -run '^$$' -bench '^BenchmarkIncrement_' -benchtime $(or $(ROUNDS),12)x -timeout 30m ./cluster -args \
+		-increments.clients=$(or $(CLIENTS),1) -increments.every=$(or $(EVERY),5s)
 
 large-store: ## save, restore, restart and catch up with a store of ten times a node's MEMORY (256 MiB; as root)
 	$(GO) test -count=1 -v -timeout 90m -run '^TestLargeStore$$' ./cmd/hawser -args -growth.memory=$(or $(MEMORY),256) \

@@ -41,6 +41,12 @@ type ExportStart struct {
 	Access, AccessWithheld bool
 	// Continues is the id of the cluster that this cluster replaced, if any.
 	Continues []byte
+	// Position identifies the exported state for [ChangesSince]. It is empty unless the export contains
+	// all namespaces, was requested with [WithAccess], and the cluster supports increments.
+	Position []byte
+	// Incremental is set if the export contains only changes. The items are then consecutive pieces of
+	// an increment file, and Agents is 0.
+	Incremental bool
 }
 
 // Export streams the full histories of agents as of one revision. It exports the agents under
@@ -69,7 +75,7 @@ const countTime = 5 * time.Second
 
 func (c *Client) export(ctx context.Context, req *hawserv1.ExportRequest, start func(ExportStart) error, items func([][]byte) error, opts []ReadOption) error {
 	o := showOptions(opts)
-	req.Read, req.Access = o.proto(), o.access
+	req.Read, req.Access, req.Since, req.Extended = o.proto(), o.access, o.since, true
 	key := req.GetNamespace() + "/" + req.GetPrefix()
 	cl := c.readAnywhere("export", key)
 	cl.workTime = countTime
@@ -100,6 +106,7 @@ func exportStart(m *hawserv1.ExportResponse) ExportStart {
 		Time: h.GetMachineTime().AsTime(), Cluster: h.GetClusterId(), Agents: m.GetAgents(),
 		Committed: m.GetCommittedIndex(), Last: m.GetLastIndex(), Work: m.GetWork(),
 		Access: m.GetAccess(), AccessWithheld: m.GetAccessWithheld(), Continues: h.GetContinues(),
+		Position: m.GetPosition(), Incremental: m.GetIncremental(),
 	}
 }
 

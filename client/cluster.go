@@ -204,6 +204,9 @@ type Status struct {
 	// BackupEvery is the interval between scheduled backups, or 0 if they are disabled. BackupKeep
 	// is their retention period, or 0 if all are kept. Nodes of older releases report neither.
 	BackupEvery, BackupKeep time.Duration
+	// BackupIncrementalEvery is the interval between scheduled increments, or 0 if they are disabled.
+	// BackupLag is the age of the oldest change that no scheduled backup contains, or 0.
+	BackupIncrementalEvery, BackupLag time.Duration
 }
 
 // Condition is a current problem of a node or of the cluster.
@@ -247,6 +250,9 @@ func statusFromProto(m *hawserv1.StatusResponse) Status {
 		Leaderless:    m.GetLeaderless().AsDuration(),
 		BackupEvery:   m.GetBackupEvery().AsDuration(),
 		BackupKeep:    m.GetBackupKeep().AsDuration(),
+		BackupLag:     m.GetBackupLag().AsDuration(),
+
+		BackupIncrementalEvery: m.GetBackupIncrementalEvery().AsDuration(),
 	}
 	if t := h.GetMachineTime(); t != nil {
 		s.MachineTime = t.AsTime()

@@ -106,6 +106,7 @@ type readOptions struct {
 	stale       bool
 	lastCopy    bool
 	access      bool
+	since       []byte // the position after which an export starts
 	minRevision hawser.Revision
 	version     uint64 // 0 for the head
 	limit       int    // 0 means no limit
@@ -278,6 +279,13 @@ func LastCopy() ReadOption {
 // rules, if the caller is an administrator. Other reads ignore it.
 func WithAccess() ReadOption {
 	return readOption(func(o *readOptions) { o.access = true })
+}
+
+// ChangesSince makes a [Client.ExportAll] of all namespaces send only the changes after an earlier
+// export, whose [ExportStart] had the given Position. It implies [WithAccess]. If the node no longer
+// knows the position, it sends a full export; see the field Incremental. Other reads ignore the option.
+func ChangesSince(position []byte) ReadOption {
+	return readOption(func(o *readOptions) { o.access, o.since = true, position })
 }
 
 // MinRevision is like [Stale], but the node waits until it has applied the given revision. Pass the

@@ -12,10 +12,13 @@ import (
 	"slices"
 	"time"
 
+	"google.golang.org/protobuf/types/known/durationpb"
+
 	hawserv1 "github.com/hawserdb/hawser/api/hawser/v1"
 	"github.com/hawserdb/hawser/cluster/backup"
 	"github.com/hawserdb/hawser/cluster/membership"
 	"github.com/hawserdb/hawser/fsm"
+	"github.com/hawserdb/hawser/internal/async"
 	"github.com/hawserdb/hawser/internal/backupstore"
 	"github.com/hawserdb/hawser/internal/flowcontrol"
 	"github.com/hawserdb/hawser/internal/rpc/wire"
@@ -27,6 +30,11 @@ const (
 	archiveChunkBytes = 128 << 10
 	// leaderTimeout limits the request for the cluster's time.
 	leaderTimeout = 10 * time.Second
+	// scheduledChangeLogBytes is the size of the change log with scheduled increments. It holds about
+	// three million saves.
+	scheduledChangeLogBytes = 256 << 20
+	// lastIncrementTimeout limits the time for which a single node delays its stop for a last increment.
+	lastIncrementTimeout = 10 * time.Second
 )
 
 // Backup configures the scheduled backups of a cluster. All nodes should use the same values.
@@ -38,9 +46,13 @@ type Backup struct {
 	// Keep is the retention time of archives; 0 keeps all. The three newest intact archives are
 	// always kept.
 	Keep time.Duration
+	// IncrementalEvery is the interval between increments, or 0 to write only full archives. It must
+	// be at least one second, and less than Every.
+	IncrementalEvery time.Duration
 }
 
-func (b Backup) validate() error {
+// Validate returns an error if the intervals are invalid.
+func (b Backup) Validate() error {
 	switch {
 	case b.To == nil:
 		return nil
@@ -48,8 +60,18 @@ func (b Backup) validate() error {
 		return fmt.Errorf("--backup-every %v: must be at least a second", b.Every)
 	case b.Keep < 0 || b.Keep > 0 && b.Keep < b.Every:
 		return fmt.Errorf("--backup-keep %v: must be at least --backup-every %v, or 0 to keep all archives", b.Keep, b.Every)
+	case b.IncrementalEvery != 0 && (b.IncrementalEvery < time.Second || b.IncrementalEvery >= b.Every):
+		return fmt.Errorf("--backup-incremental-every %v: must be at least a second and less than --backup-every %v, or 0 for no increments", b.IncrementalEvery, b.Every)
 	}
 	return nil
+}
+
+// changeLogBytes returns the size of the state machine's change log, or 0 for its default.
+func (b Backup) changeLogBytes() uint64 {
+	if b.To == nil || b.IncrementalEvery == 0 {
+		return 0
+	}
+	return scheduledChangeLogBytes
 }
 
 // check verifies that the destination, if there is one, can be listed.
@@ -73,7 +95,80 @@ func (n *Node) startBackup() {
 		To: cfg.To, Every: cfg.Every, Keep: cfg.Keep, Turn: n.backupRank, Write: n.writeArchive, Secrets: n.cfg.encryptionKey().Read,
 		Cluster: func() string { return backupstore.ClusterOf(n.machine.Info().ClusterID) }, Logger: n.componentLog("backup"),
 		Now: n.leaderTime, Unchanged: n.unchangedSince, Purges: n.purges, Rest: flowcontrol.NewThrottle(n.cfg.Resources.BackupRate, &n.machine.Disk().Pacer).Wait,
+		Incremental: cfg.IncrementalEvery, Unsaved: n.unsavedSince, WriteIncrement: n.writeIncrement,
 	})
+}
+
+// describeBackups adds the backup schedule and its lag to a status.
+func (n *Node) describeBackups(status *hawserv1.StatusResponse) {
+	cfg := n.cfg.Backup
+	if cfg.To == nil {
+		return
+	}
+	optional := func(d time.Duration) *durationpb.Duration {
+		if d == 0 {
+			return nil
+		}
+		return durationpb.New(d)
+	}
+	status.BackupEvery, status.BackupKeep = optional(cfg.Every), optional(cfg.Keep)
+	status.BackupIncrementalEvery, status.BackupLag = optional(cfg.IncrementalEvery), optional(n.backupLag())
+}
+
+// backupLag calls [backup.Schedule.Lag]. It returns 0 while the node starts.
+func (n *Node) backupLag() time.Duration {
+	if !n.built.Load() {
+		return 0
+	}
+	return n.backups.Lag()
+}
+
+// FlushBackups starts the scheduled backups that are due, and an increment of the latest changes. It
+// reports whether a backup is still pending. Call it until it returns false to stop a node whose
+// backups contain all of its data.
+func (n *Node) FlushBackups() bool { return n.backups.Flush() }
+
+// writeLastIncrement backs up the latest changes of a single node that is stopping. In a cluster, the
+// other nodes do that.
+func (n *Node) writeLastIncrement(ctx context.Context) {
+	if len(n.replica.Configuration().Servers) != 1 {
+		return
+	}
+	ctx, cancel := context.WithTimeout(ctx, lastIncrementTimeout)
+	defer cancel()
+	for n.replica.IsLeader() && n.backups.FlushIncrement() {
+		if !async.Sleep(ctx, 20*time.Millisecond) {
+			n.log.Warn("stopping before the last increment is complete")
+			return
+		}
+	}
+}
+
+// unsavedSince implements the field Unsaved of [backup.Config].
+func (n *Node) unsavedSince(since snapshot.Position) (u backup.Unsaved, err error) {
+	view, err := n.machine.View()
+	if err != nil {
+		return u, err
+	}
+	defer func() { err = errors.Join(err, view.Close()) }()
+	if u.Position, err = view.Position(); err == nil && u.Position.Offset > 0 {
+		u.First, err = view.FirstChange(since)
+	}
+	return u, err
+}
+
+// writeIncrement implements the field WriteIncrement of [backup.Config].
+func (n *Node) writeIncrement(ctx context.Context, since snapshot.Position, at time.Time, create backup.CreateIncrement) (err error) {
+	view, err := n.linearizableView(ctx)
+	if err != nil {
+		return err
+	}
+	defer func() { err = errors.Join(err, view.Close()) }()
+	changes, err := view.Changes(ctx, since, flowcontrol.NewThrottle(n.cfg.Resources.BackupRate, &n.machine.Disk().Pacer).Wait)
+	if err != nil || changes == nil {
+		return err
+	}
+	return create(changes.Header(at), func(out io.Writer) error { return changes.Write(ctx, out, at) })
 }
 
 // leaderTime returns the cluster's time. A follower asks the leader, because its own state machine
@@ -116,10 +211,11 @@ func (n *Node) purges(ctx context.Context) (backup.Purges, error) { return n.lin
 func archiveHead(view *fsm.View, at time.Time) (snapshot.Header, snapshot.Access, error) {
 	info := view.Info()
 	access, err := view.ExportAccess()
+	position, positionErr := view.Position()
 	return snapshot.Header{
 		ClusterID: info.ClusterID, Continues: info.Continues, Generation: info.Generation, Revision: info.Revision, CreatedAt: at,
-		Work: view.HasWork(), Access: !access.IsZero(),
-	}, access, err
+		Work: view.HasWork(), Access: !access.IsZero(), Position: position,
+	}, access, errors.Join(err, positionErr)
 }
 
 // unchangedSince reports whether the cluster's data still equals the archive a. It compares tokens
@@ -131,6 +227,7 @@ func (n *Node) unchangedSince(ctx context.Context, a *snapshot.Archive) (_ bool,
 	}
 	defer func() { err = errors.Join(err, view.Close()) }()
 	header, access, err := archiveHead(view, a.Header().CreatedAt)
+	header.Position, header.Extended = a.Header().Position, a.Header().Extended // garbage collection advances the position too
 	if err != nil || header != a.Header() {
 		return false, err
 	}

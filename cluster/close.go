@@ -43,6 +43,9 @@ func (n *Node) close(ctx context.Context) error {
 		n.transferLeadership(ctx)
 	}
 	errs := n.closeServers(ctx)
+	if built && !stopped {
+		n.writeLastIncrement(ctx)
+	}
 	if n.auditLog != nil {
 		n.auditLog.Close()
 	}

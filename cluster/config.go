@@ -189,7 +189,7 @@ func (c Config) Validate() error {
 	if c.BootstrapExpect == 0 && len(c.Join) == 0 {
 		addErr("--bootstrap-expect or --join is required: use --bootstrap-expect to bootstrap a cluster (1 for a single node), or --join to join one")
 	}
-	if err := c.Backup.validate(); err != nil {
+	if err := c.Backup.Validate(); err != nil {
 		errs = append(errs, err)
 	}
 	if err := alert.CheckWebhook(c.WebhookFile); err != nil {

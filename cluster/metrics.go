@@ -4,6 +4,7 @@
 package cluster
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"strings"
@@ -94,6 +95,15 @@ var gauges = []nodeMetric{
 	{"hawser_backup_current_timestamp_seconds", "Last time at which the newest backup archive contained all cluster data, in Unix seconds. Advances while the data is unchanged.", func(n *Node) float64 {
 		return max(0, float64(fromBackup(n).Current.Unix()))
 	}},
+	{"hawser_backup_lag_seconds", "Age of the oldest change that no backup contains. Losing the cluster now would lose this much work. 0 if all changes are in a backup, or if there is no backup location.", func(n *Node) float64 {
+		return n.backupLag().Seconds()
+	}},
+	{"hawser_backup_interval_seconds", "Configured time between two backups: increments if they are enabled, otherwise full archives. 0 if there is no backup location.", func(n *Node) float64 {
+		if n.cfg.Backup.To == nil {
+			return 0
+		}
+		return cmp.Or(n.cfg.Backup.IncrementalEvery, n.cfg.Backup.Every).Seconds()
+	}},
 	{"hawser_backup_bytes", "Size of the newest backup archive in bytes.", func(n *Node) float64 { return float64(fromBackup(n).Newest.Size) }},
 	{"hawser_backup_seconds", "Duration of the last backup that this node wrote since it started, in seconds.", func(n *Node) float64 {
 		return fromBackup(n).Took.Seconds()
@@ -143,6 +153,7 @@ var counters = []nodeMetric{
 	{"hawser_bad_versions_total", "Total number of versions marked bad while this node was the leader.", fromScrub(func(s scrub.Stats) float64 { return float64(s.Bad) })},
 	{"hawser_repaired_contents_total", "Total number of stored contents that this node replaced because they differed from the other voters' copies.", fromScrub(func(s scrub.Stats) float64 { return float64(s.Repaired) })},
 	{"hawser_backups_total", "Total number of backup archives written by this node.", func(n *Node) float64 { return float64(fromBackup(n).Written) }},
+	{"hawser_backup_increments_total", "Total number of backup increments written by this node.", func(n *Node) float64 { return float64(fromBackup(n).Increments) }},
 	{"hawser_backup_failures_total", "Total number of failures to list, write or remove backup archives.", func(n *Node) float64 {
 		return float64(fromBackup(n).Failed)
 	}},

@@ -139,6 +139,7 @@ func (n *Node) openDirectory(ctx context.Context) error {
 func (n *Node) openMachine() error {
 	opts := n.cfg.storeOptions()
 	opts.FS, opts.Logger, opts.Halt, opts.Keys = n.dir.FS(), n.componentLog("state"), n.halt, n.keys
+	opts.ChangeLogBytes = n.cfg.Backup.changeLogBytes()
 	machine, err := fsm.Open(filepath.Join(n.dir.Path(), "state"), opts)
 	n.machine = machine
 	if err != nil {

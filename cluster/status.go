@@ -34,12 +34,7 @@ func (n *Node) status() *hawserv1.StatusResponse {
 	if leaderless := n.discovery.leaderless(); leaderless > 0 {
 		resp.Leaderless = durationpb.New(leaderless)
 	}
-	if backup := n.cfg.Backup; backup.To != nil {
-		resp.BackupEvery = durationpb.New(backup.Every)
-		if backup.Keep > 0 {
-			resp.BackupKeep = durationpb.New(backup.Keep)
-		}
-	}
+	n.describeBackups(resp)
 	if !resp.GetReady() {
 		resp.Reason = "this node has not caught up with the leader yet"
 		if leader == "" {

@@ -60,6 +60,8 @@ http-addr: 127.0.0.1:7480
 #backup-to: /var/backups/hawser
 #backup-every: 6h
 #backup-keep: 30d
+# Time between increments, which contain only the changes, such as 1m. 0: none.
+#backup-incremental-every: 0
 
 # Host at which other machines reach this node, if it listens on 0.0.0.0.
 #advertise-host: 10.0.0.1

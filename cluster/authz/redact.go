@@ -286,7 +286,7 @@ func (e *redactor) status(m *hawserv1.StatusResponse) {
 	}
 	m.Agents, m.Notes, m.Conditions = 0, nil, nil
 	if len(e.policy.rules.Of(e.identity)) == 0 {
-		m.Members, m.BackupEvery, m.BackupKeep = nil, nil, nil
+		m.Members, m.BackupEvery, m.BackupKeep, m.BackupIncrementalEvery, m.BackupLag = nil, nil, nil, nil, nil
 		m.Self = &hawserv1.Member{Id: m.GetSelf().GetId(), Name: m.GetSelf().GetName()}
 	}
 }

@@ -20,5 +20,9 @@
 // After each new archive, a node rewrites the older archives without the agents that were purged.
 // If the node stops, other nodes continue the work.
 //
-// A Schedule owns one goroutine.
+// With Config.Incremental, the nodes also write increments, in the same order. Increments continue
+// while a full archive is being written. Two nodes may write at once, because a restore accepts
+// increments that overlap. A node requests a full archive if it cannot continue the newest chain.
+//
+// A Schedule owns one goroutine, and a second one for increments.
 package backup

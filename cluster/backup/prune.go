@@ -5,10 +5,12 @@ package backup
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"time"
 
 	"github.com/hawserdb/hawser/internal/backupstore"
+	"github.com/hawserdb/hawser/snapshot"
 )
 
 const (
@@ -64,7 +66,42 @@ func (s *Schedule) warnClockSkew(future []backupstore.File, now time.Time) {
 func (s *Schedule) prune(ctx context.Context, l listing, grace time.Duration) error {
 	s.pruned = time.Now()
 	before := earlier(l.now).Add(-s.cfg.Keep).Add(-grace)
-	if s.cfg.Keep == 0 || len(l.past) == 0 || !l.past[len(l.past)-1].At.Before(before) {
+	if s.cfg.Keep == 0 {
+		return nil
+	}
+	return errors.Join(s.pruneArchives(ctx, l, before), s.pruneIncrements(ctx, l, before))
+}
+
+// pruneIncrements removes the increments whose full archive has expired. They may be somewhat younger
+// than that archive.
+func (s *Schedule) pruneIncrements(ctx context.Context, l listing, before time.Time) error {
+	before = before.Add(maxGapIntervals * s.cfg.Every)
+	if len(l.increments) == 0 || !l.increments[len(l.increments)-1].At.Before(before) {
+		return nil
+	}
+	secrets, err := s.cfg.Secrets(ctx)
+	if err != nil {
+		return err
+	}
+	removed, err := backupstore.PruneIncrements(ctx, s.cfg.To, s.cfg.Cluster(), before, func(f backupstore.File) (snapshot.Position, error) {
+		if p, ok := s.positions[f.Name]; ok {
+			return p, nil
+		}
+		h, err := backupstore.ArchiveHeader(ctx, s.cfg.To, f, secrets)
+		if err == nil {
+			s.positions[f.Name] = h.Position
+		}
+		return h.Position, err
+	})
+	if removed > 0 {
+		s.cfg.Logger.Info("old increments removed", "to", s.cfg.To.String(), "increments", removed)
+	}
+	return err
+}
+
+// pruneArchives removes the archives that are dated before the cutoff.
+func (s *Schedule) pruneArchives(ctx context.Context, l listing, before time.Time) error {
+	if len(l.past) == 0 || !l.past[len(l.past)-1].At.Before(before) {
 		return nil
 	}
 	secrets, err := s.cfg.Secrets(ctx)
@@ -95,14 +132,18 @@ type upload struct {
 	warned bool
 }
 
+// uploads maps the identifier of each unfinished file to its progress.
+type uploads map[string]upload
+
 // removeAbandoned removes abandoned unfinished archives, and reports whether an archive is being written. It
 // relies on the growth that this node has observed, because the location has its own clock. A
-// leftover file never blocks this node's writes for long, even if the file cannot be removed.
-func (s *Schedule) removeAbandoned(ctx context.Context, unfinished []backupstore.File, now time.Time) (growing bool) {
-	stallTimeout := min(max(s.cfg.Every, minStallTimeout), abandonedAfter)
-	uploads := make(map[string]upload, len(unfinished))
+// leftover file never blocks this node's writes for long, even if the file cannot be removed. It
+// updates seen. every is the interval between the files.
+func (s *Schedule) removeAbandoned(ctx context.Context, seen *uploads, unfinished []backupstore.File, now time.Time, every time.Duration) (growing bool) {
+	stallTimeout := min(max(every, minStallTimeout), abandonedAfter)
+	next := make(uploads, len(unfinished))
 	for _, f := range unfinished {
-		u, known := s.uploads[f.Unfinished]
+		u, known := (*seen)[f.Unfinished]
 		if !known && f.Unmeasured != nil {
 			s.cfg.Logger.Warn("cannot determine whether an unfinished archive is still being written", "error", f.Unmeasured)
 		}
@@ -124,8 +165,8 @@ func (s *Schedule) removeAbandoned(ctx context.Context, unfinished []backupstore
 				s.cfg.Logger.Warn("failed to remove an unfinished archive", "error", err)
 			}
 		}
-		uploads[f.Unfinished] = u
+		next[f.Unfinished] = u
 	}
-	s.uploads = uploads
+	*seen = next
 	return growing
 }

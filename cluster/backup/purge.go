@@ -33,7 +33,7 @@ type purgeRound struct {
 	current time.Time // cluster time at which the newest archive contained all data
 	begun   time.Time
 	count   uint64             // number of purges when the round began
-	left    []backupstore.File // archives not yet checked, newest first
+	left    []backupstore.File // increments and archives not yet checked
 	// clean maps an archive's name to the total number of purges at the time when the archive was
 	// found to contain no purged agents. stuck maps each archive that still contains purged agents
 	// to the error that prevented its rewrite.
@@ -41,7 +41,7 @@ type purgeRound struct {
 	stuck map[string]error
 }
 
-// beginRound starts a round over the cluster's archives, including those dated in the future.
+// beginRound starts a round over the cluster's increments and archives, including those dated in the future.
 func (s *Schedule) beginRound(ctx context.Context, l listing) error {
 	purges, err := s.cfg.Purges(ctx)
 	if err != nil {
@@ -53,7 +53,7 @@ func (s *Schedule) beginRound(ctx context.Context, l listing) error {
 	}
 	next := purgeRound{after: l.newest().Name, current: s.Status().Current, begun: time.Now(), count: count, clean: map[string]uint64{}, stuck: map[string]error{}}
 	if count > 0 {
-		for _, f := range l.complete {
+		for _, f := range slices.Concat(l.increments, l.complete) {
 			switch {
 			case f.Name == next.after:
 			case s.round.clean[f.Name] == count:
@@ -67,8 +67,8 @@ func (s *Schedule) beginRound(ctx context.Context, l listing) error {
 	return nil
 }
 
-// purgeNextArchive removes permanently deleted agents from one archive, and reports whether more
-// archives remain. isCurrent means that no new archive was written because the newest archive is
+// purgeNextArchive removes permanently deleted agents from one archive or from some increments, and
+// reports whether more files remain. isCurrent means that no new archive was written because the newest archive is
 // still up to date. A new pass over the archives starts in that case too, as it does after a new
 // archive.
 func (s *Schedule) purgeNextArchive(ctx context.Context, l listing, isCurrent bool) (more bool, err error) {
@@ -89,15 +89,28 @@ func (s *Schedule) purgeNextArchive(ctx context.Context, l listing, isCurrent bo
 	if err != nil {
 		return false, err
 	}
-	f := r.left[0]
 	purge := backupstore.Purge{Secrets: secrets, Pause: s.cfg.Rest, Gone: func(of snapshot.Header, agent hawser.AgentID) (bool, error) {
 		return purges.Purged(agent, of.Revision)
 	}}
+	for begun, isSmall := time.Now(), true; isSmall && len(r.left) > 0 && time.Since(begun) < maxPurgeStep; r.left = r.left[1:] {
+		if isSmall = r.left[0].IsIncrement(); s.purgeFile(ctx, purge, r.left[0]) != nil {
+			break
+		}
+	}
+	err = errors.Join(ctx.Err(), purges.Close())
+	return err == nil && len(r.left) > 0, err
+}
+
+// maxPurgeStep is the time after which a node stops purging increments, to check whether a backup is due.
+const maxPurgeStep = 30 * time.Second
+
+// purgeFile purges one file, and records the result in the round. It fails only if ctx is done.
+func (s *Schedule) purgeFile(ctx context.Context, purge backupstore.Purge, f backupstore.File) error {
+	r := &s.round
 	made, err := purge.In(ctx, s.cfg.To, f)
-	err = errors.Join(err, purges.Close())
 	switch {
 	case ctx.Err() != nil:
-		return false, err
+		return context.Cause(ctx)
 	case errors.Is(err, fs.ErrNotExist), errors.Is(err, fs.ErrExist): // another node is rewriting the archive, or the archive was removed as too old
 	case err != nil:
 		r.stuck[f.Name] = err
@@ -108,8 +121,7 @@ func (s *Schedule) purgeNextArchive(ctx context.Context, l listing, isCurrent bo
 			s.cfg.Logger.Info("removed purged agents from an archive", "to", s.cfg.To.String(), "name", f.Name, "now", made.Name)
 		}
 	}
-	r.left = r.left[1:]
-	return len(r.left) > 0, nil
+	return nil
 }
 
 // updatePurgeStatus updates the status with the progress and problems of removing permanently

@@ -27,12 +27,21 @@ const (
 	minPollsPerInterval = 20
 )
 
-// Config configures a [Schedule]. All fields except Keep are required.
+// Config configures a [Schedule]. All fields are required except Keep, and those for increments.
 type Config struct {
 	To backupstore.Place
 	// Every is the time between the starts of two archives. Keep is the retention time of archives;
 	// 0 retains all of them.
 	Every, Keep time.Duration
+	// Incremental is the time between two increments, or 0 to write none.
+	Incremental time.Duration
+	// Unsaved describes the changes after a position, as far as this node has applied them. If it is
+	// nil, the schedule ignores positions.
+	Unsaved func(since snapshot.Position) (Unsaved, error)
+	// WriteIncrement prepares an increment with every write that was acknowledged after position since,
+	// dated at. It calls create with the header and a function that writes the file. It does not
+	// call create if the position is unknown.
+	WriteIncrement func(ctx context.Context, since snapshot.Position, at time.Time, create CreateIncrement) error
 	// Cluster returns the part of the archive names that identifies the cluster.
 	Cluster func() string
 	// Turn returns the number of members ranked before this node, and whether this node can write
@@ -67,6 +76,8 @@ type Status struct {
 	Took time.Duration
 	// Written and Failed count this node's archives and failures since it started.
 	Written, Failed uint64
+	// Increments counts the increments that this node has written since it started.
+	Increments uint64
 	// Err is the last failure. The next success clears it.
 	Err error
 	// Purged is a cutoff time: no archive contains an agent that was purged before it. It is zero
@@ -91,21 +102,39 @@ type Schedule struct {
 	pruned time.Time
 	// verified maps an archive's name to the time when this node last verified it.
 	verified map[string]time.Time
-	uploads  map[string]upload
-	round    purgeRound
+	// positions caches the position of each archive by name.
+	positions                 map[string]snapshot.Position
+	uploads, incrementUploads uploads
+	round                     purgeRound
 	// hasClockSkew is set if the node's clock differed from the cluster's clock at the last poll.
 	hasClockSkew bool
+	// wake starts the next poll early.
+	wake       chan struct{}
+	increments incrementWriter
 
 	mu     sync.Mutex
 	status Status
 	// current is the latest time, on the monotonic clock, at which the newest archive contained all
 	// data; see status.Current. Initially it is the schedule's start time.
 	current time.Time
+	// tip is the end of the newest chain. skew is the cluster's time minus the node's time.
+	tip  backupstore.Tip
+	skew time.Duration
+	// replace is the name of an archive that increments cannot continue, so that a new one is due.
+	replace string
+	// bridge is the position from which increments continue while this node writes an archive.
+	bridge bridge
+	// isSettled is set if the last poll has found no work left. isHurried is set if the next increment
+	// must not wait for its time.
+	isSettled, isHurried bool
+	// incrementErr is the last failure to write an increment. The next success clears it.
+	incrementErr error
 }
 
 // Start starts a Schedule. Call Close to stop it.
 func Start(cfg Config) *Schedule {
 	s := &Schedule{cfg: cfg, pruned: time.Now(), current: time.Now(), verified: map[string]time.Time{}}
+	s.positions, s.wake, s.increments.wake = map[string]snapshot.Position{}, make(chan struct{}, 1), make(chan struct{}, 1)
 	s.tasks.Go(func(ctx context.Context) {
 		for ctx.Err() == nil {
 			more, err := s.poll(ctx)
@@ -113,11 +142,33 @@ func Start(cfg Config) *Schedule {
 				s.recordResult(err)
 			}
 			if !more {
-				async.Sleep(ctx, s.pollInterval())
+				sleep(ctx, s.pollInterval(), s.wake)
 			}
 		}
 	})
+	if cfg.Incremental > 0 {
+		s.tasks.Go(s.runIncrements)
+	}
 	return s
+}
+
+// sleep returns after d, when ctx is done, or when wake receives.
+func sleep(ctx context.Context, d time.Duration, wake <-chan struct{}) {
+	timer := time.NewTimer(d)
+	defer timer.Stop()
+	select {
+	case <-ctx.Done():
+	case <-timer.C:
+	case <-wake:
+	}
+}
+
+// signal sends to wake, unless a signal is already pending.
+func signal(wake chan<- struct{}) {
+	select {
+	case wake <- struct{}{}:
+	default:
+	}
 }
 
 // Close stops the schedule and waits for its goroutine. An archive in progress is discarded.
@@ -138,7 +189,7 @@ func (s *Schedule) Status() Status {
 }
 
 // Overdue describes the problem if the newest archive has been out of date for more than 1.5
-// intervals. Otherwise, and for a nil Schedule, it returns "".
+// intervals, or if increments are behind. Otherwise, and for a nil Schedule, it returns "".
 func (s *Schedule) Overdue() string {
 	if s == nil {
 		return ""
@@ -147,7 +198,7 @@ func (s *Schedule) Overdue() string {
 	status, age := s.status, time.Since(s.current)
 	s.mu.Unlock()
 	if age <= s.cfg.Every*3/2 {
-		return ""
+		return s.incrementsOverdue()
 	}
 	text := fmt.Sprintf("%s has no archive of this cluster", s.cfg.To)
 	if !status.Newest.At.IsZero() {
@@ -197,6 +248,8 @@ type listing struct {
 	now time.Time
 	// complete lists all finished archives, newest first. past omits those dated in the future.
 	complete, past []backupstore.File
+	// increments lists the finished increments, newest first.
+	increments []backupstore.File
 }
 
 // newest returns the newest archive that is not dated in the future, or zero if there is none.
@@ -220,7 +273,8 @@ func (s *Schedule) poll(ctx context.Context) (more bool, err error) {
 	if err != nil {
 		return false, err
 	}
-	growing := s.removeAbandoned(ctx, unfinished, l.now)
+	defer func() { s.setSettled(!more && s.due.IsZero()) }()
+	growing := s.removeAbandoned(ctx, &s.uploads, unfinished, l.now, s.cfg.Every)
 	if growing {
 		s.changed = time.Now()
 	}
@@ -257,22 +311,34 @@ func (s *Schedule) pollOffline(ctx context.Context) error {
 
 // list lists the backup location and reads the cluster's clock.
 func (s *Schedule) list(ctx context.Context) (l listing, unfinished []backupstore.File, err error) {
-	if l.complete, unfinished, err = backupstore.List(ctx, s.cfg.To, s.cfg.Cluster()); err != nil {
+	all, err := backupstore.ListAll(ctx, s.cfg.To, s.cfg.Cluster(), time.Time{})
+	if err != nil {
 		return l, nil, err
 	}
+	l.complete, l.increments = all.Archives, all.Increments
 	if l.now, err = s.cfg.Now(ctx); err != nil {
 		return l, nil, fmt.Errorf("get the cluster time from the leader: %w", err)
 	}
-	if seen := fmt.Sprint(l.complete); seen != s.seen {
+	rewrites := uint64(0)
+	for _, f := range l.increments {
+		rewrites += f.Rewrites
+	}
+	if seen := fmt.Sprint(l.complete, rewrites); seen != s.seen {
 		s.seen, s.changed = seen, time.Now()
 	}
-	maps.DeleteFunc(s.verified, func(name string, _ time.Time) bool {
+	isGone := func(name string) bool {
 		return !slices.ContainsFunc(l.complete, func(f backupstore.File) bool { return f.Name == name })
-	})
+	}
+	maps.DeleteFunc(s.verified, func(name string, _ time.Time) bool { return isGone(name) })
+	maps.DeleteFunc(s.positions, func(name string, _ snapshot.Position) bool { return isGone(name) })
+	s.removeAbandoned(ctx, &s.incrementUploads, all.UnfinishedIncrements, l.now, s.cfg.Every)
+	if s.cfg.Unsaved != nil {
+		_, _ = s.findTip(ctx, all, l.now) // after a failure the lag keeps growing, and the next write reports the cause
+	}
 	var future []backupstore.File
 	future, l.past = backupstore.SplitAt(l.complete, l.now)
 	s.warnClockSkew(future, l.now)
-	return l, unfinished, nil
+	return l, all.Unfinished, nil
 }
 
 // checkDue records whether a new archive is due. It reports whether the newest archive is old but
@@ -281,11 +347,12 @@ func (s *Schedule) list(ctx context.Context) (l listing, unfinished []backupstor
 func (s *Schedule) checkDue(ctx context.Context, l listing) (isCurrent bool, err error) {
 	newest := l.newest()
 	isOld := newest.Name == "" || l.now.Sub(newest.At) >= s.cfg.Every
-	if isOld && len(l.past) >= backupstore.MinKept && (s.due.IsZero() || newest.Name != s.Status().Newest.Name) {
+	mustReplace := s.mustReplace(newest)
+	if isOld && !mustReplace && len(l.past) >= backupstore.MinKept && (s.due.IsZero() || newest.Name != s.Status().Newest.Name) {
 		isCurrent, err = s.isCurrent(ctx, newest)
 	}
 	s.recordNewest(newest, l.now, isCurrent)
-	if isOld && !isCurrent && err == nil && s.due.IsZero() {
+	if (isOld || mustReplace) && !isCurrent && err == nil && s.due.IsZero() {
 		s.due = time.Now()
 	}
 	return isCurrent, err
@@ -301,6 +368,8 @@ func (s *Schedule) write(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+	s.setSettled(false)
+	defer s.openBridge()()
 	begun, name := time.Now(), backupstore.Name(s.cfg.Cluster(), at)
 	if err := backupstore.Write(ctx, s.cfg.To, name, secrets, func(f io.Writer) error { return s.cfg.Write(ctx, f, at) }); err != nil {
 		return err

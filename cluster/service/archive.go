@@ -52,18 +52,21 @@ func (s *Service) Export(r *hawserv1.ExportRequest, stream grpc.ServerStreamingS
 	}
 	defer end()
 	view := from.View
-	agents, err := view.CountAgents(ctx, namespace, prefix)
+	access, withheld, err := b.exportAccess(ctx, r, view)
 	if err != nil {
 		return notExecutedError(err)
 	}
-	access, withheld, err := b.exportAccess(ctx, r, view)
+	if done, err := b.exportIncrement(r, view, withheld, stream); done || err != nil {
+		return err
+	}
+	agents, position, err := describeExport(ctx, r, view, namespace, prefix)
 	if err != nil {
 		return notExecutedError(err)
 	}
 	first := &hawserv1.ExportResponse{
 		Header: b.headerOf(view), Agents: agents,
 		CommittedIndex: from.Committed, LastIndex: from.Last, Work: r.GetWork() && view.HasWork(),
-		Access: !access.IsZero(), AccessWithheld: withheld,
+		Access: !access.IsZero(), AccessWithheld: withheld, Position: position.Bytes(),
 	}
 	// Respond immediately. A long history takes a while, and a client that receives nothing tries
 	// another node.
@@ -75,7 +78,13 @@ func (s *Service) Export(r *hawserv1.ExportRequest, stream grpc.ServerStreamingS
 		export = view.ExportAll
 	}
 	out := exportBatcher{send: stream.Send, reading: flowcontrol.NewThrottle(readRate, &b.Machine.Disk().Pacer), m: &hawserv1.ExportResponse{}}
-	add := func(item snapshot.Item) error { return out.add(ctx, b.Access.Exported(ctx, item)) }
+	add := func(item snapshot.Item) error {
+		if snapshot.IsExtended(item) && !r.GetExtended() {
+			return hawser.Errorf(hawser.CodeUnimplemented, "export", "",
+				"a retention policy has a rule for finished agents, which needs archive format 4; use hawser 0.3.0 or newer")
+		}
+		return out.add(ctx, b.Access.Exported(ctx, item))
+	}
 	if err = access.Each(add); err == nil {
 		err = export(ctx, namespace, prefix, add)
 	}
@@ -84,6 +93,15 @@ func (s *Service) Export(r *hawserv1.ExportRequest, stream grpc.ServerStreamingS
 	}
 	out.m.Complete = true
 	return stream.Send(out.m)
+}
+
+// describeExport returns the number of agents in an export, and the position at which increments can
+// continue it. The position is zero unless the export contains all data.
+func describeExport(ctx context.Context, r *hawserv1.ExportRequest, view *fsm.View, namespace, prefix string) (agents uint64, p snapshot.Position, err error) {
+	if agents, err = view.CountAgents(ctx, namespace, prefix); err == nil && isWhole(r) {
+		p, err = view.Position()
+	}
+	return agents, p, err
 }
 
 // exportBatcher batches exported items into messages.

@@ -424,3 +424,34 @@ func TestFolder_MovesToThreeNodes(t *testing.T) {
 		t.Errorf("on the cluster: %s", got)
 	}
 }
+
+// Claim: the node of a folder with backup.yaml backs up all changes before it exits, and continues the
+// chain after its next start. A drill restores that chain.
+func TestFolder_Increments(t *testing.T) {
+	t.Parallel()
+	f, backups := newTestFolder(t, "agents.hawser"), t.TempDir()
+	awaitFolderExit(t, f.attach("--idle", "200ms").PID)
+	configure := func(text string) {
+		if err := os.WriteFile(filepath.Join(f.path, "backup.yaml"), []byte(text), 0o600); err != nil {
+			t.Fatal(err)
+		}
+	}
+	configure("backup-to: backups\n")
+	if got := execute(t, f.bin, "", []string{"HAWSER_URL=" + f.url}, "agent", "list"); got.code == 0 || !strings.Contains(got.stderr, "must be an absolute path") {
+		t.Errorf("%+v", got)
+	}
+	configure("backup-to: " + backups + "\nbackup-incremental-every: 1h\n")
+	for _, name := range []string{"a", "b", "c"} {
+		node := f.attach("--idle", "2s")
+		f.hawser("state", "state", "save", name)
+		if !isFolderNode(node.PID) { // the save has started another node, which has the default idle time
+			node = f.attach()
+			_ = syscall.Kill(node.PID, syscall.SIGTERM)
+		}
+		awaitFolderExit(t, node.PID)
+	}
+	got := execute(t, f.bin, "", nil, "backup", "drill", "--backup-to", backups)
+	if got.code != 0 || !strings.Contains(got.stdout, "restored 3 agents") || !strings.Contains(got.stdout, ".increment") {
+		t.Errorf("%+v", got)
+	}
+}

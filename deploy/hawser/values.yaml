@@ -59,6 +59,8 @@ backup:
   to: ""
   every: 6h
   keep: 30d
+  # Time between increments, which contain only the changes, such as 1m. Empty: none.
+  incrementalEvery: ""
   # A Secret with AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, for backups and for restore.from.
   secretName: ""
 

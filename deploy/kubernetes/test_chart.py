@@ -48,7 +48,7 @@ NEWER_VALUES = {
         "loadBalancerSourceRanges": ["10.0.0.0/8"],
         "extraHosts": ["h.example"],
     },
-    "backup": {"to": "s3://b/p?region=r&path-style=true", "keep": 0, "secretName": "bucket"},
+    "backup": {"to": "s3://b/p?region=r&path-style=true", "keep": 0, "incrementalEvery": "1m", "secretName": "bucket"},
     "restore": {"from": "s3://b/p/a.hawser?region=r", "continues": True},
 }
 
@@ -165,6 +165,7 @@ def test_newer_values():
     assert spec["initContainers"] == NEWER_VALUES["initContainers"]
     assert {"store", "store.default.svc.cluster.local", "h.example"} <= set(env(nodes)["HAWSER_HTTP_HOST"].split(","))
     assert (env(nodes)["HAWSER_BACKUP_TO"], env(nodes)["HAWSER_BACKUP_KEEP"]) == (NEWER_VALUES["backup"]["to"], "0")
+    assert env(nodes)["HAWSER_BACKUP_INCREMENTAL_EVERY"] == "1m"
     assert resources["Service/store"]["spec"]["type"] == "LoadBalancer"
     assert resources["ConfigMap/store-members"]["data"]["HAWSER_AWAIT_ARCHIVE"] == "true"
     assert pod(resources["Job/store-restore"])["containers"][0]["args"][-2:] == ["--continues", "archive"]

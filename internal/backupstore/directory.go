@@ -23,13 +23,19 @@ type Directory string
 func (d Directory) String() string { return string(d) }
 
 // List implements Place.
-func (d Directory) List(context.Context) ([]File, error) {
+func (d Directory) List(ctx context.Context) ([]File, error) { return d.ListSince(ctx, "") }
+
+// ListSince implements SinceLister.
+func (d Directory) ListSince(_ context.Context, since string) ([]File, error) {
 	entries, err := os.ReadDir(string(d))
 	if err != nil {
 		return nil, fmt.Errorf("list archives: %w", err)
 	}
 	var files []File
 	for _, e := range entries {
+		if e.Name() < since {
+			continue
+		}
 		name, _, unfinished := strings.Cut(e.Name(), atomicfile.PartialInfix)
 		f, ok := NewFile(name, 0)
 		if !ok {

@@ -6,4 +6,8 @@
 // Archive names sort by time and identify the cluster ([Name]). The package writes archives
 // atomically ([Write]), opens them ([Open]), removes old ones ([Prune]), and removes purged agents
 // from the remaining ones ([Purge]). It ignores files with other names.
+//
+// Increments contain the changes since an earlier backup. A full archive and the increments after it
+// form a chain. [FindTip] finds the point at which the next increment starts, and [OpenChain] opens
+// the state at an increment as an archive.
 package backupstore

@@ -50,13 +50,17 @@ type Content interface {
 	Size() int64
 }
 
-// File describes a complete or unfinished archive.
+// File describes a complete or unfinished archive or increment.
 type File struct {
 	Name string
 	// Cluster and At are the cluster and start time encoded in Name.
 	Cluster string
 	At      time.Time
 	Size    int64
+	// From and To are the offsets of the positions at which an increment starts and ends. Rewrites
+	// counts the purges that have rewritten it. All three are encoded in Name, and are 0 for a full
+	// archive.
+	From, To, Rewrites uint64
 	// Unfinished identifies the upload of an incomplete file, and is empty for a complete file.
 	// Changed is the time at which the upload last grew, according to the storage service's clock.
 	// Unmeasured is the error that prevented reading the upload's size and time, or nil.
@@ -65,8 +69,14 @@ type File struct {
 	Unmeasured error
 }
 
-// NewFile returns the File for name, and reports whether name is an archive name.
+// IsIncrement reports whether f is an increment.
+func (f File) IsIncrement() bool { return f.To != 0 }
+
+// NewFile returns the File for name, and reports whether name belongs to an archive or an increment.
 func NewFile(name string, size int64) (File, bool) {
+	if strings.HasSuffix(name, incrementExtension) {
+		return parseIncrement(name, size)
+	}
 	cluster, at, ok := parse(name)
 	return File{Name: name, Cluster: cluster, At: at, Size: size}, ok
 }
@@ -74,20 +84,50 @@ func NewFile(name string, size int64) (File, bool) {
 // List returns a cluster's complete and unfinished archives, newest first. An empty cluster selects
 // all clusters.
 func List(ctx context.Context, p Place, cluster string) (complete, unfinished []File, err error) {
-	files, err := p.List(ctx)
+	l, err := ListAll(ctx, p, cluster, time.Time{})
+	return l.Archives, l.Unfinished, err
+}
+
+// Listing holds the files of a place. Each list is sorted newest first.
+type Listing struct {
+	Archives, Unfinished             []File
+	Increments, UnfinishedIncrements []File
+}
+
+// SinceLister is a [Place] that can omit old files from a listing, which makes the listing cheaper.
+type SinceLister interface {
+	// ListSince is like List, but may omit the files whose names sort before name.
+	ListSince(ctx context.Context, name string) ([]File, error)
+}
+
+// ListAll is like [List], but also returns increments. It may omit files dated before since.
+func ListAll(ctx context.Context, p Place, cluster string, since time.Time) (l Listing, err error) {
+	var files []File
+	if lister, ok := p.(SinceLister); ok && !since.IsZero() {
+		files, err = lister.ListSince(ctx, since.UTC().Format(timeLayout))
+	} else {
+		files, err = p.List(ctx)
+	}
+	slices.SortFunc(files, NewestFirst)
 	for _, f := range files {
 		switch {
 		case cluster != "" && f.Cluster != cluster:
+		case f.IsIncrement() && f.Unfinished == "":
+			l.Increments = append(l.Increments, f)
+		case f.IsIncrement():
+			l.UnfinishedIncrements = append(l.UnfinishedIncrements, f)
 		case f.Unfinished == "":
-			complete = append(complete, f)
+			l.Archives = append(l.Archives, f)
 		default:
-			unfinished = append(unfinished, f)
+			l.Unfinished = append(l.Unfinished, f)
 		}
 	}
-	newest := func(a, b File) int { return cmp.Or(b.At.Compare(a.At), cmp.Compare(b.Name, a.Name)) }
-	slices.SortFunc(complete, newest)
-	slices.SortFunc(unfinished, newest)
-	return complete, unfinished, err
+	return l, err
+}
+
+// NewestFirst is a comparison function that sorts files by their dates, in descending order.
+func NewestFirst(a, b File) int {
+	return cmp.Or(b.At.Compare(a.At), cmp.Compare(b.To, a.To), cmp.Compare(b.Rewrites, a.Rewrites), cmp.Compare(b.Name, a.Name))
 }
 
 // leeway is the allowed clock skew for archive dates.

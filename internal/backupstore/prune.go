@@ -6,9 +6,14 @@ package backupstore
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
+	"io/fs"
+	"math"
 	"slices"
 	"time"
+
+	"github.com/hawserdb/hawser/snapshot"
 )
 
 const (
@@ -84,4 +89,39 @@ func (p Prune) spare(files []File, thorough bool) (int, error) {
 		}
 	}
 	return len(files), nil
+}
+
+// PruneIncrements removes the increments of a cluster that are dated before the cutoff and continue no
+// archive, oldest first. It compares positions, so no clock can make it break a chain. It removes
+// nothing while an archive cannot be read. position returns the position of an archive.
+func PruneIncrements(ctx context.Context, place Place, cluster string, before time.Time, position func(File) (snapshot.Position, error)) (removed int, err error) {
+	var l Listing
+	oldest := uint64(math.MaxUint64)
+	for range 2 { // one listing can miss an archive while a purge renames it
+		if l, err = ListAll(ctx, place, cluster, time.Time{}); err != nil || len(l.Increments) == 0 {
+			return 0, err
+		}
+		for _, f := range l.Archives {
+			p, err := position(f)
+			if isUnreadable(err) || errors.Is(err, fs.ErrNotExist) {
+				return 0, nil
+			}
+			if err != nil {
+				return 0, err
+			}
+			if p.Offset > 0 {
+				oldest = min(oldest, p.Offset)
+			}
+		}
+	}
+	for _, f := range slices.Backward(l.Increments) {
+		if oldest == math.MaxUint64 || f.To > oldest || !f.At.Before(before) {
+			continue
+		}
+		if err := place.Remove(ctx, f); err != nil {
+			return removed, err
+		}
+		removed++
+	}
+	return removed, nil
 }

@@ -57,12 +57,15 @@ func (p Purge) hasPurged(ctx context.Context, a *snapshot.Archive) (bool, error)
 	return false, nil
 }
 
-// In removes purged agents from the archive f and returns the resulting file. It returns f itself
+// In removes purged agents from the archive or increment f and returns the resulting file. It returns f itself
 // if f contains no purged agent. In writes and verifies a new archive before it removes the old
 // one, so a complete archive exists even after a crash, and a second call finishes the work. The
 // time in the new archive's name is one second earlier or later, which preserves the order of
 // archives.
 func (p Purge) In(ctx context.Context, place Place, f File) (_ File, err error) {
+	if f.IsIncrement() {
+		return p.inIncrement(ctx, place, f)
+	}
 	a, done, err := Open(ctx, place, f.Name, p.Secrets)
 	if err != nil {
 		return f, err
@@ -137,13 +140,18 @@ func (p Purge) write(ctx context.Context, a *snapshot.Archive, out io.Writer) er
 		}
 		return gone
 	}
-	_, err := a.Without(ctx, writerFunc(func(b []byte) (int, error) {
+	_, err := a.Without(ctx, p.paced(ctx, out), gone)
+	return errors.Join(err, unknown)
+}
+
+// paced returns a writer that calls Pause before each write to out.
+func (p Purge) paced(ctx context.Context, out io.Writer) io.Writer {
+	return writerFunc(func(b []byte) (int, error) {
 		if err := p.pause(ctx, int64(len(b))); err != nil {
 			return 0, err
 		}
 		return out.Write(b)
-	}), gone)
-	return errors.Join(err, unknown)
+	})
 }
 
 type writerFunc func([]byte) (int, error)

@@ -45,6 +45,12 @@ func Simulated() []Mutant {
 			Faults: []string{"replace-node", "kill-one", "transfers"},
 		},
 		{
+			Name: "increment-skips-an-entry", Defect: "an increment lacks the first change after the previous backup",
+			By:   []string{"backup chains"},
+			File: "fsm/changes.go", Change: []string{"if _, ok := written[string(key)]; !ok {", "if time == c.start {\n\t\t\twritten[\"r\"] = struct{}{}\n\t\t} else {"},
+			Workloads: []string{"archives"}, Faults: []string{"kill-one", "transfers"},
+		},
+		{
 			Name: "lease-trusted-too-long", Defect: "a client trusts its lease for two TTLs",
 			By:   []string{"fencing", "locks"},
 			File: "client/lease.go", Change: []string{"sent+l.ttl-l.ttl/10)", "sent+2*l.ttl)"},

@@ -31,10 +31,12 @@ type Archives struct {
 
 	mu sync.Mutex
 	// agents lists the existing agents. values maps the hash of each attempted save to its value.
-	// made holds the contents of each archive by name. All three are guarded by mu.
+	// made holds the contents of each archive by name. mu guards all fields below.
 	agents []string
 	values map[hawser.Hash]string
 	made   map[string]map[string]check.Chain
+	// chains describes the archives in made that [Archives.AddChain] has added.
+	chains []history.Op
 }
 
 const (
@@ -193,12 +195,31 @@ func (a *Archives) read(ctx context.Context, f *os.File, name, namespace string,
 	if err != nil {
 		return nil, err
 	}
+	if err := a.record(ctx, archive, name, namespace); err != nil {
+		return nil, err
+	}
+	return rebuild(archive, namespace, a.Name(), rng)
+}
+
+// AddChain verifies the state that an incremental backup restores, and records it for [Archives.Check].
+func (a *Archives) AddChain(ctx context.Context, name string, restored *snapshot.Archive) error {
+	if err := a.record(ctx, restored, name, hawser.DefaultNamespace); err != nil {
+		return err
+	}
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	a.chains = append(a.chains, history.Op{Kind: history.Archive, Outcome: history.OK, Value: name, Revision: uint64(restored.Header().Revision)})
+	return nil
+}
+
+// record verifies an archive, and records its contents for this workload's agents.
+func (a *Archives) record(ctx context.Context, archive *snapshot.Archive, name, namespace string) error {
 	report, err := archive.Verify(ctx, nil)
 	if err == nil {
 		err = report.Err()
 	}
 	if err != nil {
-		return nil, err
+		return err
 	}
 	chains := map[string]check.Chain{}
 	for entry, err := range archive.Agents(namespace, a.Name()) {
@@ -206,17 +227,13 @@ func (a *Archives) read(ctx context.Context, f *os.File, name, namespace string,
 			chains[entry.ID.Name], err = a.chain(archive, entry)
 		}
 		if err != nil {
-			return nil, fmt.Errorf("agent %s: %w", entry.ID.Name, err)
+			return fmt.Errorf("agent %s: %w", entry.ID.Name, err)
 		}
-	}
-	some, err := rebuild(archive, namespace, a.Name(), rng)
-	if err != nil {
-		return nil, err
 	}
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	a.made[name] = chains
-	return some, nil
+	return nil
 }
 
 // chain returns the versions of an agent in an archive.
@@ -246,8 +263,17 @@ func (a *Archives) chain(archive *snapshot.Archive, entry snapshot.Entry) (chain
 
 // Check implements Workload.
 func (a *Archives) Check(ops []history.Op, final check.Final) []check.Verdict {
-	return []check.Verdict{check.Archives(ops, a.made, final), check.Unarchived(ops, final)}
+	verdicts := []check.Verdict{check.Archives(ops, a.made, final), check.Unarchived(ops, final)}
+	if len(a.chains) > 0 {
+		chains := check.Archives(a.chains, a.made, final)
+		chains.Name = ChainsVerdict
+		verdicts = append(verdicts, chains)
+	}
+	return verdicts
 }
+
+// ChainsVerdict is the name of the verdict on incremental backups.
+const ChainsVerdict = "backup chains"
 
 const (
 	// maxCopies is the max number of agents created from archives.

@@ -37,7 +37,14 @@ type ExportRequest struct {
 	Work bool `protobuf:"varint,4,opt,name=work,proto3" json:"work,omitempty"`
 	// Requests archive format 3, which begins with the access tokens and rules. The request must also
 	// set work and select all namespaces.
-	Access        bool `protobuf:"varint,5,opt,name=access,proto3" json:"access,omitempty"`
+	Access bool `protobuf:"varint,5,opt,name=access,proto3" json:"access,omitempty"`
+	// Requests an increment with the changes after this position, which an earlier export returned.
+	// The request must also set work and access, and select all namespaces. A node that cannot send
+	// the increment sends a full export.
+	Since []byte `protobuf:"bytes,6,opt,name=since,proto3" json:"since,omitempty"`
+	// Set if the caller can read the items of archive format 4. Otherwise an export with such an item
+	// fails.
+	Extended      bool `protobuf:"varint,7,opt,name=extended,proto3" json:"extended,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -107,6 +114,20 @@ func (x *ExportRequest) GetAccess() bool {
 	return false
 }
 
+func (x *ExportRequest) GetSince() []byte {
+	if x != nil {
+		return x.Since
+	}
+	return nil
+}
+
+func (x *ExportRequest) GetExtended() bool {
+	if x != nil {
+		return x.Extended
+	}
+	return false
+}
+
 type ExportResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// The header is set only in the first message of the stream.
@@ -131,8 +152,13 @@ type ExportResponse struct {
 	// Set in the first message if tokens and rules were requested but the caller is not an
 	// administrator.
 	AccessWithheld bool `protobuf:"varint,9,opt,name=access_withheld,json=accessWithheld,proto3" json:"access_withheld,omitempty"`
-	unknownFields  protoimpl.UnknownFields
-	sizeCache      protoimpl.SizeCache
+	// The position of the exported state, at which an increment can continue. Set in the first message
+	// of an export of all namespaces, from feature level 4 on.
+	Position []byte `protobuf:"bytes,10,opt,name=position,proto3" json:"position,omitempty"`
+	// Set in the first message if the items are consecutive pieces of an increment file.
+	Incremental   bool `protobuf:"varint,11,opt,name=incremental,proto3" json:"incremental,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
 }
 
 func (x *ExportResponse) Reset() {
@@ -224,6 +250,20 @@ func (x *ExportResponse) GetAccess() bool {
 func (x *ExportResponse) GetAccessWithheld() bool {
 	if x != nil {
 		return x.AccessWithheld
+	}
+	return false
+}
+
+func (x *ExportResponse) GetPosition() []byte {
+	if x != nil {
+		return x.Position
+	}
+	return nil
+}
+
+func (x *ExportResponse) GetIncremental() bool {
+	if x != nil {
+		return x.Incremental
 	}
 	return false
 }
@@ -570,13 +610,15 @@ var File_hawser_v1_archive_proto protoreflect.FileDescriptor
 
 const file_hawser_v1_archive_proto_rawDesc = "" +
 	"\n" +
-	"\x17hawser/v1/archive.proto\x12\thawser.v1\x1a\x15hawser/v1/state.proto\x1a\x15hawser/v1/types.proto\"\x9d\x01\n" +
+	"\x17hawser/v1/archive.proto\x12\thawser.v1\x1a\x15hawser/v1/state.proto\x1a\x15hawser/v1/types.proto\"\xcf\x01\n" +
 	"\rExportRequest\x12\x1c\n" +
 	"\tnamespace\x18\x01 \x01(\tR\tnamespace\x12\x16\n" +
 	"\x06prefix\x18\x02 \x01(\tR\x06prefix\x12*\n" +
 	"\x04read\x18\x03 \x01(\v2\x16.hawser.v1.ReadOptionsR\x04read\x12\x12\n" +
 	"\x04work\x18\x04 \x01(\bR\x04work\x12\x16\n" +
-	"\x06access\x18\x05 \x01(\bR\x06access\"\xa2\x02\n" +
+	"\x06access\x18\x05 \x01(\bR\x06access\x12\x14\n" +
+	"\x05since\x18\x06 \x01(\fR\x05since\x12\x1a\n" +
+	"\bextended\x18\a \x01(\bR\bextended\"\xe0\x02\n" +
 	"\x0eExportResponse\x12)\n" +
 	"\x06header\x18\x01 \x01(\v2\x11.hawser.v1.HeaderR\x06header\x12\x16\n" +
 	"\x06agents\x18\x02 \x01(\x04R\x06agents\x12\x14\n" +
@@ -587,7 +629,10 @@ const file_hawser_v1_archive_proto_rawDesc = "" +
 	"last_index\x18\x06 \x01(\x04R\tlastIndex\x12\x12\n" +
 	"\x04work\x18\a \x01(\bR\x04work\x12\x16\n" +
 	"\x06access\x18\b \x01(\bR\x06access\x12'\n" +
-	"\x0faccess_withheld\x18\t \x01(\bR\x0eaccessWithheld\"{\n" +
+	"\x0faccess_withheld\x18\t \x01(\bR\x0eaccessWithheld\x12\x1a\n" +
+	"\bposition\x18\n" +
+	" \x01(\fR\bposition\x12 \n" +
+	"\vincremental\x18\v \x01(\bR\vincremental\"{\n" +
 	"\rImportRequest\x12,\n" +
 	"\x05start\x18\x01 \x01(\v2\x16.hawser.v1.ImportStartR\x05start\x12\x14\n" +
 	"\x05items\x18\x02 \x03(\fR\x05items\x12&\n" +

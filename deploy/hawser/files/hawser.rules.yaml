@@ -100,6 +100,16 @@ groups:
           summary: "A new question needs an answer from a person; {{ $value }} open in total"
           runbook_url: "https://github.com/hawserdb/hawser/blob/main/docs/alerts.md#hawserquestion"
 
+      - alert: HawserBackupLag
+        expr: |
+          min by (job, cluster) (hawser_backup_lag_seconds and hawser_backup_interval_seconds > 0)
+            > 2 * max by (job, cluster) (hawser_backup_interval_seconds) + 180
+        for: 2m
+        labels: {severity: warning}
+        annotations:
+          summary: "Losing the cluster now would lose {{ $value | humanizeDuration }} of work"
+          runbook_url: "https://github.com/hawserdb/hawser/blob/main/docs/alerts.md#hawserbackuplag"
+
       - alert: HawserBackupDrill
         expr: hawser_backup_drill_success == 0 or time() - hawser_backup_drill_timestamp_seconds > 8 * 24 * 3600
         labels: {severity: warning}

@@ -30,6 +30,9 @@
 - {name: {{ $variable }}, value: {{ get $.Values.backup $key | quote }}}
 {{- end }}
 {{- end }}
+{{- with .Values.backup.incrementalEvery }}
+- {name: HAWSER_BACKUP_INCREMENTAL_EVERY, value: {{ . | quote }}}
+{{- end }}
 {{- end }}
 # For commands in the pod: kubectl exec hawser-0 -- hawser agent list
 - {name: HAWSER_ENDPOINTS, value: "$(HAWSER_ADVERTISE_HOST):7420,$(SEED_ENDPOINTS)"}

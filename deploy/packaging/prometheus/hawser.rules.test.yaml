@@ -208,6 +208,33 @@ tests:
               description: 'Run "hawser doctor".'
               runbook_url: 'https://github.com/hawserdb/hawser/blob/main/docs/alerts.md#backup-old'
 
+  - name: increments stop while one node has not yet noticed the last one, and one node has no schedule
+    interval: 1m
+    input_series:
+      - series: 'hawser_backup_lag_seconds{job="hawser",instance="a:7480"}'
+        values: '30x9 60+60x20'
+      - series: 'hawser_backup_lag_seconds{job="hawser",instance="b:7480"}'
+        values: '900+60x30'
+      - series: 'hawser_backup_lag_seconds{job="hawser",instance="c:7480"}'
+        values: '0x30'
+      - series: 'hawser_backup_interval_seconds{job="hawser",instance="a:7480"}'
+        values: '60x30'
+      - series: 'hawser_backup_interval_seconds{job="hawser",instance="b:7480"}'
+        values: '60x30'
+      - series: 'hawser_backup_interval_seconds{job="hawser",instance="c:7480"}'
+        values: '0x30'
+    alert_rule_test:
+      - eval_time: 15m
+        alertname: HawserBackupLag
+        exp_alerts: []
+      - eval_time: 19m
+        alertname: HawserBackupLag
+        exp_alerts:
+          - exp_labels: {severity: "warning", job: "hawser"}
+            exp_annotations:
+              summary: 'Losing the cluster now would lose 10m 0s of work'
+              runbook_url: 'https://github.com/hawserdb/hawser/blob/main/docs/alerts.md#hawserbackuplag'
+
   - name: a drill that failed, and drills that nobody does any more
     interval: 12h
     input_series:

@@ -114,9 +114,16 @@ func (b *Bucket) wrapError(what string, err error) error {
 }
 
 // List implements backupstore.Place.
-func (b *Bucket) List(ctx context.Context) ([]backupstore.File, error) {
+func (b *Bucket) List(ctx context.Context) ([]backupstore.File, error) { return b.ListSince(ctx, "") }
+
+// ListSince implements backupstore.SinceLister.
+func (b *Bucket) ListSince(ctx context.Context, since string) ([]backupstore.File, error) {
 	var files []backupstore.File
-	pages := s3.NewListObjectsV2Paginator(b.client, &s3.ListObjectsV2Input{Bucket: &b.bucket, Prefix: &b.prefix, Delimiter: aws.String("/")})
+	in := &s3.ListObjectsV2Input{Bucket: &b.bucket, Prefix: &b.prefix, Delimiter: aws.String("/")}
+	if since != "" {
+		in.StartAfter = b.key(since)
+	}
+	pages := s3.NewListObjectsV2Paginator(b.client, in)
 	for pages.HasMorePages() {
 		page, err := withTimeout(ctx, callTimeout, func(ctx context.Context) (*s3.ListObjectsV2Output, error) { return pages.NextPage(ctx) })
 		if err != nil {

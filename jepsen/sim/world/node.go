@@ -142,6 +142,7 @@ func (n *node) boot() (*process, cluster.Config) {
 	p := &process{Host: n.world.net.Host(n.ip), world: n.world, group: goruntime.NewGroup(n.speed), killed: make(chan struct{}), allowedExits: slices.Clone(n.allowedExits)}
 	n.process = p
 	cfg := n.cfg
+	cfg.Backup = n.world.backupOf(p)
 	cfg.Tuning.Network, cfg.Tuning.Ports, cfg.Tuning.FS, cfg.Logger = p, p, n.disk.FS(), n.world.logger(p).With("at", n)
 	return p, cfg
 }

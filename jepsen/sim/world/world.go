@@ -60,6 +60,7 @@ type world struct {
 	// membership is restored.
 	losing  sync.Mutex
 	clients atomic.Pointer[clientProcess]
+	bucket  bucket
 
 	mu       sync.Mutex // guards all below
 	failures []check.Verdict
@@ -156,6 +157,11 @@ func (w *world) try(ctx context.Context) error {
 	}
 	if err := w.trial.Work(workload.Slowed(ctx, w.Pace*w.trial.Clients/minClients), w.Duration, w.inject); err != nil {
 		return err
+	}
+	if w.archives() != nil {
+		if err := w.checkChains(ctx); err != nil {
+			w.report(workload.ChainsVerdict, err)
+		}
 	}
 	return w.trial.Inspect(ctx)
 }

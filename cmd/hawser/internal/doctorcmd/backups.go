@@ -9,6 +9,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"time"
 
@@ -28,6 +29,21 @@ func (e *report) schedule() (every time.Duration) {
 		every = max(every, r.status.BackupEvery)
 	}
 	return every
+}
+
+// describeIncrements records the interval of the nodes' increments, and the smallest lag that a node
+// with a schedule reports. Other nodes may not have noticed the newest backup yet.
+func (e *report) describeIncrements() {
+	var lags []time.Duration
+	for _, r := range e.replies {
+		if every := r.status.BackupIncrementalEvery; every > 0 {
+			e.BackupIncrementalEvery = cmdutil.FormatAge(every)
+			lags = append(lags, r.status.BackupLag)
+		}
+	}
+	if len(lags) > 0 {
+		e.BackupLagSeconds = new(slices.Min(lags).Round(time.Second).Seconds())
+	}
 }
 
 // checkBackups checks the age of the newest full archive in dir. The argument dir is a directory or
@@ -51,6 +67,9 @@ func (e *report) checkBackups(ctx context.Context, dir string, secrets encryptio
 	var newest time.Time
 	var locked error // the decryption error of the last file in name order, which is usually the newest archive
 	for _, f := range files {
+		if named, ok := backupstore.NewFile(f.Name(), 0); ok && named.IsIncrement() {
+			continue
+		}
 		made, err := e.archiveTime(ctx, filepath.Join(dir, f.Name()), secrets)
 		if errors.Is(err, encryption.ErrLocked) {
 			locked = err

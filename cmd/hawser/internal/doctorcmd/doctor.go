@@ -95,6 +95,10 @@ type ReportView struct {
 	// BackupEvery is the backup interval of the nodes, such as "6h". It is empty if no node reports
 	// a schedule.
 	BackupEvery string `json:"backup_every"`
+	// BackupIncrementalEvery is the interval between increments. BackupLagSeconds is the age of the
+	// oldest change that no backup contains. Both are absent if no node writes increments.
+	BackupIncrementalEvery string   `json:"backup_incremental_every,omitempty"`
+	BackupLagSeconds       *float64 `json:"backup_lag_seconds,omitempty"`
 	// NotExamined lists the checks that did not finish, with reasons.
 	NotExamined []string `json:"not_examined"`
 }
@@ -157,6 +161,9 @@ func printReport(env *cmdutil.Env, e *report) error {
 	}
 	if e.BackupEvery != "" {
 		fmt.Fprintf(&text, ", an archive is scheduled every %s", e.BackupEvery)
+	}
+	if e.BackupLagSeconds != nil {
+		fmt.Fprintf(&text, " and an increment every %s, the backups are %.0f s behind", e.BackupIncrementalEvery, *e.BackupLagSeconds)
 	}
 	text.WriteString("\n")
 	for _, d := range e.Findings {

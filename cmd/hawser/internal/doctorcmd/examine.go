@@ -87,6 +87,7 @@ func examine(c *cli.Context, secrets encryption.Secrets, every time.Duration) *r
 			e.maxBackupAge, e.trustsSchedule = scheduled+maxBackupDuration, true
 		}
 	}
+	e.describeIncrements()
 	e.checkBackups(c.Context, c.String(flagBackups), secrets, e.now())
 	e.reportIncomplete()
 	slices.SortStableFunc(e.Findings, func(a, b Finding) int {

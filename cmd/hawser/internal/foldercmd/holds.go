@@ -21,6 +21,8 @@ const (
 	maxHandshakes = 256
 	// acceptRetryInterval is the pause after a failed accept, as when file descriptors run out.
 	acceptRetryInterval = 100 * time.Millisecond
+	// busyInterval is the interval at which an idle node checks whether its backups are complete.
+	busyInterval = 250 * time.Millisecond
 )
 
 // holds tracks the clients of a folder's node. Each client holds a connection open, and the node
@@ -28,6 +30,8 @@ const (
 type holds struct {
 	key, reply string
 	idle       time.Duration
+	// isBusy is called when the idle time has passed. The node keeps running while it returns true.
+	isBusy func() bool
 
 	mu      sync.Mutex // guards the fields below
 	clients int
@@ -38,7 +42,7 @@ type holds struct {
 }
 
 func newHolds(idle time.Duration) *holds {
-	return &holds{key: rand.Text(), reply: rand.Text(), idle: idle}
+	return &holds{key: rand.Text(), reply: rand.Text(), idle: idle, isBusy: func() bool { return false }}
 }
 
 // serve accepts clients until none has been connected for the idle time, or until ctx ends. It then
@@ -117,6 +121,9 @@ func (h *holds) timeLeft() time.Duration {
 		return h.idle
 	}
 	left := max(h.idle-time.Since(h.idleSince), 0)
+	if left == 0 && h.isBusy() {
+		return busyInterval
+	}
 	h.expired = left == 0
 	return left
 }

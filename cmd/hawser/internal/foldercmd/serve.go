@@ -60,7 +60,11 @@ func serve(ctx context.Context, path string, idle time.Duration, version string)
 	if s.lock, err = dir.Stat(lockFile); err != nil {
 		return err
 	}
-	if err = servercmd.ServeWhile(ctx, nodeConfig(s.log, version), s.run); err != nil {
+	cfg := nodeConfig(s.log, version)
+	if cfg.Backup, err = readBackup(path); err == nil {
+		err = servercmd.ServeWhile(ctx, cfg, s.run)
+	}
+	if err != nil {
 		s.log.Error("the node has failed", "error", err)
 	}
 	return err
@@ -122,6 +126,7 @@ func (s *server) run(ctx context.Context, node *cluster.Node) error {
 		return err
 	}
 	h := newHolds(s.idle)
+	h.isBusy = node.FlushBackups
 	err = s.publish(folder.Node{
 		PID: os.Getpid(), URL: "http://" + node.HTTPAddr(), Endpoint: node.ClientAddr(), Hold: l.Addr().String(), Key: h.key, Reply: h.reply,
 	})

@@ -84,6 +84,7 @@ func serverFlags() []cli.Flag {
 		cmdutil.EncryptionFlags("")[1],
 		&cli.StringFlag{Name: cmdutil.FlagBackupTo, Usage: "back up the cluster to `PLACE`: a directory, ideally shared by all nodes, or s3://BUCKET/PREFIX"},
 		&cli.StringFlag{Name: cmdutil.FlagBackupEvery, Value: defaultBackupEvery, Usage: "`TIME` between archives, such as 6h or 1d"},
+		&cli.StringFlag{Name: cmdutil.FlagBackupIncrementalEvery, Value: "0", Usage: "`TIME` between increments, which contain only the changes, such as 1m; 0 writes none"},
 		&cli.StringFlag{Name: flagBackupKeep, Value: defaultBackupKeep, Usage: "remove archives after this `TIME`, except the three newest intact ones; 0 keeps all"},
 		&cli.StringFlag{Name: flagWebhookFile, Usage: "`FILE` with a webhook URL, such as Slack's, to which the leader posts questions and other alerts"},
 		&cli.StringFlag{Name: flagLogLevel, Value: "info", Usage: "`LEVEL` of the log on stderr: debug, info, warn, error, or a file that contains the level"},
@@ -148,7 +149,7 @@ func logConfig(logger *slog.Logger, cfg cluster.Config) {
 		"cache_size", cfg.Resources.CacheSize, "catch_up_rate", cfg.Resources.CatchUpRate, "backup_rate", cfg.Resources.BackupRate,
 		"tls_cert", cfg.TLSCert, "tls_key", loggedPath(cfg.TLSKey),
 		"tls_client_ca", cfg.TLSClientCA, "tls_client_required", cfg.TLSClientRequired, "insecure", cfg.Insecure,
-		"backup_to", backupTo, "backup_every", cfg.Backup.Every, "backup_keep", cfg.Backup.Keep,
+		"backup_to", backupTo, "backup_every", cfg.Backup.Every, "backup_incremental_every", cfg.Backup.IncrementalEvery, "backup_keep", cfg.Backup.Keep,
 		"admin_token_file", loggedPath(cfg.AdminTokenFile), "open_probes", cfg.OpenProbes, "webhook_file", cfg.WebhookFile,
 		"encryption_key_file", loggedPath(cfg.EncryptionKeyFile), "has_encryption_key_command", cfg.EncryptionKeyCommand != "", "version", cfg.Version)
 }
@@ -160,36 +161,6 @@ func loggedPath(path string) string {
 		return config.Hidden
 	}
 	return path
-}
-
-// Defaults of the flags for scheduled backups.
-const (
-	defaultBackupEvery = "6h"
-	defaultBackupKeep  = "30d"
-)
-
-// backupConfig returns the server's backup settings, and all errors in their flags.
-func backupConfig(c *cli.Context) (b cluster.Backup, errs []error) {
-	place, err := cmdutil.OpenBackupStore(c.String(cmdutil.FlagBackupTo))
-	if err != nil {
-		return b, []error{err}
-	}
-	if place == nil {
-		return b, nil
-	}
-	b.To = place
-	for _, age := range []struct {
-		flag string
-		d    *time.Duration
-	}{{cmdutil.FlagBackupEvery, &b.Every}, {flagBackupKeep, &b.Keep}} {
-		if *age.d, err = cmdutil.ParseAge(age.flag, c.String(age.flag)); err != nil {
-			errs = append(errs, err)
-		}
-	}
-	if errs != nil {
-		return cluster.Backup{}, errs
-	}
-	return b, nil
 }
 
 // holdManual is the value of --hold-upgrade that holds the upgrade indefinitely.

@@ -100,7 +100,7 @@ func readServerFlags(env *cmdutil.Env, c *cli.Context, level *logLevel) (cfg clu
 	cfg.HoldUpgrade, badHold = holdFromFlag(c)
 	cfg.HTTPHosts, badHost = httpHostsFromFlag(c)
 	origins, badOrigin = OriginsFromFlag(c)
-	cfg.Backup, errs = backupConfig(c)
+	cfg.Backup, errs = backupConfig(c.String)
 	resources, badResources := resourcesFromFlags(c)
 	cfg.Resources, errs = resources, append(errs, badResources...)
 	errs = append([]error{level.read(), badFormat, badHold, badHost, badOrigin, checkProfilerPort(c.Int(flagPprof)), checkTraceTo(c.String(flagTraceTo))}, errs...)
@@ -191,7 +191,7 @@ func checkServer(env *cmdutil.Env, c *cli.Context, cfg cluster.Config, errs []er
 	ctx, cancel := context.WithTimeout(c.Context, checkTimeout)
 	defer cancel()
 	errs = append(errs, cfg.Check(ctx)...)
-	if cfg.Backup.To == nil && (c.IsSet(cmdutil.FlagBackupEvery) || c.IsSet(flagBackupKeep)) {
+	if cfg.Backup.To == nil && (c.IsSet(cmdutil.FlagBackupEvery) || c.IsSet(flagBackupKeep) || c.IsSet(cmdutil.FlagBackupIncrementalEvery)) {
 		cmdutil.Notef(env.Stderr, "hawser: scheduled backups are disabled, because --%s is not set\n", cmdutil.FlagBackupTo)
 	}
 	if len(errs) == 0 {

@@ -9,6 +9,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"slices"
 	"time"
 
 	"github.com/urfave/cli/v2"
@@ -27,8 +28,9 @@ func BackupCommand(env *cmdutil.Env) *cli.Command {
 
 func backupListCommand(env *cmdutil.Env) *cli.Command {
 	return &cli.Command{
-		Name: "list", Usage: "list the archives, newest first",
-		Description: `Needs no key and no cluster. Marks recent unencrypted archives that are empty.
+		Name: "list", Usage: "list the archives and increments, newest first",
+		Description: `Needs no key and no cluster. Marks recent unencrypted archives that are empty,
+and increments that follow a gap.
 
 Examples:
    hawser backup list --backup-to /var/backups/hawser
@@ -39,13 +41,14 @@ Examples:
 			if err != nil {
 				return err
 			}
-			complete, unfinished, err := backupstore.List(c.Context, store, "")
+			l, err := backupstore.ListAll(c.Context, store, "", time.Time{})
 			if err != nil {
 				return err
 			}
 			views := []BackupView{}
-			for _, f := range append(unfinished, complete...) {
-				views = append(views, BackupView{f.Name, f.Cluster, f.At, f.Size, f.Unfinished == ""})
+			complete, gaps := l.Archives, afterGaps(l)
+			for _, f := range slices.Concat(l.Unfinished, l.UnfinishedIncrements, slices.SortedFunc(slices.Values(slices.Concat(complete, l.Increments)), backupstore.NewestFirst)) {
+				views = append(views, BackupView{f.Name, f.Cluster, f.At, f.Size, f.Unfinished == "", f.IsIncrement(), gaps[f.Name]})
 			}
 			empty := map[string]bool{}
 			for _, f := range complete[:min(len(complete), maxEmptyChecks)] {
@@ -56,6 +59,9 @@ Examples:
 				name := v.Name
 				if !v.Complete {
 					name += " (unfinished)"
+				}
+				if v.AfterGap {
+					name += " (an earlier increment is missing)"
 				}
 				if empty[v.Name] {
 					name += " (empty)"
@@ -86,6 +92,9 @@ type BackupView struct {
 	Begun    time.Time `json:"begun"`
 	Size     int64     `json:"size"`
 	Complete bool      `json:"complete"`
+	// Incremental is set for an increment. AfterGap is set if the increment before it is missing.
+	Incremental bool `json:"incremental,omitempty"`
+	AfterGap    bool `json:"after_gap,omitempty"`
 }
 
 // ClockLevel is the first feature level at which every node reports the current cluster time in its
@@ -99,10 +108,16 @@ func backupNowCommand(env *cmdutil.Env) *cli.Command {
 counts as the newest, and is removed when it expires. --timeout limits the time without
 data from the cluster (default for this command: 1m).
 
+With --incremental, the command writes only the changes since the newest backup in the
+location. If that backup cannot be continued, it writes a full archive and prints the reason.
+
 Examples:
    hawser backup now --backup-to /var/backups/hawser
+   hawser backup now --backup-to /var/backups/hawser --incremental
    hawser backup now --encryption-key-file /etc/hawser/encryption.key`,
-		Flags: append([]cli.Flag{storeFlag()}, cmdutil.EncryptionFlags("encrypts the archive")...),
+		Flags: append([]cli.Flag{
+			storeFlag(), &cli.BoolFlag{Name: flagIncremental, Usage: "write only the changes since the newest backup"},
+		}, cmdutil.EncryptionFlags("encrypts the archive")...),
 		Action: func(c *cli.Context) error {
 			store, err := storeFromFlag(c)
 			if err != nil {
@@ -113,6 +128,11 @@ Examples:
 				return err
 			}
 			return cmdutil.WithoutTimeout(c, func(conn *client.Client) error {
+				if c.Bool(flagIncremental) {
+					if done, err := saveIncrement(env, c, job, conn, store); done || err != nil {
+						return err
+					}
+				}
 				saved, err := job.runTo(c.Context, conn, store)
 				if err != nil {
 					return err

@@ -5,10 +5,12 @@ package snapshotcmd
 
 import (
 	"iter"
+	"time"
 
 	"github.com/urfave/cli/v2"
 
 	"github.com/hawserdb/hawser/cmd/hawser/internal/cmdutil"
+	"github.com/hawserdb/hawser/internal/increment"
 	"github.com/hawserdb/hawser/snapshot"
 )
 
@@ -19,21 +21,25 @@ func diffCommand(env *cmdutil.Env) *cli.Command {
 version has a different number or content. With --exit-code, the exit code is 1 if the
 archives differ.
 
+` + chainHelp + `
+
 Examples:
    hawser snapshot diff monday.hawser tuesday.hawser
    hawser snapshot diff monday.hawser tuesday.hawser -o json`,
-		Flags: append([]cli.Flag{cmdutil.ExitCodeFlag()}, cmdutil.ArchiveKeyFlags()...),
+		Flags: append([]cli.Flag{cmdutil.ExitCodeFlag()}, chainFlags("FILE2")...),
 		Action: func(c *cli.Context) error {
-			secrets, err := cmdutil.ReadKeys(c)
+			r, err := newBackupReader(env, c, increment.Selection{})
 			if err != nil {
 				return err
 			}
-			from, closeFrom, err := OpenArchive(c.Context, c.Args().Get(0), secrets)
+			first := r
+			first.until = time.Time{}
+			from, closeFrom, err := first.open(c.Args().Get(0))
 			if err != nil {
 				return err
 			}
 			defer closeFrom()
-			to, closeTo, err := OpenArchive(c.Context, c.Args().Get(1), secrets)
+			to, closeTo, err := r.open(c.Args().Get(1))
 			if err != nil {
 				return err
 			}

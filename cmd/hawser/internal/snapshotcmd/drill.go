@@ -21,6 +21,7 @@ import (
 	"github.com/hawserdb/hawser/cmd/hawser/internal/devcmd"
 	"github.com/hawserdb/hawser/internal/backupstore"
 	"github.com/hawserdb/hawser/internal/config"
+	"github.com/hawserdb/hawser/internal/increment"
 	"github.com/hawserdb/hawser/internal/proc/localcluster"
 	"github.com/hawserdb/hawser/internal/storage/encryption"
 	"github.com/hawserdb/hawser/snapshot"
@@ -30,9 +31,9 @@ const flagTextfile = "textfile"
 
 func backupDrillCommand(env *cmdutil.Env) *cli.Command {
 	return &cli.Command{
-		Name: "drill", Usage: "restore the newest archive into a temporary cluster, and check it",
-		Description: `Starts a node on loopback, restores the archive into the node, saves a new
-archive, and compares the two archives. The node stores its files in $TMPDIR. The drill
+		Name: "drill", Usage: "restore the newest backup into a temporary cluster, and check it",
+		Description: `Starts a node on loopback, restores the archive and its increments into the
+node, saves a new archive, and compares the two. The node stores its files in $TMPDIR. The drill
 removes the node and its files at the end. The exit code is 1 if the archive cannot be
 restored completely.
 
@@ -44,7 +45,7 @@ Examples:
    hawser backup drill --backup-to /var/backups/hawser
    hawser backup drill --textfile /var/lib/prometheus/node-exporter/hawser.prom`,
 		Flags: append([]cli.Flag{
-			storeFlag(),
+			storeFlag(), untilFlag("restore"),
 			&cli.StringFlag{Name: flagTextfile, Usage: "also write the result to `FILE`, as metrics for the Prometheus node exporter"},
 		}, cmdutil.ArchiveKeyFlags()...),
 		Action: func(c *cli.Context) error {
@@ -52,12 +53,12 @@ Examples:
 			if err != nil {
 				return err
 			}
-			secrets, err := cmdutil.ReadKeys(c)
+			r, err := newBackupReader(env, c, increment.Selection{})
 			if err != nil {
 				return err
 			}
 			start := time.Now()
-			view, err := drillNewest(env, c, store, secrets)
+			view, err := drillNewest(r, store)
 			view.OK, view.Seconds = err == nil, time.Since(start).Seconds()
 			if err != nil {
 				view.Error = err.Error()
@@ -120,22 +121,22 @@ func writeTextfile(path, text string) error {
 	return nil
 }
 
-// drillNewest test-restores the newest archive in the store, even if that archive is damaged.
-func drillNewest(env *cmdutil.Env, c *cli.Context, store backupstore.Place, secrets encryption.Secrets) (view DrillView, err error) {
-	newest, err := chooseArchive(c.Context, env, store, c.String(cmdutil.FlagCluster), secrets)
+// drillNewest test-restores the newest backup in the store, even if that backup is damaged.
+func drillNewest(r backupReader, store backupstore.Place) (view DrillView, err error) {
+	newest, err := r.newest(store, r.c.String(cmdutil.FlagCluster))
 	if err != nil {
 		return view, err
 	}
 	view.Archive, view.Begun = newest.Name, newest.At
-	a, closeFile, err := backupstore.Open(c.Context, store, newest.Name, secrets)
+	a, closeFile, err := r.openFile(store, newest)
 	if err != nil {
 		return view, err
 	}
-	defer func() { err = errors.Join(err, closeFile()) }()
-	warnIfEmpty(env, a)
+	defer closeFile()
+	warnIfEmpty(r.env, a)
 	s := a.Summary()
 	view.Agents, view.Deleted, view.Versions, view.summary = s.Agents, s.Deleted, s.Versions, s
-	return view, testRestore(env, c, a, secrets)
+	return view, testRestore(r.env, r.c, a, r.secrets)
 }
 
 // testRestore restores an archive into a temporary cluster, and compares the result with the
@@ -242,6 +243,8 @@ type candidate struct {
 // isEmpty reports whether the archive comes from a cluster that had never stored any data.
 func (c candidate) isEmpty() bool { return c.header.Generation != 0 && c.header.Revision == 0 }
 
+var errNoArchive = errors.New("contains no archive of the cluster")
+
 // chooseArchive returns the newest archive of the cluster with the given ID. If id is "", the store
 // must contain archives of exactly one cluster, not counting clusters that another cluster has
 // replaced. Clusters without data count only if there are no others.
@@ -266,7 +269,7 @@ func chooseArchive(ctx context.Context, env *cmdutil.Env, store backupstore.Plac
 	if id != "" {
 		i := slices.IndexFunc(clusters, func(cluster string) bool { return strings.HasPrefix(id, cluster) })
 		if i < 0 {
-			return backupstore.File{}, fmt.Errorf("%s contains no archive of the cluster", store)
+			return backupstore.File{}, fmt.Errorf("%s %w", store, errNoArchive)
 		}
 		if next := successor[clusters[i]]; next != "" {
 			cmdutil.Notef(env.Stderr, "hawser: cluster %s has replaced cluster %s, which wrote this archive; change --%s to test the new cluster\n", next, clusters[i], cmdutil.FlagCluster)
@@ -284,7 +287,7 @@ func chooseArchive(ctx context.Context, env *cmdutil.Env, store backupstore.Plac
 	}
 	switch len(clusters) {
 	case 0:
-		return backupstore.File{}, fmt.Errorf("%s contains no archive of the cluster", store)
+		return backupstore.File{}, fmt.Errorf("%s %w", store, errNoArchive)
 	case 1:
 		return newest[clusters[0]], nil
 	}

@@ -18,6 +18,7 @@ import (
 
 	"github.com/hawserdb/hawser"
 	"github.com/hawserdb/hawser/cmd/hawser/internal/cmdutil"
+	"github.com/hawserdb/hawser/internal/increment"
 	"github.com/hawserdb/hawser/internal/storage/atomicfile"
 	"github.com/hawserdb/hawser/snapshot"
 )
@@ -31,6 +32,8 @@ characters of AGENT except letters, digits, - and _ are percent-encoded. Existin
 are replaced only with --force. If the archive is damaged, the command writes the
 versions that it can rebuild.
 
+` + chainHelp + `
+
 Examples:
    hawser snapshot extract backup.hawser researcher-7 -f state.json
    hawser snapshot extract backup.hawser researcher-7 --version 12 -f -
@@ -41,7 +44,7 @@ Examples:
 			&cli.StringFlag{Name: cmdutil.FlagDir, Aliases: []string{"d"}, Usage: "write the files to `DIR`, which is created if missing"},
 			&cli.StringFlag{Name: cmdutil.FlagFile, Aliases: []string{"f"}, Usage: "write one version to `FILE`; - is stdout"},
 			&cli.BoolFlag{Name: cmdutil.FlagForce, Usage: "replace existing files"},
-		}, cmdutil.ArchiveKeyFlags()...),
+		}, chainFlags("FILE")...),
 		Action: func(c *cli.Context) error {
 			if (c.String(cmdutil.FlagDir) == "") == (c.String(cmdutil.FlagFile) == "") {
 				return cmdutil.UsageErrorf("specify exactly one of --%s and --%s", cmdutil.FlagDir, cmdutil.FlagFile)
@@ -53,7 +56,8 @@ Examples:
 			if err != nil {
 				return err
 			}
-			return withArchive(c, func(a *snapshot.Archive) error { return extract(env, c, a, id) })
+			agents := increment.Selection{Namespace: id.Namespace, Prefix: id.Name}
+			return withArchive(env, c, agents, func(a *snapshot.Archive) error { return extract(env, c, a, id) })
 		},
 	}
 }

@@ -12,6 +12,7 @@ import (
 	"github.com/urfave/cli/v2"
 
 	"github.com/hawserdb/hawser/cmd/hawser/internal/cmdutil"
+	"github.com/hawserdb/hawser/internal/increment"
 	"github.com/hawserdb/hawser/snapshot"
 )
 
@@ -24,11 +25,13 @@ all namespaces, or of --namespace if that flag is set. The exit code is 3 if no 
 matches. The ratio is the size of the contents divided by the size of the file. The
 figures come from the archive and are not checked; "hawser snapshot verify" checks them.
 
+` + chainHelp + `
+
 Examples:
    hawser snapshot inspect backup.hawser
    hawser snapshot inspect backup.hawser crew --limit 0
    hawser snapshot inspect backup.hawser --namespace research -o json`,
-		Flags: append([]cli.Flag{cmdutil.LimitFlag()}, cmdutil.ArchiveKeyFlags()...),
+		Flags: append([]cli.Flag{cmdutil.LimitFlag()}, chainFlags("FILE")...),
 		Action: func(c *cli.Context) error {
 			limit, err := cmdutil.LimitFromFlag(c)
 			if err != nil {
@@ -38,7 +41,7 @@ Examples:
 			if err != nil {
 				return err
 			}
-			return withArchive(c, func(a *snapshot.Archive) error {
+			return withArchive(env, c, increment.Selection{Namespace: namespace, Prefix: prefix}, func(a *snapshot.Archive) error {
 				found := namespace == "" // finding no agents is an error only if the user has selected a namespace or prefix
 				entries := func(yield func(snapshot.Entry, error) bool) {
 					for e, err := range cmdutil.Truncate(env, limit, cmdutil.Filter(a.Agents(namespace, prefix), isLive)) {

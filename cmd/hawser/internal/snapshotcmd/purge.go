@@ -6,10 +6,12 @@ package snapshotcmd
 import (
 	"context"
 	"errors"
+	"fmt"
 	"io"
 	"os"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/urfave/cli/v2"
 
@@ -27,6 +29,10 @@ func purgeCommand(env *cmdutil.Env) *cli.Command {
 		Description: `Rewrites the archive without the given agents, their messages and their effects,
 verifies the result, and replaces FILE. Forks keep any content that they share with
 those agents. If you specify a key, the new archive is encrypted with it.
+
+If FILE is a directory or bucket of backups, the command purges all archives and
+increments in it. If FILE is an increment, it purges all backups of that cluster in the same
+location. The new files have slightly different names.
 
 Use this command for your own copies. The cluster purges its own archives automatically
 after "hawser agent delete --purge".
@@ -51,6 +57,11 @@ Examples:
 			if err != nil {
 				return err
 			}
+			if store, f, err := locate(c, path); err != nil {
+				return err
+			} else if store != nil && (f.Name == "" || f.IsIncrement()) {
+				return purgeLocation(env, c, store, f.Cluster, secrets, ids)
+			}
 			file, err := purgeArchive(c.Context, env, path, secrets, ids)
 			if err != nil {
 				return err
@@ -68,6 +79,41 @@ Examples:
 			}{file, len(ids), left.Agents}, "purged %s; %s now contains %s\n", cmdutil.Plural(len(ids), "agent"), cmdutil.Escape(file), agentCount(left.Agents, left.Deleted))
 		},
 	}
+}
+
+// purgeLocation removes agents from the archives and increments of a cluster, or of all clusters if
+// cluster is empty. It continues after a file that it cannot rewrite.
+func purgeLocation(env *cmdutil.Env, c *cli.Context, store backupstore.Place, cluster string, secrets encryption.Secrets, ids []hawser.AgentID) error {
+	l, err := backupstore.ListAll(c.Context, store, cluster, time.Time{})
+	files := slices.Concat(l.Increments, l.Archives)
+	if err == nil && len(files) == 0 {
+		err = fmt.Errorf("%s is not a regular file, and contains no backups", store)
+	}
+	if err != nil {
+		return err
+	}
+	purge := backupstore.Purge{Secrets: secrets, Gone: func(_ snapshot.Header, id hawser.AgentID) (bool, error) { return slices.Contains(ids, id), nil }}
+	rewritten := 0
+	for _, f := range files {
+		made, failed := purge.In(c.Context, store, f)
+		if c.Err() != nil {
+			return c.Err()
+		}
+		if err = errors.Join(err, failed); made.Name != f.Name {
+			rewritten++
+		}
+	}
+	if err != nil {
+		return err
+	}
+	if rewritten == 0 {
+		return &hawser.Error{Code: hawser.CodeNotFound, Op: "agent", Key: ids[0].String(), Msg: "no backup in " + store.String() + " contains the agent"}
+	}
+	return env.Result(c, struct {
+		File      string `json:"file"`
+		Purged    int    `json:"purged"`
+		Rewritten int    `json:"rewritten"`
+	}{store.String(), len(ids), rewritten}, "purged %s from %s in %s\n", cmdutil.Plural(len(ids), "agent"), cmdutil.Plural(rewritten, "file"), cmdutil.Escape(store.String()))
 }
 
 // purgeArchive removes agents from an archive, and returns the archive's new path.

@@ -51,8 +51,11 @@ With --at, each agent gets the version that it had at that time. Choose the agen
 --agent or --prefix; the default is all agents of --namespace. Agents that had no version
 then are skipped. The archive must be newer than that time.
 
+` + chainHelp + `
+
 Examples:
    hawser snapshot restore backup.hawser --continues archive
+   hawser snapshot restore /var/backups/hawser --until 14:05
    hawser snapshot restore backup.hawser --agent researcher-7 --version 12
    hawser snapshot restore backup.hawser --agent researcher-7 \
       --as researcher-7-old
@@ -70,7 +73,7 @@ Examples:
 			&cli.BoolFlag{Name: flagWithoutAccess, Usage: "restore everything except tokens and access rules"},
 			&cli.BoolFlag{Name: cmdutil.FlagForce, Usage: "also restore owned agents: the claim ends, and the next owner resumes from the restored version"},
 			&cli.BoolFlag{Name: cmdutil.FlagDryRun, Usage: "print what would happen, without changing anything"},
-		}, cmdutil.ArchiveKeyFlags()...),
+		}, chainFlags("FILE")...),
 		Action: func(c *cli.Context) error { return runRestore(env, c) },
 	}
 }
@@ -95,7 +98,11 @@ func runRestore(env *cmdutil.Env, c *cli.Context) error {
 	case c.String(cmdutil.FlagAgent) == "" && c.String(cmdutil.FlagPrefix) == "" && (c.IsSet(cmdutil.FlagAgent) || c.IsSet(cmdutil.FlagPrefix)):
 		return cmdutil.UsageErrorf("--%s and --%s must not be empty", cmdutil.FlagAgent, cmdutil.FlagPrefix)
 	}
-	return withArchive(c, func(a *snapshot.Archive) error {
+	agents, err := restoredAgents(c, isPartial)
+	if err != nil {
+		return err
+	}
+	return withArchive(env, c, agents, func(a *snapshot.Archive) error {
 		warnIfEmpty(env, a)
 		return cmdutil.WithoutTimeout(c, func(conn *client.Client) error {
 			if isPartial {

@@ -126,6 +126,10 @@ type SavedView struct {
 	// EncryptionKey is the ID of the key that encrypts the archive. It is empty for a plain
 	// archive.
 	EncryptionKey string `json:"encryption_key,omitempty"`
+	// Incremental is set if File is an increment. The counts and SHA256 are then empty. Unchanged is
+	// set if no file was written, because File already contains all changes.
+	Incremental bool `json:"incremental,omitempty"`
+	Unchanged   bool `json:"unchanged,omitempty"`
 
 	// committed and last are the exporting node's commit index and last log index.
 	committed, last uint64
@@ -171,6 +175,7 @@ func (j saveJob) write(ctx context.Context, from exporter, f io.Writer) (SavedVi
 		timer.Reset()
 		start = s
 		h := snapshot.Header{Generation: s.Generation, Revision: s.Revision, CreatedAt: s.Time, Namespace: j.namespace, Prefix: j.prefix, Work: s.Work, Access: s.Access}
+		h.Position = snapshot.PositionOf(s.Position)
 		copy(h.ClusterID[:], s.Cluster)
 		copy(h.Continues[:], s.Continues)
 		w, err = snapshot.NewWriter(f, h)

@@ -17,6 +17,7 @@ import (
 	"github.com/hawserdb/hawser/cmd/hawser/internal/cmdutil"
 	"github.com/hawserdb/hawser/internal/backupstore"
 	"github.com/hawserdb/hawser/internal/backupstore/s3"
+	"github.com/hawserdb/hawser/internal/increment"
 	"github.com/hawserdb/hawser/internal/storage/encryption"
 	"github.com/hawserdb/hawser/snapshot"
 )
@@ -76,13 +77,14 @@ func parseBucketAddress(address string) (*s3.Bucket, string, error) {
 	return bucket, path[slash+1:], err
 }
 
-// withArchive opens the archive in the first argument, and calls f with it.
-func withArchive(c *cli.Context, f func(*snapshot.Archive) error) error {
-	secrets, err := cmdutil.ReadKeys(c)
+// withArchive opens the archive or chain in the first argument, and calls f with it. For a chain, the
+// archive contains only the given agents.
+func withArchive(env *cmdutil.Env, c *cli.Context, agents increment.Selection, f func(*snapshot.Archive) error) error {
+	r, err := newBackupReader(env, c, agents)
 	if err != nil {
 		return err
 	}
-	a, closeFile, err := OpenArchive(c.Context, c.Args().First(), secrets)
+	a, closeFile, err := r.open(c.Args().First())
 	if err != nil {
 		return err
 	}

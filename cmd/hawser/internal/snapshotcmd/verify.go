@@ -17,6 +17,7 @@ import (
 	"github.com/hawserdb/hawser/cmd/hawser/internal/cmdutil"
 	"github.com/hawserdb/hawser/fsm"
 	"github.com/hawserdb/hawser/fsm/history"
+	"github.com/hawserdb/hawser/internal/increment"
 	"github.com/hawserdb/hawser/snapshot"
 )
 
@@ -29,12 +30,14 @@ cluster would accept the whole archive. Reports the offset and agent of the firs
 damaged frame, and every version that cannot be restored. All other versions can be
 restored (see "hawser snapshot extract"). The exit code is 1 if any check fails.
 
+` + chainHelp + `
+
 Examples:
    hawser snapshot verify backup.hawser
    hawser snapshot verify backup.hawser -o json`,
-		Flags: cmdutil.ArchiveKeyFlags(),
+		Flags: chainFlags("FILE"),
 		Action: func(c *cli.Context) error {
-			return withArchive(c, func(a *snapshot.Archive) error {
+			return withArchive(env, c, increment.Selection{}, func(a *snapshot.Archive) error {
 				report, err := verifyArchive(c.Context, env, a)
 				if err != nil {
 					return err

@@ -1,0 +1,208 @@
+// Copyright 2026 The Hawser Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package backup
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"time"
+
+	"github.com/hawserdb/hawser"
+	"github.com/hawserdb/hawser/internal/backupstore"
+	"github.com/hawserdb/hawser/internal/increment"
+	"github.com/hawserdb/hawser/internal/storage/encryption"
+	"github.com/hawserdb/hawser/snapshot"
+)
+
+// pollsPerIncrement is the number of checks for a due increment in one interval.
+const pollsPerIncrement = 10
+
+// CreateIncrement stores an increment with the given header. fill writes its contents.
+type CreateIncrement func(h increment.Header, fill func(io.Writer) error) error
+
+// incrementWriter holds the state of the goroutine that writes increments.
+type incrementWriter struct {
+	// wake starts the next poll early.
+	wake chan struct{}
+	// due is when the node noticed that an increment is due after the position dueAfter.
+	due      time.Time
+	dueAfter snapshot.Position
+	// requested is when the node last requested a full archive.
+	requested time.Time
+	uploads   uploads
+}
+
+func (s *Schedule) runIncrements(ctx context.Context) {
+	for ctx.Err() == nil {
+		err := s.pollIncrements(ctx)
+		if ctx.Err() != nil {
+			return
+		}
+		pause := s.cfg.Incremental / pollsPerIncrement
+		s.mu.Lock()
+		if s.incrementErr = err; err != nil {
+			s.status.Failed++
+			s.cfg.Logger.Warn("incremental backup failed", "to", s.cfg.To.String(), "error", err)
+			pause = s.cfg.Incremental / 2
+		}
+		s.mu.Unlock()
+		sleep(ctx, min(pause, maxPollInterval), s.increments.wake)
+	}
+}
+
+// pollIncrements writes an increment if one is due and it is this node's turn. It lists the backup
+// location only if the last known backup is old and lacks changes.
+func (s *Schedule) pollIncrements(ctx context.Context) error {
+	w := &s.increments
+	before, able := s.cfg.Turn()
+	s.mu.Lock()
+	tip, now, isHurried := s.tip, time.Now().Add(s.skew), s.isHurried
+	s.mu.Unlock()
+	if isDue, err := s.isIncrementDue(tip, now, isHurried); err != nil || !isDue || !able {
+		w.due = time.Time{}
+		return err
+	}
+	l, now, err := s.listChain(ctx, tip)
+	if err != nil {
+		return err
+	}
+	if tip, err = s.findTip(ctx, l, now); err != nil {
+		return err
+	}
+	if isDue, err := s.isIncrementDue(tip, now, isHurried); err != nil || !isDue {
+		return err
+	}
+	if w.due.IsZero() || w.dueAfter != tip.Position {
+		w.due, w.dueAfter = time.Now(), tip.Position
+	}
+	growing := s.removeAbandoned(ctx, &w.uploads, l.UnfinishedIncrements, now, s.cfg.Incremental)
+	wait := time.Duration(2*before) * min(s.cfg.Incremental/pollsPerIncrement, maxPollInterval)
+	if !isHurried && (growing || time.Since(w.due) < wait) {
+		return nil
+	}
+	return s.writeIncrement(ctx, tip, now)
+}
+
+// isIncrementDue reports whether the chain lacks changes, and its last file is one interval old.
+func (s *Schedule) isIncrementDue(tip backupstore.Tip, now time.Time, isHurried bool) (bool, error) {
+	unsaved, err := s.cfg.Unsaved(tip.Position)
+	if err != nil || !unsaved.exists(tip.Position) {
+		s.mu.Lock()
+		defer s.mu.Unlock()
+		s.isHurried = false
+		return false, err
+	}
+	return isHurried || tip.Position.Offset == 0 || now.Sub(tip.Last.At) >= s.cfg.Incremental, nil
+}
+
+// listChain lists the files from the start of a chain on, and reads the cluster's clock.
+func (s *Schedule) listChain(ctx context.Context, known backupstore.Tip) (l backupstore.Listing, now time.Time, err error) {
+	if l, err = backupstore.ListAll(ctx, s.cfg.To, s.cfg.Cluster(), known.ListFrom()); err != nil {
+		return l, now, err
+	}
+	if now, err = s.cfg.Now(ctx); err != nil {
+		return l, now, fmt.Errorf("get the cluster time from the leader: %w", err)
+	}
+	if _, past := backupstore.SplitAt(l.Archives, now); len(past) == 0 && known.Base.Name != "" {
+		l, err = backupstore.ListAll(ctx, s.cfg.To, s.cfg.Cluster(), time.Time{})
+	}
+	return l, now, err
+}
+
+// findTip finds and records the end of the newest chain in l.
+func (s *Schedule) findTip(ctx context.Context, l backupstore.Listing, now time.Time) (backupstore.Tip, error) {
+	s.mu.Lock()
+	known := s.tip
+	s.skew = time.Until(now)
+	s.mu.Unlock()
+	tip, err := backupstore.FindTip(ctx, s.cfg.To, l, now, known, s.cfg.Secrets)
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.tip.Last.Name == known.Last.Name { // otherwise the other goroutine has found a newer file
+		s.tip = tip
+	}
+	return tip, err
+}
+
+// writeIncrement continues a chain, or requests a full archive if that is impossible.
+func (s *Schedule) writeIncrement(ctx context.Context, tip backupstore.Tip, at time.Time) error {
+	if tip.Position.Offset == 0 {
+		s.requestArchive(tip, "there is no archive that increments can continue")
+		return s.extendBridge(ctx, at)
+	}
+	secrets, err := s.cfg.Secrets(ctx)
+	if err != nil {
+		return err
+	}
+	if !tip.HasKey(secrets) {
+		s.requestArchive(tip, "the encryption key has changed")
+	}
+	if tip.Length >= backupstore.LongChain {
+		s.requestArchive(tip, "the chain is long")
+	}
+	if tip.Length >= backupstore.MaxChain {
+		return fmt.Errorf("%d increments follow %s, which is the limit; the next full archive starts a new chain", tip.Length, tip.Base.Name)
+	}
+	end, err := s.writeAfter(ctx, tip.Position, at, secrets)
+	if err != nil {
+		return err
+	}
+	if end.Offset == 0 {
+		s.requestArchive(tip, "the node no longer knows the changes since the last backup")
+		return s.extendBridge(ctx, at)
+	}
+	l, now, err := s.listChain(ctx, tip)
+	if err == nil {
+		_, err = s.findTip(ctx, l, now)
+	}
+	return err
+}
+
+// writeAfter writes and verifies an increment with the changes after position since, if there are
+// any. It returns the position at which they end, or zero if the node does not know them.
+func (s *Schedule) writeAfter(ctx context.Context, since snapshot.Position, at time.Time, secrets encryption.Secrets) (end snapshot.Position, err error) {
+	var made backupstore.File
+	err = s.cfg.WriteIncrement(ctx, since, at, func(h increment.Header, fill func(io.Writer) error) error {
+		if end = h.To; h.To == h.From {
+			return nil
+		}
+		made = backupstore.IncrementOf(h)
+		return backupstore.Write(ctx, s.cfg.To, made.Name, secrets, fill)
+	})
+	if err != nil || made.Name == "" {
+		return end, err
+	}
+	if err := backupstore.VerifyIncrement(ctx, s.cfg.To, made, secrets); errors.Is(err, hawser.ErrCorrupt) {
+		return end, errors.Join(fmt.Errorf("the new increment cannot be read back: %w", err), s.cfg.To.Remove(ctx, made))
+	} else if err != nil {
+		return end, err // keep the file, because another node may already have continued it
+	}
+	s.cfg.Logger.Debug("increment written", "to", s.cfg.To.String(), "name", made.Name)
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.status.Increments++
+	return end, nil
+}
+
+// requestArchive makes a full archive due, unless an archive newer than that of tip exists by then.
+func (s *Schedule) requestArchive(tip backupstore.Tip, reason string) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.replace != tip.Base.Name {
+		s.cfg.Logger.Info("a full archive is due early", "to", s.cfg.To.String(), "reason", reason)
+	} else if time.Since(s.increments.requested) < s.cfg.Incremental {
+		return
+	}
+	s.replace, s.isSettled, s.increments.requested = tip.Base.Name, false, time.Now()
+	signal(s.wake)
+}
+
+// mustReplace reports whether the increments need a successor for the archive newest.
+func (s *Schedule) mustReplace(newest backupstore.File) bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.replace != "" && s.replace == newest.Name
+}

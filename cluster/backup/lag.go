@@ -1,0 +1,112 @@
+// Copyright 2026 The Hawser Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package backup
+
+import (
+	"cmp"
+	"fmt"
+	"time"
+
+	"github.com/hawserdb/hawser/snapshot"
+)
+
+// Increments are overdue if the lag exceeds overdueIntervals intervals, and also minOverdue.
+const overdueIntervals, minOverdue = 5, time.Minute
+
+// minLag is the lag of a change that has just been made, so that 0 always means that nothing is missing.
+const minLag = time.Millisecond
+
+// Unsaved describes the changes that a node has applied after some position.
+type Unsaved struct {
+	// Position is the node's newest position. It is zero if the cluster does not support increments yet.
+	Position snapshot.Position
+	// First is the time of the oldest change. It is zero if there is no change, or if the node does
+	// not know the earlier position.
+	First time.Time
+}
+
+// exists reports whether the node has changes after position since. A node that is behind has none.
+func (u Unsaved) exists(since snapshot.Position) bool {
+	return !u.First.IsZero() || u.Position != since && u.Position.Time >= since.Time && u.Position.Offset > 0
+}
+
+// Lag returns the age of the oldest change that no backup contains, or 0 if there is none. Losing the
+// cluster now would lose the work of that period. Lag returns an upper bound if the node does not know
+// the exact age, and 0 for a nil Schedule.
+func (s *Schedule) Lag() time.Duration {
+	if s == nil {
+		return 0
+	}
+	s.mu.Lock()
+	tip, now, current, sinceArchive := s.tip, time.Now().Add(s.skew), s.status.Current, time.Since(s.current)
+	s.mu.Unlock()
+	if s.cfg.Unsaved == nil || tip.Position.Offset == 0 {
+		return sinceArchive
+	}
+	unsaved, err := s.cfg.Unsaved(tip.Position)
+	if err == nil && !unsaved.exists(tip.Position) {
+		return 0
+	}
+	// Garbage collection advances the position, but does not make the newest archive outdated.
+	return max(min(now.Sub(cmp.Or(unsaved.First, tip.Last.At)), now.Sub(current)), minLag)
+}
+
+// incrementsOverdue describes the problem if the increments are far behind their schedule.
+func (s *Schedule) incrementsOverdue() string {
+	if s.cfg.Incremental == 0 {
+		return ""
+	}
+	lag := s.Lag()
+	if lag <= max(overdueIntervals*s.cfg.Incremental, minOverdue) {
+		return ""
+	}
+	if unsaved, err := s.cfg.Unsaved(snapshot.Position{}); err == nil && unsaved.Position.Offset == 0 {
+		return "" // increments start when the upgrade or the restore is finished
+	}
+	text := fmt.Sprintf("the backups in %s lack the changes of the last %v, and an increment is due every %v", s.cfg.To, lag.Round(time.Second), s.cfg.Incremental)
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if err := cmp.Or(s.incrementErr, s.status.Err); err != nil {
+		text += ". This node failed last with: " + err.Error()
+	}
+	return text
+}
+
+// Flush starts the pending backups without waiting for their next poll, and an increment without
+// waiting for its time. It reports whether a backup is still pending, so a node that is about to stop
+// calls it until it returns false. It returns false after a failure, and for a nil Schedule.
+func (s *Schedule) Flush() (isPending bool) {
+	if s == nil {
+		return false
+	}
+	s.mu.Lock()
+	isPending = !s.isSettled && s.status.Err == nil
+	s.mu.Unlock()
+	if isPending {
+		signal(s.wake)
+	}
+	return s.FlushIncrement() || isPending
+}
+
+// FlushIncrement is like [Schedule.Flush], but only for increments.
+func (s *Schedule) FlushIncrement() (isPending bool) {
+	if s == nil || s.cfg.Incremental == 0 {
+		return false
+	}
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	unsaved, err := s.cfg.Unsaved(s.tip.Position)
+	if err != nil || s.incrementErr != nil || !unsaved.exists(s.tip.Position) || !s.isSettled && s.status.Err != nil {
+		return false
+	}
+	s.isHurried = true
+	signal(s.increments.wake)
+	return true
+}
+
+func (s *Schedule) setSettled(is bool) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.isSettled = is
+}

@@ -1,0 +1,163 @@
+// Copyright 2026 The Hawser Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package main
+
+import (
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/hawserdb/hawser/client"
+	"github.com/hawserdb/hawser/cmd/hawser/internal/cmdutil"
+	"github.com/hawserdb/hawser/cmd/hawser/internal/snapshotcmd"
+	"github.com/hawserdb/hawser/hawsertest"
+)
+
+// manualChain is a cluster with an encrypted chain: an archive and three increments. The agent crew/a
+// has the state "v0" in the archive, and "vN" in increment N.
+type manualChain struct {
+	t       *testing.T
+	cluster *hawsertest.Cluster
+	dir     string
+	env     map[string]string
+	files   []string
+	// times holds the cluster time after each file.
+	times []time.Time
+}
+
+func newManualChain(t *testing.T) *manualChain {
+	t.Helper()
+	c := &manualChain{t: t, cluster: startAtMaxLevel(t), dir: t.TempDir()}
+	key := filepath.Join(t.TempDir(), "key")
+	c.run("secret", "generate", "-f", key)
+	c.env = map[string]string{"HAWSER_BACKUP_TO": c.dir, "HAWSER_ENDPOINTS": c.cluster.Endpoint(0), "HAWSER_ENCRYPTION_KEY_FILE": key}
+	for i, state := range []string{"v0", "v1", "v2", "v3"} {
+		for _, name := range []string{"crew/a", "other-" + state} {
+			if _, err := c.cluster.Client().Agent(name).Save(t.Context(), []byte(state), client.Overwrite()); err != nil {
+				t.Fatal(err)
+			}
+		}
+		if i == 2 {
+			c.run("agent", "delete", "other-v0")
+			c.run("retention", "set", "crew", "--keep-all", "--expire-finished-after", "7d")
+			c.run("access", "grant", "reader", "read", "--everywhere")
+		}
+		saved := decode[snapshotcmd.SavedView](t, c.run("backup", "now", "--incremental", "-o", "json"))
+		status, err := c.cluster.Client().Cluster().Status(t.Context())
+		if err != nil || saved.Incremental != (i > 0) {
+			t.Fatalf("backup %d is %+v: %v", i, saved, err)
+		}
+		c.files, c.times = append(c.files, saved.File), append(c.times, status.MachineTime)
+	}
+	return c
+}
+
+// run runs a command that must succeed, and returns its output.
+func (c *manualChain) run(args ...string) string {
+	c.t.Helper()
+	got := command(c.t, c.env, args...)
+	if got.code != cmdutil.ExitOK {
+		c.t.Fatalf("%q: %+v", args, got)
+	}
+	return got.stdout
+}
+
+// fails runs a command that must fail with all of the given texts.
+func (c *manualChain) fails(args []string, texts ...string) {
+	c.t.Helper()
+	got := command(c.t, c.env, args...)
+	for _, text := range texts {
+		if got.code == cmdutil.ExitOK || !strings.Contains(got.stderr, text) {
+			c.t.Errorf("%q did not fail with %q: %+v", args, text, got)
+		}
+	}
+}
+
+// Claim: the snapshot commands read a chain at any increment, chosen by file or by time.
+func TestIncrements_Commands(t *testing.T) {
+	t.Parallel()
+	c := newManualChain(t)
+	for want, args := range map[string][]string{
+		"v0": {c.dir, "--until", c.times[0].Format(time.RFC3339Nano)}, "v1": {c.files[1]},
+		"v2": {c.files[0], "--until", c.times[2].Format(time.RFC3339Nano)}, "v3": {c.dir},
+	} {
+		if got := c.run(append([]string{"snapshot", "extract", args[0], "crew/a", "-f", "-"}, args[1:]...)...); got != want {
+			t.Errorf("%q has %q, want %q", args, got, want)
+		}
+	}
+	full := filepath.Join(t.TempDir(), "full.hawser")
+	c.run("snapshot", "save", full, "--all-namespaces")
+	for want, args := range map[string][]string{
+		"verified 4 agents (and 1 deleted) with 7 versions and 1 rule": {"snapshot", "verify", c.dir},
+		"0 added, 0 removed, 0 changed":                                {"snapshot", "diff", full, c.dir},
+		"1 added, 1 removed, 1 changed":                                {"snapshot", "diff", c.files[1], c.files[2]},
+		"default/other-v3":                                             {"snapshot", "inspect", c.files[3]},
+		`"format": 4`:                                                  {"snapshot", "inspect", full, "-o", "json"},
+		filepath.Base(c.files[2]):                                      {"backup", "list"},
+		"nothing has changed since":                                    {"backup", "now", "--incremental"},
+	} {
+		if got := c.run(args...); !strings.Contains(got, want) {
+			t.Errorf("%q lacks %q: %s", args, want, got)
+		}
+	}
+	c.run("snapshot", "restore", c.files[1], "--agent", "crew/a")
+	if got := c.run("state", "restore", "crew/a", "-f", "-"); got != "v1" {
+		t.Errorf("the agent has %q", got)
+	}
+	c.env["HAWSER_ENDPOINTS"] = startAtMaxLevel(t).Endpoint(0)
+	for range 2 { // the repeated restore must recognize the same archive
+		c.run("snapshot", "restore", c.files[2])
+	}
+	if got := c.run("state", "restore", "crew/a", "-f", "-") + c.run("retention", "show", "crew/a"); !strings.HasPrefix(got, "v2") || !strings.Contains(got, "finished") {
+		t.Errorf("the new cluster has %q", got)
+	}
+	delete(c.env, "HAWSER_ENCRYPTION_KEY_FILE")
+	c.fails([]string{"snapshot", "verify", c.files[1]}, "provide key")
+	c.env["HAWSER_ENDPOINTS"] = c.cluster.Endpoint(0)
+	c.fails([]string{"backup", "now", "--incremental"}, "provide key")
+}
+
+// Claim: a command names a damaged or missing increment, and the last good backup. The next increment
+// repairs the chain.
+func TestIncrements_Broken(t *testing.T) {
+	t.Parallel()
+	c := newManualChain(t)
+	verify, lastGood := []string{"snapshot", "verify", c.dir}, "the last good backup is "+filepath.Base(c.files[1])
+	file, err := os.ReadFile(c.files[2])
+	if err != nil {
+		t.Fatal(err)
+	}
+	file[len(file)-30]++
+	if err := os.WriteFile(c.files[2], file, 0o600); err != nil {
+		t.Fatal(err)
+	}
+	c.fails(verify, filepath.Base(c.files[2]), lastGood)
+	c.fails([]string{"snapshot", "restore", c.files[2]}, filepath.Base(c.files[2]), lastGood)
+	if err := os.Remove(c.files[2]); err != nil {
+		t.Fatal(err)
+	}
+	c.fails(verify, "missing between "+filepath.Base(c.files[1])+" and "+filepath.Base(c.files[3]), lastGood)
+	c.run("snapshot", "verify", c.files[1])
+	c.run("backup", "now", "--incremental")
+	c.run(verify...)
+	if err := os.Remove(c.files[0]); err != nil {
+		t.Fatal(err)
+	}
+	c.fails([]string{"snapshot", "verify", c.files[1]}, "contains no full archive")
+}
+
+// Claim: "snapshot purge" removes an agent from all files of a location, and the chain still restores.
+func TestIncrements_PurgeCommand(t *testing.T) {
+	t.Parallel()
+	c := newManualChain(t)
+	if got := c.run("snapshot", "purge", c.dir, "crew/a"); !strings.Contains(got, "from 4 files") {
+		t.Error(got)
+	}
+	if got := c.run("snapshot", "verify", c.dir); !strings.Contains(got, "verified 3 agents") {
+		t.Error(got)
+	}
+	c.fails([]string{"snapshot", "purge", c.dir, "crew/a"}, "no backup in")
+}

@@ -1,0 +1,36 @@
+// Copyright 2026 The Hawser Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package foldercmd
+
+import (
+	"errors"
+	"io/fs"
+	"os"
+	"path/filepath"
+
+	"github.com/hawserdb/hawser/cluster"
+	"github.com/hawserdb/hawser/cmd/hawser/internal/servercmd"
+	"github.com/hawserdb/hawser/internal/backupstore"
+	"github.com/hawserdb/hawser/internal/folder"
+)
+
+// backupFile is the optional file in a folder that configures its scheduled backups.
+const backupFile = "backup.yaml"
+
+// readBackup returns the backup settings of the folder at path. They are zero if the folder has no
+// backupFile.
+func readBackup(path string) (cluster.Backup, error) {
+	file := filepath.Join(path, backupFile)
+	if _, err := os.Stat(file); errors.Is(err, fs.ErrNotExist) {
+		return cluster.Backup{}, nil
+	}
+	b, err := servercmd.ReadBackupSettings(file)
+	if dir, ok := b.To.(backupstore.Directory); ok && !filepath.IsAbs(string(dir)) {
+		err = errors.New("backup-to must be an absolute path or the address of a bucket")
+	}
+	if err != nil {
+		return b, folder.Invalidf("%s: %v", file, err)
+	}
+	return b, nil
+}
