@@ -3,6 +3,7 @@
 
 """A pytest plugin that replaces LangGraph's conftest.py, and selects the tests that use a checkpointer or a store."""
 
+import itertools
 import uuid
 
 import pytest
@@ -54,6 +55,11 @@ def anyio_backend():
 @pytest.fixture(params=["sync", "async", "exit"])
 def durability(request):
     return request.param
+
+
+@pytest.fixture
+def deterministic_uuids(mocker):
+    return mocker.patch("uuid.uuid4", side_effect=(uuid.UUID(int=n, version=4) for n in itertools.count()))
 
 
 @pytest.fixture

@@ -10,11 +10,12 @@ import pytest
 from langchain_core.language_models import BaseChatModel
 
 from hawserdb import _release, langchain
+from hawserdb.langgraph import caller
 from hawserdb.openai import recorder
 from hawserdb.pydantic_ai import release
 
 PINS = pathlib.Path(__file__).with_name("requirements.txt").read_text().split()
-ADAPTERS = [langchain, recorder, release]
+ADAPTERS = [caller, langchain, recorder, release]
 
 
 @pytest.mark.parametrize("adapter", ADAPTERS)

@@ -19,6 +19,7 @@ from ._monitor import has_queues
 from ._run import end_runs_under
 from ._status import CRASHED, FAILED, LEASE, RESUMES, STATUS
 from ._thread import CheckpointLog
+from .caller import check_release
 from .errors import ConcurrentRun
 from .place import place_at
 from .record import CONTENT_TYPE
@@ -119,6 +120,7 @@ class Takeover:
 
 def takeovers(saver: HawserSaver, topic: str | None) -> Generator[Takeover, None, None]:
     """Yield open takeovers until no thread is due. A topic of None selects all graphs."""
+    check_release()
     queues = [queue for queue in _queues(saver) if queue["prefix"] == saver._prefix and topic in (None, queue["topic"])]
     # A thread counts as running until the lease of its dead process has expired.
     end = now() + (saver._ttl + 1 if any(queue["running"] for queue in queues) else 0)

@@ -11,6 +11,7 @@ other process can take it over.
 from __future__ import annotations
 
 import contextvars
+import functools
 import inspect
 import linecache
 from collections.abc import Callable, Container
@@ -19,12 +20,26 @@ from typing import Any, TypeVar
 
 from langchain_core.callbacks.manager import BaseRunManager
 
+from .._release import Release
 from ..aio import _call
 
 T = TypeVar("T")
 DEPTH = 12  # stack frames that are searched; subclasses and wrappers of the saver add some
+RELEASE = Release("LangGraph", "langgraph", "1.3.5")
+PARTS = {
+    "langgraph.pregel._loop.SyncPregelLoop.__enter__": "self",
+    "langgraph.pregel._loop.AsyncPregelLoop.__aenter__": "self",
+    "langgraph.pregel.main.Pregel.stream": "self",
+    "langgraph.pregel.main.Pregel.astream": "self",
+}
 
 _awaiting: contextvars.ContextVar[tuple[FrameType, ...]] = contextvars.ContextVar("hawserdb callers", default=())
+
+
+@functools.cache
+def check_release() -> None:
+    """Raise ImportError if LangGraph lacks the functions that this module searches for, because takeover would silently fail."""
+    RELEASE.check(PARTS)
 
 
 def _callers() -> tuple[FrameType, ...]:

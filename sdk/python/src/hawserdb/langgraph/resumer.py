@@ -23,6 +23,7 @@ from ..calls import in_thread
 from ..errors import HawserError, Invalid
 from ._run import topic_of
 from ._takeover import RETRY, Takeover
+from .caller import check_release
 
 if TYPE_CHECKING:
     from typing_extensions import Self
@@ -48,6 +49,7 @@ class Resumer:
         concurrency: int,
         loop: asyncio.AbstractEventLoop | None,
     ) -> None:
+        check_release()
         if getattr(getattr(graph, "checkpointer", None), "_logs", None) is not saver._logs:
             raise Invalid("the graph must be compiled with this saver as its checkpointer")
         if not isinstance(concurrency, int) or concurrency < 1:
