@@ -22,6 +22,7 @@ import { answers } from "./question.js";
 import type { IfChanged } from "./recorded.js";
 import { SaveCache } from "./save-cache.js";
 import { decode, type Encoded, encode, json } from "./state.js";
+import { type FollowStreamOptions, followStream, type StreamEvent, type StreamURL, signStream } from "./stream-reader.js";
 import { type AgentInfo, type Diff, labelHeader, labelQuery, lastSave, type Version } from "./version.js";
 import { type Wake, wakeLabels } from "./wake.js";
 
@@ -426,6 +427,25 @@ export class Agent {
     const answer = await this.db.call("GET", `messages/${this.name}`, { query: { after, wait_ms: wait }, wait, signal });
     const { messages } = answer.json() as { messages: ConstructorParameters<typeof Message>[0][] };
     return messages.map((message) => new Message(message));
+  }
+
+  /**
+   * Yields the events of the agent's output stream in order, until an `end` event. It waits if the
+   * agent does not exist yet. If a node fails, it resumes at another node without a gap or a
+   * duplicate. It throws an error with the code `compacted` if the events that follow `after` have
+   * expired or were deleted.
+   */
+  followStream(options: FollowStreamOptions = {}): AsyncGenerator<StreamEvent> {
+    return followStream(this, options);
+  }
+
+  /**
+   * Returns a URL with which a browser can read the agent's output stream, and nothing else. The
+   * agent need not exist. The URL is valid for `ttl` ms: one hour by default, and 7 days at most. It
+   * stops working earlier if this client loses its permission to read the agent.
+   */
+  signStream({ ttl = 3_600_000 }: { ttl?: number } = {}): Promise<StreamURL> {
+    return signStream(this, ttl);
   }
 
   /**

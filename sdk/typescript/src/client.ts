@@ -18,6 +18,7 @@ import { variable } from "./runtime.js";
 import { type ServeOptions, type ServeStep, serve } from "./serve.js";
 import { parseAddresses } from "./setting.js";
 import { encode, json } from "./state.js";
+import { checkedTtl } from "./stream-reader.js";
 import type { AgentInfo, Version, VersionRef } from "./version.js";
 import { type TransactOptions, transact } from "./votes.js";
 import { Watch, type WatchOptions } from "./watch.js";
@@ -63,6 +64,8 @@ export interface HawserOptions {
    * `$HAWSER_INSTANCE`, or a random name.
    */
   instance?: string;
+  /** The time in ms for which the cluster keeps the chunks that this client streams. Default: 24 hours. Max: 30 days. */
+  streamTtl?: number;
 }
 
 /** A client of a cluster. One client per process is enough. */
@@ -77,6 +80,8 @@ export class Hawser {
   sendsDeltas: boolean;
   /** @internal Whether all nodes are on this machine. */
   readonly isLocal: boolean;
+  /** @internal The option `streamTtl`. */
+  readonly streamTtl: number | undefined;
   readonly #transport: Transport;
   #instance: string | undefined;
 
@@ -86,6 +91,7 @@ export class Hawser {
     const lookup = environment(options.context, Boolean(options.url));
     this.namespace = options.namespace || lookup("HAWSER_NAMESPACE") || "default";
     this.#instance = options.instance || variable("HAWSER_INSTANCE");
+    this.streamTtl = options.streamTtl === undefined ? undefined : checkedTtl("streamTtl", options.streamTtl, 30);
     const url = options.url || lookup("HAWSER_URL") || defaultUrl;
     const timeout = options.timeout ?? 10_000;
     const cluster = options.url ? undefined : lookup("HAWSER_CLUSTER"); // an explicit URL may name any cluster

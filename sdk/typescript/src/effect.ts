@@ -12,6 +12,7 @@ import { type Receipt, Receipts } from "./receipt.js";
 import type { Recorded } from "./recorded.js";
 import { decodeResult, encodeResult, unpack } from "./result.js";
 import { decodeJson, stringify } from "./state.js";
+import { EffectStream } from "./turn-stream.js";
 
 /** How long to retry recording an outcome while the cluster is unavailable, in ms. */
 const recordTimeout = 300_000;
@@ -139,15 +140,17 @@ class Attempt {
     }
     this.#agent.fence(); // throws if this process has stalled and lost its claim since it began the effect
     receipt.stage = "nothing";
+    const output = new EffectStream(this.#id);
     let value: unknown;
     try {
-      value = await call(known.key);
+      value = await output.call(this.#agent, () => call(known.key));
     } catch (error) {
       if (error instanceof NotDone) await this.#record({ failed: reasonOf(error) });
       throw error;
     }
     const text = encodeResult(value);
     await this.#record(text === undefined ? { value } : { text });
+    output.commit();
     return this.#result();
   }
 

@@ -22,6 +22,7 @@ export type { Instance, RegisterOptions, Registration, Service } from "./registr
 export type { RetentionOptions } from "./retention.js";
 export { type Done, done, type RunOptions, type Step, type Turn } from "./run.js";
 export type { ServeOptions, ServeStep, ServeTurn } from "./serve.js";
+export type { FollowStreamOptions, StreamEvent, StreamURL } from "./stream-reader.js";
 export type { AgentInfo, Change, Diff, Version, VersionRef } from "./version.js";
 export { type TransactOptions, type TxnRequest, VoteNo } from "./votes.js";
 export type { Wake } from "./wake.js";

@@ -19,6 +19,7 @@ import { scrub } from "./scrub.js";
 import { decode, type Encoded, encode } from "./state.js";
 import { logLoss, logTakeover } from "./takeover.js";
 import { causes, isAbsent, isTransient, retryAfterMs } from "./transient.js";
+import { TurnStream } from "./turn-stream.js";
 import { finished, type Version } from "./version.js";
 import { overtaken, type TransactOptions, type TxnRequest, Voter } from "./votes.js";
 
@@ -132,6 +133,8 @@ export class Turn<S> {
   hasFailed = false;
   /** @internal The messages that the next save consumes. */
   readonly consumed: Message[] = [];
+  /** @internal The chunks that the step has streamed. */
+  readonly output: TurnStream;
   #announced = 0;
   #state: S;
   readonly #save: (turn: Turn<S>) => Promise<void>;
@@ -152,6 +155,7 @@ export class Turn<S> {
     this.signal = own.signal;
     this.#save = save;
     this.#limit = limit;
+    this.output = new TurnStream(own);
     this.#questions = new Questions(own, found);
     this.progress();
   }
@@ -320,8 +324,21 @@ export class Turn<S> {
   }
 
   /**
-   * Saves the state in the middle of the step. If the step fails later, its retry starts from this
-   * state.
+   * Appends a JSON value of up to 64 KiB to the agent's output stream. The first chunk is sent at
+   * once, and later chunks are batched. The call waits only during a `save`, or while more than 1 MiB
+   * is unsent. If the cluster rejects a chunk, a later call throws, and the step fails.
+   *
+   * Readers get a `commit` event when the step is saved. If the step fails or its process dies, they
+   * get a `reset`. Values that are streamed inside an effect belong to that effect: they stay if the
+   * step is repeated, because the effect does not run again.
+   */
+  stream(value: unknown): Promise<void> {
+    return this.output.add(value);
+  }
+
+  /**
+   * Saves the state in the middle of the step, and commits the streamed chunks. If the step fails
+   * later, its retry starts from this state.
    */
   async save(): Promise<void> {
     if (this.voter) await this.resume();
@@ -459,11 +476,14 @@ export class Runner<S> {
       try {
         isLast = (await detector.stepping(this.#lastFailure !== "", () => this.#step(turn))) === done;
         await turn.resume(); // the step may have left a wait pending
+        own.hold.progress(); // stepLimit does not apply to the wait for the cluster
+        await turn.output.close();
       } catch (error) {
         turn.voter = undefined;
         this.#check(own); // the loss of the claim may have caused the error
         turn.hasFailed = true;
         own.hold.progress(); // clear the progress deadline, because stepLimit does not apply to the pause before the retry
+        await turn.output.reset();
         const unknown = this.options.waitForResolution ? unknownEffect(error) : undefined;
         if (!unknown && (!this.#isTransient(error) || this.#isCancelled(error))) throw error;
         await this.#betweenSteps(own, () => (unknown ? this.#awaitResolution(own, unknown) : this.backOff(error, own)));
@@ -606,7 +626,9 @@ export class Runner<S> {
   /** Saves the step's state and messages. If the save fails, `turn` keeps the messages for the next save. */
   protected async save(own: Owned, turn: Turn<S>, labels: Record<string, string> = {}): Promise<void> {
     const state = own.cache.encode(turn.state);
-    await turn.carry((messages) => this.write(own, { ...state, ...messages, labels }));
+    await turn.carry((messages) =>
+      turn.output.commit((streamed) => this.write(own, { ...state, ...messages, labels: { ...labels, ...streamed } })),
+    );
     this.saved = state;
     if (this.#voter) this.#voter.saved = state;
     this.#pause = minBackoff;

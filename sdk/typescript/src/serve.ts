@@ -239,11 +239,15 @@ class DueRunner<S> extends Runner<S> {
     let isLast: boolean;
     try {
       isLast = (await this.monitor.detector.stepping(false, () => this.#step(served))) === done;
+    } catch (error) {
+      await turn.output.reset();
+      throw error;
     } finally {
       turn.hasFailed = true; // an effect that the step has left running must not set a deadline
       own.hold.progress();
       own.rewindInbox();
     }
+    await turn.output.close();
     const isIgnored = cause > 0 && cause === own.firstUnread && !turn.consumed.some(({ number }) => number === cause);
     const retries = isIgnored ? this.#retries + 1 : 0;
     await this.save(own, turn, { ...this.#labels(wake, retries), ...(isLast && { [finished]: "true" }) });

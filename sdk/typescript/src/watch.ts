@@ -4,9 +4,9 @@
 // Watches cluster events, using server-sent events.
 
 import type { Hawser } from "./client.js";
-import { HawserError, type Problem } from "./errors.js";
-import { sleep } from "./http.js";
-import { parse } from "./state.js";
+import { HawserError } from "./errors.js";
+import { type Answer, sleep } from "./http.js";
+import { serverEvents } from "./sse.js";
 
 const silence = 15_000; // idle timeout in ms; a node sends heartbeats more often
 const pause = 50; // ms before reconnecting
@@ -134,28 +134,18 @@ export class Watch implements AsyncIterableIterator<HawserEvent> {
   async #connect(): Promise<AsyncIterator<HawserEvent[]>> {
     const headers: Record<string, string> = this.#after ? { "Last-Event-ID": this.#after } : {};
     const answer = await this.#db.call("GET", "events", { query: this.#query, headers, signal: this.#end.signal, silence });
-    return this.#parse(answer.stream ?? []);
+    return this.#parse(answer);
   }
 
   /** Yields batches of events. Each batch ends at an event id, from which a watch can resume. */
-  async *#parse(stream: AsyncIterable<Uint8Array> | []): AsyncGenerator<HawserEvent[]> {
-    const decoder = new TextDecoder();
-    let text = "";
+  async *#parse(answer: Answer): AsyncGenerator<HawserEvent[]> {
     let events: HawserEvent[] = [];
-    for await (const part of stream) {
-      const blocks = (text + decoder.decode(part, { stream: true })).split("\n\n");
-      text = blocks.pop() ?? "";
-      for (const block of blocks) {
-        const fields = new Map(block.split("\n").map((line) => line.split(/: (.*)/s, 2) as [string, string]));
-        const data = parse(fields.get("data") ?? "null");
-        if (fields.get("event") === "error") throw new HawserError(data as Problem);
-        const id = fields.get("id");
-        if (data) events.push({ ...(data as HawserEvent), cursor: id ?? this.#after ?? "" });
-        if (id === undefined) continue;
-        this.#after = id;
-        yield events;
-        events = [];
-      }
+    for await (const { id, data } of serverEvents(answer)) {
+      if (data) events.push({ ...(data as HawserEvent), cursor: id ?? this.#after ?? "" });
+      if (id === undefined) continue;
+      this.#after = id;
+      yield events;
+      events = [];
     }
   }
 }

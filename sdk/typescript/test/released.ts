@@ -35,10 +35,11 @@ function unpack(recording: string, folder: string): string[] {
   while (parts.length > 0) {
     const [file, isEntry] = (parts.shift() as string).split(" ") as [string, string?];
     const text = parts.shift() as string;
-    // A program passes a client of the current package to released functions, so a new method of the client breaks nothing.
+    // A program passes a client or an agent handle of the current package to released functions, so a new method of
+    // either class breaks nothing.
     writeFileSync(
       join(folder, file),
-      isEntry ? text.replace(/^(import .* from )"\.\/client\.js"/m, '$1"../now/client.js"') : text,
+      isEntry ? text.replace(/^(import .* from )"\.\/(client|agent)\.js"/gm, '$1"../now/$2.js"') : text,
     );
     if (isEntry) entries.push(basename(file, ".d.ts"));
   }

@@ -1,0 +1,177 @@
+// Copyright 2026 The Hawser Authors
+// SPDX-License-Identifier: Apache-2.0
+
+// Appends to an agent's output stream in batches.
+
+import type { Owned } from "./agent.js";
+import { random } from "./bytes.js";
+import { HawserError, hasCode } from "./errors.js";
+import { sleep } from "./http.js";
+import { json, stringify } from "./state.js";
+
+const maxValueBytes = 64 << 10;
+const maxAppendBytes = 256 << 10;
+const maxAppendEntries = 1000;
+const maxAppendValues = 10_000;
+const maxUnsentBytes = 1 << 20; // above this size, `drain` waits
+const itemOverhead = 64; // bytes that count for each queued item, in addition to its step and value
+const retryPause = 100; // ms after an append has used up the client's own retries
+
+const encoder = new TextEncoder();
+
+/** A chunk, with its value as JSON, or the end of a step's chunks. Items without `step` belong to the open turn. */
+export type Item = { step?: string } & ({ attempt: string; value: string } | { reset: true } | { commit: true });
+
+/** Returns a chunk's value as JSON, and throws if a node would reject it. */
+export function encodeChunk(value: unknown): string {
+  const text = stringify(value, "the streamed value");
+  const size = encoder.encode(text).length;
+  if (size <= maxValueBytes) return text;
+  const detail = `the streamed value has ${size} bytes as JSON, and the limit is ${maxValueBytes}; stream it in smaller parts`;
+  throw new HawserError({ code: "too_large", retry: "never", detail });
+}
+
+/**
+ * Appends items exactly once and in order, under a claim. It sends the first item at once, and
+ * batches later items for as long as the node requests.
+ *
+ * It retries until the node rejects an append or the claim ends. It then drops all unsent items, and
+ * `check`, `drain` and `flush` throw that error.
+ */
+export class StreamWriter {
+  readonly #own: Owned;
+  readonly #id = random(16);
+  #sequence = 0;
+  #unsent: { item: Item; size: number }[] = [];
+  #unsentBytes = 0;
+  /** The number of items that were ever queued. */
+  #queued = 0;
+  /** The number of items that the node has stored. */
+  #stored = 0;
+  /** The value of `#queued` at the latest flush. */
+  #flushed = 0;
+  /** The earliest time for the next append. */
+  #next = 0;
+  #isSending = false;
+  #failure: { error: unknown } | undefined;
+  /** Ends the pause before the next append. */
+  #endPause: AbortController | undefined;
+  /** The callbacks of the calls that wait for the result of the next append. */
+  #waiting: (() => void)[] = [];
+
+  constructor(own: Owned) {
+    this.#own = own;
+  }
+
+  /** Whether an error has stopped the writer. */
+  get hasFailed(): boolean {
+    return this.#failure !== undefined;
+  }
+
+  /** Throws the error that has stopped the writer, if there is one. */
+  check(): void {
+    if (this.#failure) throw this.#failure.error;
+  }
+
+  /** Queues an item, unless the writer has failed. */
+  add(item: Item): void {
+    if (this.#failure) return;
+    const size = encoder.encode((item.step ?? "") + ("value" in item ? item.value : "")).length + itemOverhead;
+    this.#unsent.push({ item, size });
+    this.#unsentBytes += size;
+    this.#queued++;
+    if (this.#isUrgent) this.#endPause?.abort();
+    if (!this.#isSending) void this.#run();
+  }
+
+  /** Waits while too many bytes are unsent. */
+  drain(): Promise<void> {
+    return this.#until(() => this.#unsentBytes <= maxUnsentBytes);
+  }
+
+  /** Waits until the node has stored all items that were queued before the call. */
+  flush(): Promise<void> {
+    const target = this.#queued;
+    this.#flushed = target;
+    this.#endPause?.abort();
+    return this.#until(() => this.#stored >= target);
+  }
+
+  /** Whether the next append must skip the pause, because a flush waits or the batch is full. */
+  get #isUrgent(): boolean {
+    return this.#flushed > this.#stored || this.#unsentBytes >= maxAppendBytes;
+  }
+
+  async #until(condition: () => boolean): Promise<void> {
+    while (!this.#failure && !condition()) await new Promise<void>((resolve) => this.#waiting.push(resolve));
+    this.check();
+  }
+
+  /** Sends batches until no item is unsent. */
+  async #run(): Promise<void> {
+    this.#isSending = true;
+    while (this.#unsent.length > 0) {
+      const pause = this.#next - performance.now();
+      if (pause > 0 && !this.#isUrgent) {
+        this.#endPause = new AbortController();
+        await sleep(pause, this.#endPause.signal).catch(() => {});
+      }
+      try {
+        const [items, sent] = [this.#takeBatch(), performance.now()];
+        this.#next = sent + (await this.#append(items));
+        this.#stored += items.length;
+      } catch (error) {
+        if (hasCode(error, "fenced", "wrong_generation")) this.#own.hold.lose(error.detail);
+        [this.#failure, this.#unsent] = [{ error }, []];
+      }
+      for (const resolve of this.#waiting.splice(0)) resolve();
+    }
+    this.#isSending = false;
+  }
+
+  /** Removes and returns as many unsent items as fit into one append. */
+  #takeBatch(): Item[] {
+    let [count, bytes, entries] = [0, 0, 0];
+    for (const { item, size } of this.#unsent) {
+      if (!isSameEntry(this.#unsent[count - 1]?.item, item)) entries++;
+      if (count === maxAppendValues || entries > maxAppendEntries || bytes + size > maxAppendBytes) break;
+      count++;
+      bytes += size;
+    }
+    this.#unsentBytes -= bytes;
+    return this.#unsent.splice(0, count).map(({ item }) => item);
+  }
+
+  /** Stores items, and returns the pause in ms that the node requests. The sequence number makes retries safe. */
+  async #append(items: Item[]): Promise<number> {
+    const own = this.#own;
+    const head = JSON.stringify({ writer: this.#id, sequence: ++this.#sequence, ttl_ms: own.db.streamTtl });
+    const body = `${head.slice(0, -1)},"entries":[${entriesOf(items)}]}`;
+    for (;;) {
+      const headers = { "Content-Type": json, ...own.fence() };
+      try {
+        const answer = await own.db.call("POST", `streams/${own.name}`, { headers, body, signal: own.signal });
+        return (answer.json() as { pause_ms: number }).pause_ms;
+      } catch (error) {
+        if (!(error instanceof HawserError) || error.retry === "never") throw error;
+      }
+      await sleep(retryPause, own.signal);
+    }
+  }
+}
+
+/** Reports whether two items are chunks of the same attempt, which share an entry of an append. */
+function isSameEntry(a: Item | undefined, b: Item | undefined): boolean {
+  return a !== undefined && b !== undefined && "value" in a && "value" in b && a.attempt === b.attempt;
+}
+
+/** Returns the comma-separated JSON entries for items. The values are already encoded. */
+function entriesOf(items: Item[]): string {
+  const parts = items.map((item, i) => {
+    if (!("value" in item)) return JSON.stringify(item);
+    const { value, ...fields } = item;
+    const start = isSameEntry(items[i - 1], item) ? "" : `${JSON.stringify(fields).slice(0, -1)},"values":[`;
+    return start + value + (isSameEntry(item, items[i + 1]) ? "" : "]}");
+  });
+  return parts.join(",");
+}

@@ -1,0 +1,155 @@
+// Copyright 2026 The Hawser Authors
+// SPDX-License-Identifier: Apache-2.0
+
+// Assigns the values that a step streams to its turn, or to one of its effects.
+
+import type { AsyncLocalStorage } from "node:async_hooks";
+import type { Owned } from "./agent.js";
+import { random } from "./bytes.js";
+import { builtin } from "./runtime.js";
+import { encodeChunk, StreamWriter } from "./stream-writer.js";
+
+const streamedLabel = "hawser.streamed"; // a save with this label commits the turn of an attempt
+
+/** The effect in whose function the caller runs. It is undefined in a runtime without `node:async_hooks`. */
+const currentEffect: AsyncLocalStorage<EffectStream> | undefined =
+  builtin && new (builtin("node:async_hooks").AsyncLocalStorage)();
+/** Maps each agent handle to its effects in flight. It is used only if `currentEffect` is undefined. */
+const runningEffects = new WeakMap<object, Set<EffectStream>>();
+/** Maps each claim to the writer that its turns share. */
+const writers = new WeakMap<Owned, StreamWriter>();
+
+/**
+ * The chunks of one call of an effect. They form a separate step of the stream, because a repeated
+ * turn does not repeat the effect.
+ */
+export class EffectStream {
+  /** Whether the effect's function is running. */
+  isRunning = false;
+  readonly #step: string;
+  /** Maps each writer that has chunks of this call to their attempt. */
+  readonly #attempts = new Map<StreamWriter, string>();
+
+  constructor(id: string) {
+    this.#step = id;
+  }
+
+  /** Queues an encoded value. */
+  add(writer: StreamWriter, value: string): void {
+    const attempt = this.#attempts.get(writer) ?? random(8);
+    this.#attempts.set(writer, attempt);
+    writer.add({ step: this.#step, attempt, value });
+  }
+
+  /**
+   * Calls the effect's function, and stores its chunks before the caller records the outcome. An
+   * error of the stream fails the step, but not the effect, whose call has happened.
+   */
+  async call(agent: object, work: () => unknown): Promise<unknown> {
+    const running = currentEffect ? undefined : (runningEffects.get(agent) ?? new Set());
+    if (running) runningEffects.set(agent, running.add(this));
+    this.isRunning = true;
+    try {
+      return await (currentEffect ? currentEffect.run(this, work) : work());
+    } catch (error) {
+      for (const writer of this.#attempts.keys()) writer.add({ step: this.#step, reset: true });
+      throw error;
+    } finally {
+      this.isRunning = false;
+      running?.delete(this);
+      for (const writer of this.#attempts.keys()) await writer.flush().catch(() => {});
+    }
+  }
+
+  /** Notifies readers that the effect is recorded. */
+  commit(): void {
+    for (const writer of this.#attempts.keys()) writer.add({ step: this.#step, commit: true });
+  }
+}
+
+/** The chunks of one turn. */
+export class TurnStream {
+  readonly #own: Owned;
+  /** The effect, if any, that runs this whole agent. The turn's chunks do not belong to it. */
+  readonly #outerEffect = currentEffect?.getStore();
+  /** The writer, once the turn has streamed. */
+  #writer: StreamWriter | undefined;
+  /** Identifies the chunks since the last save. It is empty if there are none. */
+  #attempt = "";
+  /** The save in flight, and the values that wait for it because they belong to the next attempt. */
+  #saving: { done: Promise<unknown>; values: string[] } | undefined;
+  #isClosed = false;
+
+  constructor(own: Owned) {
+    this.#own = own;
+  }
+
+  /** Queues a value before it returns, and then waits while too many bytes are unsent. */
+  async add(given: unknown): Promise<void> {
+    const value = encodeChunk(given);
+    const effect = this.#effect();
+    if (this.#isClosed && !effect) return; // the value comes from work that the step has left running
+    this.#own.check();
+    this.#writer ??= this.#usableWriter();
+    this.#writer.check();
+    if (effect) effect.add(this.#writer, value);
+    else if (this.#saving) {
+      this.#saving.values.push(value);
+      await this.#saving.done;
+    } else this.#addToTurn(value);
+    await this.#writer.drain();
+  }
+
+  #addToTurn(value: string): void {
+    this.#attempt ||= random(8);
+    this.#writer?.add({ attempt: this.#attempt, value });
+  }
+
+  /** Returns the effect to which a value belongs. */
+  #effect(): EffectStream | undefined {
+    const effect = currentEffect ? currentEffect.getStore() : [...(runningEffects.get(this.#own) ?? [])].at(-1);
+    return effect?.isRunning && effect !== this.#outerEffect ? effect : undefined;
+  }
+
+  /** Returns the writer that the turns of the claim share, and replaces it if it has failed. */
+  #usableWriter(): StreamWriter {
+    const known = writers.get(this.#own);
+    const writer = known && !known.hasFailed ? known : new StreamWriter(this.#own);
+    writers.set(this.#own, writer);
+    return writer;
+  }
+
+  /** Stores the chunks, and calls `save` with the labels that commit them. */
+  async commit(save: (labels: Record<string, string>) => Promise<void>): Promise<void> {
+    const values: string[] = [];
+    const saved = (async () => {
+      if (this.#writer) await this.#writer.flush();
+      await save(this.#attempt ? { [streamedLabel]: this.#attempt } : {});
+      this.#attempt = "";
+    })().finally(() => {
+      this.#saving = undefined;
+      for (const value of values) this.#addToTurn(value);
+    });
+    this.#saving = { done: saved.catch(() => {}), values };
+    return saved;
+  }
+
+  /** Ends the output of a step that has succeeded. It throws if the node has rejected a chunk. */
+  async close(): Promise<void> {
+    this.#isClosed = true;
+    await this.#writer?.flush();
+  }
+
+  /**
+   * Ends the output of a step that has failed, and makes readers discard the chunks since the last
+   * save. It ignores errors, because the node also resets the chunks when the claim ends or another
+   * attempt streams.
+   */
+  async reset(): Promise<void> {
+    await this.close().catch(() => {});
+    if (!this.#attempt) return;
+    const writer = this.#usableWriter();
+    writer.add({ reset: true });
+    await writer.flush().catch(() => {});
+  }
+}
