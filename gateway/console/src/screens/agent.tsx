@@ -13,6 +13,7 @@ import { capitalize, count, countItems, digits, formatTime } from "../format";
 import { useEvents, useLoad } from "../hooks";
 import { columnOf } from "../lanes";
 import type { Past } from "../moments";
+import { Output } from "../output";
 import { change, go, here, href, type Place } from "../route";
 import { Timeline, useColumns } from "../timeline";
 import { type Chosen, VersionView } from "../version";
@@ -123,6 +124,7 @@ export function AgentScreen({ place }: { place: Place }) {
       {!agent.data.version && <Blocked namespace={namespace} name={name} />}
       <Inbox messages={inbox.data?.messages ?? []} />
       <AnomalyList found={anomalies.data} />
+      <Output namespace={namespace} name={name} />
       {isComplete ? <Failure error={agent.error ?? shown.error} /> : <Pending error={agent.error ?? shown.error} />}
       {isComplete && past.data && <RecentEvents place={place} past={past.data} />}
       {isComplete && versions.length > 0 && (
