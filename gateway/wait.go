@@ -5,7 +5,6 @@ package gateway
 
 import (
 	"context"
-	"time"
 
 	"github.com/hawserdb/hawser"
 	hawserv1 "github.com/hawserdb/hawser/api/hawser/v1"
@@ -64,8 +63,9 @@ func (s *Server) awaitChange(ctx, waiting context.Context, in *waitRequest) (haw
 	if waiting.Err() != nil {
 		return a.Show(ctx)
 	}
-	watching, cancel := context.WithCancel(waiting)
+	watching, cancel := context.WithCancel(ctx) // without the deadline, which the node would reach first and report as an error
 	defer cancel()
+	defer context.AfterFunc(waiting, cancel)()
 	events, err := hawserv1.NewWatchClient(s.node).Watch(watching, &hawserv1.WatchRequest{
 		Namespace: in.id.Namespace, Name: in.id.Name, SkipClaimedSaves: true,
 		Kinds: []hawserv1.EventKind{
@@ -80,7 +80,7 @@ func (s *Server) awaitChange(ctx, waiting context.Context, in *waitRequest) (haw
 			return found, err
 		}
 	}
-	if deadline, _ := waiting.Deadline(); waiting.Err() != nil || time.Until(deadline) < firstPause { // the node may reach the deadline first
+	if waiting.Err() != nil {
 		return a.Show(ctx)
 	}
 	return hawser.Agent{}, err

@@ -73,6 +73,9 @@ func TestWait(t *testing.T) {
 		const path, timeout = "/v1/state/chat/a", 5 * time.Second
 		a.call("GET", "/v1/wait/chat/a?wait_ms=1000", "").want(t, 404, "not_found")
 		lease, fence := claimChat(a)
+		for _, millis := range []string{"0", "1", "30", "100"} {
+			a.call("GET", "/v1/wait/chat/a?version=1&wait_ms="+millis, "").want(t, 200, "")
+		}
 		during := func(query, want string, timesOut bool, change func()) {
 			t.Helper()
 			began, done := time.Now(), make(chan answer)
