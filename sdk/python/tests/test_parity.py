@@ -12,7 +12,7 @@ import released
 import hawserdb
 from hawserdb import aio
 
-NAMES = ["Agent", "Hawser", "Owned", "ServeTurn", "Service", "Transaction", "Turn", "Watch"]
+NAMES = ["Agent", "Hawser", "Owned", "ServeTurn", "Service", "StreamReader", "Transaction", "Turn", "Watch"]
 ONLY_SYNC = {"Transaction": set(dir(MutableMapping))}  # t[name] cannot be awaited: both classes have load and save
 
 

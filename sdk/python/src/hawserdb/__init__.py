@@ -4,7 +4,7 @@
 """Hawser keeps the state of agents when processes, machines and networks fail."""
 
 from .agent import Agent, Owned
-from .aio import AsyncAgent, AsyncHawser, AsyncOwned, AsyncServeTurn, AsyncTransaction, AsyncTurn, AsyncWatch
+from .aio import AsyncAgent, AsyncHawser, AsyncOwned, AsyncServeTurn, AsyncStreamReader, AsyncTransaction, AsyncTurn, AsyncWatch
 from .calls import CallPolicy
 from .client import Hawser
 from .errors import (
@@ -36,6 +36,7 @@ from .registry import AsyncService, Instance, Service
 from .run import Done, Turn
 from .serve import ServeTurn
 from .several import Transaction
+from .streams import StreamEvent, StreamReader, StreamURL
 from .version import AgentInfo, Change, Diff, Version
 from .votes import TxnRequest
 from .watch import Event, Watch
@@ -51,6 +52,7 @@ __all__ = [
     "AsyncOwned",
     "AsyncServeTurn",
     "AsyncService",
+    "AsyncStreamReader",
     "AsyncTransaction",
     "AsyncTurn",
     "AsyncWatch",
@@ -82,6 +84,9 @@ __all__ = [
     "OwnershipLost",
     "ServeTurn",
     "Service",
+    "StreamEvent",
+    "StreamReader",
+    "StreamURL",
     "TooLarge",
     "Transaction",
     "Turn",

@@ -44,6 +44,10 @@ class Stream:
         del self._buffer[: len(line)]
         return line
 
+    def has_buffered(self, text: bytes) -> bool:
+        """Report whether the bytes that have arrived and are still unread contain ``text``."""
+        return text in self._buffer
+
     async def _receive(self) -> bytes:
         with self._lock:
             self._is_reading = True

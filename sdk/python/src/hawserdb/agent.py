@@ -28,10 +28,12 @@ from .errors import Conflict, Corrupt, HawserError, Invalid, NotFound, OutcomeUn
 from .hold import LONG_POLL, TTL, Hold, held, now
 from .message import ANSWERS, NO_MESSAGES, Message, Messages
 from .several import Saving, save_all
+from .streams import URL_TTL, StreamReader, StreamURL, sign
 from .version import LAST_SAVE, AgentInfo, Diff, Version, header_of
 
 if TYPE_CHECKING:
     from ._http import Answer
+    from ._stream_writer import StreamWriter
     from .client import Hawser
 
 T = TypeVar("T")
@@ -683,6 +685,32 @@ class Agent:
         body = {"id": id, "state": state, "reason": reason, "force": force, **resolution_of(state, result)}
         self._db.call("POST", "resolve/" + self.name, body=json.dumps(body).encode(), write=True)
 
+    def follow_stream(self, *, after: str | None = None) -> StreamReader:
+        """Read the agent's output stream, and wait for new events. The agent need not exist yet.
+
+        Args:
+            after: The id of the last event that you have seen, or ``"now"``. By default the reader starts at the oldest event.
+
+        Returns:
+            An iterator of :class:`StreamEvent`. It raises :class:`HawserError` with the code ``"compacted"`` if the
+            events after its position have expired.
+        """
+        return StreamReader(self, after)
+
+    def sign_stream(self, *, ttl: float | datetime.timedelta = URL_TTL) -> StreamURL:
+        """Create a URL with which a browser can read the agent's output stream, and nothing else. The agent need not exist yet.
+
+        Args:
+            ttl: The seconds for which the URL is valid, at most 7 days.
+
+        Returns:
+            The signed URL. Treat it as a secret.
+
+        Raises:
+            Invalid: ``ttl`` is out of range.
+        """
+        return sign(self, ttl)
+
     def _hang_detectors(self) -> set[_hang.HangDetector]:
         """Return the hang detectors that an effect of this handle concerns. A step may use any handle."""
         current = _hang.current.get()
@@ -752,6 +780,7 @@ class Owned(Agent):
     def __init__(self, db: Hawser, hold: Hold) -> None:
         super().__init__(db, hold.name)
         self.hold = hold
+        self._writer: StreamWriter | None = None  # created when a turn first streams
         self.head, self._seen = hold._grant["head"], hold._seen
         self._poll = hold.ttl  # so that a wait for messages notices the loss of the claim
         newest = hold._grant.get("version") or {}

@@ -19,6 +19,7 @@ from ._aio_effect import LoopCall
 from ._receipt import GRACE_PERIOD
 from ._scheduler import MAX_WORKERS as MAX_WORKERS
 from ._scheduler import Task, blocking, scheduler
+from ._stream_writer import StreamWriter
 from ._waits import Pending, block, resolve
 from ._worker import GRACE, STEP_LIMIT, Worker
 from .agent import Agent, Owned
@@ -34,6 +35,7 @@ from .registry import AsyncService, Registration
 from .run import Runner, Turn, is_transient, require_functions
 from .serve import ServeTurn
 from .several import Transaction
+from .streams import StreamEvent, StreamReader
 from .version import Version
 from .votes import TIMEOUT, TxnRequest, transact
 from .watch import Event, Watch
@@ -104,6 +106,12 @@ async def _poll(coroutine: Coroutine[Any, Any, T], *, leave: bool = True) -> T:
     """Do what :func:`_run` does for a coroutine that a cancellation may interrupt at any wait."""
     task = Task(coroutine)
     return await _finish(task.outcome, task.cancel, leave=leave)
+
+
+async def _throttle(writer: StreamWriter) -> None:
+    """Wait until a stream's writer accepts more values."""
+    if writer.is_full:
+        await _poll(writer.await_capacity())
 
 
 class _LoopBridge:
@@ -223,6 +231,11 @@ class AsyncAgent:
     diff = _awaited(Agent.diff)
     send = _awaited(Agent.send)
     observe = _awaited(Agent.observe)
+    sign_stream = _awaited(Agent.sign_stream)
+
+    def follow_stream(self, *, after: str | None = None) -> AsyncStreamReader:
+        """Read the agent's output stream, with ``async for``. See :meth:`Agent.follow_stream` for parameters and errors."""
+        return AsyncStreamReader(self.sync.follow_stream(after=after))
 
     async def fork(self, name: str, *, version: int | None = None) -> AsyncAgent:
         """Create a new agent from a version of this agent. See :meth:`Agent.fork` for parameters, result and errors."""
@@ -458,6 +471,10 @@ class AsyncTurn(Generic[S]):
         with self.sync._waiting("an answer"):
             return await _poll(self.sync._questions.ask(agent, question, timeout))
 
+    async def stream(self, value: Any) -> None:
+        """Append a value to the agent's output stream. See :meth:`Turn.stream` for parameters and errors."""
+        await _throttle(self.sync._stream.add(value))
+
     async def save(self) -> None:
         """Save the state in the middle of the step. See :meth:`Turn.save` for details and errors."""
         await self._resume()
@@ -521,6 +538,38 @@ class AsyncWatch:
         if event is None:
             raise StopAsyncIteration
         return event
+
+
+class AsyncStreamReader:
+    """A :class:`StreamReader` for ``async for`` and ``async with``. After a cancelled wait, it continues without loss."""
+
+    def __init__(self, sync: StreamReader) -> None:
+        self.sync = sync
+
+    async def __aenter__(self) -> Self:
+        try:
+            await _poll(self.sync._connect())
+        except BaseException:
+            self.close()
+            raise
+        return self
+
+    async def __aexit__(self, *_: object) -> None:
+        self.close()
+
+    def close(self) -> None:
+        """Stop reading."""
+        self.sync.close()
+
+    def __aiter__(self) -> Self:
+        return self
+
+    async def __anext__(self) -> StreamEvent:
+        if not self.sync._events:
+            await _poll(self.sync._fill(), leave=False)
+        if not self.sync._events:
+            raise StopAsyncIteration
+        return self.sync._events.popleft()
 
 
 class AsyncTransaction:

@@ -18,8 +18,9 @@ from typing import TYPE_CHECKING, Any, Literal, NoReturn, TypeVar
 from . import _state
 from ._convert import convert
 from ._receipt import Receipt, Stage, receipts_of
+from ._turn_stream import EffectStream
 from ._values import Values
-from ._waits import Wait, resolve
+from ._waits import Wait
 from .errors import EffectFailed, EffectResultGone, EffectSkipped, EffectUnknown, HawserError, Invalid, NotDone, TooLarge
 from .message import payload_of
 
@@ -105,8 +106,9 @@ class _Effect:
             return self._result()
         self._agent._fence()  # this process may have been paused since it began the effect
         receipt.stage = Stage.NOTHING
+        stream = EffectStream(self._name)
         try:
-            result = await resolve(call(entry["key"]))
+            result = await stream.call(call, entry["key"])
         except NotCalled:
             receipt.stage = Stage.NOT_CALLED
             raise
@@ -119,6 +121,7 @@ class _Effect:
         receipt.stage, receipt.data = Stage.NOT_RECORDED, _encode_as(result, self._as)
         receipt.value = result if receipt.data is None else None
         await self._record()
+        stream.commit()
         return self._result()
 
     def _refuse(self, awaitable: object) -> NoReturn:

@@ -21,6 +21,7 @@ from ._scheduler import blocking, spawn_background
 from ._schema import StateSchema
 from ._scrub import scrub
 from ._takeover import log_loss, log_takeover
+from ._turn_stream import TurnStream
 from ._waits import Flag, block, can_suspend, resolve
 from .agent import Owned
 from .effect import Policy, Scalar
@@ -91,6 +92,7 @@ class Turn(Generic[S]):
         self._sent: list[tuple[str, bytes, Mapping[str, str]]] = []
         self._created: set[str] = set()
         self._questions = Questions(own, ensure_version)
+        self._stream = TurnStream(own)
         self._voter: Voter | None = None
         own._taken = 0  # redeliver the messages that no save has consumed
         self._limit = limit
@@ -248,6 +250,28 @@ class Turn(Generic[S]):
         if ANSWER_TO in question.labels:
             self._sent.append((question.labels[ANSWER_TO], _state.encode(payload)[0], {ANSWERS: question.id}))
 
+    def stream(self, value: Any) -> None:
+        """Append a value to the agent's output stream. The call waits only if more than 1 MiB is unsent.
+
+        The save after this step commits the values. If the step fails or its process dies, readers get a reset.
+        Values that the function of an effect streams stay with that effect.
+
+        Args:
+            value: Any value that can be stored as JSON, such as the next piece of an answer.
+
+        Raises:
+            Invalid: The value cannot be stored as JSON.
+            TooLarge: The value exceeds 64 KiB.
+            OwnershipLost: This process no longer owns the agent.
+            HawserError: The cluster has refused an earlier value.
+        """
+        self._stream.add(value).throttle()
+
+    async def _flush(self) -> None:
+        if self._stream.has_chunks:
+            with self._waiting(""):
+                await self._stream.flush()
+
     def _messages(self) -> Messages:
         """Return the messages that the next save consumes and sends."""
         return Messages(self._questions.settle(self._consumed), list(self._sent), frozenset(self._created))
@@ -256,6 +280,7 @@ class Turn(Generic[S]):
         """Clear the messages and questions after a save."""
         self._consumed, self._sent, self._created = [], [], set()
         self._questions.close()
+        self._stream.saved()
 
     def save(self) -> None:
         """Save the state in the middle of the step. If the step fails later, it is repeated from this state.
@@ -267,6 +292,7 @@ class Turn(Generic[S]):
 
     async def _save_now(self) -> None:
         await self._resume()
+        await self._flush()
         with self._waiting(""):
             await self._save(self)
 
@@ -452,6 +478,7 @@ class Runner(Generic[S]):
             except Exception as error:
                 self._check(own)  # the loss of the claim may have caused the error
                 turn._has_failed = True
+                turn._stream.reset()
                 own.hold.progress(None)  # step_limit does not apply to the pause
                 if self._wait_for_resolution and (unknown := unknown_effect(error)):
                     await self._between_steps(own, functools.partial(self._await_resolution, own, unknown))
@@ -487,8 +514,11 @@ class Runner(Generic[S]):
             except Done:
                 done = True
             await turn._resume()  # the step may have left a wait unfinished
+            turn._stream.close()
+            await turn._flush()
             return done
         finally:
+            turn._stream.close()
             turn._voter = None
 
     async def _between_steps(self, own: Owned, pause: Callable[[], Awaitable[object]] | None) -> None:
@@ -577,7 +607,7 @@ class Runner(Generic[S]):
     async def _save(self, own: Owned, turn: Turn[S], labels: dict[str, str]) -> None:
         """Save the state and messages of a step. If the save fails, the turn keeps its messages."""
         data, content_type = own._cache.encode(turn.state)
-        await self._write(own, data, content_type, labels, turn._messages())
+        await self._write(own, data, content_type, labels | turn._stream.labels(), turn._messages())
         self._saved, self._pause = data, MIN_BACKOFF
         if self._voter:
             self._voter.saved = data

@@ -17,6 +17,7 @@ from concurrent.futures import Future
 from dataclasses import dataclass
 from typing import Any, NoReturn, TypeVar
 
+from .._stream_writer import Output
 from .._values import printable
 from ..errors import HawserError, Invalid, OwnershipLost
 from ..hold import now
@@ -67,6 +68,7 @@ class Attempt:
     is_over: bool = False  # the attempt timed out or was cancelled, or an inner step or question stopped
     is_slow: bool = False
     overdue: int = 0
+    output: Output | None = None  # the chunks that the attempt has streamed
 
 
 inside: contextvars.ContextVar[Attempt | None] = contextvars.ContextVar("hawserdb attempt", default=None)
@@ -96,6 +98,7 @@ class Execution:
         """The steps whose callers asyncio has cancelled. They may still be running."""
         self.count = 0
         """The number of steps that the program has reached."""
+        self.streamed = 0  # the number of values that the program has streamed outside of steps
         self.draining: Future[None] = Future()
         """Done when the process shuts down. Running steps finish, and no others begin."""
         self.signal_delay = 0.0  # seconds by which a shutdown may become known after an error that it caused
@@ -360,6 +363,8 @@ class Execution:
                 yield attempt
         finally:
             self._toggle(attempt)
+            if attempt.output:
+                attempt.output.is_closed = True
 
     def _toggle(self, attempt: Attempt) -> None:
         with self.lock:

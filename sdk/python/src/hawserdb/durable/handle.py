@@ -6,12 +6,16 @@
 from __future__ import annotations
 
 import contextvars
+import datetime
 from dataclasses import dataclass
 from typing import TYPE_CHECKING, Any, Generic, TypeVar, cast
 
+from ..aio import AsyncAgent, AsyncStreamReader
 from ..client import Hawser
+from ..streams import URL_TTL, StreamReader, StreamURL
 from . import aio, control, inspection
 from .inspection import RunStatus
+from .journal import agent_of
 
 if TYPE_CHECKING:
     from typing_extensions import Self
@@ -61,6 +65,14 @@ class RunHandle(_Handle, Generic[R]):
         """End the run permanently. See :func:`durable.cancel` for parameters and errors."""
         control.cancel(self.id, reason=reason, hawser=self._hawser)
 
+    def follow_stream(self, *, after: str | None = None) -> StreamReader:
+        """Read the run's output stream. See :meth:`Agent.follow_stream` for parameters, result and errors."""
+        return agent_of(self.id, self._hawser).follow_stream(after=after)
+
+    def sign_stream(self, *, ttl: float | datetime.timedelta = URL_TTL) -> StreamURL:
+        """Create a URL that reads the run's output stream. See :meth:`Agent.sign_stream` for parameters, result and errors."""
+        return agent_of(self.id, self._hawser).sign_stream(ttl=ttl)
+
 
 class AsyncRunHandle(_Handle, Generic[R]):
     """A :class:`durable.RunHandle` whose methods are awaited, as :meth:`durable.WorkflowFunction.start_async` returns it."""
@@ -84,6 +96,14 @@ class AsyncRunHandle(_Handle, Generic[R]):
     async def cancel(self, *, reason: str = "") -> None:
         """End the run permanently. See :func:`durable.cancel` for parameters and errors."""
         await aio.cancel_async(self.id, reason=reason, hawser=self._hawser)
+
+    def follow_stream(self, *, after: str | None = None) -> AsyncStreamReader:
+        """Read the run's output stream, with ``async for``. See :meth:`Agent.follow_stream` for parameters and errors."""
+        return AsyncAgent(agent_of(self.id, self._hawser)).follow_stream(after=after)
+
+    async def sign_stream(self, *, ttl: float | datetime.timedelta = URL_TTL) -> StreamURL:
+        """Create a URL that reads the run's output stream. See :meth:`Agent.sign_stream` for parameters, result and errors."""
+        return await AsyncAgent(agent_of(self.id, self._hawser)).sign_stream(ttl=ttl)
 
 
 def handle_as_none(_name: str, value: Any) -> Any:

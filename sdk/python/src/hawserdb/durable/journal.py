@@ -11,7 +11,7 @@ import math
 import secrets
 import threading
 from collections.abc import Callable, Collection, Mapping, Sequence
-from typing import Any
+from typing import TYPE_CHECKING, Any
 
 from .._queue import LISTEN, RATE, Grant
 from .._values import Values
@@ -24,6 +24,9 @@ from ..version import FINISHED
 from .appends import Document
 from .claim import Claim
 from .records import POSITIONS, Records, encode
+
+if TYPE_CHECKING:
+    from .stream import RunStream
 
 PREFIX = "runs/"
 FORMAT = 3  # the format of new runs; 0.1.0 wrote format 1, and 0.2.0 format 2
@@ -41,6 +44,7 @@ CLEANED = "cleaned"  # the label of a cancelled run that has no cleanup left; th
 PARENT = "hawser.parent"  # the label of a finished child; retention keeps the child until the named agent has finished
 NOTICE = "hawser.run-ended"  # the label of the message with which a child tells its parent that it has ended or failed
 TYPED = "hawser.run-value"  # the label of a message whose payload is a recorded value with its types
+STREAMED = "streamed"  # the field of a run that has streamed: the number of values that it has streamed outside of steps
 MAX_PARENT_ID = 300  # bytes of a parent's id in the id of its child
 STABLE = ("format", "workflow", "started_at", "input", "input_types", "keywords", "keywords_types", "detached")
 """The fields that are stored before the steps. Only the journal may change them."""
@@ -184,6 +188,8 @@ class Journal:
         self.consumed: list[int] = []
         """The messages that have moved from the inbox into the state. The next save consumes them."""
         self.last_message = 0  # the number of the last message that has moved
+        self.stream: RunStream | None = None
+        """The run's output stream, once this process has used it. Each save flushes it first."""
         self._saving = threading.Lock()
         self._has_notified = False
         self._changes = self._saved = 0
@@ -354,6 +360,8 @@ class Journal:
         """Save all changes so far, and a new status. Claim.save describes the wait for the cluster, and ``is_last``."""
         if "cancelled" in self.about and not self.needs_cleanup:  # also after a late outcome
             status = CANCELLED
+        if self.stream:
+            self.stream.flush()
         with self.changing:
             self._changes += 1
             change, self._status = self._changes, (status, wake) if status else self._status

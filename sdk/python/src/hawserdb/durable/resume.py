@@ -26,7 +26,7 @@ from .failure import describe
 from .futures import fire
 from .inspection import RunFailed
 from .invoke import invoke
-from .journal import CANCELLED, CHANGED, DIED, DONE, FAILED, FORMAT, MAX_DEATHS, OPEN, SLEEPING, WAITING, Journal
+from .journal import CANCELLED, CHANGED, DIED, DONE, FAILED, FORMAT, MAX_DEATHS, OPEN, SLEEPING, STREAMED, WAITING, Journal
 from .late import CLEANUP_WAIT
 from .loops import LoopRunner
 from .monitor import monitored
@@ -150,6 +150,8 @@ def _reopen(journal: Journal, retry: bool) -> None:
             kept = {name: record[name] for name in ("args", "lead", "in", "child", "started") if name in record}
             journal.put(key, kept | ({"again": True} if "child" in record else {}))
             keys += record.get("inner", ())
+            if STREAMED in journal.about:  # the workflow may stream other values after the step than it did after the error
+                journal.about[STREAMED] = min(journal.about[STREAMED], record.get(STREAMED, 0))
 
 
 @contextlib.contextmanager

@@ -17,7 +17,9 @@ from collections.abc import Awaitable, Callable, Coroutine, Sequence
 from typing import TYPE_CHECKING, Any, Generic, ParamSpec, TypeVar, cast, overload
 
 from .._values import printable
+from ..aio import _throttle
 from ..errors import Invalid
+from . import stream
 from .async_steps import AsyncStep, Scheduler
 from .children import ChildCall, ChildStart, ChildWait
 from .claim import log
@@ -134,6 +136,22 @@ class Run:
         if loop not in self._schedulers:
             self._schedulers[loop] = Scheduler(self._execution)
         return self._schedulers[loop]
+
+    def stream(self, value: Any) -> None:
+        """Append a value to the run's output stream. The call waits only if more than 1 MiB is unsent.
+
+        Inside a step, the value belongs to that step: readers get a reset if the step is repeated, and a replay
+        streams nothing again. Outside of steps, a replay skips as many calls as earlier executions have made.
+
+        Args:
+            value: Any value that can be stored as JSON, such as the next piece of an answer.
+
+        Raises:
+            Invalid: The value cannot be stored as JSON, or the caller's thread lacks the context of the workflow.
+            TooLarge: The value exceeds 64 KiB.
+            HawserError: The cluster has refused an earlier value of the step.
+        """
+        stream.add(self._execution, value).throttle()
 
     def sleep(self, until: When, *, key: str = "") -> None:
         """Wait for a time. A run that sleeps for long needs no process.
@@ -445,6 +463,10 @@ class AsyncRun:
 
     async def _step(self, key: str, call: Callable[..., Any], args: Sequence[Any], policy: Policy) -> Any:
         return await self.sync._perform_async(StepCall(key, call, args, policy))
+
+    async def stream(self, value: Any) -> None:
+        """Append a value to the run's output stream. See :meth:`durable.Run.stream` for parameters and errors."""
+        await _throttle(stream.add(self.sync._execution, value))
 
     async def sleep(self, until: When, *, key: str = "") -> None:
         """Wait for a time, while other steps continue. See :meth:`durable.Run.sleep` for parameters and errors."""

@@ -37,11 +37,12 @@ from typing import Any, TypeVar
 from .._values import printable
 from ..calls import in_thread
 from ..errors import Invalid, TooLarge
+from . import stream
 from .children import cancel_abandoned
 from .claim import log
 from .execution import LIMIT, TICK, Attempt, Execution, previous
 from .failure import describe, message_of, pack_error, unpack_error
-from .journal import CHANGED, FORMAT, TIMED, has_outcome, in_doubt, is_old_record, without
+from .journal import CHANGED, FORMAT, STREAMED, TIMED, has_outcome, in_doubt, is_old_record, without
 from .keys import Origin, SleepId
 from .late import record_outcome
 from .mailbox import MESSAGES, Wait
@@ -329,6 +330,8 @@ class Step:
         record = self._record or {}
         failures = 0 if has_outcome(record) else record.get("failures", 0)
         due = record.get("next", execution.clock() + policy.pause_after(failures) if failures else None)
+        if record and policy.due is None and "next" not in record:
+            stream.reset_earlier_attempt(self._journal, self.key, record)
         if policy.due is not None and "next" not in record and "began" not in record:
             due = policy.due
             await self._save({**self._base, "next": due})
@@ -353,6 +356,8 @@ class Step:
                 self._error = error
                 return await self._finish(began, self._ended(value, error, began))
             log.warning("run %r: attempt %d of step %r failed, retrying: %s", execution.id, failures, self.key, describe(error))
+            if self._attempt and self._attempt.output:
+                self._attempt.output.reset()
             due = execution.clock() + policy.pause_after(failures, error)
             await self._finish(began, {**self._base, "failures": failures, "last": describe(error), "next": due})
             if policy.replays:
@@ -443,6 +448,10 @@ class Step:
             raise ended[1]
         if attempt.is_over and not self._is_cancelled:  # the function has swallowed Stopped
             execution.stop()
+        if attempt.output and ended[1] is None:
+            await self._block(stream.stream_of(self._journal).flush)
+            if failure := stream.error_of(attempt):
+                return None, failure
         return ended
 
     def _ended(self, value: Any, error: BaseException | None, began: dict[str, Any]) -> dict[str, Any]:
@@ -453,6 +462,7 @@ class Step:
         if error is not None:
             inner = sorted(self._execution.culprits(error))
             record |= {"once": True} if self.policy.once else {}
+            record |= {STREAMED: self._execution.streamed} if self._execution.streamed else {}
             packed = pack_error(error, keep_subclasses=self._journal.format == FORMAT)
             return {**record, "error": packed, **({"inner": inner} if inner else {})}
         try:

@@ -1,0 +1,112 @@
+# Copyright 2026 The Hawser Authors
+# SPDX-License-Identifier: Apache-2.0
+
+"""Assigns the values that a turn streams to that turn or to one of its effects."""
+
+from __future__ import annotations
+
+import contextvars
+import threading
+from collections.abc import Callable
+from typing import TYPE_CHECKING, Any
+
+from ._stream_writer import Output, StreamWriter, encode_chunk
+from ._waits import resolve
+
+if TYPE_CHECKING:
+    from .agent import Owned
+
+STREAMED = "hawser.streamed"  # the label with which a save commits the turn of an attempt
+
+_creating = threading.Lock()  # several threads of a step may stream its first value
+_effect: contextvars.ContextVar[EffectStream | None] = contextvars.ContextVar("hawserdb effect", default=None)
+
+
+class EffectStream:
+    """The chunks of one call of an effect. They form a separate step, because a repeated turn does not repeat the effect."""
+
+    def __init__(self, name: str) -> None:
+        self.name = name
+        self.output: Output | None = None
+        self.has_returned = False
+
+    async def call(self, function: Callable[[str], Any], key: str) -> Any:
+        """Call the effect's function, and store its chunks before the caller records its outcome."""
+        token = _effect.set(self)
+        try:
+            result = await resolve(function(key))
+        except BaseException:
+            if self.output:
+                self.output.reset()
+            raise
+        finally:
+            self.has_returned = True
+            _effect.reset(token)
+        if self.output:
+            await self.output.writer.flush()  # an error fails the turn, but not the effect
+        return result
+
+    def commit(self) -> None:
+        """Notify readers that the effect is recorded."""
+        if self.output:
+            self.output.commit()
+
+
+class TurnStream:
+    """The chunks of one turn."""
+
+    def __init__(self, own: Owned) -> None:
+        self._own = own
+        self._output: Output | None = None  # the chunks since the last save
+        self._effects: list[Output] = []
+        self._is_closed = False
+
+    @property
+    def has_chunks(self) -> bool:
+        """Whether the turn has streamed since its last save."""
+        return bool(self._output or self._effects)
+
+    def add(self, value: Any) -> StreamWriter:
+        """Queue a value without waiting, and return the writer that sends it."""
+        data, own, effect = encode_chunk(value), self._own, _effect.get()
+        own.check()
+        with _creating:
+            writer = own._writer = own._writer or StreamWriter(lambda: own)
+            if self._is_closed:
+                return writer
+            if effect and not effect.has_returned:
+                if not effect.output:
+                    effect.output = Output(writer, effect.name)
+                    self._effects.append(effect.output)
+                effect.output.add(data)
+            else:
+                self._output = self._output or Output(writer)
+                self._output.check()
+                self._output.add(data)
+        return writer
+
+    async def flush(self) -> None:
+        """Wait until the chunks are stored, or raise the reason why they were not."""
+        if writer := self._own._writer:
+            await writer.flush()
+        for output in (self._output, *self._effects):
+            if output:
+                output.check()
+
+    def labels(self) -> dict[str, str]:
+        """Return the labels with which a save commits the turn."""
+        return {STREAMED: self._output.attempt} if self._output else {}
+
+    def saved(self) -> None:
+        """Begin a new attempt, because a save has committed the earlier chunks."""
+        self._output, self._effects = None, []
+
+    def close(self) -> None:
+        """Drop later values, which come from work that the step has left running."""
+        with _creating:
+            self._is_closed = True
+
+    def reset(self) -> None:
+        """Make readers discard the chunks since the last save."""
+        if self._output:
+            self._output.reset()

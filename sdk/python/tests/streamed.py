@@ -1,0 +1,32 @@
+# Copyright 2026 The Hawser Authors
+# SPDX-License-Identifier: Apache-2.0
+
+"""Reads output streams as a page does."""
+
+
+def read(agent, until="end", count=1, after=None):
+    """Return the events up to the n-th one of a type."""
+    events = []
+    with agent.follow_stream(after=after) as reader:
+        for event in reader:
+            events.append(event)
+            count -= event.type == until
+            if not count:
+                break
+    return events
+
+
+def trace(events):
+    """Return the value of each chunk, and the type of each other event in angle brackets."""
+    return [event.value if event.type == "chunk" else f"<{event.type}>" for event in events]
+
+
+def shown(events):
+    """Return the text that remains after all resets."""
+    chunks = []
+    for event in events:
+        if event.type == "reset":
+            chunks = [chunk for chunk in chunks if chunk.step != event.step]
+        elif event.type == "chunk":
+            chunks.append(event)
+    return "".join(chunk.value for chunk in chunks)
