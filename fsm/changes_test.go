@@ -106,7 +106,8 @@ func describeItems(t *testing.T, a *snapshot.Archive, keep func(snapshot.Item) b
 			item.Shared = false // the flag stays set after a fork that no backup has seen
 		}
 		if keep(item) {
-			lines = append(lines, fmt.Sprintf("%T %s %.90q %x", item, name, encoded[:min(len(encoded), 12)], crc32.ChecksumIEEE(snapshot.AppendItem(nil, item))))
+			encoded = snapshot.AppendItem(nil, item)
+			lines = append(lines, fmt.Sprintf("%T %s %q %x", item, name, encoded[:min(len(encoded), 12)], crc32.ChecksumIEEE(encoded)))
 		}
 	}
 	slices.Sort(lines)
