@@ -46,20 +46,30 @@ func TestStreamCosts(t *testing.T) {
 	t.Run("idle readers", measureIdleReaders)
 }
 
-// followOverHTTP opens the stream of an agent at a node, and returns the body of the response.
-func followOverHTTP(t *testing.T, node localcluster.Node, name string, buffer int) *bufio.Reader {
+// followOverHTTP opens the streams of agents at a node concurrently, and returns the bodies of the
+// responses.
+func followOverHTTP(t *testing.T, node localcluster.Node, buffer int, names ...string) (bodies []*bufio.Reader) {
+	t.Helper()
+	for _, name := range names {
+		bodies = append(bodies, requestStream(t, node, name, buffer))
+	}
+	for i, body := range bodies {
+		resp, err := http.ReadResponse(body, nil) //nolint:bodyclose // the connection is closed when the test ends
+		if err != nil || resp.StatusCode != http.StatusOK {
+			t.Fatalf("follow %s: %+v, %v", names[i], resp, err)
+		}
+	}
+	return bodies
+}
+
+func requestStream(t *testing.T, node localcluster.Node, name string, buffer int) *bufio.Reader {
 	t.Helper()
 	conn, err := new(net.Dialer).DialContext(t.Context(), "tcp", node.HTTP)
 	cmdtest.NoError(t, err)
 	context.AfterFunc(t.Context(), func() { _ = conn.Close() })
 	_, err = fmt.Fprintf(conn, "GET /v1/streams/%s HTTP/1.1\r\nHost: %s\r\nAccept: text/event-stream\r\n\r\n", name, node.HTTP)
 	cmdtest.NoError(t, err)
-	body := bufio.NewReaderSize(conn, buffer)
-	resp, err := http.ReadResponse(body, nil) //nolint:bodyclose // the connection is closed when the test ends
-	if err != nil || resp.StatusCode != http.StatusOK {
-		t.Fatalf("follow %s: %+v, %v", name, resp, err)
-	}
-	return body
+	return bufio.NewReaderSize(conn, buffer)
 }
 
 // nextToken returns the value of the next chunk, which is a string, or false if the stream has ended.
@@ -105,7 +115,7 @@ func measureFirstChunk(t *testing.T) {
 		name := fmt.Sprint("chat/", offset)
 		claim, err := c.Agent(name).Claim(t.Context(), client.TTL(time.Minute))
 		cmdtest.NoError(t, err)
-		body := followOverHTTP(t, f.Nodes()[(leader+offset)%3], name, 4096)
+		body := followOverHTTP(t, f.Nodes()[(leader+offset)%3], 4096, name)[0]
 		var saves, chunks []time.Duration
 		for i := range *streamCostSamples {
 			time.Sleep(10 * time.Millisecond)
@@ -190,7 +200,7 @@ func measureManyStreams(t *testing.T) {
 	writers, bodies := make([]*client.StreamWriter, *streamCostStreams), make([]*bufio.Reader, *streamCostStreams)
 	for i := range writers {
 		name := fmt.Sprint("chat/", i)
-		writers[i], bodies[i] = ownStream(t, c, name), followOverHTTP(t, f.Nodes()[i%3], name, 4096)
+		writers[i], bodies[i] = ownStream(t, c, name), followOverHTTP(t, f.Nodes()[i%3], 4096, name)[0]
 	}
 	used := func() (sum time.Duration) {
 		for i := range f.Nodes() {
@@ -246,9 +256,13 @@ func measureIdleReaders(t *testing.T) {
 		return kibibytes * 1024 / 1e6
 	}
 	before := memory("VmRSS")
-	bodies := make([]*bufio.Reader, *streamCostReaders)
-	for i := range bodies {
-		bodies[i] = followOverHTTP(t, plan[0], fmt.Sprint("chat/", i), 64)
+	names := make([]string, *streamCostReaders)
+	for i := range names {
+		names[i] = fmt.Sprint("chat/", i)
+	}
+	var bodies []*bufio.Reader
+	for group := range slices.Chunk(names, 100) {
+		bodies = append(bodies, followOverHTTP(t, plan[0], 64, group...)...)
 	}
 	for _, body := range bodies {
 		for line := ""; !strings.HasPrefix(line, ":"); {
