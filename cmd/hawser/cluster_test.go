@@ -200,7 +200,7 @@ func TestProcesses_EveryExampleRuns(t *testing.T) {
 		switch leaf.HelpName {
 		case "hawser cluster recover", "hawser server", "hawser dev", "hawser demo", "hawser drill", "hawser watch", "hawser txn resolve", "hawser txn forget",
 			"hawser effect show", "hawser effect resolve", "hawser effect forget", "hawser message ask", "hawser message answer", "hawser message wait",
-			"hawser message drop", "hawser queue remove":
+			"hawser message drop", "hawser queue remove", "hawser stream follow":
 			continue
 		case "hawser state remove":
 			for range 5 { // creates the versions that the examples name
