@@ -31,6 +31,7 @@ EXPORTED = (
     "calls",
     "registry",
     "watch",
+    "streams",
     "hold",
     "version",
     "errors",

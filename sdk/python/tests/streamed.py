@@ -3,16 +3,26 @@
 
 """Reads output streams as a page does."""
 
+import threading
+
+LIMIT = 120  # seconds
+
 
 def read(agent, until="end", count=1, after=None):
     """Return the events up to the n-th one of a type."""
     events = []
     with agent.follow_stream(after=after) as reader:
-        for event in reader:
-            events.append(event)
-            count -= event.type == until
-            if not count:
-                break
+        timer = threading.Timer(LIMIT, reader.close)
+        timer.start()
+        try:
+            for event in reader:
+                events.append(event)
+                count -= event.type == until
+                if not count:
+                    break
+        finally:
+            timer.cancel()
+    assert not count, f"the stream has only {trace(events)}"
     return events
 
 

@@ -15,6 +15,7 @@ import pytest
 from relay import Relay
 from runs import advance
 from streamed import read, shown, trace
+from wait import until
 
 from hawserdb import AsyncHawser, Done, Hawser, HawserError, Invalid, OwnershipLost, TooLarge, durable, testing
 from hawserdb._stream_writer import Output, StreamWriter
@@ -168,6 +169,14 @@ def test_a_signed_url_reads_the_stream(hawser, agent):
         assert b'"value":"Hi"' in response.read()
     with pytest.raises(Invalid, match="7 days"):
         agent.sign_stream(ttl=0)
+
+
+def test_old_events_expire(hawser, agent):
+    with Hawser(hawser.url, stream_ttl=1) as client:
+        client.run(agent.name, lambda turn: turn.stream("Hi") or Done, start={})
+    until(lambda: trace(read(agent)) == ["<expired>", "<end>"])
+    with pytest.raises(Invalid, match="stream_ttl must be"):
+        Hawser(stream_ttl=0)
 
 
 def test_a_position_in_a_deleted_stream_is_an_error(agent):

@@ -14,7 +14,8 @@ import { startServer } from "../src/testing.js";
 
 const root = fileURLToPath(new URL("../..", import.meta.url));
 
-const guides = "agents effects messages several-agents ownership history resilience health registry typescript serve".split(" ");
+const guides =
+  "agents effects messages several-agents ownership history resilience health registry typescript serve streams".split(" ");
 
 /** Returns the code blocks of a page that have the given language. */
 function blocksOf(page: string, language: string): string[] {

@@ -188,10 +188,12 @@ class StreamWriter:
         if not batch:
             return
         self._sequence += 1
-        body = b'{"writer":"%b","sequence":%d,"entries":[%b]}' % (self._id.encode(), self._sequence, b",".join(_entries(batch)))
+        fields = b'"writer":"%b","sequence":%d,"entries":[%b]' % (self._id.encode(), self._sequence, b",".join(_entries(batch)))
         end = now() + self._linger
         while True:
             agent, sent_at = self._agent(), now()
+            ttl = agent._db._stream_ttl_ms
+            body = b'{%b,"ttl_ms":%d}' % (fields, ttl) if ttl else b"{%b}" % fields
             headers = {"Content-Type": _state.JSON, **agent._fence()}
             try:
                 answer = await agent._db._request("POST", "streams/" + agent.name, headers=headers, body=body)

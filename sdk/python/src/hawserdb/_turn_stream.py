@@ -69,7 +69,6 @@ class TurnStream:
     def add(self, value: Any) -> StreamWriter:
         """Queue a value without waiting, and return the writer that sends it."""
         data, own, effect = encode_chunk(value), self._own, _effect.get()
-        own.check()
         with _creating:
             writer = own._writer = own._writer or StreamWriter(lambda: own)
             if self._is_closed:
@@ -78,8 +77,9 @@ class TurnStream:
                 if not effect.output:
                     effect.output = Output(writer, effect.name)
                     self._effects.append(effect.output)
-                effect.output.add(data)
+                effect.output.add(data)  # raises no error, which would leave the effect's outcome unknown
             else:
+                own.check()
                 self._output = self._output or Output(writer)
                 self._output.check()
                 self._output.add(data)

@@ -602,6 +602,7 @@ class AsyncHawser:
         tls_client_cert: str | None = None,
         tls_client_key: str | None = None,
         context: str | None = None,
+        stream_ttl: float | None = None,
     ) -> None:
         self.sync = Hawser(
             url,
@@ -613,6 +614,7 @@ class AsyncHawser:
             tls_client_cert=tls_client_cert,
             tls_client_key=tls_client_key,
             context=context,
+            stream_ttl=stream_ttl,
         )
 
     async def __aenter__(self) -> Self:

@@ -34,6 +34,7 @@ from .registry import Registration, Service
 from .run import Runner, Turn, is_transient
 from .serve import ServeTurn
 from .several import Saving, Transaction, save_all
+from .streams import MAX_STREAM_DAYS, ttl_millis
 from .version import AgentInfo, Version
 from .votes import TIMEOUT, TxnRequest, transact
 from .watch import Watch
@@ -63,6 +64,8 @@ class Hawser:
         tls_client_cert: A file with a client certificate that authenticates the caller.
         tls_client_key: A file with the key of that certificate.
         context: The name of a context of the command ``hawser context``.
+        stream_ttl: The seconds for which the output streams that this client writes keep each event, at most 30 days.
+            The default is 24 hours.
     """
 
     def __init__(
@@ -77,7 +80,9 @@ class Hawser:
         tls_client_cert: str | None = None,
         tls_client_key: str | None = None,
         context: str | None = None,
+        stream_ttl: float | None = None,
     ) -> None:
+        self._stream_ttl_ms = 0 if stream_ttl is None else ttl_millis(stream_ttl, "stream_ttl", MAX_STREAM_DAYS)
         setting = environment(context, has_url=bool(url))
         self.namespace = namespace or setting("HAWSER_NAMESPACE") or "default"
         cluster = None if url else setting("HAWSER_CLUSTER")  # an explicit URL may name any cluster

@@ -7,6 +7,7 @@ from __future__ import annotations
 
 import base64
 import collections
+import contextlib
 import functools
 import json
 import secrets
@@ -19,8 +20,9 @@ from . import _state
 from ._context import TrackedStep, ignores_instructions
 from ._extra import extra
 from ._release import Release
+from ._text_stream import StepText
 from .durable import AsyncRun, Run
-from .durable.execution import inside
+from .durable.execution import inside, setting
 
 with extra("langchain"):
     from langchain.agents.middleware import AgentMiddleware, ModelRequest, ModelResponse
@@ -28,12 +30,14 @@ with extra("langchain"):
     from langchain_core.language_models import BaseChatModel
     from langchain_core.messages import BaseMessage, SystemMessage, ToolMessage, messages_from_dict, messages_to_dict
     from langchain_core.outputs import ChatGeneration, LLMResult
-    from langchain_core.runnables.config import var_child_runnable_config
+    from langchain_core.runnables.config import merge_configs, var_child_runnable_config
     from langgraph._internal._constants import CONFIG_KEY_READ
     from langgraph.checkpoint.serde.jsonplus import JsonPlusSerializer
     from langgraph.managed.base import ManagedValue
     from langgraph.types import Command
     from typing_extensions import NotRequired, TypedDict
+
+    from ._langchain_tokens import ModelCalls, TokenHandler
 
 RELEASE = Release("LangChain", "langchain", "1.7.0")
 PARTS = {f"langchain_core.language_models.BaseChatModel.{name}": "self messages" for name in ("generate", "agenerate")}
@@ -53,11 +57,12 @@ class HawserMiddleware(AgentMiddleware[Any, Any, Any]):
     Put it last in the middleware list of an agent that is invoked within the run. ``ask`` names the tools that need
     a person's approval, and ``key`` distinguishes two agents in one run. Calls that other middleware makes to chat
     models, such as summaries, are steps too. Changes that tools make in place to ``runtime.context`` or to the
-    values of the state are recorded with their results.
+    values of the state are recorded with their results. With ``stream``, the model's text goes to the run's output
+    stream while the model writes it.
     """
 
-    def __init__(self, run: Run | AsyncRun, *, ask: Collection[str] = (), key: str = "agent") -> None:
-        self._run, self._ask, self._key = run, ask, key
+    def __init__(self, run: Run | AsyncRun, *, ask: Collection[str] = (), key: str = "agent", stream: bool = False) -> None:
+        self._run, self._ask, self._key, self._stream = run, ask, key, stream
         self._counts: collections.Counter[str] = collections.Counter()
         self._state: dict[str, Any] = {}  # the values of the agent's state; LangGraph passes each node a new dict of them
         self._attempt = inside.get()  # the attempt of the step that encloses the agent, if any
@@ -69,8 +74,13 @@ class HawserMiddleware(AgentMiddleware[Any, Any, Any]):
 
     def wrap_model_call(self, request: ModelRequest[Any], handler: Callable[..., ModelResponse[Any]]) -> ModelResponse[Any]:
         """Return the recorded response, or call the model."""
+
+        def ask(_: Any) -> Any:
+            with self._streaming():
+                return _dump(handler(request))
+
         step = self._tracked(self._sync, MODEL, request)
-        return _answer(request, step.call(self._next("answer"), lambda _: _dump(handler(request)), [self._asked(request)]))
+        return _answer(request, step.call(self._next("answer"), ask, [self._asked(request)]))
 
     async def awrap_model_call(
         self, request: ModelRequest[Any], handler: Callable[..., Awaitable[ModelResponse[Any]]]
@@ -78,7 +88,8 @@ class HawserMiddleware(AgentMiddleware[Any, Any, Any]):
         """Return the recorded response, or call the model."""
 
         async def ask(_: Any) -> Any:
-            return _dump(await handler(request))
+            with self._streaming():
+                return _dump(await handler(request))
 
         step = self._tracked(self._async, MODEL, request)
         return _answer(request, await step.acall(self._next("answer"), ask, [self._asked(request)]))
@@ -100,6 +111,14 @@ class HawserMiddleware(AgentMiddleware[Any, Any, Any]):
             return _refusal(request)
         step = self._tracked(self._async, f"tool {request.tool_call['name']!r}", request)
         return _result(await step.acall(_key(request), call, [request.tool_call["args"]]))
+
+    def _streaming(self) -> contextlib.AbstractContextManager[None]:
+        """Return a block in which chat models stream to the caller's step, if that was requested."""
+        if not self._stream:
+            return contextlib.nullcontext()
+        calls = ModelCalls(StepText())
+        config = merge_configs(var_child_runnable_config.get(), {"callbacks": [TokenHandler(lambda _: calls)]})
+        return setting(var_child_runnable_config, config)
 
     def _tracked(self, run: Run | AsyncRun, label: str, request: ModelRequest[Any] | ToolCallRequest) -> TrackedStep:
         self._state.update(request.state if isinstance(request.state, Mapping) else {})

@@ -25,7 +25,8 @@ if TYPE_CHECKING:
 
 READ_TIMEOUT = 45.0  # seconds after which a silent node is abandoned; nodes send a comment every 15 s
 RECONNECT_DELAY = 0.1  # seconds
-URL_TTL, MAX_URL_TTL = 3600.0, 7 * 86400  # seconds
+URL_TTL = 3600.0  # seconds
+MAX_URL_DAYS, MAX_STREAM_DAYS = 7, 30
 NOW = "now"
 
 
@@ -61,12 +62,18 @@ class StreamURL:
     expires: datetime.datetime
 
 
+def ttl_millis(ttl: float | datetime.timedelta, what: str, max_days: int) -> int:
+    """Return a lifetime in milliseconds, or raise Invalid if it is out of range."""
+    seconds = finite_seconds(ttl.total_seconds() if isinstance(ttl, datetime.timedelta) else ttl, f"seconds for {what}")
+    if not 1 <= seconds <= max_days * 86400:
+        raise Invalid(f"{what} must be between 1 second and {max_days} days, not {ttl!r}")
+    return int(1000 * seconds)
+
+
 def sign(agent: Agent, ttl: float | datetime.timedelta) -> StreamURL:
     """Request a signed URL for an agent's stream."""
-    seconds = finite_seconds(ttl.total_seconds() if isinstance(ttl, datetime.timedelta) else ttl, "a timedelta or seconds")
-    if not 1 <= seconds <= MAX_URL_TTL:
-        raise Invalid(f"the ttl of a signed URL must be between 1 second and 7 days, not {ttl!r}")
-    signed = agent._db.call("POST", "stream-urls/" + agent.name, body=json.dumps({"ttl_ms": int(1000 * seconds)})).json()
+    body = json.dumps({"ttl_ms": ttl_millis(ttl, "the ttl of a signed URL", MAX_URL_DAYS)})
+    signed = agent._db.call("POST", "stream-urls/" + agent.name, body=body).json()
     return StreamURL(signed["url"], signed["path"], moment(signed["expires"]))
 
 

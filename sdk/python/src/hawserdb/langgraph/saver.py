@@ -48,6 +48,7 @@ from ._monitor import RunMonitor, monitor_of
 from ._ownership import Ownership
 from ._run import Run, run_of, topic_of
 from ._status import DONE, STATUS, WAITING
+from ._stream import GraphStream
 from ._takeover import current_takeover, takeovers
 from ._thread import Change, CheckpointLog, RecordVersion, newest_first
 from .caller import Loop, is_walking, read, starting_run
@@ -89,6 +90,8 @@ class HawserSaver(BaseCheckpointSaver[str]):
     from the newest checkpoint.
 
     If the process dies or stalls for ``ttl`` seconds during a run, :meth:`resume` in any process takes over the thread.
+
+    With ``stream``, the text of the graph's chat models goes to the thread's output stream while the models write it.
     """
 
     def __init__(
@@ -99,6 +102,7 @@ class HawserSaver(BaseCheckpointSaver[str]):
         writers: Literal["any", "one"] = "any",
         serde: SerializerProtocol | None = None,
         ttl: float = TTL,
+        stream: bool = False,
     ) -> None:
         super().__init__(serde=serde)
         if writers not in ("any", "one"):
@@ -108,6 +112,7 @@ class HawserSaver(BaseCheckpointSaver[str]):
         self.hawser = client_of(hawser)
         self._prefix = prefix
         self._writers = writers
+        self._stream = stream
         self._ttl = checked_ttl(ttl)
         self._monitor: RunMonitor | None = None
         self._logs = LRUCache(lambda name: CheckpointLog(self.hawser.agent(name), place_at(prefix, name) or Place("")))
@@ -184,6 +189,8 @@ class HawserSaver(BaseCheckpointSaver[str]):
         if not self._monitor or self._monitor.pid != os.getpid():
             self._monitor = monitor_of(self.hawser, self._ttl)
         log = self._log(place)
+        if self._stream:
+            GraphStream(log, loop)
         run = Run(log, self._prefix, self._monitor, loop, current_takeover(log))
         if self._writers == "one" and (log.is_taken_over or not isinstance(log.agent, Owned)):
             run.lock = Hold(self.hawser, "locks", f"{log.agent.name}/run", TTL, {"capacity": 1})

@@ -18,7 +18,7 @@ from agents.run import get_default_agent_runner, set_default_agent_runner
 from agents.tool_context import ToolContext
 
 from .._release import Release
-from . import tools
+from . import stream, tools
 from .steps import RecordedSession, Steps, recorded_model
 
 RELEASE = Release("the OpenAI Agents SDK", "openai-agents", "0.28.0")
@@ -26,6 +26,7 @@ PARTS = {
     "agents.run.AgentRunner.run": "self starting_agent input",
     "agents.run.AgentRunner.run_streamed": "self starting_agent input",
     "agents.FunctionTool._agent_instance": "",
+    **stream.PARTS,
 }
 
 Prepare = Callable[[dict[str, Any]], tuple[Agent[Any], dict[str, Any]]]  # returns the agent and the options to run

@@ -23,6 +23,7 @@ async def run_agent(
     input: str | list[TResponseInputItem],  # noqa: A002
     *,
     key: str = "",
+    stream: bool = False,
     run_config: RunConfig | dict[str, Any] | None = None,
     **kwargs: Any,
 ) -> RunResult:
@@ -30,9 +31,10 @@ async def run_agent(
 
     Each model response, each tool result and each use of the ``session`` is a step of the run, and is not repeated.
     Changes that tools make to ``context`` are recorded with their results. Tools that need an approval ask a
-    person. ``key`` distinguishes two calls of the same agent; the default is the agent's name.
+    person. ``key`` distinguishes two calls of the same agent; the default is the agent's name. With ``stream``, the
+    model's text goes to the run's output stream while the model writes it.
     """
-    async with _recorder(run, key or agent.name, run_config) as recorder:
+    async with _recorder(run, key or agent.name, run_config, stream) as recorder:
         begin: str | list[TResponseInputItem] | RunState[Any] = input
         while True:
             result = await Runner.run(recorder.agent(agent), begin, **recorder.options(kwargs))
@@ -47,13 +49,14 @@ def run_agent_streamed(
     input: str | list[TResponseInputItem],  # noqa: A002
     *,
     key: str = "",
+    stream: bool = False,
     run_config: RunConfig | dict[str, Any] | None = None,
     **kwargs: Any,
 ) -> StreamedRun:
     """Streaming version of :func:`run_agent`, like ``Runner.run_streamed``. The agent runs while you read ``stream_events()``."""
 
     async def results() -> AsyncGenerator[RunResultStreaming, None]:
-        async with _recorder(run, key or agent.name, run_config) as recorder:
+        async with _recorder(run, key or agent.name, run_config, stream) as recorder:
             begin: str | list[TResponseInputItem] | RunState[Any] = input
             while True:
                 result = Runner.run_streamed(recorder.agent(agent), begin, **recorder.options(kwargs))
@@ -88,10 +91,10 @@ class StreamedRun:
 
 
 @contextlib.asynccontextmanager
-async def _recorder(run: AsyncRun, key: str, given: RunConfig | dict[str, Any] | None) -> AsyncIterator[Recorder]:
+async def _recorder(run: AsyncRun, key: str, given: RunConfig | dict[str, Any] | None, stream: bool) -> AsyncIterator[Recorder]:
     config = given if isinstance(given, RunConfig) else RunConfig(**given or {})
     try:
-        yield Recorder(Steps(run, key), config)
+        yield Recorder(Steps(run, key, stream=stream), config)
     finally:
         if config is not given and "model_provider" not in cast("dict[str, Any]", given or {}):
             await config.model_provider.aclose()

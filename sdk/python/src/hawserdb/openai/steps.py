@@ -21,6 +21,7 @@ from pydantic import TypeAdapter
 from .._context import TrackedStep, ignores_instructions
 from ..durable import AsyncRun
 from ..durable.policy import Policy
+from .stream import collect, write_text
 
 ANSWER = TypeAdapter(ModelResponse)
 SESSION = "the session"  # the step's name in errors
@@ -31,8 +32,9 @@ PARTS = ("delta", "logprobs", "sequence_number", "obfuscation")  # the fields in
 class Steps:
     """Names the steps of one agent call. ``outer`` is the key prefix if the agent is itself used as a tool."""
 
-    def __init__(self, run: AsyncRun, key: str, outer: str = "") -> None:
+    def __init__(self, run: AsyncRun, key: str, outer: str = "", *, stream: bool = False) -> None:
         self.run, self.outer, self._key = run, outer, outer + key
+        self.stream = stream  # whether the text of responses goes to the run's output stream
         self._counts: collections.Counter[str] = collections.Counter()
         self.context: Any = None  # the ``context`` argument of the runner
 
@@ -73,7 +75,11 @@ def recorded_model(steps: Steps, model: Model) -> Model:
 
     async def get_response(system_instructions: str | None, input: Any, *args: Any, **kwargs: Any) -> ModelResponse:  # noqa: A002
         async def ask(*_: Any) -> Any:
-            answer = await model.get_response(system_instructions, input, *args, **kwargs)
+            if steps.stream:
+                events = write_text(model.stream_response(system_instructions, input, *args, **kwargs))
+                answer = await collect(events, args[0] if args else kwargs.get("model_settings"))
+            else:
+                answer = await model.get_response(system_instructions, input, *args, **kwargs)
             rest = ANSWER.dump_python(answer, mode="json", exclude={"output"})
             return {"output": [_plain(item) for item in answer.output], **rest}
 
@@ -90,7 +96,8 @@ def recorded_model(steps: Steps, model: Model) -> Model:
             nonlocal is_live
             is_live = True
             events: list[Any] = []
-            async for event in model.stream_response(system_instructions, input, *args, **kwargs):
+            source = model.stream_response(system_instructions, input, *args, **kwargs)
+            async for event in write_text(source) if steps.stream else source:
                 _join(events, _plain(event))
                 if event.type != "response.completed":  # the agent acts on that event, so it has to be recorded first
                     live.put_nowait(event)

@@ -6,11 +6,12 @@
 from __future__ import annotations
 
 import collections
+import contextlib
 import contextvars
 import dataclasses
 import threading
 import weakref
-from collections.abc import Awaitable, Callable
+from collections.abc import AsyncIterable, Awaitable, Callable
 from typing import Any
 
 from pydantic import TypeAdapter
@@ -18,8 +19,13 @@ from pydantic_ai import (
     DeferredToolRequests,
     DeferredToolResults,
     ModelResponse,
+    ModelResponseRejectedEvent,
     ModelRetry,
+    PartDeltaEvent,
+    PartStartEvent,
     RunContext,
+    TextPart,
+    TextPartDelta,
     ToolCallPart,
     ToolDefinition,
     ToolFailed,
@@ -61,7 +67,8 @@ class HawserDurability(BaseDurabilityCapability[Any]):
     Pass it to ``agent.run`` with the ``run``, or add it to the agent without a run. In the second case it finds the
     current run itself, and does nothing outside a coroutine workflow. Tools that require an approval ask a person.
     Changes that steps make to ``deps`` are recorded with their results. ``key`` distinguishes two calls of the same
-    agent; the default is the agent's name.
+    agent; the default is the agent's name. With ``stream``, the model's text goes to the run's output stream while
+    the model writes it.
     """
 
     # wrap_tool_execute records the tools of all toolsets, so these need no ids and may be added for one run.
@@ -74,11 +81,11 @@ class HawserDurability(BaseDurabilityCapability[Any]):
         _records_unit_failures=True,
     )
 
-    def __init__(self, run: AsyncRun | None = None, *, key: str = "") -> None:
+    def __init__(self, run: AsyncRun | None = None, *, key: str = "", stream: bool = False) -> None:
         if not isinstance(run, AsyncRun | None):
             raise TypeError(f"HawserDurability requires the run of an `async def` workflow, not a {type(run).__name__}")
         super().__init__(name=key or "agent")
-        self._run, self._key = run, key
+        self._run, self._key, self._stream = run, key, stream
         self._counts: collections.Counter[Any] = collections.Counter()  # shared by all agents that get this capability with a run
         with _patching:
             watch_contexts()
@@ -139,7 +146,27 @@ class HawserDurability(BaseDurabilityCapability[Any]):
         """Return the recorded response, or call the model."""
         if not self.in_durable_context:
             return await super().wrap_model_request(ctx, request_context=request_context, handler=handler)
-        return await Request(self._current(), ctx, request_context).answer(handler)
+        return await Request(self._current(), ctx, request_context).answer(handler, stream=self._stream)
+
+    @property
+    def has_wrap_run_event_stream(self) -> bool:
+        """Whether Pydantic AI must stream the model's responses."""
+        return self._stream and self.in_durable_context
+
+    async def wrap_run_event_stream(self, ctx: RunContext[Any], *, stream: AsyncIterable[Any]) -> AsyncIterable[Any]:
+        """Pass on the events of the agent, and write their text to the run's output stream."""
+        steps = _steps.get()
+        events: Any = super().wrap_run_event_stream(ctx, stream=stream)
+        async with contextlib.aclosing(events):
+            async for event in events:
+                if steps and steps.owner is self and (text := steps.text):
+                    if isinstance(event, PartStartEvent) and isinstance(event.part, TextPart):
+                        text.write(event.part.content)
+                    elif isinstance(event, PartDeltaEvent) and isinstance(event.delta, TextPartDelta):
+                        text.write(event.delta.content_delta)
+                    elif isinstance(event, ModelResponseRejectedEvent):
+                        text.replace("")
+                yield event
 
     async def before_model_request(self, ctx: RunContext[Any], request_context: Any) -> Any:
         """Leave the model unchanged. The base class would replace it with one that cannot stream."""

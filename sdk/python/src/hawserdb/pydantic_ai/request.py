@@ -16,13 +16,14 @@ import weakref
 from typing import Any
 
 from pydantic import TypeAdapter
-from pydantic_ai import ModelMessage, ModelResponse, RunContext, SkipModelRequest, _usage_attribution
+from pydantic_ai import ModelMessage, ModelResponse, RunContext, SkipModelRequest, TextPart, _usage_attribution
 from pydantic_ai._appended_messages import append_to_history
 from pydantic_ai._enqueue import deliver_asap_messages, resumes_suspended_response
 from pydantic_ai.capabilities import AbstractCapability, CombinedCapability
 from pydantic_ai.durable_exec._capability_operation import get_durable_operation_marker
 
 from .._context import ignores_instructions
+from .._text_stream import StepText
 from ..durable.policy import Policy
 from .changes import Changes, History, replay, stable_parts, without_instructions
 from .steps import Steps, outcome_of, raise_recorded
@@ -46,8 +47,9 @@ class Request:
         self._changes: Changes | None = None
         self._recorded: dict[str, Any] | None = None  # set during a replay
 
-    async def answer(self, handler: Any) -> ModelResponse:
-        """Return the recorded response, or call the handler."""
+    async def answer(self, handler: Any, *, stream: bool) -> ModelResponse:
+        """Return the recorded response, or call the handler. With ``stream``, readers end with the text of the response."""
+        self.steps.text = None
         raised: list[BaseException] = []
         answers: list[ModelResponse] = []
 
@@ -61,7 +63,10 @@ class Request:
             return dict(ANSWER.dump_python(answers[0], mode="json"))
 
         async def call() -> dict[str, Any]:
+            text = self.steps.text = StepText() if stream else None
             outcome = await outcome_of(ask(), raised)
+            if text:  # a hook may have changed or rejected the response
+                text.replace("".join(part.content for answer in answers for part in answer.parts if isinstance(part, TextPart)))
             self._end_phase()
             if raised and self._context._usage_responses:
                 outcome["rejected"] = ANSWER.dump_python(self._context._usage_responses[-1], mode="json")

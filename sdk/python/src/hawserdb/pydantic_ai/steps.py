@@ -16,6 +16,7 @@ from pydantic_ai import ApprovalRequired, CallDeferred, ModelRetry, RunContext
 from pydantic_ai._agent_graph import _OutputSubmitted
 
 from .._context import TrackedStep
+from .._text_stream import StepText
 from ..durable import AsyncRun
 from ..durable.failure import pack_error, unpack_error
 from ..durable.policy import Policy
@@ -56,6 +57,7 @@ class Steps:
     name: str
     counts: collections.Counter[tuple[str, str]]
     deps: Any = None  # for steps that get no RunContext
+    text: StepText | None = None  # of the latest model request, if that request streams and is not replayed
 
     def next(self, kind: str) -> str:
         """Return the key of the next step of a kind. Nested steps have their own counters, because a replay skips them."""
