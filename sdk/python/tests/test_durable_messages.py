@@ -17,6 +17,8 @@ from wait import until
 from hawserdb import Invalid, OutcomeUnknown, durable
 from hawserdb.durable.appends import Appender
 from hawserdb.durable.async_steps import Scheduler
+from hawserdb.durable.execution import Execution
+from hawserdb.durable.mailbox import Mailbox
 
 DAY = datetime.timedelta(days=1)
 
@@ -24,6 +26,25 @@ DAY = datetime.timedelta(days=1)
 @durable.workflow
 def collect(run, count):
     return [run.receive() for _ in range(count)]
+
+
+def test_a_run_is_not_suspended_before_it_has_read_its_inbox(db, monkeypatch):
+    checks, fetch, suspend = [], Mailbox.fetch, Execution._suspend
+
+    def late_fetch(self, *args):
+        until(lambda: checks)
+        return fetch(self, *args)
+
+    def counted_suspend(self, wake):
+        try:
+            suspend(self, wake)
+        finally:
+            checks.append(wake)
+
+    monkeypatch.setattr(Mailbox, "fetch", late_fetch)
+    monkeypatch.setattr(Execution, "_suspend", counted_suspend)
+    collect.start("a", 1).send(7)
+    assert advance(db, collect, "a", args=[1]) == [7]
 
 
 def test_a_run_receives_each_message_once_and_needs_no_thread_meanwhile(db):

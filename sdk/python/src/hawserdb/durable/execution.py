@@ -257,7 +257,7 @@ class Execution:
         left = min(wake - since, self.timers.seconds_left())
         wake = min(wake, since + left)
         waits = self._waits.values()
-        if any(wait.is_ready() for wait in waits):
+        if any(not self.mailbox.has_read or wait.is_ready() for wait in waits):  # an unread message may end a wait
             return
         if self.clock.skips and wake < math.inf and all(wait.source == MESSAGES for wait in waits):
             self.timers.suspend(since, wake)

@@ -136,6 +136,8 @@ class Mailbox:
         self._watchers: dict[str, set[Future[None]]] = {}  # by source
         self._listener: threading.Thread | None = None
         self._interrupt = Interrupt(now)
+        self.has_read = False
+        """Whether this execution has read the inbox, or has found that it cannot."""
 
     def count(self, source: str) -> int:
         """Return the number of buffered messages, or of a child's notices. It is FORGOTTEN for a child that has ended."""
@@ -198,13 +200,15 @@ class Mailbox:
                 if self._journal.is_buffer_full:
                     interrupt.fired.wait(MAX_PAUSE / 10)
                 else:
-                    self.fetch(LISTEN_TIMEOUT, interrupt)
+                    self.fetch(LISTEN_TIMEOUT if self.has_read else 0, interrupt)
                 if not interrupt.fired.is_set():
                     self._poll_children([*self._watchers])
             except HawserError as error:
                 if not interrupt.fired.wait(MAX_PAUSE) and logged != error.code:
                     log.warning("run %r cannot read its inbox, retrying: %s", self._journal.id, error)
                     logged = error.code
+            finally:
+                self.has_read = True
 
     def fetch(self, seconds: float = 0, interrupt: Interrupt | None = None) -> bool:
         """Move one page of messages into the journal, and report whether there were any."""
@@ -221,6 +225,7 @@ class Mailbox:
                     journal.last_message = message.number
                     journal.consumed.append(message.number)
                     self._accept(message)
+        self.has_read = True
         return bool(page) and not journal.is_buffer_full
 
     def _accept(self, message: Message) -> None:
