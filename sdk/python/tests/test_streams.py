@@ -294,16 +294,19 @@ def write(run):
 
 @durable.workflow
 def crash(run):
-    run.on_cancel("nothing", print)  # makes the run save the start of its step
     run.step("write", lambda: write(run))
 
+durable.claim.BEGIN_WINDOW = durable.journal.SHORT_ATTEMPT = 600 if os.environ["START"] == "unsaved" else 0
 crash.run("crash")
 """
 
 
 @pytest.mark.parametrize("text", ["again", ""])
-def test_a_crashed_step_is_reset(db, text):
+@pytest.mark.parametrize("start", ["saved", "unsaved"])
+def test_a_crashed_step_is_reset(db, monkeypatch, start, text):
+    monkeypatch.setenv("START", start)
     assert subprocess.run([sys.executable, "-c", CRASH, "crash"], timeout=120, check=False).returncode == 3
+    assert bool(db.agent("runs/crash").load()["steps"]) == (start == "saved")
     subprocess.run([sys.executable, "-c", CRASH, text], timeout=120, check=True)
     assert trace(read(db.agent("runs/crash"))) == ["lost", "<reset>", *filter(None, [text]), "<end>"]
 

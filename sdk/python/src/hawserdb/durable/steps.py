@@ -330,7 +330,7 @@ class Step:
         record = self._record or {}
         failures = 0 if has_outcome(record) else record.get("failures", 0)
         due = record.get("next", execution.clock() + policy.pause_after(failures) if failures else None)
-        if record and policy.due is None and "next" not in record:
+        if policy.due is None and "next" not in record:
             stream.reset_earlier_attempt(self._journal, self.key, record)
         if policy.due is not None and "next" not in record and "began" not in record:
             due = policy.due

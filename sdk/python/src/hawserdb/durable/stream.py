@@ -14,7 +14,7 @@ from ..agent import Agent
 from ..errors import Invalid, OwnershipLost
 from .claim import log
 from .execution import Attempt, Execution, inside, previous
-from .journal import STREAMED
+from .journal import FORMAT, STREAMED
 
 if TYPE_CHECKING:
     from .journal import Journal
@@ -117,5 +117,9 @@ def error_of(attempt: Attempt) -> Exception | None:
 
 def reset_earlier_attempt(journal: Journal, key: str, record: dict[str, Any]) -> None:
     """Discard the chunks of an earlier execution before a step runs again. A crashed process may have saved no sign of them."""
-    if "began" in record or STREAMED in journal.about:
+    if record:
+        may_have_chunks = "began" in record or STREAMED in journal.about
+    else:  # an attempt that began without a save leaves no record if its process dies
+        may_have_chunks = journal.format == FORMAT and journal.about.get("starts", 0) > 1
+    if may_have_chunks:
         Output(stream_of(journal).writer, key).reset()
