@@ -17,7 +17,7 @@ import pytest
 from relay import Relay
 from seed import chosen_seed
 
-from hawserdb import Done, Hawser, Invalid, _delta, _layout, _save_cache, _state
+from hawserdb import Done, Hawser, Invalid, _delta, _identity, _layout, _save_cache, _state
 from hawserdb._crc32c import crc32c
 from hawserdb._save_cache import SaveCache
 
@@ -181,6 +181,37 @@ def test_a_run_parses_only_the_changes(hawser, agent, monkeypatch):
         state["step"] += 1
 
     assert len(hawser.run(agent.name, step, start={"step": 0, "messages": messages(100)})["messages"]) == 106
+
+
+def test_a_change_by_another_thread_during_encoding_does_not_outlast_that_save(monkeypatch):
+    cache, state, to_json = SaveCache(), [{"busy": False, "text": "x" * 5000}], _state.native_to_json
+
+    def interrupted(value):
+        state[0]["busy"] = True
+        return to_json(value)
+
+    with monkeypatch.context() as patch:
+        patch.setattr(_state, "native_to_json", interrupted)
+        cache.encode(state)
+    state[0]["busy"] = False
+    assert cache.encode(state) == _state.encode(state)
+
+
+def test_an_item_that_another_thread_adds_during_a_snapshot_is_tracked(monkeypatch):
+    calls = ["x" * 5000]
+    cache, state, flatten = SaveCache(), [calls], _identity._flatten
+
+    def interrupted(containers):
+        members = list(flatten(containers))
+        if members == calls and len(calls) == 1:
+            calls.append({"done": False})
+        return members
+
+    with monkeypatch.context() as patch:
+        patch.setattr(_identity, "_flatten", interrupted)
+        cache.encode(state)
+    calls[1]["done"] = True
+    assert cache.encode(state) == _state.encode(state)
 
 
 def test_all_caches_together_stay_within_their_limit(monkeypatch):

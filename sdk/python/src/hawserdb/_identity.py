@@ -59,7 +59,9 @@ class Snapshot(NamedTuple):
                 return None
             is_native = is_native and kinds <= _NATIVE
             if kinds.isdisjoint(_CONTAINERS):
-                return cls(containers, list(map(len, containers)), members, dicts, values, is_native)
+                lengths = list(map(len, containers))
+                is_consistent = sum(lengths) == len(members)  # another thread may have resized a container
+                return cls(containers, lengths, members, dicts, values, is_native) if is_consistent else None
             found = {id(value): value for value in level if type(value) in _CONTAINERS}.values()
             mappings = [value for value in found if type(value) is dict]
             sequences = [value for value in found if type(value) is not dict]

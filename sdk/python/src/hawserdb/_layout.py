@@ -142,6 +142,8 @@ class _Writer:
             snapshot = Snapshot.take(run)
             container = dict(zip(run[::2], run[1::2], strict=True)) if brackets == b"{}" else run
             text = _state.native_to_json(container) if snapshot and snapshot.is_native else _state.to_json(container)
+            if snapshot and not snapshot.is_current():  # another thread has changed the items, so the text may differ
+                snapshot = None
             if blocks:
                 self._append(b",")
             self._append(memoryview(text)[1:-1])
