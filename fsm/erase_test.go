@@ -9,11 +9,13 @@ import (
 	"crypto/sha256"
 	"errors"
 	"slices"
+	"strconv"
 	"testing"
 
 	"github.com/hawserdb/hawser"
 	"github.com/hawserdb/hawser/fsm/history"
 	"github.com/hawserdb/hawser/fsm/table"
+	"github.com/hawserdb/hawser/internal/codec/delta"
 	"github.com/hawserdb/hawser/internal/codec/record"
 	"github.com/hawserdb/hawser/internal/testutil"
 )
@@ -66,6 +68,108 @@ func TestErase_LeavesNothing(t *testing.T) {
 	}
 }
 
+// Claim: the data of a removed version also leaves the store if appends start from that version or
+// from its neighbors, and the other versions are unchanged. Method: each version replaces the secret
+// at the end of its base. The test tries every way to keep, remove or prune the older versions.
+func TestErase_WithAppends(t *testing.T) {
+	bases := []uint64{2: 1, 3: 2, 4: 3, 5: 2, 6: 5, 7: 5}
+	const older, fates = 5, 3 * 3 * 3 * 3 * 3
+	d := newDriver(t)
+	d.must(&RaiseLevel{Level: table.Level4})
+	for fate := range fates {
+		a := newAppendTester(t, d, strconv.Itoa(fate))
+		for _, base := range bases[2:] {
+			a.add(base)
+		}
+		var removed []uint64
+		for n, rest := uint64(1), fate; n <= older; n, rest = n+1, rest/3 {
+			switch rest % 3 {
+			case 1:
+				removed = append(removed, n)
+			case 2:
+				a.d.must(&history.Prune{Agent: a.id, Ranges: []history.NumberRange{{From: n, To: n}}})
+				a.states[n] = nil
+			}
+		}
+		if len(removed) > 0 {
+			a.removeAndCheck(removed...)
+		}
+	}
+	CheckStore(t, d.m)
+}
+
+// An append can place a version next to a much older version in the same segment.
+func TestErase_DistantNeighbor(t *testing.T) {
+	d := newDriver(t)
+	d.must(&RaiseLevel{Level: table.Level4})
+	a := newAppendTester(t, d, "a")
+	a.add(1)
+	for range 300 {
+		a.add(1)
+	}
+	a.add(2)
+	a.removeAndCheck(2)
+	CheckStore(t, d.m)
+}
+
+// appendTester saves states that consist of a common prefix and a secret.
+type appendTester struct {
+	t      *testing.T
+	d      *driver
+	id     hawser.AgentID
+	states [][]byte // indexed by version number; nil for a pruned version
+}
+
+const commonSize, secretSize = 300, 60
+
+func newAppendTester(t *testing.T, d *driver, name string) *appendTester {
+	t.Helper()
+	state := randomBytes(commonSize + secretSize)
+	a := &appendTester{t: t, d: d, id: hawser.AgentID{Namespace: "default", Name: name}, states: [][]byte{nil, state}}
+	a.d.must(&history.Save{Agent: a.id, Request: history.Request{Nonce: hawser.NewNonce()}, SHA256: sha256.Sum256(state), Content: record.EncodeKeyframe(state)})
+	return a
+}
+
+// add saves an append that replaces the secret of the version base.
+func (a *appendTester) add(base uint64) {
+	state := slices.Concat(a.states[base][:commonSize], randomBytes(secretSize))
+	data := delta.EncodeAppend(commonSize+secretSize, commonSize, state[commonSize:])
+	a.d.must(&history.Save{
+		Agent: a.id, Request: history.Request{Nonce: hawser.NewNonce(), Seen: uint64(len(a.states) - 1)}, SHA256: sha256.Sum256(state), Size: uint64(len(state)),
+		Base: &history.Base{Number: base, SHA256: sha256.Sum256(a.states[base])}, Appends: true,
+		Content: record.Content{Kind: record.Delta, Encoding: record.Raw, Size: uint64(len(data)), CRC32C: record.Checksum(data), Data: data},
+	})
+	a.states = append(a.states, state)
+}
+
+// removeAndCheck removes versions, erases them as the garbage collector does, and checks the store.
+func (a *appendTester) removeAndCheck(removed ...uint64) {
+	t := a.t
+	t.Helper()
+	a.d.must(&history.Remove{Agent: a.id, Numbers: removed})
+	for erasures(t, a.d) {
+	}
+	v, err := a.d.m.View()
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer v.Close()
+	stored := allValues(t, v)
+	for n, want := range a.states {
+		switch {
+		case want == nil:
+		case slices.Contains(removed, uint64(n)):
+			if bytes.Contains(stored, want[commonSize+10:commonSize+50]) {
+				t.Errorf("after the removal of %v, the secret of version %d is still stored", removed, n)
+			}
+		default:
+			if _, state, err := v.Materialise(a.id, uint64(n)); err != nil || !bytes.Equal(state, want) {
+				t.Errorf("after the removal of %v, version %d has changed: %v", removed, n, err)
+			}
+		}
+	}
+}
+
 // Erasing a version never produces a delta so long that clients and archives would reject it,
 // however much the neighboring versions differ.
 func TestErase_LongDelta(t *testing.T) {
@@ -109,7 +213,7 @@ func TestErase_LongDelta(t *testing.T) {
 	}
 }
 
-// erasures runs one erasure pass as the garbage collector does, and reports whether it found work.
+// erasures applies the first erasure as the garbage collector does, and reports whether it found one.
 func erasures(t *testing.T, d *driver) bool {
 	t.Helper()
 	v, err := d.m.View()
@@ -121,7 +225,7 @@ func erasures(t *testing.T, d *driver) bool {
 	if err != nil {
 		t.Fatal(err)
 	}
-	for _, e := range list {
+	for _, e := range list[:min(len(list), 1)] { // one erasure can invalidate the others
 		if e.Base == 0 {
 			_, state, err := v.Materialise(e.Agent, e.Next)
 			if err != nil {

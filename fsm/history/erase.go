@@ -155,6 +155,9 @@ func erasureKey(dst []byte, at table.Place) []byte {
 // Erasure is a range of contents, at positions [From, To) of a segment, whose versions no longer
 // exist. At least one of those versions was removed explicitly by a [Remove]. Next is the number of
 // Agent's version at position To.
+//
+// If Segment starts from a content that prevents an erasure, the range is at the start of Segment
+// and may be empty. The keyframe at position To then releases that content.
 type Erasure struct {
 	Agent          hawser.AgentID
 	Segment, Stamp uint64
@@ -168,8 +171,8 @@ type Erasure struct {
 const (
 	// maxErasures limits how many records of pending erasures one [View.Erasures] call reads.
 	maxErasures = 100
-	// erasureReach limits the search for a removed version's neighbors in its segment to this many
-	// version numbers in each direction. A segment has at most 65 contents.
+	// erasureReach limits the first search for a removed version's neighbors in its segment to this
+	// many version numbers in each direction. A segment has at most 65 contents.
 	erasureReach = 256
 )
 
@@ -182,7 +185,8 @@ func (v *View) Erasures(after table.Place) (list []Erasure, last table.Place, er
 	if err != nil {
 		return nil, last, err
 	}
-	n := 0
+	var all branches
+	n, listed := 0, map[uint64]bool{}
 	for ; err == nil && n < maxErasures && it.Next(); n++ {
 		var rec *erasureRecord
 		if rec, err = table.Parse[erasureRecord](it.Value()); err != nil || len(it.Key()) != 13 {
@@ -190,13 +194,13 @@ func (v *View) Erasures(after table.Place) (list []Erasure, last table.Place, er
 			break
 		}
 		last = table.Place{Segment: binary.BigEndian.Uint64(it.Key()[1:]), Position: binary.BigEndian.Uint32(it.Key()[9:])}
-		if len(list) > 0 && list[len(list)-1].Segment == last.Segment {
+		if listed[last.Segment] {
 			continue // return at most one erasure per segment, because applying one invalidates the others in that segment
 		}
 		var e Erasure
 		var ok bool
-		if e, ok, err = v.erasure(last, rec.VersionRef); ok {
-			list = append(list, e)
+		if e, ok, err = v.erasure(last, rec.VersionRef, &all); ok && !listed[e.Segment] {
+			list, listed[last.Segment], listed[e.Segment] = append(list, e), true, true
 		}
 	}
 	if n < maxErasures {
@@ -205,11 +209,11 @@ func (v *View) Erasures(after table.Place) (list []Erasure, last table.Place, er
 	return list, last, errors.Join(err, it.Close())
 }
 
-// erasure returns the range of unreferenced contents around location at, and reports whether the
-// range can be erased.
-func (v *View) erasure(at table.Place, removed hawser.VersionRef) (e Erasure, ok bool, err error) {
+// erasure returns the next step that is needed to free the content at location at, and reports
+// whether there is such a step. The step usually erases the unreferenced contents around at.
+func (v *View) erasure(at table.Place, removed hawser.VersionRef, all *branches) (e Erasure, ok bool, err error) {
 	s, err := v.segment(at, 0)
-	if err != nil || s.entry(at.Position).refs > 0 {
+	if err != nil {
 		return e, false, err
 	}
 	a, _, err := table.ReadAgent(v.Snap, new([]byte), removed.Agent)
@@ -217,17 +221,41 @@ func (v *View) erasure(at table.Place, removed hawser.VersionRef) (e Erasure, ok
 		return e, false, err
 	}
 	e = Erasure{Agent: removed.Agent, Segment: at.Segment, Stamp: s.stamp, From: at.Position, To: at.Position}
-	for e.From > s.first && s.entry(e.From-1).refs == 0 {
-		e.From--
-	}
 	for s.entry(e.To).refs == 0 { // always terminates, because the last entry of a segment has refs > 0
 		e.To++
 	}
+	for e.From < e.To && e.From > s.first && s.entry(e.From-1).refs == 0 {
+		e.From--
+	}
+	hasNeighbors := func() bool { return e.Next != 0 && (e.Base != 0 || e.From == s.first || e.From == e.To) }
+	if err := v.findNeighbors(&e, a.Floor, removed.Number); err != nil || hasNeighbors() {
+		return e, err == nil && e.From < e.To, err
+	}
+	if err := all.load(v, removed.Agent, &a); err != nil {
+		return e, false, err
+	}
+	before, after := table.Place{Segment: at.Segment, Position: e.From - 1}, table.Place{Segment: at.Segment, Position: e.To}
+	if e.Next = all.versions[after]; e.From > s.first {
+		e.Base = all.versions[before]
+	}
+	switch {
+	case hasNeighbors():
+		ok = e.From < e.To
+	case e.Next == 0:
+		e, ok = all.detach[after]
+	default:
+		e, ok = all.detach[before]
+	}
+	return e, ok, nil
+}
+
+// findNeighbors sets e.Base and e.Next if those versions have numbers near the removed number.
+func (v *View) findNeighbors(e *Erasure, floor, removed uint64) error {
 	scan := retentionScan{v: v}
-	from := max(a.Floor+1, removed.Number-min(removed.Number, erasureReach)) // versions below the floor are being reclaimed
-	err = scan.newestFirst(removed.Agent, from, max(from, removed.Number+erasureReach), func(c candidate) bool {
+	from := max(floor+1, removed-min(removed, erasureReach)) // versions below the floor are being reclaimed
+	return scan.newestFirst(e.Agent, from, max(from, removed+erasureReach), func(c candidate) bool {
 		switch {
-		case c.bad || c.at.Segment != at.Segment:
+		case c.bad || c.at.Segment != e.Segment:
 		case c.at.Position == e.To:
 			e.Next = c.number
 		case c.at.Position+1 == e.From:
@@ -235,7 +263,6 @@ func (v *View) erasure(at table.Place, removed hawser.VersionRef) (e Erasure, ok
 		}
 		return true
 	})
-	return e, err == nil && e.Next != 0 && (e.Base != 0 || e.From == s.first), err
 }
 
 // Erase builds the [Erase] command for e, whose Base must not be 0. If the new content is long, it
