@@ -78,3 +78,20 @@ func TestQueues_LeaseLabelOnManyAgents(t *testing.T) {
 		t.Errorf("claimed %d agents, want %d", claimed, agents)
 	}
 }
+
+// A save that ends a lease reports that the lease has more agents to make due.
+func TestQueues_LeaseLabelEndedBySave(t *testing.T) {
+	q := newQueueTester(t, table.Level4)
+	crashed, labels := q.openLease()
+	q.do(q.saving("chat/owned", labels...))
+	q.do(&claim.EndLease{Lease: crashed})
+	due := q.wantClaims(q.claiming("chat", 1, ""), "chat/owned").Due[0]
+	for i := range 450 {
+		q.do(q.saving(fmt.Sprint("chat/", i), "hawser.queue=chat", "hawser.lease="+hex.EncodeToString(due.Lease[:])))
+	}
+	save := q.saving("chat/owned")
+	save.Fence, save.EndLease = due.Token, due.Lease
+	if !q.do(save).More || q.do(&claim.EndLease{Lease: due.Lease}).More {
+		t.Error("the lease did not end in two commands")
+	}
+}

@@ -43,7 +43,7 @@ type Save struct {
 	// then allowed even if the agent was claimed before.
 	IfUnowned bool
 	// EndLease, unless it is zero, is a lease that ends when the version is created. The lease must
-	// hold the claim that Fence names, and nothing else.
+	// hold the claim that Fence names, and nothing else. Result.More is set as for [claim.EndLease].
 	EndLease hawser.LeaseID
 	// Instance is the process that saves.
 	Instance            string
@@ -175,7 +175,9 @@ func (s *Save) Apply(tx *table.Tx) (table.Result, error) {
 		err = effects.Saved(s.Effects, res.Number)
 	}
 	if err == nil && res.Err == nil && !s.EndLease.IsZero() {
-		_, err = (&claim.EndLease{Lease: s.EndLease}).Apply(tx)
+		var ended table.Result
+		ended, err = (&claim.EndLease{Lease: s.EndLease}).Apply(tx)
+		res.More = ended.More
 	}
 	return res, err
 }

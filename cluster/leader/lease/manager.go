@@ -278,7 +278,7 @@ func (m *Manager) appliedLocked(c fsm.Command, res *fsm.Result) {
 		if c.EndLease.IsZero() {
 			t.endRevoked(res.Events)
 		} else if !res.Repeated {
-			t.end(c.EndLease, false, m.now())
+			t.end(c.EndLease, res.More, m.now())
 		}
 	default:
 		t.endRevoked(res.Events)
