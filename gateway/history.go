@@ -30,6 +30,9 @@ func (s *Server) rollback(ctx context.Context, in *rollbackRequest) (*madeAnswer
 			options = append(options, client.Force())
 		}
 		cond := thread.Condition{Expect: expect, Fence: uint64(in.Fence), Force: in.To.Force}
+		if in.Key != nil {
+			cond.Request = new(in.writing.id(s, hawser.RequestRollback, a.ID(), expect))
+		}
 		return thread.Rollback(ctx, in.client, in.Name, in.To.Version, cond, func() (err error) {
 			v, err = a.Rollback(ctx, in.To.Version, options...)
 			return err

@@ -15,12 +15,27 @@ import (
 // subgraphs in the trash. Without purge, it undeletes the subgraphs if a step is rejected.
 func Delete(ctx context.Context, c *client.Client, name string, cond Condition, purge bool, remove func() error) error {
 	info, err := show(ctx, c.Agent(name))
-	if err == nil && purge && info.Version == nil && cond.Expect == nil {
-		info, err = undeleteForPurge(ctx, c, name)
-	}
 	if err != nil {
 		return err
 	}
+	var undo []func() error
+	if purge && info.Version == nil && cond.Expect == nil {
+		head, err := undeleteForPurge(ctx, c, name)
+		if err != nil {
+			return err
+		}
+		if head.Number != 0 {
+			undo = append(undo, func() error { return deleteAgain(ctx, c, head) })
+			if info, err = show(ctx, c.Agent(name)); err != nil {
+				return abort(err, undo)
+			}
+		}
+	}
+	return abort(deleteWithSubgraphs(ctx, c, info, cond, purge, remove), undo)
+}
+
+// deleteWithSubgraphs implements [Delete] for the agent that info describes.
+func deleteWithSubgraphs(ctx context.Context, c *client.Client, info hawser.Agent, cond Condition, purge bool, remove func() error) error {
 	cond.Force = true // a delete without a fence ends any claim
 	if !isThread(info) || !cond.isMetBy(info) {
 		return remove()
@@ -58,21 +73,28 @@ func Delete(ctx context.Context, c *client.Client, name string, cond Condition, 
 			})
 		}
 	}
-	return abort(remove(), undo)
+	return abortUnlessDone(ctx, c.Agent(info.ID.Name), remove(), undo, func(head *hawser.Version) bool { return head == nil })
 }
 
-// undeleteForPurge undeletes and describes an agent if the trash also has agents directly below it.
-// The trash does not list content types, so this is the only way to recognize a deleted thread.
-func undeleteForPurge(ctx context.Context, c *client.Client, name string) (hawser.Agent, error) {
+// undeleteForPurge undeletes an agent if the trash also has agents directly below it, and returns its
+// newest version or zero. The trash does not list content types, so this is the only way to recognize
+// a deleted thread.
+func undeleteForPurge(ctx context.Context, c *client.Client, name string) (hawser.Version, error) {
 	a := c.Agent(name)
 	self, below, err := inTrash(ctx, c, a.ID().Name)
 	if err != nil || self.ID.IsZero() || len(below) == 0 {
-		return hawser.Agent{}, err
+		return hawser.Version{}, err
 	}
-	if _, err := a.Undelete(ctx); err != nil {
-		return hawser.Agent{}, err
+	return a.Undelete(ctx)
+}
+
+// deleteAgain returns an undeleted agent to the trash, unless its newest version is no longer head.
+func deleteAgain(ctx context.Context, c *client.Client, head hawser.Version) error {
+	err := c.Agent(head.Agent.Name).Delete(ctx, client.ExpectVersion(head.Number))
+	if errors.Is(err, hawser.ErrConflict) || errors.Is(err, hawser.ErrNotFound) {
+		return nil
 	}
-	return show(ctx, a)
+	return err
 }
 
 // Undelete undeletes an agent. For a thread, it also undeletes the subgraphs that were deleted after
@@ -92,7 +114,11 @@ func Undelete(ctx context.Context, c *client.Client, a *client.Agent) (hawser.Ve
 			continue
 		}
 		v, err := c.Agent(d.ID.Name).Undelete(ctx)
-		if err == nil && self.Recreated && !d.Recreated && v.ContentType == ContentType {
+		switch {
+		case err != nil || d.Recreated:
+		case v.ContentType != ContentType: // the agent is not a subgraph, which the trash does not show
+			err = deleteAgain(ctx, c, v)
+		case self.Recreated:
 			_, err = Empty(ctx, c, v)
 		}
 		if err != nil {

@@ -25,7 +25,16 @@ func Rollback(ctx context.Context, c *client.Client, name string, number uint64,
 	if !isThread(info) || !cond.isMetBy(info) {
 		return rollback()
 	}
-	subgraphs, err := subgraphsAt(ctx, c, info, number)
+	if cond.Expect == nil && cond.Request != nil {
+		outcome, err := c.Outcome(ctx, *cond.Request)
+		if outcome.State == client.OutcomeDone || errors.Is(err, hawser.ErrRequestMismatch) {
+			return rollback()
+		}
+		if err != nil {
+			return err
+		}
+	}
+	at, subgraphs, err := subgraphsAt(ctx, c, info, number)
 	if err != nil {
 		return err
 	}
@@ -49,7 +58,9 @@ func Rollback(ctx context.Context, c *client.Client, name string, number uint64,
 			return err
 		})
 	}
-	return abort(rollback(), undo)
+	return abortUnlessDone(ctx, c.Agent(name), rollback(), undo, func(head *hawser.Version) bool {
+		return head != nil && head.Number != info.Version.Number && head.SHA256 == at.SHA256
+	})
 }
 
 // Fork copies the subgraphs of source as they were at the time of its version number, and then
@@ -69,7 +80,7 @@ func Fork(ctx context.Context, c *client.Client, source string, number uint64, t
 	if _, err := hawser.NewAgentID(info.ID.Namespace, target); err != nil || existing.Version != nil {
 		return fork()
 	}
-	subgraphs, err := subgraphsAt(ctx, c, info, cmp.Or(number, info.Version.Number))
+	at, subgraphs, err := subgraphsAt(ctx, c, info, cmp.Or(number, info.Version.Number))
 	if err != nil {
 		return err
 	}
@@ -88,7 +99,19 @@ func Fork(ctx context.Context, c *client.Client, source string, number uint64, t
 		}
 		undo = append(undo, func() error { return c.Agent(name).Delete(ctx, client.ExpectVersion(v.Number)) })
 	}
-	return abort(fork(), undo)
+	return abortUnlessDone(ctx, c.Agent(target), fork(), undo, func(head *hawser.Version) bool { return head != nil && head.SHA256 == at.SHA256 })
+}
+
+// abortUnlessDone is like abort for the error of the operation on the thread's own agent. It keeps
+// the changes if isDone accepts the newest version of that agent, which is nil if there is none. A
+// concurrent caller has then completed the same operation, and relies on the changed subgraphs.
+func abortUnlessDone(ctx context.Context, thread *client.Agent, err error, undo []func() error, isDone func(head *hawser.Version) bool) error {
+	if len(undo) > 0 && (errors.Is(err, hawser.ErrConflict) || errors.Is(err, hawser.ErrNotFound)) {
+		if info, failure := show(ctx, thread); failure == nil && isDone(info.Version) {
+			return err
+		}
+	}
+	return abort(err, undo)
 }
 
 // abort undoes the changes to subgraphs if err means that the operation was rejected. It returns
@@ -111,34 +134,34 @@ func subgraphError(name string, err error) error { return fmt.Errorf("subgraph %
 // if the subgraph did not exist at that time.
 type subgraph struct{ head, then hawser.Version }
 
-// subgraphsAt returns the subgraphs of a thread as of one of its versions. The newest version
-// selects the present, because subgraphs can advance while the thread saves nothing. The result is
-// empty if the version does not exist.
-func subgraphsAt(ctx context.Context, c *client.Client, thread hawser.Agent, number uint64) ([]subgraph, error) {
+// subgraphsAt returns a version of a thread, and the subgraphs as of that version. The newest version
+// selects the present, because subgraphs can advance while the thread saves nothing. It returns no
+// subgraphs if the version does not exist.
+func subgraphsAt(ctx context.Context, c *client.Client, thread hawser.Agent, number uint64) (hawser.Version, []subgraph, error) {
 	var at hawser.Version
 	for v, err := range c.Agent(thread.ID.Name).Versions(ctx, client.Before(number+1), client.Limit(1)) {
 		if err != nil {
-			return nil, err
+			return at, nil, err
 		}
 		at = v
 	}
 	if at.Number != number || at.State != hawser.VersionLive {
-		return nil, nil
+		return at, nil, nil
 	}
 	heads, err := Subgraphs(ctx, c, thread.ID.Name)
 	if err != nil {
-		return nil, err
+		return at, nil, err
 	}
 	subgraphs := make([]subgraph, len(heads))
 	for i, head := range heads {
 		subgraphs[i] = subgraph{head, head}
 		if number != thread.Version.Number && isAfter(head, at) {
 			if subgraphs[i].then, err = versionAt(ctx, c.Agent(head.Agent.Name), at); err != nil {
-				return nil, err
+				return at, nil, err
 			}
 		}
 	}
-	return subgraphs, nil
+	return at, subgraphs, nil
 }
 
 func isAfter(v, other hawser.Version) bool {

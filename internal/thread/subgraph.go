@@ -82,6 +82,8 @@ type Condition struct {
 	Fence uint64
 	// Force is set if the operation ends another process's claim.
 	Force bool
+	// Request is the ID of a rollback, or nil. It identifies a retry if Expect is nil.
+	Request *hawser.RequestID
 }
 
 func (cond Condition) isMetBy(a hawser.Agent) bool {
