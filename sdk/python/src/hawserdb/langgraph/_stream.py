@@ -62,9 +62,12 @@ class GraphStream(BaseCallbackHandler):
         self._tasks: dict[str, _Task] = {}  # the running tasks, by namespace
         self._namespaces: dict[UUID, str] = {}  # of the running tasks
         self._finished: dict[str, Output] = {}  # of the tasks that have streamed and succeeded, by name
-        tokens = TokenHandler(lambda metadata: (task := self._tasks.get(metadata.get(NAMESPACE, ""))) and task.calls)
         loop.manager.handlers = [*loop.manager.handlers, self]
-        loop.manager.inheritable_handlers = [*loop.manager.inheritable_handlers, self, tokens]
+        loop.manager.inheritable_handlers = [*loop.manager.inheritable_handlers, self, TokenHandler(self._calls_of)]
+
+    def _calls_of(self, metadata: Mapping[str, Any]) -> ModelCalls | None:
+        task = self._tasks.get(metadata.get(NAMESPACE, ""))
+        return task.calls if task else None
 
     def _agent(self) -> Agent:
         """Return the handle for the next append. Raise ConcurrentRun if another process has taken over the thread."""

@@ -33,7 +33,9 @@ async def write_text(events: AsyncIterator[Any]) -> AsyncIterator[Any]:
 
 async def collect(events: AsyncIterator[Any], settings: ModelSettings | None) -> ModelResponse:
     """Return the response that ``get_response`` would return, so that a run records the same step with and without streaming."""
-    items, response, error = [], None, None
+    items: list[Any] = []
+    response: Any = None
+    error: Exception | None = None
     async for event in events:
         if event.type == "response.output_item.done":
             items.append(event.item)
