@@ -122,7 +122,8 @@ def test_labels_tell_nothing_of_encrypted_metadata(saver: HawserSaver) -> None:
     secret = HawserSaver(saver.hawser, prefix=saver._prefix, serde=EncryptedSerializer.from_pycryptodome_aes(key=b"0" * 16))
     for user in ("anna", "bob"):
         echo(secret).invoke({"messages": ["hello"]}, at(f"of {user}", user=user))
-    assert {key for agent in saver.hawser.agents(saver._prefix) for key in agent.version.labels} == {"checkpoint", "step", "source"}
+    labels = {key for agent in saver.hawser.agents(saver._prefix) for key in agent.version.labels}
+    assert labels == {"checkpoint", "step", "source", "status"}
     assert list(secret.threads(filter={"user": "bob"})) == ["of bob"]
     assert len(list(secret.list(None, filter={"user": "bob"}))) == 3
 

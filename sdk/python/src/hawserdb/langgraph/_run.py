@@ -59,6 +59,7 @@ class Run:
         self._resumed_at = ""  # the checkpoint at which this run has taken over
         self._position: object = None
         self._idle_polls = 0
+        self._must_continue = False  # whether the run has stopped being idle, and the next poll must restore its lock
         self._was_running = False  # whether the thread had work left when the run became idle
         self._unsaved: dict[str, str] | None = None  # the labels that must still replace the lease
         handler = _AsyncEnd(self) if isinstance(loop.manager, AsyncRunManager) else _End(self)
@@ -133,20 +134,30 @@ class Run:
             if not self.is_idle:
                 self._leave({STATUS: CANCELLED}, is_idle=True)
             self._release()
-        elif self.is_idle:
+        elif self.is_idle or self._must_continue:
             self._continue()
         elif self.is_in_doubt and not self.is_superseded and (hold := self._monitor.hold) and hold.left > 0:
             self._log.relabel()
 
-    def _continue(self) -> None:
-        """Take the lock and label the thread again, because the caller has continued to read the stream."""
+    def wake(self) -> None:
+        """Count an idle run as in progress again if the caller has continued to read its stream."""
         with self._log.status.lock:
-            if self._has_ended:
+            if not self.is_idle or not (loop := self._loop):
                 return
-            self.is_idle, self._unsaved = False, None
+            if self._idle_polls >= IDLE_POLLS and loop.unread_position() == self._position:
+                return
+            self.is_idle, self._unsaved, self._idle_polls, self._must_continue = False, None, 0, True
             self.confirm()
             if self._was_running:
                 self._log.status.proceed()
+
+    def _continue(self) -> None:
+        """Take the lock and label the thread again, because the caller has continued to read the stream."""
+        with self._log.status.lock:
+            self.wake()
+            if self._has_ended or self.is_idle:
+                return
+            self._must_continue = False
         if old := self.lock:
             self.lock = Hold(old._db, "locks", old.name, old.ttl, {"capacity": 1})
             with contextlib.suppress(ConcurrentRun):  # if the other run advances the thread, this run fails at its next checkpoint

@@ -55,6 +55,12 @@ class ThreadStatus:
         """Undo ``stop``, because a run continues from the newest checkpoint."""
         self._stop = None
 
+    def wake(self) -> None:
+        """Detect the idle runs that have continued. Such a run may save its last checkpoint before the next poll."""
+        with self.lock:
+            for run in self.runs:
+                run.wake()
+
     def labels(self, newest: str) -> dict[str, str]:
         """Return the labels for the next version, in which ``newest`` is the newest checkpoint."""
         with self.lock:

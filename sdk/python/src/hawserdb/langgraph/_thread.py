@@ -118,6 +118,7 @@ class CheckpointLog:
         """Apply and save the changes to one record, and store the outcome in each change."""
         error: BaseException | None = None
         try:
+            self.status.wake()
             self._repeat(group)
             if not self._changes:  # otherwise the last queued change saves the newest checkpoint again
                 self._resave_newest()
