@@ -13,6 +13,7 @@ from langgraph.checkpoint.serde.base import CipherProtocol, SerializerProtocol
 from langgraph.checkpoint.serde.encrypted import EncryptedSerializer
 
 from ..errors import Corrupt
+from ._messages import dumps_typed, loads_typed
 from .record import Value
 
 # An encrypted value is split into pieces. An unchanged piece keeps its ciphertext, and a new piece gets a new nonce. The first
@@ -24,9 +25,9 @@ MIN_PIECE = 16  # shorter pieces are not searched for
 def dump(serde: SerializerProtocol, value: Any, before: Value | None = None) -> Value:
     """Serialize a value. ``before`` is its previous version, if known."""
     if not isinstance(serde, EncryptedSerializer):
-        kind, data = serde.dumps_typed(value)
+        kind, data = dumps_typed(serde, value)
         return Value(kind, (data,))
-    kind, data = serde.serde.dumps_typed(value)
+    kind, data = dumps_typed(serde.serde, value)
     name, seal = serde.cipher.encrypt(hashlib.sha256(data).digest())  # detects dropped or reordered pieces
     known = _decrypt(serde.cipher, before) if before and before.kind.endswith(f"+{name}") else []
     pieces = [(piece, ciphertext or serde.cipher.encrypt(piece)[1]) for piece, ciphertext in _cut(data, known)]
@@ -36,12 +37,12 @@ def dump(serde: SerializerProtocol, value: Any, before: Value | None = None) -> 
 def load(serde: SerializerProtocol, value: Value) -> Any:
     """Deserialize a value that dump has serialized."""
     if not isinstance(serde, EncryptedSerializer) or "+" not in value.kind:
-        return serde.loads_typed((value.kind, b"".join(value.pieces)))
+        return loads_typed(serde, value.kind, b"".join(value.pieces))
     kind, _, name = value.kind.rpartition("+")
     data = b"".join(piece for piece, _ in _decrypt(serde.cipher, value))
     if serde.cipher.decrypt(name, value.pieces[0]) != hashlib.sha256(data).digest():
         raise Corrupt("the pieces of an encrypted value differ from those that were saved")
-    return serde.serde.loads_typed((kind, data))
+    return loads_typed(serde.serde, kind, data)
 
 
 def _decrypt(cipher: CipherProtocol, value: Value) -> list[tuple[bytes, bytes]]:
