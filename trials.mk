@@ -9,7 +9,7 @@ PROMETHEUS ?= prometheus
 RELEASED ?= 8fa9f673
 
 .PHONY: sim sim-mutants jepsen-soak jepsen-liveness jepsen-mutants drill outages pool fleet takeover claims-judge bank messages examples-soak failover calm alerts-live operator
-.PHONY: bench bench-peers bench-python frameworks-bench frameworks-newest neighbours growth increments large-store clusters queues streams cluster-costs console-large
+.PHONY: bench bench-peers bench-python frameworks-newest neighbours growth increments large-store clusters queues streams cluster-costs console-large
 
 jepsen-soak: ## run after run for DURATION (8h); the report is soak.md in OUT (a new /tmp/hawser-soak-TIME)
 	$(GO) run ./jepsen -duration 1m -soak $(or $(DURATION),8h) -out $(or $(OUT),/tmp/hawser-soak-$$(date +%Y%m%d-%H%M%S))
@@ -80,9 +80,6 @@ bench-peers: build ## compare with etcd, NATS and PostgreSQL, ROUNDS (3) times; 
 # Each script in sdk/python/bench describes its own variables. STATES names a directory of recorded histories.
 bench-python: build ## compare the Python and TypeScript packages with PostgreSQL and DBOS, ROUNDS (3) times; ONLY=states selects
 	bash .ci/bench-python '$(PYTHON_DIR)' $(ONLY)
-
-frameworks-bench: ## compare LangGraph's checkpointers for TURNS (500) of an agent (needs a PostgreSQL)
-	bash .ci/frameworks '$(PYTHON_DIR)' bench $(or $(TURNS),500)
 
 frameworks-newest: ## test the adapters with the newest release of each framework for Python and JavaScript
 	NEWEST=1 bash .ci/frameworks '$(PYTHON_DIR)' -k 'not leader and not 200'
