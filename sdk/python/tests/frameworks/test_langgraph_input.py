@@ -53,7 +53,17 @@ def test_an_empty_id_names_no_thread(saver: HawserSaver) -> None:
 
 @pytest.mark.parametrize(
     ("question", "shown"),
-    [("Subject\r\nText", "Subject"), ("a\tb\x1b[0m\x85c\x00", "a b [0m c "), ({(1, 2): "x"}, "{(1, 2): 'x'}")],
+    [
+        ("Subject\r\nText", "Subject"),
+        ("a\tb\x1b[0m\x85c\x00", "a b [0m c "),
+        ({(1, 2): "x"}, "{(1, 2): 'x'}"),
+        ({"action_requests": [{"name": "mail", "args": {"to": "Ann", "copies": 2}}]}, "Approve mail? to: Ann, copies: 2"),
+        ({"action_requests": [{"name": "mail"}, {"name": "pay"}]}, "Approve 2 tool calls: mail, pay?"),
+        ([{"action_request": {"action": "pay", "args": {}}}], "Approve pay?"),
+        ({"action_requests": [7]}, '{"action_requests": [7]}'),
+        ({"draft": "x" * 200, "question": "Send it?"}, "Send it?"),
+        ({"draft": "x" * 200}, f"draft: {'x' * 92}…"),
+    ],
 )
 def test_asks_with_any_text(saver: HawserSaver, question: Any, shown: str) -> None:
     graph = echo(saver, lambda _: {"answer": interrupt(question)})

@@ -16,6 +16,7 @@ from .labels import is_refused
 ASKS = "hawser.asks"  # the label that marks an agent as waiting for a person; its value is the question
 ANSWERED = "answered"  # the label of a version in which the cluster has stored an answer
 MAX_QUESTION = 100  # characters of a question in a label
+QUESTION_FIELDS = ("question", "message", "prompt", "title", "description")  # fields that may contain the question
 
 
 def with_question(labels: Mapping[str, str], writes: Sequence[tuple[str, Any]], *, is_secret: bool) -> Mapping[str, str]:
@@ -34,10 +35,44 @@ def without_question(labels: Mapping[str, str]) -> Mapping[str, str]:
 def _summary(interrupts: Any) -> str:
     """Return a one-line summary of the first interrupt's value."""
     value = getattr(next(iter(interrupts), None), "value", "") if isinstance(interrupts, Sequence) else ""
-    try:
-        text = value if isinstance(value, str) else json.dumps(value, ensure_ascii=False, default=str)
-    except (TypeError, ValueError):  # such as keys that are not strings
-        text = repr(value)
-    first = text.strip().partition("\n")[0].rstrip()
+    first = _headline(value).strip().partition("\n")[0].rstrip()
     line = "".join(" " if is_refused(character) else character for character in first[: MAX_QUESTION + 1])
     return line if len(line) <= MAX_QUESTION else line[: MAX_QUESTION - 1] + "…"
+
+
+def _headline(value: Any) -> str:
+    """Describe an interrupt's value for a person. The TypeScript package uses the same rules."""
+    if calls := _tool_calls(value):
+        name, args = calls[0]
+        if len(calls) > 1:
+            return f"Approve {len(calls)} tool calls: {', '.join(name for name, _ in calls)}?"
+        return f"Approve {name}? {_fields(args)}" if isinstance(args, Mapping) else f"Approve {name}?"
+    if not isinstance(value, Mapping):
+        return _text(value)
+    for key in QUESTION_FIELDS:
+        if isinstance(question := value.get(key), str) and question.strip():
+            return question
+    return whole if len(whole := _text(value)) <= MAX_QUESTION else _fields(value)
+
+
+def _tool_calls(value: Any) -> list[tuple[str, Any]]:
+    """Return the names and arguments in a request of LangChain's approval middleware, or in HumanInterrupt values."""
+    if isinstance(value, Mapping) and isinstance(requests := value.get("action_requests"), list):
+        key = "name"
+    else:
+        items = value if isinstance(value, list) else [value]
+        key, requests = "action", [item.get("action_request") if isinstance(item, Mapping) else None for item in items]
+    if all(isinstance(request, Mapping) and isinstance(request.get(key), str) for request in requests):
+        return [(request[key], request.get("args")) for request in requests]
+    return []
+
+
+def _fields(fields: Mapping[Any, Any]) -> str:
+    return ", ".join(f"{name}: {_text(value)}" for name, value in fields.items())
+
+
+def _text(value: Any) -> str:
+    try:
+        return value if isinstance(value, str) else json.dumps(value, ensure_ascii=False, default=str)
+    except (TypeError, ValueError):  # such as keys that are not strings
+        return repr(value)
