@@ -3,6 +3,8 @@
 
 // Finds the messages in the states of various frameworks, and converts them to a common form.
 
+import { type Fields, isFields, word } from "./decode";
+
 /** One message of a conversation. */
 export interface Turn {
   /**
@@ -20,8 +22,6 @@ export interface Piece {
   name: string;
   text: string;
 }
-
-type Fields = Record<string, unknown>;
 
 const maxDepth = 4; // max nesting depth at which a state is searched for messages
 const maxWidth = 200; // max number of values that are searched at each nesting level
@@ -42,10 +42,6 @@ export function conversationIn(value: unknown): Turn[] | undefined {
     level = level.flatMap((parent) => (isFields(parent) ? Object.values(parent).slice(0, maxWidth) : [])).slice(0, maxWidth);
   }
   return undefined;
-}
-
-function isFields(value: unknown): value is Fields {
-  return typeof value === "object" && value !== null && !Array.isArray(value);
 }
 
 const roles: Record<string, string> = {
@@ -73,7 +69,7 @@ const roles: Record<string, string> = {
 const speakers = new Set(Object.values(roles));
 
 /** Converts a value to a message, or returns undefined if it is not one. */
-function turnOf(value: unknown): Turn | undefined {
+export function turnOf(value: unknown): Turn | undefined {
   if (!isFields(value)) return undefined;
   // Some formats put the message inside another field: LangChain for JavaScript, Claude's
   // transcripts, and LangChain's older format.
@@ -133,16 +129,8 @@ function pieceOf(part: Fields): Piece[] {
   return [{ kind: "text", name: "", text: plain(text ?? part) }];
 }
 
-/**
- * Returns a string unchanged, and "" for any other value, because a state's fields may have any
- * type.
- */
-function word(value: unknown): string {
-  return typeof value === "string" ? value : "";
-}
-
 /** Returns a string unchanged, and any other value as JSON. */
-function plain(value: unknown): string {
+export function plain(value: unknown): string {
   if (value === undefined || value === null) return "";
   if (typeof value === "string") return value;
   if (Array.isArray(value) && value.every((item) => isFields(item) && typeof item.text === "string")) {

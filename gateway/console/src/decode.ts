@@ -23,6 +23,36 @@ export class Exact {
   constructor(readonly digits: string) {}
 }
 
+const maxExcerpt = 2000; // max bytes of an undecoded value that are shown
+
+/** A value that the console cannot decode. `excerpt` shows its first bytes, with unprintable bytes escaped. */
+export class Undecoded {
+  readonly excerpt: string;
+
+  constructor(
+    readonly reason: string,
+    readonly length: number,
+    bytes: Uint8Array = new Uint8Array(),
+  ) {
+    const show = (byte: number) =>
+      byte >= 0x20 && byte < 0x7f ? String.fromCharCode(byte) : `\\x${byte.toString(16).padStart(2, "0")}`;
+    this.excerpt = Array.from(bytes.subarray(0, maxExcerpt), show).join("") + (bytes.length > maxExcerpt ? "…" : "");
+  }
+}
+
+/** An object from a state. */
+export type Fields = Record<string, unknown>;
+
+/** Reports whether a value is a decoded object, and not a list. */
+export function isFields(value: unknown): value is Fields {
+  return typeof value === "object" && value !== null && !Array.isArray(value) && !(value instanceof Undecoded);
+}
+
+/** Returns a string unchanged, and "" for any other value, because a state's fields may have any type. */
+export function word(value: unknown): string {
+  return typeof value === "string" ? value : "";
+}
+
 /** Parses JSON, or parses JSON Lines into a list. Returns undefined for any other text. */
 export function parse(text: string): unknown {
   try {

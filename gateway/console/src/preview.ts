@@ -4,10 +4,11 @@
 // Loads the beginning of a state, and the conversation in it. A state can be 256 MB, so only the
 // requested bytes are loaded.
 
-import { Problem, path, request, type Version } from "./api";
-import { checkpointType, turnsOf } from "./checkpoint";
+import type { Version } from "./api";
+import { type GraphState, loadGraphState } from "./channels";
+import { checkpointType, openCheckpoint, rangesOf } from "./checkpoint";
 import { conversationIn, type Turn } from "./conversation";
-import { parse, readText } from "./decode";
+import { parse, readText, Undecoded } from "./decode";
 
 /** The loaded part of a state. */
 export interface Preview {
@@ -19,6 +20,8 @@ export interface Preview {
   value: unknown;
   /** The conversation in the state, or undefined if there is none. */
   turns: Turn[] | undefined;
+  /** The decoded state, if it is a LangGraph checkpoint. `value` then holds the graph's fields. */
+  graph?: GraphState;
 }
 
 /** Loads up to `bytes` bytes of a version's state. */
@@ -28,23 +31,16 @@ export async function load(
   bytes: number,
   signal: AbortSignal,
 ): Promise<Preview> {
-  const get = async (first: number, end: number) => {
-    if (first >= Math.min(end, version.size)) return new Uint8Array();
-    const answer = await request(path("state", version.agent), {
-      query: { namespace, version: version.version },
-      headers: { Range: `bytes=${first}-${end - 1}` },
-      signal,
-    });
-    return new Uint8Array(await answer.arrayBuffer());
-  };
+  const get = rangesOf(namespace, version, signal);
   const state = await get(0, bytes);
   if (version.content_type === checkpointType) {
-    const text = readText(state.subarray(0, state.indexOf(10) + 1));
-    const turns = await turnsOf(state, text ?? "", get).catch((error: Error) => {
-      if (error instanceof Problem) throw error;
-      return undefined; // the checkpoint is malformed
-    });
-    return { loaded: state.length, text, value: parse(text ?? ""), turns };
+    const checkpoint = await openCheckpoint(state, version.size, get);
+    if (!checkpoint) {
+      return { loaded: version.size, text: undefined, value: new Undecoded("malformed", version.size, state), turns: undefined };
+    }
+    const graph = await loadGraphState(checkpoint);
+    const turns = conversationIn(graph.fields.messages) ?? conversationIn(graph.fields);
+    return { loaded: version.size, text: undefined, value: graph.fields, turns, graph };
   }
   const text = readText(state);
   const value = state.length === version.size && text !== undefined ? parse(text) : undefined;

@@ -116,11 +116,12 @@ const decisions: Record<string, string> = {
 
 /** Returns the tool calls in an approval request, or undefined for any other question. */
 function actionsOf(value: unknown): Action[] | undefined {
-  const { action_requests: requests, review_configs: configs } = (value ?? {}) as Record<string, unknown>;
+  const fields = Object(value); // LangChain for JavaScript uses camel case
+  const [requests, configs] = [fields.action_requests ?? fields.actionRequests, fields.review_configs ?? fields.reviewConfigs];
   if (!Array.isArray(requests) || !Array.isArray(configs) || requests.length === 0) return undefined;
   return requests.map((request) => {
-    const config = configs.find((each) => each?.action_name === request?.name);
-    const allowed: unknown[] = Array.isArray(config?.allowed_decisions) ? config.allowed_decisions : [];
+    const config = configs.find((each) => (each?.action_name ?? each?.actionName) === request?.name);
+    const allowed: unknown[] = [config?.allowed_decisions ?? config?.allowedDecisions].flat();
     return {
       name: String(request?.name),
       args: Object(request?.args),

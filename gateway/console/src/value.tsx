@@ -5,8 +5,8 @@
 
 import { useState } from "preact/hooks";
 import { Name } from "./components";
-import { Exact } from "./decode";
-import { digits } from "./format";
+import { Exact, Undecoded } from "./decode";
+import { bytes, digits } from "./format";
 
 const shown = 100; // items of a list or object that are shown at first; a string shows ten times as many characters
 const open = 2; // nesting levels of the tree that are expanded at first
@@ -14,9 +14,21 @@ const open = 2; // nesting levels of the tree that are expanded at first
 /** Shows a JSON value as a collapsible tree. */
 export function Value({ value, depth = 0 }: { value: unknown; depth?: number }) {
   if (value instanceof Exact) return <span>{value.digits}</span>;
+  if (value instanceof Undecoded) return <Bytes value={value} />;
   if (typeof value === "string") return <LongText text={value} />;
   if (typeof value !== "object" || value === null) return <span>{String(value)}</span>;
   return <Items value={value} depth={depth} />;
+}
+
+function Bytes({ value: { reason, length, excerpt } }: { value: Undecoded }) {
+  return (
+    <>
+      <span class="muted">
+        {bytes(length)}, <Name>{reason}</Name>
+      </span>
+      {excerpt && <pre>{excerpt}</pre>}
+    </>
+  );
 }
 
 function LongText({ text }: { text: string }) {

@@ -5,8 +5,10 @@
 // single render.
 
 import { type Difference, fetchJSON, path, type Version } from "./api";
+import { checkpointType } from "./checkpoint";
 import { newTurns } from "./conversation";
 import { piece } from "./decode";
+import { compareGraphStates } from "./graph-diff";
 import { load as loadPreview, type Preview } from "./preview";
 
 const compared = 8_000_000; // max total bytes of two states that are compared without asking the user
@@ -32,13 +34,15 @@ export interface Reading extends ViewRequest {
   preview: Preview | undefined;
   /** The diff, or undefined if the states are too large to compare without confirmation. */
   difference?: Difference;
+  /** The nodes of a graph that have caused the differences, if they are known. */
+  writers?: string[];
   /** For each message, whether it is new since the previous version. */
   fresh?: boolean[];
 }
 
-/** Reports whether a version belongs to a durable run. */
-export function hasSteps({ agent, labels }: Version): boolean {
-  return agent.startsWith("runs/") && "run" in labels;
+/** Reports whether a version belongs to a durable run or to a LangGraph thread. */
+export function hasSteps({ agent, labels, content_type: type }: Version): boolean {
+  return type === checkpointType ? "checkpoint" in labels : agent.startsWith("runs/") && "run" in labels;
 }
 
 /**
@@ -50,12 +54,14 @@ export async function read(
   selection: ViewRequest,
   last: Reading | undefined,
   signal: AbortSignal,
-) {
+): Promise<Reading> {
   const { version, before, more } = selection;
   const asked = selection.show ?? (hasSteps(version) ? "steps" : undefined);
   const limit = Math.max(more, asked === "steps" ? ofRun : piece);
   let preview = last?.version.version === version.version && last.version.sha256 === version.sha256 ? last.preview : undefined;
-  if (asked !== "changes" && (!preview || preview.loaded < Math.min(limit, version.size))) {
+  const isGraph = version.content_type === checkpointType;
+  // The steps of a graph load their own data, and the node compares all states except checkpoints.
+  if (asked !== (isGraph ? "steps" : "changes") && (!preview || preview.loaded < Math.min(limit, version.size))) {
     preview = await loadPreview(namespace, version, limit, signal);
   }
   const reading: Reading = {
@@ -64,6 +70,10 @@ export async function read(
     show: asked ?? (preview?.turns ? "conversation" : before > 0 ? "changes" : "state"),
   };
   if (before === 0) return reading;
+  if (reading.show === "changes" && preview?.graph) {
+    const earlier = await previewOf(namespace, version.agent, before, signal);
+    if (earlier?.graph) return { ...reading, ...compareGraphStates(earlier.graph, preview.graph) };
+  }
   if (reading.show === "changes" && (more > 0 || 2 * version.size <= compared)) {
     const query = { namespace, from: before, to: version.version };
     reading.difference = await fetchJSON<Difference>(path("diff", version.agent), { query, signal });

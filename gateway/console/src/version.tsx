@@ -6,9 +6,11 @@
 import type { ComponentChildren } from "preact";
 import { useEffect, useRef, useState } from "preact/hooks";
 import type { Effect, Ref, Version } from "./api";
+import { checkpointType } from "./checkpoint";
 import { Commands, ErrorBoundary, Failure, Name, Pending } from "./components";
 import { maxLoad } from "./decode";
 import { bytes, capitalize, command, count, digits, displayName, formatTime, targetArgs } from "./format";
+import { ThreadSteps } from "./graph-steps";
 import { useHold } from "./hold";
 import { useLoad } from "./hooks";
 import type { Preview } from "./preview";
@@ -120,6 +122,8 @@ interface BodyProps {
 
 function Body({ namespace, reading, isNewest, more }: BodyProps) {
   const { show, version, preview } = reading;
+  if (show === "steps" && version.content_type === checkpointType)
+    return <ThreadSteps namespace={namespace} version={version} isNewest={isNewest} />;
   if (show === "changes" || !preview) return <Changes reading={reading} compare={() => more(1)} />;
   if (show === "conversation") return <Conversation reading={reading} />;
   if (show === "steps" && preview.value !== undefined)
@@ -137,7 +141,10 @@ function Body({ namespace, reading, isNewest, more }: BodyProps) {
 }
 
 function Facts({ version }: { version: Version }) {
-  const labels = Object.entries(version.labels);
+  // The label "metadata" of a checkpoint contains only hashes.
+  const labels = Object.entries(version.labels).filter(
+    ([name]) => name !== "metadata" || version.content_type !== checkpointType,
+  );
   return (
     <>
       <p class="facts">
@@ -224,7 +231,8 @@ function Source({ of, isOwn }: { of: Ref; isOwn?: boolean }) {
   );
 }
 
-function Changes({ reading: { version, before, difference: data }, compare }: { reading: Reading; compare: () => void }) {
+function Changes({ reading, compare }: { reading: Reading; compare: () => void }) {
+  const { version, before, difference: data, writers = [] } = reading;
   if (before === 0) return <p>This is the first version.</p>;
   if (!data) {
     return (
@@ -239,6 +247,12 @@ function Changes({ reading: { version, before, difference: data }, compare }: { 
       <p class="muted">
         {changed === 0 ? "Nothing changed" : `${capitalize(count(changed, "change"))}${data.truncated ? " and more" : ""}`} since
         version {before}.
+        {changed > 0 && writers.length > 0 && (
+          <>
+            {" "}
+            Written by <Name>{writers.join(", ")}</Name>.
+          </>
+        )}
       </p>
       <dl class="changes">
         {data.changes.map((one) => (
@@ -342,6 +356,12 @@ function State({ namespace, version, preview, more }: StateProps) {
         <p>The state is not text{version.content_type && `: its type is ${version.content_type}`}.</p>
       ) : (
         <pre class="state">{preview.text}</pre>
+      )}
+      {preview.graph && preview.graph.rebuilt.length > 0 && (
+        <p class="muted">
+          The console rebuilt <Name>{preview.graph.rebuilt.join(", ")}</Name> from stored writes. A custom reducer may give a
+          different value.
+        </p>
       )}
       {!isComplete && (
         <p>

@@ -50,10 +50,11 @@ interface Page {
  * Scans periodically for waiting items, and shows each page as it arrives. One scan's results stay
  * until the next scan finishes. `drop` immediately removes an item that the user has resolved.
  */
-export function useWaiting(namespace: string | undefined, prefix: string, every: number) {
+export function useWaiting(namespace: string | undefined, prefix: string, every: number, isEnabled = true) {
   const [known, setKnown] = useState<Known>();
   const { error, reload } = useLoad(
     async (signal) => {
+      if (!isEnabled) return;
       const seen = new Set<string>();
       let page = "";
       for (let pages = 1; ; pages++) {
@@ -66,7 +67,7 @@ export function useWaiting(namespace: string | undefined, prefix: string, every:
         page = answer.next;
       }
     },
-    [namespace, prefix],
+    [namespace, prefix, isEnabled],
     every,
   );
   const drop = (gone: Waiting) =>
@@ -86,6 +87,15 @@ function add(before: Known | undefined, page: Page, seen: ReadonlySet<string>, i
   if (before && !isLast && (before.isTruncated || before.scannedTo === undefined)) return { ...before, all };
   const scannedTo = page.next ? page.looked_to || page.waiting.at(-1)?.agent || before?.scannedTo || "" : undefined;
   return { all, scannedTo, isTruncated: isLast && page.next !== "" };
+}
+
+/**
+ * Returns the headline of a question. Savers up to 0.2.0 stored the beginning of an approval's JSON
+ * as its text, so this function extracts the name of the first tool.
+ */
+export function headline(text: string): string {
+  const tool = /^\[?\{"(?:action_requests?|actionRequests)": ?\[?\{"(?:name|action)": ?"([^"\\]+)"/.exec(text)?.[1];
+  return tool ? `Approve ${tool}?` : text;
 }
 
 /** Returns a unique key for a waiting item. */

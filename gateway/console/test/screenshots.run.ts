@@ -9,6 +9,7 @@ import { startServer } from "../../../sdk/typescript/src/testing";
 import type { Cluster } from "../src/api";
 import { openBrowser, openConsole } from "./browser";
 import { makeCrew, makeWaiting } from "./crew";
+import { saveRecordedThreads } from "./threads";
 
 /**
  * Returns a day of made-up data for the charts, because the cluster in the screenshots is only a
@@ -53,6 +54,13 @@ try {
     { name: "run", address: "#/agent/runs/order-17", ready: ".steps td", viewport: { width: 1180, height: 920 } },
     { name: "phone", address: "#/agents/crew", ready: ".agents tbody th", viewport: { width: 390, height: 780 } },
     { name: "waiting", address: "#/waiting", ready: ".operation label", viewport: { width: 1180, height: 1090 } },
+    { name: "thread", address: "#/agent/langgraph/order", ready: ".nested .task", viewport: { width: 1180, height: 1100 } },
+    {
+      name: "fork",
+      address: "#/agent/langgraph/thrifty",
+      ready: "[aria-label='The original'] .task",
+      viewport: { width: 1180, height: 1100 },
+    },
     // This screenshot comes last, because it kills the leader.
     {
       name: "history",
@@ -63,12 +71,15 @@ try {
   ];
   for (const { name, address, ready, viewport = { width: 1180, height: 760 }, colorScheme = "light" as const } of shots) {
     if (name === "history") await hawser.killLeader();
+    if (name === "thread") await saveRecordedThreads(hawser);
     const { page, faults } = await openConsole(browser, url, address, { viewport, colorScheme, reducedMotion: "reduce" });
     if (name === "now") {
       await page.route("**/v1/cluster/trend", (route) => route.fulfill({ json: madeUpDay() }));
       await page.reload();
     }
+    if (name === "thread") await page.getByText("ran task (researcher)").click();
     await page.locator(ready).first().waitFor();
+    if (name === "thread") await page.getByRole("navigation", { name: "Views" }).evaluate((views) => views.scrollIntoView());
     await page.waitForLoadState("load");
     await page.evaluate(() => document.fonts.ready);
     await page.screenshot({ path: `${folder}/${name}.png` });

@@ -4,7 +4,7 @@
 // The list of all agents, by name.
 
 import { useEffect, useRef, useState } from "preact/hooks";
-import { type Agent, fetchJSON, type HealthAnswer, type HealthState, isForbidden } from "../api";
+import { type Agent, fetchJSON, type HealthAnswer, type HealthState, isForbidden, path } from "../api";
 import { AgentLink, Ago, Breadcrumbs, Commands, Failure, Find, LoadNotice, Name, Pending, useCanReadAll } from "../components";
 import type { LiveEvent } from "../events";
 import { bytes, capitalize, command, count, digits, targetArgs } from "../format";
@@ -12,12 +12,15 @@ import { useEvents, useLoad } from "../hooks";
 import { LargestNamespace } from "../namespaces";
 import { change, go, href, type Place } from "../route";
 import { Rows } from "../rows";
+import { isThread, parentOf, type Status, statuses, statusOf } from "../status";
 import { Undo } from "../undo";
+import { useWaiting } from "../waiting";
 
 const pageSize = 100;
 const groupsShown = 12;
 const sizesShown = 24;
 const maxPages = 100; // max pages of agent groups to load, which is enough for two million agents
+const maxRefreshed = 20; // max rows whose status is reloaded at a time
 const kinds = ["VERSION_SAVED", "AGENT_DELETED", "CLAIM_GRANTED", "CLAIM_ENDED", "MESSAGE_SENT", "MESSAGE_CONSUMED"];
 
 interface Listed extends Agent {
@@ -36,11 +39,14 @@ export interface Row {
   /** The sizes of the newest states, oldest first. */
   sizes: readonly number[];
   stored: number;
+  /** The status of a thread or a durable run. */
+  status?: Status | undefined;
 }
 
 /** The "Agents" screen. */
 export function Agents({ place }: { place: Place }) {
   const { ns, find, sort } = place.query;
+  const status = statuses.find((known) => known === place.query.status);
   const [partial, setPartial] = useState<Sums>();
   const loaded = useLoad((signal) => summarize(ns, place.name, setPartial, signal), [], 5000);
   const canReadAll = useCanReadAll(ns, place.name);
@@ -54,6 +60,9 @@ export function Agents({ place }: { place: Place }) {
   const states = new Map(health.data?.instances.filter(({ role }) => role === "owner").map(({ agent, state }) => [agent, state]));
   const total = sums?.groups.reduce((sum, group) => sum + group.agents, 0) ?? 0;
   const stored = sums?.groups.reduce((sum, group) => sum + group.stored_size, 0) ?? 0;
+  // Each thread with subgraphs would also appear as a group.
+  const hasThreads = sums?.largest.some((agent) => isThread(agent) && parentOf(agent.agent) === place.name);
+  const groups = hasThreads ? [] : (sums?.groups ?? []).filter((group) => group.agents > 1 && group.name !== place.name);
   return (
     <>
       {place.name && <Breadcrumbs name={place.name} />}
@@ -67,15 +76,30 @@ export function Agents({ place }: { place: Place }) {
       </h1>
       <LoadNotice error={loaded.error} canReadAll={canReadAll} />
       {!place.name && <LargestNamespace current={ns} />}
-      <Groups groups={(sums?.groups ?? []).filter((group) => group.agents > 1 && group.name !== place.name)} stored={stored} />
+      <Groups groups={groups} stored={stored} />
       {place.name && total > 0 && <Undo place={place} done={loaded.reload} />}
       {!isForbidden(loaded.error) && (
         <>
           <form class="filter" onSubmit={(event) => event.preventDefault()}>
             <Find also={{ sort: undefined }} />
             <label>
+              Status{" "}
+              <select
+                value={status ?? ""}
+                onChange={(event) => go(change(place, { status: event.currentTarget.value, sort: undefined }), true)}
+              >
+                <option value="">any</option>
+                {statuses.map((name) => (
+                  <option key={name}>{name}</option>
+                ))}
+              </select>
+            </label>
+            <label>
               Order{" "}
-              <select value={sort ?? ""} onChange={(event) => go(change(place, { sort: event.currentTarget.value }), true)}>
+              <select
+                value={sort ?? ""}
+                onChange={(event) => go(change(place, { sort: event.currentTarget.value, status: undefined }), true)}
+              >
                 <option value="">by name</option>
                 <option value="size">by size</option>
               </select>
@@ -84,7 +108,15 @@ export function Agents({ place }: { place: Place }) {
           {sort === "size" ? (
             <Table rows={(sums?.largest ?? []).map(rowOf)} stored={stored} states={states} more={() => {}} />
           ) : (
-            <List key={find} namespace={ns} prefix={place.name} find={find} states={states} begun={loaded.reload} />
+            <List
+              key={`${status} ${find}`}
+              namespace={ns}
+              prefix={place.name}
+              find={find}
+              status={status}
+              states={states}
+              begun={loaded.reload}
+            />
           )}
         </>
       )}
@@ -190,6 +222,7 @@ interface ListProps {
   namespace: string | undefined;
   prefix: string;
   find: string | undefined;
+  status: Status | undefined;
   states: Map<string, HealthState>;
   /** Called when the first agent appears in an empty list. */
   begun: () => void;
@@ -202,13 +235,35 @@ interface Loading {
   end: AbortController;
 }
 
-/** The table sorted by name. It loads pages on scrolling, and applies live events. */
-function List({ namespace, prefix, find, states, begun }: ListProps) {
+/** The table sorted by name, without the subgraphs of threads. It loads pages on scrolling, and applies live events. */
+function List({ namespace, prefix, find, status, states, begun }: ListProps) {
   const [rows, setRows] = useState<readonly Row[]>([]);
   const [error, setError] = useState<Error>();
   const [isLoaded, setLoaded] = useState(false);
   const loading = useRef<Loading>({ next: "", isBusy: false, end: new AbortController() });
   useEffect(() => () => loading.current.end.abort(), []);
+
+  const threads = useRef(new Set<string>()).current;
+  const others = useRef(new Set<string>()).current; // agents below a thread that are not subgraphs
+  const isSubgraph = (name: string) => parentOf(name) !== prefix && threads.has(parentOf(name)) && !others.has(name);
+  const waiting = useWaiting(namespace, prefix, 5000, threads.size > 0).known?.all;
+  const crashed = new Set(waiting?.filter(({ kind }) => kind === "crash").map(({ agent }) => agent));
+  const shown = rows
+    .map((row): Row => (crashed.has(row.agent) ? { ...row, status: "crashed" } : row))
+    .filter((row) => !isSubgraph(row.agent) && (!status || row.status === status));
+
+  // Events do not contain labels, so the rows that may have a new status are loaded again.
+  const stale = useRef(new Set<string>()).current;
+  const refresh = useLoad(async (signal) => {
+    for (const name of [...stale].slice(0, maxRefreshed)) {
+      stale.delete(name);
+      const agent = await fetchJSON<Agent>(path("agents", name), { query: { namespace }, signal }).catch(() => undefined);
+      if (!agent) continue;
+      if (isThread(agent)) threads.add(name);
+      setRows((before) => before.map((row) => (row.agent === name ? { ...row, status: statusOf(agent) } : row)));
+    }
+    if (stale.size > 0) refresh.reload();
+  }, []);
 
   const more = async () => {
     const now = loading.current;
@@ -217,13 +272,20 @@ function List({ namespace, prefix, find, states, begun }: ListProps) {
     const query = { namespace, prefix, contains: find, detail: true, limit: pageSize, page: now.next };
     try {
       const answer = await fetchJSON<{ agents: Listed[]; next: string }>("agents", { query, signal: now.end.signal });
-      const found = answer.agents.filter((agent) => agent.version).map(rowOf);
-      setRows((before) => (now.next === "" ? found : [...before, ...found]));
+      for (const agent of answer.agents) if (isThread(agent)) threads.add(agent.agent);
+      for (const agent of answer.agents) if (!isThread(agent) && isSubgraph(agent.agent)) others.add(agent.agent);
+      const found = answer.agents
+        .filter((agent) => agent.version && !isSubgraph(agent.agent))
+        .map(rowOf)
+        .filter((row) => !status || row.status);
+      const hasMatch = found.some((row) => !status || row.status === status);
+      const isFirst = now.next === "";
+      setRows((before) => (isFirst ? found : [...before, ...found]));
       setError(undefined);
       now.next = answer.next || undefined;
-      setLoaded(found.length > 0 || !answer.next);
+      setLoaded(hasMatch || !answer.next);
       now.isBusy = false;
-      if (found.length === 0) void more(); // continue, because an empty page may be followed by one with agents
+      if (!hasMatch) void more(); // continue, because an empty page may be followed by one with agents
     } catch (cause) {
       if (!now.end.signal.aborted) setError(cause as Error);
       now.isBusy = false;
@@ -238,22 +300,29 @@ function List({ namespace, prefix, find, states, begun }: ListProps) {
     { namespace, prefix, kinds },
     (events) => {
       if (rows.length === 0) begun();
-      setRows((before) => update(before, events, loading.current.next === undefined, find ?? ""));
+      const own = events.filter(({ name }) => !isSubgraph(name));
+      const after = update(rows, own, loading.current.next === undefined, find ?? "");
+      const changed = new Set(own.map(({ name }) => name));
+      const known = new Set(rows.map(({ agent }) => agent));
+      for (const row of after) if (changed.has(row.agent) && (row.status || !known.has(row.agent))) stale.add(row.agent);
+      if (stale.size > 0) refresh.reload();
+      setRows((before) => update(before, own, loading.current.next === undefined, find ?? ""));
     },
     again,
   );
   return (
     <>
       {isLoaded && <Failure error={error} />}
-      {(rows.length > 0 || !isLoaded) && <Table rows={rows} states={states} more={more} />}
+      {(shown.length > 0 || !isLoaded) && <Table rows={shown} states={states} more={more} />}
       {!isLoaded && <Pending error={error} />}
-      {isLoaded && rows.length === 0 && <None namespace={namespace} prefix={prefix} find={find} />}
+      {isLoaded && shown.length === 0 && <None namespace={namespace} prefix={prefix} find={find} status={status} />}
     </>
   );
 }
 
 /** The placeholder for an empty table. */
-function None({ namespace, prefix, find }: Omit<ListProps, "states" | "begun">) {
+function None({ namespace, prefix, find, status }: Omit<ListProps, "states" | "begun">) {
+  if (status) return <p>No matching thread or run has the status “{status}”.</p>;
   if (find) {
     return (
       <p>
@@ -279,6 +348,7 @@ function rowOf(agent: Listed): Row {
     inbox: agent.inbox,
     sizes: agent.sizes ?? (agent.version ? [agent.version.size] : []),
     stored: agent.stored_size,
+    status: statusOf(agent),
   };
 }
 
@@ -361,6 +431,11 @@ function Table({ rows, stored, states, more }: TableProps) {
               </td>
             )}
             <td>
+              {row.status && (
+                <>
+                  <span class={row.status === "failed" || row.status === "crashed" ? "needed" : ""}>{row.status}</span>,{" "}
+                </>
+              )}
               <Ago at={row.savedAt} /> <span class="muted">#{row.head}</span>
             </td>
             <td>

@@ -17,6 +17,7 @@ import {
   answerMessage,
   answerRun,
   dismiss,
+  headline,
   idOf,
   isRun,
   type Waiting as One,
@@ -125,7 +126,7 @@ const parts: Record<
         <AgentLink name={agent} /> asks
         {text && (
           <>
-            : <Name>{text}</Name>
+            : <Name>{headline(text)}</Name>
           </>
         )}
       </>

@@ -1,0 +1,65 @@
+// Copyright 2026 The Hawser Authors
+// SPDX-License-Identifier: Apache-2.0
+
+// Forks a LangGraph thread before one of its steps.
+
+import { useState } from "preact/hooks";
+import { Action } from "./actions";
+import { fetchJSON, Problem, path, type Version } from "./api";
+import { command, targetArgs } from "./format";
+import { go, href } from "./route";
+import { subgraphPrefix } from "./status";
+
+const maxIdLength = 200; // the savers hash a longer segment
+
+/** Encodes a thread id as a segment of a name, as the savers do. */
+export function segmentOf(id: string): string {
+  const encode = (character: string) => (/[ $&+,:;=@|]/.test(character) ? character : encodeURIComponent(character));
+  return /^\.+$/.test(id) ? id.replaceAll(".", "%2E") : Array.from(id.toWellFormed(), encode).join("");
+}
+
+interface Props {
+  namespace: string | undefined;
+  /** The version of the thread before the step, followed by the version of each subgraph down to the step's own graph. */
+  points: readonly [Version, ...Version[]];
+}
+
+/** A button that copies a thread as it was before a step, and opens the copy. */
+export function ForkStep({ namespace, points: [thread, ...subgraphs] }: Props) {
+  const [id, setId] = useState("");
+  const segment = segmentOf(id.trim());
+  const target = thread.agent.slice(0, thread.agent.lastIndexOf("/") + 1) + (segment || "NAME");
+  const copyOf = ({ agent }: Version) =>
+    agent === thread.agent ? target : target + agent.slice(subgraphPrefix(thread.agent).length);
+  const fork = (from: Version) =>
+    fetchJSON(path("fork", copyOf(from)), {
+      method: "POST",
+      query: { namespace },
+      body: { from: { agent: from.agent, version: from.version } },
+    });
+  const run = async () => {
+    await fork(thread);
+    for (const subgraph of subgraphs) {
+      // The fork of the thread has already copied a subgraph that existed before the thread's step.
+      await fork(subgraph).catch(async (error) => {
+        if (!(error instanceof Problem) || error.code !== "conflict") throw error;
+        await fetchJSON(path("state", copyOf(subgraph)), { method: "DELETE", query: { namespace } });
+        await fork(subgraph);
+      });
+    }
+    go(href("agent", target));
+  };
+  const lines = [thread, ...subgraphs].map((from) =>
+    command("hawser", "agent", "fork", ...targetArgs(namespace, `${from.agent}@${from.version}`, copyOf(from))),
+  );
+  return (
+    <Action title="Fork before this step" isReady={segment !== "" && segment.length <= maxIdLength} lines={lines} run={run}>
+      <p>A new thread starts with the state before this step. Your program then runs it. This thread does not change.</p>
+      <label>
+        Id of the new thread{" "}
+        <input required value={id} onInput={(event) => setId(event.currentTarget.value)} autocomplete="off" />
+      </label>
+      {segment.length > maxIdLength && <p>This id is too long.</p>}
+    </Action>
+  );
+}

@@ -1,0 +1,56 @@
+// Copyright 2026 The Hawser Authors
+// SPDX-License-Identifier: Apache-2.0
+
+// Derives the status of a LangGraph thread or a durable run from the labels of its newest version.
+
+import type { Agent } from "./api";
+import { checkpointType } from "./checkpoint";
+
+export const statuses = ["running", "waiting", "failed", "crashed", "done"] as const;
+
+export type Status = (typeof statuses)[number];
+
+/** Reports whether an agent stores a LangGraph thread or one of its subgraphs. */
+export function isThread({ version }: Agent): boolean {
+  return version?.content_type === checkpointType;
+}
+
+/** Returns a name without its last segment. For a subgraph, the result is the name of its thread. */
+export function parentOf(name: string): string {
+  return name.slice(0, Math.max(0, name.lastIndexOf("/"))).replace(/ $/, "%20");
+}
+
+/** Returns the name below which a thread's subgraphs are stored. A trailing space is encoded only at the end of a name. */
+export function subgraphPrefix(thread: string): string {
+  return thread.replace(/%20$/, " ");
+}
+
+/**
+ * Returns an agent's status, or undefined if it is neither a thread nor a run. A crashed thread
+ * keeps the labels of a running thread, so the caller must also check the waiting items.
+ */
+export function statusOf(agent: Agent): Status | undefined {
+  if (!agent.version) return undefined;
+  const { labels, origin, epoch } = agent.version;
+  if (isThread(agent)) {
+    if ("hawser.lease" in labels) return origin ? "waiting" : "running";
+    if ("hawser.asks" in labels || "answered" in labels || labels.status === "waiting") return "waiting";
+    return labels.status === "failed" || labels.status === "cancelled" || "hawser.crashed" in labels ? "failed" : "done";
+  }
+  if (!agent.agent.startsWith("runs/")) return undefined;
+  switch (labels.run) {
+    case "open":
+      return !agent.owner && epoch > 0 && !origin ? "crashed" : "running"; // an epoch means that a worker saved the version
+    case "waiting":
+      // The Python package (durable/journal.py) reports failures with these questions.
+      if (/(^| \| )The run was set aside: /.test(labels.question ?? "")) return "crashed";
+      return /(^| \| )The run has failed: /.test(labels.question ?? "") ? "failed" : "waiting";
+    case "sleeping":
+      return "waiting";
+    case "cancelled":
+      return "failed";
+    case "done":
+      return "done";
+  }
+  return undefined;
+}
