@@ -16,7 +16,7 @@ func TestComplete_Table(t *testing.T) {
 		words []string
 		want  string // the expected completions, separated by spaces
 	}{
-		{[]string{"st"}, "state"},
+		{[]string{"sta"}, "state"},
 		{[]string{"state", ""}, "save restore versions show diff rollback pin remove verify impact"},
 		{[]string{"state", "save", "--ex"}, "--expect-version"},
 		{[]string{"-o", "json", "cluster", "tr"}, "transfer"},

@@ -6,6 +6,7 @@ package main
 import (
 	"bufio"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"io"
 	"net"
@@ -207,6 +208,10 @@ func TestFolder_GoClientRestartsTheNode(t *testing.T) {
 	old := f.attach()
 	f.kill()
 	other, err := net.Listen("tcp", old.Endpoint)
+	// An exiting process loses its command line, for which kill waits, before its sockets are closed.
+	for end := time.Now().Add(time.Minute); errors.Is(err, syscall.EADDRINUSE) && time.Now().Before(end); time.Sleep(10 * time.Millisecond) {
+		other, err = net.Listen("tcp", old.Endpoint)
+	}
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -15,7 +15,7 @@ import (
 // WithoutCounts removes every number from every quota error, and keeps the advice.
 func TestWithoutCounts(t *testing.T) {
 	a := &table.Agent{ID: hawser.AgentID{Namespace: "default", Name: "a"}}
-	for _, err := range []error{quotaError("save", a, 7, 8, "bytes"), journalFull("begin effect", a, 7, 2, 8)} {
+	for _, err := range []error{quotaError("save", a.ID, 7, 8, "bytes"), journalFull("begin effect", a, 7, 2, 8)} {
 		refusal, _ := errors.AsType[*hawser.Error](err)
 		if got := WithoutCounts(refusal.Msg); strings.ContainsAny(got, "278") || !strings.Contains(got, "limit of bytes; ") {
 			t.Error(got)

@@ -39,7 +39,8 @@ func TestMutants_FindTheirText(t *testing.T) {
 // Claim: every expected detector exists, as a checker, a failure that a run can report, or a test
 // beside the file. Otherwise the mutant could never be detected.
 func TestMutants_FindersExist(t *testing.T) {
-	reports := sources(t, "../*.go") + sources(t, "../check/*.go") + sources(t, "../nemesis/*.go") + sources(t, "../testcluster/*.go") + sources(t, "../runner/*.go")
+	reports := sources(t, "../*.go") + sources(t, "../check/*.go") + sources(t, "../nemesis/*.go") + sources(t, "../testcluster/*.go") +
+		sources(t, "../runner/*.go") + sources(t, "../workload/*.go")
 	for _, m := range append(All(), Simulated()...) {
 		for _, name := range m.By {
 			if name != Ended && !strings.Contains(reports, name+`"`) {
