@@ -183,6 +183,41 @@ func TestStreams_Turns(t *testing.T) {
 	s.want("a", "turn-1=1 turn-1=2 commit:turn-1@2 turn-2=3 reset:turn-2 turn-3=4 reset:turn-3 turn-4=5 commit:turn-4")
 }
 
+// A new owner can run a finished agent again. The stream then stays open, also across a crash, until
+// the agent finishes again.
+func TestStreams_RerunOfFinishedAgent(t *testing.T) {
+	s := newStreamTester(t)
+	s.do(s.saving("a", "hawser.finished=true"))
+	s.wantRefusal(s.appending("a", chunks("", "p", "0")), hawser.ErrRefused)
+	s.takeOver("a")
+	s.want("a", "end:finished")
+	s.do(s.appending("a", chunks("", "p", "1")))
+	s.want("a", "turn-1=1")
+	s.takeOver("a")
+	s.want("a", "turn-1=1 reset:turn-1")
+	s.do(s.appending("a", chunks("", "q", "2")))
+	s.do(s.saving("a", "hawser.finished=true", hawser.LabelStreamed+"=q"))
+	s.wantRefusal(s.appending("a", chunks("", "r", "3")), hawser.ErrRefused)
+	s.want("a", "turn-1=1 reset:turn-1 turn-2=2 commit:turn-2@2 end:finished")
+}
+
+// The reset of a turn does not discard the chunks of a step that is named like that turn.
+func TestStreams_StepNamedLikeTurn(t *testing.T) {
+	s := newStreamTester(t)
+	for name, want := range map[string]string{
+		"a":      "step:turn-1=1 turn-x=2 turn-1=3 reset:turn-1 reset:step:turn-1",
+		"runs/a": "turn-1=1 turn-x=2 reset:turn-1",
+	} {
+		s.takeOver(name)
+		s.do(s.appending(name, chunks("turn-1", "p", "1"), chunks("turn-x", "p", "2")))
+		if name == "a" {
+			s.do(s.appending(name, chunks("", "q", "3"), hawser.StreamEntry{Reset: true}))
+		}
+		s.do(s.appending(name, hawser.StreamEntry{Step: "turn-1", Reset: true}))
+		s.want(name, want)
+	}
+}
+
 // The labels that the Python package gives to runs end their streams.
 func TestStreams_EndOfRuns(t *testing.T) {
 	s := newStreamTester(t)

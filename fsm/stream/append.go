@@ -101,8 +101,12 @@ func (c *Append) Apply(tx *table.Tx) (table.Result, error) {
 	if err != nil {
 		return table.Result{}, err
 	}
+	head, err := headOf(tx, a)
+	if err != nil {
+		return table.Result{}, err
+	}
 	hasChunks := slices.ContainsFunc(c.Entries, func(e hawser.StreamEntry) bool { return len(e.Values) > 0 })
-	if refusal, err := c.checkWriter(tx, a, hasChunks); err != nil || refusal != nil {
+	if refusal, err := c.checkWriter(tx, a, head, hasChunks); err != nil || refusal != nil {
 		return tx.RefuseOr(refusal, err)
 	}
 	if !s.Exists() && !hasChunks && !c.Close {
@@ -122,6 +126,9 @@ func (c *Append) Apply(tx *table.Tx) (table.Result, error) {
 			return table.Result{}, err
 		}
 	}
+	if hasChunks && head != nil && queue.IsFinished(head) {
+		s.rerunOf = head.Number
+	}
 	s.isClosed = c.Close || s.isClosed && !hasChunks
 	if s.isClosed && s.due == 0 { // lets Expire remove the record if the agent never gets a version
 		s.schedule(tx, tx.State.Time+s.ttl)
@@ -130,21 +137,25 @@ func (c *Append) Apply(tx *table.Tx) (table.Result, error) {
 	return res, s.store(tx, w.runs)
 }
 
-// checkWriter rejects a former owner, a missing agent, and chunks for a finished agent.
-func (c *Append) checkWriter(tx *table.Tx, a *table.Agent, hasChunks bool) (refusal, err error) {
-	if _, refusal, err := (claim.Claims{Tx: tx}).Authorise(opAppend, a, claim.Authority{Fence: c.Fence}); err != nil || refusal != nil {
+// checkWriter rejects a former owner and a missing agent. It also rejects chunks for a finished agent,
+// unless the writer has claimed the agent afterwards to run it again.
+func (c *Append) checkWriter(tx *table.Tx, a *table.Agent, head *table.VersionRecord, hasChunks bool) (refusal, err error) {
+	claims := claim.Claims{Tx: tx}
+	if _, refusal, err := claims.Authorise(opAppend, a, claim.Authority{Fence: c.Fence}); err != nil || refusal != nil {
 		return refusal, err
 	}
-	head, err := headOf(tx, a)
 	switch {
-	case err != nil:
-		return nil, err
 	case head == nil && c.Fence == 0:
 		return table.NotFound(opAppend, c.Agent, "there is no such agent; save or claim it first"), nil
-	case head != nil && hasChunks && queue.IsFinished(head):
-		return hawser.Errorf(hawser.CodeRefused, opAppend, c.Agent.String(), "the agent has finished, so its stream has ended"), nil
+	case head == nil || !hasChunks || !queue.IsFinished(head):
+		return nil, nil
 	}
-	return nil, nil
+	// A version that was saved without a fence has no epoch, so the times are compared too.
+	owner, err := claims.Owner(a)
+	if err != nil || owner != nil && owner.Number != head.Epoch && owner.Since >= head.Created {
+		return nil, err
+	}
+	return hawser.Errorf(hawser.CodeRefused, opAppend, c.Agent.String(), "the agent has finished, so its stream has ended; claim the agent to run it again"), nil
 }
 
 func (c *Append) checkLimits(tx *table.Tx, s *record) (refusal, err error) {

@@ -44,7 +44,10 @@ func Read(view *table.Tx, id hawser.AgentID, after uint64) (Page, error) {
 	}
 	head, err := headOf(view, a)
 	if head != nil {
-		p.End, p.Created = endOf(head), a.Created
+		p.Created = a.Created
+	}
+	if head != nil && head.Number != s.rerunOf {
+		p.End = endOf(head)
 	}
 	if p.End == "" && s.isClosed {
 		p.End = "closed"

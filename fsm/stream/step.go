@@ -5,10 +5,15 @@ package stream
 
 import (
 	"strconv"
+	"strings"
 
 	"github.com/hawserdb/hawser"
+	"github.com/hawserdb/hawser/fsm/queue"
 	"github.com/hawserdb/hawser/fsm/table"
 )
+
+// turnPrefix precedes the number in the name of a turn.
+const turnPrefix = "turn-"
 
 // edit collects the events that one command adds to a stream.
 type edit struct {
@@ -31,24 +36,35 @@ func (w *edit) apply(e *hawser.StreamEntry) error {
 		w.applyToTurn(e)
 		return nil
 	}
-	s := w.stream
-	known, err := s.step(w.tx, e.Step)
+	s, name := w.stream, stepName(w.agent.ID, e.Step)
+	known, err := s.step(w.tx, name)
 	if err != nil {
 		return err
 	}
 	if known.last != 0 && (e.Reset || len(e.Values) > 0 && e.Attempt != known.attempt) {
-		w.add(run{kind: hawser.StreamReset, step: e.Step})
-		w.tx.Drop(s.stepKey(e.Step))
+		w.add(run{kind: hawser.StreamReset, step: name})
+		w.tx.Drop(s.stepKey(name))
 	}
 	if len(e.Values) > 0 {
 		w.beginsAttempt = w.beginsAttempt || known.attempt != e.Attempt
-		w.add(run{kind: hawser.StreamChunk, step: e.Step, values: e.Values})
-		w.tx.Put(s.stepKey(e.Step), table.Encode(nil, &stepRecord{e.Attempt, s.last}))
+		w.add(run{kind: hawser.StreamChunk, step: name, values: e.Values})
+		w.tx.Put(s.stepKey(name), table.Encode(nil, &stepRecord{e.Attempt, s.last}))
 	}
 	if e.Commit {
-		w.add(run{kind: hawser.StreamCommit, step: e.Step})
+		w.add(run{kind: hawser.StreamCommit, step: name})
 	}
 	return nil
+}
+
+// stepName returns the name under which readers see a named step. A step that is named like a turn
+// gets a prefix, because a reset of either would discard the chunks of both. Durable runs have no
+// turns, so their steps keep their names.
+func stepName(id hawser.AgentID, step string) string {
+	number, hasPrefix := strings.CutPrefix(step, turnPrefix)
+	if _, err := strconv.ParseUint(number, 10, 64); !hasPrefix || err != nil || strings.HasPrefix(id.Name, queue.Runs+"/") {
+		return step
+	}
+	return "step:" + step
 }
 
 func (w *edit) applyToTurn(e *hawser.StreamEntry) {
@@ -68,7 +84,7 @@ func (w *edit) applyToTurn(e *hawser.StreamEntry) {
 	}
 }
 
-func (s *record) turnName() string { return "turn-" + strconv.FormatUint(s.turns, 10) }
+func (s *record) turnName() string { return turnPrefix + strconv.FormatUint(s.turns, 10) }
 
 // closeTurn ends the open turn with a reset or a commit.
 func (w *edit) closeTurn(kind hawser.StreamEventType, version uint64) {

@@ -25,6 +25,9 @@ type record struct {
 	ttl, due int64
 	// isClosed is set if a writer has ended the stream.
 	isClosed bool
+	// rerunOf is the number of a finished version after which a new owner has streamed, or 0. That
+	// version does not end the stream.
+	rerunOf uint64
 	// turns counts the turns. If the last turn is open, turnAttempt is its attempt, and turnEpoch
 	// is the agent's epoch when it began.
 	turns, turnEpoch uint64
@@ -58,7 +61,7 @@ func (s *record) Exists() bool { return s.begun != 0 }
 // Fields implements [table.Record].
 func (s *record) Fields(f *table.Fields) {
 	f.Format()
-	f.Uint(&s.begun, &s.expired, &s.last, &s.bytes, &s.turns, &s.turnEpoch, &s.appends, &s.writersEpoch)
+	f.Uint(&s.begun, &s.expired, &s.last, &s.bytes, &s.turns, &s.turnEpoch, &s.appends, &s.writersEpoch, &s.rerunOf)
 	f.Int63(&s.ttl, &s.due, &s.window)
 	f.Bool(&s.isClosed)
 	f.String(&s.turnAttempt)
