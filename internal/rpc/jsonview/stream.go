@@ -4,8 +4,10 @@
 package jsonview
 
 import (
+	"bytes"
 	"encoding/json"
 	"strconv"
+	"strings"
 
 	"github.com/hawserdb/hawser"
 )
@@ -13,6 +15,7 @@ import (
 // AppendStreamEvent appends an event of an output stream to dst, as a JSON object without line
 // breaks. It copies the event's value unchanged. If withID is set, the object includes the position.
 func AppendStreamEvent(dst []byte, e *hawser.StreamEvent, withID bool) []byte {
+	start := len(dst)
 	dst = append(append(append(dst, `{"type":"`...), e.Type.String()...), '"')
 	if withID {
 		dst = append(e.Position.AppendTo(append(dst, `,"id":"`...)), '"')
@@ -29,7 +32,19 @@ func AppendStreamEvent(dst []byte, e *hawser.StreamEvent, withID bool) []byte {
 	if e.Reason != "" {
 		dst = appendString(append(dst, `,"reason":`...), e.Reason)
 	}
-	return append(dst, '}')
+	return escapeLineBreaks(append(dst, '}'), start)
+}
+
+// unicodeLineBreaks escapes the line breaks that JSON allows in strings. Some HTTP clients, such as
+// Python's httpx, split lines at them.
+var unicodeLineBreaks = strings.NewReplacer("\u0085", `\u0085`, "\u2028", `\u2028`, "\u2029", `\u2029`)
+
+// escapeLineBreaks applies unicodeLineBreaks to the JSON text in dst[start:].
+func escapeLineBreaks(dst []byte, start int) []byte {
+	if !bytes.ContainsAny(dst[start:], "\u0085\u2028\u2029") {
+		return dst
+	}
+	return append(dst[:start], unicodeLineBreaks.Replace(string(dst[start:]))...)
 }
 
 // appendString appends s as a JSON string. It allocates only if s needs escapes.
