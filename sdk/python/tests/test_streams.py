@@ -82,6 +82,76 @@ def test_the_chunks_of_a_recorded_effect_survive_a_repeated_turn(hawser, agent):
     assert trace(read(agent)) == ["answer 1", "<reset>", "answer 2", "<commit>", "!", "<reset>", "!", "<commit>", "<end>"]
 
 
+@pytest.mark.parametrize("before", ["", "a"])
+def test_a_value_that_is_streamed_during_a_save_belongs_to_the_next_commit(hawser, agent, monkeypatch, before):
+    def step(turn):
+        save = turn.agent._save_encoded
+
+        def save_and_stream(*args, **options):
+            saved = save(*args, **options)
+            turn.stream("b")  # as another thread would, before the step learns of the save
+            return saved
+
+        if before:
+            turn.stream(before)
+        with monkeypatch.context() as patch:
+            patch.setattr(turn.agent, "_save_encoded", save_and_stream)
+            turn.save()
+        turn.stream("c")
+        return Done
+
+    hawser.run(agent.name, step, start={})
+    assert trace(read(agent)) == ([before, "<commit>"] if before else []) + ["b", "c", "<commit>", "<end>"]
+
+
+def test_an_agent_that_runs_inside_an_effect_has_its_own_chunks(hawser, agent):
+    inner = hawser.agent(agent.name + "-inner")
+
+    def inner_step(turn):
+        turn.stream("inner")
+        return Done
+
+    def step(turn):
+        def delegate():
+            turn.stream("outer")
+            hawser.run(inner.name, inner_step, start={})
+
+        turn.effect("delegate", delegate)
+        return Done
+
+    hawser.run(agent.name, step, start={})
+    assert trace(read(agent)) == ["outer", "<commit>", "<end>"]
+    assert trace(read(inner)) == ["inner", "<commit>", "<end>"]
+
+
+def test_a_finished_agent_streams_when_it_runs_again(hawser, agent):
+    def step(turn):
+        turn.stream("a")
+        return Done
+
+    for _ in range(2):
+        hawser.run(agent.name, step, start={})
+    assert trace(read(agent)) == ["a", "<commit>", "a", "<commit>", "<end>"]
+
+
+def test_a_writer_warns_once_while_the_cluster_cannot_append(hawser, agent, monkeypatch, caplog):
+    request, failures = Hawser._request, [HawserError("this needs feature level 4", code="unavailable", retry="backoff")] * 2
+
+    async def fail_twice(self, method, path, **options):
+        if path.startswith("streams/") and failures:
+            raise failures.pop()
+        return await request(self, method, path, **options)
+
+    def step(turn):
+        turn.stream("a")
+        return Done
+
+    monkeypatch.setattr(Hawser, "_request", fail_twice)
+    hawser.run(agent.name, step, start={})
+    assert trace(read(agent)) == ["a", "<commit>", "<end>"]
+    assert caplog.text.count("feature level 4") == 1
+
+
 def test_serve_streams_to_an_async_reader(db):
     async def main():
         hawser, stop, seen = AsyncHawser(), asyncio.Event(), asyncio.Event()

@@ -189,7 +189,7 @@ class StreamWriter:
             return
         self._sequence += 1
         fields = b'"writer":"%b","sequence":%d,"entries":[%b]' % (self._id.encode(), self._sequence, b",".join(_entries(batch)))
-        end = now() + self._linger
+        end, has_warned = now() + self._linger, False
         while True:
             agent, sent_at = self._agent(), now()
             ttl = agent._db._stream_ttl_ms
@@ -202,6 +202,9 @@ class StreamWriter:
                     hold._lose(error.detail)  # the next attempt raises OwnershipLost, unless the agent is claimed again
                 elif error.retry == "never" or error.code == "unimplemented" or now() >= end:
                     raise
+                elif not has_warned:
+                    has_warned = True
+                    log.warning("agent %r cannot append to its output stream, and will retry: %s", agent.name, error)
                 await Wait(RETRY_DELAY)
             else:
                 self._next_request = sent_at + answer.json().get("pause_ms", 0) / 1000

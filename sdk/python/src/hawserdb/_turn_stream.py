@@ -5,9 +5,10 @@
 
 from __future__ import annotations
 
+import contextlib
 import contextvars
 import threading
-from collections.abc import Callable
+from collections.abc import Callable, Iterator
 from typing import TYPE_CHECKING, Any
 
 from ._stream_writer import Output, StreamWriter, encode_chunk
@@ -59,6 +60,8 @@ class TurnStream:
         self._own = own
         self._output: Output | None = None  # the chunks since the last save
         self._effects: list[Output] = []
+        self._outer_effect = _effect.get()  # an effect that runs this whole agent; the turn's chunks do not belong to it
+        self._deferred: list[bytes] | None = None  # the values that were streamed during the save in flight
         self._is_closed = False
 
     @property
@@ -73,11 +76,13 @@ class TurnStream:
             writer = own._writer = own._writer or StreamWriter(lambda: own)
             if self._is_closed:
                 return writer
-            if effect and not effect.has_returned:
+            if effect and effect is not self._outer_effect and not effect.has_returned:
                 if not effect.output:
                     effect.output = Output(writer, effect.name)
                     self._effects.append(effect.output)
                 effect.output.add(data)  # raises no error, which would leave the effect's outcome unknown
+            elif self._deferred is not None:
+                self._deferred.append(data)
             else:
                 own.check()
                 self._output = self._output or Output(writer)
@@ -92,6 +97,21 @@ class TurnStream:
         for output in (self._output, *self._effects):
             if output:
                 output.check()
+
+    @contextlib.contextmanager
+    def saving(self) -> Iterator[None]:
+        """Defer the values that other threads and tasks stream during a save, because the next save must commit them."""
+        with _creating:
+            self._deferred = self._deferred or []
+        try:
+            yield
+        finally:
+            with _creating:
+                deferred, self._deferred = self._deferred, None
+                if deferred and (writer := self._own._writer):
+                    self._output = self._output or Output(writer)
+                    for data in deferred:
+                        self._output.add(data)
 
     def labels(self) -> dict[str, str]:
         """Return the labels with which a save commits the turn."""

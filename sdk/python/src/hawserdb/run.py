@@ -292,9 +292,10 @@ class Turn(Generic[S]):
 
     async def _save_now(self) -> None:
         await self._resume()
-        await self._flush()
-        with self._waiting(""):
-            await self._save(self)
+        with self._stream.saving():
+            await self._flush()
+            with self._waiting(""):
+                await self._save(self)
 
     def check(self) -> None:
         """Check that this process still owns the agent. Call it during long steps.
