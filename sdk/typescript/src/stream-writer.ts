@@ -147,13 +147,14 @@ export class StreamWriter {
     const own = this.#own;
     const head = JSON.stringify({ writer: this.#id, sequence: ++this.#sequence, ttl_ms: own.db.streamTtl });
     const body = `${head.slice(0, -1)},"entries":[${entriesOf(items)}]}`;
-    for (;;) {
+    for (let isFirst = true; ; isFirst = false) {
       const headers = { "Content-Type": json, ...own.fence() };
       try {
         const answer = await own.db.call("POST", `streams/${own.name}`, { headers, body, signal: own.signal });
         return (answer.json() as { pause_ms: number }).pause_ms;
       } catch (error) {
         if (!(error instanceof HawserError) || error.retry === "never") throw error;
+        if (isFirst) console.warn(`hawserdb: agent ${own.name}: cannot append to the stream, and will retry: ${error.detail}`);
       }
       await sleep(retryPause, own.signal);
     }

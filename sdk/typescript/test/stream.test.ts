@@ -3,7 +3,7 @@
 
 import assert from "node:assert/strict";
 import { after, before, test } from "node:test";
-import { type Agent, done, Hawser, type Step, type StreamEvent } from "../src/index.js";
+import { type Agent, done, Hawser, HawserError, type Step, type StreamEvent } from "../src/index.js";
 import { type Server, startServer } from "../src/testing.js";
 import { relayTo, until } from "./relay.js";
 
@@ -61,6 +61,23 @@ test("a reader that arrives first gets every value unchanged, and can resume aft
     ],
   );
   for (const [i, { id }] of events.entries()) assert.deepEqual(await eventsOf(agent, id), events.slice(i + 1));
+});
+
+test("a writer warns once while the cluster cannot append", async (t) => {
+  const warn = t.mock.method(console, "warn", () => {});
+  const db = new Hawser(hawser.url);
+  const call = db.call.bind(db);
+  let failures = 2;
+  db.call = async (method, path, request) => {
+    if (!path.startsWith("streams/") || failures-- <= 0) return call(method, path, request);
+    throw new HawserError({ code: "unavailable", retry: "backoff", detail: "this needs feature level 4" });
+  };
+  const step: Step<State> = async (turn) => {
+    await turn.stream("a");
+    return done;
+  };
+  assert.deepEqual(await streamOf("warns", step, db), ["a", "<commit>", "<end>"]);
+  assert.equal(warn.mock.calls.filter((warning) => String(warning.arguments[0]).includes("feature level 4")).length, 1);
 });
 
 test("the first chunk needs no flush, and later chunks are batched within the limits of an append", async () => {
