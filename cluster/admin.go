@@ -174,7 +174,7 @@ func (n *Node) logAdminToken(record *access.Record, isNew bool) {
 	case err == nil && isValidToken(record, own):
 		n.log.Warn("access control is on; this file contains the initial administrator token: store the token safely, then delete the file",
 			"file", path, "next", string(hawser.Suggest("hawser token create NAME", nil, "--token-file", path)))
-	case err == nil: // the cluster adopted another leader's token, or this token was replaced
+	case err == nil: // the cluster adopted a token from another leader, or the token in this file was replaced
 		if err := n.dir.FS().Remove(path); err != nil {
 			n.log.Warn("the token in this file is not valid; the file can be deleted", "file", path, "error", err)
 		}

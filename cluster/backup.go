@@ -227,7 +227,7 @@ func (n *Node) unchangedSince(ctx context.Context, a *snapshot.Archive) (_ bool,
 	}
 	defer func() { err = errors.Join(err, view.Close()) }()
 	header, access, err := archiveHead(view, a.Header().CreatedAt)
-	header.Position, header.Extended = a.Header().Position, a.Header().Extended // garbage collection advances the position too
+	header.Position, header.Extended = a.Header().Position, a.Header().Extended // ignore differences in the change log position, because garbage collection advances it too
 	if err != nil || header != a.Header() {
 		return false, err
 	}
@@ -256,7 +256,7 @@ func (n *Node) announceArchiveSize() {
 	if !ok {
 		return
 	}
-	if metrics, err := n.machine.Metrics(); err == nil { // an upload also works without an estimate
+	if metrics, err := n.machine.Metrics(); err == nil { // ignore an error, because the backup also works without a size estimate
 		hinter.ExpectSize(int64(metrics.DiskBytes)) //nolint:gosec // a disk size fits in an int64
 	}
 }

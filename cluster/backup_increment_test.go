@@ -88,15 +88,16 @@ func (b *backedUp) await(what string) (newest backupstore.File) {
 	return newest
 }
 
-// start saves until the cluster has a chain.
+// start saves until the cluster has written an archive and an increment that continues it.
 func (b *backedUp) start() {
 	b.t.Helper()
 	for b.save(); !b.await("the first backups").IsIncrement(); b.save() {
 	}
 }
 
-// Claim: one chain continues when its writer or the leader dies, and when an increment is lost. An idle
-// cluster writes nothing. The metric shows the age of the changes that no backup contains.
+// Claim: the increments keep extending the same archive when the node that writes them or the
+// leader dies, and when an increment is lost. An idle cluster writes nothing. The metric for the
+// backup lag shows the age of the changes that no backup contains.
 func TestIncrements_Continue(t *testing.T) {
 	testutil.Medium(t)
 	simtest.Run(t, func(t *testing.T) {

@@ -28,7 +28,8 @@ func TestBackup_Schedule(t *testing.T) {
 			cfg.Backup = cluster.Backup{To: place, Every: 2 * time.Second}
 		}))
 		saves := 0
-		// holds saves an agent, and then waits for an archive that contains every save so far.
+		// The function holds saves an agent, and then waits for an archive that contains every save
+		// so far.
 		holds := func(what string) {
 			t.Helper()
 			if _, err := c.Client().Agent("a").Save(t.Context(), fmt.Append(nil, saves), client.Overwrite()); err != nil {
@@ -98,8 +99,8 @@ func TestBackup_Purge(t *testing.T) {
 				t.Fatal(err)
 			}
 		}
-		// holding counts the archives that contain the agent, and the archives that contain an
-		// intact copy of the fork.
+		// The function holding counts the archives that contain the purged agent, and the archives
+		// that contain an intact copy of its fork.
 		holding := func() (agents, forks int, err error) {
 			complete, _, err := backupstore.List(t.Context(), place, "")
 			for _, f := range complete {

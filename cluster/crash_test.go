@@ -219,9 +219,10 @@ func (l *crashRun) crashAt(p point, c crash, random *rand.Rand) {
 	l.serve(d, p.saved)
 }
 
-// peek briefly starts each node alone, and compares its term and last index with had. Elections are
-// disabled, because an election would sync files and so hide a missing sync during startup.
-// Afterwards d contains the files as those starts left them.
+// peek briefly starts each node alone, and checks that its term and last index are not lower than
+// those recorded in had. It then records the new values in had. Elections are disabled, because an
+// election would sync files and so hide a missing sync during startup. Afterwards d contains the
+// files as those starts left them.
 func (l *crashRun) peek(d *simdisk.Disk, had []reached) {
 	l.t.Helper()
 	for i, before := range had {
@@ -235,8 +236,8 @@ func (l *crashRun) peek(d *simdisk.Disk, had []reached) {
 		now.term, now.last = cluster.Reach(n)
 		d.Restart(simdisk.Kill)
 		n.Crash()
-		// A node with term 1 and no entry was only partly bootstrapped, and its next start resets
-		// the term.
+		// Allow a lower term if the node had no log entry. A node with term 1 and no entry was only
+		// partly bootstrapped, and its next start resets the term.
 		if before.id != "" && (now.id != before.id || now.last < before.last || now.term < before.term && before.last > 0) {
 			l.t.Fatalf("node %d started with %+v, and after the next crash with %+v", i+1, before, now)
 		}

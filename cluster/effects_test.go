@@ -30,7 +30,7 @@ type bank struct {
 	*httptest.Server
 
 	mu       sync.Mutex
-	requests map[string]int // by key
+	requests map[string]int // number of requests for each idempotency key
 	paid     map[string]string
 }
 
@@ -252,7 +252,7 @@ func TestEffects_PaidOnceAcrossEveryKindOfRollback(t *testing.T) {
 				if e := cp.Effects[0]; e.ID != "charge" || e.State != hawser.EffectDone || string(e.Result) != "receipt 1" {
 					t.Errorf("told of %+v", e)
 				}
-				for range 2 { // repeat steps 8 and 9
+				for range 2 { // redo the agent's two saves after the rollback, for its steps 8 and 9
 					if _, err := a.Save(t.Context(), []byte("again")); err != nil {
 						t.Fatal(err)
 					}

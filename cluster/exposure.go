@@ -47,8 +47,9 @@ const (
 	probeFull
 )
 
-// probeView returns the level of detail for a caller. cluster is zero if the node has not joined a
-// cluster yet. mayRead is true if the caller has proved the right to read everything.
+// probeView returns how much detail the probes and metrics show to a caller. cluster is zero if the
+// node has not joined a cluster yet. mayRead is true if the caller has proved the right to read
+// everything.
 func (c Config) probeView(cluster datadir.ClusterID, mayRead bool) probeView {
 	switch {
 	case c.Insecure || listener.IsLoopback(c.HTTPAddr) || !cluster.IsZero() && !cluster.HasSafeDefaults() || mayRead:

@@ -59,7 +59,8 @@ func (n *Node) transferWhenSlow(ctx context.Context, t leader.Term) {
 			return
 		}
 		t.Logger.Warn("this leader is slow; transferring leadership", "to", to, "reason", reason)
-		// Raft's own leadership transfer would wait until the target has this node's whole log.
+		// Ask the target to campaign, because Raft's own leadership transfer would wait until the
+		// target has this node's whole log.
 		if err := n.requestCampaign(ctx, to, t.Number); err != nil && ctx.Err() == nil {
 			t.Logger.Warn("failed to transfer leadership", "to", to, "error", err)
 		}

@@ -310,8 +310,8 @@ func TestMessages_InboxResumes(t *testing.T) {
 	})
 }
 
-// stage is the state of one agent of the pipeline: a count per message and, for the last agent, the
-// order of arrival.
+// stage is the state of one agent in the test's pipeline of agents. It counts how often the agent
+// has seen each message.
 type stage struct {
 	Seen map[string]int `json:"seen"`
 }
@@ -513,8 +513,9 @@ func TestMessages_Pipeline(t *testing.T) {
 	}
 }
 
-// feed sends a third of n messages to the first agent, using contexts that end at random points. It
-// retries each message until the send is confirmed.
+// feed sends every third of n messages to the first agent of the pipeline, starting with the
+// message numbered part. Some sends use contexts that end at random points. feed retries each
+// message until the send is confirmed.
 func feed(ctx context.Context, t *testing.T, c *client.Client, part, n int, unknown *atomic.Int64) {
 	t.Helper()
 	s := c.Sender()

@@ -38,7 +38,7 @@ func seriesOf[T prometheus.Collector](s *librarySink, kind byte, parts []string,
 	found := s.series[string(key)]
 	s.mu.RUnlock()
 	if found != nil {
-		return found.(T) // the key includes the type
+		return found.(T) // the assertion is safe, because the map key includes the type of the series
 	}
 	name := metricNameReplacer.Replace(strings.Join(parts, "_"))
 	opts := prometheus.Opts{Name: name, Help: name, ConstLabels: prometheus.Labels{}}

@@ -119,7 +119,7 @@ func (n *Node) openDirectory(ctx context.Context) error {
 	n.log = n.log.With("node", n.id)
 	if mode := dir.Shared(); mode != 0 {
 		level := slog.LevelWarn
-		if info, err := dir.FS().Stat(dir.Path()); err == nil && info.Mode()&fs.ModeSetgid != 0 && mode&0o007 == 0 { // the mode that fsGroup sets
+		if info, err := dir.FS().Stat(dir.Path()); err == nil && info.Mode()&fs.ModeSetgid != 0 && mode&0o007 == 0 { // Kubernetes sets such a mode for a volume with an fsGroup
 			level = slog.LevelInfo
 		}
 		n.log.Log(ctx, level, "the data directory is accessible to users other than its owner; this is expected if the platform sets the mode, as Kubernetes does for fsGroup",

@@ -79,7 +79,7 @@ func (s openStream) call(method string, req proto.Message) codes.Code {
 	return codes.Code(m.GetAnswers()[0].GetStatus())
 }
 
-// both saves an agent and reads it.
+// both saves an agent and then restores it, and returns the status codes of the two calls.
 func (s openStream) both(agent string) [2]codes.Code {
 	s.t.Helper()
 	save := saveRequest(agent, []byte("state"), 0)

@@ -25,7 +25,7 @@ func TestAuthorizePeer_NonMember(t *testing.T) {
 	starting.discovery, member.discovery = &discovery{node: starting}, &discovery{node: member}
 	close(member.joined)
 
-	// Each pair holds the codes before and after the node has joined a cluster.
+	// Each pair holds the result codes of a call before and after the node has joined a cluster.
 	always, onceJoined := [2]hawser.Code{hawser.CodeOK, hawser.CodeOK}, [2]hawser.Code{hawser.CodeUnavailable, hawser.CodeOK}
 	listed := map[string][2]hawser.Code{
 		"Promise": always, "Ping": always, "Term": always, "ReadIndex": always, "Recall": always,

@@ -19,7 +19,8 @@ import (
 	"github.com/hawserdb/hawser/internal/testutil/simtest"
 )
 
-// askDue starts a call that waits for one agent of the served prefix "chat".
+// askDue starts a ClaimDue call that registers the prefix "chat" as a queue, and waits for one due
+// agent under it.
 func askDue(t *testing.T, worker *client.Client) <-chan []client.DueClaim {
 	t.Helper()
 	got := make(chan []client.DueClaim, 1)
@@ -96,8 +97,8 @@ func TestClaimDue_ServesCallsInOrder(t *testing.T) {
 	})
 }
 
-// A waiting call survives the loss of the leader, and gets the agent of a worker that has died. The
-// dead worker's share of a limit is freed with it.
+// A waiting ClaimDue call survives the loss of the leader, and gets the agent of a worker that has
+// died. The dead worker's claim then no longer counts against the concurrency limit.
 func TestClaimDue_AfterFailures(t *testing.T) {
 	simtest.Run(t, func(t *testing.T) {
 		c := simtest.StartCluster(t, 3)
@@ -111,7 +112,7 @@ func TestClaimDue_AfterFailures(t *testing.T) {
 		awaitWorkers(t, c, 1)
 		c.Restart(c.KillLeader())
 		awaitWorkers(t, c, 1)
-		c.Kill(follower) // the first worker knows no other node
+		c.Kill(follower) // cut off the first worker, which knows only this node
 		if due := wantDue(t, waiting, "chat/a", hawser.DueExpired); due.Failures != 1 {
 			t.Errorf("%d failures after one expiry", due.Failures)
 		}
@@ -133,8 +134,8 @@ func TestClaimDue_ManyStatesThroughAFollower(t *testing.T) {
 	})
 }
 
-// Below feature level 4 the calls ask for an upgrade. Runs that were started meanwhile become due when
-// the level rises.
+// Below feature level 4, calls that use queues fail with an error that asks for an upgrade.
+// Workflow runs that were started meanwhile become due when the level rises.
 func TestClaimDue_AcrossAnUpgrade(t *testing.T) {
 	simtest.Run(t, func(t *testing.T) {
 		c := simtest.StartCluster(t, 1, func(cfg *cluster.Config) {
@@ -158,7 +159,8 @@ func TestClaimDue_AcrossAnUpgrade(t *testing.T) {
 	})
 }
 
-// A worker claims and lists only the queues under its rules, also through a follower.
+// A worker can claim from and list only the queues that its access rules cover, even if it calls a
+// follower.
 func TestAccess_Queues(t *testing.T) {
 	simtest.Run(t, func(t *testing.T) {
 		c := simtest.StartCluster(t, 3)
@@ -195,7 +197,8 @@ func TestAccess_Queues(t *testing.T) {
 	})
 }
 
-// WakeAt rejects a queue that the cluster would ignore, and normalizes the others as it does names.
+// A save with WakeAt fails if it names a queue that the cluster would ignore. Valid queue names are
+// normalized in the same way as agent names.
 func TestWakeAt_ChecksTheQueue(t *testing.T) {
 	simtest.Run(t, func(t *testing.T) {
 		c := simtest.Start(t)

@@ -164,7 +164,7 @@ func TestCluster_AlteredContentIsRepaired(t *testing.T) {
 	})
 }
 
-// alterKeyframes flips one bit in the first content of each segment on a stopped node.
+// alterKeyframes flips one bit in the keyframe at the start of each segment on a stopped node.
 func alterKeyframes(t *testing.T, dir string) {
 	t.Helper()
 	_, db, err := engine.OpenStoreDir(dir, engine.Options{})

@@ -61,7 +61,7 @@ func changeSecret(t *testing.T, place int) {
 	leader := c.Leader()
 	order := slices.Insert(slices.DeleteFunc(slices.Clone(all), func(i int) bool { return i == leader }), place, leader)
 	give(order[0], next, 1)
-	for _, i := range order[1:] { // these nodes connect with the first secret again
+	for _, i := range order[1:] { // restart one of the other followers, which must then connect with the first secret again
 		if i != leader {
 			c.Stop(i)
 			c.Restart(i)
@@ -139,7 +139,7 @@ func writeSecret(t *testing.T, path, text string) {
 	}
 }
 
-// allAlive asks one node for its own view of the members.
+// allAlive returns an error unless the node at endpoint sees all members as alive.
 func allAlive(t *testing.T, endpoint string) error {
 	t.Helper()
 	one, err := simtest.Client(client.Config{Endpoints: []string{endpoint}})

@@ -30,7 +30,7 @@ const (
 	// streams have in transit. The window is replenished when the node receives the bytes, not when
 	// a handler reads them, so one stream cannot block the others.
 	connWindow = 4 << 20
-	// maxResponseBytes exceeds the largest page of a list.
+	// maxResponseBytes limits one response message. It exceeds the largest page of a list.
 	maxResponseBytes = 4 << 20
 	// streamWorkers is the number of goroutines that are reused between calls, keeping their grown
 	// stacks. Further calls get new goroutines.

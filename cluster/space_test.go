@@ -33,7 +33,7 @@ import (
 // spaceKept is the number of versions that retention keeps.
 const spaceKept = 10
 
-// series holds the states that every agent saves.
+// series holds a sequence of states. Every agent in the test saves the same sequence.
 type series struct {
 	states [][]byte
 	sums   []hawser.Hash

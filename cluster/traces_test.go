@@ -64,7 +64,7 @@ func saveHistory(t *testing.T, c *hawsertest.Cluster, writer *client.Client, nam
 	killed := -1
 	defer func() {
 		if killed >= 0 {
-			c.Restart(killed) // also after a failure, or the next history would fail too
+			c.Restart(killed) // restart even after a test failure, or the test of the next history would fail too
 		}
 	}()
 	var sums []hawser.Hash

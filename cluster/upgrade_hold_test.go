@@ -47,7 +47,7 @@ func TestNode_HoldsAnUpgrade(t *testing.T) {
 			simtest.Run(t, func(t *testing.T) {
 				c := start(t, commit, cluster.HoldUntilFinished)
 				await(t, c, true)
-				time.Sleep(1500 * time.Millisecond) // without the hold the level rises within a second
+				time.Sleep(1500 * time.Millisecond) // if the upgrade were not held, the feature level would rise within a second
 				await(t, c, true)
 				for range 2 {
 					if level, err := c.Client().Cluster().FinishUpgrade(t.Context()); err != nil || level != fsm.MaxLevel {

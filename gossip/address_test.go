@@ -42,8 +42,8 @@ func (d *fakeDNS) LookupNetIP(context.Context, string, string) ([]netip.Addr, er
 	return []netip.Addr{ip}, err
 }
 
-// A pool on a wildcard address detects that its name was stale. A pool on one IP address ignores a
-// stale or missing name.
+// A pool that is bound to a wildcard address detects that the DNS record of its advertised host
+// name was stale. A pool that is bound to one IP address ignores a stale or missing record.
 func TestPool_AddressChanged(t *testing.T) {
 	var record fakeDNS
 	named := func(bind string) option {

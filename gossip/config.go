@@ -40,8 +40,9 @@ type Config struct {
 	// free one.
 	BindAddr string
 	// AdvertiseAddr is the host:port advertised to other nodes. Empty means the bound address, and
-	// port 0 means the bound port. A host name yields to a BindAddr with a specific IP address,
-	// unless the name leads to that address through NAT. See also [Pool.AddressChanged].
+	// port 0 means the bound port. If the host is a name and BindAddr has a specific IP address,
+	// the pool advertises that IP address, unless the name leads to it through NAT. See also
+	// [Pool.AddressChanged].
 	AdvertiseAddr string
 	// Resolver resolves the host name in AdvertiseAddr. Nil uses the system's resolver.
 	Resolver Resolver
@@ -62,7 +63,8 @@ type Config struct {
 	// Seeds returns the gossip addresses to join. It is called before each round of joins and may
 	// be nil. The result may include this node's address.
 	Seeds func() []string
-	// RejoinEvery is the interval of joins; zero is [DefaultRejoinEvery].
+	// RejoinEvery is the interval between attempts to join the seeds that are not live members.
+	// Zero selects [DefaultRejoinEvery].
 	RejoinEvery time.Duration
 	// Ports opens the sockets. Nil uses the host's network.
 	Ports Ports

@@ -71,7 +71,7 @@ func (u gatedHandler) WithGroup(name string) slog.Handler {
 	return gatedHandler{u.Handler.WithGroup(name), u.gate}
 }
 
-// close discards all later records.
+// close makes the log handlers that use g discard all later log records.
 func (g *gate) close() {
 	g.mu.Lock()
 	defer g.mu.Unlock()

@@ -69,7 +69,7 @@ const (
 	maxGone  = 64
 )
 
-// table holds the members reported by the delegates.
+// table holds the members that memberlist has reported through its callbacks.
 type table struct {
 	self string
 

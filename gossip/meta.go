@@ -45,8 +45,8 @@ const (
 
 // Meta is the metadata that a node publishes.
 type Meta struct {
-	// PeerAddress, ClientAddress and HTTPAddress are where the node listens
-	// (host:port), at most [MaxAddress] bytes each; empty for unknown.
+	// PeerAddress, ClientAddress and HTTPAddress are the addresses at which the node listens, as
+	// host:port. Each has at most [MaxAddress] bytes, and is empty if it is unknown.
 	PeerAddress   string
 	ClientAddress string
 	HTTPAddress   string

@@ -142,7 +142,7 @@ func (p *Pool) acquire() (end func()) {
 
 func (p *Pool) sendUpdate() {
 	defer p.acquire()()
-	if p.left || p.closed { // memberlist would panic, because it forgets a node that left
+	if p.left || p.closed { // an update would make memberlist panic, because memberlist forgets a node that has left
 		return
 	}
 	// Ignore a timeout, which means that there are no other members. New members get the metadata

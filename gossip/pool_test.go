@@ -126,8 +126,8 @@ func TestPool_ConvergesAndSpreadsMetadata(t *testing.T) {
 	}
 }
 
-// Claim: Answered reflects the last ten probes once enough were due, and drops for all members when
-// the probing node is short of CPU.
+// Claim: Member.Answered reflects up to the last ten probes, once a member has been alive for long
+// enough to get an estimate. It drops for all members when the probing node is short of CPU.
 func TestTable_Answered(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		tab := newTable("a")

@@ -24,7 +24,7 @@ type seeder struct {
 	own []string
 }
 
-// run joins at once and then at intervals until ctx ends.
+// run tries to join the seeds at once, and then at intervals until ctx ends.
 func (s *seeder) run(ctx context.Context) {
 	timer := time.NewTimer(0)
 	defer timer.Stop()

@@ -86,8 +86,8 @@ func shapes() (all []shape) {
 	return all
 }
 
-// checkDecidable fails on a deadlock, that is, if yes votes and the initiators' commits do not
-// decide all transactions.
+// checkDecidable fails the test on a deadlock. A model state is deadlocked if some transaction
+// stays undecided although all participants vote yes and all initiators commit.
 func (e *explorer) checkDecidable(w world) {
 	from := w
 	for progress := true; progress; {
@@ -144,7 +144,7 @@ func (e *explorer) checkRepeatsOf(number int) {
 		}
 		for _, before := range taken {
 			if a.txn != number && before.clock <= q.clock {
-				e.checkNothingDone(q, before, a.txn) // an input without an effect must still have none after another step
+				e.checkNothingDone(q, before, a.txn) // an input that had no effect before this step must have no effect after it either
 			}
 		}
 	}
@@ -163,8 +163,9 @@ func (e *explorer) asked(number int) (all []question) {
 
 func (e *explorer) answer(q question) *answer { return e.answers[q.txn][q.input*len(clock)+q.clock] }
 
-// checkNothingDone retries the input asked after the input after has been applied. It fails the
-// test if the retry has an effect, at the same time or at any later time.
+// checkNothingDone retries an input on the transaction state with the given number. The parameter
+// asked is the input to retry, and after is the input that led to that state. checkNothingDone
+// fails the test if the retry has an effect, at the time of that last input or at any later time.
 func (e *explorer) checkNothingDone(after, asked question, number int) {
 	t := &e.txns[number]
 	i := 0

@@ -74,8 +74,8 @@ func newExplorer(t *testing.T, s shape) *explorer {
 	return e
 }
 
-// inputs returns all inputs to try on a transaction. Two contents and two epochs suffice, because
-// only equality of votes matters.
+// inputs returns all inputs to try on a transaction. Two vote digests and two epochs suffice,
+// because only equality of votes matters.
 func inputs(p plan, s shape) (all []txn.Input) {
 	for _, c := range p.agents {
 		agent, quiet := id(string(c)), strings.ContainsRune(p.quiet, c)
@@ -136,8 +136,8 @@ func (e *explorer) visit(from world, m move) {
 	e.pending = append(e.pending, w)
 }
 
-// appendMoves appends the possible next moves, except those that the environment rejects or that
-// are known to have no effect.
+// appendMoves appends the transitions that are possible in the model state w. It omits the inputs
+// that the rest of the system would reject, and the inputs that are known to have no effect.
 func (e *explorer) appendMoves(moves []move, w world) []move {
 	if int(w.clock) < len(clock)-1 {
 		moves = append(moves, move{kind: wait})
@@ -207,7 +207,8 @@ func (e *explorer) begin(w *world, i int) error {
 	return nil
 }
 
-// number returns the number assigned to state t of the i-th transaction.
+// number returns the number that identifies state t of the i-th transaction. It assigns the next
+// free number to a new state.
 func (e *explorer) number(t txn.Txn, i int) int {
 	key := freeze(t)
 	n, known := e.numbers[key]
@@ -219,7 +220,8 @@ func (e *explorer) number(t txn.Txn, i int) int {
 	return n
 }
 
-// step runs a step or returns its memoized result. An error means that a rule was violated.
+// step applies the input in q to its transaction state, or returns the memoized result. An error
+// means that the step violated the specification.
 func (e *explorer) step(q question, i int) (answer, error) {
 	known := &e.answers[q.txn][q.input*len(clock)+q.clock]
 	if *known != nil {

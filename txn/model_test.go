@@ -16,7 +16,7 @@ import (
 // with a queue, a lock and a version count. The model performs actions and reports those that are
 // impossible.
 
-// plan describes one transaction of a [shape].
+// plan describes one transaction of a test configuration (see [shape]).
 type plan struct {
 	agents string // one letter per participant, in order
 	manual bool
@@ -169,8 +169,8 @@ func (w *world) act(number int, action txn.Action) error {
 	return deeds.left.add(n)
 }
 
-// mayVote reports whether the environment admits a first vote: it must come from the owner, and the
-// transaction must be first in the queue.
+// mayVote reports whether the rest of the system would let ballot b through as a first vote. The
+// ballot must come from the agent's owner, and the transaction must be first in the agent's queue.
 func (w *world) mayVote(number int, b txn.Ballot) bool {
 	a := &w.agents[b.Agent.Name[0]-'a']
 	return uint64(a.epoch) == b.Epoch && a.queue[0] == party(1+number)

@@ -98,8 +98,8 @@ func (t *Txn) Done() bool {
 }
 
 // Kept reports whether the transaction must be kept until it is explicitly removed. That is the
-// case if it committed and a participant was resolved, because that participant may not have done
-// its part.
+// case if it committed and an operator acknowledged the decision on behalf of a participant,
+// because that participant may not have done its part.
 func (t *Txn) Kept() bool {
 	if t.State != hawser.TxnCommitted {
 		return false

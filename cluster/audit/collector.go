@@ -25,7 +25,8 @@ const (
 	// maxKinds is the maximum number of groups of similar calls (see callKey) that the Collector
 	// counts separately between two flushes.
 	maxKinds = 64
-	// minFlushInterval and maxFlushInterval bound the time between flushes.
+	// minFlushInterval and maxFlushInterval bound the time between two sends of the aggregated
+	// audit notes.
 	minFlushInterval = time.Second
 	maxFlushInterval = time.Minute
 	// sendTimeout limits one attempt to send.

@@ -41,8 +41,8 @@ func (b *book) send(_ context.Context, r *audit.Record) error {
 }
 
 // Claim: an unauthenticated caller that is rejected 100 times per second for an hour, from changing
-// addresses, causes at most 65 notes per minute. The notes count every call, even across a period
-// without a leader.
+// addresses, causes at most 65 audit notes per minute. The notes count every call, even across a
+// period without a leader.
 func TestCollector_LimitsDenials(t *testing.T) {
 	testutil.Medium(t)
 	synctest.Test(t, func(t *testing.T) {

@@ -14,8 +14,8 @@ import (
 )
 
 const (
-	// maxDenied is the maximum number of recorded callers, and deniedTTL is the time for which each
-	// is reported.
+	// maxDenied is the maximum number of callers that are recorded as ones that the access rules
+	// would reject. deniedTTL is the time for which each of them is reported.
 	maxDenied = 1_000
 	deniedTTL = time.Hour
 	// recordInterval is the minimum time between updates for the same caller.
@@ -36,7 +36,8 @@ type deniedKey struct{ address, instance, identity string }
 // deniedCallers records the callers that the rules would reject, while the rules are not enforced.
 type deniedCallers struct {
 	mu sync.Mutex
-	// noted has at most maxDenied entries, and evicts the oldest. It is guarded by mu.
+	// noted holds the recorded callers. It has at most maxDenied entries, and the oldest entry is
+	// evicted first. It is guarded by mu.
 	noted map[deniedKey]*deniedCaller
 }
 

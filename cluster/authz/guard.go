@@ -107,7 +107,7 @@ func (g *Guard) OnApplied(applied []fsm.Applied) {
 				if err := g.Reload(); err != nil {
 					g.cfg.Logger.Error("failed to reload the access rules; keeping the previous rules", "error", err)
 				}
-				return // one reload covers all applied entries
+				return // one reload of the access rules covers all applied entries
 			}
 		}
 	}

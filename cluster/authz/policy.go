@@ -129,7 +129,8 @@ func (q *permissionCheck) need(role auth.Role, namespace, prefix string) {
 // maxParts is the maximum number of prefixes that a denial lists.
 const maxParts = 5
 
-// parts returns the prefixes within wanted for which the caller has the role.
+// parts returns the name prefixes for which the caller has the role, among the agents that the rule
+// wanted covers.
 func (q *permissionCheck) parts(wanted auth.Rule) (parts []string) {
 	for _, rule := range q.rules.Of(q.identity) {
 		if rule.Role < wanted.Role || !wanted.Covers(rule.Namespace, rule.Prefix) {

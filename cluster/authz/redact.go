@@ -291,7 +291,8 @@ func (e *redactor) status(m *hawserv1.StatusResponse) {
 	}
 }
 
-// namespaces lists only the namespaces of the caller's rules, on one page.
+// namespaces rewrites the list in m as a single page that has only the namespaces named in the
+// caller's access rules.
 func (e *redactor) namespaces(m *hawserv1.NamespacesResponse) {
 	if e.found = true; !e.erase {
 		return

@@ -30,7 +30,7 @@ const signatureHead = 9
 
 var signatureEncoding = base64.RawURLEncoding.Strict()
 
-// These errors contain neither the signature nor the issuer's identity.
+// These errors about signed URLs reveal neither the signature nor the identity that issued it.
 var (
 	errBadSignature = signatureError(hawser.CodeUnauthenticated, "the URL's signature is not valid for this stream; request a new URL")
 	errURLExpired   = signatureError(hawser.CodeUnauthenticated, "the signed URL has expired; request a new URL")
@@ -143,7 +143,8 @@ func (p *Permit) Check() error {
 	return p.verdict(err)
 }
 
-// verdict returns the error for a reader, given the decision of the access rules.
+// verdict returns the error to report to the reader of an output stream. decided is the result of
+// checking the access rules for that reader.
 func (p *Permit) verdict(decided error) error {
 	switch {
 	case p.expires.IsZero():
@@ -152,7 +153,7 @@ func (p *Permit) verdict(decided error) error {
 		return errURLExpired
 	case decided == nil:
 		return nil
-	case errors.Is(decided, hawser.ErrUnavailable): // the original message may name the issuer
+	case errors.Is(decided, hawser.ErrUnavailable): // replace the error, because its message may name the identity that signed the URL
 		return staleRulesError(p.caller.row, nil)
 	}
 	return errURLRevoked

@@ -149,7 +149,7 @@ func (g *Guard) checkCut(p *policy, c *caller, name hawser.AgentID) error {
 	return g.withView(func(view *fsm.View) error {
 		found, err := view.Cuts().Info(name)
 		if errors.Is(err, hawser.ErrNotFound) {
-			return nil // the state machine reports the missing cut
+			return nil // the state machine will report that the cut does not exist
 		}
 		q := permissionCheck{rules: p.rules, identity: c.Identity, row: c.row, err: err}
 		for _, a := range found.Agents {

@@ -10,21 +10,23 @@ import (
 	"github.com/hawserdb/hawser/snapshot"
 )
 
-// minBridgeInterval is the min time between the increments of a bridge. Most archives are complete
-// sooner, and need no bridge.
+// minBridgeInterval is the min time between two increments that continue an archive which is still
+// being written (see bridge). Most archives are complete sooner, and need no such increment.
 const minBridgeInterval = time.Minute
 
 // bridge is a series of increments that continue an archive which is still being written. A node writes
 // them only if no other chain can be continued. Without them, the change log could overflow during a
 // slow archive, and that archive could never be continued either.
 type bridge struct {
-	// end is the position at which the next increment starts, or zero if there is no bridge. extended is
-	// when the node reached that position.
+	// end is the position in the change log at which the next increment of the series starts, or
+	// zero if no series is open. extended is when the node reached that position.
 	end      snapshot.Position
 	extended time.Time
 }
 
-// openBridge starts a bridge before the snapshot of a new archive. The returned function ends it.
+// openBridge starts a series of increments (see bridge) that will continue a new archive while that
+// archive is still being written. Call it before the archive's snapshot is taken. The returned
+// function ends the series.
 func (s *Schedule) openBridge() (closeBridge func()) {
 	set := func(b bridge) {
 		s.mu.Lock()
@@ -32,13 +34,14 @@ func (s *Schedule) openBridge() (closeBridge func()) {
 		s.bridge = b
 	}
 	if s.cfg.Incremental > 0 {
-		now, _ := s.cfg.Unsaved(snapshot.Position{}) // after an error the position is zero, and there is no bridge
+		now, _ := s.cfg.Unsaved(snapshot.Position{}) // after an error the position is zero, so no increments are written for the archive in progress
 		set(bridge{now.Position, time.Now()})
 	}
 	return func() { set(bridge{}) }
 }
 
-// extendBridge writes the next increment of the bridge, dated at, if one is due.
+// extendBridge writes the next increment that continues the archive in progress (see bridge), if
+// such an increment is due. The increment is dated at.
 func (s *Schedule) extendBridge(ctx context.Context, at time.Time) error {
 	s.mu.Lock()
 	b := s.bridge

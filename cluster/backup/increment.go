@@ -27,7 +27,8 @@ type CreateIncrement func(h increment.Header, fill func(io.Writer) error) error
 type incrementWriter struct {
 	// wake starts the next poll early.
 	wake chan struct{}
-	// due is when the node noticed that an increment is due after the position dueAfter.
+	// due is when the node noticed that an increment is due. That increment would start at the
+	// change log position dueAfter.
 	due      time.Time
 	dueAfter snapshot.Position
 	// requested is when the node last requested a full archive.
@@ -86,7 +87,9 @@ func (s *Schedule) pollIncrements(ctx context.Context) error {
 	return s.writeIncrement(ctx, tip, now)
 }
 
-// isIncrementDue reports whether the chain lacks changes, and its last file is one interval old.
+// isIncrementDue reports whether the cluster has changes that no backup contains, and the newest
+// backup file, tip, is at least one increment interval old. If isHurried is set, the file's age
+// does not matter.
 func (s *Schedule) isIncrementDue(tip backupstore.Tip, now time.Time, isHurried bool) (bool, error) {
 	unsaved, err := s.cfg.Unsaved(tip.Position)
 	if err != nil || !unsaved.exists(tip.Position) {
@@ -98,7 +101,8 @@ func (s *Schedule) isIncrementDue(tip backupstore.Tip, now time.Time, isHurried 
 	return isHurried || tip.Position.Offset == 0 || now.Sub(tip.Last.At) >= s.cfg.Incremental, nil
 }
 
-// listChain lists the files from the start of a chain on, and reads the cluster's clock.
+// listChain lists the backup files starting with the archive on which known is based, or all files
+// if that archive is gone. It also reads the cluster's clock.
 func (s *Schedule) listChain(ctx context.Context, known backupstore.Tip) (l backupstore.Listing, now time.Time, err error) {
 	if l, err = backupstore.ListAll(ctx, s.cfg.To, s.cfg.Cluster(), known.ListFrom()); err != nil {
 		return l, now, err
@@ -112,7 +116,8 @@ func (s *Schedule) listChain(ctx context.Context, known backupstore.Tip) (l back
 	return l, now, err
 }
 
-// findTip finds and records the end of the newest chain in l.
+// findTip finds and records the last file of the newest backup chain in l. A chain is an archive
+// and the increments that continue it.
 func (s *Schedule) findTip(ctx context.Context, l backupstore.Listing, now time.Time) (backupstore.Tip, error) {
 	s.mu.Lock()
 	known := s.tip
@@ -121,13 +126,14 @@ func (s *Schedule) findTip(ctx context.Context, l backupstore.Listing, now time.
 	tip, err := backupstore.FindTip(ctx, s.cfg.To, l, now, known, s.cfg.Secrets)
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if s.tip.Last.Name == known.Last.Name { // otherwise the other goroutine has found a newer file
+	if s.tip.Last.Name == known.Last.Name { // if the names differ, another goroutine has recorded a newer backup file meanwhile
 		s.tip = tip
 	}
 	return tip, err
 }
 
-// writeIncrement continues a chain, or requests a full archive if that is impossible.
+// writeIncrement writes an increment that continues the newest backup file, tip. If that file
+// cannot be continued, writeIncrement requests a full archive instead.
 func (s *Schedule) writeIncrement(ctx context.Context, tip backupstore.Tip, at time.Time) error {
 	if tip.Position.Offset == 0 {
 		s.requestArchive(tip, "there is no archive that increments can continue")
@@ -161,8 +167,9 @@ func (s *Schedule) writeIncrement(ctx context.Context, tip backupstore.Tip, at t
 	return err
 }
 
-// writeAfter writes and verifies an increment with the changes after position since, if there are
-// any. It returns the position at which they end, or zero if the node does not know them.
+// writeAfter writes and verifies an increment with the changes after the change log position since,
+// if there are any. It returns the position at which the changes end, or zero if the node does not
+// know those changes.
 func (s *Schedule) writeAfter(ctx context.Context, since snapshot.Position, at time.Time, secrets encryption.Secrets) (end snapshot.Position, err error) {
 	var made backupstore.File
 	err = s.cfg.WriteIncrement(ctx, since, at, func(h increment.Header, fill func(io.Writer) error) error {
@@ -178,7 +185,7 @@ func (s *Schedule) writeAfter(ctx context.Context, since snapshot.Position, at t
 	if err := backupstore.VerifyIncrement(ctx, s.cfg.To, made, secrets); errors.Is(err, hawser.ErrCorrupt) {
 		return end, errors.Join(fmt.Errorf("the new increment cannot be read back: %w", err), s.cfg.To.Remove(ctx, made))
 	} else if err != nil {
-		return end, err // keep the file, because another node may already have continued it
+		return end, err // keep the increment, because another node may already have written the next increment on top of it
 	}
 	s.cfg.Logger.Debug("increment written", "to", s.cfg.To.String(), "name", made.Name)
 	s.mu.Lock()
@@ -187,7 +194,8 @@ func (s *Schedule) writeAfter(ctx context.Context, since snapshot.Position, at t
 	return end, nil
 }
 
-// requestArchive makes a full archive due, unless an archive newer than that of tip exists by then.
+// requestArchive makes a new full archive due, because increments cannot continue the backup chain
+// that ends at tip. The request lapses if a newer archive exists by the next poll.
 func (s *Schedule) requestArchive(tip backupstore.Tip, reason string) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -200,7 +208,8 @@ func (s *Schedule) requestArchive(tip backupstore.Tip, reason string) {
 	signal(s.wake)
 }
 
-// mustReplace reports whether the increments need a successor for the archive newest.
+// mustReplace reports whether a new archive is needed because increments cannot continue the
+// archive newest.
 func (s *Schedule) mustReplace(newest backupstore.File) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()

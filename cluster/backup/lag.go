@@ -11,22 +11,25 @@ import (
 	"github.com/hawserdb/hawser/snapshot"
 )
 
-// Increments are overdue if the lag exceeds overdueIntervals intervals, and also minOverdue.
+// Increments are overdue if the oldest change that no backup contains is older than
+// overdueIntervals increment intervals, and also older than minOverdue.
 const overdueIntervals, minOverdue = 5, time.Minute
 
 // minLag is the lag of a change that has just been made, so that 0 always means that nothing is missing.
 const minLag = time.Millisecond
 
-// Unsaved describes the changes that a node has applied after some position.
+// Unsaved describes the changes that a node has applied after a given position in the change log.
 type Unsaved struct {
-	// Position is the node's newest position. It is zero if the cluster does not support increments yet.
+	// Position is the node's newest position in the change log. It is zero if the cluster does not
+	// support increments yet.
 	Position snapshot.Position
-	// First is the time of the oldest change. It is zero if there is no change, or if the node does
-	// not know the earlier position.
+	// First is the time of the oldest change after the given position in the change log. It is zero
+	// if there is no such change, or if the node does not know that position.
 	First time.Time
 }
 
-// exists reports whether the node has changes after position since. A node that is behind has none.
+// exists reports whether the node has changes after the change log position since. A node that has
+// not reached that position has none.
 func (u Unsaved) exists(since snapshot.Position) bool {
 	return !u.First.IsZero() || u.Position != since && u.Position.Time >= since.Time && u.Position.Offset > 0
 }
@@ -48,7 +51,8 @@ func (s *Schedule) Lag() time.Duration {
 	if err == nil && !unsaved.exists(tip.Position) {
 		return 0
 	}
-	// Garbage collection advances the position, but does not make the newest archive outdated.
+	// Garbage collection advances the cluster's position in the change log, but does not make the
+	// newest archive outdated.
 	return max(min(now.Sub(cmp.Or(unsaved.First, tip.Last.At)), now.Sub(current)), minLag)
 }
 

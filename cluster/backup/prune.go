@@ -18,8 +18,8 @@ const (
 	// most this many backup intervals. This protects the archives if all clocks jump forward,
 	// because removing most of them then takes days.
 	maxPruneIntervals = 4
-	// maxGapIntervals is the max number of intervals between two archives, unless the cluster was idle or
-	// down.
+	// maxGapIntervals is the max time between two archives, counted in backup intervals, unless the
+	// cluster was idle or down.
 	maxGapIntervals = 2
 	// maxClockSkew is the largest difference between the node's clock and the cluster's clock that
 	// causes no warning.
@@ -28,7 +28,8 @@ const (
 	// location does not report the size of unfinished archives, unmeasuredAbandonedAfter applies
 	// instead.
 	abandonedAfter, unmeasuredAbandonedAfter = 10 * time.Minute, 24 * time.Hour
-	// minStallTimeout is the min time for which a stalled upload keeps other nodes from writing.
+	// minStallTimeout is the min time for which an unfinished backup file that has stopped growing
+	// keeps other nodes from writing a backup.
 	minStallTimeout = 30 * time.Second
 )
 
@@ -135,10 +136,11 @@ type upload struct {
 // uploads maps the identifier of each unfinished file to its progress.
 type uploads map[string]upload
 
-// removeAbandoned removes abandoned unfinished archives, and reports whether an archive is being written. It
-// relies on the growth that this node has observed, because the location has its own clock. A
-// leftover file never blocks this node's writes for long, even if the file cannot be removed. It
-// updates seen. every is the interval between the files.
+// removeAbandoned removes the unfinished archives that were abandoned, and reports whether an
+// archive is still being written. It relies on the growth that this node has observed, because the
+// backup location has its own clock. A leftover file never blocks this node's writes for long, even
+// if the file cannot be removed. removeAbandoned records its observations in seen. every is the
+// interval at which such files are written.
 func (s *Schedule) removeAbandoned(ctx context.Context, seen *uploads, unfinished []backupstore.File, now time.Time, every time.Duration) (growing bool) {
 	stallTimeout := min(max(every, minStallTimeout), abandonedAfter)
 	next := make(uploads, len(unfinished))

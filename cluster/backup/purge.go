@@ -32,7 +32,7 @@ type purgeRound struct {
 	after   string    // name of the newest archive
 	current time.Time // cluster time at which the newest archive contained all data
 	begun   time.Time
-	count   uint64             // number of purges when the round began
+	count   uint64             // total number of agent purges in the cluster when the round began
 	left    []backupstore.File // increments and archives not yet checked
 	// clean maps an archive's name to the total number of purges at the time when the archive was
 	// found to contain no purged agents. stuck maps each archive that still contains purged agents
@@ -41,7 +41,8 @@ type purgeRound struct {
 	stuck map[string]error
 }
 
-// beginRound starts a round over the cluster's increments and archives, including those dated in the future.
+// beginRound starts a round of removing purged agents from the cluster's increments and archives,
+// including the files that are dated in the future.
 func (s *Schedule) beginRound(ctx context.Context, l listing) error {
 	purges, err := s.cfg.Purges(ctx)
 	if err != nil {
@@ -101,10 +102,12 @@ func (s *Schedule) purgeNextArchive(ctx context.Context, l listing, isCurrent bo
 	return err == nil && len(r.left) > 0, err
 }
 
-// maxPurgeStep is the time after which a node stops purging increments, to check whether a backup is due.
+// maxPurgeStep is the time after which a node interrupts the removal of purged agents from
+// increments, to check whether a backup is due.
 const maxPurgeStep = 30 * time.Second
 
-// purgeFile purges one file, and records the result in the round. It fails only if ctx is done.
+// purgeFile removes the purged agents from one backup file, and records the result in the current
+// pass over the files (s.round). It fails only if ctx is done.
 func (s *Schedule) purgeFile(ctx context.Context, purge backupstore.Purge, f backupstore.File) error {
 	r := &s.round
 	made, err := purge.In(ctx, s.cfg.To, f)

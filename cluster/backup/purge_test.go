@@ -20,7 +20,7 @@ var held = archiveOf(snapshot.Header{Generation: 1, Revision: 10, CreatedAt: tim
 	&snapshot.Agent{ID: hawser.AgentID{Namespace: "default", Name: "other"}, Head: 1, Floor: 1, Deleted: 1},
 	&snapshot.Agent{ID: hawser.AgentID{Namespace: "default", Name: "purged"}, Head: 2, Floor: 2, Deleted: 1})
 
-// putHeld stores n archives that contain the agent. The newest is an hour old.
+// putHeld stores n archives that still contain the purged agent. The newest is an hour old.
 func (s *memLocation) putHeld(n int) {
 	for i := range n {
 		at := time.Now().Add(-time.Hour - time.Duration(i)*6*time.Hour)
@@ -28,7 +28,7 @@ func (s *memLocation) putHeld(n int) {
 	}
 }
 
-// holding returns the number of archives that contain the agent.
+// holding returns the number of archives that still contain the purged agent.
 func (s *memLocation) holding(t *testing.T) (n int) {
 	t.Helper()
 	complete, _, err := backupstore.List(t.Context(), s, cluster)

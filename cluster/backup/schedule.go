@@ -23,7 +23,8 @@ import (
 const (
 	// maxPollInterval is the max time between two polls of the backup location.
 	maxPollInterval = 5 * time.Minute
-	// minPollsPerInterval is the min number of polls between two archives.
+	// minPollsPerInterval is the min number of times that a node polls the backup location in the
+	// interval between two archives.
 	minPollsPerInterval = 20
 )
 
@@ -35,8 +36,8 @@ type Config struct {
 	Every, Keep time.Duration
 	// Incremental is the time between two increments, or 0 to write none.
 	Incremental time.Duration
-	// Unsaved describes the changes after a position, as far as this node has applied them. If it is
-	// nil, the schedule ignores positions.
+	// Unsaved describes the changes after a position in the change log, as far as this node has
+	// applied them. If it is nil, the schedule ignores such positions.
 	Unsaved func(since snapshot.Position) (Unsaved, error)
 	// WriteIncrement prepares an increment with every write that was acknowledged after position since,
 	// dated at. It calls create with the header and a function that writes the file. It does not
@@ -44,8 +45,8 @@ type Config struct {
 	WriteIncrement func(ctx context.Context, since snapshot.Position, at time.Time, create CreateIncrement) error
 	// Cluster returns the part of the archive names that identifies the cluster.
 	Cluster func() string
-	// Turn returns the number of members ranked before this node, and whether this node can write
-	// now.
+	// Turn returns how many members get the chance to write a due backup before this node does. It
+	// also reports whether this node can write a backup now.
 	Turn func() (before int, able bool)
 	// Now returns the cluster's time, which dates archives and determines their age.
 	Now func(context.Context) (time.Time, error)
@@ -102,7 +103,7 @@ type Schedule struct {
 	pruned time.Time
 	// verified maps an archive's name to the time when this node last verified it.
 	verified map[string]time.Time
-	// positions caches the position of each archive by name.
+	// positions caches, by name, the position in the change log at which each archive was taken.
 	positions                 map[string]snapshot.Position
 	uploads, incrementUploads uploads
 	round                     purgeRound
@@ -117,12 +118,14 @@ type Schedule struct {
 	// current is the latest time, on the monotonic clock, at which the newest archive contained all
 	// data; see status.Current. Initially it is the schedule's start time.
 	current time.Time
-	// tip is the end of the newest chain. skew is the cluster's time minus the node's time.
+	// tip is the last file of the newest backup chain, which is an archive and the increments that
+	// continue it. skew is the cluster's time minus the node's time.
 	tip  backupstore.Tip
 	skew time.Duration
 	// replace is the name of an archive that increments cannot continue, so that a new one is due.
 	replace string
-	// bridge is the position from which increments continue while this node writes an archive.
+	// bridge holds the position in the change log from which increments continue while this node is
+	// still writing an archive.
 	bridge bridge
 	// isSettled is set if the last poll has found no work left. isHurried is set if the next increment
 	// must not wait for its time.
@@ -333,7 +336,7 @@ func (s *Schedule) list(ctx context.Context) (l listing, unfinished []backupstor
 	maps.DeleteFunc(s.positions, func(name string, _ snapshot.Position) bool { return isGone(name) })
 	s.removeAbandoned(ctx, &s.incrementUploads, all.UnfinishedIncrements, l.now, s.cfg.Every)
 	if s.cfg.Unsaved != nil {
-		_, _ = s.findTip(ctx, all, l.now) // after a failure the lag keeps growing, and the next write reports the cause
+		_, _ = s.findTip(ctx, all, l.now) // ignore an error: the reported backup lag then keeps growing, and the next write reports the cause
 	}
 	var future []backupstore.File
 	future, l.past = backupstore.SplitAt(l.complete, l.now)

@@ -131,7 +131,8 @@ func (c *CatchUp) attempt(ctx context.Context, failures int, needed func(survey)
 	if err != nil {
 		return err
 	}
-	// The leader, which may have changed, must still have the log from the checkpoint's index.
+	// Poll the members again. The leader may have changed, and its log must still contain the
+	// entries that follow the checkpoint.
 	s, err = c.survey(ctx)
 	if err != nil {
 		return err

@@ -68,7 +68,7 @@ type Config struct {
 type CatchUp struct {
 	cfg     Config
 	fetch   fetcher
-	wake    chan struct{} // capacity 1: a leader has offered its state
+	wake    chan struct{} // capacity 1; signals that a leader has offered a snapshot of its state
 	tasks   async.Group
 	fetched atomic.Int64 // number of checkpoints installed
 

@@ -42,7 +42,8 @@ func (n *node) adopts() []fsm.Meta {
 	return slices.Clone(n.adopted)
 }
 
-// behind returns a node with a fetch directory and the given applied index.
+// behind returns a fake node that needs to catch up. The node has the given applied index, and
+// fetches checkpoints into a folder below dir.
 func behind(net *net, dir string, applied uint64) *node {
 	n := &node{last: applied, applied: applied}
 	n.CatchUp = New(Config{

@@ -23,7 +23,8 @@ import (
 // content holds the files of a fake engine.
 type content map[string][]byte
 
-// tables returns an engine at index with n tables of size bytes, from seed.
+// tables returns the files of a fake storage engine at the given log index. The engine has n table
+// files of size random bytes each, generated from seed.
 func tables(index uint64, n, size int, seed byte) content {
 	c := content{"CURRENT": fmt.Appendf(nil, "%d %d", index, 3)}
 	for i := range n {
@@ -98,7 +99,8 @@ func (c content) same(t *testing.T, dir string) {
 type net struct {
 	t  *testing.T
 	mu sync.Mutex
-	// states, sources and logs are keyed by node ID. A node that has no entry in sources is down.
+	// states, sources and logs hold each fake member's engine files, its source of checkpoints and
+	// the range of its log. They are keyed by node ID. A node that has no entry in sources is down.
 	states  map[string]content
 	sources map[string]*Source
 	logs    map[string]Log
@@ -123,7 +125,7 @@ func newNet(t *testing.T, states map[string]content) *net {
 	return n
 }
 
-// up starts a node, whose earlier checkpoints are gone.
+// up starts a fake node as a source of checkpoints. The node has none of its earlier checkpoints.
 func (n *net) up(node string) {
 	n.t.Helper()
 	s, err := NewSource(SourceConfig{

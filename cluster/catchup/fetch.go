@@ -30,8 +30,8 @@ type Remote interface {
 type Progress struct {
 	// Source is the node being fetched from, or "" if no fetch is running.
 	Source string
-	// Index is the checkpoint's index. It is 0 while the source prepares the checkpoint, and Done
-	// then counts the bytes that the source has read.
+	// Index is the checkpoint's log index. It is 0 while the source node is still preparing the
+	// checkpoint. During that time, Done counts the bytes that the source has read.
 	Index       uint64
 	Done, Total int64
 }

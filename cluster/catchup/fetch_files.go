@@ -32,8 +32,9 @@ func (f *fetcher) readManifest() *Manifest {
 	return m
 }
 
-// begin removes the files that m does not share with the previous manifest, and then stores m. The
-// files that remain may be partial.
+// begin prepares to fetch the checkpoint with manifest m. It removes the files that m does not
+// share with the previous manifest, have, and then stores m. The files that remain may be
+// incomplete.
 func (f *fetcher) begin(have, m *Manifest) error {
 	if err := f.makeFiles(); err != nil {
 		return err
@@ -133,7 +134,7 @@ var (
 	errWrongBytes = errors.New("the checksum does not match")
 )
 
-// fill completes a file and verifies it.
+// fill fetches the missing end of a file, and verifies the whole file.
 func (f *fetcher) fill(ctx context.Context, m *Manifest, file *File, before int64) (err error) {
 	sum := sha256.New()
 	dst, offset, err := f.resume(file, sum)
@@ -248,7 +249,7 @@ type complete struct{ *encryption.File }
 // Write is never called.
 func (complete) Write([]byte) (int, error) { return 0, errors.ErrUnsupported }
 
-// Sync syncs the file, which may not be durable after a crash.
+// Sync syncs the file, because a process that crashed may have written the file without syncing it.
 func (c complete) Sync() error { return c.Raw().Sync() }
 
 type counter struct {

@@ -215,7 +215,8 @@ func TestFetch_KeepsWhatTwoCheckpointsShare(t *testing.T) {
 	n.states["b"].same(t, dir)
 }
 
-// A full disk ends the attempt, in advance if possible, and the fetched files are kept.
+// A full disk ends an attempt to fetch a checkpoint, before the transfer if possible. The files
+// that were already fetched are kept.
 func TestFetch_FullDisk(t *testing.T) {
 	state := tables(7, 3, chunkSize, 1)
 	n := newNet(t, map[string]content{"a": state})

@@ -97,7 +97,8 @@ func TestRPC_RoundTrip(t *testing.T) {
 	}
 }
 
-// An inconsistent list of files is rejected, whatever count it declares.
+// The fetching node rejects an inconsistent list of checkpoint files, whatever number of files the
+// list declares.
 func TestRPC_RefusesBadLists(t *testing.T) {
 	for name, spoil := range map[string]func(*peerpb.CheckpointResponse){
 		"wrong sum":         func(r *peerpb.CheckpointResponse) { r.GetHead().Sha256 = make([]byte, 32) },

@@ -105,8 +105,9 @@ func listFiles(on disk.FS, keys *encryption.Keys, dir string) (files []File, inf
 	return files, infos, nil
 }
 
-// known returns a function that looks up a file's checksum in the other checkpoints. A table that
-// two checkpoints share is one hard-linked file.
+// known returns a function that looks up a file's checksum in the source's checkpoints other than
+// o. The lookup is possible because an engine table that two checkpoints share is one hard-linked
+// file.
 func (s *Source) known(o *offer) func(name string, info os.FileInfo) ([sha256.Size]byte, bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()

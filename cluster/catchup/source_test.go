@@ -126,7 +126,9 @@ func TestSource_RemovesLeftovers(t *testing.T) {
 	}
 }
 
-// A state that is too old, missing or unreadable causes an error and leaves no files.
+// The source returns an error if its state is older than the requested log index, or if a read
+// names an unknown file or an invalid offset. A checkpoint that cannot be created causes an error
+// and leaves no files.
 func TestSource_Refuses(t *testing.T) {
 	s, _ := counted(t, t.TempDir(), SourceConfig{})
 	defer func() { _ = s.Close() }()

@@ -57,7 +57,7 @@ func TestBoard_OneLineForTheBeginningAndOneForTheEnd(t *testing.T) {
 	})
 }
 
-// A stale finding neither begins nor ends a condition.
+// A finding that is marked as Stale neither begins nor ends a condition.
 func TestBoard_StaleFindingChangesNothing(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		b := NewBoard(slog.New(slog.DiscardHandler))

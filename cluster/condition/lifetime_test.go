@@ -10,8 +10,8 @@ import (
 
 var noon = time.Date(2026, 1, 1, 12, 0, 0, 0, time.UTC)
 
-// lasting returns a Lifetime of length whole that has the duration left remaining at the test time,
-// noon.
+// lasting returns a Lifetime whose total length is whole. The parameter left is the time that
+// remains of it at the test's fixed time, noon.
 func lasting(whole, left time.Duration) Lifetime {
 	return Lifetime{Begins: noon.Add(left - whole), Ends: noon.Add(left)}
 }

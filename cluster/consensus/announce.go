@@ -20,10 +20,10 @@ type announcer struct {
 	mu sync.Mutex // guards the fields below
 	// isStopped is set once no further goroutine may start.
 	isStopped bool
-	// entry is the newest entry to announce.
+	// entry is the newest committed entry, which must be announced to the followers.
 	entry entryID
-	// sent holds the index of the last announcement to each follower. busy holds the followers with
-	// an announcement in flight, which get no second one.
+	// sent holds, for each follower, the index of the last commit that was announced to it. busy
+	// holds the followers with an announcement in flight, which get no second one.
 	sent map[string]uint64
 	busy map[string]bool
 }
@@ -43,8 +43,8 @@ func (r *Replica) Announce(index, term uint64) {
 	}
 }
 
-// announce sends the pending announcement to a follower whose log matches up to the index match,
-// if that log contains the entry.
+// announce reports the newest committed entry to a follower, unless the follower lacks that entry
+// or was already notified. The follower's log is known to match the leader's up to the index match.
 func (t *transport) announce(id string, match uint64) {
 	a := &t.announcer
 	a.mu.Lock()

@@ -61,7 +61,7 @@ func TestCommitIndexFile_SurvivesRestart(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	f.advance(append(termsOf(1, 10, 1), termsOf(11, 20, 1025+1)...)) // term 1026 uses the same slot in the file as term 2
+	f.advance(append(termsOf(1, 10, 1), termsOf(11, 20, 1025+1)...)) // the file stores the first entry of term 1026 in the same record as that of term 2
 	if err := f.Close(); err != nil {
 		t.Fatal(err)
 	}

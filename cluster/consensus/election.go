@@ -99,8 +99,8 @@ func (r *Replica) sendToSelf(ctx context.Context, request *raft.TimeoutNowReques
 
 const (
 	transferOp = "transfer leadership"
-	// maxTransferLag is the maximum lag of a successor, in entries, when the leader stops accepting
-	// proposals. It equals a few batches.
+	// maxTransferLag is the maximum number of entries by which the target of a leadership transfer
+	// may lag when the leader stops accepting proposals. It equals a few batches.
 	maxTransferLag = 64
 	// transferPoll is the interval at which a transfer checks its progress.
 	transferPoll = 2 * time.Millisecond

@@ -181,5 +181,5 @@ func (l *failStop) park(err error) error {
 	return nil
 }
 
-// unpark makes the raft goroutines exit that park has blocked after a failure.
+// unpark ends the raft goroutines that the method park has blocked after a store failure.
 func (l *failStop) unpark() { l.once.Do(func() { close(l.parked) }) }

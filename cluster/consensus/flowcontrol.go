@@ -108,8 +108,8 @@ type PeerProgress struct {
 	// Contact is when the member last answered this leader. Followed is when it last confirmed a
 	// matching index. Each is zero if that never happened.
 	Contact, Followed time.Time
-	// committed holds the commit index and the leader's term of the last replication request, if
-	// the member accepted that request. Otherwise it is zero.
+	// committed holds the commit index and the leader's term that the last replication request
+	// carried. It is zero if the member did not accept that request.
 	committed entryID
 }
 

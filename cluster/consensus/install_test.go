@@ -126,7 +126,7 @@ func TestAdopt_SurvivesAKillAtEveryStep(t *testing.T) {
 // acknowledged entries, and changes nothing.
 func TestAdopt_Refuses(t *testing.T) {
 	g, adopt := adopting(t, LogWAL, 9)
-	dir, meta := checkpointDir(t, g.base, 5, 2) // the log holds entry 5 of term 2, and more
+	dir, meta := checkpointDir(t, g.base, 5, 2) // the log contains entry 5 of term 2, and later entries too
 	if err := adopt(dir, meta, ""); !errors.Is(err, ErrNotNeeded) {
 		t.Errorf("log goes on: %v", err)
 	}
@@ -344,7 +344,8 @@ func (s *script) install(meta *raft.SnapshotMeta, data []byte) error {
 	return nil
 }
 
-// next sends C's entry at the given index and commits it. The preceding entry has term 3.
+// next makes node C send and commit an entry at the given index. The preceding entry must have term
+// 3.
 func (s *script) next(index uint64) bool {
 	entry := sealed(raft.Log{Index: index, Term: 3, Type: raft.LogCommand, Data: command(s.t, "a", index, 10)})
 	req := &raft.AppendEntriesRequest{

@@ -123,7 +123,8 @@ func (s *logStore) GetLog(index uint64, out *raft.Log) error {
 	return nil
 }
 
-// get reads an entry from the cache or the backend. Unlike GetLog, it never returns a placeholder.
+// get reads an entry from the cache or the backend. Unlike GetLog, it never makes up a placeholder
+// for the last entry of an installed snapshot.
 func (s *logStore) get(index uint64, out *raft.Log) error {
 	if err := s.failStop.Err(); err != nil {
 		return err
@@ -315,7 +316,8 @@ const (
 	markFile = "mark"
 )
 
-// sizeStep is the maximum sampling interval of the log's size index, in bytes.
+// sizeStep is the maximum number of log bytes between two of the samples from which sizeIndex
+// estimates the log's size.
 const sizeStep = 256 << 10
 
 // markPath returns the path of the file that records a lower bound for the end of the log; see
@@ -327,7 +329,8 @@ func (c Config) markPath() string {
 	return filepath.Join(c.Dir, walDir, markFile)
 }
 
-// checkKind returns an error if the directory contains the other kind of log.
+// checkKind returns an error if the directory contains a log of a different store (WAL or bbolt)
+// than the configured one.
 func (c Config) checkKind() error {
 	other := filepath.Join(c.Dir, boltFile)
 	if c.LogStore == LogBoltDB {

@@ -66,7 +66,8 @@ func createMark(files disk.FS, path string) error {
 	return disk.WriteFile(files, path, encodeMark(position{}))
 }
 
-// openMark opens an existing end marker and returns its position.
+// openMark opens an existing end marker, and returns it with the index and checksum of the log
+// entry that it records.
 func openMark(files disk.FS, path string) (*logEndMarker, position, error) {
 	b, err := disk.ReadFile(files, path)
 	if err != nil {

@@ -24,8 +24,8 @@ type sizeSample struct {
 	total int64
 }
 
-// reset restarts the index for a log that holds entries [first, last] with the given total size.
-// first and last are 0 for an empty log.
+// reset discards all size samples, and starts again for a log that holds entries [first, last] with
+// the given total size. first and last are 0 for an empty log.
 func (s *sizeIndex) reset(first, last uint64, bytes int64) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -52,7 +52,7 @@ func (s *sizeIndex) add(index uint64, bytes int64) {
 	s.points = append(s.points, next)
 }
 
-// removePrefix drops the samples for the entries up to index.
+// removePrefix drops the samples of the log's size for the entries up to index.
 func (s *sizeIndex) removePrefix(index uint64) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -63,7 +63,7 @@ func (s *sizeIndex) removePrefix(index uint64) {
 	}
 }
 
-// removeSuffix drops the samples at or after index.
+// removeSuffix drops the samples of the log's size for the entries at or after index.
 func (s *sizeIndex) removeSuffix(index uint64) {
 	s.mu.Lock()
 	defer s.mu.Unlock()

@@ -229,7 +229,7 @@ func TestLogStore_RefusesToDeleteRequiredEntries(t *testing.T) {
 					t.Fatalf("%v", err)
 				}
 				want := halt.Log
-				if c.lo > 1 && c.hi == 20 { // deleting a suffix means that a leader has conflicting entries
+				if c.lo > 1 && c.hi == 20 { // only a conflict with a leader's entries causes the deletion of a suffix
 					want = halt.Contradicted
 				}
 				if !c.ok && (l.halts.reason() != want || l.StoreLog(entries(21, 21, 1, 10)[0]) == nil) {
@@ -335,7 +335,8 @@ func TestLogStore_HangHalts(t *testing.T) {
 	})
 }
 
-// wrongBackend returns the wrong entries, or panics.
+// wrongBackend is a log backend whose reads call the function answer, which may return the wrong
+// entry or panic.
 type wrongBackend struct {
 	backend
 	answer func(index uint64, out *raft.Log) error

@@ -79,7 +79,7 @@ func lagAfterRefusals(t *testing.T, inFlight int, timeout time.Duration) uint64 
 				case <-stop:
 					return
 				default:
-					_ = rafts[leader].Apply(make([]byte, 100), time.Second).Error() // the other follower commits it
+					_ = rafts[leader].Apply(make([]byte, 100), time.Second).Error() // the follower whose log writes still work forms the quorum for this entry
 				}
 			}
 		})

@@ -253,7 +253,8 @@ func (r *Replica) control() {
 	}
 }
 
-// reportedState is the state last reported to the replica's owner.
+// reportedState is the leadership and the configuration that the replica last reported through its
+// callbacks.
 type reportedState struct {
 	leadership    Leadership
 	configuration uint64

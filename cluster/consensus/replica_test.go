@@ -143,8 +143,8 @@ func TestReplica_FarBehindFollowerFetchesTheState(t *testing.T) {
 	g.same(leader)
 }
 
-// While a follower is down, the leader keeps the log from the follower's index up to the limit,
-// despite a small normal retention.
+// While a follower is down, the leader keeps the log entries that the follower lacks, up to
+// KeepBehindBytes, even though the normal retention is small.
 func TestReplica_KeepsLogForLaggingFollower(t *testing.T) {
 	g := newGroup(t, 3, func(c *Config) { smallRetention(c); c.Retention.KeepBehindBytes = 1 << 30 })
 	leader := g.leader()
@@ -271,7 +271,7 @@ func TestReplica_ReportsEveryTerm(t *testing.T) {
 	}
 }
 
-// hangFS blocks fsyncs from a moment on, until released.
+// hangFS blocks all fsyncs once hang is set, until the channel release is closed.
 type hangFS struct {
 	hang    atomic.Bool
 	release chan struct{}
@@ -349,7 +349,8 @@ func TestReplica_FailedDisk(t *testing.T) {
 	}
 }
 
-// A follower rejects proposals, and Propose recognizes a future that raft rejected.
+// A follower rejects proposals. Propose also returns an error if raft rejects the entry at once, as
+// it does after a shutdown.
 func TestReplica_ProposeErrors(t *testing.T) {
 	g := newGroup(t, 3, nil)
 	leader := g.leader()

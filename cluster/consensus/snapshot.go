@@ -36,7 +36,8 @@ type snapshotStore struct {
 	files   disk.FS
 	machine Machine
 	keys    *encryption.Keys
-	// checkHealthy returns an error if the state must not be offered. It may be nil.
+	// checkHealthy returns an error if this replica's state must not be offered to another replica.
+	// It may be nil.
 	checkHealthy func() error
 	send         string
 	// opened counts the calls of Open.
@@ -253,8 +254,8 @@ func (h *holds) lowest(now time.Time) uint64 {
 func (r *Replica) Hold(member string, index uint64) {
 	first, _ := r.logs.bounds()
 	r.holds.set(member, hold{from: max(first, index), until: time.Now().Add(HoldTime)})
-	// If a truncation is already planned, make sure that it keeps the entries from the held index
-	// on.
+	// If a truncation is already planned, make sure that it keeps the entries that the member has
+	// asked for.
 	for {
 		keep := r.logs.keepFrom.Load()
 		if next := r.keepFrom(); next >= keep || r.logs.keepFrom.CompareAndSwap(keep, next) {

@@ -54,7 +54,8 @@ var sampleFiles = map[string]string{
 	"marker.manifest.000001.MANIFEST-000001": "", "marker.format-version.000012.024": "",
 }
 
-// A checkpoint with a file that the engine cannot have made is refused with an error.
+// Listing a checkpoint for sending fails if the checkpoint contains a file that the storage engine
+// cannot have created.
 func TestStream_SendsOnlyWhatMayBeReceived(t *testing.T) {
 	if _, _, err := listCheckpoint(disk.OS, nil, writeFiles(t, map[string]string{"notes.txt": ""})); err == nil {
 		t.Error("a stray file was listed")
@@ -70,8 +71,9 @@ func TestStream_IsTheReleasedOne(t *testing.T) {
 	}
 }
 
-// awaitStream simulates a node of an older release that has an empty log and has given up fetching.
-// It returns the request that carries the data.
+// awaitStream simulates a node of an older release that has an empty log and has given up fetching
+// a checkpoint, so it asks the leader to stream one. awaitStream returns the leader's request that
+// carries the checkpoint's data.
 func awaitStream(t *testing.T, tr raft.Transport) (raft.RPC, *raft.InstallSnapshotRequest) {
 	t.Helper()
 	for deadline := time.After(30 * time.Second); ; {

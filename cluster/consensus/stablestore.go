@@ -32,7 +32,8 @@ type hardState struct {
 	voteFor  string
 }
 
-// encode returns version (u8), term, vote's term (u64, LE), candidate, CRC32C.
+// encode returns the stored form of h. It consists of the format version (u8), the term and the
+// vote's term (both u64, LE), the candidate's ID, and a CRC32C.
 func (h hardState) encode() []byte {
 	b := append(make([]byte, 0, 21+len(h.voteFor)), 1)
 	b = binary.LittleEndian.AppendUint64(b, h.term)
@@ -69,7 +70,7 @@ type stableStore struct {
 	mu     sync.Mutex
 	db     *boltDB
 	state  hardState // the contents of the file
-	staged uint64    // term of the vote being written
+	staged uint64    // the term of a vote, kept in memory until the vote's candidate is set
 }
 
 // openStable opens the store at path. If the file is missing and create is set, it creates the

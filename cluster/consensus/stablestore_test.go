@@ -92,7 +92,8 @@ func TestStableStore_NeverGoesBack(t *testing.T) {
 	}
 }
 
-// The record's decoder never panics, and accepted input round-trips.
+// The decoder of the stored term and vote never panics, and any input that it accepts encodes to
+// the same bytes again.
 func FuzzDecodeHardState(f *testing.F) {
 	f.Add(hardState{}.encode())
 	f.Add(hardState{7, 6, "n1-00000000"}.encode())

@@ -128,7 +128,7 @@ func Replay(ctx context.Context, files disk.FS, dir string, machine Machine, key
 	}
 	intent, err := readIntent(files, dir)
 	if err != nil || intent != (entryID{}) && intent == (entryID{meta.Index, meta.Term}) {
-		return meta.Index, meta.Term, err // the log predates an installed checkpoint
+		return meta.Index, meta.Term, err // do not replay the log, which is older than the checkpoint that was just installed
 	}
 	if err := r.checkLog(meta); err != nil {
 		return 0, 0, err

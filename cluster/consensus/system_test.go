@@ -40,7 +40,8 @@ func (f *refusingFS) hook(call string, _ int) error {
 	return nil
 }
 
-// checkSystem requires a fatal error that has a hint and does not report corruption.
+// checkSystem fails the test unless err is a fatal error that wraps errno, includes advice, and
+// does not report corruption.
 func checkSystem(t *testing.T, err error, errno syscall.Errno) {
 	t.Helper()
 	he, ok := errors.AsType[*halt.Error](err)

@@ -9,10 +9,10 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// An idle request waits for 1/idleDelayShare of the leader lease, and a heartbeat until the last
-// replication request is 1/heartbeatDelayShare of the lease old. With the default timeouts, an idle
-// leader contacts each follower at least every 170 ms. The rest of the lease still covers a stall
-// of one second.
+// The transport delays a replication request without new information for 1/idleDelayShare of the
+// leader lease. It delays a heartbeat until 1/heartbeatDelayShare of the lease has passed since the
+// last replication request. With the default timeouts, an idle leader contacts each follower at
+// least every 170 ms. The rest of the lease still covers a stall of one second.
 const (
 	idleDelayShare      = 8
 	heartbeatDelayShare = 6

@@ -11,8 +11,9 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// Only a request that repeats a confirmed commit index waits. An append ends the wait, and the
-// request then carries the new entry unless another leader wrote it.
+// The transport delays a request only if the request merely repeats a commit index that the peer
+// has confirmed. An append to the log ends the delay, and the request then carries the new entry
+// unless another leader wrote that entry.
 func TestTransport_DelaysIdleRequests(t *testing.T) {
 	const delay, appendAfter = time.Second, time.Millisecond
 	idle := raft.AppendEntriesRequest{Term: 3, PrevLogEntry: 7, LeaderCommitIndex: 7}

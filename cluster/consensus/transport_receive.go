@@ -18,8 +18,8 @@ type receiver interface {
 	Term() uint64
 	// Holds reports whether the log contains the entry.
 	Holds(id entryID) bool
-	// Emptied returns the index and term of the snapshot's last entry if the log is empty.
-	// Otherwise it returns the zero entryID.
+	// Emptied returns the index and term of the installed snapshot's last entry, if installing that
+	// snapshot has left the log empty. Otherwise it returns the zero entryID.
 	Emptied() entryID
 	// Applied returns the state machine's applied index.
 	Applied() uint64
@@ -152,7 +152,8 @@ func (t *transport) answerOffer(rpc raft.RPC, req *raft.InstallSnapshotRequest) 
 		Term:      max(req.Term, t.receiver.Term()),
 	}
 	offered := entryID{req.LastLogIndex, req.LastLogTerm}
-	// Leaders do not send unrequested data. If one does, drain it to reach the next request.
+	// Leaders do not send snapshot data that was not requested. If a leader does, drain the data to
+	// reach the next request.
 	_, err := io.Copy(io.Discard, rpc.Reader)
 	switch {
 	case err != nil, req.Term < answer.Term:

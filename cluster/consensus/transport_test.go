@@ -128,7 +128,8 @@ func (f *listFSM) has(index uint64) bool {
 	return slices.ContainsFunc(f.logs, func(l *raft.Log) bool { return l.Index == index })
 }
 
-// marks returns the digest points of a state machine that applies the list.
+// marks returns the state digests of a real state machine that has applied the entries recorded in
+// f.
 func (f *listFSM) marks(t *testing.T) fsm.Marks {
 	t.Helper()
 	m, err := fsm.Open("state", fsm.Options{FS: vfs.NewMem()})
@@ -361,7 +362,8 @@ func TestTransport_VotesSurviveStaleConnections(t *testing.T) {
 	}
 }
 
-// fillPool leaves from with maxPool connections to B that B has closed.
+// fillPool fills the connection pool of the transport from with maxPool stale connections. They
+// lead to node B, which has closed them.
 func fillPool(t *testing.T, h *hub, from raft.Transport, vote func(raft.Transport) error) {
 	t.Helper()
 	first := newPlainTransport(t, h, "B")
@@ -483,7 +485,8 @@ func TestStreams_GiveUpAStalledPeer(t *testing.T) {
 	c.Timeouts.Stall = 50 * time.Millisecond
 	tr := newTransport(c, newFailStop(disk.OS, c.Dir, time.Minute, c.Logger, func(error) {}), &fakeReceiver{})
 	defer func() { _ = tr.stop() }()
-	// The connection ends only when the other side closes it.
+	// This peer never closes its connection, so the connection ends only if the transport under
+	// test closes it.
 	peer := h.listen(t, "B")
 	defer func() { _ = peer.Close() }()
 	conn, err := peer.Dial("A", time.Minute)

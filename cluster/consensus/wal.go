@@ -72,8 +72,8 @@ func syncWAL(dir string, meta *walMeta) error {
 	return disk.SyncDir(meta.files, dir)
 }
 
-// walBytes returns the total size of the segments minus one segment, because the newest segment is
-// preallocated in full.
+// walBytes estimates the size of the log as the total size of its segment files minus one segment,
+// because the newest segment is preallocated in full.
 func walBytes(files disk.FS, dir string, segmentSize int64) (int64, error) {
 	names, err := files.List(dir)
 	if err != nil {
@@ -225,10 +225,11 @@ func (l *walLog) Close() error {
 // segment list and then creates the file. Both steps call this package's wrappers, and raft-wal
 // holds its own lock until it uses the new segment.
 type rotation struct {
-	// pending is set while an append waits for the segment. Only the appending goroutine uses it.
+	// pending is set while an append waits for raft-wal to create the next segment. Only the
+	// appending goroutine uses it.
 	pending bool
-	// result receives the outcome of the rotation. It has capacity 1, and is recreated for each
-	// rotation.
+	// result receives the outcome of creating the next segment. It has capacity 1, and is recreated
+	// for each new segment.
 	result chan error
 }
 
@@ -247,7 +248,8 @@ func (n *rotation) ended(err error) {
 	}
 }
 
-// await waits for the pending rotation, if any, and returns its error.
+// await waits until raft-wal has created the next segment, if it is doing so, and returns the error
+// of that attempt.
 func (n *rotation) await() error {
 	if !n.pending {
 		return nil

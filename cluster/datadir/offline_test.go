@@ -35,7 +35,8 @@ func TestOpenStopped_WrongPath(t *testing.T) {
 	}
 }
 
-// Offline commands do not advise another data directory if the node is still running.
+// If the node is still running, an offline command advises stopping the node and running the
+// command again. It does not suggest using another data directory.
 func TestOpenStopped_RunningNode(t *testing.T) {
 	dir := t.TempDir()
 	d, err := Open(dir, "n1", Options{})

@@ -21,12 +21,13 @@ import (
 const (
 	// ScratchPrefix starts the names of the temporary copies that a recovery makes.
 	ScratchPrefix = ".hawser-recover-"
-	// BuildDir is the folder in which the successor is built. It is renamed to readyDir when all old
-	// files have been moved away.
+	// BuildDir is the folder in which a recovery builds the node's new files. It is renamed to
+	// readyDir when all old files have been moved away.
 	BuildDir = "recovery.build"
 	readyDir = "recovery.ready"
-	// replacingFile commits the replacement, and contains the name of the folder for the old files.
-	// While it exists, no node starts. At the end it is renamed to replacedFile, which the node
+	// replacingFile is the file whose creation commits an in-place recovery to replacing the
+	// directory's data. It contains the name of the folder for the old files. While it exists, no
+	// node starts. When the recovery ends, the file is renamed to replacedFile, which the node
 	// removes when it starts.
 	replacingFile = "recovery.running"
 	replacedFile  = "recovery.done"
@@ -40,9 +41,9 @@ func (s *Stopped) OldDataPath() string {
 	return filepath.Join(s.Path, oldPrefix+id.String())
 }
 
-// Replace moves the directory's files to the existing folder OldDataPath, and moves the files of
-// the finished [Successor] in the folder BuildDir into their place. After an error or a crash,
-// [ResumeReplace] completes the replacement if it has begun.
+// Replace moves the directory's files to the existing folder OldDataPath. It then moves the new
+// files into their place. The new files must be in the folder BuildDir, as a finished [Successor].
+// After an error or a crash, [ResumeReplace] completes the replacement if it has begun.
 func (s *Stopped) Replace(files disk.FS) error {
 	if err := disk.SyncDir(files, s.Path); err != nil {
 		return err
@@ -100,7 +101,8 @@ func hasEntry(entries []fs.DirEntry, name string) bool {
 	return slices.ContainsFunc(entries, func(e fs.DirEntry) bool { return e.Name() == name })
 }
 
-// finishReplace runs the remaining steps of a committed replacement.
+// finishReplace runs the remaining steps of an in-place recovery that has committed to replacing
+// the files in dir.
 func finishReplace(files disk.FS, dir, old string) error {
 	entries, err := files.ReadDir(dir)
 	if err != nil {

@@ -13,8 +13,9 @@ import (
 	"github.com/hawserdb/hawser/internal/testutil/simdisk"
 )
 
-// replaceWithSuccessor replaces dir as a recovery does, unless an earlier call has committed that.
-// It returns the folder with the old files.
+// replaceWithSuccessor replaces the files in dir as an in-place recovery does. If an earlier call
+// has committed the replacement, replaceWithSuccessor only finishes it. It returns the folder with
+// the old files.
 func replaceWithSuccessor(files disk.FS, dir string) (string, error) {
 	if old, err := ResumeReplace(files, dir); err != nil || old != "" {
 		return old, err

@@ -214,8 +214,8 @@ func (c *Checker) hold(index uint64) {
 	c.held.Store(&err)
 }
 
-// Propose is the [leader.Job] that proposes the leader's digest in every interval in which a check
-// is due.
+// Propose is the [leader.Job] that periodically proposes a digest check, if one is due. The check
+// carries the digest of the leader's state, which the other nodes compare with their own.
 func (c *Checker) Propose(ctx context.Context, t leader.Term) {
 	async.Every(ctx, checkInterval, func() {
 		own, err := c.cfg.Marks()
@@ -297,7 +297,8 @@ func (c *Checker) digestToPoll(try int) (own fsm.Mark, suspect uint64) {
 	return own, c.suspect
 }
 
-// clear resolves the mismatch, after a majority has confirmed this node's digest at index.
+// clear records that a majority has confirmed this node's digest at index. It also resolves the
+// digest mismatch that was found at the log index suspect.
 func (c *Checker) clear(index, suspect uint64) {
 	c.mu.Lock()
 	defer c.mu.Unlock()

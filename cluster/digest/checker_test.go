@@ -195,7 +195,8 @@ func (g *group) swap(node, donor int) {
 	}
 }
 
-// check waits, and then asserts each node's status: "ok", "held" or "stopped".
+// check waits, and then asserts each node's status: "ok", "held" if the node rejects writes, or
+// "stopped" if it has halted.
 func (g *group) check(after time.Duration, want string) {
 	g.t.Helper()
 	time.Sleep(after)
@@ -303,7 +304,7 @@ func TestChecker(t *testing.T) {
 			g.apply("a save", nil)
 			g.check(time.Minute, "held ok held")
 			g.swap(2, 0)
-			g.check(3*time.Second, "held ok ok") // a copied state is not an independent vote
+			g.check(3*time.Second, "held ok ok") // a state that was copied from another node does not count as an independent vote for that node's digest
 			g.set(func() { g.nodes[1].silent, g.nodes[1].slow = false, false })
 			g.set(func() {
 				for _, step := range g.nodes[1].behind {
@@ -350,7 +351,7 @@ func TestChecker(t *testing.T) {
 			if g.nodes[1].checker.votes() {
 				g.t.Error("it votes too soon")
 			}
-			g.set(func() { g.nodes[0].silent = true }) // an unresponsive voter resets the count of confirming polls
+			g.set(func() { g.nodes[0].silent = true }) // an unresponsive voter resets the count of consecutive polls that confirm the copied state
 			g.apply("a save", nil)
 			g.check(3*askTimeout, "ok ok ok")
 			g.set(func() { g.nodes[0].silent = false })
@@ -413,7 +414,7 @@ func TestChecker(t *testing.T) {
 			if err := errors.Join(vet(good), vet(unknown)); err != nil {
 				g.t.Error(err)
 			}
-			g.set(func() { // keep the mismatch unresolved
+			g.set(func() { // delay the voters' answers, so that the digest mismatch stays unresolved
 				for _, n := range g.nodes {
 					n.delay = 100 * time.Millisecond
 				}

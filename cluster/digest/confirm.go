@@ -11,13 +11,14 @@ import (
 )
 
 const (
-	// minConfirmingVoters is the number of other voters that must agree with an installed state to
-	// confirm it immediately. One voter is not enough, because the state may have been copied from
-	// that voter.
+	// minConfirmingVoters is the number of other voters that must have the same digest as a state
+	// that this node copied from another replica, for that state to be confirmed immediately. One
+	// voter is not enough, because the state may have been copied from that voter.
 	minConfirmingVoters = 2
-	// minUncontestedPolls is the number of consecutive polls that confirm a state when only one
-	// voter agrees. In each poll, all other voters must answer and none may disagree. Those voters
-	// would notice a wrong state within two checks.
+	// minUncontestedPolls is the number of consecutive polls of the voters that confirm a state
+	// copied from another replica, if only one voter has the same digest. In each poll, all other
+	// voters must answer and none may have a different digest. Those voters would notice a wrong
+	// state within two digest checks.
 	minUncontestedPolls = 10
 )
 
@@ -29,9 +30,9 @@ func (c *Checker) confirm(ctx context.Context) {
 	}
 }
 
-// unconfirmed returns this node's digest at its last check, and the last index of the installed
-// state. The index is 0 if there is no state to confirm, or no check has happened since the
-// installation.
+// unconfirmed returns this node's digest at its last digest check, and the last log index of the
+// state that this node copied from another replica. The index is 0 if no copied state awaits
+// confirmation by the voters, or if no check has happened since the copy was installed.
 func (c *Checker) unconfirmed() (own fsm.Mark, adopted uint64) {
 	c.mu.Lock()
 	defer c.mu.Unlock()

@@ -24,7 +24,8 @@ const (
 	retryInterval     = 20 * time.Millisecond
 	slowRetryInterval = 200 * time.Millisecond
 	slowRetryAfter    = time.Second
-	// aloneInterval replaces checkInterval while a node with Config.Alone leads.
+	// aloneInterval replaces checkInterval while the only node of a cluster (see Config.Alone) is
+	// the leader.
 	aloneInterval = 5 * time.Second
 	// pingDelayWindow is the time for which the detector remembers that pings were delayed.
 	pingDelayWindow = 4 * time.Second
@@ -76,7 +77,7 @@ type Detector struct {
 	// Only the loop uses the following fields.
 	watched   target
 	closeConn context.CancelFunc // stops maintaining the liveness connection
-	since     time.Time          // start of the suspicion, or zero
+	since     time.Time          // when this node began to suspect the leader, or zero
 	agreed    time.Time          // when a majority began to agree that the leader is dead, or zero
 	jitter    float64
 	stage     policy.Move // the last policy.Move that was logged
@@ -176,8 +177,9 @@ func (d *Detector) check(ctx context.Context) time.Duration {
 	return d.nextDelay(e.Asked, election)
 }
 
-// calmFor returns the time in which no check can find a reason to ping or suspect the leader, unless
-// the election state or the liveness connection changes. Both of those changes wake the detector.
+// calmFor returns how long the detector can skip its checks, because none of them could find a
+// reason to ping or suspect the leader. A change of the election state or of the liveness
+// connection could give such a reason sooner, but both changes wake the detector.
 func calmFor(s policy.LeaderView) time.Duration {
 	switch {
 	case s.Role == policy.Leader:

@@ -21,7 +21,7 @@ import (
 	"github.com/hawserdb/hawser/internal/rpc/wire"
 )
 
-// blocking answers a health check only after leave is closed.
+// blocking is a health server that answers a check only after the channel leave is closed.
 type blocking struct {
 	grpc_health_v1.UnimplementedHealthServer
 	entered, leave chan struct{}
@@ -105,7 +105,7 @@ func TestAdmission_LimitsCallsInFlight(t *testing.T) {
 	}
 }
 
-// stalled answers a restore only after leave is closed.
+// stalled is a server that answers a restore only after the channel leave is closed.
 type stalled struct {
 	hawserv1.UnimplementedStateServer
 	entered, leave chan struct{}

@@ -75,7 +75,8 @@ type clientConn struct {
 	// calls counts the calls in flight. idleSince is when the last call ended or, before the first
 	// call, when the connection was accepted, in Unix nanoseconds.
 	calls, idleSince atomic.Int64
-	// spare is true if the connection is in a spare slot. It is written under limiter.mu.
+	// spare is true if the connection is one of the few that are accepted beyond the limit, for
+	// operators' calls. It is written under limiter.mu.
 	spare atomic.Bool
 }
 
@@ -188,7 +189,8 @@ func (l *ConnLimiter) removeLocked(c *clientConn) {
 
 // ConnStats describes the connections of a [ConnLimiter].
 type ConnStats struct {
-	// Open counts the open connections, including those in spare slots. Max is the number of regular slots.
+	// Open counts the open connections, including the few that are accepted beyond the limit for
+	// operators' calls. Max is the connection limit.
 	Open, Max int
 	// Full is true if the connection limit is reached.
 	Full bool

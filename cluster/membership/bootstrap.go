@@ -87,7 +87,7 @@ func NewBootstrapper(cfg BootstrapConfig) (*Bootstrapper, error) {
 	if err := datadir.CheckAddress(cfg.Self); err != nil {
 		return nil, err
 	}
-	isMember := !cfg.Store.State().ClusterID.IsZero() // an existing member only reports the initial peers, which may list the member under another name
+	isMember := !cfg.Store.State().ClusterID.IsZero() // a member does not bootstrap again, so it is harmless if the initial peers list it under another name
 	if len(cfg.InitialPeers) > 0 && !isMember && !slices.Contains(cfg.InitialPeers, cfg.Self.Peer) {
 		return nil, hawser.Errorf(hawser.CodeInvalid, "bootstrap-expect", "", "the initial peers %s do not include this node's address %s", cfg.InitialPeers, cfg.Self.Peer)
 	}
@@ -137,7 +137,8 @@ func (f *Bootstrapper) wait(problems ...string) {
 	f.waiting.Store(&s)
 }
 
-// step runs one round, and reports whether the node now belongs to a cluster.
+// step makes one attempt to bootstrap or join the cluster, and reports whether the node now belongs
+// to a cluster.
 func (f *Bootstrapper) step(ctx context.Context) (bool, error) {
 	if done, err := f.checkStarted(); done || err != nil {
 		return done, err
@@ -269,7 +270,7 @@ func (f *Bootstrapper) handleRunningCluster(ctx context.Context, running []answe
 	s := f.cfg.Store.State()
 	p := s.Promise
 	if p != nil && !slices.Equal(p.StartLine, f.cfg.InitialPeers) {
-		p = nil // the promise was made with different initial peers
+		p = nil // ignore the node's promise, because it was made with a different list of initial peers
 	}
 	switch {
 	case s.Refuses(id) || p != nil && p.ClusterID != id:

@@ -28,7 +28,7 @@ func (f *Bootstrapper) coordinate(ctx context.Context, answers []answer, problem
 	}
 	if err != nil {
 		f.wait("this node cannot start the bootstrap: " + err.Error())
-		return false, nil //nolint:nilerr // the next round retries
+		return false, nil //nolint:nilerr // the next bootstrap round retries
 	}
 	members := make([]*peerpb.Node, len(promise.Members))
 	for i, m := range promise.Members {

@@ -325,7 +325,7 @@ func randomBootstrap(t *testing.T, seed uint64) bool {
 	s.note("seed %d", seed)
 	returning := rng.Perm(n)[:n/2] // only a minority of the disks may return
 	if rng.IntN(2) == 0 {
-		returning[0] = 0 // in half of the runs, force the coordinator's disk to be one that returns
+		returning[0] = 0 // in half of the runs, make the coordinator's disk one of the disks that return
 	}
 	var back []string
 	for _, i := range returning {

@@ -24,8 +24,8 @@ import (
 const maxHops = 8
 
 const (
-	// firstBackoff is the delay after the first failed round. The delay doubles up to maxBackoff,
-	// with jitter.
+	// firstBackoff is the delay after the first failed attempt to join. The delay doubles up to
+	// maxBackoff, with jitter.
 	firstBackoff = 250 * time.Millisecond
 	maxBackoff   = 5 * time.Second
 	// reportInterval is the interval between two log lines that explain why a node is waiting.
@@ -116,9 +116,10 @@ func (j *Joiner) Waiting() string {
 	return ""
 }
 
-// round calls each address once, following redirects to the leader. It returns the problem with
-// each address, or nil if the node has joined. Any error is a *halt.Error. wrap runs the function
-// that stores the response.
+// round makes one attempt to join: it calls each address once, following redirects to the leader.
+// It returns the problem with each address, or nil if the node has joined. Any error is a
+// *halt.Error. round passes to wrap the function that stores the cluster's response, and wrap must
+// run that function.
 func (j *Joiner) round(ctx context.Context, addrs []string, wrap func(datadir.ClusterID, func() error) error) ([]string, error) {
 	var problems []string
 	asked := map[string]bool{}

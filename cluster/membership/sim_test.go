@@ -25,13 +25,13 @@ type sim struct {
 	t     *testing.T
 	addrs []string
 	at    map[string]*proc // the process that answers at each address
-	procs []*proc          // all running processes, including zombies that receive no calls
+	procs []*proc          // all running processes, including those that receive no calls because another process has taken their address
 	shelf map[string][]*simDisk
 	cut   map[string]bool // addresses that are isolated
 	disks int
 
 	point   int
-	script  map[int]func(*proc) // the fault at each point; receives the process at that point
+	script  map[int]func(*proc) // maps the number of a fault point to its fault, which receives the process that reached the point
 	depth   int
 	elected map[datadir.ClusterID]bool
 	confs   map[datadir.ClusterID][]string
@@ -349,9 +349,9 @@ func (s *sim) inService(id string, is func(*simDisk) bool) bool {
 	return false
 }
 
-// settle stops the zombies, heals the network, and steps all processes until nothing changes. It
-// reports whether every node belongs to the same cluster, and fails the test if a node waits
-// without a reason.
+// settle stops the processes that another process has displaced from their address, heals the
+// network, and runs all processes until nothing changes. It reports whether every node belongs to
+// the same cluster, and fails the test if a node waits without a reason.
 func (s *sim) settle() bool {
 	s.t.Helper()
 	clear(s.script)

@@ -94,7 +94,7 @@ func (p *proc) Promise(ctx context.Context, addr string, req *peerpb.PromiseRequ
 	}
 	if len(req.GetMembers()) > 0 {
 		if to.stepping && to.s.task != nil {
-			return nil, context.DeadlineExceeded // the call would wait for the process's own step, which is paused
+			return nil, context.DeadlineExceeded // the call would wait for the called process's own bootstrap round, which the simulation has paused
 		}
 		to.granting = true
 	}

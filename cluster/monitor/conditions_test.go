@@ -81,8 +81,8 @@ type reports struct {
 	notes, metrics []string
 }
 
-// follow evaluates a mutated snapshot once per second for the given duration, and then collects the
-// reports.
+// follow applies mutate to a healthy snapshot and evaluates the result, once per second for the
+// given duration. It then collects what the node reports about its conditions.
 func (told *reports) follow(t *testing.T, board *condition.Board, status *service.Service, lasting time.Duration, mutate func(*monitor.Snapshot)) {
 	t.Helper()
 	for ; lasting > 0; lasting -= time.Second {

@@ -31,7 +31,7 @@ const (
 // activity counts the writes of one agent.
 type activity struct {
 	saves float64
-	bytes float64 // the stored size of its versions
+	bytes float64 // the stored size of the versions that the agent has saved
 }
 
 // HotAgents counts each agent's saves and stored bytes in windows of one minute. If there are too

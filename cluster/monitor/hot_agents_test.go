@@ -26,7 +26,7 @@ func savedBy(name string, bytes int64) fsm.Applied {
 	}}}
 }
 
-// rates returns a metric by agent.
+// rates returns the values of the named metric, keyed by agent.
 func rates(t *testing.T, b *HotAgents, name string) map[string]float64 {
 	t.Helper()
 	registry := prometheus.NewRegistry()
@@ -75,7 +75,7 @@ func TestHotAgents_NamesTheBusiest(t *testing.T) {
 			t.Errorf("much: %v bytes a second of %v", rate, bytes)
 		}
 
-		time.Sleep(50 * time.Second) // the next window
+		time.Sleep(50 * time.Second) // advance into the next counting window
 		if rate := rates(t, b, "hawser_agent_save_rate")["default/often-1"]; rate != 2 {
 			t.Errorf("after 100 s: %v saves a second, want 2", rate)
 		}

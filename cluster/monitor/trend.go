@@ -22,8 +22,8 @@ import (
 )
 
 const (
-	// Step is the time that one point covers. Steps start at multiples of Step, so that the points
-	// of all nodes line up.
+	// Step is the time that one data point of the trend covers. Each point's interval starts at a
+	// multiple of Step, so that the points of all nodes line up.
 	Step           = 5 * time.Minute
 	trendRetention = 24 * time.Hour
 )

@@ -30,7 +30,7 @@ func open(files disk.FS, path string, log *bytes.Buffer) *monitor.Recorder {
 	})
 }
 
-// saves returns the saves of each point, such as "[2 0]".
+// saves formats the number of saves in each data point as a list, such as "[2 0]".
 func saves(points []*hawserv1.TrendPoint) string {
 	var counts []uint64
 	for _, p := range points {

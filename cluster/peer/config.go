@@ -62,7 +62,7 @@ type Config struct {
 	// Logger receives failed handshakes, at most one line per second.
 	Logger *slog.Logger
 
-	// handshakeTimeout and maxHandshakes are the defaults unless tests set them.
+	// handshakeTimeout and maxHandshakes have default values, which only tests override.
 	handshakeTimeout time.Duration
 	maxHandshakes    int
 }

@@ -42,7 +42,7 @@ func (p *Port) register(raw *bufferedConn, c *tls.Conn, remote Identity, k kind,
 		_ = raw.Close()
 		return nil
 	}
-	if secret != nil && !p.secrets.knows(secret) { // checked after adding, so that it cannot race with DropOutdated
+	if secret != nil && !p.secrets.knows(secret) { // check the secret only after registering the connection, so that the check cannot race with DropOutdated
 		e.abort()
 		return nil
 	}

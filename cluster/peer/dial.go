@@ -42,7 +42,7 @@ func (p *Port) dialNode(ctx context.Context, nodeID string, k kind) (*authConn, 
 	c, err := p.dial(ctx, dialParams{addr: addr, want: nodeID, ours: ours, kind: k})
 	p.secrets.recordRefusal(nodeID, errors.Is(err, errBadProof))
 	if err != nil && errors.Is(context.Cause(ctx), errMoved) {
-		return nil, dialError(hawser.CodeUnavailable, addr, "", errMoved) // report the move, not the cancellation
+		return nil, dialError(hawser.CodeUnavailable, addr, "", errMoved) // report that the node's address changed, not that the dial was canceled
 	}
 	return c, err
 }

@@ -121,8 +121,8 @@ func (p *Port) receive(ctx context.Context, c *tls.Conn) (t transcript, theirs h
 	if err := checkNodeID(ours.NodeID); err != nil {
 		return fail(err)
 	}
-	// Send the hello even if the dialer's format differs, so that the dialer can report both
-	// formats.
+	// Send this node's first handshake message even if the dialer uses another protocol format, so
+	// that the dialer can report both formats.
 	t.acceptor = hello{kind: theirs.kind, identity: ours}.encode()
 	t.acceptor[flagsByte] |= trimsSecretBit
 	if theirs.identity.HasCluster() && p.succeeds(theirs.identity.ClusterID) {

@@ -57,7 +57,7 @@ func dialTLS(t *testing.T, addr string) *probe {
 	return p
 }
 
-// greet sends a hello and reads the answer.
+// greet sends h as the first message of the handshake, and reads the other side's first message.
 func (p *probe) greet(t *testing.T, h hello) {
 	t.Helper()
 	p.t.dialer = h.encode()
@@ -419,8 +419,8 @@ func TestHandshake_LogsAreLimited(t *testing.T) {
 	}
 }
 
-// Claim: every valid hello is unchanged after encoding and decoding, including hellos with extreme
-// values.
+// Claim: every valid first message of a handshake (hello) is unchanged after encoding and decoding,
+// even with extreme values.
 func TestHello_RoundTrip(t *testing.T) {
 	for _, h := range []hello{
 		{kind: kindRaft, identity: Identity{NodeID: "a"}},
@@ -433,7 +433,8 @@ func TestHello_RoundTrip(t *testing.T) {
 	}
 }
 
-// Claim: a later version may fill the reserved bytes.
+// Claim: the decoder ignores the reserved bytes of the handshake's first message, so that a later
+// version may use them.
 func TestHello_IgnoresReservedBytes(t *testing.T) {
 	b := goodHello.encode()
 	b[11], b[100], b[107] = 1, 2, 3
@@ -442,8 +443,8 @@ func TestHello_IgnoresReservedBytes(t *testing.T) {
 	}
 }
 
-// Claim: no input makes the decoder panic or accept a node ID that is unsafe to print. Every
-// accepted hello keeps its meaning when it is encoded again.
+// Claim: no input makes the decoder of the handshake's first message panic, or accept a node ID
+// that is unsafe to print. Every accepted message keeps its meaning when it is encoded again.
 func FuzzHello(f *testing.F) {
 	good := goodHello.encode()
 	f.Add(good[:])

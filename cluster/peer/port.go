@@ -145,7 +145,8 @@ type registry struct {
 type entry struct {
 	nodeID string
 	kind   kind
-	// secret is the secret that authenticated a connection, and nil for other entries.
+	// secret is the cluster secret that authenticated the connection. It is nil if the registry
+	// entry is not a connection.
 	secret []byte
 	// abort stops the entry without blocking. It may be called from any goroutine.
 	abort func()
@@ -205,7 +206,8 @@ func (r *registry) matching(match func(*entry) bool) []*entry {
 	return found
 }
 
-// close makes the registry reject new entries and work. It reports whether the registry was open.
+// close makes the registry reject new connections, dials and goroutines. It reports whether the
+// registry was open.
 func (r *registry) close() bool {
 	r.mu.Lock()
 	defer r.mu.Unlock()

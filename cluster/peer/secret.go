@@ -116,7 +116,7 @@ func parseSecret(text []byte) (Secret, error) {
 	raw, rawErr := parseLine(bytes.TrimRight(text, " \t\r\n"))
 	value, err := parseLine(trimSecret(text))
 	if err != nil {
-		return Secret{Value: raw}, rawErr // fall back to the raw text, which nodes may already share
+		return Secret{Value: raw}, rawErr // fall back to the untrimmed text, which other nodes may already use as their secret
 	}
 	if rawErr != nil || bytes.Equal(raw, value) {
 		raw = nil

@@ -73,7 +73,7 @@ func tlsConfigs() (server, client *tls.Config, err error) {
 		MinVersion:             tls.VersionTLS13,
 		NextProtos:             []string{alpn},
 		SessionTicketsDisabled: true,
-		InsecureSkipVerify:     true, // the proofs authenticate both sides and this session
+		InsecureSkipVerify:     true, // the handshake's proofs of the cluster secret authenticate both sides and this TLS session
 	}
 	return server, client, nil
 }

@@ -14,8 +14,8 @@ import (
 const (
 	// minCampaignInterval is the min time between two campaigns of one node.
 	minCampaignInterval = time.Second
-	// yieldStep staggers campaigns. The second-best candidate waits between one and two steps, and
-	// each later candidate waits one step longer.
+	// yieldStep is the delay that staggers the voters' campaigns. The second-best candidate waits
+	// between one and two times yieldStep, and each later candidate waits one yieldStep longer.
 	yieldStep = 50 * time.Millisecond
 	// campaignGracePeriod is the time for which other voters wait for a node that has started a
 	// campaign but has not yet raised its term. A slow disk or a lack of CPU can cause that delay.
@@ -65,8 +65,8 @@ type ElectionInput struct {
 	SinceAttempt time.Duration
 	// Agreed is the time for which a majority has agreed that the leader is dead.
 	Agreed time.Duration
-	// Jitter is a random number in [0, 1). It does not change while the majority continues to
-	// agree.
+	// Jitter is a random number in [0, 1). It does not change while a majority continues to agree
+	// that the leader is dead.
 	Jitter float64
 }
 

@@ -91,7 +91,8 @@ func TestElect(t *testing.T) {
 			changes: changes{frozen, set(func(e *ElectionInput) { e.Mute = 299 * time.Millisecond })}, note: "it is asked directly",
 		},
 
-		// All nodes started at once, for example after a power failure.
+		// In the following cases, all nodes have started at once, for example after a power
+		// failure.
 		"started, and so was the other":         {changes: changes{started, answered("c", true, same)}, move: Campaign, note: "heard from none since it started"},
 		"started, nobody was asked":             {changes: changes{started}, move: Ask, note: "heard from none"},
 		"started, the other's log goes further": {changes: changes{started, answered("c", true, Log{7, 101})}, note: "goes further than its own"},

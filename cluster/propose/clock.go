@@ -48,8 +48,8 @@ type Clock struct {
 	cfg ClockConfig
 
 	mu      sync.Mutex
-	now     int64         // machine time at the last reading, in Unix ns
-	at      time.Duration // monotonic reading that corresponds to now
+	now     int64         // the cluster's time (machine time) when the clock was last read, in Unix ns
+	at      time.Duration // the monotonic clock's reading at the time in the field now
 	samples map[string]sample
 }
 

@@ -72,8 +72,8 @@ type Config struct {
 	Machine Machine
 	// Clock provides the timestamps. Only the Proposer may Reset it.
 	Clock *Clock
-	// Node is this node's ID. ClusterID and Generation return the initial values for the cluster's
-	// very first LeaderStart.
+	// Node is this node's ID. ClusterID and Generation return the values with which the cluster's
+	// very first leader initializes the state machine, through its LeaderStart command.
 	Node       string
 	ClusterID  func() [16]byte
 	Generation func() uint64

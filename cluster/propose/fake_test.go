@@ -25,7 +25,7 @@ import (
 type rig struct {
 	*Proposer
 	t    *testing.T
-	time atomic.Int64 // machine time
+	time atomic.Int64 // the fake state machine's time
 
 	mu     sync.Mutex
 	term   uint64
@@ -135,7 +135,7 @@ func (r *rig) depose() {
 	r.OnLeadership(Leadership{})
 }
 
-// apply lets the machine apply the entry at a position of the log.
+// apply makes the fake state machine apply the log entry at index.
 func (r *rig) apply(index int) {
 	r.mu.Lock()
 	e := r.log[index]
@@ -143,7 +143,8 @@ func (r *rig) apply(index int) {
 	r.OnApplied([]fsm.Applied{r.applied(index, e)})
 }
 
-// applied simulates the state machine. Each result's number identifies its command.
+// applied returns the result that a state machine would produce for entry e. The Number of each
+// command's result identifies that command.
 func (r *rig) applied(index int, e entry) fsm.Applied {
 	a := fsm.Applied{Index: uint64(index + 1), Term: e.term, ID: e.batch.ID, Commands: e.batch.Commands}
 	r.time.Store(max(r.time.Load(), e.batch.Time))
@@ -161,7 +162,7 @@ func save(n, size int) *history.Save {
 	}
 }
 
-// part returns part n of a large content.
+// part returns the command that stages part n of a large keyframe or delta.
 func part(n, size int) *history.Part {
 	return &history.Part{Upload: [16]byte{1}, Index: uint32(n), Data: make([]byte, size)}
 }

@@ -13,7 +13,8 @@ import (
 	"github.com/hawserdb/hawser/fsm/history"
 )
 
-// kinds returns the kind of each entry after the first.
+// kinds returns a label for each log entry after the first: "part" if the entry carries parts of a
+// large state, and "normal" otherwise.
 func (r *rig) kinds() []string {
 	var kinds []string
 	for _, e := range r.entries()[1:] {
@@ -65,7 +66,7 @@ func TestLanes_SavesComeFirst(t *testing.T) {
 		r.wantKinds("part", "part", "normal", "normal") // one part is still in flight
 		next()
 		r.wantKinds("part", "part", "normal", "normal", "part")
-		next() // apply the first save; the queued saves are proposed
+		next() // apply the first save, which lets the Proposer propose the queued saves
 		r.wantKinds("part", "part", "normal", "normal", "part", "normal", "part")
 		first.want(t, hawser.CodeOK)
 		second.waits(t)
@@ -124,7 +125,7 @@ func TestLanes_BulkWaitsForSlot(t *testing.T) {
 				if s := r.Stats(); s.Queued != 2 || s.InFlight != 1 {
 					t.Fatalf("stats %+v, want two parts queued", s)
 				}
-				r.submit(t.Context(), save(100, 1500)) // the normal lane still accepts a save
+				r.submit(t.Context(), save(100, 1500)) // the queue for normal commands still accepts a save
 				cancel()
 				synctest.Wait()
 				left.want(t, hawser.CodeCanceled)

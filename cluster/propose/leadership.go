@@ -17,7 +17,7 @@ const (
 	// samplingTime limits the total time of all attempts to sample the voters' clocks, unless
 	// machine time has never been set.
 	samplingTime = 3 * time.Second
-	// startPause is the delay after a failed attempt to start a term.
+	// startPause is the delay after a failed attempt to propose the first entry of a leader's term.
 	startPause = 50 * time.Millisecond
 	// startTimeout is the time after which an unapplied LeaderStart is proposed again. Raft drops
 	// entries silently during a leadership transfer.
@@ -26,14 +26,14 @@ const (
 
 // termStart tracks a leader's progress with the first entry of its term.
 type termStart struct {
-	id      fsm.BatchID // shared by all attempts in this term
+	id      fsm.BatchID // shared by all attempts to propose the term's first entry
 	began   time.Time
 	due     time.Time // time of the next attempt
 	samples int       // failed attempts to sample the voters' clocks
 }
 
-// ReadyTerm returns the term in which this node is the leader and has applied its LeaderStart, or 0
-// if there is none.
+// ReadyTerm returns the term in which this node is the leader and has applied the term's first
+// entry (LeaderStart), or 0 if there is no such term.
 func (p *Proposer) ReadyTerm() uint64 { return p.ready.Load() }
 
 // AwaitTerm waits until the result of [Proposer.ReadyTerm] differs from known, and returns the new
@@ -119,8 +119,8 @@ func (p *Proposer) startTerm(ctx context.Context) {
 	p.postpone(term, next, begin.samples)
 }
 
-// firstEntry returns a batch with the term's LeaderStart. Its timestamp may step machine time
-// forward.
+// firstEntry returns the first entry of the term, a batch with the LeaderStart command. Its
+// timestamp may move the cluster's time forward in one step.
 func (p *Proposer) firstEntry(term uint64, id fsm.BatchID) []byte {
 	begin := &fsm.LeaderStart{Term: term, Node: p.cfg.Node, ClusterID: p.cfg.ClusterID(), Generation: p.cfg.Generation()}
 	if p.cfg.ElectionReason != nil && p.cfg.Machine.Info().Level >= table.Level2 {

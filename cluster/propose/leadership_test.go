@@ -353,7 +353,7 @@ func TestProposer_Pause(t *testing.T) {
 		}
 		r.Resume()
 		r.Resume()
-		r.submit(t.Context(), save(5, 10)).want(t, hawser.CodeUnavailable) // two transfers overlap: the other is still active
+		r.submit(t.Context(), save(5, 10)).want(t, hawser.CodeUnavailable) // two leadership transfers overlap, and the second still pauses the Proposer
 		r.Resume()
 		after := r.submit(t.Context(), save(4, 10))
 		r.apply(3)

@@ -47,7 +47,7 @@ func (p *Proposer) proposeNext() bool {
 	entry := fsm.AppendBatch(make([]byte, 0, size+entryOverhead), id, p.cfg.Clock.Stamp(), p.encoded)
 	clear(p.encoded)
 	if !p.isRegistered(id) {
-		return true // leadership was lost; already reported as unknown
+		return true // the node has lost the leadership, and has already reported an unknown outcome to the callers
 	}
 	if err := p.cfg.Raft.Propose(entry); err != nil {
 		p.refuse(id, err)
@@ -195,7 +195,7 @@ func (p *Proposer) expire(now time.Time) {
 	}
 }
 
-// untilDeadline returns how long the loop may sleep.
+// untilDeadline returns how long the Proposer's loop may sleep before its next deadline.
 func (p *Proposer) untilDeadline(now time.Time) time.Duration {
 	p.mu.Lock()
 	defer p.mu.Unlock()

@@ -11,7 +11,8 @@ import (
 )
 
 const (
-	// maxPace limits how long an entry waits for callers, however long the last entry took.
+	// maxPace limits how long the Proposer delays an entry to let the previous entry's callers
+	// submit again, however long the previous entry took.
 	maxPace = 25 * time.Millisecond
 	// These constants control a score, the credit, that decides whether the proposer delays an
 	// entry until the previous entry's callers submit again. The credit starts at firstCredit. A
@@ -31,17 +32,19 @@ type pacer struct {
 	// is when the wait ends.
 	answered, arrived int
 	until             time.Time
-	// probe is the agent that one caller of the previous entry saved, an agent whose turn to vote
-	// has come, or zero. isProbeBack is set
-	// when another command for that agent arrives, which shows that callers submit again after they
-	// get their results.
+	// probe is an agent for which the pacer expects another command, or zero. It is either an agent
+	// that a caller of the previous entry saved, or an agent that may now vote in a transaction.
+	// isProbeBack is set when a command for that agent arrives, which shows that callers submit
+	// again after they get their results.
 	probe       hawser.AgentID
 	isProbeBack bool
-	// earned rises with each useful wait for callers and falls with each useless one. It is stored
+	// earned is the score that decides whether an entry waits for the previous entry's callers to
+	// submit again. It rises with each useful wait and falls with each useless one, and is stored
 	// relative to firstCredit. skip is the number of upcoming entries that are proposed without
-	// waiting for callers.
+	// such a wait.
 	earned, skip int
-	// turns predicts the commands that follow an entry with transactions.
+	// turns predicts how many commands the participants of transactions will submit after an entry
+	// is applied.
 	turns turns
 }
 
@@ -61,7 +64,7 @@ func (p *pacer) answer(proposals []*proposal, results []fsm.Result, took time.Du
 	switch {
 	case p.skip > 0:
 		p.skip--
-	case callers > 1: // never wait for a single caller
+	case callers > 1: // never delay the next entry to wait for a single caller
 		p.answered, p.probe = p.answered+callers, probe
 		p.until = now.Add(min(took, maxPace))
 	}
@@ -93,7 +96,7 @@ func (p *pacer) areBack() bool { return p.arrived >= p.answered*7/8 }
 // submit without waiting for results, because their commands arrive at a constant rate.
 func (p *pacer) leave(queued int, now time.Time) {
 	switch {
-	case p.answered == 0, p.waits(now): // do not rate this wait as useful or useless: either there was no wait, or a full entry ended it early
+	case p.answered == 0, p.waits(now): // do not rate the wait for more commands as useful or useless: either there was no such wait, or a full entry ended it early
 	case queued == 1: // no second command arrived, so the wait may have delayed the only command for nothing
 		p.earned -= gain
 	case p.isProbeBack, p.areBack() && queued-p.arrived <= p.answered/4:

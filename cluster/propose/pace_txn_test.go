@@ -95,8 +95,9 @@ func (w *txnWorld) transact(agents int) {
 	<-t.done
 }
 
-// An entry waits for exactly the votes that the previous entry has caused. If it waited for as many
-// commands as that entry had, the transactions of several clients would take over 10% longer.
+// The Proposer delays an entry until exactly those transaction votes have arrived that the previous
+// entry has caused. If it waited for as many commands as the previous entry had, the transactions
+// of several clients would take over 10% longer.
 func TestPace_Transactions(t *testing.T) {
 	for _, tt := range []struct {
 		clients, agents int

@@ -44,7 +44,8 @@ type Proposer struct {
 	mu struct {
 		sync.Mutex
 		// term is the term in which the node is the leader according to the last OnLeadership, or
-		// 0. Invariant: ready is term or 0, and the queues are empty while ready is 0.
+		// 0. The field Proposer.ready always equals either term or 0, and the queues are empty
+		// while it is 0.
 		term  uint64
 		start termStart
 		// readyChanged is closed and replaced when the result of [Proposer.ReadyTerm] changes.
@@ -156,7 +157,8 @@ func (p *Proposer) Submit(ctx context.Context, c fsm.Command) (fsm.Result, error
 	return result, nil
 }
 
-// admit performs the checks that do not need the encoded command.
+// admit returns an error if the Proposer must reject a command. It performs only the checks that do
+// not need the encoded command.
 func (p *Proposer) admit(ctx context.Context, size int, grows bool) error {
 	if err := ctx.Err(); err != nil {
 		return withdrawnError(err)
@@ -178,7 +180,8 @@ func (p *Proposer) admit(ctx context.Context, size int, grows bool) error {
 	return nil
 }
 
-// held returns the error from Config.Held while that function blocks commands such as c.
+// held returns the error of Config.Held, which is set while writes must be rejected because
+// replicas differ. It returns nil if c is a digest check, because those must still be proposed.
 func (p *Proposer) held(c fsm.Command) error {
 	if _, isCheck := c.(*fsm.CheckDigest); isCheck || p.cfg.Held == nil {
 		return nil

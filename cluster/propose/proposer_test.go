@@ -190,7 +190,7 @@ func TestProposer_Refuses(t *testing.T) {
 	}
 }
 
-// fill submits n commands that wait.
+// fill submits n commands of the given size, and does not wait for their results.
 func (r *rig) fill(n, size int) {
 	for i := range n {
 		r.submit(context.Background(), save(100+i, size))

@@ -100,7 +100,7 @@ type batch struct {
 	// bulk is set if the batch's proposals came from the queue for bulk commands.
 	bulk     bool
 	deadline time.Time
-	// queued is the time that the first proposal spent in the queue.
+	// queued is the time that the batch's first proposal spent in the queue.
 	queued time.Duration
 }
 

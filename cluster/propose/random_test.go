@@ -51,7 +51,7 @@ func (s *storm) accept(b fsm.Batch) error {
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if s.IsLeader() { // otherwise the rig rejects the entry
+	if s.IsLeader() { // the fake raft rejects the entry unless the node is the leader
 		for _, c := range b.Commands {
 			s.taken[number(c)] = true
 		}
@@ -59,7 +59,8 @@ func (s *storm) accept(b fsm.Batch) error {
 	return nil
 }
 
-// applyNext applies some of the log, or loses its tail as a new leader does.
+// applyNext applies a random number of the next log entries. It randomly drops entries of earlier
+// terms, as a new leader may.
 func (s *storm) applyNext() {
 	log := s.entries()
 	for s.next < len(log) && !s.chance(10) {
@@ -92,7 +93,8 @@ func (s *storm) elect() {
 	}
 }
 
-// caller submits one command after another until stop and checks how each ends.
+// caller submits one command after another until the channel stop is closed, and checks the outcome
+// of each command.
 func (s *storm) caller(t *testing.T, caller int, stop <-chan struct{}) {
 	t.Helper()
 	for n := caller * 1_000_000; ; n++ {

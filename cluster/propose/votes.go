@@ -17,8 +17,8 @@ import (
 // its transaction.
 const voteDelay = time.Millisecond
 
-// maxTrackedTxns limits the transactions whose votes are counted. Votes in other transactions do
-// not wait.
+// maxTrackedTxns limits the transactions whose outstanding votes the leader counts. A vote in any
+// other transaction does not wait to share a log entry.
 const maxTrackedTxns = 4096
 
 // voteTracker counts the outstanding votes of transactions that began on this leader. While other
@@ -57,8 +57,8 @@ func (b *voteTracker) canDelay(c fsm.Command) bool {
 type turns map[hawser.AgentID]int
 
 // advance processes the results of an entry. It returns the number of commands that the entry is
-// likely to cause: a vote for each agent whose turn has come, and a command from the initiator of
-// each committed transaction. voter is one of those agents, or zero.
+// likely to cause: a vote from each agent that may now vote in another transaction, and a command
+// from the initiator of each committed transaction. voter is one of those agents, or zero.
 func (t *turns) advance(results []fsm.Result) (commands int, voter hawser.AgentID) {
 	for i := range results {
 		committed := false
@@ -76,7 +76,8 @@ func (t *turns) advance(results []fsm.Result) (commands int, voter hawser.AgentI
 	return commands, voter
 }
 
-// hasNewTurn counts an event, and reports whether its agent may now vote in another transaction.
+// hasNewTurn updates an agent's count of undecided transactions from the event e. It reports
+// whether that agent may now vote in another transaction.
 func (t *turns) hasNewTurn(e *hawser.Event) bool {
 	switch e.Kind { //nolint:exhaustive // other events do not change an agent's queue of transactions
 	case hawser.EventTxnBegun:

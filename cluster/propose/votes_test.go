@@ -32,8 +32,8 @@ func TestProposer_VotesGoTogether(t *testing.T) {
 	no.Yes = false
 	for name, tt := range map[string]struct {
 		commands []fsm.Command
-		// want is the number of commands in the entry after each submit, or 0 if there is no entry
-		// yet.
+		// want holds, for each submitted command, the number of commands in the proposed log entry
+		// after that submission, or 0 if no entry has been proposed yet.
 		want []int
 	}{
 		"the last vote takes the others along": {[]fsm.Command{begin, both[0], both[1]}, []int{1, 0, 2}},

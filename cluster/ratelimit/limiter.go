@@ -199,7 +199,7 @@ type limitedStream struct {
 	method string
 	begun  bool
 	close  func()
-	meters atomic.Pointer[[]*meter] // nil until the first message has passed
+	meters atomic.Pointer[[]*meter] // the limits that apply to the stream; nil until its first message has been admitted
 }
 
 // RecvMsg implements grpc.ServerStream.

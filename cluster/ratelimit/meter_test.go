@@ -44,8 +44,8 @@ func TestMeter_TakesWhatIsAllowed(t *testing.T) {
 	})
 }
 
-// Claim: bytes that were already transferred delay later transfers, and closed streams are
-// released.
+// Claim: a traffic limit delays a transfer according to the bytes that were transferred before it.
+// A closed stream no longer counts against the stream limit.
 func TestMeter_TrafficAndStreams(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		m := []*meter{newMeter(quota.Limited{Namespace: "n", Limits: hawser.Limits{Traffic: 1 << 20, Streams: 1}})}
@@ -96,7 +96,7 @@ func TestMeter_LimitsTheSavesOfEachAgent(t *testing.T) {
 				t.Fatal(err)
 			}
 			others := []*hawserv1.SaveRequest{saveOf(fmt.Sprint("once-", i))}
-			if i%250 == 0 { // the rejected saves of "loop" did not count against its partner
+			if i%250 == 0 { // check that the rejected saves of the agent "loop" did not count against the agent "partner", which was in the same requests
 				others = append(others, saveOf("partner"))
 			}
 			if err := takeSaves([]*meter{m}, &hawserv1.SaveAllRequest{Saves: others}); err != nil {

@@ -19,12 +19,12 @@ type batcher struct {
 	wake       chan struct{} // capacity 1; if it is full, the loop will run again
 
 	mu     sync.Mutex
-	next   *batch // callers of the next run, or nil
+	next   *batch // the callers that wait for the next run of the batched function, or nil
 	closed bool
 }
 
-// batch represents the callers of one run. index and err are written before done is closed, and
-// read afterwards.
+// batch represents the callers that share one run of the batched function. index and err are
+// written before done is closed, and read afterwards.
 type batch struct {
 	callers int // guarded by batcher.mu
 	done    chan struct{}
@@ -36,7 +36,8 @@ func newBatcher(op string, maxWaiting int) *batcher {
 	return &batcher{op: op, maxWaiting: maxWaiting, wake: make(chan struct{}, 1)}
 }
 
-// wait returns the result of the first run that begins after the call.
+// wait returns the result of the first run of the batched function that begins after wait is
+// called.
 func (g *batcher) wait(ctx context.Context) (uint64, error) {
 	if err := ctx.Err(); err != nil {
 		return 0, contextError(g.op, err)
@@ -80,7 +81,8 @@ func (g *batcher) leave(b *batch) {
 	b.callers--
 }
 
-// take closes the batch to further callers and returns it. It returns nil if no caller is waiting.
+// take returns the batch of waiting callers, so that later callers join a new batch. It returns nil
+// if no caller is waiting.
 func (g *batcher) take() *batch {
 	g.mu.Lock()
 	defer g.mu.Unlock()

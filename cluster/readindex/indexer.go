@@ -79,7 +79,7 @@ type Indexer struct {
 	cfg    Config
 	poller *poller
 	leader *batcher    // callers of LeaderIndex
-	remote *batcher    // callers while this node is not the leader
+	remote *batcher    // batches the callers that need a read index while this node is not the leader
 	loops  async.Group // Close waits for these goroutines first, and then for the poller's
 	// samples carries the requests of Sample. It is unbuffered, so either the loop accepts a
 	// request or the caller gives up.
@@ -133,8 +133,8 @@ func (x *Indexer) Wait(ctx context.Context) error {
 	return err
 }
 
-// index runs a round if this node leads. Otherwise, or if the node turns out to have stepped down,
-// it asks the leader.
+// index returns the read index. If this node leads, it polls the voters to confirm its leadership.
+// Otherwise, or if the node turns out to have stepped down, it asks the leader.
 func (x *Indexer) index(ctx context.Context) (uint64, error) {
 	if x.cfg.ReadyTerm() != 0 {
 		index, err := x.leader.wait(ctx)
@@ -179,7 +179,7 @@ func (x *Indexer) serveLeader(ctx context.Context) {
 	}
 }
 
-// tick polls all voters to refresh their clock and disk reports. The same round also serves any
+// tick polls all voters to refresh their clock and disk reports. The same poll also serves any
 // waiting readers.
 func (x *Indexer) tick(ctx context.Context) {
 	if x.cfg.ReadyTerm() == 0 {

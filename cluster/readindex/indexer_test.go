@@ -16,9 +16,9 @@ import (
 	"github.com/hawserdb/hawser"
 )
 
-// Claim: a round succeeds only if a majority of the voters answers with exactly the term in which
-// the node is the serving leader. The local node counts only if it is a voter. An answer with a
-// higher term means that the node no longer leads.
+// Claim: a poll of the voters confirms the leadership only if a majority answers with exactly the
+// term in which the node is the serving leader. The local node counts only if it is a voter. An
+// answer with a higher term means that the node no longer leads.
 func TestIndexer_MajorityRules(t *testing.T) {
 	const ok, down, behind, ahead, other = 5, 0, 4, 6, 99
 	for _, c := range []struct {
@@ -82,8 +82,8 @@ func TestIndexer_MajorityRules(t *testing.T) {
 	}
 }
 
-// Claim: a caller that arrives during a round is served by the next round. One round serves all
-// waiting callers, with the commit index at its start.
+// Claim: a caller that arrives during a poll of the voters is served by the next poll. One poll
+// serves all waiting callers, with the commit index at the poll's start.
 func TestIndexer_LateCallersWaitForTheNextRound(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		x := newCluster(t, "a", "b", "c")
@@ -98,7 +98,7 @@ func TestIndexer_LateCallersWaitForTheNextRound(t *testing.T) {
 		for range 50 {
 			late = append(late, x.read(t.Context(), x.LeaderIndex))
 		}
-		time.Sleep(6 * time.Millisecond) // the first round has ended, the next runs
+		time.Sleep(6 * time.Millisecond) // the first poll of the voters has ended, and the next poll is running
 		synctest.Wait()
 		first.want(t, hawser.CodeOK)
 		if first.index != 100 {
@@ -122,8 +122,9 @@ func TestIndexer_LateCallersWaitForTheNextRound(t *testing.T) {
 	})
 }
 
-// Claim: no read is served if the node is not ready, or if Raft's term differs from the ready term
-// before or after the poll.
+// Claim: a node serves no read unless it is the leader and ready to serve. It also serves none if,
+// before or after the poll of the voters, Raft's term differs from the term in which the node
+// became ready.
 func TestIndexer_OnlyInTheReadyTerm(t *testing.T) {
 	for name, change := range map[string]func(*cluster){
 		"not ready":         func(c *cluster) { c.ready = 0 },
@@ -178,21 +179,21 @@ func TestIndexer_IgnoresAnswersToOlderRequests(t *testing.T) {
 	})
 }
 
-// Claim: delayed answers to an abandoned round do not count for the next round, whenever they
-// arrive.
+// Claim: delayed answers to an abandoned poll of the voters do not count for the next poll,
+// whenever they arrive.
 func TestIndexer_AnswersOfAnEndedRoundDoNotCount(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		x := newCluster(t, "a", "b", "c")
 		defer x.Close()
 		x.change("b", func(n *node) { n.back = 300 * time.Millisecond })
 		x.change("c", func(n *node) { n.delay = 10 * time.Millisecond })
-		x.read(t.Context(), x.LeaderIndex).want(t, hawser.CodeOK) // c confirms the round; b's answer is still in flight
+		x.read(t.Context(), x.LeaderIndex).want(t, hawser.CodeOK) // voter c confirms the leadership, while voter b's answer is still in flight
 		for _, v := range []string{"b", "c"} {
 			x.change(v, func(n *node) { n.term, n.back = 6, 0 })
 		}
 		x.change("c", func(n *node) { n.err = errDown })
 		late := x.read(t.Context(), x.LeaderIndex)
-		late.want(t, hawser.CodeNotLeader) // b was polled again
+		late.want(t, hawser.CodeNotLeader) // the leader has polled voter b again, and learned of the new term
 		if all, _ := x.asked("b"); all != 2 {
 			t.Errorf("b was asked %d times, want 2", all)
 		}
@@ -286,8 +287,8 @@ func TestIndexer_SlowVoter(t *testing.T) {
 	})
 }
 
-// Claim: a round polls only as many voters as it needs. It polls the rest if one of them is down,
-// is behind, or answers as another node.
+// Claim: to confirm its leadership, the leader polls only as many voters as it needs. It polls the
+// rest if one of them is down, is behind, or answers as another node.
 func TestIndexer_AsksNoMoreThanItNeeds(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		x := newCluster(t, "a", "b", "c", "d", "e")
@@ -311,8 +312,8 @@ func TestIndexer_AsksNoMoreThanItNeeds(t *testing.T) {
 	})
 }
 
-// Claim: without a majority, a round ends after roundTimeout. A caller's own deadline takes
-// precedence.
+// Claim: a poll of the voters that gets no majority ends after roundTimeout. A caller with an
+// earlier deadline returns at that deadline.
 func TestIndexer_Bounded(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		x := newCluster(t, "a", "b", "c")
@@ -436,7 +437,7 @@ func TestIndexer_MaxWaiting(t *testing.T) {
 		for _, v := range []string{"b", "c"} {
 			x.change(v, func(n *node) { n.delay = 100 * time.Millisecond })
 		}
-		x.read(t.Context(), x.LeaderIndex) // this caller's round is in progress, so later callers wait for the next one
+		x.read(t.Context(), x.LeaderIndex) // this caller starts a poll of the voters, so later callers wait for the next poll
 		x.read(t.Context(), x.LeaderIndex)
 		leaving, leave := context.WithCancel(t.Context())
 		x.read(leaving, x.LeaderIndex)

@@ -97,7 +97,8 @@ func (x *Indexer) poll(ctx context.Context, term uint64, hedgeAfter time.Duratio
 	return nil
 }
 
-// sampleRequest asks the loop for a poll. done is buffered for the result.
+// sampleRequest asks the Indexer's loop to poll the voters for their clocks. done is buffered, and
+// receives the result.
 type sampleRequest struct {
 	term uint64
 	done chan error
@@ -158,7 +159,7 @@ type round struct {
 	voters  []string // excludes this node
 	replies chan reply
 	all     bool   // poll every voter; guarded by poller.mu
-	asked   []bool // by position in voters; guarded by poller.mu
+	asked   []bool // asked[i] is set once voters[i] was polled; guarded by poller.mu
 }
 
 type reply struct {

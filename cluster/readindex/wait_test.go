@@ -17,8 +17,8 @@ import (
 // implements Machine.)
 func (c *cluster) wait(ctx context.Context) (uint64, error) { return 0, c.Indexer.Wait(ctx) }
 
-// Claim: on the leader, Wait returns once the machine has applied the index of
-// its round, and asks no other node for an index.
+// Claim: on the leader, Wait returns once the state machine has applied the read index that the
+// leader itself has confirmed. It asks no other node for an index.
 func TestWait_OnTheLeader(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		x := newCluster(t, "a", "b", "c")
@@ -56,7 +56,7 @@ func TestWait_OnAFollower(t *testing.T) {
 		for range 20 {
 			late = append(late, x.read(t.Context(), x.wait))
 		}
-		x.set(&x.applied, 499) // above the node's own commit index
+		x.set(&x.applied, 499) // this index is above the node's own commit index, but the read must still wait for the leader's index
 		time.Sleep(100 * time.Millisecond)
 		first.waits(t)
 		x.set(&x.applied, 599)

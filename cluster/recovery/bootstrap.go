@@ -61,7 +61,7 @@ func (n *Node) createSuccessor(path, name string) (Bootstrapped, error) {
 		return Bootstrapped{}, err
 	}
 	f := Bootstrapped{Dir: dir.Path, Node: dir.State.Node, Cluster: dir.State.ClusterID, Generation: dir.State.Generation}
-	return f, chownLike(n.files, dir.Path, n.dir.Path) // change the owner again, because node.json was just written
+	return f, chownLike(n.files, dir.Path, n.dir.Path) // set the files' owner again, because node.json was just written
 }
 
 // fill copies the state of n into a new data directory.
@@ -88,7 +88,8 @@ func (n *Node) fill(dir *datadir.Successor) (err error) {
 	}, checkpoint, meta)
 }
 
-// supersede quarantines dir, which holds the data of n.
+// supersede quarantines dir, which holds the data of n, because the new cluster f has replaced that
+// node's cluster.
 func (n *Node) supersede(dir string, f Bootstrapped) error {
 	why := Superseded(dir, n.ID, fmt.Sprintf("cluster %s was recovered as cluster %s, starting with node %s", n.Cluster, f.Cluster, f.Node))
 	if err := consensus.Quarantine(n.files, dir, why); err != nil {

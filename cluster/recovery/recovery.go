@@ -61,7 +61,7 @@ func Open(ctx context.Context, files disk.FS, dir, scratch string, secrets encry
 	return n, nil
 }
 
-// rebuild creates the copy and replays its log.
+// rebuild copies the node's data to a new folder in scratch, and replays the log on that copy.
 func (n *Node) rebuild(ctx context.Context, scratch string, logger *slog.Logger) (err error) {
 	if n.copy, err = disk.MakeTempDir(n.files, scratch, datadir.ScratchPrefix); err != nil {
 		return err

@@ -21,7 +21,8 @@ const (
 	// time.
 	Large = 8 << 20
 	// window is the number of versions that one Verify call covers. batchContents is the number of
-	// large contents that Verify rebuilds before it lets other callers rebuild theirs.
+	// large keyframes or deltas that Verify processes before it lets other callers rebuild their
+	// versions.
 	window        = 64
 	batchContents = 8
 )
@@ -143,7 +144,7 @@ type GateView interface {
 // range ends at the agent's head. It also returns the version number to continue from, or 0 at the
 // end of the range. It skips long ranges of removed versions in exponentially growing steps.
 func numbers(v GateView, id hawser.AgentID, from, to uint64) (live []uint64, next uint64, err error) {
-	if from == to && to != 0 { // common case: listing would cost more than the verification
+	if from == to && to != 0 { // handle a single version directly, because listing versions would cost more than verifying that one
 		if _, _, err := v.Path(id, to); err == nil {
 			return []uint64{to}, 0, nil
 		}
@@ -187,8 +188,9 @@ func numbers(v GateView, id hawser.AgentID, from, to uint64) (live []uint64, nex
 	return live, next, nil
 }
 
-// anyLarge reports whether any of the versions, or any of their intermediate states, is large. If
-// no version records the size of a state, anyLarge reads it from the content.
+// anyLarge reports whether any of the versions is large, or is rebuilt through an intermediate
+// state that is large. If no version records the size of such a state, anyLarge reads the size from
+// the stored keyframe or delta.
 func anyLarge(v GateView, id hawser.AgentID, numbers []uint64) (bool, error) {
 	known, unknown := map[table.Place]bool{}, []table.Place{}
 	for _, number := range numbers {
@@ -208,7 +210,7 @@ func anyLarge(v GateView, id hawser.AgentID, numbers []uint64) (bool, error) {
 		}
 		known[at] = true
 		size, err := sizeAt(v, at)
-		// A missing or corrupt content produces no state.
+		// Ignore a missing or corrupt keyframe or delta, because no state can be rebuilt from it.
 		if err != nil && !errors.Is(err, hawser.ErrCorrupt) {
 			return false, err
 		}
@@ -219,8 +221,9 @@ func anyLarge(v GateView, id hawser.AgentID, numbers []uint64) (bool, error) {
 	return false, nil
 }
 
-// splitBatches splits numbers into batches of at most batchContents contents. Consecutive versions that share a
-// content, such as rollbacks, count only once.
+// splitBatches splits a list of version numbers into batches that each need at most batchContents
+// keyframes or deltas. Consecutive versions that share their stored data, such as rollbacks, count
+// only once.
 func splitBatches(v GateView, id hawser.AgentID, numbers []uint64) (all [][]uint64, err error) {
 	var last table.Place
 	begin, contents := 0, 0
@@ -244,7 +247,7 @@ func splitBatches(v GateView, id hawser.AgentID, numbers []uint64) (all [][]uint
 }
 
 // sizeAt returns the size of the state that results from the keyframe or delta stored at the given
-// place.
+// segment and position.
 func sizeAt(v GateView, at table.Place) (int64, error) {
 	content, _, err := v.ContentAt(at.Segment, at.Position)
 	if err != nil || content.Kind == record.Keyframe {

@@ -161,7 +161,8 @@ func TestGate_YieldIsOutside(t *testing.T) {
 	}
 }
 
-// recorded is a machine with the states that were saved as an agent's versions.
+// recorded is a state machine together with a copy of each state that the test has saved as a
+// version of an agent.
 type recorded struct {
 	t       *testing.T
 	machine *fsm.Machine
@@ -269,8 +270,8 @@ func (s *sparse) Versions(id hawser.AgentID, before uint64, limit int) (versions
 	return versions, nil
 }
 
-// Claim: repeated calls of numbers, each starting at the version number that the previous call
-// returned, find every live version once, however far apart the versions are.
+// Claim: repeated calls of the function numbers find every live version once, however far apart the
+// versions are. Each call starts at the version number that the previous call returned.
 func TestNumbers(t *testing.T) {
 	live := []uint64{3, 64, 65, 66, 1000, 1_000_000, 1_000_001, 40_000_000}
 	for number := range uint64(200) {

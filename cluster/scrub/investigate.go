@@ -29,7 +29,8 @@ const (
 	// maxRepairs is the number of ineffective repairs after which a node stops.
 	maxRepairs = 3
 	// maxAffected limits the search for copies of a bad version. It applies to the number of agents
-	// and to the total number of versions. The full pass finds the remaining copies.
+	// and to the total number of versions. The periodic verification of all versions finds the
+	// remaining copies.
 	maxAffected = 1000
 )
 
@@ -93,9 +94,9 @@ func (s *Scrubber) investigate(ctx context.Context, version hawser.VersionRef) {
 	}
 }
 
-// ask polls the other voters concurrently, and updates the diagnosis as answers arrive. It returns
-// as soon as a voter has a valid copy, and at most graceTime after any other verdict. It ignores
-// nodes that do not answer.
+// ask polls the other voters concurrently about a version that fails verification, and updates the
+// diagnosis as answers arrive. It returns as soon as a voter has a valid copy, and at most
+// graceTime after it has reached any other diagnosis. It ignores nodes that do not answer.
 func (s *Scrubber) ask(ctx context.Context, voters []string, version hawser.VersionRef, own Report) (others map[string]Report, what verdict, node string) {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
@@ -164,7 +165,7 @@ func (s *Scrubber) suspectRepeats(ctx context.Context, v View, bad hawser.Versio
 		return err
 	}
 	if !described.Origin.IsZero() {
-		refs = append(refs, described.Origin) // add the origin last, because it may have been removed
+		refs = append(refs, described.Origin) // add the version from which this one was copied last, because that version may have been removed
 	}
 	for _, ref := range refs {
 		version, err := v.Version(ref.Agent, ref.Number)
@@ -216,7 +217,7 @@ func (s *Scrubber) repair(ctx context.Context, version hawser.VersionRef, own, r
 	}
 }
 
-// fetch fetches one content from a node and stores it locally.
+// fetch fetches one keyframe or delta from a node and stores it locally.
 func (s *Scrubber) fetch(ctx context.Context, node string, version hawser.VersionRef, want history.Sum) error {
 	content, stamp, err := s.cfg.Peers.Content(ctx, node, want.Segment, want.Position)
 	if err != nil {
@@ -242,7 +243,7 @@ func (s *Scrubber) fetch(ctx context.Context, node string, version hawser.Versio
 type Report struct {
 	SHA256 hawser.Hash
 	State  hawser.VersionState
-	// Sums holds the checksums of all contents that the version is rebuilt from.
+	// Sums holds the checksums of the keyframe and all deltas from which the version is rebuilt.
 	Sums []history.Sum
 	// Verified is set if the node rebuilt the version and the hash matched.
 	Verified bool

@@ -28,8 +28,8 @@ type task struct {
 	shorts []short
 }
 
-// short describes a small version whose contents are all in one segment. Such a version can be
-// verified without reading its version record.
+// short holds the location and hash of a small version whose keyframe and deltas are all in one
+// segment. Such a version can be verified without reading its version record.
 type short struct {
 	at  table.Place
 	sha hawser.Hash
@@ -112,7 +112,8 @@ func (a *taskQueue) next(now time.Time) (task, bool) {
 	return *t, true
 }
 
-// waiting returns the number of pending tasks, and the time by which the first one is overdue.
+// waiting returns the number of agents whose versions await verification, and the time by which the
+// first of them is overdue.
 func (a *taskQueue) waiting(now time.Time) (tasks int, behind time.Duration) {
 	a.mu.Lock()
 	defer a.mu.Unlock()

@@ -175,7 +175,8 @@ func (r *replicas) alter(i int, change func(key, value []byte) []byte) {
 	r.open(i)
 }
 
-// flipContent corrupts a content of segment 1. flipPart corrupts one part of a large content.
+// flipContent corrupts one keyframe or delta of segment 1. flipPart corrupts one part of a large
+// keyframe or delta.
 func flipContent(key, value []byte) []byte {
 	if key[0] != 's' || len(key) != 1+8+4 || key[8] != 1 || key[12] != 2 {
 		return nil

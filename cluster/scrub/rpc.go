@@ -15,7 +15,8 @@ import (
 	"github.com/hawserdb/hawser/internal/codec/record"
 )
 
-// contentRPCTimeout limits the time to fetch one content or part from another node.
+// contentRPCTimeout limits the time to fetch a keyframe, a delta or one part of either from another
+// node.
 const contentRPCTimeout = 10 * time.Second
 
 // RPCClient implements [Peers] with calls to other nodes. All fields are required.

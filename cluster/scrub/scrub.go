@@ -43,7 +43,7 @@ type Peers interface {
 	// ID, or "" if it is unknown.
 	Voters() []string
 	Leader() string
-	// Stored asks a node for its Report.
+	// Stored asks a node for a [Report] on its stored copy of a version.
 	Stored(ctx context.Context, node string, version hawser.VersionRef) (Report, error)
 	// Content fetches the keyframe or delta that a node stores at a position of a segment, and the
 	// segment's change counter. Part fetches one part of a large keyframe or delta.
@@ -59,9 +59,10 @@ type Config struct {
 	Self string
 	// View returns a view of the latest state.
 	View func() (View, error)
-	// Gate is the node's limit on concurrent rebuilds.
+	// Gate is the node's limit on concurrent rebuilds of large versions.
 	Gate *Gate
-	// Repair and RepairPart overwrite a stored content, or one part of it.
+	// Repair overwrites a stored keyframe or delta, and RepairPart overwrites one part of a large
+	// one.
 	Repair     func(history.Repair) error
 	RepairPart func(r history.Repair, index uint32, data []byte) error
 	Peers      Peers
@@ -100,8 +101,8 @@ type counts struct{ verified, bad, repaired atomic.Int64 }
 type Stats struct {
 	// Verified counts the versions verified successfully since the node started.
 	Verified int64
-	// Bad counts the versions that this node marked as bad while it led. Repaired counts the
-	// contents that it replaced with another voter's copy.
+	// Bad counts the versions that this node marked as bad while it was the leader. Repaired counts
+	// the keyframes and deltas that it replaced with another voter's copy.
 	Bad, Repaired int64
 	// Pending is the number of agents with new versions to verify. Behind is the time by which the
 	// first of them is overdue.
@@ -181,7 +182,7 @@ const (
 	// starting from the newest. If the agent has saved more since the last verification, the
 	// periodic verification of all versions covers the rest.
 	newVersions = 8
-	// maxRate limits reading and rebuilding, in bytes per second.
+	// maxRate limits the bytes per second that the scrubber reads and rebuilds.
 	maxRate = 64 << 20
 	// stepTime and stepTasks limit the scrubber's work between two pauses, by time and by number of
 	// agents. With a pause after each agent, a node could verify at most a thousand agents per
@@ -291,7 +292,7 @@ func (s *Scrubber) verifyDue(ctx context.Context, v View, t task, start time.Tim
 		if t.matches(contents, done) {
 			s.counts.verified.Add(int64(len(t.shorts)))
 		} else {
-			s.verify(ctx, t, done) // uses its own view, because the task may be newer than v
+			s.verify(ctx, t, done) // verify opens its own view, because the queued versions may be newer than the view v
 		}
 		if n == stepTasks || time.Since(start) >= stepTime {
 			break
@@ -308,8 +309,8 @@ func (s *Scrubber) verifyDue(ctx context.Context, v View, t task, start time.Tim
 func (t task) first() uint64 { return max(t.from, t.to-min(t.to, newVersions-1)) }
 
 // matches reports whether every version in t matches its hash when it is rebuilt from the location
-// that t recorded. It returns false if a version is not [short], and so needs a lookup of its
-// version record. It adds the cost of the work to done.
+// that t recorded. It returns false if t has no location for some version (see [short]), because
+// that version needs a lookup of its record. It adds the cost of the work to done.
 func (t task) matches(contents *history.Contents, done *work) bool {
 	if uint64(len(t.shorts)) != t.to-t.first()+1 {
 		return false

@@ -123,8 +123,9 @@ func TestScrubber_CopiesOfBadVersionAreBad(t *testing.T) {
 }
 
 // Claim: a node detects corrupt bytes, whether they are stored inline or in a part. It finds them
-// in the full pass, or when the agent saves a version on top of them. The node fetches the correct
-// bytes and then matches the other nodes again. The other nodes do nothing.
+// in the periodic verification of all versions, or when the agent saves a version on top of them.
+// The node fetches the correct bytes and then matches the other nodes again. The other nodes do
+// nothing.
 func TestScrubber_AlteredBytesAreRepaired(t *testing.T) {
 	for name, c := range map[string]struct {
 		alter func(key, value []byte) []byte
@@ -189,7 +190,7 @@ func TestScrubber_WaitsForTheOthers(t *testing.T) {
 	for range 3 {
 		s.investigate(t.Context(), hawser.VersionRef{Agent: id, Number: 5})
 	}
-	if got := s.Stats(); got.Suspects != 3 || got.Repaired != 0 || r.halted[1] != nil { // versions 3, 4 and 5 depend on the damaged content
+	if got := s.Stats(); got.Suspects != 3 || got.Repaired != 0 || r.halted[1] != nil { // versions 3, 4 and 5 are rebuilt from the damaged bytes
 		t.Fatalf("%+v, %v", got, r.halted[1])
 	}
 	r.down[2].Store(false)
@@ -225,7 +226,7 @@ func TestScrubber_StopsWhenItsRecordIsAltered(t *testing.T) {
 	}
 }
 
-// noting is a view that records the agents whose records are read.
+// noting is a view that remembers the agents whose version records are read through it.
 type noting struct {
 	View
 

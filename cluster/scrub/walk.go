@@ -19,7 +19,8 @@ const (
 	// passPauseFactor is the pause during the periodic verification of all versions, as a multiple
 	// of the time worked. It allows 3% of a core.
 	passPauseFactor = 30
-	// passVersions and walkAgents are the numbers of versions and of agents visited per view.
+	// passVersions and walkAgents limit the versions and the agents that the scrubber's background
+	// scans visit while they hold one view of the state machine.
 	passVersions = 64
 	walkAgents   = 100
 	// passAgents is the max number of agents in one step of the verification of all versions.
@@ -35,7 +36,7 @@ type walk struct {
 	running bool
 	ended   time.Time
 	// after is the last agent whose verification is complete. number is the version at which to
-	// resume the next agent, or 0 for its first version.
+	// resume verifying the next agent, or 0 to start at its first version.
 	after  hawser.AgentID
 	number uint64
 	// began is the cluster's time at the start of the scan over all agents. It is needed because a
@@ -46,8 +47,8 @@ type walk struct {
 func (w *walk) begin()            { *w = walk{running: true, ended: w.ended} }
 func (w *walk) end(now time.Time) { *w = walk{ended: now} }
 
-// isRecent reports whether a version was created shortly before the walk began. Later versions are
-// queued when they are applied.
+// isRecent reports whether a version was created shortly before the scan over all agents began.
+// Later versions are queued for verification when they are applied.
 func (w *walk) isRecent(created time.Time) bool {
 	return created.After(w.began.Add(-recentTime)) && !created.After(w.began)
 }
@@ -88,7 +89,8 @@ func (s *Scrubber) queueRecent() {
 }
 
 // passStep verifies the next versions, as one step of the periodic verification of all versions. A
-// step covers as many agents as fit into stepTime, because a pause costs more than a small agent.
+// step covers as many agents as fit into stepTime, because pausing after a small agent would take
+// longer than verifying it.
 func (s *Scrubber) passStep(ctx context.Context, now time.Time) (done work) {
 	w := &s.pass
 	if !w.running {

@@ -26,7 +26,8 @@ type importer struct {
 	archive hawser.Hash
 	// done counts the items that the state machine has stored, and seen counts the items received.
 	done, seen uint64
-	// access holds the tokens and rules received so far. They do not count as items.
+	// access holds the tokens and access rules received so far. They do not count as items of the
+	// archive.
 	access snapshot.Access
 }
 

@@ -91,7 +91,7 @@ func (s *Service) claimAny(ctx context.Context, b *Backend, c claimAny) (*hawser
 	return resp, nil
 }
 
-// claimCandidates holds the agents found for a request.
+// claimCandidates holds the agents that the leader has found for a ClaimAny request.
 type claimCandidates struct {
 	free   []string
 	agents int
@@ -144,8 +144,8 @@ const (
 	largePoolSize = 10_000
 	// scanCacheFactor is the lifetime of a cached scan, as a multiple of the scan's duration.
 	scanCacheFactor = 4
-	// maxScanResults limits the free agents that a scan records, and maxCachedScans limits the
-	// cached scans.
+	// maxScanResults limits the unclaimed agents that one scan of a prefix records, and
+	// maxCachedScans limits the number of cached scans.
 	maxScanResults, maxCachedScans = 10_000, 16
 )
 

@@ -77,7 +77,7 @@ func (s *Service) ClaimDue(r *hawserv1.ClaimDueRequest, stream dueStream) error 
 	return b.sendDue(stream, grants, grants.Proposed.Sub(began))
 }
 
-// dueRequestOf validates r.
+// dueRequestOf validates r and converts it to a request for the dispatcher.
 func dueRequestOf(r *hawserv1.ClaimDueRequest) (req dispatch.Request, err error) {
 	const op = "claim due"
 	prefix, err := queuePrefixOf(op, r.GetNamespace(), r.GetPrefix())

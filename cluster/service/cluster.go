@@ -45,7 +45,8 @@ func (s *Service) Status(ctx context.Context, r *hawserv1.StatusRequest) (*hawse
 // without them.
 const peerStatusTimeout = 500 * time.Millisecond
 
-// noStatusNote follows the id of a member in a note. The console matches this text.
+// noStatusNote is the text that follows a member's ID in a status note if the member did not report
+// its status. The console matches this text.
 const noStatusNote = " did not report its status to this node, so its conditions are unknown"
 
 // conditionsOfOthers returns the conditions of the other members, and the IDs of the members that

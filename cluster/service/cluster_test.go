@@ -49,7 +49,8 @@ func TestService_RefusesCallsForAnotherCluster(t *testing.T) {
 	}
 }
 
-// The service rejects a Continue call while the cluster may have nodes of an earlier release.
+// The service rejects a Continue call, which records the cluster that this one has replaced, while
+// the cluster may have nodes of an earlier release.
 func TestService_ContinueNeedsTheLevel(t *testing.T) {
 	s, l := start(t)
 	before := wire.ClusterID{5}
@@ -68,7 +69,7 @@ func TestService_ContinueNeedsTheLevel(t *testing.T) {
 	}
 }
 
-// changes is a Members that returns one scripted error per call.
+// changes is a fake implementation of Members that returns one scripted error per call.
 type changes struct {
 	Members
 	answers []error

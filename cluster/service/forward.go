@@ -41,7 +41,8 @@ const (
 type leaderCall[T proto.Message] struct {
 	// request is the caller's request, which is forwarded to the leader.
 	request proto.Message
-	// ids are the request IDs in request. Their attempt counters continue from the caller's value.
+	// ids are the request IDs in the field request. Each retry on this node raises their attempt
+	// counters, starting from the values that the caller sent.
 	ids []*hawserv1.RequestID
 	// local runs the call on this node.
 	local func(ctx context.Context, attempt uint32) (T, error)
@@ -206,7 +207,8 @@ func (c command[T]) atLevel(ctx context.Context, b *Backend) (fsm.Command, error
 	if isKnown() {
 		return c.Command, nil
 	}
-	// A leader that has just started may not have applied the entry that raised the level.
+	// Wait and check the feature level again, because a new leader may not have applied the entry
+	// that raised it.
 	if err := b.Reads.Wait(ctx); err != nil || isKnown() {
 		return c.Command, err
 	}

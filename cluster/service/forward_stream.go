@@ -77,7 +77,8 @@ func (b *Backend) withLeaderChange(ctx context.Context) (_ context.Context, stop
 // relayed is the result of relaying a request stream.
 type relayed[Resp any] struct {
 	resp *Resp
-	// ended is set if the last request was forwarded, so the leader may have executed the call.
+	// ended is set if the last message of the caller's stream was forwarded, so the leader may have
+	// executed the call.
 	ended bool
 	// in is the error from the caller's stream, and out is the status error from the leader's
 	// stream. Use wire.Detailed to check whether the leader itself produced the error in out.

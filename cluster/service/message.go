@@ -246,8 +246,8 @@ func (s *Service) ListMessages(ctx context.Context, r *hawserv1.ListMessagesRequ
 	})
 }
 
-// maxDropReason is the maximum length in bytes of the reason for a drop. The audit log stores the
-// reason in full.
+// maxDropReason is the maximum length in bytes of the reason for dropping a message from an inbox.
+// The audit log stores the reason in full.
 const maxDropReason = 256
 
 // DropMessage implements hawserv1.MessagesServer.

@@ -40,8 +40,9 @@ func TestSizes_CountOnceAMinuteWhenLarge(t *testing.T) {
 	}
 }
 
-// Claim: a slow count does not delay a caller whose size is cached, nor any caller beyond its
-// deadline. Callers that wait for the same namespace share the count.
+// Claim: a slow count of a namespace's size does not delay a caller whose namespace has a cached
+// size, and delays no caller beyond its deadline. Callers that wait for the same namespace share
+// one count.
 func TestSizes_BesideASlowCount(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var s sizeCache

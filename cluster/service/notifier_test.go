@@ -46,7 +46,7 @@ func TestAwait_ReadsOnlyAfterChange(t *testing.T) {
 		agent string
 		least time.Duration
 	}{{"other", n.pollInterval}, {"watched", 0}} {
-		// The change happens after since, but before the wait starts.
+		// Make the change after the state is recorded in since, but before the wait starts.
 		since := b.Machine.Info()
 		if _, err := s.Save(t.Context(), saveOf(tt.agent, []byte("x"), 0)); err != nil {
 			t.Fatal(err)

@@ -169,8 +169,9 @@ func numberOf(s string) (uint64, error) {
 // before pagination, because a page token contains a name, and a short page would reveal how many
 // agents are hidden.
 
-// mergeLists merges the items of all prefixes in parts, sorted by name, and returns the items of
-// the first limit names. find returns those items for one prefix.
+// mergeLists combines one list per name prefix in parts into a single list, sorted by name. It
+// returns only the items that belong to the first limit names. find returns the list for one
+// prefix.
 func mergeLists[T any](parts []string, limit int, find func(part string) ([]T, error), name func(T) string) ([]T, error) {
 	if len(parts) == 1 {
 		return find(parts[0])
@@ -202,7 +203,7 @@ func visibleAgents(view *fsm.View, namespace string, parts []string, after strin
 
 func agentName(a hawser.Agent) string { return a.ID.Name }
 
-// visibleWaiting is [fsm.View.Waiting] for several prefixes.
+// visibleWaiting is like [fsm.View.Waiting], but combines the results for all name prefixes in parts.
 func visibleWaiting(view *fsm.View, namespace string, parts []string, after string, limit int) (all []hawser.Waiting, last string, err error) {
 	for _, part := range parts {
 		found, end, err := view.Waiting(namespace, part, after, limit)
@@ -220,8 +221,8 @@ func visibleWaiting(view *fsm.View, namespace string, parts []string, after stri
 	return slices.DeleteFunc(all, func(w hawser.Waiting) bool { return last != "" && w.Agent.Name > last }), last, nil
 }
 
-// filterPage returns the first limit visible items after a name, for a list that cannot be read by
-// prefix.
+// filterPage returns up to limit items that are visible to the caller and whose names follow the
+// name after. It is for lists that cannot be read by prefix.
 func filterPage[T any](after string, limit int, find func(after string) ([]T, error), name func(T) string, isVisible func(T) bool) (items []T, err error) {
 	for {
 		found, err := find(after)

@@ -30,8 +30,8 @@ func TestPage_TokenRoundTrip(t *testing.T) {
 	}
 }
 
-// A token of another list, generation or format is rejected with advice, and never parses as
-// another item.
+// A page token of another list, generation or format is rejected with advice, and is never read as
+// a position in this list.
 func TestPage_RefusesForeignTokens(t *testing.T) {
 	list := page{kind: pageAgents, generation: 7, scope: "default\x00"}
 	good := list.token("crew/one")

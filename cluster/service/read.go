@@ -195,7 +195,7 @@ func (s *Service) view(ctx context.Context, o *hawserv1.ReadOptions) (*Backend, 
 	if err != nil {
 		return nil, nil, err
 	}
-	now := view.Info() // an import may have begun meanwhile
+	now := view.Info() // check again, because an import may have begun since the first check
 	if err = sameGeneration(o, now); now.Importing {
 		err = errImporting()
 	}

@@ -80,7 +80,8 @@ func countKnownContents(view *fsm.View, version hawser.Version, path history.Pat
 	return 1 + slices.Index(path.Places, theirs.Places[len(theirs.Places)-1]), nil
 }
 
-// restoreSender sends the contents of one version. It buffers only one message and one content.
+// restoreSender sends the keyframe and deltas of one version. It buffers only one message and one
+// keyframe or delta.
 type restoreSender struct {
 	view *fsm.View
 	ref  hawser.VersionRef
@@ -89,8 +90,9 @@ type restoreSender struct {
 	more bool
 }
 
-// all sends the keyframe and deltas that are stored at the places listed in slots, starting with
-// message m. If whole is set, the first place holds a keyframe. All other places hold deltas.
+// all sends a version's keyframe and deltas, starting with message m. slots lists the segment and
+// position at which each of them is stored. If whole is set, the first element of slots refers to a
+// keyframe. All other elements refer to deltas.
 func (r restoreSender) all(slots []table.Place, whole bool, m *hawserv1.RestoreResponse) error {
 	size := 0
 	for i, at := range slots {
@@ -136,7 +138,8 @@ func (r restoreSender) damaged(err error) error {
 	return &hawser.Error{Code: hawser.CodeCorrupt, Op: "version", Key: r.ref.String(), Err: err}
 }
 
-// parts sends the message m, whose last content is c, and then sends the parts of c.
+// parts sends the message m, which ends with the header of the large keyframe or delta c. It then
+// sends the parts that hold the data of c.
 func (r restoreSender) parts(c record.Content, m *hawserv1.RestoreResponse) error {
 	if err := r.send(m); err != nil {
 		return err

@@ -67,7 +67,7 @@ func TestRestore_DeltasAndBases(t *testing.T) {
 		version uint64
 		base    *hawserv1.Base
 		held    []byte // the state of the base version, which the caller already has
-		deltas  int    // deltas sent; a keyframe precedes them unless the base is used
+		deltas  int    // the expected number of deltas; a keyframe precedes them unless the restore uses the caller's base version
 		used    bool
 	}{
 		{"head", 0, nil, nil, 11, false},

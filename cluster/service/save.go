@@ -188,7 +188,7 @@ func (s *Service) saveAllCommand(ctx context.Context, b *Backend, r *hawserv1.Sa
 	return command, ids, nil
 }
 
-// saveAll submits command on this node.
+// saveAll submits command on this node, which believes that it is the leader.
 func (b *Backend) saveAll(ctx context.Context, command *history.SaveAll) (*hawserv1.SaveAllResponse, error) {
 	result, err := b.submit(ctx, command)
 	if hawser.CodeOf(err) == hawser.CodeTooLarge {
@@ -242,8 +242,9 @@ func (s *Service) acceptInline(ctx context.Context, b *Backend, command *history
 	return verifyKeyframe(command)
 }
 
-// appends reports whether a save is proposed under the rules of [history.Save.Appends]. Below
-// feature level 4 it is an ordinary delta, and the client saves the whole state if that is rejected.
+// appends reports whether a save is proposed as one that only appends to the state; see
+// [history.Save.Appends]. Below feature level 4 such a save is proposed as an ordinary delta, and
+// the client saves the whole state if that delta is rejected.
 func (b *Backend) appends(r *hawserv1.SaveRequest) bool {
 	return r.GetPayload().GetBase().GetAppends() && r.GetVote() == nil && b.Machine.Info().Level >= table.Level4
 }

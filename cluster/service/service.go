@@ -135,7 +135,8 @@ type Service struct {
 	//   - verifying, impacts, exporting and importing limit Verify, Impact, Export and Import
 	//     calls.
 	uploads, slowUploads, unpacking, verifying, impacts, exporting, importing chan struct{}
-	// choosing is a lock that is held while a ClaimAny chooses and claims agents. It guards free.
+	// choosing is a lock that is held while a ClaimAny call chooses and claims agents. It guards
+	// the field free.
 	choosing chan struct{}
 	free     *freeAgents
 }
@@ -184,8 +185,8 @@ func (s *Service) ready() (*Backend, error) {
 	return nil, &hawser.Error{Code: hawser.CodeUnavailable, Msg: s.waiting()}
 }
 
-// open is like ready, but also fails while an archive is being restored, because the agents' state
-// is then incomplete.
+// open returns the backend as the method ready does, but also fails while an archive is being
+// restored, because the agents' state is then incomplete.
 func (s *Service) open() (*Backend, error) {
 	b, err := s.ready()
 	if err == nil && b.Machine.Info().Importing {

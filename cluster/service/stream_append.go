@@ -35,7 +35,7 @@ func (s *Service) AppendStream(ctx context.Context, r *hawserv1.AppendStreamRequ
 	})
 }
 
-// appendOf validates r.
+// appendOf validates r and returns its command.
 func appendOf(r *hawserv1.AppendStreamRequest) (*stream.Append, error) {
 	agent, err := wire.AgentFromProto(r.GetAgent())
 	if err != nil {

@@ -111,7 +111,7 @@ func (p *Interceptor) admitReader(ctx context.Context, req feed.Request, m *haws
 		return ctx, nil, err
 	}
 	key, err := b.signingKey()
-	if err == nil && key == nil { // the leader may have just created the key
+	if err == nil && key == nil { // wait and read again, because the leader may have just created the signing key
 		if err = b.linearizable(ctx); err == nil {
 			key, err = b.signingKey()
 		}

@@ -123,7 +123,7 @@ func TestStream_Intercepts(t *testing.T) {
 	}
 }
 
-// flooding sends until Send fails, and reports the error.
+// flooding is a server whose Restore sends messages until Send fails, and then reports that error.
 type flooding struct {
 	hawserv1.UnimplementedStateServer
 	end   chan context.CancelCauseFunc

@@ -103,7 +103,7 @@ func (b *Backend) begun(command *twophase.BeginTxn) *hawserv1.TransactResponse {
 	defer closeView(view)
 	t, err := view.Txns().Begun(command)
 	if err != nil {
-		return nil // the caller then submits the command to the log, which reports the error
+		return nil // the caller then proposes the command, and gets the error from the state machine
 	}
 	return &hawserv1.TransactResponse{Header: b.headerOf(view), Transaction: wire.TxnToProto(t)}
 }
@@ -140,7 +140,7 @@ func (s *Service) streamDecision(
 ) (err error) {
 	sent := false
 	defer func() {
-		if err != nil && !sent { // report that the transaction began, or the initiator would assume that it did not
+		if err != nil && !sent { // return an unknown outcome, or the initiator would assume that the transaction never began
 			err = &hawser.UnknownTxnError{ID: command.ID, Err: err}
 		}
 	}()

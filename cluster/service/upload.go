@@ -81,7 +81,8 @@ type incomingSave struct {
 	// vote is the vote that command belongs to, or nil for a plain save.
 	vote *twophase.VoteTxn
 	id   hawser.RequestID
-	// next returns the next message after first.
+	// next returns the next message of the caller's stream. The first message has already been
+	// read.
 	next func() (*hawserv1.SavePartsRequest, error)
 }
 

@@ -114,8 +114,8 @@ func (c *collector) finish(ctx context.Context, b *Backend, end *hawserv1.PartsE
 	return nil
 }
 
-// maxStaging is the maximum number of parts of one content in flight to the log. It is enough to
-// keep the log busy while the next parts arrive.
+// maxStaging is the maximum number of parts of one keyframe or delta in flight to the log. It is
+// enough to keep the log busy while the next parts arrive.
 const maxStaging = 4
 
 // stager stages the parts of one content, a few at a time. put, wait and close must be called from
@@ -126,8 +126,8 @@ type stager struct {
 	// isRetry is set if an earlier attempt may have staged some parts.
 	isRetry bool
 	next    uint32
-	// gap is the longest time that a part waits for the scheduler. It is measured from last, the
-	// time when the previous part was submitted.
+	// gap is the longest time for which the uploadScheduler may delay a part. It is measured from
+	// the time in the field last, when the previous part was submitted.
 	gap  time.Duration
 	last time.Time
 	// ctx is canceled with the first failure as its cause.

@@ -75,7 +75,7 @@ func TestStager_TakesTurns(t *testing.T) {
 	}
 }
 
-// Claim: a save is delayed only as far as its caller's timeout allows.
+// Claim: the node delays the parts of a large save only as far as the caller's timeout allows.
 func TestGapFor(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		said := func(timeout time.Duration) context.Context {
@@ -111,7 +111,7 @@ func TestSaveParts_RejectedWithoutCapacity(t *testing.T) {
 		t.Errorf("%v after %d messages", err, stream.read)
 	}
 	staging.Release("", 1)
-	for _, name := range []string{"a", "b"} { // the first save releases its capacity
+	for _, name := range []string{"a", "b"} { // the second save fits only if the first save has released its staging capacity
 		if _, err := saveParts(t, s, inParts(name, state, 0)); err != nil {
 			t.Error(err)
 		}

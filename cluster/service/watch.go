@@ -94,7 +94,8 @@ func (s *Service) deliver(
 	}
 }
 
-// nextEvents waits until there are events or a bookmark is due.
+// nextEvents waits until there are events, or until an idle watch is due to send its cursor (see
+// bookmarkInterval).
 func (s *Service) nextEvents(ctx context.Context, sub *watch.Subscription, contact *leaderCheck) ([]hawser.Event, hawser.Revision, error) {
 	for quiet := time.Duration(0); ; quiet += leaderCheckInterval {
 		events, upTo, err := waitEvents(ctx, sub, leaderCheckInterval)

@@ -32,7 +32,8 @@ var (
 	errLeaderless error = &hawser.Error{Code: hawser.CodeUnavailable, Op: op, Msg: "this node has no leader; resume on another node"}
 )
 
-// Hub wakes the readers of a node. Create one with [NewHub].
+// Hub wakes a node's readers of output streams when their streams may have changed. Create one with
+// [NewHub].
 type Hub struct {
 	view func() (*fsm.View, error)
 	// outages counts the checks at which the node had no leader for longer than maxLeaderless.
@@ -68,15 +69,16 @@ func (h *Hub) OnApplied(applied []fsm.Applied) {
 			case *history.Delete: // the purge of an agent without a version has no event
 				h.wakeLocked(c.Agent)
 			}
-			for k := range applied[i].Results[j].Events { // saves and claims end turns and streams
+			for k := range applied[i].Results[j].Events { // a save or a claim may end an agent's current turn or its output stream
 				h.wakeLocked(applied[i].Results[j].Events[k].Name)
 			}
 		}
 	}
 }
 
-// FirstChunks returns the newest of the applied entries that contains the first chunk of an answer,
-// or nil. The readers at followers should get such a chunk without delay.
+// FirstChunks returns the newest of the applied entries that appends the first chunk of an agent's
+// answer to its output stream, or nil if there is none. The readers at followers should get such a
+// chunk without delay.
 func FirstChunks(applied []fsm.Applied) (newest *fsm.Applied) {
 	for i := range applied {
 		for j, command := range applied[i].Commands {

@@ -11,7 +11,8 @@ import (
 const (
 	// minPause and maxPause bound the time between two appends of a writer.
 	minPause, maxPause = 40 * time.Millisecond, 350 * time.Millisecond
-	// appendsPerSecond is the total rate at which a Pacer aims.
+	// appendsPerSecond is the rate of appends, over all writers of output streams, at which a Pacer
+	// aims.
 	appendsPerSecond = 1000
 	// paceWindow is the time over which a Pacer counts writers.
 	paceWindow = 500 * time.Millisecond
@@ -23,8 +24,9 @@ const (
 type Pacer struct {
 	mu    sync.Mutex // guards the fields below
 	began time.Time
-	// granted is the sum of the pauses since began. A busy writer collects one second of pauses per
-	// second, so granted measures the number of writers.
+	// granted is the sum of the pauses that the Pacer has assigned to writers since the time in the
+	// field began. Each busy writer gets one second of pauses per second, so granted measures the
+	// number of writers.
 	granted time.Duration
 	pause   time.Duration
 }

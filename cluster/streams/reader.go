@@ -25,7 +25,8 @@ type Reader struct {
 	fromNow, hasRead bool
 	// created is the time of the agent's first version, once the reader has seen the agent.
 	created int64
-	// outages is the value of Hub.outages when the reader was opened.
+	// outages is the value of Hub.outages when the reader was opened. That counter rises while the
+	// node has no leader, and any change of it ends the reader.
 	outages uint64
 }
 
@@ -88,7 +89,8 @@ func (r *Reader) Read() (feed.Page, error) {
 	return r.advance(stored)
 }
 
-// advance moves the reader past the events of stored.
+// advance moves the reader's position past the events in the page stored, which was read from the
+// state machine. It returns the page to deliver.
 func (r *Reader) advance(stored stream.Page) (feed.Page, error) {
 	at := r.position.Number
 	isForeign := at != 0 && (at < stored.Begun || at > stored.Last)

@@ -98,8 +98,9 @@ func (s *scope) holds(id hawser.AgentID) bool {
 	return true
 }
 
-// scopes calls f with every scope that contains the agent. Each segment of the agent's name adds
-// prefix scopes, so scopes skips them unless prefixes is set.
+// scopes calls f with each set of names that a filter can select and that contains the agent: the
+// agent's name, its namespace and, if prefixes is set, each prefix of its name. The prefixes are
+// optional because every segment of the name adds more of them.
 func scopes(id hawser.AgentID, prefixes bool, f func(scope)) {
 	f(scope{oneName, id.Namespace, id.Name})
 	f(scope{wholeNamespace, id.Namespace, ""})

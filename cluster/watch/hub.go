@@ -50,7 +50,7 @@ type Hub struct {
 	mu     sync.Mutex
 	closed bool
 	ring   ring
-	// head is the newest revision that was seen.
+	// head is the newest revision that the Hub has seen.
 	head hawser.Revision
 	// waiting maps each set of watched names to the list of subscriptions that wait for the next
 	// event about those names. prefixes counts the waiting subscriptions that watch a name prefix.
@@ -154,7 +154,8 @@ func (h *Hub) restartLocked(head hawser.Revision) {
 	}
 }
 
-// wakeLocked wakes the waiting subscriptions that watch the names in of and whose filters match e.
+// wakeLocked wakes the waiting subscriptions whose filters match e, among those that watch the
+// given set of names.
 func (h *Hub) wakeLocked(of scope, e *hawser.Event) {
 	for s := h.waiting[of]; s != nil; {
 		next := s.next

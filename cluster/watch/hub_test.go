@@ -53,7 +53,7 @@ func (v *logView) EventBounds() (trimmed, newest hawser.Revision, count uint64) 
 func (v *logView) Info() fsm.Info { return fsm.Info{Generation: 77, Revision: v.head} }
 func (v *logView) Close() error   { return nil }
 
-// commit makes one revision with n events.
+// commit adds one revision with n events to the fake log.
 func (l *log) commit(h *Hub, name string, n int) {
 	l.mu.Lock()
 	l.head++

@@ -31,8 +31,8 @@ type Subscription struct {
 	// found is the revision of the first matching event that has not been delivered, or 0 if that
 	// revision is unknown.
 	found hawser.Revision
-	// seen is the number of events that had been added to the hub's ring buffer at the
-	// subscription's position. It measures how far the subscriber is behind, and is valid only
+	// seen is the total number of events that the hub's ring buffer had received when it reached
+	// the subscription's position. It measures how far the subscriber is behind, and is valid only
 	// while the field live is set.
 	seen uint64
 	live bool

@@ -43,12 +43,13 @@ type Finder struct {
 	Tokens func() []condition.Token
 	// Waits reports the owners that wait for a service.
 	Waits Waits
-	// Pacer is the node's pacer for background work. If it is nil, the sweep does not pause.
+	// Pacer is the node's pacer for background work. If it is nil, the scan over all agents does
+	// not pause.
 	Pacer *flowcontrol.Pacer
 
 	mu         sync.Mutex
 	changed    map[hawser.AgentID]bool // nil unless Run is running
-	overflowed bool                    // set if a changed agent was not recorded, because the map changed was full
+	overflowed bool                    // set if an agent's change was not recorded, because the map above was full
 }
 
 // term is the Finder's state while this node is the leader of one Raft term.
@@ -58,7 +59,7 @@ type term struct {
 	sweep   sweep
 	queues  queueWatch
 	later   map[hawser.AgentID]time.Time // time of each agent's next check
-	missing map[string]*absence          // keyed by the workflow's lock; used below feature level 4
+	missing map[string]*absence          // workflows without a worker, keyed by the workflow's lock; used below feature level 4
 	stalled map[hawser.AgentID]bool      // agents with a long wait for a service, as of their last check
 }
 
@@ -168,7 +169,7 @@ func (s *term) due(now time.Time) (ids []hawser.AgentID) {
 	return ids
 }
 
-// scheduleCheck schedules the next check of an agent's signals, unless the periodic sweep over all
+// scheduleCheck schedules the next check of an agent's signals, unless the periodic scan over all
 // agents will reach the agent much earlier.
 func (s *term) scheduleCheck(id hawser.AgentID, at, now time.Time) {
 	delete(s.later, id)

@@ -225,7 +225,7 @@ func TestFinder_Messages(t *testing.T) {
 	ask("robot", "Sum?")
 	l.after(time.Second, 1, "ann agent-waits: asker asks: Buy?")
 	ask("ann", "Sell?")
-	l.elect() // the new leader has not seen the change, so only its sweep can find it
+	l.elect() // the new leader has not seen the change, so only its scan over all agents can find it
 	l.after(time.Second, 2, "ann agent-waits: asker asks: Sell?")
 
 	l.hold(hawser.ResourceClaim, "ann")
@@ -240,7 +240,7 @@ func TestFinder_Messages(t *testing.T) {
 func TestFinder_PurgeLeavesNoText(t *testing.T) {
 	l := newTestLeader(t, table.Level3)
 	l.after(time.Second, 0)
-	l.save("ann") // make the question's number differ from the message's number
+	l.save("ann") // save once more, so that the version with the question has a different number than the message
 	l.save("ann", "hawser.asks=Tell the secret?")
 	s := l.saving("asker")
 	s.Emit = []inbox.Emission{{Agent: named("ann"), Labels: map[string]string{hawser.LabelAnswerTo: "asker"}, Payload: []byte("Buy the secret?")}}
@@ -334,7 +334,8 @@ func TestFinder_QuarantineAndToken(t *testing.T) {
 	l.after(time.Second, 0)
 }
 
-// Claim: ordinary saves queue no checks, and the sweep resumes across its pages.
+// Claim: ordinary saves do not queue their agents for a check of signals, and the scan over all
+// agents continues from one page of agents to the next.
 func TestFinder_ManyAgents(t *testing.T) {
 	l := newTestLeader(t, table.Level3)
 	l.fill(perTick + 10)
@@ -360,7 +361,7 @@ func (l *testLeader) fill(agents int) {
 	}
 }
 
-// BenchmarkSweep measures one whole sweep of 100,000 agents.
+// BenchmarkSweep measures one whole scan of 100,000 agents for signals.
 func BenchmarkSweep(b *testing.B) {
 	l := newTestLeader(b, table.Level3)
 	l.fill(100_000)
@@ -394,8 +395,8 @@ func TestWorkflowName(t *testing.T) {
 	}
 }
 
-// Claim: while saves are running, the sweep pauses between batches, and still finds the signals in
-// the last batch.
+// Claim: while saves are running, the scan over all agents pauses between batches, and still finds
+// the signals of the agents in the last batch.
 func TestFinder_SweepPauses(t *testing.T) {
 	l := newTestLeader(t, table.Level3)
 	l.fill(2 * sweepBatchSize)
@@ -405,10 +406,10 @@ func TestFinder_SweepPauses(t *testing.T) {
 	ended, cancel := context.WithCancel(t.Context())
 	cancel()
 	l.view(func(v *fsm.View) error {
-		for tries := 0; ; tries++ { // retry, because on a busy machine the pacer may consider the node idle again before the sweep runs
+		for tries := 0; ; tries++ { // retry, because on a busy machine the pacer may consider the node idle again before the scan over the agents runs
 			l.finder.Pacer.Committed(time.Millisecond)
 			_, err := new(sweep).step(ended, v, l.now, l.finder.Pacer)
-			if errors.Is(err, context.Canceled) { // the sweep checks the context only when it pauses, so this error proves a pause
+			if errors.Is(err, context.Canceled) { // the scan over the agents checks the context only when it pauses, so this error proves a pause
 				return nil
 			}
 			if tries == 1000 {

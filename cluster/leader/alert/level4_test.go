@@ -68,7 +68,7 @@ func TestFinder_UnknownEffects(t *testing.T) {
 
 	l.begin("buyer", "pay", hawser.OnUnknownAsk)
 	end()
-	l.elect() // the new leader has not seen the change, so only its sweep can find it
+	l.elect() // the new leader has not seen the change, so only its scan over all agents can find it
 	l.after(time.Second, 1, "buyer"+unknownPayment)
 
 	l.save("unclaimed")
@@ -119,7 +119,8 @@ func TestFinder_Level4(t *testing.T) {
 	}
 }
 
-// Claim: a quarantine is listed for an agent that has no record of its own.
+// Claim: the list of agents that wait for a person includes a quarantined agent, even if that agent
+// has never been saved.
 func TestWaiting_QuarantineWithoutAgent(t *testing.T) {
 	l := newTestLeader(t, table.Level4)
 	l.save("recovery/crew/a", "action=quarantine")

@@ -40,7 +40,8 @@ func TestFinder_WorkflowWithoutWorker(t *testing.T) {
 	l.after(alert.Poll, 1, `runs/daily worker-missing: no worker knows the workflow "jobs:report", so its runs wait`)
 }
 
-// A prefix raises a signal only while none of its agents is claimed.
+// A queue's prefix raises the signal for a missing worker only while none of the agents under the
+// prefix is claimed.
 func TestFinder_PrefixWithoutWorker(t *testing.T) {
 	l := newTestLeader(t, table.Level4)
 	l.save("chat/a", "hawser.queue=chat", "hawser.wake=0")

@@ -61,7 +61,7 @@ func (s *term) addServiceWait(id hawser.AgentID, found *alert.Found, now time.Ti
 	text := fmt.Sprintf("the agent has waited %.0f s for a service: %s", health.LongWait.Seconds(), cmp.Or(reason, "the owner's log has the error"))
 	found.Due = append(found.Due, alert.Signal{Key: key, Text: text})
 	again := now.Add(alert.Poll)
-	if state == health.WaitUndecided { // check again soon, because changedWaits does not report when the leader learns whether the owner is waiting
+	if state == health.WaitUndecided { // the leader does not know yet whether the owner is waiting, and no notification follows when it finds out, so check again soon
 		again = now.Add(time.Second)
 	}
 	if found.Again.IsZero() || again.Before(found.Again) {

@@ -17,15 +17,17 @@ import (
 const (
 	// sweepInterval is the time between the starts of two scans that check all agents for signals.
 	sweepInterval = time.Hour
-	// sweepBatchSize is the number of agents that a sweep reads at a time. While the node is busy with
-	// saves, the sweep then pauses sweepPauseFactor times as long as the pacer's usual pause.
+	// sweepBatchSize is the number of agents that the scan for signals reads at a time. While the
+	// node is busy with saves, the scan then pauses sweepPauseFactor times as long as the pacer's
+	// usual pause.
 	sweepBatchSize   = 250
 	sweepPauseFactor = 2
 )
 
-// sweep iterates over the open signals and then over all agents. The zero value starts immediately.
+// sweep is the state of the periodic scan for signals. The scan iterates over the open signals and
+// then over all agents. With the zero value, a scan starts immediately.
 type sweep struct {
-	next       time.Time // start time of the next sweep, provided that the current sweep has ended by then
+	next       time.Time // start time of the next scan over all agents, provided that the current scan has ended by then
 	generation uint64
 	level      uint32
 	// revision is the revision at which this scan over all agents began. isNeeded is set if the
@@ -33,7 +35,7 @@ type sweep struct {
 	// another scan at the same revision would find nothing new.
 	revision uint64
 	isNeeded bool
-	// from is the key at which the sweep resumes. It is the key of a signal while inSignals is set,
+	// from is the key at which the scan resumes. It is the key of a signal while inSignals is set,
 	// and the key of an agent afterwards.
 	from                []byte
 	inSignals, inAgents bool
@@ -43,7 +45,7 @@ type sweep struct {
 // may need one.
 func (s *sweep) step(ctx context.Context, v *fsm.View, now time.Time, p *flowcontrol.Pacer) (ids []hawser.AgentID, err error) {
 	isDue := !s.inAgents && !now.Before(s.next) && (s.next.IsZero() || s.isNeeded || v.State.Revision != s.revision)
-	if v.State.Generation != s.generation || v.State.Level != s.level || isDue { // restart the sweep after a restore or an upgrade, because these emit no events
+	if v.State.Generation != s.generation || v.State.Level != s.level || isDue { // also restart the scan after a restore or an upgrade, because these emit no events
 		*s = sweep{next: now.Add(sweepInterval), generation: v.State.Generation, level: v.State.Level, revision: v.State.Revision, inSignals: true, inAgents: true}
 	}
 	if s.inSignals {

@@ -28,7 +28,7 @@ import (
 )
 
 const (
-	// maxSignals is the max number of signals per request.
+	// maxSignals is the max number of signals in one request to the webhook.
 	maxSignals = 100
 	// The pause between two requests starts at one second, which is Slack's rate limit. It doubles
 	// after each failure, up to a minute.

@@ -95,7 +95,8 @@ func TestSender_PostsOnceWhileWritesAreRefused(t *testing.T) {
 	})
 }
 
-// limiter is a receiver that rejects the first two requests, the first one with a header.
+// limiter is a webhook receiver that rejects the first two requests as rate-limited. The first
+// rejection carries the header given by name and value.
 type limiter struct {
 	name, value string
 	requests    chan time.Time

@@ -14,10 +14,12 @@ import (
 )
 
 const (
-	// concurrentBackfills is the max number of prefixes whose existing agents are added to the
-	// index of due agents in turns, so that a small prefix does not wait for the whole cluster.
+	// concurrentBackfills is the max number of prefixes that take turns at adding their existing
+	// agents to the index of due agents. Taking turns keeps a small prefix from waiting for the
+	// whole cluster to be indexed.
 	concurrentBackfills = 64
-	// retryPause is the delay after a failed step.
+	// retryPause is the delay after a failed attempt to add existing agents to the index of due
+	// agents.
 	retryPause = time.Second
 )
 

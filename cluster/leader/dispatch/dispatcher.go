@@ -55,7 +55,7 @@ type Request struct {
 	Submit func(context.Context, fsm.Command) (fsm.Result, error)
 }
 
-// Grants is the result of a [Request].
+// Grants holds the claims that were granted for a [Request].
 type Grants struct {
 	Claims []table.DueClaim
 	// Proposed is a time on this node's clock that precedes the start of the new leases' TTLs. Time
@@ -161,7 +161,8 @@ func (d *Dispatcher) enqueue(t *term, c *call) (*group, error) {
 	return g, nil
 }
 
-// OnApplied wakes the waiting calls and the backfills that the applied entries may affect.
+// OnApplied wakes the waiting calls that the applied entries may affect. If necessary, it also
+// wakes the job that adds existing agents to the index of due agents.
 func (d *Dispatcher) OnApplied(applied []fsm.Applied) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -210,9 +211,9 @@ func (d *Dispatcher) Queues(namespace, prefix string) ([]hawser.Queue, error) {
 	return queues, nil
 }
 
-// countWorkers adds waiting calls to the queues that they wait for. A worker of durable runs also
-// waits for the names that earlier releases gave its workflows. Those queues are listed only if
-// they hold runs.
+// countWorkers counts each waiting call as a worker of the queues that it waits for. A worker of
+// durable workflow runs also waits for the queues that have the names which earlier releases gave
+// its workflows. Such an old queue is listed only if it holds runs.
 func countWorkers(queues *[]hawser.Queue, calls []*call) {
 	listed := make(map[queue.ID]bool, len(*queues))
 	for _, q := range *queues {

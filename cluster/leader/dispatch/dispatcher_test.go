@@ -142,7 +142,8 @@ func TestDispatcher_WakesOnlyTheFirstCall(t *testing.T) {
 	})
 }
 
-// If the caller leaves while its command is in flight, the agent goes to the next call at once.
+// If a worker cancels its call while the command that claims an agent for it is in flight, the next
+// waiting call gets that agent at once.
 func TestDispatcher_ReleasesUndeliveredClaims(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		l := startLeader(t)
@@ -164,7 +165,8 @@ func TestDispatcher_ReleasesUndeliveredClaims(t *testing.T) {
 	})
 }
 
-// A retry replaces a call that still waits, and returns the grants of a call that has ended.
+// A retry of a worker's call replaces the earlier attempt if that attempt is still waiting. If the
+// earlier attempt has ended, the retry returns the claims that it was granted.
 func TestDispatcher_Retries(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		l := startLeader(t)

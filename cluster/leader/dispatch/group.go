@@ -137,13 +137,13 @@ func (g *group) round(ctx context.Context) (pause time.Duration) {
 	return p.pause
 }
 
-// plan predicts which calls can claim agents.
+// plan predicts which of the workers' waiting calls can claim due agents.
 type plan struct {
 	// scratch is a temporary view of the queues, with the commands that are planned so far already
 	// applied.
 	scratch queue.Index
 	now     int64
-	// next caches the time at which each topic has a due agent.
+	// next caches, for each topic, the time at which its next agent is due.
 	next     map[string]int64
 	commands map[*call]*queue.Claim
 	// pause is the time until the next agent becomes due in a topic that a call waits for.
@@ -231,7 +231,7 @@ func (g *group) propose(ctx context.Context, c *call, command *queue.Claim) {
 	}
 	var releasing sync.WaitGroup
 	for _, due := range res.Due {
-		if !due.Repeated { // keep a claim from an earlier attempt, because the caller of that attempt may have received it
+		if !due.Repeated { // do not release a claim that an earlier attempt was granted, because the caller of that attempt may have received it
 			releasing.Go(func() { g.release(ctx, due) })
 		}
 	}

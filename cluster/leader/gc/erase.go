@@ -21,7 +21,7 @@ import (
 const eraseInterval = 10 * time.Second
 
 // maxStuck is the max number of runs that the janitor remembers as impossible to erase. A run is a
-// sequence of consecutive contents of removed versions.
+// sequence of consecutive keyframes or deltas that belong to removed versions.
 const maxStuck = 1000
 
 // eraseScan is the state of one scan for removed versions.
@@ -104,8 +104,8 @@ func (j *Janitor) eraseRun(ctx context.Context, e history.Erasure) (freed bool, 
 	return err == nil, err
 }
 
-// withAgent returns the form of a Replace or an Erase that names the agent, if the cluster's feature
-// level allows it. Otherwise it returns c.
+// withAgent converts a Replace or Erase command c to the variant that also names the agent id. It
+// returns c unchanged if the cluster's feature level does not support that variant.
 func (j *Janitor) withAgent(c fsm.Command, id hawser.AgentID) fsm.Command {
 	named, level := c, uint32(0)
 	switch c := c.(type) {
@@ -120,8 +120,8 @@ func (j *Janitor) withAgent(c fsm.Command, id hawser.AgentID) fsm.Command {
 	return named
 }
 
-// erasure builds the command that frees a run of consecutive removed versions. If the replacement
-// content is large, erasure first uploads it in parts.
+// erasure builds the command that frees the bytes of consecutive removed versions, by replacing
+// them with one keyframe or delta. If that replacement is large, erasure first uploads it in parts.
 func (j *Janitor) erasure(ctx context.Context, e history.Erasure) (c fsm.Command, staged bool, err error) {
 	if e.Base == 0 {
 		content, parts, err := j.keyframe(history.Rewrite{Agent: e.Agent, Number: e.Next})

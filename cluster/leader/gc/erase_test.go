@@ -36,8 +36,8 @@ func TestJanitor_Erases(t *testing.T) {
 	})
 }
 
-// If the janitor cannot erase a content, it does not try again until more versions have been
-// removed.
+// If the janitor cannot erase the bytes of removed versions, it does not try again until more
+// versions have been removed.
 func TestJanitor_LeavesLongDifferences(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		m := newFake()

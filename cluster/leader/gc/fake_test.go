@@ -42,7 +42,7 @@ type fakeMachine struct {
 	uploads []history.Upload
 	// idle holds the expired agents.
 	idle map[hawser.AgentID]bool
-	// erasures lists the sequences of removed versions whose bytes are still stored.
+	// erasures lists the runs of consecutive removed versions whose bytes are still stored.
 	erasures []history.Erasure
 	refused  int // counts the erasures that failed because the delta was too large
 	tombs    []hawser.AgentID
@@ -232,7 +232,8 @@ func (v fakeView) Expired(after hawser.AgentID, limit int, _ time.Time) (list []
 	return list, last, more, nil
 }
 
-// The fake machine has too few agents for a shortlist, so the janitor calls none of the next four methods.
+// The janitor calls the next four methods only if it keeps a shortlist of agents to check, and the
+// fake machine has too few agents for that.
 
 func (fakeView) Prunable(hawser.AgentID, time.Time) (history.Prunable, error) { panic("unexpected") }
 

@@ -68,7 +68,8 @@ type Janitor struct {
 	open func() (view, error)
 	pace pace
 	pass pass
-	// prunable and expirable find the work of the retention passes and of the scans for idle agents.
+	// prunable finds the versions that retention no longer keeps, and expirable finds the agents
+	// that have been idle for too long.
 	prunable  search[history.Prunable, pruneQuery]
 	expirable search[history.Expire, expiryQuery]
 	// rewriting queues the agents whose segments may contain unused bytes, oldest first.
@@ -109,7 +110,7 @@ func (j *Janitor) Run(ctx context.Context, t leader.Term) {
 }
 
 func (j *Janitor) run(ctx context.Context) {
-	j.raiseLevel(ctx) // a single node need not wait for the first tick
+	j.raiseLevel(ctx) // try at once, so that a single-node cluster need not wait for the first tick
 	async.Every(ctx, tickInterval, func() {
 		j.raiseLevel(ctx)
 		j.work(ctx)

@@ -68,8 +68,9 @@ func TestJanitor_DoesNotSpinOnFailure(t *testing.T) {
 	})
 }
 
-// A pass removes all due versions, from many agents and from large ones, in valid commands with
-// pauses between them. No further scan runs until the minute is over or a policy changes.
+// A retention pass removes all versions that are due for removal, from many agents and from agents
+// with many versions. It uses valid commands, with pauses between them. No further scan runs until
+// a minute has passed or a policy changes.
 func TestJanitor_Prunes(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		m := newFake()
@@ -139,8 +140,8 @@ func TestJanitor_PolicyChangesInAPass(t *testing.T) {
 	})
 }
 
-// After an overload, a pass resumes where it stopped; a restart would starve the last agents. The
-// next pass removes the versions that were skipped.
+// After an overload, the retention pass resumes where it stopped, because restarting it would
+// starve the last agents. The next pass removes the versions that were skipped.
 func TestJanitor_ResumesAfterOverload(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		m := newFake()
@@ -275,8 +276,8 @@ func TestJanitor_BatchesAgents(t *testing.T) {
 	})
 }
 
-// Uploads are removed ten minutes after their last part and not earlier. Tombstones are queried
-// with their cutoff time.
+// The janitor removes an unfinished upload ten minutes after its last part, and not earlier. Its
+// commands remove only the tombstones that are older than tombstoneTTL.
 func TestJanitor_Expires(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		m := newFake()

@@ -9,20 +9,21 @@ import (
 	"github.com/hawserdb/hawser/internal/flowcontrol"
 )
 
-// These constants are the bounds and the initial value of the batch size. Removing one version
-// occupies each replica's apply loop for about ten microseconds, and all saves wait during that
-// time.
+// These constants are the bounds and the initial value of the batch size, which is the number of
+// versions that one log entry removes. Removing one version occupies each replica's apply loop for
+// about ten microseconds, and all saves wait during that time.
 const (
 	minBatchSize     = 16
 	initialBatchSize = 64
 	maxBatchSize     = 128
-	// batchSizeStep is the amount by which the batch grows after a fast entry.
+	// batchSizeStep is the amount by which the number of versions removed per log entry grows after
+	// an entry with low latency.
 	batchSizeStep = 32
-	// latencyTolerance is the extra latency, compared with the fastest entry, that an entry may have
-	// before the batch shrinks.
+	// latencyTolerance is the extra latency, compared with the fastest entry, that a log entry may
+	// have before the janitor removes fewer versions per entry.
 	latencyTolerance = 6 * time.Millisecond
-	// pauseFactor is the pause between two entries, as a multiple of the last entry's latency. That
-	// latency is mostly disk wait.
+	// pauseFactor is the janitor's pause between two of its log entries, as a multiple of the last
+	// entry's latency. That latency is mostly disk wait.
 	pauseFactor = 1
 	minPause    = 2 * time.Millisecond
 	maxPause    = time.Second

@@ -156,7 +156,7 @@ func TestCompactTrigger(t *testing.T) {
 	}
 }
 
-// fakeStore has garbage that a compaction of all its pieces frees.
+// fakeStore is a fake store whose garbage is freed once all of its key ranges have been compacted.
 type fakeStore struct {
 	garbage, compacted, flushed, unloaded, settled atomic.Int64
 	fail                                           atomic.Bool
@@ -185,8 +185,8 @@ func (s *fakeStore) CompactPiece(context.Context, engine.Range) error {
 	return nil
 }
 
-// Claim: garbage is compacted once, with pauses three times as long as the work. A failure is
-// retried, and Close interrupts a compaction.
+// Claim: a Compactor compacts a store with garbage once, and pauses three times as long as it
+// works. It retries after a failure, and Close interrupts a compaction.
 func TestCompactor(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := &fakeStore{}

@@ -18,7 +18,8 @@ const (
 	// passInterval is the interval at which the janitor searches for versions that retention no
 	// longer keeps.
 	passInterval = time.Minute
-	// scanAgents is the number of agents scanned per view.
+	// scanAgents is the number of agents that the janitor scans while it holds one view of the
+	// state machine.
 	scanAgents = 100
 	// emptyScanPauseFactor is the pause after a scan that found nothing, as a multiple of the scan's
 	// duration.
@@ -87,8 +88,8 @@ func (j *Janitor) pauseAfterScan(took time.Duration) time.Duration {
 	return emptyScanPauseFactor * took / time.Duration(j.pass.speedup())
 }
 
-// scan scans the next agents, ending or starting a pass as necessary. It reports whether more work
-// remains.
+// scan searches the next agents for versions that retention no longer keeps. It ends or starts a
+// pass over all agents as necessary, and reports whether more work remains.
 func (j *Janitor) scan() bool {
 	p := &j.pass
 	err := j.view(func(v view) error {

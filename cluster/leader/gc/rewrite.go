@@ -191,7 +191,8 @@ func (j *Janitor) keyframe(r history.Rewrite) (content record.Content, parts [][
 	return content, parts, nil
 }
 
-// stage stages the parts of an upload. An unfinished upload expires.
+// stage proposes the parts of a large keyframe or delta one by one, and reports whether all
+// succeeded. An unfinished upload needs no cleanup, because it expires.
 func (j *Janitor) stage(ctx context.Context, upload [16]byte, parts [][]byte) bool {
 	for i, part := range parts {
 		if !j.submit(ctx, &history.Part{Upload: upload, Index: uint32(i), CRC32C: record.Checksum(part), Data: part}) {

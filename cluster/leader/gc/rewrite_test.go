@@ -24,8 +24,8 @@ import (
 	"github.com/hawserdb/hawser/internal/testutil"
 )
 
-// Claim: building a keyframe needs no second copy of the state besides the packed form. Method: for
-// a highly compressible state, the total allocation is smaller than the state.
+// Claim: building a keyframe needs no second copy of the state besides the compressed one. Method:
+// check that for a highly compressible state, the total allocation is smaller than the state.
 func TestJanitor_KeyframeMemory(t *testing.T) {
 	testutil.Medium(t)
 	m := newFake()

@@ -15,13 +15,16 @@ import (
 )
 
 const (
-	// manyAgents is the number of agents from which a search keeps a shortlist.
+	// manyAgents is the minimum number of agents at which a search keeps a shortlist of agents to
+	// check, so that it need not scan all agents in every pass.
 	manyAgents = 10_000
-	// shortlistShare and maxShortlist limit the shortlist to a fraction of all agents, and to an
-	// absolute number. Reading a longer list would cost about as much as a full scan.
+	// shortlistShare and maxShortlist limit the length of a search's shortlist of agents: to
+	// 1/shortlistShare of all agents, and to maxShortlist agents. Reading a longer list would cost
+	// about as much as a full scan.
 	shortlistShare = 8
 	maxShortlist   = 100_000
-	// lookahead is the time for which a shortlist is valid.
+	// lookahead is the time for which a search's shortlist of agents stays valid. The shortlist
+	// holds the agents whose work becomes due within that time.
 	lookahead = time.Hour
 	// eventPage is the number of events that a search reads at a time.
 	eventPage = 1000
@@ -46,27 +49,29 @@ type query[T any] interface {
 // The zero value is ready to use.
 type search[T any, Q query[T]] struct {
 	query Q
-	// cost describes the latest pass. generation and stamp identify the state and the retention
-	// policies with which that pass began.
+	// cost describes the search's latest pass over the agents. generation is the state's generation
+	// at the start of that pass, and stamp is the change counter of the retention policies at that
+	// time.
 	cost       scanCost
 	generation hawser.Generation
 	stamp      uint64
 	// agents is the approximate number of agents that the latest full scan has visited.
 	agents int
-	// shortlist is nil if there is none. until is the cluster time at which the shortlist ends. If a
-	// shortlist was too long, until is the earliest time for another attempt.
+	// shortlist holds the agents that a pass checks instead of all agents, or is nil. until is the
+	// cluster time at which the shortlist expires. If the last shortlist was too long to keep,
+	// until is the earliest time at which to build another.
 	shortlist map[hawser.AgentID]struct{}
 	until     time.Time
-	// isFull is set if the current pass scans all agents, and last is the cursor of that scan.
-	// Otherwise left holds the agents that the pass has yet to check.
+	// isFull is set if the current pass scans all agents, and last is then the last agent scanned.
+	// If the pass checks only the shortlist, left holds the agents that the pass has yet to check.
 	isFull bool
 	last   hawser.AgentID
 	left   []hawser.AgentID
-	// running is set from the start of a pass until its last step.
+	// running is set while a pass over the agents is in progress.
 	running bool
 }
 
-// interval returns the min time between the latest pass and the next pass.
+// interval returns the min time between the search's latest pass over the agents and its next pass.
 func (s *search[T, Q]) interval(current hawser.Revision) time.Duration {
 	if s.shortlist != nil {
 		return passInterval
@@ -74,10 +79,10 @@ func (s *search[T, Q]) interval(current hawser.Revision) time.Duration {
 	return s.cost.interval(current)
 }
 
-// limit returns the max length of the shortlist.
+// limit returns the max number of agents on the search's shortlist.
 func (s *search[T, Q]) limit() int { return min(s.agents/shortlistShare, maxShortlist) }
 
-// begin starts a pass.
+// begin starts a pass, which checks either all agents or only those on the search's shortlist.
 func (s *search[T, Q]) begin(v view, now time.Time) error {
 	info, before := v.Info(), *s
 	*s = search[T, Q]{
@@ -126,7 +131,8 @@ func addChanged(v view, ids map[hawser.AgentID]struct{}, after hawser.Revision, 
 	return false, nil
 }
 
-// next returns the due work of the next agents, and reports whether the pass has more steps.
+// next checks the next few agents of the current pass. It returns the work that is due for them,
+// and reports whether the pass has more agents to check.
 func (s *search[T, Q]) next(v view, now time.Time) (found []T, more bool, err error) {
 	began := time.Now()
 	if s.isFull {
@@ -170,8 +176,8 @@ func (s *search[T, Q]) scanNext(v view, now time.Time) (found []T, more bool, er
 	return found, more, nil
 }
 
-// checkNext checks the next agents of the shortlist. It drops the agents that have no work before the
-// shortlist ends.
+// checkNext checks the next agents on the search's shortlist. It removes an agent from the
+// shortlist if none of its work becomes due before the shortlist expires.
 func (s *search[T, Q]) checkNext(v view, now time.Time) (found []T, err error) {
 	n := min(len(s.left), scanAgents)
 	for _, id := range s.left[:n] {

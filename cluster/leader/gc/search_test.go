@@ -15,7 +15,8 @@ import (
 	"github.com/hawserdb/hawser/fsm"
 )
 
-// dueStore is a view of numbered agents. An agent has work from its time in due on.
+// dueStore is a fake view of numbered agents. The field due maps an agent's number to the time from
+// which that agent has work for the janitor.
 type dueStore struct {
 	view
 
@@ -93,8 +94,8 @@ func (s *dueStore) runPass(t *testing.T, search *search[int, dueQuery], now time
 	}
 }
 
-// Every pass finds the same work as a full scan, after changes, bursts, trimmed events and new
-// policies, and as time passes.
+// Every pass of a search finds the same work as a scan of all agents would. This holds after single
+// changes, bursts of changes, trimmed events and new policies, and as time passes.
 func TestSearch_FindsAllDueWork(t *testing.T) {
 	rng, now := rand.New(rand.NewPCG(1, 2)), time.Unix(0, 0)
 	s := &dueStore{agents: manyAgents, due: map[int]time.Time{}}
@@ -125,7 +126,8 @@ func TestSearch_FindsAllDueWork(t *testing.T) {
 	}
 }
 
-// With few changes, an hour of passes reads all agents only twice.
+// If few agents change, a search that runs a pass every minute reads all agents at most twice in an
+// hour.
 func TestSearch_SkipsIdleAgents(t *testing.T) {
 	s := &dueStore{agents: 10 * manyAgents, due: map[int]time.Time{}}
 	var search search[int, dueQuery]

@@ -21,7 +21,8 @@ func ExpireStreams(ctx context.Context, t leader.Term) {
 	})
 }
 
-// expireStreams proposes one command, and reports whether more events may be due.
+// expireStreams proposes one command that removes expired events of output streams. It reports
+// whether more events may have expired.
 func expireStreams(ctx context.Context, t leader.Term) (more bool) {
 	v, err := t.View()
 	if err != nil {

@@ -56,7 +56,8 @@ func (s *sweeper) run(ctx context.Context) {
 	})
 }
 
-// sweep proposes a sweep of the due transactions, and reports whether more may remain.
+// sweep proposes a command that aborts transactions past their deadline and removes finished ones.
+// It reports whether more may remain.
 func (s *sweeper) sweep(ctx context.Context) (more bool) {
 	due, err := s.due()
 	if err != nil || len(due) == 0 {

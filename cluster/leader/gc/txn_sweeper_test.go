@@ -50,7 +50,7 @@ func (d *dues) sweep(_ context.Context, c fsm.Command) (fsm.Result, error) {
 	return fsm.Result{Pruned: uint64(len(ids))}, nil
 }
 
-// add makes a transaction due.
+// add makes a transaction due for the sweeper at the given time.
 func (d *dues) add(id string, at time.Time) {
 	d.Lock()
 	defer d.Unlock()
@@ -66,9 +66,9 @@ func (d *dues) sweptAt(id string) (time.Time, bool) {
 
 func (*dues) Close() error { return nil }
 
-// The sweeper handles a due transaction within 100 ms. If the transaction's deadline is earlier
-// than the last scan, the sweeper handles it within a second. Nothing is swept after the node has
-// stepped down.
+// The sweeper handles a transaction within 100 ms of its deadline. If that deadline is earlier than
+// the sweeper's last scan, the sweeper handles the transaction within a second. The sweeper does
+// nothing after the node has stepped down.
 func TestSweeper_SweepsWhatIsDue(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		d := &dues{at: map[string]time.Time{}, swept: map[string]time.Time{}}

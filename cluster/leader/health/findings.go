@@ -43,17 +43,19 @@ const (
 	growthFactor = 2
 	growthBytes  = 64 << 10
 	growthShare  = 0.9
-	// A loop is loopVersions consecutive versions with at most loopStates distinct states.
+	// An agent counts as looping if loopVersions consecutive versions have at most loopStates
+	// distinct states.
 	loopVersions, loopStates = 20, 3
 	// An agent also counts as looping if it made the same call loopCalls times within its last
 	// loopEffects effects.
 	loopEffects, loopCalls = 50, 10
-	// The error detector examines the last errorEffects finished effects. It needs at least
-	// errorSample of them, and reports if a fraction errorShare has failed.
+	// The error detector examines an agent's last errorEffects finished effects. It needs at least
+	// errorSample of them, and reports the agent if at least the fraction errorShare of them has
+	// failed.
 	errorEffects, errorSample = 20, 10
 	errorShare                = 0.5
-	// The error detector also reports as few as suddenErrors failures, if the failure rate is at
-	// least ten times that of the preceding usualEffects effects.
+	// The error detector also reports an agent with as few as suddenErrors failed effects, if its
+	// recent failure rate is at least ten times the rate of the preceding usualEffects effects.
 	suddenErrors, usualEffects = 5, 80
 )
 

@@ -35,7 +35,7 @@ func (s *story) saves(n int, pause time.Duration, size func(i int) int64, state 
 	return s
 }
 
-// effects adds n effects.
+// effects adds n effects to the agent's history. The function effect builds each of them.
 func (s *story) effects(n int, effect func(i int) hawser.Effect) *story {
 	for i := range n {
 		e := effect(i)

@@ -261,7 +261,7 @@ func (m *Manager) List(namespace, prefix, after string, limit int) []hawser.Inst
 		if limit == 0 {
 			break
 		}
-		if found := m.table.describe(hawser.AgentID{Namespace: namespace, Name: name}, now, false); len(found) > 0 { // an agent without instances was dropped after the first page was listed
+		if found := m.table.describe(hawser.AgentID{Namespace: namespace, Name: name}, now, false); len(found) > 0 { // skip an agent that has lost all its instances since the first page was listed
 			list = append(list, found...)
 			limit--
 		}
@@ -395,7 +395,7 @@ func (m *Manager) flush(ctx context.Context, term leader.Term) (more bool) {
 func (m *Manager) omitReplicated(changes []claim.HealthChange) []claim.HealthChange {
 	view, err := m.cfg.View()
 	if err != nil {
-		return changes // this is safe, because the state machine also ignores unchanged states
+		return changes // keeping all changes is safe, because the state machine also ignores a health state that is unchanged
 	}
 	defer closeView(view)
 	return slices.DeleteFunc(slices.Clone(changes), func(c claim.HealthChange) bool {

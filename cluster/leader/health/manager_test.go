@@ -369,8 +369,8 @@ func TestManager_HandsOver(t *testing.T) {
 	}
 }
 
-// Claim: a change that fails to be recorded is proposed again. After a pause of this process, no
-// reporting instance counts as silent.
+// Claim: the leader proposes a health change again if it failed to record the change. A pause of
+// the leader's process does not make an instance count as having stopped reporting.
 func TestManager_Retries(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		m, f := start(t)
@@ -396,7 +396,7 @@ func TestTable_Budget(t *testing.T) {
 	testutil.Medium(t)
 	tb := newTable(1)
 	now := time.Unix(1_700_000_000, 0)
-	tb.keep = minKept // simulate the state after many checks have lowered the limit
+	tb.keep = minKept // simulate that memory pressure has lowered the number of results kept per instance to the minimum
 	r := report("a", "")
 	for i := range hawser.MaxMetrics {
 		r.Metrics = append(r.Metrics, hawser.Metric{Name: fmt.Sprintf("%064d", i)})

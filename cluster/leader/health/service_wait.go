@@ -52,7 +52,8 @@ type serviceWait struct {
 	// isShown is set if the newest health report showed a wait for a service. isLong is set if that
 	// wait had already lasted for [LongWait] at the time of the report.
 	isShown, isLong bool
-	// hasContinued is set once a report has shown that the owner is not stuck.
+	// hasContinued is set once a health report has shown that the owner is not stuck waiting for a
+	// service.
 	hasContinued bool
 }
 

@@ -10,8 +10,9 @@ import (
 	"github.com/hawserdb/hawser"
 )
 
-// Claim: a wait for a service counts as long after 30 s without a step. An ordinary wait, such as
-// for a message, does not start such a wait, and a brief ordinary wait does not end it.
+// Claim: an owner's wait for an external service counts as long after 30 s in which the owner has
+// completed no step. An ordinary wait, such as for a message, does not count as a wait for a
+// service, and a brief ordinary wait does not end one.
 func TestServiceWait_States(t *testing.T) {
 	type report struct {
 		second   int

@@ -23,8 +23,8 @@ const (
 	// entrySize is the approximate memory use of one instance's health record in bytes, excluding
 	// its check results and texts.
 	entrySize = 700
-	// maxKeptProblem is the max length of a result's problem text. The newest report keeps the full
-	// text.
+	// maxKeptProblem is the max length of the problem text in each stored health check result. The
+	// newest report keeps the full text.
 	maxKeptProblem = 64
 	// An instance that stops reporting becomes unknown after unknownAfter, and is dropped after
 	// dropAfter.
@@ -75,8 +75,8 @@ type table struct {
 	changed []instance
 	// waiting contains the agents whose owners wait for a service. LongWaits removes stale entries.
 	waiting map[hawser.AgentID]bool
-	// used is the table's size in bytes, keep is the number of results kept per instance, and
-	// refused counts the rejected reports.
+	// used is the table's size in bytes. keep is the number of health check results kept per
+	// instance. refused counts the rejected health reports.
 	used, keep int
 	refused    uint64
 }

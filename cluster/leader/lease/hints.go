@@ -50,8 +50,8 @@ func (h *hints) set(lease hawser.LeaseID, agent hawser.AgentID, version uint64) 
 	of[lease] = version
 }
 
-// forget drops the recorded version number that the waiting holder of lease has cached for agent.
-// Call it when the lease no longer waits for the agent.
+// forget drops the record of the newest version of agent that the holder of lease has seen. Call it
+// when the lease no longer waits for the agent.
 func (h *hints) forget(lease hawser.LeaseID, agent hawser.AgentID) {
 	if _, known := h.versions[agent][lease]; !known {
 		return

@@ -53,8 +53,8 @@ type Config struct {
 	View func() (View, error)
 	// Round returns once a read index round that began after the call has confirmed the leadership.
 	Round func(context.Context) error
-	// ReadyTerm returns the term in which this node leads and has applied its own LeaderStart, or
-	// 0.
+	// ReadyTerm returns the term in which this node leads and has applied the term's first entry
+	// (LeaderStart), or 0 if there is no such term.
 	ReadyTerm func() uint64
 	// Health returns the health of an instance that waits for an agent.
 	Health func(hawser.AgentID, hawser.LeaseID) hawser.HealthState
@@ -167,7 +167,8 @@ func (m *Manager) propose(ctx context.Context, term leader.Term, j job) {
 	if err == nil {
 		return
 	}
-	// Cluster-wide rejections, such as while replicas differ, are logged elsewhere.
+	// Do not log errors that affect the whole cluster, such as the refusal of writes while replicas
+	// differ, because they are logged elsewhere.
 	if ctx.Err() == nil && !errors.Is(err, hawser.ErrNotLeader) && !errors.Is(err, hawser.ErrUnavailable) {
 		term.Logger.WarnContext(ctx, "leases: failed to end a lease or hold", "err", err)
 	}

@@ -25,7 +25,8 @@ import (
 type cluster struct {
 	t *testing.T
 	m *Manager
-	// job is the current term. stepDown stops the job and waits for it.
+	// job is the Raft term in which the Manager's job runs. stepDown stops that job and waits for
+	// it.
 	job      leader.Term
 	stepDown func()
 
@@ -177,8 +178,8 @@ func within(t *testing.T, got []time.Duration, want time.Duration) {
 	}
 }
 
-// A lease that is never renewed ends one TTL after it was opened, under the leader's term. A
-// renewed lease ends one TTL after the last renewal was received.
+// A lease that is never renewed ends one TTL after it was opened, through a command that carries
+// the leader's term. A renewed lease ends one TTL after the last renewal was received.
 func TestManager_ExpiresATTLAfterTheLastRenewal(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := start(t)
@@ -339,8 +340,8 @@ func TestManager_LeaderChangesDuringTheRound(t *testing.T) {
 	})
 }
 
-// A tick that is more than 100 ms late extends every deadline by the same amount, because the
-// paused process could not receive renewals.
+// If the manager's periodic check runs more than 100 ms late, every lease deadline is extended by
+// that delay, because the paused process could not receive renewals.
 func TestManager_PausesDoNotCount(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := start(t)

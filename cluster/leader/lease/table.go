@@ -37,8 +37,8 @@ type lease struct {
 	ttl   time.Duration
 	state leaseState
 	timer timer
-	// outcome is closed once the leader knows whether a closing lease has ended. It is nil while no
-	// caller waits for that result.
+	// outcome is closed once the leader knows whether a lease that it is trying to end has ended.
+	// It is nil while no caller waits for that result.
 	outcome chan struct{}
 	// ended lists the revoked claims and locks of this lease, which are also in table.endings.
 	ended []*revokedHold
@@ -221,7 +221,8 @@ type job struct {
 	ending *revokedHold
 }
 
-// due closes the leases whose deadlines have passed, and appends the due proposals to jobs.
+// due marks the leases whose deadlines have passed as closing. For each expired timer, it appends
+// to jobs the proposal that the leader must now make.
 func (t *table) due(now time.Duration, jobs []job) []job {
 	t.wheel.advance(now, func(m *timer) {
 		if m.lease != nil && m.lease.state == open {

@@ -54,7 +54,7 @@ func (w *wheel) advance(now time.Duration, fire func(*timer)) {
 		w.at = max(w.at, target)
 		return
 	}
-	w.at = max(w.at, target-slots) // visit each bucket of the wheel at most once
+	w.at = max(w.at, target-slots) // visit each bucket of the timing wheel at most once
 	for w.at < target {
 		w.at++
 		w.processSlot(now, fire)
@@ -77,5 +77,5 @@ func (w *wheel) processSlot(now time.Duration, fire func(*timer)) {
 		}
 	}
 	clear(timers)
-	w.slots[slot] = timers[:0] // add never reinserts a timer into the current slot
+	w.slots[slot] = timers[:0] // emptying the bucket is safe, because add never reinserts a timer into the current bucket
 }
