@@ -54,7 +54,7 @@ func TestAccess_KeepsAnAdministrator(t *testing.T) {
 		{&access.AddToken{ID: access.TokenID{1}, Hash: auth.Hash{7}, Identity: "eve"}, hawser.ErrRequestMismatch},
 		{token(2, "ci", now, false), hawser.ErrInvalid},
 		{token(2, "ci", now+int64(time.Hour), false), nil},
-		{token(3, "ci", 0, false), nil}, // both tokens are valid for a while
+		{token(3, "ci", 0, false), nil}, // rotate the token: the old and the new token are both valid for a while
 		{&access.Enforce{On: true}, nil},
 		{remove, hawser.ErrRefused},
 		{&access.SetRule{Rule: auth.Rule{Identity: "other", Role: auth.Admin}}, nil},

@@ -73,8 +73,8 @@ func maySignal(name string, labels alert.Labels, checkRun bool) bool {
 	return asks || labels[hawser.LabelCrashed] != "" || checkRun && isDue && strings.HasPrefix(name, alert.Runs) || labels.IsQuarantine() && strings.HasPrefix(name, alert.Records)
 }
 
-// withInbox finds the agents that have messages, for MaySignal. An agent can have messages without
-// having a version.
+// withInbox lists the agents that have messages in their inboxes, so that MaySignal can check them
+// for alerts. An agent can have messages without having a version.
 func (v *View) withInbox(from []byte, limit int) (found []hawser.AgentID, next []byte, err error) {
 	it, err := v.Snap.Iter(from, []byte{table.PrefixInbox + 1})
 	if err != nil {

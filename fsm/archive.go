@@ -45,7 +45,8 @@ func ExportWork(ctx context.Context, c cut.Cuts, namespace, prefix string, yield
 	return c.Export(namespace, emit)
 }
 
-// ImportWork is like [history.ImportItems] for work items, which follow all agents in an archive.
+// ImportWork is like [history.ImportItems] for messages, effects, transactions and cuts. These
+// items follow all agents in an archive.
 type ImportWork struct {
 	Archive hawser.Hash
 	// Sequence is the number of archive items before Items[0], including the agents' items.
@@ -133,9 +134,10 @@ func newestRevision(item snapshot.Item) uint64 {
 	return 0
 }
 
-// retainAgent marks an agent that was claimed but never saved as deleted at the current time. The
-// agent's work items are then retained for as long as those of a deleted agent. An archive contains
-// no claims, so the work items are its only record of such an agent.
+// retainAgent handles an imported agent that was claimed but never saved. It marks the agent as
+// deleted at the current time, so that its messages, effects and transactions are retained for as
+// long as those of a deleted agent. An archive contains no claims, so those items are its only
+// trace of such an agent.
 func (m importer) retainAgent(id hawser.AgentID) (refusal, err error) {
 	if !history.Canonical(id) {
 		return fmt.Errorf("no agent can be named %q", id), nil

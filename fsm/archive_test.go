@@ -26,7 +26,8 @@ import (
 	"github.com/hawserdb/hawser/snapshot"
 )
 
-// exportedWork returns the encoded work items that a machine exports.
+// exportedWork returns the encoded archive items that a machine exports for its messages, sessions,
+// effects, transactions and cuts.
 func exportedWork(t *testing.T, m *fsm.Machine, namespace, prefix string) (items [][]byte) {
 	t.Helper()
 	v, err := m.View()
@@ -108,9 +109,9 @@ func cutRevision(t *testing.T, m *fsm.Machine) hawser.Revision {
 	return k.Revision
 }
 
-// Every kind of work item is restored from an archive. An undecided transaction is aborted with a
-// reason that its yes voters can read, and its agents are unlocked. A committed transaction stays
-// committed.
+// Messages, effects, transactions and cuts are all restored from an archive. An undecided
+// transaction is aborted with a reason that its yes voters can read, and its agents are unlocked. A
+// committed transaction stays committed.
 func TestArchive_Work(t *testing.T) {
 	m := busy(t)
 	checkArchive(t, m)
@@ -130,7 +131,8 @@ func TestArchive_Work(t *testing.T) {
 	next := newSave(agentID("fork"), "next", "next")
 	next.Request.Seen = 1
 	i.must(next)
-	// An archive of a prefix holds the work items of its agents, including inherited effects.
+	// An archive of a prefix holds the messages and effects of the agents under that prefix,
+	// including the effects that they inherit.
 	var kinds []string
 	for _, encoded := range exportedWork(t, m, "default", "fork") {
 		item, err := snapshot.ParseItem(encoded)

@@ -19,8 +19,9 @@ import (
 	"github.com/hawserdb/hawser/snapshot"
 )
 
-// Position returns the position of the view's data. It is zero below [table.Level4] and during an
-// import, when no increment can follow a backup.
+// Position returns the view's position in the change log, from which a later incremental backup can
+// continue. It is zero below [table.Level4] and during an import, because no increment can continue
+// a backup taken then.
 func (v *View) Position() (snapshot.Position, error) {
 	if v.State.Importing {
 		return snapshot.Position{}, nil
@@ -46,7 +47,8 @@ type Changes struct {
 	pause func(context.Context, int64) error
 	// From is the earlier position, and To is the position of the view.
 	From, To snapshot.Position
-	// keys maps a prefix to the sorted keys that have it. start is the time of the first write.
+	// keys holds the changed storage keys, sorted and grouped by their first byte. start is the
+	// time of the first change.
 	keys  map[byte][]string
 	start int64
 }
@@ -84,7 +86,8 @@ func (v *View) Changes(ctx context.Context, since snapshot.Position, pause func(
 // HasAccess reports whether the tokens or rules have changed.
 func (c *Changes) HasAccess() bool { return len(c.keys[table.AccessKey()[0]]) > 0 }
 
-// Header returns the header of the increment, which is dated at.
+// Header returns the header for an increment with these changes. The argument at is the increment's
+// creation time.
 func (c *Changes) Header(at time.Time) increment.Header {
 	info := c.v.Info()
 	return increment.Header{
@@ -96,7 +99,8 @@ func (c *Changes) Header(at time.Time) increment.Header {
 // recordBytes in addition to its size, because it takes a read of the engine.
 const pauseBytes, recordBytes = 64 << 10, 256
 
-// Write writes an increment that is dated at to out.
+// Write writes the changes to out as an increment. The argument at is the increment's creation
+// time.
 func (c *Changes) Write(ctx context.Context, out io.Writer, at time.Time) error {
 	w, err := increment.NewWriter(out, c.Header(at))
 	if err != nil {

@@ -67,7 +67,8 @@ func incrementSince(t testing.TB, m *fsm.Machine, since snapshot.Position) []byt
 	return file.Bytes()
 }
 
-// replayed returns the archive at the end of a chain.
+// replayed applies increments to the full archive base, and returns the resulting state as an
+// archive.
 func replayed(t *testing.T, base *snapshot.Archive, increments [][]byte, s increment.Selection) *snapshot.Archive {
 	t.Helper()
 	db := must(engine.Open("replay", engine.Options{FS: vfs.NewMem(), CacheBytes: 1 << 20, MemTableBytes: 1 << 20}))
@@ -85,8 +86,9 @@ func replayed(t *testing.T, base *snapshot.Archive, increments [][]byte, s incre
 	return opened(t, file.Bytes())
 }
 
-// describeItems returns the sorted items of a that keep accepts. It omits what depends on the order
-// of the agents: the Segment item of a shared segment may repeat.
+// describeItems returns sorted descriptions of the items of archive a for which keep returns true.
+// The result does not depend on the order of the agents, so it ignores that the Segment item of a
+// shared segment may appear more than once.
 func describeItems(t *testing.T, a *snapshot.Archive, keep func(snapshot.Item) bool) (lines []string) {
 	t.Helper()
 	lines = append(lines, fmt.Sprint(must(a.Access())))
@@ -103,7 +105,7 @@ func describeItems(t *testing.T, a *snapshot.Archive, keep func(snapshot.Item) b
 		case *snapshot.Version:
 			name = agent.String()
 		case *snapshot.Segment:
-			item.Shared = false // the flag stays set after a fork that no backup has seen
+			item.Shared = false // do not compare this flag, because a fork that no backup has seen can leave it set
 		}
 		if keep(item) {
 			encoded = snapshot.AppendItem(nil, item)
@@ -132,7 +134,8 @@ func sameItems(t *testing.T, got, want *snapshot.Archive, keep func(snapshot.Ite
 	}
 }
 
-// chain takes backups of a machine, and compares each restore with a full archive.
+// chain is a test helper that takes a full backup and incremental backups of a machine. It checks
+// that restoring them gives the same state as a new full archive.
 type chain struct {
 	t          *testing.T
 	rng        *rand.Rand
@@ -141,8 +144,9 @@ type chain struct {
 	last       snapshot.Position
 }
 
-// backUp adds an increment of m, and checks the chain. Sometimes it replaces the chain's full archive
-// instead, so that the next increment starts before that archive.
+// backUp takes an incremental backup of m, and checks that the backups restore m's state. Sometimes
+// it replaces the full archive with a new one instead, so that the next increment starts before
+// that archive.
 func (c *chain) backUp(m *fsm.Machine) {
 	t := c.t
 	t.Helper()
@@ -204,7 +208,7 @@ func (c *chain) checkPurge(m *fsm.Machine, all *snapshot.Archive) {
 	checkOthers(t, all, got, gone)
 	sameItems(t, got, without(all), func(item snapshot.Item) bool {
 		switch item.(type) {
-		case *snapshot.Floor, *snapshot.Inbox: // a chain may raise a floor above an agent that no longer exists
+		case *snapshot.Floor, *snapshot.Inbox: // these may differ, because an increment may raise a namespace's starting numbers above those of an agent that no longer exists
 			return false
 		}
 		return true
@@ -237,8 +241,9 @@ func checkChain(t *testing.T, entries []fsm.Entry) {
 	}
 }
 
-// Claim: a chain restores exactly what a full archive of the same state contains, whatever the
-// commands were. This holds for a selection of agents and after a purge too.
+// Claim: a full archive and its increments restore exactly what a new full archive of the same
+// state contains, whatever the commands were. This holds for a selection of agents and after a
+// purge too.
 func TestChanges_RandomHistories(t *testing.T) {
 	testutil.Medium(t)
 	for round := range uint64(3) {
@@ -257,8 +262,8 @@ func TestChanges_RandomHistories(t *testing.T) {
 	}
 }
 
-// withAgent returns the form of a Replace or an Erase that the leader proposes: it names an agent with
-// a version at the rewritten content. Other commands are returned unchanged.
+// withAgent converts a Replace or an Erase to the form that the leader proposes, which also names
+// an agent that has a version at the rewritten position. It returns other commands unchanged.
 func withAgent(t *testing.T, m *fsm.Machine, c fsm.Command) fsm.Command {
 	t.Helper()
 	userOf := func(segment uint64, position uint32) (agent hawser.AgentID) {
@@ -283,7 +288,8 @@ func withAgent(t *testing.T, m *fsm.Machine, c fsm.Command) fsm.Command {
 	return c
 }
 
-// Claim: the same holds for effects, which forks inherit.
+// Claim: a full archive and its increments restore the same effects as a new full archive does,
+// including effects that forks inherit.
 func TestChanges_RandomEffects(t *testing.T) {
 	testutil.Medium(t)
 	r := newEffectRun(t, fsm.MaxLevel, open(t, "state", smallEngine(vfs.NewMem())))
@@ -297,7 +303,7 @@ func TestChanges_RandomEffects(t *testing.T) {
 	}
 }
 
-// changer saves random states, each in its own entry.
+// changer is a test helper that saves random states, each in its own Raft log entry.
 type changer struct {
 	m     *fsm.Machine
 	rng   *rand.ChaCha8

@@ -20,7 +20,7 @@ type effectChecker struct {
 	journals map[uint64]*storedJournal
 	effects  map[uint64]map[string]*storedEffect
 	pieces   map[uint64][]storedPiece
-	rest     map[string]string // results and indexes, by key
+	rest     map[string]string // the stored effect results and index entries, by storage key
 }
 
 // storedJournal and storedEffect hold the fields of package effect's stored records that this check

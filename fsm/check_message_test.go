@@ -33,13 +33,13 @@ func (x *messageChecker) value(key, value []byte) error {
 		f, n := table.Decoder(value), uint64(0)
 		f.Format()
 		f.Uint(&n)
-		namespace, _, _ = bytes.Cut(namespace, []byte{1}) // sessions counted for an identity also count toward its namespace
+		namespace, _, _ = bytes.Cut(namespace, []byte{1}) // remove the identity from the key, because sessions that are counted for an identity also count toward its namespace
 		x.counted[string(namespace)] += n
 		return f.End()
 	}
 	if message, _, ok := table.SplitRef(key[1:]); ok {
 		x.messages[message.Agent]++
-	} else if id, ok := table.SplitAgentKey(key); ok { // any other key holds the message number at which a namespace's new inboxes start
+	} else if id, ok := table.SplitAgentKey(key); ok { // a key that names neither a message nor an agent holds the message number at which a namespace's new inboxes start
 		x.inboxes[id] = true
 	}
 	return nil

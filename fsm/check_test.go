@@ -417,8 +417,8 @@ func (k *checker) checkSegments() {
 	k.equal(len(k.contents), 0, "contents that nothing leads to: %v", k.contents)
 }
 
-// checkCoordination checks that each holder and waiter is recorded with both the lease and the
-// resource, and is counted.
+// checkCoordination checks that each hold and each queue position is stored both under its lease
+// and under its resource, and that the stored counters match.
 func (k *checker) checkCoordination() {
 	k.t.Helper()
 	open, held := uint64(0), 0
@@ -447,7 +447,8 @@ func (k *checker) checkCoordination() {
 			a := k.agents[name.Name]
 			k.equal(a.Busy, true, "%s: busy", name)
 			if live := r.Live(); live != nil {
-				// Only queue.Claim can grant a claim that does not fence, and it also opens the lease.
+				// A live claim may leave writes unfenced only if queue.Claim granted it. That
+				// command also opens the lease, so the lease and the claim then begin together.
 				mayBeReserved := k.v.State.Level >= table.Level4 && k.leases[live.Lease].Opened == live.Since
 				k.equal(live.Number == a.Epoch && (a.Fenced || mayBeReserved), true, "%s: epoch %d of a live claim", name, live.Number)
 			}
@@ -491,8 +492,8 @@ func parse[T any, P interface {
 	return *r, err
 }
 
-// The records below are decoded as packages table and history document them, independently of the
-// code under test.
+// The following code decodes stored records according to the documentation of packages table and
+// history, without using the code under test.
 
 // recordWindow is the size of the deduplication window.
 const recordWindow = 64

@@ -25,7 +25,7 @@ type txnChecker struct {
 	tallies  map[string]storedTally
 	// queued counts an agent's undecided transactions, and first is the head of its queue.
 	queued map[hawser.AgentID]uint64
-	asked  map[hawser.AgentID]uint64 // unacknowledged decisions
+	asked  map[hawser.AgentID]uint64 // the number of transaction decisions that each agent has not acknowledged
 	first  map[hawser.AgentID]*table.TxnRecord
 	// past holds the remembered finished transactions. places holds each namespace's list of these
 	// transactions, in the order in which they are evicted.

@@ -161,7 +161,7 @@ func (m *Machine) Succeed(cluster [16]byte, generation uint64) error {
 		return errors.New("the new cluster needs a different id and a higher generation")
 	}
 	next.Continues, next.Cluster, next.Generation = next.Cluster, cluster, generation
-	next.Level = max(next.Level, table.Level2) // Continues needs level 2, which all nodes of the new cluster support
+	next.Level = max(next.Level, table.Level2) // the field Continues needs feature level 2, which all nodes of the new cluster support
 	s, err := m.acquire()
 	if err != nil {
 		return err

@@ -40,7 +40,7 @@ func TestContinue(t *testing.T) {
 		continued(7, nil)
 	}
 	continued(8, hawser.ErrRefused)
-	continued(9, nil) // a cluster cannot replace itself
+	continued(9, nil) // accepted but ignored, because 9 is this cluster's own ID
 	if info := i.m.Info(); info.Continues != ([16]byte{7}) || info.Revision != before.Revision || info.Generation != before.Generation {
 		t.Errorf("%+v after %+v", info, before)
 	}
@@ -48,5 +48,5 @@ func TestContinue(t *testing.T) {
 	i = newImporter(t, g.stamp(0))
 	i.must(&fsm.LeaderStart{Term: 1, Node: "n1-aaaaaaaa", ClusterID: [16]byte{9}, Generation: 78})
 	i.must(&fsm.RaiseLevel{Level: table.Level2})
-	continued(7, hawser.ErrRefused) // no archive was restored
+	continued(7, hawser.ErrRefused) // rejected, because this cluster was not restored from an archive
 }

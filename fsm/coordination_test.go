@@ -139,7 +139,7 @@ func TestEndLease_InPieces(t *testing.T) {
 		}
 	}
 	results := m.apply(commands...)
-	last := results[held+1].Grant.Token // token of the last agent, which is released last
+	last := results[held+1].Grant.Token // the fencing token of the agent that EndLease releases last
 	for pieces := 1; ; pieces++ {
 		res := m.apply(&claim.EndLease{Lease: first})[0]
 		if res.Err != nil || !res.Released || len(res.Events) > 1000 {

@@ -42,7 +42,7 @@ type effectAgent struct {
 	// versions maps each version number to the effects whose outcomes that version includes. The
 	// value is nil for a number that did not create a version.
 	versions map[uint64]map[string]bool
-	pending  map[string]bool // effects that finished without a save since the newest version
+	pending  map[string]bool // the effects that have finished since the newest version was saved, and are not included in any version yet
 	head     uint64
 }
 
@@ -198,7 +198,7 @@ func (x *effectModel) step(
 		if x.level >= table.Level3 && rng.IntN(2) == 0 {
 			end.Result = append(end.Result, " and more"...)
 			if apply(pieceOf(id, call, end.Result, 0, 4, 0)); rng.IntN(3) == 0 {
-				return // simulate a caller that dies between two pieces of a result
+				return // simulate a caller that dies after sending only the first piece of an effect's result
 			}
 			finish = pieceOf(id, call, end.Result, 4, uint64(len(end.Result)), 0)
 			counts["in pieces"]++
@@ -323,8 +323,9 @@ func (a *effectAgent) ends(t *testing.T, got error, end effect.EffectEnd, counts
 	}
 }
 
-// next records a new version in the model. The version reflects the given effects, and the effects
-// that finished without a save since the previous version.
+// next records a new version in the model. The version includes the outcomes of the effects in the
+// argument reflects. It also includes those of the effects that have finished, without a save,
+// since the previous version.
 func (a *effectAgent) next(number uint64, reflects map[string]bool) {
 	all := maps.Clone(reflects)
 	maps.Copy(all, a.pending)

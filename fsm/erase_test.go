@@ -98,7 +98,8 @@ func TestErase_WithAppends(t *testing.T) {
 	CheckStore(t, d.m)
 }
 
-// An append can place a version next to a much older version in the same segment.
+// A removed version is erased even if its neighbor in the segment has a distant version number.
+// That happens when a save appends to a much older version.
 func TestErase_DistantNeighbor(t *testing.T) {
 	d := newDriver(t)
 	d.must(&RaiseLevel{Level: table.Level4})
@@ -130,7 +131,8 @@ func newAppendTester(t *testing.T, d *driver, name string) *appendTester {
 	return a
 }
 
-// add saves an append that replaces the secret of the version base.
+// add saves a new version as an append to the version with the number base. The new state has a new
+// random secret in place of the secret at the end of that version.
 func (a *appendTester) add(base uint64) {
 	state := slices.Concat(a.states[base][:commonSize], randomBytes(secretSize))
 	data := delta.EncodeAppend(commonSize+secretSize, commonSize, state[commonSize:])
@@ -213,7 +215,8 @@ func TestErase_LongDelta(t *testing.T) {
 	}
 }
 
-// erasures applies the first erasure as the garbage collector does, and reports whether it found one.
+// erasures applies the first pending erasure of a removed version's data, as the garbage collector
+// does. It reports whether any erasure was pending.
 func erasures(t *testing.T, d *driver) bool {
 	t.Helper()
 	v, err := d.m.View()
@@ -225,7 +228,7 @@ func erasures(t *testing.T, d *driver) bool {
 	if err != nil {
 		t.Fatal(err)
 	}
-	for _, e := range list[:min(len(list), 1)] { // one erasure can invalidate the others
+	for _, e := range list[:min(len(list), 1)] { // apply only the first erasure, because applying it can invalidate the others
 		if e.Base == 0 {
 			_, state, err := v.Materialise(e.Agent, e.Next)
 			if err != nil {

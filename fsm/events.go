@@ -84,7 +84,7 @@ func loggedBelow(tx *table.Tx, before uint64) ([]table.Logged, error) {
 		return l.Revision < before && len(revisions) < maxTrim
 	})
 	tx.WriteEvents()
-	for _, l := range tx.Logged { // the current batch's revisions are newer than all stored revisions
+	for _, l := range tx.Logged { // append the revisions of the current batch last, because they are newer than all stored revisions
 		if l.Revision > tx.State.Trimmed && l.Revision < before && len(revisions) < maxTrim {
 			revisions = append(revisions, l)
 		}

@@ -88,8 +88,8 @@ func tryImport(t *testing.T, items [][]byte) bool {
 	if res.Err == nil {
 		res = i.apply(end)[0]
 	}
-	// A fuzzer edit can turn an item into a work item, such as a message. The dry run skips work
-	// items, so its result may then differ. FuzzImportWork covers them.
+	// A fuzzer edit can turn an item into a message, an effect, a transaction or a cut. The dry run
+	// skips such items, so its result may then differ. FuzzImportWork covers them.
 	if err := dryRun(items, end); (err == nil) != (res.Err == nil) && !slices.ContainsFunc(items, snapshot.IsWork) {
 		t.Fatalf("the dry run returned %v, but the import returned %v", err, res.Err)
 	}
@@ -177,9 +177,10 @@ func testMangled(t *testing.T, seed uint64) {
 	}
 }
 
-// FuzzImportWork corrupts work items as FuzzImport corrupts the items of agents. Rejected items
-// must leave no data behind after an abort, and accepted items must be restored with consistent
-// counters. The machine never panics or stops, even when the agents are deleted afterwards.
+// FuzzImportWork corrupts the archive items for messages, effects, transactions and cuts, in the
+// way that FuzzImport corrupts the items of agents. Rejected items must leave no data behind after
+// an abort, and accepted items must be restored with consistent counters. The machine never panics
+// or stops, even when the agents are deleted afterwards.
 func FuzzImportWork(f *testing.F) {
 	f.Add([]byte{})
 	f.Add([]byte{3, 3, 5, 1})

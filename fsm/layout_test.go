@@ -158,8 +158,9 @@ func TestLayout_DamagedLoneKeyframe(t *testing.T) {
 	}
 }
 
-// A level 3 store that still has the machine's progress and state in two separate records opens and
-// keeps working. A level 2 binary rejects the combined record because of its level.
+// A store at feature level 3 opens and keeps working even if it still has the machine's log
+// position and state in two separate records. A level 2 binary rejects a store that has them in one
+// record, because of the store's feature level.
 func TestLayout_RecordOfTheMachine(t *testing.T) {
 	fs := vfs.NewMem()
 	s := newSaver(t, open(t, "state", smallEngine(fs)))

@@ -61,9 +61,9 @@ func (m *Machine) Garbage(limit int) ([]hawser.AgentID, error) {
 	return ids, errors.Join(err, v.Close())
 }
 
-// Repair replaces a corrupt content on this replica only. It returns hawser.ErrConflict if the
-// segment has changed since the content was read. Parts are repaired afterwards with
-// [Machine.RepairPart]. A repair is not in the log, so a crash may undo it.
+// Repair replaces a corrupt keyframe or delta on this replica only. It returns hawser.ErrConflict
+// if the segment has changed since the intact copy was read. Parts are repaired afterwards with
+// [Machine.RepairPart]. A repair is not in the Raft log, so a crash may undo it.
 func (m *Machine) Repair(r history.Repair) error {
 	return m.repair(func(db *engine.DB) ([]byte, []byte, error) { return r.Put(db) })
 }

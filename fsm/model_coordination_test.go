@@ -85,7 +85,7 @@ func (m *model) fence(id hawser.AgentID, fence uint64, force bool) hawser.Code {
 	return hawser.CodeFenced
 }
 
-// force ends the claim of an agent.
+// force ends the agent's live claim in the model, if forced is true.
 func (m *model) force(id hawser.AgentID, forced bool) {
 	if live := m.resource(claimOf(id)).live(); forced && live != nil {
 		live.ended = true

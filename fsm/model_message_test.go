@@ -31,7 +31,7 @@ type messageModel struct {
 
 type messageAgent struct {
 	head, live uint64
-	inbox      []uint64 // numbers, oldest first
+	inbox      []uint64 // the numbers of the pending messages, oldest first
 	last       uint64
 	texts      map[uint64]string
 }

@@ -38,7 +38,8 @@ type model struct {
 	states    map[hawser.Hash][]byte
 	committed map[hawser.Hash]bool
 	outcomes  map[string]int
-	// retention is the current retention stamp, which a Prune command must carry.
+	// retention is the model's copy of State.Retention. A Prune command must carry this value to be
+	// accepted.
 	retention uint64
 	cuts      map[hawser.AgentID]*modelCut
 	level     uint32
@@ -225,7 +226,7 @@ func (m *model) step(c fsm.Command, res table.Result, states map[hawser.Hash][]b
 		code, repeated = m.transact(c, res)
 	case *cut.MakeCut, *cut.RollbackCut, *cut.DeleteCut, *history.SaveAll:
 		code, repeated = m.several(c, res, states)
-	default: // the model ignores other commands; the store check covers them
+	default: // the model ignores other commands; CheckStore verifies their effects
 		code = got
 	}
 	if got != code || res.Number != number || res.Repeated != (repeated && code == hawser.CodeOK) {
@@ -278,7 +279,7 @@ func (m *model) save(c *history.Save, got hawser.Code, states map[hawser.Hash][]
 // cannot predict.
 func (m *model) mayStage(a *modelAgent, c *history.Save, got hawser.Code) hawser.Code {
 	if c.Content.Parts > 0 && got == hawser.CodeInvalid {
-		return got // the model does not track uploads
+		return got // accept the machine's answer, because the model does not track uploads
 	}
 	if c.Base != nil {
 		if a.live == 0 || c.Base.Number != a.live || a.numbers[a.live-1].sha != c.Base.SHA256 || a.numbers[a.live-1].bad {

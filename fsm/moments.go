@@ -31,7 +31,7 @@ func factsOf(c Command, res *Result) (facts []audit.Fact) {
 		switch {
 		case fact.Kind == 0:
 		case fact.Kind == hawser.MomentTakenOver && last >= 0 && facts[last].Kind == hawser.MomentClaimLost && facts[last].Agent == e.Name:
-			facts[last].Other = fact.Instance // a waiter took over immediately
+			facts[last].Other = fact.Instance // a waiting instance took over the lost claim immediately, so record it as the new owner
 		default:
 			fact.Agent = e.Name
 			facts = append(facts, fact)

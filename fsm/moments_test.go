@@ -85,7 +85,7 @@ func TestMoments_OfAgents(t *testing.T) {
 		{1000 * second, []Command{&LeaderStart{Term: 1, Node: "n1", ClusterID: [16]byte{1}, Generation: 7}, &RaiseLevel{Level: table.Level2}}, []string{"LEVEL_RAISED"}},
 		{second, []Command{open(1), open(2), open(3), acquire(1), save(1, 0, 1, hawser.NewToken(7, 1))}, nil},
 		{second, []Command{&claim.Release{Resource: resource, Lease: lease(1)}, acquire(1)}, nil},
-		{second, []Command{acquire(2)}, nil}, // the second lease is queued
+		{second, []Command{acquire(2)}, nil}, // lease 2 only joins the queue, which adds nothing to the cluster history
 		{20 * second, []Command{&claim.EndLease{Lease: lease(1), Term: 1}}, []string{"CLAIM_LOST crew/a i-1 i-2 after 10s"}},
 		{second, []Command{save(2, 1, 1, hawser.NewToken(7, 3)), save(3, 1, 1, hawser.NewToken(7, 3))}, []string{"WRITE_REFUSED crew/a i-1 i-2 2"}},
 		{second, []Command{save(4, 1, 2, hawser.NewToken(7, 5))}, nil},

@@ -34,8 +34,8 @@ func (q *queueTester) wantCrashes(want int) {
 	})
 }
 
-// An agent with a lease label is due once the lease has ended. Its claim does not fence it, and a
-// rollback takes it out of the queue.
+// An agent whose label names a lease becomes due once that lease has ended. Claiming the agent then
+// does not fence other writers, and a rollback takes the agent out of the queue.
 func TestQueues_LeaseLabel(t *testing.T) {
 	q := newQueueTester(t, table.Level4)
 	lease, labels := q.openLease()
@@ -59,7 +59,8 @@ func TestQueues_LeaseLabel(t *testing.T) {
 	q.wantClaims(q.claiming("chat", 2, ""))
 }
 
-// The end of a lease makes a bounded number of agents due, and is repeated for the rest.
+// One EndLease command makes only a bounded number of the agents that are labelled with the lease
+// due. Repeating the command handles the rest.
 func TestQueues_LeaseLabelOnManyAgents(t *testing.T) {
 	const agents = 450
 	q := newQueueTester(t, table.Level4)
@@ -79,7 +80,8 @@ func TestQueues_LeaseLabelOnManyAgents(t *testing.T) {
 	}
 }
 
-// A save that ends a lease reports that the lease has more agents to make due.
+// A save can end a lease, which makes the agents labelled with that lease due. If there are too
+// many for one command, the save's result reports that more remain.
 func TestQueues_LeaseLabelEndedBySave(t *testing.T) {
 	q := newQueueTester(t, table.Level4)
 	crashed, labels := q.openLease()

@@ -89,8 +89,8 @@ func (m *queueModel) note(c fsm.Command, res fsm.Result) {
 	}
 }
 
-// place returns the prefix and topic of an agent's queue, its wake time in milliseconds as text,
-// and whether an unread message makes the agent due.
+// place derives an agent's queue settings from its name and labels: the prefix and topic of its
+// queue, its wake time in milliseconds as text, and whether an unread message makes it due.
 func (m *queueModel) place(name string, labels map[string]string) (prefix, topic, wake string, listens bool) {
 	listens = labels["hawser.listen"] != "false"
 	if prefix = labels["hawser.queue"]; strings.HasPrefix(name, prefix+"/") {

@@ -260,8 +260,8 @@ func (g *queueGenerator) checkBatching() {
 	}
 }
 
-// checkImport checks that restoring an archive rebuilds the index of due agents. An archive
-// contains no claims, and no prefixes registered with Serve.
+// checkImport checks that restoring an archive rebuilds the index of due agents. It compares with a
+// new model, because an archive contains neither claims nor the prefixes registered with Serve.
 func (g *queueGenerator) checkImport() {
 	restored := &queueTester{importer: restore(g.t, g.m)}
 	restored.backfill()
@@ -275,8 +275,9 @@ func (g *queueGenerator) checkEmptied() {
 		g.run(&history.Delete{Agent: a.ID, Request: g.request(name)})
 	}
 	for key := range stored(g.t, g.m) {
-		// The index's counters may remain. The record of a rate limit may remain too, because it is
-		// removed only when another limit becomes unused.
+		// After all agents are deleted, the index of due agents may still hold its counters. It may
+		// also hold the record of a rate limit, because an unused limit is removed only when
+		// another limit becomes unused.
 		if key[0] == table.PrefixDueIndex && key[1] != 'm' && key[1] != 'x' && key[1] != 'k' {
 			g.t.Errorf("the key %q remains", key)
 		}

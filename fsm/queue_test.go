@@ -157,7 +157,7 @@ func namesOf(res fsm.Result) (names []string) {
 	return names
 }
 
-// The labels that released packages give to runs make them due.
+// Durable runs become due according to the labels that released client packages set on them.
 func TestQueues_LabelsOfRuns(t *testing.T) {
 	for labels, isDue := range map[string]bool{
 		"workflow=v3:m:w run=open wake=1900000000":                        true,
@@ -181,8 +181,9 @@ func TestQueues_LabelsOfRuns(t *testing.T) {
 	}
 }
 
-// A retry returns the same grants, but only to the identity that owns the leases. An expiry makes the
-// agent due, and counts as a failure until the next save.
+// A retried queue.Claim returns the same claims, but only to the identity that owns their leases.
+// When a claim expires, its agent becomes due, and the expiry counts as a failure until the agent's
+// next save.
 func TestQueues_RetryAndExpiry(t *testing.T) {
 	q := newQueueTester(t, table.Level4)
 	q.do(q.saving("chat/a", "hawser.queue=chat", "hawser.wake=0"))
@@ -242,7 +243,8 @@ func TestQueues_UnusedRatesAreRemoved(t *testing.T) {
 	}
 }
 
-// A claim from a prefix with a wake label does not fence writes, but an operator can still end it.
+// If an agent's prefix was registered with a wake label, claiming the agent from its queue does not
+// fence other writers. An operator can still end such a claim.
 func TestQueues_UnclaimEndsAReservation(t *testing.T) {
 	q := newQueueTester(t, table.Level4)
 	q.do(&queue.Serve{Prefix: agentID("jobs"), WakeLabel: "due"})

@@ -21,8 +21,9 @@ import (
 	"github.com/hawserdb/hawser/internal/testutil/compat"
 )
 
-// releasedLogs holds the entries that the scripts produced in a release, up to 48 KiB per script,
-// with the release's digest after each entry.
+// releasedLogs names the file with the Raft log entries that the test scripts produced in a
+// release, each with the release's replica digest after it. maxLog limits the entries to 48 KiB per
+// script.
 const (
 	releasedLogs = "logs.json.gz"
 	maxLog       = 48 << 10
@@ -122,7 +123,7 @@ func writeLogs(t *testing.T) {
 		}}
 		s.m = open(t, s.dir, fsm.Options{})
 		datadriven.RunTest(t, path, s.run)
-		if s.m.Info().Level <= fsm.MaxLevel { // a script may pretend to be a later version
+		if s.m.Info().Level <= fsm.MaxLevel { // omit the log of a script that simulates a feature level above this binary's
 			logs[filepath.Base(path)] = log
 		}
 	})
@@ -137,7 +138,8 @@ func writeLogs(t *testing.T) {
 	compat.Write(t, releasedLogs, packed.Bytes())
 }
 
-// readLogs returns the logs of all releases, by commit and script.
+// readLogs returns the Raft log entries that the test scripts produced in each release, keyed by
+// the release's commit and the script's name.
 func readLogs(t *testing.T) map[string][]releasedEntry {
 	t.Helper()
 	all := map[string][]releasedEntry{}

@@ -61,14 +61,15 @@ func TestReleased_Rules(t *testing.T) {
 			lines = append(lines, fmt.Sprintf("rule %s.%s = %s", c.Pkg().Name(), name, c.Val().ExactString()))
 		}
 	}
-	for typ, kind := range kinds { // the releases defined the command kinds as constants
+	for typ, kind := range kinds { // list each command kind as a constant, because earlier releases defined and recorded the kinds as constants
 		lines = append(lines, fmt.Sprintf("rule fsm.kind%s = %d", releasedName(typ.Elem()), kind))
 	}
 	compat.Keep(t, "rules.txt", lines)
 }
 
-// oldNames maps renamed commands and constants to their names in the recordings. Only their
-// numbers and values are stored or replicated.
+// oldNames maps each renamed command and constant to the name that it has in the compatibility data
+// recorded from earlier releases. Renaming is safe, because only numbers and values are stored or
+// replicated.
 var oldNames = map[string]string{
 	"CheckDigest":     "Audit",
 	"EmptyTrash":      "Bury",
@@ -92,25 +93,28 @@ var oldNames = map[string]string{
 	"secondaryQueue":     "aside",
 }
 
-// recordedName returns the name of a command or a constant in the recordings.
+// recordedName returns the name that a command or constant has in the compatibility data recorded
+// from earlier releases.
 func recordedName(name string) string { return cmp.Or(oldNames[name], name) }
 
-// releasedName returns the name of a command's type in the recordings.
+// releasedName returns the name that a command's type has in the compatibility data recorded from
+// earlier releases.
 func releasedName(command reflect.Type) string { return recordedName(command.Name()) }
 
-// inFSM matches the name of a subpackage of fsm within a type name. The recordings list these types
-// under package fsm.
+// inFSM matches the name of a subpackage of fsm within a type name. The compatibility data recorded
+// from earlier releases lists these types under package fsm.
 var inFSM = regexp.MustCompile(`\b(claim|cut|effect|history|inbox|table|twophase)\.`)
 
-// releasedPackages replaces the names of renamed packages with their names in the recordings.
+// releasedPackages replaces the name of each renamed package with the name that it has in the
+// compatibility data recorded from earlier releases.
 var releasedPackages = strings.NewReplacer("alert.", "signal.", "audit.", "trail.", "auth.", "access.")
 
 // releasedLevels has the MaxLevel of each release.
 var releasedLevels = map[string]uint32{"4d792ae": table.Level1, "bc06c10a": table.Level2, "8fa9f673": table.Level3}
 
-// Claim: a member that runs a release never receives a command or field that it does not support.
-// Method: each command and field that is missing from the recording must, when set alone, need a
-// higher feature level.
+// Claim: a member that runs an earlier release never receives a command or field that it does not
+// support. Method: each command and field that the release's recorded list lacks must, when set
+// alone, need a higher feature level than that release has.
 func TestReleased_Commands(t *testing.T) {
 	var lines []string
 	examples := map[string]Command{}

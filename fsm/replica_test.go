@@ -25,7 +25,7 @@ type replica struct {
 	log  []fsm.Entry
 	want [][]table.Result // the expected results by log position; nil for the first replica
 	got  [][]table.Result
-	next int // position in log of the next entry
+	next int // the index in the slice log of the next entry to apply
 }
 
 func newReplica(t *testing.T, rng *rand.Rand, log []fsm.Entry, want [][]table.Result) *replica {

@@ -351,8 +351,9 @@ func TestSetRetention_Limits(t *testing.T) {
 	}
 }
 
-// BenchmarkPruneScan scans agents with nothing due: with few versions, with many young versions,
-// and with many versions where only the oldest matters. One operation is one agent.
+// BenchmarkPruneScan scans agents that have no version to prune. It covers three cases: few
+// versions, many recent versions, and many versions where only the oldest one matters. One
+// operation is one agent.
 func BenchmarkPruneScan(b *testing.B) {
 	for name, tc := range map[string]struct {
 		versions int

@@ -91,7 +91,7 @@ func (h *chainWriter) rollback(number uint64) {
 	h.states = append(h.states, h.states[number-1])
 }
 
-// check rebuilds every version from number on.
+// check rebuilds and verifies every version whose number is at least from.
 func (h *chainWriter) check(from uint64) {
 	h.t.Helper()
 	fsm.CheckStore(h.t, h.m)
@@ -113,8 +113,8 @@ func TestSave_ChainRule(t *testing.T) {
 	for name, step := range map[string]func(*chainWriter) error{
 		"one segment": (*chainWriter).step,
 		"a segment a delta": func(h *chainWriter) error {
-			// Append a delta after the head's content and roll back, so that the next delta must
-			// start a new segment.
+			// Save a delta and then roll back to the previous version. That version is no longer
+			// the last in its segment, so the next delta must start a new segment.
 			n := uint64(len(h.states))
 			if err := h.step(); err != nil {
 				return err
@@ -272,7 +272,7 @@ func TestView_Corrupt(t *testing.T) {
 	}
 }
 
-// The total size of uploaded parts that belong to no content is limited. At the limit, a part is
+// The total size of uploaded parts that no save has used yet is limited. At the limit, a part is
 // accepted only if another is removed or the part already exists.
 func TestPart_Bound(t *testing.T) {
 	h := &chainWriter{t: t, m: open(t, "state", smallEngine(vfs.NewMem()))}

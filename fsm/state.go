@@ -140,9 +140,9 @@ func load(src table.Source, maxLevel uint32) (p progress, err error) {
 	return p, err
 }
 
-// put writes the records of p that differ from those of stored. These writes belong to no single
-// log entry, so the replica digest does not include them. The digest still covers p.state,
-// because it hashes that field after each entry.
+// put writes the machine's log position and state p to the batch. It skips records that are the
+// same as in stored. These writes belong to no single log entry, so the replica digest does not
+// include them. The digest still covers p.state, because it hashes that field after each entry.
 func (p *progress) put(batch *engine.Batch, stored *progress) {
 	value := table.Encode(make([]byte, 0, 256), p)
 	batch.Set([]byte(appliedKey), value)

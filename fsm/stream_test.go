@@ -145,7 +145,8 @@ func (s streamTester) checkUsage() (keys int) {
 	return keys
 }
 
-// A new attempt resets only its own step. A retry and a former owner add nothing.
+// A new attempt of a step resets the streamed output of only that step. A retried append adds no
+// events, and neither does an append by a former owner.
 func TestStreams_NamedSteps(t *testing.T) {
 	s := newStreamTester(t)
 	s.wantRefusal(s.appending("a", chunks("x", "1", "0")), hawser.ErrNotFound)
@@ -167,7 +168,9 @@ func TestStreams_NamedSteps(t *testing.T) {
 	s.want("a", "x=1 x=2 y=3 x=4 reset:x x=6 reset:y end:finished")
 }
 
-// Only a save with the turn's label commits the turn. The end of the claim resets an open turn.
+// A turn is the streamed output that has no step name. A save commits the open turn only if the
+// save's label hawser.LabelStreamed names that turn's attempt. If the agent's claim ends first, the
+// turn is reset.
 func TestStreams_Turns(t *testing.T) {
 	s := newStreamTester(t)
 	s.takeOver("a")
@@ -218,7 +221,8 @@ func TestStreams_StepNamedLikeTurn(t *testing.T) {
 	}
 }
 
-// The labels that the Python package gives to runs end their streams.
+// An agent's stream ends when the agent has the labels that the Python package sets on a finished,
+// failed or cancelled durable run.
 func TestStreams_EndOfRuns(t *testing.T) {
 	s := newStreamTester(t)
 	for labels, want := range map[string]string{
@@ -256,7 +260,7 @@ func TestStreams_Limits(t *testing.T) {
 	s.do(&quota.SetLimits{Limited: quota.Limited{Namespace: hawser.DefaultNamespace}})
 	tooMuch := chunks("x", "1", strings.Repeat("1", 64<<20))
 	tx := s.appending("a", tooMuch)
-	s.see(func(v *fsm.View) error { // too large for a log entry, and rejected before any write
+	s.see(func(v *fsm.View) error { // apply the append to a view, because it is too large for a log entry; it is rejected before it writes anything
 		res, err := tx.Apply(v.Tx())
 		if err == nil && !errors.Is(res.Err, hawser.ErrStorageFull) {
 			err = fmt.Errorf("an append above the stream's limit: %w", res.Err)

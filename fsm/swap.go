@@ -63,7 +63,7 @@ func (m *Machine) Swap(dir string, meta Meta) error {
 	if err := m.stopped(); err != nil {
 		return err
 	}
-	if m.store == nil { // m.store is written only while m.applying is held
+	if m.store == nil { // reading m.store is safe here, because it is written only while m.applying is held
 		return errClosed
 	}
 	if have := m.published.Load().Index; meta.Index < have {

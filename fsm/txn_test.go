@@ -175,7 +175,7 @@ func TestSweepTxns_InPieces(t *testing.T) {
 	}
 	swept := uint64(0)
 	for range 1000 {
-		ids, err := m.view().DueTxns(time.Time{}, time.Unix(20, 0)) // aborted transactions are not due immediately
+		ids, err := m.view().DueTxns(time.Time{}, time.Unix(20, 0)) // a transaction that the sweep has just aborted is not listed again at this time, so the loop ends
 		if err != nil || len(ids) > 256 {
 			t.Fatal(len(ids), err)
 		}

@@ -46,7 +46,8 @@ func (s *saver) apply(c fsm.Command) table.Result {
 	return out[0].Results[0]
 }
 
-// request returns a request whose Seen field is the agent's head.
+// request returns a request with a new nonce. Its field Seen is the number of the agent's head
+// version.
 func (s *saver) request(id hawser.AgentID) history.Request {
 	return history.Request{Nonce: nonce(fmt.Sprint(s.index)), Seen: s.heads[id].Number}
 }
@@ -357,8 +358,9 @@ func sums(t *testing.T, m *fsm.Machine, id hawser.AgentID) []history.Sum {
 	return list
 }
 
-// The sizes in a Rewrite predict the bytes that a Replace frees, including bytes in parent
-// segments. No unreferenced content remains afterwards, and the remaining versions are unchanged.
+// The sizes that View.Rewrites reports predict the bytes that a Replace command frees, including
+// bytes in parent segments. No unreferenced keyframe or delta remains afterwards, and the remaining
+// versions are unchanged.
 func TestView_Rewrites(t *testing.T) {
 	m := open(t, "state", smallEngine(vfs.NewMem()))
 	s, id := newSaver(t, m), agentID("a")

@@ -83,8 +83,9 @@ func (v *View) DueTxns(from, now time.Time) ([]hawser.TxnID, error) { return v.T
 // Cuts returns the view's cuts. The result is not safe for concurrent use.
 func (v *View) Cuts() cut.Cuts { return cut.Cuts{Txns: v.Txns()} }
 
-// HasWork reports whether an archive of the view includes work items, such as messages and effects.
-// Archives include them only from [table.Level2] on, because older members cannot restore them.
+// HasWork reports whether an archive of the view includes messages, effects, transactions and cuts.
+// Archives include these items only from [table.Level2] on, because older members cannot restore
+// them.
 func (v *View) HasWork() bool { return v.State.Level >= table.Level2 }
 
 // ExportAll yields the items of [View.Export] and, if [View.HasWork], those of [View.ExportWork].

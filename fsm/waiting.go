@@ -86,9 +86,9 @@ func (w *waitingScanner) close() error {
 	return errors.Join(w.versions.Close(), w.inboxRows.Close())
 }
 
-// forwardReader reads keys of one family in ascending order. Its iterator stays at the next
-// existing key. Looking up a smaller key therefore costs no read, and any other lookup costs a
-// short seek.
+// forwardReader looks up keys that share one prefix byte, in ascending order. After each lookup,
+// its iterator stays at the next existing key. A key before that position is then known to be
+// missing without a read, and any other lookup costs a short seek.
 type forwardReader struct {
 	*engine.Snapshot
 	it   *engine.Iterator

@@ -50,7 +50,7 @@ func TestView_WaitingWithoutVersion(t *testing.T) {
 	d.must(&inbox.OpenSession{Namespace: "default", Session: session, Deadline: d.now + int64(time.Minute)})
 	begin := func(id hawser.AgentID, policy hawser.EffectPolicy) {
 		fence := d.must(&claim.Acquire{Resource: hawser.Resource{Kind: hawser.ResourceClaim, Name: id}, Lease: lease}).Grant.Token
-		for i := range waitingEach { // effects that may be retried must not use up the listing's limit and hide the effect "pay"
+		for i := range waitingEach { // begin many effects that may be retried; they must not use up the listing's limit and so hide the effect "pay"
 			d.must(&effect.BeginEffect{Agent: id, ID: fmt.Sprint("read", i), Policy: hawser.OnUnknownRetry, Fence: fence})
 		}
 		d.must(&effect.BeginEffect{Agent: id, ID: "pay", Policy: policy, Fence: fence})

@@ -59,7 +59,7 @@ func ruleFields(f *table.Fields, r *auth.Rule) {
 	f.String(&r.Namespace, &r.Prefix)
 }
 
-// Read returns the record, including the pending changes of tx.
+// Read returns the stored access tokens and rules, including the pending changes of tx.
 func Read(tx *table.Tx) (*Record, error) {
 	value, err := tx.Get(table.AccessKey())
 	if err != nil || value == nil {
@@ -72,8 +72,8 @@ func Read(tx *table.Tx) (*Record, error) {
 	return r, nil
 }
 
-// put stores the record. It does not advance the revision, because an archive can be restored only
-// at revision 0.
+// put stores the access control record. It does not advance the revision, because a cluster could
+// then no longer restore an archive, which is possible only at revision 0.
 func (r *Record) put(tx *table.Tx) { tx.Put(table.AccessKey(), table.Encode(nil, r)) }
 
 func (r *Record) token(id TokenID) (place int, there bool) {

@@ -20,7 +20,7 @@ const (
 	Question   Kind = iota + 1 // Key.Number is the first version that asks the question
 	Message                    // Key.Number is the number of the question in the inbox
 	Hang                       // Key.Number is the run's newest version
-	NoWorker                   // Key.Number is the due agent's newest version
+	NoWorker                   // Key.Number is the newest version number of the agent that waits for a worker
 	Quarantine                 // Key.Number is the first version of the supervisor's record that shows the quarantine
 	Token                      // Key.Number is the token's expiry in Unix nanoseconds
 	kindCount                  // marks the end of the kinds that [table.Level3] supports
@@ -57,7 +57,7 @@ func (k Kind) String() string {
 	return names[k]
 }
 
-// Cluster is the placeholder agent for signals about tokens.
+// Cluster is the placeholder agent ID for alerts that concern an access token instead of an agent.
 var Cluster = hawser.AgentID{Namespace: hawser.DefaultNamespace}
 
 // Key identifies a signal.
@@ -113,7 +113,7 @@ func (s *Signal) Fields(f *table.Fields) {
 	f.Int63(&s.Since)
 }
 
-// Counts holds the number of signals by kind.
+// Counts holds the number of signals (alerts) of each kind.
 type Counts struct {
 	Open, Begun [kindEnd]uint64
 	// Unsent counts the open signals that the webhook has not accepted.

@@ -29,16 +29,16 @@ const (
 	inboxMessages, inboxBytes = 1000, 1 << 20
 	// maxUnknownEffects is the max number of signals for the effects of one agent.
 	maxUnknownEffects = 10
-	// unquoted is the text that events show instead of the text of a question.
+	// unquoted is the fixed text that an event shows in place of an agent's actual question.
 	unquoted = "a question waits for an answer"
 )
 
-// Found is the result of checking an agent.
+// Found is the result of [Find], which checks an agent for conditions that need an alert.
 type Found struct {
 	// Open lists the agent's stored signals, and Due lists the signals that it should have.
 	Open, Due []Signal
-	// Lock is set if the agent needs a [NoWorker] signal. It names the lock that workers of the
-	// run's workflow would hold.
+	// Lock is set if the agent is a durable run that needs a [NoWorker] alert. It is the name of
+	// the lock that a worker for the run's workflow would hold.
 	Lock string
 	// Owner is the holder of the agent's claim, or nil if the agent has no owner.
 	Owner *claim.Holder

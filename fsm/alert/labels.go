@@ -19,8 +19,8 @@ import (
 const (
 	// Runs is the name prefix of durable runs.
 	Runs = "runs/"
-	// Workers is the name prefix of the locks that workers hold, one for each workflow that they
-	// can run.
+	// Workers is the name prefix of the locks by which workers announce themselves. A worker holds
+	// one such lock for each workflow that it can run.
 	Workers = Runs + "workflows/"
 	// Records is the name prefix under which supervisors store their records of agents.
 	Records = "recovery/"
@@ -67,8 +67,8 @@ func (l Labels) IsOpen() bool { return l["run"] == "open" }
 // MayHang reports whether a run is open and its running steps have no timeouts of their own.
 func (l Labels) MayHang() bool { return l.IsOpen() && l["timed"] == "" }
 
-// Due returns the time at which a run needs a worker; the zero time means now. It returns false if
-// the run will not need one without outside input.
+// Due returns the time at which a durable run needs a worker; the zero time means now. It returns
+// false if the run will not need a worker without outside input.
 func (l Labels) Due() (time.Time, bool) {
 	if state := l["run"]; state != "sleeping" && state != "waiting" {
 		return time.Time{}, l.IsOpen()

@@ -13,7 +13,7 @@ import (
 
 // These limits are part of [table.Level3] and must not change.
 const (
-	// MaxSet limits the changes in one [Set].
+	// MaxSet limits the number of signals (alerts) that one [Set] command changes.
 	MaxSet = 200
 	// MaxText is the maximum length of a signal's text, in bytes.
 	MaxText = 400
@@ -86,8 +86,8 @@ func (s *Set) Apply(tx *table.Tx) (table.Result, error) {
 	return tx.Result(), nil
 }
 
-// stored returns the stored value of a signal. The result family is the signal's key prefix, unsent
-// or sent, or 0 if the signal is not open.
+// stored returns the stored value of a signal (alert), and the key prefix under which it is stored.
+// That prefix is the constant unsent or sent, or 0 if the signal is not open.
 func stored(tx *table.Tx, k Key) (family byte, value []byte, err error) {
 	for _, family := range []byte{unsent, sent} {
 		if value, err = tx.Get(k.in(family)); err != nil || value != nil {
@@ -108,10 +108,10 @@ func (c *Counts) begin(tx *table.Tx, s Signal) error {
 	s.Serial, s.Since = c.serial, tx.State.Time
 	tx.PutListed(s.in(unsent), table.Encode(nil, &s))
 	if tx.State.Revision == 0 {
-		return nil // emit no event, because an archive can be restored only into a cluster at revision 0
+		return nil // emit no event: an event would advance the revision, and an archive can be restored only into a cluster at revision 0
 	}
 	event := hawser.Event{Kind: hawser.EventSignal, Name: s.Agent, Reason: s.reason()}
-	if s.Kind <= NoWorker { // these kinds are keyed by a version or message number
+	if s.Kind <= NoWorker { // for these kinds of alerts, s.Number is a version or message number
 		event.Number = s.Number
 	}
 	tx.Revise()

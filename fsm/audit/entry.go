@@ -70,7 +70,8 @@ func WithReason(what, reason string) string {
 	return what + ": " + reason
 }
 
-// Entry is a note together with its outcome.
+// Entry is an entry of the audit log: the [Note] that describes a request, together with the
+// request's outcome.
 type Entry struct {
 	Note
 	header

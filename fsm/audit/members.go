@@ -32,8 +32,8 @@ func (m *members) fields(f *table.Fields) {
 	}
 }
 
-// compare stores m and returns the changes since the previous list. The first call returns no
-// changes.
+// compare stores the member list m, and returns a fact for each difference from the previously
+// stored list. If no list was stored before, it returns no facts.
 func (m members) compare(tx *table.Tx) (facts []Fact, err error) {
 	key := append(metadataKey(), 'm')
 	value, err := tx.Get(key)

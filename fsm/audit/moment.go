@@ -26,7 +26,8 @@ type Fact struct {
 	// is the second instance involved: the previous owner, the next owner, or the owner at the time
 	// of the rejection. For an election, Other is the previous leader.
 	Instance, Other string
-	// Name is the name of a condition, or the version of a node's binary.
+	// Name is the name of the node condition that the fact reports, or the version of a node's
+	// binary.
 	Name string
 	// Number is a Raft term, a feature level or a version number, depending on the kind of the
 	// fact.
@@ -75,9 +76,9 @@ func (m *Moment) Fields(f *table.Fields) {
 	m.Fact.Fields(f)
 }
 
-// openKey returns the storage key that tracks the period which the fact begins or ends, such as a
-// time without an owner. It returns nil if the fact neither begins nor ends a period. The value
-// under that key is the number of the cluster history event that began the period.
+// openKey returns the storage key that tracks an ongoing condition, such as an agent having no
+// owner, if this fact begins or ends one. Otherwise it returns nil. The value under the key is the
+// number of the cluster history event that began the condition.
 func (x *Fact) openKey() []byte {
 	var what byte
 	var instance string

@@ -19,7 +19,7 @@ const (
 	// minBytes is the smallest allowed size of the audit log. It is large enough for the longest
 	// entries.
 	minBytes = 1 << 20
-	// maxTrimmed limits the entries that one write removes from each queue.
+	// maxTrimmed limits the old entries that one write removes from each of the audit log's queues.
 	maxTrimmed = 64
 	// overhead is the approximate size of an entry in addition to its value.
 	overhead = 32
@@ -61,7 +61,7 @@ type entryQueue struct{ first, next, bytes uint64 }
 // metadata is the stored metadata of the audit log.
 type metadata struct {
 	Settings
-	// sequence is the sequence number of the newest entry or moment.
+	// sequence is the sequence number of the newest audit entry or cluster history event.
 	sequence uint64
 	queues   [queueCount]entryQueue
 }
@@ -190,7 +190,7 @@ func removedBy(res *table.Result, agent hawser.AgentID) (removed []Range) {
 	return removed
 }
 
-// write adds entries, and removes old ones.
+// write adds entries to the audit log, and removes old entries.
 func write(tx *table.Tx, entries ...*Entry) error {
 	from := getter(tx.Get)
 	b, err := from.metadata()

@@ -18,9 +18,9 @@ const maxNotes = 256
 // minFact is the minimum encoded size of a fact.
 const minFact = 11
 
-// Record adds entries that have no command of their own: notes of membership changes, rejected
-// calls and reads, and facts that nodes observed. An empty Record only removes expired entries, and
-// Result.More reports whether more remain.
+// Record is a command that adds audit entries and cluster history events which no other command
+// produces. They describe membership changes, rejected calls, reads, and facts that nodes observed.
+// An empty Record only removes expired entries, and Result.More reports whether more remain.
 type Record struct {
 	Notes []Note
 	Facts []Fact
@@ -98,7 +98,7 @@ func (r *Record) trim(tx *table.Tx) (table.Result, error) {
 // entries arrive.
 type SetSettings struct{ Settings }
 
-// Apply implements the command.
+// Apply validates and stores the new settings of the audit log.
 func (s *SetSettings) Apply(tx *table.Tx) (table.Result, error) {
 	if s.MaxAge < time.Hour || s.MaxBytes < minBytes {
 		return tx.Refuse(table.Invalid("audit", "the retention period must be at least 1 hour, and the size limit at least 1 MiB"))

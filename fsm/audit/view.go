@@ -133,14 +133,15 @@ func (l *Log) Moments(q MomentQuery, limit int) (moments []*Moment, last uint64,
 	return moments, last, more, err
 }
 
-// span holds the bounds of a query on the sequence number (after) and on the time (since, before).
+// span holds the bounds of an audit log query. The field after is a lower bound on the sequence
+// number, and the fields since and before bound the time.
 type span struct {
 	after         uint64
 	since, before int64
 }
 
-// scanQueues merges the records of two of the log's queues, queue and queue+1, in sequence order.
-// It calls take with each record until take has accepted limit records.
+// scanQueues reads two of the audit log's queues, those with the indexes queue and queue+1, merged
+// in sequence order. It calls take with each record until take has accepted limit records.
 func (l *Log) scanQueues(queue int, in span, limit int, take func(value []byte) (bool, error)) (last uint64, more bool, err error) {
 	last = in.after
 	var at [2]uint64

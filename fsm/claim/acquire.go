@@ -244,5 +244,5 @@ func (c Claims) queuedResult(r *resource, t Turn, err error) (table.Result, erro
 	return res, err
 }
 
-// FieldLevel returns the feature level of the resource's name.
+// FieldLevel returns the feature level that is needed to store the resource's name.
 func (q *Acquire) FieldLevel() uint32 { return table.JoinerLevel(q.Resource.Name) }

@@ -142,9 +142,9 @@ func (c Claims) Free(namespace, prefix string, limit int) (free []string, agents
 	return free, agents, err
 }
 
-// ClaimsOf lists the agents under prefix that a lease holds, up to limit entries. The result held
-// also counts agents that the lease waits for, and revoked claims that it has not acknowledged. The
-// argument skip is an offset into all agents that held counts.
+// ClaimsOf lists up to limit agents under prefix that a lease holds. The result held is a count
+// that includes two more groups: agents that the lease waits for, and revoked claims that the lease
+// has not acknowledged. The listing skips the first skip agents among all that this count includes.
 func (c Claims) ClaimsOf(lease hawser.LeaseID, namespace, prefix string, skip, limit int) (claims []table.Claimed, held int, err error) {
 	s, err := table.Select(namespace, prefix)
 	if err != nil {

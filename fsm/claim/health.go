@@ -44,7 +44,7 @@ func (s *SetHealth) Fields(f *table.Fields) {
 	}
 }
 
-// minHealthChange is the minimum encoded size of a change.
+// minHealthChange is the minimum encoded size of a [HealthChange], in bytes.
 const minHealthChange = 5
 
 // Apply records the changes. It checks the fields first, then the term.

@@ -53,7 +53,8 @@ func (h *HoldRecord) Fields(f *table.Fields) {
 	}
 }
 
-// Fields implements [table.Record]. The turn is in the key.
+// Fields implements [table.Record]. It omits the waiter's queue position, which is stored in the
+// record's key.
 func (w *WaiterRecord) Fields(f *table.Fields) {
 	f.Format()
 	f.Raw(w.Lease[:])

@@ -215,7 +215,7 @@ func Of(id hawser.AgentID) hawser.Resource {
 }
 
 func (c Claims) unclaim(q *EndClaim, a *table.Agent, r *resource) (table.Result, error) {
-	live := r.Live() // a claim from a prefix with a wake label is live although the agent is not fenced
+	live := r.Live() // check for a claim even if the agent is not fenced, because a claim from a prefix with a wake label does not fence it
 	switch {
 	case !a.Fenced && live == nil && (q.Epoch == a.Epoch || a.Epoch > 0 && q.Epoch == a.Epoch-1):
 		res := c.Result()
@@ -280,7 +280,8 @@ func (c Claims) isLeaseOf(id hawser.LeaseID, instance string) bool {
 	return err == nil && l.Instance == instance
 }
 
-// waiting returns an instance's first open lease in the queue, or zero.
+// waiting returns the first open lease of the given instance that waits for resource r, or zero if
+// there is none.
 func (c Claims) waiting(r *resource, instance string) (found hawser.LeaseID, err error) {
 	var failed error
 	err = c.waiters(r, func(w WaiterRecord) bool {

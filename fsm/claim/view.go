@@ -244,7 +244,7 @@ func (c Claims) Holdings(kind hawser.ResourceKind, namespace, prefix, after stri
 	if !validResource(named("a")) || prefix != "" && !table.ValidPart(prefix) || after != "" && !table.ValidPart(after) {
 		return nil, table.Invalid("holdings", "invalid resource kind, namespace or name")
 	}
-	s, _ := table.Select(namespace, prefix) // checked above
+	s, _ := table.Select(namespace, prefix) // cannot fail, because the namespace and prefix were validated above
 	limit = table.Page(limit)
 	var holdings []hawser.Holding
 	err := s.Each(after, func(name string) []byte { return resourceKey(nil, table.PrefixResource, named(name)) }, func(lower, upper []byte) error {

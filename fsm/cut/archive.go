@@ -48,7 +48,8 @@ func (c Cuts) ExportChanged(key []byte, put increment.Put) error {
 	return put(increment.CutKey(name), nil, k.item())
 }
 
-// item returns the cut for an archive, with as many of the newest rollbacks as an item can hold.
+// item converts the cut's record to an archive item. It includes as many of the newest rollbacks to
+// the cut as fit in an item.
 func (k *cutRecord) item() *snapshot.Cut {
 	item := &snapshot.Cut{
 		Name: k.name, Digest: k.digest, Label: k.label, ByPrefix: k.byPrefix, Prefix: k.prefix, Created: k.created, Revision: k.revision, RolledBack: k.rolledBack,

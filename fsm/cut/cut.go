@@ -47,7 +47,8 @@ type RollbackCut struct {
 	// Revision is the revision at which the cut was made. It distinguishes the cut from others that
 	// had the same name.
 	Revision uint64
-	// Request.Seen is the number of rollbacks to the cut that the caller has seen.
+	// Request makes the rollback safe to retry. Its field Seen is the number of earlier rollbacks
+	// to this cut that the caller knows of.
 	Request history.Request
 	// LeaveOut skips agents that cannot be rolled back.
 	LeaveOut         bool
@@ -136,7 +137,7 @@ type cutRecord struct {
 	prefix   string
 	created  int64
 	revision uint64
-	// agents are in the order of their names.
+	// agents lists the agents of the cut, sorted by name.
 	agents []cutAgent
 	// rolledBack counts all rollbacks to the cut. rollbacks holds the most recent rollbacks, oldest
 	// first.

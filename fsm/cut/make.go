@@ -229,7 +229,7 @@ func (d *DeleteCut) Apply(tx *table.Tx) (table.Result, error) {
 		if err != nil {
 			return table.Result{}, err
 		}
-		if rec == nil && of.number <= a.Floor { // below level 3, a new agent with the same name may have dropped the version
+		if rec == nil && of.number <= a.Floor { // the version may be missing: below feature level 3, a new agent that reuses a deleted agent's name may drop the old versions
 			continue
 		}
 		if rec == nil || rec.Cuts == 0 {

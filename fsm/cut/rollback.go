@@ -284,7 +284,8 @@ func (c Cuts) report(k *cutRecord, p *cutPlan) *hawser.RollbackReport {
 	return r
 }
 
-// repeat returns the result for a retry of the completed rollback back.
+// repeat returns the result for a retry of a rollback that has already completed. The argument back
+// is the record of that rollback.
 func (q *RollbackCut) repeat(c Cuts, k *cutRecord, back *cutRollback) (table.Result, error) {
 	if back.leaveOut != q.LeaveOut {
 		return c.Refuse(hawser.Errorf(hawser.CodeRequestMismatch, "rollback", q.Cut.String(), "the earlier attempt had a different setting for leaving out agents"))

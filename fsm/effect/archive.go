@@ -87,7 +87,7 @@ func (x *exporter) note(id hawser.AgentID, number uint64) error {
 		if j.parent != 0 {
 			p := x.of(j.parent)
 			if p.below >= j.position {
-				return nil // the journal's ancestors were recorded by an earlier call
+				return nil // stop, because an earlier call has already recorded what is needed from this journal and its ancestors
 			}
 			p.below = j.position
 		}
@@ -122,7 +122,7 @@ func (x *exporter) journal(number uint64, owner hawser.AgentID) error {
 	return x.effects(number, below)
 }
 
-// item returns the journal for an archive.
+// item converts the journal's record to an archive item.
 func (j *journalRecord) item(number uint64, owner hawser.AgentID) *snapshot.Journal {
 	item := &snapshot.Journal{
 		Number: number, Owner: owner, Parent: j.parent, Position: j.position, From: j.from, Inherited: j.inherited, InheritedBytes: j.inheritedBytes,
@@ -232,7 +232,7 @@ func (c Journals) ImportJournal(item *snapshot.Journal, waiting uint64) (next ui
 		}
 		a.Journal, a.Changed = item.Number, true
 	} else {
-		j.children, next = 1, item.Number // count the fork that inherits from this journal, which must come next in the archive
+		j.children, next = 1, item.Number // a journal without an agent exists only for a fork, so count that fork as a child; its journal must come next in the archive
 	}
 	c.putJournal(item.Number, j)
 	newest, err := c.newestJournal()

@@ -83,13 +83,14 @@ func (b *BeginEffect) Apply(tx *table.Tx) (table.Result, error) {
 		return res, err
 	case e.state == hawser.EffectRetry, e.state == hawser.EffectOpen && b.Policy == hawser.OnUnknownRetry:
 		return b.run(f, before(e, inherited), e, epoch)
-	case e.isGone(): // reject at every feature level, or old clients would accept an empty result; replicas stay identical, because this case never changes the state
+	case e.isGone(): // the result was dropped; reject at every feature level, or old clients would accept an empty result (replicas stay identical, because this case never changes the state)
 		return c.Refuse(hawser.EffectResultGoneError(b.Agent, b.ID))
 	}
 	return f.effectResult(b.ID)
 }
 
-// run records a new attempt and allows the caller to run the effect.
+// run records a new attempt of the effect, and returns a result that allows the caller to run the
+// effect.
 func (b *BeginEffect) run(f *Effects, before, e *effectRecord, epoch uint64) (table.Result, error) {
 	c := f.c
 	c.Revise()

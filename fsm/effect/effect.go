@@ -100,8 +100,9 @@ func (f *Effects) put(id string, before *effectRecord, e effectRecord, result []
 	return nil
 }
 
-// before returns the record that a write to the agent's own journal replaces: e, or nil if e is
-// inherited from another journal.
+// before returns the record that would be overwritten by storing the effect in the agent's own
+// journal. That record is e, unless e is inherited from another journal, in which case before
+// returns nil.
 func before(e *effectRecord, inherited bool) *effectRecord {
 	if inherited {
 		return nil
@@ -145,10 +146,11 @@ type outcome struct {
 	failed bool
 	reason string
 	result []byte
-	// whole is the digest of the complete result if result is only a piece, and otherwise zero.
+	// whole is the digest of the effect's complete result if the field result holds only a piece of
+	// it. Otherwise whole is zero.
 	whole hawser.Hash
-	// version is the version saved with the outcome, or 0. resolved is set if the outcome was
-	// recorded manually.
+	// version is the number of the version that was saved together with the effect's outcome, or 0.
+	// resolved is set if the outcome was recorded manually.
 	version  uint64
 	resolved bool
 }
@@ -169,7 +171,7 @@ func (d *outcome) digest() hawser.Hash {
 	return sha256.Sum256(d.result)
 }
 
-// is reports whether e finished with this outcome.
+// is reports whether effect e finished with the same state and result digest as outcome d.
 func (d *outcome) is(e *effectRecord) bool { return e.state == d.state() && e.digest == d.digest() }
 
 // repeats reports whether d is the outcome already recorded for e. A dropped result cannot be

@@ -25,15 +25,18 @@ type Owner struct {
 
 // changedJournal describes the part of a journal that an increment contains.
 type changedJournal struct {
-	// owner is zero if the journal's agent is deleted or has not used the journal.
+	// owner is the agent that the journal belongs to. It is zero if that agent is deleted or has
+	// not used the journal.
 	owner hawser.AgentID
-	// ids contains the changed effects.
+	// ids contains the IDs of the effects that have changed.
 	ids map[string]bool
-	// readers lists the agents that need unchanged effects too.
+	// readers lists the agents for which the increment must also contain effects that have not
+	// changed.
 	readers []reader
 }
 
-// reader is an agent that needs the effects whose sequence numbers are less than below.
+// reader is an agent that needs some effects of a journal in the increment: those whose sequence
+// numbers are less than the field below.
 type reader struct {
 	agent hawser.AgentID
 	below uint64
@@ -85,7 +88,7 @@ func (c Journals) ExportChanged(keys []string, owners []Owner, put increment.Put
 
 func (c Journals) exportChangedJournal(number uint64, changed *changedJournal, put increment.Put) error {
 	if value, err := c.Get(journalKey(number)); err != nil || value == nil {
-		return err // no agent refers to a removed journal, so a restore ignores its records
+		return err // export nothing for a removed journal: no agent refers to it, so a restore ignores its earlier records
 	}
 	j, err := c.journal(number)
 	if err != nil {
@@ -136,8 +139,9 @@ func (c Journals) exportChangedEffect(number uint64, j *journalRecord, changed *
 	return put(increment.EffectKey(number, id), users, items...)
 }
 
-// usersOf returns the agents that need an effect, and reports whether any agent does. If an effect has
-// changed after an earlier fork inherited it, the agents are unknown, and the list is empty.
+// usersOf returns the agents for which the increment must contain effect e, and reports whether any
+// agent needs e. If e has changed after an earlier fork inherited it, those agents are unknown, so
+// the list is empty although e is needed.
 func (c *changedJournal) usersOf(j *journalRecord, id string, e *effectRecord) (users []hawser.AgentID, isNeeded bool) {
 	inheriting := uint64(0)
 	for _, r := range c.readers {

@@ -24,7 +24,8 @@ type FinishEffect struct {
 	// If it is set, the outcome is accepted even after the caller's claim has ended, unless the
 	// agent was claimed again.
 	Nonce hawser.Nonce
-	// Piece is set if End.Result is a piece of a longer result.
+	// Piece is set if the effect's result is sent in several commands, and End.Result holds only
+	// one piece of it.
 	Piece *Piece
 }
 

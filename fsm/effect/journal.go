@@ -23,7 +23,8 @@ const (
 	maxEffectResults     = 16 << 20
 	maxForkDepth         = 64
 	maxForget            = 1_000
-	// maxRewinds is the number of rollbacks that a journal records individually.
+	// maxRewinds is the number of an agent's rollbacks for which its effect journal keeps separate
+	// records.
 	maxRewinds = 64
 )
 
@@ -38,7 +39,7 @@ type journalRecord struct {
 	// parent's effects whose sequence numbers are less than position. depth is the number of
 	// ancestors.
 	parent, position, depth uint64
-	// from is the version at which the parent's agent was forked.
+	// from is the version number at which the agent of the parent journal was forked.
 	from uint64
 	// inherited counts the inherited effects, and inheritedBytes is the size of their results. An
 	// open effect counts as a result of the maximum size.
@@ -108,9 +109,9 @@ func (j *journalRecord) Fields(f *table.Fields) {
 	f.Check((j.owned || j.children > 0) && j.next > 0 && j.open <= j.count && j.shared <= j.next)
 }
 
-// reflects reports whether the given version of the journal's agent includes an effect's outcome.
-// It does if it was saved after the effect finished, with no rollback in between. since is the
-// first version that could include the outcome.
+// reflects reports whether an effect's outcome is part of the agent's version with the given
+// number. That is the case if the version was saved after the effect finished, with no rollback in
+// between. since is the first version number that could include the outcome.
 func (j *journalRecord) reflects(number, since uint64) bool {
 	for _, w := range slices.Backward(j.rewinds) {
 		if w.start > number {
@@ -162,8 +163,8 @@ type effectRecord struct {
 	instance    string
 	epoch, head uint64
 	begun       int64
-	// version is the version that was saved together with the outcome, or 0. since is the first
-	// version whose state could include the outcome.
+	// version is the number of the version that was saved together with the effect's outcome, or 0.
+	// since is the number of the first version whose state could include that outcome.
 	version, since uint64
 	finished       int64
 	reason         string
@@ -224,8 +225,8 @@ const (
 	journalEffect = 'e' // an effect's record; the suffix is the effect's id
 	journalResult = 'r' // an effect's result; the suffix is the effect's id
 	journalOpen   = 'o' // the index of open effects; the suffix is the sequence number
-	journalEnded  = 'd' // the index of finished effects; the suffix is effectRecord.since and the sequence number
-	journalPieces = 'p' // an incomplete result; the suffix is the effect's id, a zero byte and the result's digest
+	journalEnded  = 'd' // the index of finished effects; the suffix is the first version that could include the outcome, and then the effect's sequence number
+	journalPieces = 'p' // the pieces of an effect's result that has not fully arrived; the suffix is the effect's id, a zero byte and the result's digest
 )
 
 func journalKey(journal uint64) []byte {
@@ -247,8 +248,8 @@ func (e *effectRecord) indexKey(journal uint64) []byte {
 	return binary.BigEndian.AppendUint64(append(journalKey(journal), journalOpen), e.sequence)
 }
 
-// endedKey returns the prefix of the index keys of all finished effects whose effectRecord.since
-// equals since.
+// endedKey returns a key prefix in the journal's index of finished effects. It covers the effects
+// whose outcomes could first be included in the version with the number since.
 func endedKey(journal, since uint64) []byte {
 	return binary.BigEndian.AppendUint64(append(journalKey(journal), journalEnded), since)
 }
@@ -305,8 +306,8 @@ type journalLink struct {
 	number uint64
 	*journalRecord
 	below uint64
-	// at is a version of the agent that owns this journal: the version from which the reading
-	// agent's state descends.
+	// at is the number of a version of the agent that owns this journal. The agent that reads the
+	// journal has a state that descends from that version.
 	at uint64
 }
 

@@ -44,7 +44,8 @@ func (c Journals) Adopt(journal uint64, earlier *table.AgentRecord) error {
 	return c.link(journal, j, parent, position, from)
 }
 
-// link makes j, which has the given number, a child of parent, and stores both journals.
+// link makes journal j inherit effects from the journal with the number parent, and stores both
+// journals. number is the number of j.
 func (c Journals) link(number uint64, j *journalRecord, parent, position, from uint64) error {
 	p, err := c.journal(parent)
 	if err != nil {
@@ -68,8 +69,8 @@ func (c Journals) forkParent(source hawser.AgentID, number uint64) (parent, posi
 	return c.forkParentOf(a.Journal, number)
 }
 
-// forkParentOf is like forkParent, but takes the number of the source's journal, which is 0 if the
-// source has no journal.
+// forkParentOf is like forkParent, but takes the journal number of the agent that is being forked.
+// That number is 0 if the agent has no journal.
 func (c Journals) forkParentOf(journal, number uint64) (parent, position, from uint64, err error) {
 	if journal == 0 {
 		return 0, 0, 0, nil
@@ -158,8 +159,8 @@ func (c Journals) redate(journal uint64, j *journalRecord, at uint64) error {
 	return nil
 }
 
-// Leave marks the effect journal of a deleted agent as having no owner. The journal remains as long
-// as forks inherit from it.
+// Leave detaches a deleted agent from its effect journal. The journal remains stored as long as
+// forks inherit from it.
 func (c Journals) Leave(a *table.Agent) error {
 	number := a.Journal
 	if number == 0 {
@@ -186,7 +187,7 @@ func (c Journals) Leave(a *table.Agent) error {
 	return nil
 }
 
-// dropJournal removes a journal without readers.
+// dropJournal removes an effect journal that is no longer read by an agent or a fork.
 func (c Journals) dropJournal(number uint64) {
 	lower := journalKey(number)
 	c.DropRange(lower, table.KeyAfter(lower))

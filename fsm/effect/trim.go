@@ -17,9 +17,9 @@ const (
 	// newest version. It applies instead of maxEffectResults, because a retried step needs those
 	// results. No state is larger than this limit.
 	maxUnsavedResults = 256 << 20
-	// maxTrimmed limits the effects that one command visits to drop results. The same limit applies
-	// separately to forgetting effects. A command adds only one effect, so trimming catches up with
-	// a backlog.
+	// maxTrimmed limits how many old effects one command visits to drop their results, and
+	// separately how many it visits to remove them. A command adds only one effect, so trimming
+	// catches up with any backlog.
 	maxTrimmed = 32
 	// maxSkipped limits the removed versions that one command skips when it advances an agent's
 	// Oldest field.
@@ -45,7 +45,7 @@ func (f *Effects) trim(id string) (refusal, err error) {
 	if err := f.forgetUnreachable(j); err != nil {
 		return nil, err
 	}
-	return nil, f.dropResults(j) // the journal is stored when the new effect is written
+	return nil, f.dropResults(j) // there is no need to store the journal here, because writing the new effect stores it
 }
 
 // excess returns the number of the journal's bytes that count toward a quota. A journal has a free
@@ -76,7 +76,7 @@ func (f *Effects) forgetUnreachable(j *journalLink) error {
 			return false, nil
 		}
 		if hidden, _, err := f.c.find(f.links[1:], id); hidden != nil || err != nil {
-			return true, err // keep the effect, because removing it would expose an inherited open effect with the same id
+			return true, err // keep the effect, because it hides an inherited open effect with the same id, which would otherwise become visible again
 		}
 		return true, f.c.forget(j, id)
 	})
@@ -87,7 +87,7 @@ func (f *Effects) forgetUnreachable(j *journalLink) error {
 // function advances the field past removed versions.
 func (f *Effects) oldest() (uint64, error) {
 	a := f.a
-	for _, n := range [...]uint64{1, maxSkipped} { // try one version first, because it usually exists
+	for _, n := range [...]uint64{1, maxSkipped} { // read only one version record at first, because the oldest version usually still exists
 		if a.Oldest >= a.Live {
 			break
 		}
@@ -126,9 +126,10 @@ func (f *Effects) dropResults(j *journalLink) error {
 	})
 }
 
-// walk calls visit for up to maxTrimmed finished effects, until visit returns false. It starts at
-// cursor, and covers only effects whose outcomes were first included in version last or earlier. It
-// advances the cursor past each effect for which visit returned true.
+// walk calls visit for up to maxTrimmed finished effects of journal j, until visit returns false.
+// It starts at cursor, and covers only effects whose outcomes were first included in a version
+// whose number is at most last. It advances the cursor past each effect for which visit returned
+// true.
 func (c Journals) walk(j *journalLink, cursor *indexPos, last uint64, visit func(at indexPos, id string) (bool, error)) error {
 	if cursor.since > last {
 		return nil
@@ -151,9 +152,10 @@ func (c Journals) walk(j *journalLink, cursor *indexPos, last uint64, visit func
 	return nil
 }
 
-// storedResult returns the result to store for an effect that is about to be written. If the effect
-// lies before j.dropped, the position at which dropResults resumes, storedResult moves that
-// position back so that the result can be dropped later.
+// storedResult returns the result to store for an effect that is about to be written. dropResults
+// drops old results in index order, and resumes at the position j.dropped. If the effect sorts
+// before that position, storedResult moves the position back, so that this result can be dropped
+// later too.
 func (c Journals) storedResult(j *journalRecord, e *effectRecord, result []byte) []byte {
 	switch at := (indexPos{e.since, e.sequence}); {
 	case c.State.Level < table.Level3 || len(result) == 0:

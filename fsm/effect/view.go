@@ -29,8 +29,8 @@ func (c Journals) seenFrom(agent hawser.AgentID, number uint64) ([]journalLink, 
 	return c.links(a.Journal, number)
 }
 
-// Unsaved reports whether an agent has effects that only its journal records: open effects, or
-// effects that finished after its newest version.
+// Unsaved reports whether an agent has effects whose outcomes are in none of its saved versions:
+// effects that are still open, or that finished after its newest version.
 func (c Journals) Unsaved(a *table.AgentRecord) (bool, error) {
 	if a.Journal == 0 {
 		return false, nil

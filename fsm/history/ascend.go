@@ -5,7 +5,8 @@ package history
 
 import "slices"
 
-// firstChunk is the initial width of the number range that ascend loads.
+// firstChunk is the number of consecutive version numbers that the function ascend loads in its
+// first step.
 const firstChunk = 512
 
 // ascend yields the items for the numbers in [from, to] in ascending order, until yield returns

@@ -12,18 +12,22 @@ import (
 	"github.com/hawserdb/hawser/fsm/table"
 )
 
-// branches describes how the segments of one agent depend on each other. A segment that starts from
-// a content keeps that content stored, even after the content's own version was removed.
+// branches describes how the segments of one agent depend on each other. If a segment's first delta
+// is based on a keyframe or delta in another segment, that data stays stored even after its own
+// version was removed.
 type branches struct {
 	agent hawser.AgentID
-	// versions maps each place that has a restorable version to the number of that version.
+	// versions maps the location of each restorable version's keyframe or delta to the number of
+	// that version.
 	versions map[table.Place]uint64
-	// detach maps a place from which segments start to the next keyframe that is needed to make those
-	// segments independent of the place.
+	// detach has an entry for each location whose keyframe or delta is the base of other segments.
+	// The entry describes the next keyframe that must be written to make those segments independent
+	// of that location.
 	detach map[table.Place]Erasure
 }
 
-// load describes the given agent, unless b already does. It reads all versions of the agent.
+// load fills b with the data of the given agent, unless b already holds that agent's data. It reads
+// all versions of the agent.
 func (b *branches) load(v *View, id hawser.AgentID, a *table.AgentRecord) error {
 	if b.agent == id {
 		return nil
@@ -42,7 +46,8 @@ func (b *branches) load(v *View, id hawser.AgentID, a *table.AgentRecord) error 
 	if err != nil {
 		return err
 	}
-	// A parent has a lower number than its children. One keyframe in a parent detaches the children too.
+	// Visit parent segments, which have lower numbers, before their children, because one keyframe
+	// in a parent also detaches its children.
 	for _, at := range slices.SortedFunc(maps.Values(first), func(x, y table.Place) int { return cmp.Compare(x.Segment, y.Segment) }) {
 		if err := b.add(v, at); err != nil {
 			return err
@@ -51,7 +56,8 @@ func (b *branches) load(v *View, id hawser.AgentID, a *table.AgentRecord) error 
 	return nil
 }
 
-// add records the places that a keyframe at location at would help to release.
+// add records in b.detach each location that a new keyframe at the given location would help to
+// free.
 func (b *branches) add(v *View, at table.Place) error {
 	var keyframe Erasure
 	for {

@@ -14,9 +14,9 @@ import (
 	"github.com/hawserdb/hawser/internal/codec/record"
 )
 
-// Replace replaces the content at Position of a segment with a keyframe, and frees the contents
-// before it. Those contents must be unreferenced, and the segment must still have the Stamp that it
-// had when Content was built.
+// Replace replaces the delta at Position of a segment with the keyframe in Content, and frees the
+// segment's earlier keyframe and deltas. No version or segment may refer to those, and the segment
+// must still have the Stamp that it had when Content was built.
 type Replace struct {
 	Segment  uint64
 	Position uint32
@@ -105,7 +105,7 @@ func (c Histories) replace(s *segment, position uint32, content Stored) error {
 }
 
 // Rewrite identifies a delta that is worth replacing with a keyframe, because [Replace] could then
-// free the contents before it.
+// free the keyframe and deltas before it.
 type Rewrite struct {
 	// Agent and Number identify the version that would be stored as a keyframe.
 	Agent  hawser.AgentID
@@ -114,12 +114,12 @@ type Rewrite struct {
 	Segment  uint64
 	Position uint32
 	Stamp    uint64
-	// Dead, Own and Rest are stored sizes in bytes. Dead covers the earlier contents that a
-	// keyframe would free. Own covers the content that the keyframe would replace. Rest covers the
-	// later contents of the segment.
+	// Dead, Own and Rest are stored sizes in bytes. Dead is the size of the earlier keyframe and
+	// deltas that the new keyframe would free. Own is the size of the delta that it would replace.
+	// Rest is the size of the later deltas of the segment.
 	Dead, Own, Rest int64
-	// Keyframe estimates the size of the new keyframe: the size of the chain's current keyframe,
-	// but at most the size of the state.
+	// Keyframe estimates the size of the keyframe that would replace the delta. The estimate is the
+	// size of the delta chain's current keyframe, but at most the size of the state.
 	Keyframe int64
 	// Grows is set if the segment contains the agent's head version, so that the next save may
 	// append to the segment.
@@ -129,9 +129,9 @@ type Rewrite struct {
 // maxRewriteReads limits the records that one [View.Rewrites] call reads.
 const maxRewriteReads = 10_000
 
-// Rewrites lists the places where a keyframe would free storage of an agent. A segment qualifies if
-// it has unreferenced contents before its oldest existing version, and that version belongs to the
-// agent. An agent without a version has no rewrites.
+// Rewrites lists the deltas of an agent whose replacement by a keyframe would free storage. A
+// segment qualifies if it has unreferenced data before its oldest existing version, and that
+// version belongs to the agent. An agent without a version has no rewrites.
 //
 // Rewrites scans the version numbers less than before, or all numbers if before is 0. It scans
 // newest first, and stops after 10,000 records. To continue, pass next as before; next is 0 when
@@ -176,10 +176,11 @@ func (v *View) rewrites(id hawser.AgentID, before uint64, reads int) (rewrites [
 	return rewrites, next, nil
 }
 
-// lowest returns, for each segment of an agent, the live version whose content comes first in the
-// segment. The result is sorted by version number. lowest scans only the versions from..to, so it
-// may miss an earlier content; [View.rewrite] detects that case. If lowest stops because it has
-// read the given number of records, the caller should continue with the versions below next.
+// lowest returns, for each segment of an agent, the live version that has the lowest position in
+// the segment. The result is sorted by version number. lowest scans only the versions from..to, so
+// it may miss a version at a lower position; [View.rewrite] detects that case. If lowest stops
+// because it has read the given number of records, the caller should continue with the versions
+// below next.
 func (v *View) lowest(id hawser.AgentID, from, to uint64, reads int) (order []candidate, next uint64, err error) {
 	index := map[uint64]int{}
 	s := retentionScan{v: v}
@@ -203,9 +204,9 @@ func (v *View) lowest(id hawser.AgentID, from, to uint64, reads int) (order []ca
 	return order, next, err
 }
 
-// rewrite computes how much storage would be freed by storing version low as a keyframe. It reports
-// true if no version refers to the earlier contents of low's segment and the keyframe would free
-// any bytes.
+// rewrite computes how much storage would be freed by storing the version that the argument low
+// describes as a keyframe. It reports true if no version refers to an earlier position of that
+// version's segment, and the keyframe would free any bytes.
 func (v *View) rewrite(id hawser.AgentID, low candidate) (Rewrite, bool, error) {
 	s, err := v.segment(low.at, 0)
 	if err != nil {

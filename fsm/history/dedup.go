@@ -172,7 +172,7 @@ func (c Histories) findAttempt(a *table.Agent, q Request) (*table.VersionRecord,
 		if rec.Nonce == q.Nonce {
 			return rec, nil
 		}
-		a.Nonces.Found(n, rec.Nonce) // add the nonce to the cache, which lacks the records that an import wrote
+		a.Nonces.Found(n, rec.Nonce) // add the nonce to the agent's nonce cache, which lacks the nonces of versions that an import wrote
 	}
 	rec, err := findRequest(c.Source, a.ID, a.Head, low, q.Nonce, a.Nonces.Found)
 	if err != nil {
@@ -188,14 +188,15 @@ func (c Histories) findAttempt(a *table.Agent, q Request) (*table.VersionRecord,
 	return rec, nil
 }
 
-// searchFloor returns the version number above which the record of an earlier attempt of q may be
-// found.
+// searchFloor returns the lower bound of the search for an earlier attempt of request q. Only
+// versions with higher numbers are searched.
 func searchFloor(head uint64, q Request) uint64 {
 	return max(q.Seen, head-min(head, dedupWindow))
 }
 
-// findRequest searches the stored numbers in (low, head] for a nonce. It calls other for each
-// non-matching record on the way.
+// findRequest returns the stored version record with the given nonce, searching the version numbers
+// in (low, head]. It calls the function other for each record on the way that has a different
+// nonce.
 func findRequest(
 	src table.Source, id hawser.AgentID, head, low uint64, nonce hawser.Nonce, other func(number uint64, nonce hawser.Nonce),
 ) (*table.VersionRecord, error) {

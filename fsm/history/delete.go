@@ -146,7 +146,7 @@ func (c Histories) deleteAgent(a *table.Agent, d *Delete, reason string) (table.
 		if err := c.moveToTrash(a); err != nil {
 			return table.Result{}, err
 		}
-		if err := c.assignNumber(a, rec); err != nil { // assign the number before marking the versions as deleted, so that assignNumber drops none of them
+		if err := c.assignNumber(a, rec); err != nil { // give the delete its version number before marking the versions as deleted, so that assignNumber drops none of their records
 			return table.Result{}, err
 		}
 	} else if err := c.emptyTrash(a.ID); err != nil { // a permanent delete also removes earlier deleted agents with this name

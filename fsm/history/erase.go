@@ -16,10 +16,10 @@ import (
 // Erase frees the bytes of removed versions that are still stored because later deltas in their
 // segment are based on them; see [Remove].
 //
-// The contents at positions [From, To) must be unreferenced. Erase replaces each of them with Same,
-// a delta that changes nothing. It replaces the content at To with Content, a delta whose base is
-// the state before From. No version changes as a result. The segment must still have the Stamp that
-// it had when both deltas were computed.
+// No version or segment may refer to the positions [From, To). Erase replaces the delta at each of
+// these positions with the field Same, a delta that changes nothing. It replaces the delta at To
+// with the field Content, a delta whose base is the state before From. No version changes as a
+// result. The segment must still have the Stamp that it had when both deltas were computed.
 type Erase struct {
 	Segment, Stamp uint64
 	From, To       uint32
@@ -36,7 +36,8 @@ func (e *Erase) Fields(f *table.Fields) {
 	f.Content(&e.Content)
 }
 
-// Apply replaces the contents. No version changes, so neither does the revision.
+// Apply replaces the deltas at the positions from From to To. No version changes, so neither does
+// the revision.
 func (e *Erase) Apply(tx *table.Tx) (table.Result, error) { return e.apply(tx, hawser.AgentID{}) }
 
 func (e *Erase) apply(tx *table.Tx, user hawser.AgentID) (table.Result, error) {
@@ -77,7 +78,8 @@ func (e *Erase) apply(tx *table.Tx, user hawser.AgentID) (table.Result, error) {
 	return c.Result(), nil
 }
 
-// replaceContent replaces the content at a position of s.
+// replaceContent replaces the keyframe or delta at a position of segment s, and returns its
+// location.
 func (c Histories) replaceContent(s *segment, position uint32, content Stored) table.Place {
 	at, e := table.Place{Segment: s.number, Position: position}, s.entry(position)
 	c.dropContent(at, e)
@@ -111,8 +113,8 @@ func (e *Erase) check(s *segment) error {
 	return nil
 }
 
-// markErased schedules the content of an explicitly removed version for erasure by the garbage
-// collector, unless the content was already freed.
+// markErased schedules the keyframe or delta of an explicitly removed version for erasure by the
+// garbage collector, unless that data was already freed.
 func (c Histories) markErased(ref hawser.VersionRef, at table.Place) error {
 	s, err := c.segment(at.Segment)
 	if err != nil || s == nil || s.entry(at.Position) == nil {
@@ -123,8 +125,8 @@ func (c Histories) markErased(ref hawser.VersionRef, at table.Place) error {
 	return nil
 }
 
-// unmarkErased removes the record that schedules the content at location at for erasure, after that
-// content was freed.
+// unmarkErased removes the record that schedules the keyframe or delta at the given location for
+// erasure. It is called after that data was freed.
 func (c Histories) unmarkErased(at table.Place) error {
 	if c.State.Level < table.Level2 {
 		return nil
@@ -152,19 +154,21 @@ func erasureKey(dst []byte, at table.Place) []byte {
 	return binary.BigEndian.AppendUint32(dst, at.Position)
 }
 
-// Erasure is a range of contents, at positions [From, To) of a segment, whose versions no longer
-// exist. At least one of those versions was removed explicitly by a [Remove]. Next is the number of
-// Agent's version at position To.
+// Erasure describes stored keyframes and deltas whose versions no longer exist, and that the
+// garbage collector must erase. They are at the positions [From, To) of a segment. At least one of
+// those versions was removed explicitly by a [Remove]. Next is the number of Agent's version at
+// position To.
 //
-// If Segment starts from a content that prevents an erasure, the range is at the start of Segment
-// and may be empty. The keyframe at position To then releases that content.
+// An Erasure can also free data in another segment, which cannot be erased while the first delta of
+// Segment is based on it. The range is then at the start of Segment and may be empty. Writing a
+// keyframe at position To removes that dependency.
 type Erasure struct {
 	Agent          hawser.AgentID
 	Segment, Stamp uint64
 	From, To       uint32
-	// Base is the number of the agent's version just before the contents to erase. It is 0 if those
-	// contents are at the start of the segment, in which case a [Replace] at position To frees
-	// them.
+	// Base is the number of the agent's version that precedes the range to erase in the segment. It
+	// is 0 if the range is at the start of the segment, in which case a [Replace] at position To
+	// frees the range.
 	Base, Next uint64
 }
 
@@ -176,10 +180,10 @@ const (
 	erasureReach = 256
 )
 
-// Erasures lists the ranges of contents that the garbage collector must free after a Remove, at
-// most one per segment. It reads up to 100 records of pending erasures that follow the location
-// after. It returns the location of the last record read, or zero when the scan is complete. It
-// omits a range if the only versions next to it belong to another agent.
+// Erasures lists the ranges of keyframes and deltas that the garbage collector must free after a
+// Remove, at most one per segment. It reads up to 100 records of pending erasures, starting after
+// the given location. It returns the location of the last record read, or zero when the scan is
+// complete. It omits a range if the only versions next to it belong to another agent.
 func (v *View) Erasures(after table.Place) (list []Erasure, last table.Place, err error) {
 	it, err := v.Snap.Iter(append(erasureKey(nil, after), 0), []byte{table.PrefixErasure + 1})
 	if err != nil {
@@ -209,8 +213,9 @@ func (v *View) Erasures(after table.Place) (list []Erasure, last table.Place, er
 	return list, last, errors.Join(err, it.Close())
 }
 
-// erasure returns the next step that is needed to free the content at location at, and reports
-// whether there is such a step. The step usually erases the unreferenced contents around at.
+// erasure returns the next step that is needed to free the keyframe or delta at the given location,
+// and reports whether there is such a step. The step usually erases the whole run of unreferenced
+// positions around that location.
 func (v *View) erasure(at table.Place, removed hawser.VersionRef, all *branches) (e Erasure, ok bool, err error) {
 	s, err := v.segment(at, 0)
 	if err != nil {
@@ -249,10 +254,12 @@ func (v *View) erasure(at table.Place, removed hawser.VersionRef, all *branches)
 	return e, ok, nil
 }
 
-// findNeighbors sets e.Base and e.Next if those versions have numbers near the removed number.
+// findNeighbors looks for the versions that precede and follow the range of erasure e in its
+// segment, and stores their numbers in e.Base and e.Next. It searches only the version numbers near
+// that of the removed version.
 func (v *View) findNeighbors(e *Erasure, floor, removed uint64) error {
 	scan := retentionScan{v: v}
-	from := max(floor+1, removed-min(removed, erasureReach)) // versions below the floor are being reclaimed
+	from := max(floor+1, removed-min(removed, erasureReach)) // skip versions up to floor, which were deleted with the agent and are being freed
 	return scan.newestFirst(e.Agent, from, max(from, removed+erasureReach), func(c candidate) bool {
 		switch {
 		case c.bad || c.at.Segment != e.Segment:
@@ -265,8 +272,8 @@ func (v *View) findNeighbors(e *Erasure, floor, removed uint64) error {
 	})
 }
 
-// Erase builds the [Erase] command for e, whose Base must not be 0. If the new content is long, it
-// is returned in parts, which the caller must stage under an upload ID of its choice. Erase holds
+// Erase builds the [Erase] command for e, whose Base must not be 0. If the new delta is long, it is
+// returned in parts, which the caller must stage under an upload ID of its choice. Erase holds
 // three states in memory. The error matches hawser.ErrTooLarge if the delta between the neighboring
 // versions exceeds the maximum size.
 func (v *View) Erase(e Erasure) (c *Erase, parts [][]byte, err error) {

@@ -21,7 +21,8 @@ const labelParent = "hawser.parent"
 // messages, pins or versions in cuts, and no effects that are recorded only in its journal.
 type Expire struct {
 	Agent hawser.AgentID
-	// Head is the head version that [View.Expired] found to be old enough.
+	// Head is the number that the agent's head version had when [View.Expired] found the agent idle
+	// for long enough.
 	Head uint64
 	// Stamp is the [View.RetentionStamp] at the time when [View.Expired] selected the agent.
 	Stamp uint64
@@ -83,15 +84,16 @@ func (e *Expire) Apply(tx *table.Tx) (table.Result, error) {
 	if err != nil {
 		return table.Result{}, err
 	}
-	// A cut records only head versions, so the head is the only version that a cut can have added
-	// since View.Expired checked the agent.
+	// Check again whether a cut contains the agent. Checking the head is enough, because a cut that
+	// was made after View.Expired selected the agent can contain only the head version.
 	if needed || head.Cuts > 0 {
 		return refused("the agent is still in use")
 	}
 	return c.deleteAgent(a, &Delete{Agent: e.Agent, Request: Request{Nonce: e.Nonce, Seen: a.Live}}, "expired")
 }
 
-// isNeeded reports whether anything other than a cut prevents an agent from expiring.
+// isNeeded reports whether an agent is still in use and so must not expire. It does not check
+// whether a cut contains the agent.
 func (c Histories) isNeeded(id hawser.AgentID, a *table.AgentRecord, ignoreMessages bool) (bool, error) {
 	if a.Busy || a.Queued > 0 || a.Open > 0 || a.Pins > 0 {
 		return true, nil
@@ -187,7 +189,7 @@ func (s *retentionScan) isExpired(id hawser.AgentID, a table.AgentRecord, rules 
 	}
 	held := false
 	err = s.newestFirst(id, max(a.Floor+1, a.Oldest), a.Head, func(c candidate) bool {
-		held = held || c.pinned // c.pinned also covers cuts, and the agent has no pins, so it means that the version is in a cut
+		held = held || c.pinned // c.pinned is set for a pin or a cut; the agent has no pins, so here it means that a cut contains the version
 		return !held
 	})
 	return !held, finished, err

@@ -73,7 +73,7 @@ func (v *View) CountAgents(ctx context.Context, namespace, prefix string) (agent
 	return agents, err
 }
 
-// selected calls f for the agents of s, in ascending order.
+// selected calls f for each agent in the selection s, in ascending order.
 func (v *View) selected(s table.Selection, f func(hawser.AgentID, table.AgentRecord) error) error {
 	if s.Namespace == "" {
 		return v.between(nil, nil, f)
@@ -146,16 +146,17 @@ func (s *agentStream) next() {
 type exporter struct {
 	v    *View
 	emit func(snapshot.Item) error
-	// records iterates over segment records, and contents iterates over stored contents. Both cover
-	// the same key range, in which a segment's contents follow its record.
+	// records iterates over segment records, and contents iterates over stored keyframes and
+	// deltas. Both cover the same key range, in which a segment's keyframes and deltas follow its
+	// record.
 	records, contents *engine.Iterator
-	// shared maps each segment that several agents use to the position of its first content that
-	// has not been exported yet.
+	// shared has an entry for each segment that several agents use. The entry is the position of
+	// the segment's first keyframe or delta that has not been exported yet.
 	shared map[uint64]uint32
 }
 
-// policies yields the retention policies within the selection. It omits the policies of shorter
-// prefixes.
+// policies yields the retention policies whose prefixes lie within the selection s. It omits
+// policies of shorter prefixes, even if they apply to selected agents.
 func (x *exporter) policies(s table.Selection) error {
 	all, err := x.v.Policies(s.Namespace)
 	if err != nil {
@@ -197,7 +198,7 @@ func (x *exporter) floors(s table.Selection) error {
 	return errors.Join(err, it.Close())
 }
 
-// agent yields an agent, the contents that its versions need, and the versions.
+// agent yields an agent, the keyframes and deltas that its versions need, and the versions.
 func (x *exporter) agent(ctx context.Context, id hawser.AgentID, a table.AgentRecord) error {
 	if err := x.emit(agentItem(id, a)); err != nil || a.Live == 0 {
 		return err
@@ -222,7 +223,7 @@ func versionItem(id hawser.AgentID, rec *table.VersionRecord) *snapshot.Version 
 	return item
 }
 
-// maxExported limits the version records held in memory.
+// maxExported limits how many version records an export holds in memory at a time.
 const maxExported = 1 << 10
 
 func (x *exporter) versions(id hawser.AgentID, a table.AgentRecord) error {
@@ -255,17 +256,17 @@ func archivedKind(kind hawser.RequestKind) hawser.RequestKind {
 	return kind
 }
 
-// segmentNeed describes the part of a segment that an agent's versions need: the contents up to position
-// last.
+// segmentNeed describes the part of a segment that an agent's versions need: its keyframes and
+// deltas up to the position in the field last.
 type segmentNeed struct {
 	last   uint32
-	first  uint32 // first position of the segment
+	first  uint32 // the position of the segment's first keyframe or delta
 	parent table.Place
 	shared bool
 }
 
-// segments yields the contents that an agent needs and that have not been yielded yet. Segments are
-// yielded in ascending order, so parents precede their children.
+// segments yields the keyframes and deltas that an agent needs and that have not been yielded yet.
+// Segments are yielded in ascending order, so parents precede their children.
 func (x *exporter) segments(ctx context.Context, id hawser.AgentID, a table.AgentRecord) error {
 	needs, err := x.needs(ctx, id, a)
 	if err != nil {
@@ -311,7 +312,7 @@ func (x *exporter) needs(ctx context.Context, id hawser.AgentID, a table.AgentRe
 	if versions != a.Versions {
 		return nil, table.DamagedKey("agent", id, 0)
 	}
-	for len(fresh) > 0 && ctx.Err() == nil { // oldest first, so that the iterator moves forward
+	for len(fresh) > 0 && ctx.Err() == nil { // read the segments oldest first, so that the store iterator only moves forward
 		number := fresh[len(fresh)-1]
 		fresh = fresh[:len(fresh)-1]
 		n := needs[number]
@@ -325,7 +326,7 @@ func (x *exporter) needs(ctx context.Context, id hawser.AgentID, a table.AgentRe
 	return needs, nil
 }
 
-// read fills in n from the segment's record.
+// read reads the record of the segment with the given number, and completes n with its data.
 func (x *exporter) read(number uint64, n *segmentNeed) error {
 	key, at := segmentKey(nil, number), table.Place{Segment: number, Position: n.last}
 	var rec segmentRecord
@@ -341,7 +342,8 @@ func (x *exporter) read(number uint64, n *segmentNeed) error {
 	return nil
 }
 
-// segment yields the needed contents of a segment, except those already yielded with another agent.
+// segment yields those keyframes and deltas of a segment that an agent needs, except those already
+// yielded with another agent.
 func (x *exporter) segment(number uint64, n *segmentNeed) error {
 	from := n.first
 	if n.shared {
@@ -367,7 +369,8 @@ func (x *exporter) segment(number uint64, n *segmentNeed) error {
 	return nil
 }
 
-// content yields a stored content, and its parts.
+// content yields the archive item for a stored keyframe or delta, followed by the items for its
+// parts.
 func (x *exporter) content(at table.Place, value []byte) error {
 	content, err := record.ParseContent(value)
 	if err == nil {

@@ -25,8 +25,8 @@ type Changed struct {
 	Start int64
 
 	agents map[hawser.AgentID]*changedAgent
-	// contents contains the written contents. rewrites maps a segment to the contents that a
-	// [Replace] or an [Erase] has written.
+	// contents holds the location of each keyframe or delta that was written. rewrites lists, for
+	// each segment, the keyframes and deltas that a [Replace] or an [Erase] has rewritten.
 	contents map[table.Place]bool
 	rewrites map[uint64][]rewrite
 }
@@ -34,12 +34,13 @@ type Changed struct {
 type changedAgent struct {
 	// versions lists the numbers of the changed version records.
 	versions []uint64
-	// inTrash is set if the agent's trash record has changed. An undelete may then have revealed
-	// versions whose records have not changed.
+	// inTrash is set if the agent's trash record has changed. An undelete may then have made
+	// versions visible again without changing their records.
 	inTrash bool
 }
 
-// Add adds keys from the change log. They must be keys of agents, versions, the trash or contents.
+// Add adds keys from the change log. They must be the keys of agents, versions, trash records,
+// keyframes or deltas.
 func (c *Changed) Add(keys []string) error {
 	if c.agents == nil {
 		c.agents, c.contents, c.rewrites = map[hawser.AgentID]*changedAgent{}, map[table.Place]bool{}, map[uint64][]rewrite{}
@@ -52,7 +53,7 @@ func (c *Changed) Add(keys []string) error {
 	return nil
 }
 
-// add adds one key, and reports whether it is well formed.
+// add adds one key from the change log to c, and reports whether the key is well formed.
 func (c *Changed) add(key []byte) bool {
 	switch key[0] {
 	case table.PrefixSegment:
@@ -81,7 +82,8 @@ func (c *Changed) agent(id hawser.AgentID) *changedAgent {
 	return c.agents[id]
 }
 
-// ExportChangedSetting exports the retention policy or the floor at key.
+// ExportChangedSetting adds the record at key to an increment. The record is a retention policy, or
+// a namespace's [table.FloorRecord].
 func (v *View) ExportChangedSetting(key []byte, put increment.Put) error {
 	value, exists, err := v.Snap.Get(key)
 	id, isPolicy := table.SplitAgentKey(key)
@@ -113,15 +115,15 @@ type changeExporter struct {
 	v       *View
 	changed *Changed
 	put     increment.Put
-	// users maps each content that the increment must contain to the agents that need it. A zero
-	// agent stands for users that are unknown.
+	// users maps the location of each keyframe or delta that the increment must contain to the
+	// agents that need it. A zero agent ID stands for unknown agents.
 	users map[table.Place][]hawser.AgentID
 	// owners lists the changed agents that have a journal.
 	owners []effect.Owner
 }
 
-// ExportChangedAgents exports the changed agents, their changed versions, and the contents that
-// earlier backups lack. It returns the changed agents that have an effect journal.
+// ExportChangedAgents exports the changed agents, their changed versions, and the keyframes and
+// deltas that earlier backups lack. It returns the changed agents that have an effect journal.
 func (v *View) ExportChangedAgents(ctx context.Context, c *Changed, put increment.Put) ([]effect.Owner, error) {
 	x := &changeExporter{v: v, changed: c, put: put, users: map[table.Place][]hawser.AgentID{}}
 	for _, id := range slices.SortedFunc(maps.Keys(c.agents), compareAgents) {
@@ -141,8 +143,9 @@ func compareAgents(a, b hawser.AgentID) int {
 	return cmp.Or(cmp.Compare(a.Namespace, b.Namespace), cmp.Compare(a.Name, b.Name))
 }
 
-// agent exports one agent. It exports the whole history if the agent is new or may have been
-// undeleted. A new agent may be a fork, whose contents earlier backups store only for its source.
+// agent exports the changes of one agent. It exports the whole history if the agent is new or may
+// have been undeleted. A new agent may be a fork, and earlier backups list the keyframes and deltas
+// of a fork as needed only by its source.
 func (x *changeExporter) agent(id hawser.AgentID, c *changedAgent) error {
 	a, _, err := table.ReadAgent(x.v.Snap, new([]byte), id)
 	if err != nil {
@@ -182,12 +185,13 @@ func (x *changeExporter) agent(id hawser.AgentID, c *changedAgent) error {
 	if !isComplete || a.Live == 0 {
 		return nil
 	}
-	all := exporter{v: x.v, emit: func(item snapshot.Item) error { return x.version(id, item.(*snapshot.Version), true) }} // versions emits only this type
+	all := exporter{v: x.v, emit: func(item snapshot.Item) error { return x.version(id, item.(*snapshot.Version), true) }} // the assertion is safe, because exporter.versions emits only this type
 	return all.versions(id, a)
 }
 
-// version exports a version, and records the contents that it needs. Unless all is set, it stops at
-// the first unchanged content. The agent has needed that content before, so a backup contains it.
+// version exports a version, and records the keyframe and deltas that it needs by following its
+// delta chain backward. Unless all is set, it stops at the first of them that has not changed. The
+// agent has needed that one before, so an earlier backup contains it.
 func (x *changeExporter) version(id hawser.AgentID, v *snapshot.Version, all bool) error {
 	var s segmentRecord
 	for at := (table.Place{Segment: v.Segment, Position: v.Position}); at.Segment != 0 && (all || x.changed.contents[at]) && x.use(at, id); {
@@ -206,7 +210,8 @@ func (x *changeExporter) version(id hawser.AgentID, v *snapshot.Version, all boo
 	return x.put(increment.VersionKey(id, v.Number), []hawser.AgentID{id}, v)
 }
 
-// use records that an agent needs a content, and reports whether that is new.
+// use records that an agent needs the keyframe or delta at the given location. It returns false if
+// this was already recorded.
 func (x *changeExporter) use(at table.Place, id hawser.AgentID) bool {
 	users := x.users[at]
 	if len(users) > 0 && users[len(users)-1] == id {
@@ -216,7 +221,8 @@ func (x *changeExporter) use(at table.Place, id hawser.AgentID) bool {
 	return true
 }
 
-// contents exports the recorded contents, each segment before its contents.
+// contents exports the keyframes and deltas that are listed in x.users, each group preceded by the
+// record of its segment.
 func (x *changeExporter) contents() error {
 	places := slices.SortedFunc(maps.Keys(x.users), func(a, b table.Place) int {
 		return cmp.Or(cmp.Compare(a.Segment, b.Segment), cmp.Compare(a.Position, b.Position))
@@ -234,7 +240,8 @@ func (x *changeExporter) contents() error {
 	return nil
 }
 
-// segment exports a segment, and its contents at the given places.
+// segment exports a segment's record, and those of its keyframes and deltas whose locations are
+// listed in places.
 func (x *changeExporter) segment(places []table.Place) error {
 	s, err := x.v.segment(places[0], 0)
 	if err != nil {
@@ -267,7 +274,8 @@ func (x *changeExporter) segment(places []table.Place) error {
 	return nil
 }
 
-// knownUsers returns users without duplicates, or nil if some users are unknown.
+// knownUsers removes duplicates from users, a list of the agents that need a record of the
+// increment. It returns nil if the list contains a zero ID, which stands for unknown agents.
 func knownUsers(users []hawser.AgentID) []hawser.AgentID {
 	if slices.Contains(users, hawser.AgentID{}) {
 		return nil

@@ -97,8 +97,9 @@ func (c Histories) share(at table.Place) error {
 	return nil
 }
 
-// CopyVersion adds a reference to the content of a version, and returns the record for a new version with
-// the same content and no storage of its own. Number 0 means the head.
+// CopyVersion returns the record for a new version that shares the keyframe or delta of an existing
+// version, and so needs no storage of its own. It adds a reference to that keyframe or delta.
+// Number 0 means the head.
 func (c Histories) CopyVersion(id hawser.AgentID, number uint64) (rec *table.VersionRecord, refusal, err error) {
 	origin, refusal, err := c.restorable(id, number)
 	if err != nil || refusal != nil {

@@ -97,8 +97,8 @@ type reached struct {
 	// which the search started maps to zero.
 	seeds  map[uint64]hawser.VersionRef
 	queued bool
-	// versions lists the existing dependent versions, and via is the version on which the first of
-	// them depends.
+	// versions lists the agent's existing versions that depend on the version at which the search
+	// started. via is the version on which the first of them depends.
 	versions []uint64
 	via      hawser.VersionRef
 }
@@ -166,7 +166,8 @@ func (im *impact) follow(ctx context.Context, r *reached) error {
 	return im.derived(ctx, r.id, line)
 }
 
-// read consumes one read from the budget, and reports whether any was left.
+// read charges one record read to the search's budget. If the budget is already used up, it marks
+// the result as truncated and returns false.
 func (im *impact) read() bool {
 	if im.left == 0 {
 		im.truncated = true
@@ -180,8 +181,8 @@ func (im *impact) read() bool {
 // time.
 const maxLinks = 1 << 10
 
-// link records a dependency within one agent's chain. The field on is the number that the version
-// depends on, or 0 if there is no dependency.
+// link records that the version with the given number depends on another version of the same agent.
+// The field on is the number of that other version, or 0 if there is none.
 type link struct {
 	number, on uint64
 	gone       bool
@@ -211,8 +212,8 @@ func (im *impact) links(ctx context.Context, dst []link, id hawser.AgentID, olde
 	return dst, nil
 }
 
-// dependsOn returns the number of the same agent's version that c depends on, or 0 if there is
-// none.
+// dependsOn returns the number of the earlier version of the same agent on which version c depends,
+// or 0 if there is none.
 func dependsOn(c *table.VersionRecord) uint64 {
 	switch c.Kind {
 	case hawser.RequestRollback:
@@ -269,8 +270,9 @@ func (l lineage) at(number uint64) bool {
 	return i >= 0 && l.on[i] && (found || number <= l.head)
 }
 
-// sources calls f for each version that version c was derived from and that belongs in the index of
-// derived versions. It skips dependencies that follow from the order of the agent's own versions.
+// sources calls f for each version that c explicitly depends on, and that therefore belongs in the
+// index of derived versions. These are the versions in c.Derived and the source of a fork. sources
+// skips dependencies that follow from the order of the agent's own versions.
 func sources(c *table.VersionRecord, id hawser.AgentID, f func(source hawser.VersionRef)) {
 	for _, source := range c.Derived {
 		f(source)

@@ -61,7 +61,7 @@ type ImportEnd struct {
 
 // ImportAbort cancels an import and empties the machine.
 type ImportAbort struct {
-	// Archive identifies the import. Zero matches any import.
+	// Archive is the hash of the archive whose import is to be canceled. Zero cancels any import.
 	Archive hawser.Hash
 }
 
@@ -182,13 +182,14 @@ func (i *ImportItems) Apply(tx *table.Tx) (table.Result, error) {
 type Work struct {
 	// Revision is the archive's revision.
 	Revision uint64
-	// Journal is the number of an imported effect journal that has no agent, if the fork that
-	// inherits from it has not been imported yet. It is 0 if there is no such journal.
+	// Journal is the number of an imported effect journal that belongs to no agent and exists only
+	// for a fork. It is set until the journal of that fork has been imported, and is 0 otherwise.
 	Journal uint64
 }
 
-// ImportWork continues an import after all agents have been imported. take imports one item, or
-// returns a refusal. ImportWork implements commands that behave like [ImportItems].
+// ImportWork imports the items that follow the agents in an archive: messages, effects,
+// transactions and cuts. It calls take to import each item; take may reject the item by returning a
+// refusal. Commands that use ImportWork behave like [ImportItems].
 func (c Histories) ImportWork(
 	archive hawser.Hash, sequence uint64, items [][]byte, take func(snapshot.Item, *Work) (refusal, err error),
 ) (table.Result, error) {
@@ -345,11 +346,13 @@ type importRecord struct {
 	failure string
 	// end is the revision of the ImportEnd, or 0 until then.
 	end uint64
-	// all counts all agents, and agents counts those with a live version.
+	// all counts the imported agents, and agents counts those of them that have a live version.
+	// versions counts the imported versions.
 	all, agents, versions uint64
-	// loose counts the imported segments whose last content nothing refers to yet.
+	// loose counts the imported segments whose last keyframe or delta is not yet referenced by a
+	// version or another segment.
 	loose uint64
-	// newest is the newest timestamp in any item.
+	// newest is the newest timestamp in any item imported so far.
 	newest int64
 
 	// stage and last are the type and key of the most recently imported policy, namespace floor or
@@ -369,16 +372,16 @@ type importRecord struct {
 	parent  table.Place
 	first   uint32
 	shared  bool
-	// empty is set until the segment's first content arrives.
+	// empty is set until the first keyframe or delta of the segment being imported arrives.
 	empty bool
-	// content is the multi-part content being imported. partsReceived counts its parts, and sum is
-	// their running checksum.
+	// content is the multi-part keyframe or delta that is being imported. partsReceived counts its
+	// parts so far, and sum is their running checksum.
 	content       record.Content
 	partsReceived uint32
 	sum           uint32
 
-	// journal is the number of an imported effect journal that has no agent, if the fork that
-	// inherits from it has not been imported yet; see [Work].
+	// journal is the number of an imported effect journal that belongs to no agent and exists only
+	// for a fork. It is set until the journal of that fork has been imported; see [Work].
 	journal uint64
 }
 

@@ -107,8 +107,9 @@ func (r *DryRunImporter) forget(rec *importRecord) {
 	})
 }
 
-// foreignSegment replaces the segments of agents that the dry run has finished importing. It
-// contains no valid position, so any later reference to such a segment is rejected.
+// foreignSegment is a placeholder for each segment of an agent that the dry run has finished
+// importing. It contains no valid position, so the dry run rejects any later reference to such a
+// segment.
 var foreignSegment = segment{segmentRecord: segmentRecord{first: math.MaxUint32, entries: make([]segmentEntry, 1)}}
 
 // emptySource is an empty table.Source.

@@ -47,7 +47,8 @@ func (m *importer) importItem(item snapshot.Item) (refusal, err error) {
 	return fmt.Errorf("a %T cannot be restored", item), nil
 }
 
-// allowsNext reports whether an item of this type may come next. If not, it names the required type.
+// allowsNext reports whether an archive item of this type may come next in the import. If it may
+// not, the result wants names the type that must come next.
 func (m *importer) allowsNext(item snapshot.Item) (wants string, ok bool) {
 	_, isPart := item.(*snapshot.Part)
 	_, isContent := item.(*snapshot.Content)
@@ -81,7 +82,8 @@ func (m *importer) missing() string {
 	return ""
 }
 
-// advance checks that policies, floors and agents arrive in order.
+// advance moves the import to the given stage and key. It rejects a retention policy, namespace
+// floor or agent that arrives out of order, or before the previous agent is complete.
 func (m *importer) advance(stage importStage, key string) (refusal error) {
 	switch {
 	case stage < m.rec.stage || stage == m.rec.stage && key <= m.rec.last:
@@ -98,7 +100,7 @@ func (m *importer) policy(p *snapshot.Policy) (refusal, err error) {
 	if refusal := m.advance(importPolicies, string(key)); refusal != nil {
 		return refusal, nil
 	}
-	if m.c.State.Level < rulesLevel(&p.Retention) { // reject the item as older members do, so that replicas stay identical
+	if m.c.State.Level < rulesLevel(&p.Retention) { // members with an older release reject a policy with newer rules, so reject it here too and keep the replicas identical
 		return fmt.Errorf("the policy of %q has rules of a later feature level", p.Prefix), nil
 	}
 	return m.c.putPolicy(key, nil, table.Encode(nil, &policyRecord{p.Retention}))
@@ -261,7 +263,7 @@ func (m *importer) accessibleSegment(at table.Place) (s *segment, refusal, err e
 	return s, nil, nil
 }
 
-// attach adds a reference to the content at location at.
+// attach adds a reference to the imported keyframe or delta at the given location.
 func (m *importer) attach(at table.Place) (refusal, err error) {
 	s, refusal, err := m.accessibleSegment(at)
 	if refusal != nil || err != nil {
@@ -287,8 +289,8 @@ func validRefs(item *snapshot.Version) bool {
 	return true
 }
 
-// segment selects the segment of the following contents. The segment is created with its first
-// content.
+// segment imports a Segment item, which names the segment that the following keyframes and deltas
+// belong to. The segment is created only when the first of them arrives.
 func (m *importer) segment(item *snapshot.Segment) (refusal, err error) {
 	parent := table.Place{Segment: item.Parent, Position: item.ParentPosition}
 	s, err := m.c.segment(item.ID)
@@ -313,7 +315,8 @@ func (m *importer) segment(item *snapshot.Segment) (refusal, err error) {
 	return nil, nil
 }
 
-// content imports the segment's next content, or the header of a multi-part content.
+// content imports the next keyframe or delta of a segment. If the data is split into parts, the
+// item holds only the header, and the parts follow.
 func (m *importer) content(item *snapshot.Content) (refusal, err error) {
 	s, err := m.c.segment(item.Segment)
 	if err != nil {
@@ -343,7 +346,7 @@ func (m *importer) content(item *snapshot.Content) (refusal, err error) {
 	return m.addContent(s, Stored{Content: item.Content, Bytes: uint64(len(item.Data))})
 }
 
-// part imports the next part of a content. The last part completes the content.
+// part imports the next part of a keyframe or delta. The last part completes it.
 func (m *importer) part(item *snapshot.Part) (refusal, err error) {
 	last := m.rec.partsReceived+1 == m.rec.content.Parts
 	switch {
@@ -383,14 +386,15 @@ func (m *importer) part(item *snapshot.Part) (refusal, err error) {
 	return m.addContent(s, whole)
 }
 
-// uploadOf returns the upload ID for a content's parts. It is derived from the archive's hash, so
-// no other upload can have it.
+// uploadOf returns the upload ID for the parts of an imported keyframe or delta. It is derived from
+// the archive's hash, so no other upload can have it.
 func (m *importer) uploadOf(at table.Place) [16]byte {
 	sum := sha256.Sum256(contentKey(append([]byte("import"), m.rec.archive[:]...), at.Segment, at.Position))
 	return [16]byte(sum[:])
 }
 
-// addContent appends an unreferenced content to segment s, creating the segment if s is nil.
+// addContent appends a keyframe or delta to segment s with a reference count of zero. It creates
+// the segment if s is nil.
 func (m *importer) addContent(s *segment, content Stored) (refusal, err error) {
 	entry := content.entry()
 	entry.refs = 0

@@ -7,7 +7,8 @@ import (
 	"github.com/hawserdb/hawser/fsm/table"
 )
 
-// FieldLevel returns the feature level that the agent's name and the newer fields need.
+// FieldLevel returns the lowest feature level that supports the agent's name and all fields that
+// are set in the save.
 func (s *Save) FieldLevel() uint32 {
 	if s.creates() || s.Appends || s.ReplacesClaimCall() {
 		return table.Level4

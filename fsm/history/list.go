@@ -95,7 +95,7 @@ func (v *View) Agents(namespace, prefix, after string, limit int) ([]hawser.Agen
 	if !table.ValidPart(namespace) || prefix != "" && !table.ValidPart(prefix) || after != "" && !table.ValidPart(after) {
 		return nil, table.Invalid("agents", "invalid namespace or name")
 	}
-	s, _ := table.Select(namespace, prefix) // checked above
+	s, _ := table.Select(namespace, prefix) // cannot fail, because the namespace and prefix were validated above
 	limit = table.Page(limit)
 	var agents []hawser.Agent
 	key := func(name string) []byte {

@@ -23,9 +23,9 @@ type Path struct {
 	HasEffects bool
 }
 
-// Path returns a version and the locations of the contents that rebuild it. Number 0 means the
-// head. Path reads no contents. Errors are those of Version, and hawser.ErrCorrupt for a version
-// that was marked bad.
+// Path returns a version and the locations of the keyframe and deltas that rebuild it, without
+// reading them. Number 0 means the head. Errors are those of Version, and hawser.ErrCorrupt for a
+// version that was marked bad.
 func (v *View) Path(id hawser.AgentID, number uint64) (hawser.Version, Path, error) {
 	a, err := v.agent(id)
 	if err != nil {
@@ -111,28 +111,30 @@ func (v *View) Materialise(id hawser.AgentID, number uint64) (hawser.Version, []
 // SegmentInfo describes a segment.
 type SegmentInfo struct {
 	Segment uint64
-	// Stamp changes whenever a content of the segment is removed or replaced.
+	// Stamp changes whenever a keyframe or delta of the segment is removed or replaced.
 	Stamp uint64
 	// Shared is set if an agent was forked from a version in the segment.
 	Shared bool
-	// Parent and ParentPosition locate the base of the delta at First. They are 0 if that content
-	// is a keyframe.
+	// Parent and ParentPosition are the segment and position on which this segment's first delta is
+	// based. They are 0 if the segment begins with a keyframe.
 	Parent         uint64
 	ParentPosition uint32
-	// First and Tip are the positions of the first and the last entry.
+	// First and Tip are the positions of the segment's first and last keyframe or delta.
 	First, Tip uint32
 	Entries    []SegmentEntry
 }
 
-// SegmentEntry describes one content of a segment.
+// SegmentEntry describes one keyframe or delta of a segment.
 type SegmentEntry struct {
-	// Refs counts the versions that refer to the content and the segments that start from it.
+	// Refs counts the versions that refer to this keyframe or delta, and the segments whose first
+	// delta is based on it.
 	Refs uint64
-	// Bytes is the stored size of the content.
+	// Bytes is the stored size of the keyframe or delta.
 	Bytes uint64
 }
 
-// Segment describes a segment, and reports whether it has a record. A lone keyframe has none.
+// Segment describes a segment, and reports whether the segment has a stored record. A segment that
+// holds only one keyframe may have none.
 func (v *View) Segment(segment uint64) (SegmentInfo, bool, error) {
 	rec, err := readSegment(v.Snap, segment)
 	if err != nil || rec.entries == nil {

@@ -13,13 +13,13 @@ import (
 
 // These limits are part of [table.Level1] and must not change.
 const (
-	// maxPrune limits the numbers in one [Prune].
+	// maxPrune limits how many version numbers the ranges of one [Prune] may cover.
 	maxPrune = 512
 	// maxPins limits the pinned versions of an agent.
 	maxPins = 1_000
 )
 
-// NumberRange is the inclusive range of numbers [From, To].
+// NumberRange is the inclusive range of version numbers [From, To].
 type NumberRange struct{ From, To uint64 }
 
 // Prune removes the versions in Ranges, except the head, pinned versions and versions in a cut. The
@@ -133,7 +133,8 @@ func (c Histories) versionResult(id hawser.AgentID, rec *table.VersionRecord) ta
 	return res
 }
 
-// prunedEvents emits one event for each run of consecutive pruned numbers.
+// prunedEvents emits one event for each run of consecutive version numbers among the pruned
+// versions.
 func (c Histories) prunedEvents(id hawser.AgentID, numbers []uint64) {
 	for len(numbers) > 0 {
 		n := 1

@@ -60,8 +60,8 @@ func (c Histories) recordPurge(id hawser.AgentID) error {
 	return nil
 }
 
-// forgetPurge forgets the purge of an agent whose tombstone is being removed, if more than
-// maxPurges names are remembered.
+// forgetPurge deletes the record that an agent was purged, but only if more than maxPurges such
+// records exist. It is called when the agent's tombstone is removed.
 func (c Histories) forgetPurge(id hawser.AgentID) error {
 	counts, was, err := c.purge(id)
 	if err != nil || was == nil || counts.names <= maxPurges {
@@ -73,7 +73,8 @@ func (c Histories) forgetPurge(id hawser.AgentID) error {
 	return nil
 }
 
-// purge returns the counts and the agent's stored purge record, which is nil if there is none.
+// purge returns the cluster's purge counters, and the stored record of the agent's latest purge.
+// The record is nil if there is none.
 func (c Histories) purge(id hawser.AgentID) (*purgeCounts, []byte, error) {
 	value, err := c.Get(purgesKey())
 	if err != nil {
@@ -94,7 +95,7 @@ func (c Histories) purgeDeleted(a *table.Agent) (table.Result, error) {
 	if err := c.emptyTrash(a.ID); err != nil {
 		return table.Result{}, err
 	}
-	if err := stream.Erase(c.Tx, a); err != nil { // an owner may stream before the agent's first version
+	if err := stream.Erase(c.Tx, a); err != nil { // an agent without a version may still have a stream, because its owner can append before the first save
 		return table.Result{}, err
 	}
 	a.Deleted, a.Changed = c.State.Time, true // restart the tombstone's retention period, because the purge is remembered at least as long as the tombstone
@@ -103,7 +104,7 @@ func (c Histories) purgeDeleted(a *table.Agent) (table.Result, error) {
 	return res, c.recordPurge(a.ID)
 }
 
-// parsePurges decodes the counts. A nil value yields zero counts.
+// parsePurges decodes the cluster's purge counters. A nil value yields zero counters.
 func parsePurges(value []byte) (*purgeCounts, error) {
 	if value == nil {
 		return &purgeCounts{}, nil

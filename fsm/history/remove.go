@@ -12,7 +12,7 @@ import (
 	"github.com/hawserdb/hawser/fsm/table"
 )
 
-// maxRemove limits the numbers in one [Remove]. It is frozen at [table.Level2].
+// maxRemove limits how many versions one [Remove] may list. It is frozen at [table.Level2].
 const maxRemove = 512
 
 // Remove atomically removes the listed versions of an agent. It ignores versions that were already

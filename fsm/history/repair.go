@@ -17,8 +17,8 @@ import (
 // same applied index have equal sums unless their bytes are corrupt.
 type Sum struct {
 	Segment uint64
-	// Stamp is the segment's change counter, which increases whenever one of its contents is
-	// removed or replaced.
+	// Stamp is the segment's change counter, which increases whenever one of its keyframes or
+	// deltas is removed or replaced.
 	Stamp    uint64
 	Position uint32
 	// Bytes is the length of the stored form, including parts, and CRC32C is its freshly computed
@@ -27,8 +27,9 @@ type Sum struct {
 	CRC32C uint32
 }
 
-// Sums returns a version and the checksums of the contents that rebuild it, keyframe first. Number
-// 0 means the head. Sums does not check that the bytes are correct. Errors are those of Version.
+// Sums returns a version and the checksums of the keyframe and deltas that rebuild it, keyframe
+// first. Number 0 means the head. Sums does not check that the bytes are correct. Errors are those
+// of Version.
 func (v *View) Sums(id hawser.AgentID, number uint64) (hawser.Version, []Sum, error) {
 	rec, err := v.version(id, number)
 	if err != nil {
@@ -99,9 +100,10 @@ func (v *View) ContentAt(segment uint64, position uint32) (c record.Content, sta
 	return c, s.stamp, err
 }
 
-// Repair is another replica's copy of a content.
+// Repair holds another replica's copy of a keyframe or delta, which is to replace a corrupt local
+// copy.
 type Repair struct {
-	// Version is a version that needs the content.
+	// Version is a version that is rebuilt from the keyframe or delta to be repaired.
 	Version hawser.VersionRef
 	Segment uint64
 	// Stamp is the segment's change counter on the replica from which Content was read.
@@ -142,8 +144,8 @@ func (r *Repair) check(src table.Source) error {
 	return err
 }
 
-// holds reports whether c has the upload ID or the length that the segment records for the given
-// position.
+// holds reports whether c matches what the segment records for the given position: the same upload
+// ID if c has parts, and otherwise the same length.
 func (s *segmentRecord) holds(position uint32, c record.Content) bool {
 	e := s.entry(position)
 	switch {

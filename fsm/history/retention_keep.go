@@ -31,11 +31,13 @@ type candidate struct {
 // leftover count does not keep the oldest version.
 type retentionFilter struct {
 	all bool
-	// within is set if keep-within is in use, and since is the oldest timestamp that it keeps.
+	// within is set if the retention rule keep-within is in use. since is then the creation time of
+	// the oldest version that the rule would keep.
 	within  bool
 	since   int64
 	periods [4]period
-	// seen counts the versions seen so far. restorable is set if any of them is not bad.
+	// seen counts the versions that the filter has examined so far. restorable is set if at least
+	// one of them is not marked bad.
 	seen       int64
 	restorable bool
 }
@@ -59,8 +61,8 @@ func newRetentionFilter(rules hawser.Retention, now time.Time) *retentionFilter 
 // since returns now minus d, in Unix nanoseconds.
 func since(d time.Duration, now time.Time) int64 { return now.UnixNano() - int64(d) }
 
-// keep reports whether to keep the next older version. The newest version and the newest restorable
-// version are always kept.
+// keep reports whether to keep version v. Call it for each version of the agent, newest first. The
+// newest version and the newest restorable version are always kept.
 func (k *retentionFilter) keep(v candidate) bool {
 	kept := k.all || v.pinned || k.seen == 0 || !v.bad && !k.restorable || k.within && v.created >= k.since
 	for i, slot := range [...]int64{k.seen, hour(v.created), day(v.created), week(v.created)} {

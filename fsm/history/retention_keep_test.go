@@ -121,7 +121,7 @@ func TestRetentionFilter_Properties(t *testing.T) {
 			{KeepLast: rules.KeepLast}, {KeepWithin: rules.KeepWithin}, {KeepHourly: rules.KeepHourly}, {KeepDaily: rules.KeepDaily}, {KeepWeekly: rules.KeepWeekly},
 		} {
 			if one.KeepsAll() && !rules.KeepsAll() {
-				continue // the rule is not set
+				continue // skip a rule that is not set, because on its own it would keep every version
 			}
 			for _, n := range keptOf(versions, one, now) {
 				union[n] = true

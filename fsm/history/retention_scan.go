@@ -95,8 +95,9 @@ func (v *View) PruneDryRun(namespace, prefix string, rules *hawser.Retention, af
 type retentionScan struct {
 	v   *View
 	now time.Time
-	// policies holds all policies. In a dry run, try identifies the policy under test, and rules
-	// holds its proposed rules.
+	// policies holds all retention policies. In a dry run, the field try names the prefix whose
+	// policy would change, and the field rules holds the proposed rules, or nil if the policy would
+	// be removed.
 	policies policies
 	try      *hawser.AgentID
 	rules    *hawser.Retention
@@ -179,12 +180,13 @@ func (s *retentionScan) rulesOf(id hawser.AgentID) (rules hawser.Retention, conc
 		return rules, false
 	}
 	if source != nil && len(source.Prefix) > len(s.try.Name) {
-		return rules, false // a policy with a longer prefix takes precedence
+		return rules, false // the dry run does not cover this agent, because a policy with a longer prefix applies to it
 	}
 	if s.rules != nil {
 		return *s.rules, true
 	}
-	// The dry run removes the policy, so the policy of a shorter prefix applies.
+	// The dry run simulates removing this prefix's retention policy, so the policy of a shorter
+	// prefix applies instead.
 	up := *s.try
 	if up.Name == "" {
 		return hawser.DefaultRetention(), true
@@ -220,14 +222,15 @@ func (s *retentionScan) due(id hawser.AgentID, a table.AgentRecord, rules hawser
 	return p, err
 }
 
-// keepsAll reports whether the agent's record alone shows that the rules keep all versions.
+// keepsAll reports whether the retention rules certainly keep all versions of an agent. It decides
+// from the agent's record alone, without reading the versions.
 func keepsAll(a *table.AgentRecord, rules hawser.Retention, now time.Time) bool {
 	return rules.KeepsAll() || a.Versions <= max(1, rules.KeepLast) ||
 		rules.KeepWithin > 0 && a.Created >= since(rules.KeepWithin, now)
 }
 
-// dueOldest finds the prunable versions under rules that keep only the newest versions, without
-// gaps. For such rules it needs to read only the oldest versions.
+// dueOldest finds an agent's prunable versions if the retention rules keep one unbroken run of the
+// newest versions. With such rules, it needs to read only the oldest versions.
 func (s *retentionScan) dueOldest(p *Prunable, a table.AgentRecord, rules hawser.Retention) error {
 	restorable, err := s.newestRestorable(p.Agent, a)
 	if err != nil {

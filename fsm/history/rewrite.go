@@ -12,8 +12,8 @@ import (
 	"github.com/hawserdb/hawser/fsm/table"
 )
 
-// ReplaceFor is a [Replace] that names an agent whose versions use the segment. A purge of that agent
-// can then remove the new content from incremental backups.
+// ReplaceFor is a [Replace] that names an agent whose versions use the segment. A purge of that
+// agent can then remove the new keyframe from incremental backups.
 type ReplaceFor struct {
 	Agent hawser.AgentID
 	Replace
@@ -28,7 +28,8 @@ func (r *ReplaceFor) Fields(f *table.Fields) {
 // Apply implements fsm.Command.
 func (r *ReplaceFor) Apply(tx *table.Tx) (table.Result, error) { return r.apply(tx, r.Agent) }
 
-// EraseFor is like [ReplaceFor] for an [Erase].
+// EraseFor is an [Erase] that names an agent whose versions use the segment. As with [ReplaceFor],
+// a purge of that agent can then remove the new deltas from incremental backups.
 type EraseFor struct {
 	Agent hawser.AgentID
 	Erase
@@ -43,29 +44,33 @@ func (e *EraseFor) Fields(f *table.Fields) {
 // Apply implements fsm.Command.
 func (e *EraseFor) Apply(tx *table.Tx) (table.Result, error) { return e.apply(tx, e.Agent) }
 
-// noteRewrite records in the change log that a content was rewritten for an agent, which may be zero.
-// The key is the content's key followed by the agent's name.
+// noteRewrite records in the change log that the keyframe or delta at the given location was
+// rewritten for agent id, which may be zero. The logged key is the storage key of that location,
+// followed by the agent's name.
 func (c Histories) noteRewrite(at table.Place, id hawser.AgentID) {
 	key := append(contentKey(c.Key[:0], at.Segment, at.Position), id.Namespace...)
 	c.Key = append(append(key, 0), id.Name...)
 	c.NoteChange(c.Key)
 }
 
-// NoteContent records a version's content in the change log. A version needs this if an earlier log
-// entry has stored its content.
+// NoteContent records the key of a version's keyframe or delta in the change log, for incremental
+// backups. Call it for a new version whose data was stored by an earlier Raft log entry.
 func (c Histories) NoteContent(rec *table.VersionRecord) {
 	c.Key = contentKey(c.Key[:0], rec.Segment, rec.Position)
 	c.NoteChange(c.Key)
 }
 
-// rewrite is a content that was rewritten for an agent.
+// rewrite identifies a position in a segment that a [Replace] or an [Erase] has rewritten, and the
+// agent that the command named.
 type rewrite struct {
 	position uint32
 	agent    hawser.AgentID
 }
 
-// rewritten records the rewritten contents of a segment for the increment. No version record changes
-// with them. They belong to the agent of the rewrite, unless another agent depends on them.
+// rewritten adds to the increment those keyframes and deltas of a segment that a [Replace] or an
+// [Erase] has rewritten. They need separate handling, because a rewrite changes no version record.
+// They count as belonging to the agent that the command named, unless another agent depends on
+// them.
 func (x *changeExporter) rewritten(segment uint64, rewrites []rewrite) error {
 	s, err := readSegment(x.v.Snap, segment)
 	rewrites = slices.DeleteFunc(rewrites, func(r rewrite) bool { return s.entry(r.position) == nil })
@@ -90,7 +95,7 @@ func (x *changeExporter) rewritten(segment uint64, rewrites []rewrite) error {
 		case !isPrivate:
 			user = hawser.AgentID{}
 		case a.Live == 0 || a.Created >= x.changed.Start || c != nil && c.inTrash:
-			return nil // the increment already contains every content that the agent needs
+			return nil // the increment has the agent's whole history, so it already contains the rewritten data
 		}
 	}
 	for _, r := range rewrites {
@@ -99,8 +104,9 @@ func (x *changeExporter) rewritten(segment uint64, rewrites []rewrite) error {
 	return nil
 }
 
-// isOnlyUser reports whether no other agent depends on the content at from. It compares the stored
-// reference counts with the references of the agent's versions, including deleted versions.
+// isOnlyUser reports whether agent id is the only agent that depends on the keyframe or delta at
+// location from. It compares the stored reference counts with the references of the agent's
+// versions, including deleted versions.
 func (v *View) isOnlyUser(id hawser.AgentID, from table.Place) (bool, error) {
 	refs, segments, err := v.references(id)
 	if err != nil {
@@ -122,7 +128,8 @@ func (v *View) isOnlyUser(id hawser.AgentID, from table.Place) (bool, error) {
 	return segments[from.Segment] != nil, nil
 }
 
-// descendsFrom reports whether the contents of s depend on the content at from.
+// descendsFrom reports whether the deltas of segment s are based, directly or indirectly, on the
+// keyframe or delta at location from.
 func descendsFrom(segments map[uint64]*segmentRecord, s *segmentRecord, from table.Place) bool {
 	for ; s != nil; s = segments[s.parent.Segment] {
 		if s.parent.Segment == from.Segment {
@@ -132,8 +139,8 @@ func descendsFrom(segments map[uint64]*segmentRecord, s *segmentRecord, from tab
 	return false
 }
 
-// references returns the segments that an agent's stored versions depend on. It also counts the
-// references to each content from those versions and segments.
+// references returns the segments that an agent's stored versions depend on. For each keyframe or
+// delta, it also counts how many of those versions and segments refer to it.
 func (v *View) references(id hawser.AgentID) (refs map[table.Place]uint64, segments map[uint64]*segmentRecord, err error) {
 	it, err := v.Snap.Iter(table.VersionKey(nil, id, math.MaxUint64), append(table.VersionKey(nil, id, 0), 0))
 	if err != nil {

@@ -182,7 +182,9 @@ func (s *Save) Apply(tx *table.Tx) (table.Result, error) {
 	return res, err
 }
 
-// begin calls Histories.begin for a save.
+// begin runs the checks that all writes to an agent share, by calling Histories.begin. It treats a
+// request as a retry of the same save only if the state's hash, the messages and the effect
+// outcomes all match.
 func (s *Save) begin(c Histories) (a *table.Agent, res table.Result, done bool, err error) {
 	ended, err := c.Journals.Ended(s.Agent, s.Effects)
 	if err != nil {
@@ -261,8 +263,8 @@ func (s *Save) Check() error {
 	return nil
 }
 
-// storeDelta stores the delta of a save. It appends the delta to the segment of its base if the base
-// is that segment's last content, and otherwise starts a new segment.
+// storeDelta stores the delta of a save. It appends the delta to the segment of its base version if
+// that version is the last in the segment, and otherwise starts a new segment.
 func (c Histories) storeDelta(a *table.Agent, save *Save, content Stored) (at table.Place, refusal, err error) {
 	base, s, refusal, err := c.checkDelta(a, save, content)
 	if err != nil || refusal != nil {
@@ -275,8 +277,8 @@ func (c Histories) storeDelta(a *table.Agent, save *Save, content Stored) (at ta
 	return c.newSegment(base.Place(), s.chain(base.Position), content), nil, nil
 }
 
-// checkDelta checks that the delta of a save can follow its base, and returns the base and its
-// segment. It changes nothing.
+// checkDelta checks that the delta of a save can be stored on top of its base version. It returns
+// the base version and the segment that holds it, and changes nothing.
 func (c Histories) checkDelta(a *table.Agent, save *Save, content Stored) (base *table.VersionRecord, s *segment, refusal, err error) {
 	if base, refusal, err = c.baseOf(a, save); err != nil || refusal != nil {
 		return nil, nil, refusal, err
@@ -326,9 +328,9 @@ func keyframeNeeded(id hawser.AgentID, msg string) error {
 	return &hawser.Error{Code: hawser.CodeKeyframeNeeded, Op: "save", Key: id.String(), Msg: msg + "; save the whole state"}
 }
 
-// StoreContent stores the content of s, which must have been checked, and returns the record of the
-// new version. The new version holds the only reference to the content. StoreContent rejects a
-// delta that cannot follow its base.
+// StoreContent stores the keyframe or delta of save s, which must have been checked, and returns
+// the record of the new version. The new version holds the only reference to that data.
+// StoreContent rejects a delta that cannot be stored on top of its base.
 func (s *Save) StoreContent(c Histories, a *table.Agent, content Stored) (rec *table.VersionRecord, refusal, err error) {
 	if refusal, err := quota.Check(c.Tx, "save", quota.Growth{Agent: a, Bytes: content.Bytes}); err != nil || refusal != nil {
 		return nil, refusal, err
@@ -428,9 +430,9 @@ func (c Histories) assignNumber(a *table.Agent, rec *table.VersionRecord) error 
 	return c.dropVersion(a, old)
 }
 
-// dropVersion removes a version, or the record of a delete. It releases the content. While the
-// number is inside the deduplication window, it keeps a stub record so that retries are still
-// recognized.
+// dropVersion removes a version, or the record of a delete. It releases the version's reference to
+// its keyframe or delta. While the version number is inside the deduplication window, it keeps a
+// stub record so that retries are still recognized.
 func (c Histories) dropVersion(a *table.Agent, rec *table.VersionRecord) error {
 	if rec.State != hawser.VersionGone {
 		c.dropDerived(a.ID, rec)

@@ -9,7 +9,8 @@ import "github.com/hawserdb/hawser/fsm/table"
 // agent. Such a save must be sent on its own.
 func (s *Save) ReplacesClaimCall() bool { return s.IfUnowned || !s.EndLease.IsZero() }
 
-// checkLease refuses a save that would end any lease other than one that holds only the agent's claim.
+// checkLease validates the lease that the save ends, if there is one. It rejects the save unless
+// that lease holds the agent's claim and nothing else.
 func (s *Save) checkLease(c Histories, a *table.Agent) (refusal, err error) {
 	if s.EndLease.IsZero() {
 		return nil, nil

@@ -18,29 +18,31 @@ import (
 type segmentRecord struct {
 	// shared is set permanently when an agent is forked from a version in the segment.
 	shared bool
-	// parent locates the content that the segment's first delta is applied to.
+	// parent locates the keyframe or delta, in another segment, whose state is the base of this
+	// segment's first delta.
 	parent table.Place
-	// base summarizes the delta chain up to parent when the segment was created. A [Replace] may
-	// have shortened the chain since.
+	// base summarizes the delta chain that leads up to the location in the field parent, as it was
+	// when this segment was created. A [Replace] may have shortened that chain since.
 	base record.Chain
-	// first is the position of the first entry.
+	// first is the position of the segment's first keyframe or delta.
 	first uint32
-	// stamp counts the contents that were removed from the segment or replaced. A command that was
-	// prepared for an older stamp is rejected.
+	// stamp counts how often a keyframe or delta of the segment was removed or replaced. The
+	// machine rejects a command that was prepared when the stamp had an older value.
 	stamp uint64
-	// entries describes the segment's contents, in order. Except during an import, it is not empty
-	// and its last entry is referenced.
+	// entries describes the segment's keyframes and deltas, in order. Except during an import, it
+	// is not empty, and a version or another segment refers to its last entry.
 	entries []segmentEntry
 }
 
 // segmentEntry describes one stored content of a segment: a keyframe or a delta.
 type segmentEntry struct {
-	// refs counts the versions that refer to this content, and the segments whose first delta is
-	// based on it.
+	// refs counts the versions that refer to this keyframe or delta, and the segments whose first
+	// delta is based on it.
 	refs uint64
-	// bytes is the length of the content as stored.
+	// bytes is the stored length of the keyframe or delta.
 	bytes uint64
-	// upload identifies the parts that hold the bytes. It is nil for an inline content.
+	// upload is the ID of the upload whose parts hold the keyframe or delta. It is nil if the data
+	// is stored inline.
 	upload *[16]byte
 }
 
@@ -111,11 +113,11 @@ func (e *segmentEntry) fields(f *table.Fields) {
 	}
 }
 
-// tip returns the position of the last entry.
+// tip returns the position of the segment's last keyframe or delta.
 func (s *segmentRecord) tip() uint32 { return s.first + uint32(len(s.entries)-1) }
 
-// entry returns the description of the content at the given position, or nil if the segment has no
-// such content.
+// entry returns the description of the keyframe or delta at the given position, or nil if the
+// segment has no such position.
 func (s *segmentRecord) entry(position uint32) *segmentEntry {
 	if position < s.first || uint64(position-s.first) >= uint64(len(s.entries)) {
 		return nil
@@ -195,7 +197,7 @@ func (c Histories) place(at table.Place) (*segment, error) {
 	return s, err
 }
 
-// placeOf returns the segment that stores the content of an existing version.
+// placeOf returns the segment that stores the keyframe or delta of an existing version.
 func (c Histories) placeOf(rec *table.VersionRecord) (*segment, error) {
 	s, err := segments.Get(c.Tx, rec.Segment)
 	if err != nil {
@@ -215,8 +217,8 @@ func damagedPlace(at table.Place) error {
 	return table.Damaged(fmt.Sprintf("position %d of segment %d", at.Position, at.Segment), table.ErrMalformed)
 }
 
-// newSegment stores the first content of a new segment, which has one
-// reference.
+// newSegment creates a segment, stores its first keyframe or delta with a reference count of one,
+// and returns the location of that data.
 func (c Histories) newSegment(parent table.Place, base record.Chain, content Stored) table.Place {
 	c.State.Segments++
 	s := &segment{segmentRecord: segmentRecord{parent: parent, base: base}, number: c.State.Segments}
@@ -229,7 +231,8 @@ func (c Histories) newSegment(parent table.Place, base record.Chain, content Sto
 	return at
 }
 
-// extend appends the content to segment s, with one reference, and returns its location.
+// extend appends a keyframe or delta to segment s with a reference count of one, and returns its
+// location.
 func (c Histories) extend(s *segment, content Stored) table.Place {
 	s.entries = append(s.entries, content.entry())
 	s.Changed, s.Implied = true, false
@@ -250,7 +253,7 @@ func (c Histories) putContent(at table.Place, content Stored) {
 	c.Set(c.Key, c.Value, content.Data)
 }
 
-// dropContent removes the bytes of an entry.
+// dropContent deletes the stored keyframe or delta at the given location, including its parts.
 func (c Histories) dropContent(at table.Place, e *segmentEntry) {
 	c.Key = contentKey(c.Key[:0], at.Segment, at.Position)
 	c.Delete(c.Key)
@@ -259,13 +262,13 @@ func (c Histories) dropContent(at table.Place, e *segmentEntry) {
 	}
 }
 
-// refer adds a reference to the content at the given position.
+// refer adds a reference to the keyframe or delta at the given position.
 func (s *segment) refer(position uint32) {
 	s.entry(position).refs++
 	s.Changed, s.Implied = true, false
 }
 
-// Release drops a version's reference to its content.
+// Release drops a version's reference to its keyframe or delta.
 func (c Histories) Release(rec *table.VersionRecord) error {
 	if _, err := c.placeOf(rec); err != nil {
 		return err
@@ -273,9 +276,9 @@ func (c Histories) Release(rec *table.VersionRecord) error {
 	return c.release(rec.Place())
 }
 
-// release drops one reference to the content at location at. It then removes unreferenced contents
-// from the end of the segment. If the segment becomes empty, release removes it too, along with its
-// reference to its parent segment.
+// release drops one reference to the keyframe or delta at the given location. It then removes
+// unreferenced entries from the end of the segment. If the segment becomes empty, release removes
+// it too, along with its reference to its parent segment.
 func (c Histories) release(at table.Place) error {
 	for at.Segment != 0 {
 		s, err := c.place(at)

@@ -29,8 +29,8 @@ const reasonUndeleted = "undeleted"
 
 // trashRecord holds the deleted agents that share one name and can still be undeleted.
 type trashRecord struct {
-	// agents holds the agent's record as it was before each delete, with the time of the delete,
-	// oldest first.
+	// agents holds one record for each time that an agent with this name was deleted, oldest first.
+	// Each is the agent's record as it was before the delete, with the time of the delete added.
 	agents []table.AgentRecord
 	// isSafe is set if the record was written at [table.Level3] or later. An older record holds
 	// only one deleted agent, and saves of a new agent with the same name may have dropped some of
@@ -69,8 +69,9 @@ func (u *Undelete) Note() *audit.Note {
 	return &audit.Note{Action: "undelete agent", Subject: u.Agent}
 }
 
-// Apply makes the deleted versions visible again, by lowering the agent's floor to its value before
-// the delete. The version numbers that the deletes used up are not reused.
+// Apply makes the deleted versions visible again. It does so by lowering the agent's Floor, the
+// version number up to which versions count as deleted, to its value before the delete. The version
+// numbers that the deletes used up are not reused.
 func (u *Undelete) Apply(tx *table.Tx) (table.Result, error) {
 	c := Of(tx)
 	if !table.ValidAgent(u.Agent) {
@@ -142,7 +143,8 @@ func (c Histories) prepend(earlier, a *table.AgentRecord) error {
 	return c.releaseJournal(earlier)
 }
 
-// undeleteResult returns the result for a live agent.
+// undeleteResult returns the result of an Undelete, which describes the head version of the now
+// live agent a.
 func (c Histories) undeleteResult(a *table.Agent) (table.Result, error) {
 	rec, err := c.Record(a.ID, a.Live)
 	if err != nil || rec == nil {
@@ -254,8 +256,8 @@ func (c Histories) releaseJournal(was *table.AgentRecord) error {
 	return c.Journals.Leave(&table.Agent{AgentRecord: *was})
 }
 
-// Reclaimable returns the number up to which an agent's versions can be freed, because they cannot
-// be undeleted.
+// Reclaimable returns the version number up to which an agent's deleted versions can be freed,
+// because they can no longer be undeleted.
 func (c Histories) Reclaimable(a *table.Agent) (uint64, error) {
 	g, err := c.trash(a.ID)
 	if err != nil || g == nil {

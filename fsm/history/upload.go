@@ -37,8 +37,8 @@ type uploadRecord struct {
 	touched int64
 }
 
-// Part stages one part of a content that is too long for one log entry. Every part except the last
-// has record.PartSize bytes. Staging a part again is harmless.
+// Part stages one part of a keyframe or delta that is too long for one log entry. Every part except
+// the last has record.PartSize bytes. Staging a part again is harmless.
 type Part struct {
 	Upload [16]byte
 	Index  uint32
@@ -93,8 +93,8 @@ type upload struct {
 	id [16]byte
 	// open is set if the upload has a stored record, which means that no save has used it yet.
 	open bool
-	// put holds the checksums of the parts that the batch wrote. dropped is set if the batch
-	// deleted the parts stored in the engine.
+	// put holds the checksum of each part of this upload that the current batch has written, by
+	// part index. dropped is set if the batch has deleted the parts that were stored before it.
 	put     map[uint32]uint32
 	dropped bool
 }
@@ -219,7 +219,8 @@ func (u *upload) touch(now int64) {
 	}
 }
 
-// Stored is a content that is ready to be stored: its bytes are inline or in a complete upload.
+// Stored is a keyframe or delta that is ready to be stored: its bytes are inline or in a complete
+// upload.
 type Stored struct {
 	record.Content
 	upload *upload
@@ -234,8 +235,9 @@ func (s Stored) entry() segmentEntry {
 	return e
 }
 
-// Staged checks that all bytes of a content are available, either inline or as uploaded parts. It
-// changes nothing. An import stores the text of a refusal, so never reword these texts.
+// Staged checks that all bytes of a keyframe or delta are available, either inline or as uploaded
+// parts. It changes nothing. Never reword its refusals: an import stores their text, so replicas of
+// different releases would diverge.
 func (c Histories) Staged(content record.Content) (s Stored, refusal, err error) {
 	s = Stored{Content: content, Bytes: uint64(len(content.Data))}
 	if content.Parts == 0 {
@@ -255,8 +257,8 @@ func (c Histories) Staged(content record.Content) (s Stored, refusal, err error)
 	return s, nil, nil
 }
 
-// takeUpload marks upload u as used by a content, so that its parts no longer count toward the
-// limit on staged bytes.
+// takeUpload marks upload u as used by a stored keyframe or delta, so that its parts no longer
+// count toward the limit on staged bytes.
 func (c Histories) takeUpload(u *upload) {
 	c.State.Staged -= u.bytes
 	u.open, u.Changed, u.uploadRecord = false, true, uploadRecord{}

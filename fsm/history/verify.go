@@ -17,7 +17,7 @@ import (
 	"github.com/hawserdb/hawser/internal/storage/engine"
 )
 
-// maxVerify limits the numbers that one [View.Verify] call covers.
+// maxVerify limits how many version numbers one [View.Verify] call covers.
 const maxVerify = 1024
 
 // Verdict is the result of [View.Verify] for one version.
@@ -218,7 +218,7 @@ func (b *rebuilder) start(at table.Place, content record.Content) (int64, error)
 	return parts.bytes, nil
 }
 
-// partsReader reads the data of a content, whether inline or in parts.
+// partsReader reads the data of a keyframe or delta, whether inline or in parts.
 type partsReader struct {
 	v       *View
 	content record.Content
@@ -279,7 +279,8 @@ func (v *View) loadPart(upload [16]byte, index uint32) ([]byte, error) {
 	return part, err
 }
 
-// deltaChain returns the places that a version is rebuilt from, keyframe first, and the version's segment.
+// deltaChain returns the locations of the keyframe and the deltas from which a version is rebuilt,
+// keyframe first. It also returns the segment that holds the version.
 func (v *View) deltaChain(rec *table.VersionRecord) (chain []table.Place, segment segmentRecord, err error) {
 	at := rec.Place()
 	for from := at; from.Segment != 0; {
@@ -304,9 +305,9 @@ func (v *View) deltaChain(rec *table.VersionRecord) (chain []table.Place, segmen
 	return chain, segment, nil
 }
 
-// content returns the content at a place, and verifies the checksum of inline data. For a missing
-// or malformed content it returns hawser.ErrCorrupt, because other replicas may have an intact
-// copy.
+// content returns the keyframe or delta at the given location, and verifies the checksum of inline
+// data. If the data is missing or malformed, it returns hawser.ErrCorrupt, because other replicas
+// may have an intact copy.
 func (v *View) content(at table.Place) (record.Content, error) {
 	raw, ok, err := v.Snap.Get(contentKey(nil, at.Segment, at.Position))
 	if err != nil {
@@ -334,10 +335,10 @@ func corruptBytes(msg string) error {
 	return &hawser.Error{Code: hawser.CodeCorrupt, Op: "content", Msg: msg}
 }
 
-// Contents verifies versions by reading only their contents, and not their version records. Reading
-// only contents is faster: the contents of a segment are adjacent in the store, and so are new
-// segments, while the records of many agents are spread over all files. A Contents is not safe for
-// concurrent use, and must be closed before its view.
+// Contents verifies versions by reading only their keyframes and deltas, and not their version
+// records. That is faster: the keyframes and deltas of a segment are adjacent in the store, and so
+// are new segments, while the records of many agents are spread over all files. A Contents is not
+// safe for concurrent use, and must be closed before its view.
 type Contents struct {
 	it    *engine.Iterator
 	limit int64
@@ -348,7 +349,8 @@ type Contents struct {
 	state, spare []byte
 }
 
-// Contents returns a Contents that rebuilds states of at most limit bytes.
+// Contents returns a [Contents], which verifies versions from their keyframes and deltas alone. It
+// rebuilds states of at most limit bytes.
 func (v *View) Contents(limit int64) (*Contents, error) {
 	it, err := v.Snap.Iter([]byte{table.PrefixSegment}, []byte{table.PrefixSegment + 1})
 	return &Contents{it: it, limit: limit}, err

@@ -86,7 +86,7 @@ func (v *View) describe(id hawser.AgentID, rec table.AgentRecord) (hawser.Agent,
 	return a, nil
 }
 
-// chain returns a version record that must exist.
+// chain returns the record of an agent's version. It reports a missing record as corruption.
 func (v *View) chain(id hawser.AgentID, number uint64) (*table.VersionRecord, error) {
 	var scratch []byte
 	rec, err := table.ReadVersion(v.Snap, &scratch, id, number)

@@ -49,7 +49,7 @@ func (c Inboxes) Export(s table.Selection, yield func(snapshot.Item) error) erro
 type exporter struct {
 	yield  func(snapshot.Item) error
 	id     hawser.AgentID // agent of the current inbox
-	box    *inboxRecord   // nil before the first inbox
+	box    *inboxRecord   // the record of the inbox being exported; nil before the first inbox
 	floors []*snapshot.Inbox
 }
 
@@ -81,7 +81,7 @@ func (x *exporter) message(ref hawser.VersionRef, value []byte) error {
 	if x.box == nil || x.id != ref.Agent {
 		return table.DamagedKey("inbox", ref.Agent, 0)
 	}
-	if ref.Number <= x.box.floor { // skip a message that was deleted with its agent
+	if ref.Number <= x.box.floor { // skip a message that was deleted with its agent but is still stored
 		return nil
 	}
 	m, err := table.Parse[messageRecord](value)
@@ -165,7 +165,7 @@ func (c Inboxes) exportChangedMessage(ref hawser.VersionRef, value []byte, put i
 func exportChangedSession(key, value []byte, put increment.Put) error {
 	ref, ok := splitSessionKey(key)
 	switch {
-	case !ok || ref.Session.IsZero(): // the key of a counter
+	case !ok || ref.Session.IsZero(): // this key holds a session counter, not a session
 		return nil
 	case value == nil:
 		return put(increment.SessionKey(ref.Namespace, ref.Session), nil)

@@ -57,9 +57,9 @@ func startInbox(floor uint64) inboxRecord {
 type messageRecord struct {
 	sent     int64
 	revision uint64
-	// from and version identify the sending agent, and id is the message's ID in a session. A
-	// message emitted by a save has no id. A message that an agent sends between two saves has
-	// both.
+	// from and version are the name and version number of the agent that sent the message. id is
+	// the message's ID in the sender's session. A message that a save emits has no id. A message
+	// that an agent sends between two saves has all three fields.
 	from     string
 	version  uint64
 	id       hawser.MessageID
@@ -160,7 +160,7 @@ func (c Inboxes) inboxFloor(namespace string) (uint64, error) {
 	return floor.n, err
 }
 
-// countRecord is a number that is stored by itself.
+// countRecord is a stored record that consists of a single number.
 type countRecord struct{ n uint64 }
 
 // Fields implements [table.Record].
@@ -302,7 +302,8 @@ func (c Inboxes) consume(id hawser.AgentID, numbers []uint64, token uint64) erro
 	return nil
 }
 
-// oldest returns the number of the oldest message, from box.first on.
+// oldest returns the number of the oldest message that is still in the inbox. It searches from the
+// number box.first on.
 func (c Inboxes) oldest(id hawser.AgentID, box inboxRecord) (uint64, error) {
 	found := box.last + 1
 	if box.count == 0 {
@@ -363,8 +364,8 @@ func (c Inboxes) Reclaim(id hawser.AgentID, limit uint64) (done bool, err error)
 	return done, nil
 }
 
-// Left reports whether an inbox has pending messages, and whether it has deleted messages that have
-// not been reclaimed.
+// Left reports whether an agent's inbox has pending messages, and whether it has deleted messages
+// whose storage has not been freed yet.
 func (c Inboxes) Left(id hawser.AgentID) (messages, garbage bool, err error) {
 	box, err := c.inbox(id)
 	return box.count > 0, box.cleared < box.floor, err

@@ -105,9 +105,9 @@ func checkMessage(op string, to hawser.AgentID, labels map[string]string, payloa
 // sequence, the sender's fence, the agent, and inbox capacity.
 func (s *SendMessage) Apply(tx *table.Tx) (table.Result, error) { return s.Send(tx, nil) }
 
-// Send implements Apply. If create is not nil, the recipient need not exist. Send then calls create
-// with the sending instance after all other checks, and create either creates the recipient or
-// changes nothing.
+// Send does the work of [SendMessage.Apply]. If the function create is not nil, the recipient need
+// not exist. Send then calls create with the name of the sending instance, after all other checks
+// have passed. create must either create the recipient or change nothing.
 func (s *SendMessage) Send(tx *table.Tx, create func(instance string) (refusal, err error)) (table.Result, error) {
 	c := Inboxes{tx}
 	if err := s.check(); err != nil {
@@ -268,7 +268,7 @@ func (c Inboxes) checkOwn(agent hawser.AgentID, consume []uint64, count, size ui
 		if err != nil {
 			return nil, err
 		}
-		limit += m.size() // checkConsume has verified that the message exists
+		limit += m.size() // consuming the message frees its size; m is not nil, because checkConsume has verified that it exists
 	}
 	if box.count+count > maxInbox+uint64(len(consume)) || box.bytes+size > limit {
 		return &hawser.Error{Code: hawser.CodeOverloaded, Op: "emit", Key: agent.String(), Msg: "the agent's own inbox is full; consume messages first"}, nil
@@ -276,7 +276,8 @@ func (c Inboxes) checkOwn(agent hawser.AgentID, consume []uint64, count, size ui
 	return nil, nil
 }
 
-// Move consumes and emits messages of an agent whose new version is rec.
+// Move removes the messages that a save consumes from the agent's inbox, and delivers the messages
+// that the save emits. rec is the version that the save creates.
 func (c Inboxes) Move(agent hawser.AgentID, consume []uint64, emit []Emission, rec *table.VersionRecord) error {
 	var token uint64
 	if rec.Epoch != 0 {

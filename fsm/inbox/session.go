@@ -223,7 +223,7 @@ func (c Inboxes) sessions(pool string) (uint64, error) {
 	if err != nil || value == nil {
 		return 0, err
 	}
-	n, err := table.Parse[countRecord](value) // all counters share this encoding
+	n, err := table.Parse[countRecord](value) // countRecord is the encoding of any single stored number, including a session counter
 	if err != nil {
 		err = table.Damaged(fmt.Sprintf("number of sessions of %q", pool), err)
 	}

@@ -44,8 +44,8 @@ func (s *Set) Fields(f *table.Fields) {
 // Series summarizes the metric sets that an agent has reported. Times are machine time in Unix
 // nanoseconds.
 type Series struct {
-	// Count counts the metric sets that the agent has reported since the time Begun. It is 0 if the
-	// agent has none.
+	// Count is the number of metric reports that the agent has made since the time in the field
+	// Begun. It is 0 if the agent has made none.
 	Count uint64
 	Begun int64
 	// Odd is the number of anomalous metric sets in the latest burst of anomalies, which lasted

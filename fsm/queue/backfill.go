@@ -36,8 +36,8 @@ func backfillKey(scope hawser.AgentID) []byte {
 	return append(keyOf(familyBackfill, scope.Namespace), scope.Name...)
 }
 
-// StartBackfill records that the entries of the agents under a prefix may be outdated. The zero scope
-// selects all agents.
+// StartBackfill schedules the reindexing of the agents under the prefix scope, because their
+// entries in the index of due agents may be outdated. The zero scope selects all agents.
 func (x Index) StartBackfill(scope hawser.AgentID) error {
 	if x.State.Level < table.Level4 || x.State.Agents == 0 {
 		return nil

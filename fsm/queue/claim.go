@@ -131,8 +131,8 @@ type selection struct {
 // source is a queue from which a [Claim] takes agents.
 type source struct {
 	Candidate
-	// name is the name of the queue's next due agent. If isStale is set, name and Time must be read
-	// again.
+	// name is the name of the queue's next due agent, and the field Time is its due time. If
+	// isStale is set, both are out of date and must be read again.
 	name    string
 	isStale bool
 	granted uint32
@@ -209,7 +209,7 @@ func (s *selection) grant(id hawser.AgentID, lease hawser.LeaseID, isRepeated bo
 		return table.DamagedOr(err, "record", id, a.Live)
 	}
 	if _, hasLease := head.RunLease(); hasLease {
-		a.Fenced = wasFenced // the agent's other writers use no claims
+		a.Fenced = wasFenced // leave the agent's fencing as it was, because the other writers of an agent with a lease label use no claims
 	}
 	if err := s.Refresh(); err != nil {
 		return err
@@ -269,8 +269,9 @@ func (s *selection) bestSource() (best *source, err error) {
 }
 
 // isLimited reports whether a concurrency or rate limit currently forbids claiming a due agent.
-// That is possible only for an agent that is listed directly in its queue, because its limit
-// already had maxLanes waiting lists.
+// Normally, an agent with a limit waits in one of the limit's waiting lists (lanes), and isLimited
+// returns false for it. The check matters only for an agent that was put directly into its queue
+// because its limit already had maxLanes such lists.
 func (x Index) isLimited(id hawser.AgentID) (bool, error) {
 	e, err := x.entry(id)
 	if err != nil || e.isLaned || e.bounds == (bounds{}) {

@@ -33,7 +33,8 @@ type placement struct {
 	prefix, topic, limit string
 	bounds
 	isRunning bool
-	// lease is set if the agent is running without a claim; see [hawser.LabelLease].
+	// lease is the lease named in the label [hawser.LabelLease], if the agent is running under that
+	// lease without a claim. Otherwise it is zero.
 	lease hawser.LeaseID
 	// time is the time from which an unclaimed agent is due.
 	time int64
@@ -99,7 +100,8 @@ func (x Index) Refresh() error {
 	return nil
 }
 
-// refresh updates the entry of an agent, and reports whether the entry changed. edit may be nil.
+// refresh recomputes an agent's entry in the index of due agents, and reports whether the entry
+// changed. If edit is not nil, it may change the entry's data about earlier claims.
 func (x Index) refresh(id hawser.AgentID, edit func(*attempts)) (changed bool, err error) {
 	a, err := x.Agent(id)
 	if err != nil {
@@ -161,9 +163,9 @@ func (x Index) derive(a *table.Agent, old *entry, edit func(*attempts)) (e entry
 	return e, 0, nil
 }
 
-// at returns a copy of e.attempts, updated for an agent whose newest version has the given number.
-// A new version resets the postponement and the failure count. If edit is not nil, it may change
-// the copy.
+// at returns a copy of e.attempts, the agent's claim and postponement data, as it applies when the
+// agent's newest version has the given number. If that version is new, the postponement and the
+// failure count are reset. If edit is not nil, it may change the copy.
 func (e *entry) at(version uint64, edit func(*attempts)) attempts {
 	a := e.attempts
 	if a.version != version {
@@ -175,12 +177,13 @@ func (e *entry) at(version uint64, edit func(*attempts)) attempts {
 		a = edited
 	}
 	if a.version = version; a.notBefore == 0 && a.failures == 0 {
-		a.version = 0 // clear the version, so that the index entry does not change with every save of a claimed agent
+		a.version = 0 // without a postponement or failure the version number is not needed, so clear it; otherwise the index entry would change with every save of a claimed agent
 	}
 	return a
 }
 
-// dueTime returns the time from which an unclaimed agent is due, or never, and the reason.
+// dueTime returns the time at which an unclaimed agent becomes due, and the reason why it does. The
+// time is the constant never if the agent does not become due.
 func (x Index) dueTime(id hawser.AgentID, head *table.VersionRecord, r rules, a attempts) (at int64, reason hawser.DueReason, err error) {
 	if r.isFinished {
 		return never, 0, nil
@@ -253,7 +256,7 @@ func (x Index) remove(id hawser.AgentID, e *entry, isGranted bool) error {
 	} else if !e.isRunning {
 		x.Drop(s.in(of.key(familyTimeline)))
 	}
-	if !isGranted { // after a grant, the next scan needs the exact bounds, and the release removes the name
+	if !isGranted { // remove the agent's name from the queue's scan bounds, except after a claim: the next scan then needs the exact bounds, and the name is removed when the claim is released
 		q.front.forget(id.Name)
 		q.timerFront.forget(id.Name)
 	}

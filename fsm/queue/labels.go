@@ -16,7 +16,8 @@ import (
 // Runs is the prefix of the queues of durable runs.
 const Runs = "runs"
 
-// RunFormat precedes the name of a workflow in the topic of runs that have format 3.
+// RunFormat is the prefix of the workflow name in the queue topic of a durable run that is stored
+// in version 3 of the run format.
 const RunFormat = "v3:"
 
 // These rules for labels are part of [table.Level4] and must not change.
@@ -44,7 +45,8 @@ type rules struct {
 	// wake is the agent's wake time in Unix nanoseconds, or the constant never.
 	wake               int64
 	listen, isFinished bool
-	// hasLease is set if the agent is due once lease has ended; see [hawser.LabelLease].
+	// hasLease is set if the agent becomes due when the lease in the field lease ends; see
+	// [hawser.LabelLease].
 	hasLease bool
 	lease    hawser.LeaseID
 }
@@ -83,7 +85,8 @@ func (x Index) rulesOf(id hawser.AgentID, head *table.VersionRecord) (r rules, o
 	return r, true, nil
 }
 
-// runWake returns the wake time of a durable run, whose label is in seconds.
+// runWake returns the wake time of a durable run in Unix nanoseconds. The run's label "wake" gives
+// that time in seconds.
 func runWake(labels map[string]string) int64 {
 	if needsCleanup(labels) {
 		return 0

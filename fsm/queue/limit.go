@@ -36,14 +36,16 @@ type limit struct {
 // unclaimed agents of that topic that have the limit.
 type lane struct {
 	topic string
-	// ready counts the agents in this waiting list that were already due when they were indexed.
+	// ready counts the agents in this waiting list that were already due when they were added to
+	// the index of due agents.
 	ready uint64
 	// head is the agent with the earliest due time in this waiting list. bounds holds that agent's
 	// concurrency and rate limits.
 	head slot
 	bounds
-	// listed is the due time under which the first agent of this waiting list appears in its queue.
-	// It is the constant never if the agent does not appear there.
+	// listed is the due time with which the first agent of this waiting list is entered in the list
+	// of its queue, where claims can find it. It is the constant never if the agent is not entered
+	// there.
 	listed int64
 }
 
@@ -90,9 +92,9 @@ func (x Index) limit(namespace string, e *entry) (*limit, error) {
 	return l, err
 }
 
-// editLimit calls edit with the record of the limit that index entry e names. It then stores the
-// record, and reschedules the first waiting agent of each topic for the time at which the limit
-// allows its claim.
+// editLimit loads the record of the concurrency or rate limit that applies to index entry e, calls
+// edit with it, and stores it. For each topic, it also reschedules the first agent that waits for
+// the limit, to the time at which the limit allows claiming that agent.
 func (x Index) editLimit(namespace string, e *entry, edit func(*limit) error) error {
 	l, err := x.limit(namespace, e)
 	if err != nil {
@@ -119,8 +121,8 @@ func (x Index) editLimit(namespace string, e *entry, edit func(*limit) error) er
 	return x.sweepUnused()
 }
 
-// relist reschedules the first agent of the waiting list n in its queue, for the time at which
-// limit l allows the agent to be claimed.
+// relist updates the time at which the first agent of waiting list n is due in its queue. The new
+// time is when the concurrency or rate limit l allows the agent to be claimed.
 func (x Index) relist(l *limit, n *lane) error {
 	at := max(n.head.time, l.allows(n.bounds))
 	if at == n.listed {
@@ -177,8 +179,8 @@ func (x Index) join(l *limit, e *entry, s slot, granted int64) {
 	}
 }
 
-// leave records that an agent no longer uses limit l. The agent must be claimed, or be in one of
-// the limit's waiting lists (lanes).
+// leave records that an agent no longer counts toward the concurrency or rate limit l. The agent
+// must be claimed, or be in one of the limit's waiting lists (lanes).
 func (x Index) leave(l *limit, e *entry, s slot) error {
 	if e.isRunning {
 		l.running--

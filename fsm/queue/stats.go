@@ -144,7 +144,8 @@ type Backlog struct {
 	// Oldest is the agent that has been due longest, and Since is the time from which it is due.
 	Oldest hawser.AgentID
 	Since  time.Time
-	// IsBusy is set if an agent in any queue with the same prefix is claimed.
+	// IsBusy is set if an agent is claimed in this queue or in another queue with the same name
+	// prefix.
 	IsBusy bool
 }
 

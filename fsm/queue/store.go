@@ -30,7 +30,8 @@ type ID struct{ Namespace, Prefix, Topic string }
 
 func (q ID) key(family byte) []byte { return keyOf(family, q.Namespace, q.Prefix, q.Topic) }
 
-// keyOf returns the key that consists of the parts, each followed by a zero byte.
+// keyOf returns a key in the index of due agents. The key has the byte family after its prefix, and
+// then the parts, each followed by a zero byte.
 func keyOf(family byte, parts ...string) []byte {
 	key := append(make([]byte, 0, 96), table.PrefixDueIndex, family)
 	for _, part := range parts {
@@ -56,8 +57,9 @@ func (s *slot) lowerTo(other slot) {
 	}
 }
 
-// forget removes an agent's name from the bound s, so that the name does not outlive a purge. The
-// bound can only become lower.
+// forget clears the name in s, a position at which scans of a queue begin, if it is the given
+// agent's name. The name of a purged agent thus does not remain stored. Clearing it can only move
+// the position earlier.
 func (s *slot) forget(name string) {
 	if s.name == name {
 		s.name = ""
@@ -85,8 +87,8 @@ func (x Index) scanList(list []byte, from slot, until int64, yield func(s slot, 
 	})
 }
 
-// first returns the earliest entry that [Index.scanList] would yield for the same arguments. If
-// there is none, the result's time is the constant never.
+// first returns the earliest agent that [Index.scanList] would yield for the same arguments. If
+// there is no such agent, the time in the result is the constant never.
 func (x Index) first(list []byte, from slot, until int64) (slot, error) {
 	found := slot{time: never}
 	err := x.scanList(list, from, until, func(s slot, _ []byte) (bool, error) {

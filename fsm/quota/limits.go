@@ -25,7 +25,8 @@ type Limited struct {
 	hawser.Limits
 }
 
-// Fields implements [table.Record]. It omits Saves, which the enclosing record encodes at its end.
+// Fields implements [table.Record]. It omits the field Saves, because the list that contains l
+// encodes that field after all of its entries.
 func (l *Limited) Fields(f *table.Fields) {
 	f.String(&l.Identity, &l.Namespace)
 	f.Uint(&l.Bytes, &l.Agents, &l.Versions, &l.Requests, &l.Traffic, &l.Streams)
@@ -35,7 +36,8 @@ func (l *Limited) compare(other Limited) int {
 	return cmp.Or(cmp.Compare(l.Namespace, other.Namespace), cmp.Compare(l.Identity, other.Identity))
 }
 
-// list is the stored form of all limits, in order.
+// list is the stored form of the limits of all identities and namespaces, sorted by namespace and
+// then identity.
 type list struct{ limited []Limited }
 
 // Fields implements [table.Record].
@@ -44,7 +46,7 @@ func (l *list) Fields(f *table.Fields) {
 	for i := range table.Items(f, 8, &l.limited) {
 		l.limited[i].Fields(f)
 	}
-	if f.More(l.hasSaves()) { // added in table.Level3
+	if f.More(l.hasSaves()) { // the limits on saves were added in table.Level3, so they come last
 		for i := range l.limited {
 			f.Uint(&l.limited[i].Saves)
 		}

@@ -22,7 +22,8 @@ type Count struct{ Namespace string }
 // Fields implements [table.Record].
 func (c *Count) Fields(f *table.Fields) { f.String(&c.Namespace) }
 
-// Apply counts up to 1,000 agents. It changes nothing that a user can see.
+// Apply adds up to 1,000 more agents to the namespace's usage totals. It changes nothing that a
+// user can see.
 func (c *Count) Apply(tx *table.Tx) (table.Result, error) {
 	value, err := tx.Get(listKey())
 	if err != nil {
@@ -69,7 +70,7 @@ func count(tx *table.Tx, namespace string, limit hawser.Limits) (table.Result, e
 func countMore(tx *table.Tx, u *table.Usage) error {
 	var loaded []*table.Agent
 	for _, a := range tx.Seen() {
-		if err := tx.Account(a); err != nil { // apply the agent's pending changes to the totals before the counted range grows
+		if err := tx.Account(a); err != nil { // add the agent's pending changes to the usage totals now, before more agent names count as included in those totals
 			return err
 		}
 		if a.ID.Namespace == u.Namespace && a.ID.Name > u.Upto {
@@ -83,7 +84,8 @@ func countMore(tx *table.Tx, u *table.Usage) error {
 		return err
 	}
 	left := maxCounted
-	// take counts an agent unless the limit is reached.
+	// The function take adds a live agent to the usage totals. It returns false if this command has
+	// already counted maxCounted agents.
 	take := func(name string, a *table.AgentRecord) bool {
 		if a.Live == 0 {
 			return true
@@ -108,7 +110,7 @@ func countMore(tx *table.Tx, u *table.Usage) error {
 			loaded = loaded[1:]
 		}
 		if !more || len(loaded) > 0 && loaded[0].ID.Name == id.Name {
-			continue // this batch has loaded the agent, so its pending state is counted instead
+			continue // skip the stored record, because this batch has loaded the agent and its pending state is counted instead
 		}
 		var rec table.AgentRecord
 		if table.Decode(it.Value(), &rec) != nil {

@@ -20,7 +20,7 @@ const (
 	maxBytes = 64 << 20
 	// maxAppends limits the appends to one stream per second.
 	maxAppends = 200
-	// maxWriters is the number of writers whose retries a stream recognizes.
+	// maxWriters is the number of recent writers for which a stream can recognize a retried append.
 	maxWriters = 16
 	// maxTTL limits the lifetime of an event.
 	maxTTL = 366 * 24 * time.Hour
@@ -28,8 +28,9 @@ const (
 
 const opAppend = "append to stream"
 
-// Append adds events to an agent's stream. Result.Number is the number of the stream's newest event.
-// Result.Begun is set if the command has the first chunk of an attempt, or the first after a pause.
+// Append adds events to an agent's stream. Result.Number is the number of the stream's newest
+// event. Result.Begun is set if the command contains the first output chunk of a step's attempt, or
+// the first chunk after the stream was idle.
 type Append struct {
 	Agent hawser.AgentID
 	// Fence is the token of the writer's claim, or 0.
@@ -40,7 +41,7 @@ type Append struct {
 	Sequence uint64
 	// TTL replaces the lifetime of the stream's events.
 	TTL time.Duration
-	// Close ends the stream after Entries.
+	// Close ends the stream after the events in Entries have been appended.
 	Close bool
 	// Entries holds values that the proposing node has validated as JSON without line breaks.
 	Entries []hawser.StreamEntry
@@ -67,8 +68,8 @@ func (c *Append) Traits() table.Traits {
 	return table.Traits{Bytes: size, Grows: size > 0}
 }
 
-// growth returns the size of the entries that count against limits. Resets do not count, so that a
-// writer can always withdraw its chunks.
+// growth returns the number of bytes of the append that count against limits. Entries that reset a
+// step do not count, so that a writer can always withdraw its output.
 func (c *Append) growth() (size int) {
 	for i := range c.Entries {
 		if e := &c.Entries[i]; !e.Reset {
@@ -130,15 +131,16 @@ func (c *Append) Apply(tx *table.Tx) (table.Result, error) {
 		s.rerunOf = head.Number
 	}
 	s.isClosed = c.Close || s.isClosed && !hasChunks
-	if s.isClosed && s.due == 0 { // lets Expire remove the record if the agent never gets a version
+	if s.isClosed && s.due == 0 { // schedule an expiry, so that Expire removes the stream's record if the agent never gets a version
 		s.schedule(tx, tx.State.Time+s.ttl)
 	}
 	res.Number, res.Begun = s.last, w.beginsAttempt || wasIdle && hasChunks
 	return res, s.store(tx, w.runs)
 }
 
-// checkWriter rejects a former owner and a missing agent. It also rejects chunks for a finished agent,
-// unless the writer has claimed the agent afterwards to run it again.
+// checkWriter rejects an append if the writer no longer owns the agent, or if the agent does not
+// exist. It also rejects output for a finished agent, unless the writer has claimed the agent
+// afterwards to run it again.
 func (c *Append) checkWriter(tx *table.Tx, a *table.Agent, head *table.VersionRecord, hasChunks bool) (refusal, err error) {
 	claims := claim.Claims{Tx: tx}
 	if _, refusal, err := claims.Authorise(opAppend, a, claim.Authority{Fence: c.Fence}); err != nil || refusal != nil {
@@ -173,12 +175,13 @@ func (c *Append) checkLimits(tx *table.Tx, s *record) (refusal, err error) {
 	return quota.CheckStream(tx, opAppend, c.Agent, size)
 }
 
-// register records the request in the stream.
+// register counts the append toward the stream's rate limit, and remembers its writer and sequence
+// number so that a retry is recognized.
 func (c *Append) register(s *record, now int64, epoch uint64) {
 	if now-s.window >= int64(time.Second) {
 		s.window, s.appends = now, 0
 	}
-	if s.writersEpoch != epoch { // the fence rejects the retries of earlier owners
+	if s.writersEpoch != epoch { // forget the writers of earlier claims; the fence already rejects their retries
 		s.writers, s.writersEpoch = nil, epoch
 	}
 	s.writers = slices.DeleteFunc(s.writers, func(w writer) bool { return w.id == c.Writer })

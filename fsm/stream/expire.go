@@ -14,8 +14,8 @@ import (
 const (
 	// MaxExpired is the max number of streams in one [Expire].
 	MaxExpired = 64
-	// expireBudget limits the work of one [Expire], in bytes. Each batch costs batchCost in addition
-	// to its size.
+	// expireBudget limits the work of one [Expire], in bytes. Each stored batch of events that the
+	// command removes counts as its size plus batchCost.
 	expireBudget, batchCost = 2 << 20, 2 << 10
 	// expireRounds is the max number of times per TTL that the events of a stream are expired.
 	expireRounds = 32
@@ -24,7 +24,8 @@ const (
 // Due returns up to [MaxExpired] agents whose streams need an [Expire] at the time now.
 func Due(view *table.Tx, now time.Time) (ids []hawser.AgentID, err error) {
 	err = view.Scan(duePrefix(), dueKey(now.UnixNano(), hawser.AgentID{}), func(key, _ []byte) (bool, error) {
-		// SplitAgentKey skips one byte, which here is the last byte of the time.
+		// The key has an 8-byte time before the agent's name. Skip only 7 bytes of it, because
+		// SplitAgentKey ignores the first byte of its argument.
 		id, ok := table.SplitAgentKey(key[min(len(duePrefix())+7, len(key)):])
 		if !ok {
 			return false, table.Damaged("expiry index of streams", table.ErrMalformed)
@@ -66,7 +67,8 @@ func (c *Expire) Apply(tx *table.Tx) (table.Result, error) {
 	return res, nil
 }
 
-// expire removes old batches until the budget is used up, and schedules the next expiry.
+// expire removes the stream's expired batches of events until the byte budget is used up. It then
+// schedules the stream's next expiry.
 func (s *record) expire(tx *table.Tx, budget *int) error {
 	var (
 		old         []uint64
@@ -111,7 +113,8 @@ func (s *record) expire(tx *table.Tx, budget *int) error {
 	return nil
 }
 
-// expireSteps removes the records of those named steps whose chunks have all expired.
+// expireSteps deletes the record of each listed step of the stream if all output chunks of that
+// step have expired.
 func (s *record) expireSteps(tx *table.Tx, steps []string) error {
 	for _, name := range steps {
 		known, err := s.step(tx, name)
@@ -125,8 +128,9 @@ func (s *record) expireSteps(tx *table.Tx, steps []string) error {
 	return nil
 }
 
-// retire handles a stream without events. An agent without a version cannot be deleted, so its
-// stream's record is removed here once the agent has no owner.
+// retire handles a stream that has no events left. Normally the stream's record is removed when its
+// agent is deleted. An agent without a version cannot be deleted, so retire removes the record of
+// such an agent once it has no owner.
 func (s *record) retire(tx *table.Tx) error {
 	a, err := tx.Agent(s.id)
 	switch {

@@ -13,7 +13,7 @@ func (c *SetKey) Fields(f *table.Fields) { f.Raw(c.Key[:]) }
 
 func signingKey() []byte { return []byte{table.PrefixStream, 'k'} }
 
-// Apply stores the key.
+// Apply stores the key that signs the URLs of streams, unless the cluster already has one.
 func (c *SetKey) Apply(tx *table.Tx) (table.Result, error) {
 	key, err := Key(tx)
 	if err == nil && key == nil {

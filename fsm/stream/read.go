@@ -16,11 +16,12 @@ const pageEvents, pageBytes = 500, 64 << 10
 
 // Page describes a stream, and holds some of its events.
 type Page struct {
-	// Begun is the number before the stream's first event, or 0 if the agent has no stream. The
-	// stored events have the numbers in (Expired, Last].
+	// Begun is one less than the number of the stream's first event, or 0 if the agent has no
+	// stream. The events that are still stored have the numbers in (Expired, Last].
 	Begun, Expired, Last uint64
 	Events               []hawser.StreamEvent
-	// End is the reason why the stream ends after the event Last, or empty.
+	// End is the reason why the stream has ended, or empty if it has not. The field Last is then
+	// the number of the final event.
 	End string
 	// Created is the time of the agent's first version, or 0 if the agent has no version.
 	Created int64

@@ -21,7 +21,8 @@ type edit struct {
 	stream *record
 	agent  *table.Agent
 	runs   []run
-	// beginsAttempt is set if runs has the first chunk of an attempt.
+	// beginsAttempt is set if the events in the field runs include the first output chunk of a new
+	// attempt of a step.
 	beginsAttempt bool
 }
 
@@ -30,7 +31,7 @@ func (w *edit) add(r run) {
 	w.stream.last += r.events()
 }
 
-// apply adds the events of one entry.
+// apply adds to the stream the events that one entry of an append request produces.
 func (w *edit) apply(e *hawser.StreamEntry) error {
 	if e.Step == "" {
 		w.applyToTurn(e)
@@ -86,14 +87,17 @@ func (w *edit) applyToTurn(e *hawser.StreamEntry) {
 
 func (s *record) turnName() string { return turnPrefix + strconv.FormatUint(s.turns, 10) }
 
-// closeTurn ends the open turn with a reset or a commit.
+// closeTurn ends the stream's open turn, which is its current output without a step name, by adding
+// a reset event or a commit event.
 func (w *edit) closeTurn(kind hawser.StreamEventType, version uint64) {
 	w.add(run{kind: kind, step: w.stream.turnName(), version: version})
 	w.stream.turnEpoch, w.stream.turnAttempt = 0, ""
 	w.agent.Streaming, w.agent.Changed = false, true
 }
 
-// Refresh commits or resets the open turns of the agents that the current command has touched.
+// Refresh updates the stream of each agent that the current command has changed. If the stream has
+// an open turn (output without a step name that is not committed yet), Refresh commits or resets
+// that turn as needed.
 func Refresh(tx *table.Tx) error {
 	for _, t := range tx.Touched() {
 		a, err := tx.Agent(t.ID)

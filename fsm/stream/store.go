@@ -16,8 +16,8 @@ import (
 type record struct {
 	table.Row
 	id hawser.AgentID
-	// begun is the number before the first event, or 0 if the stream does not exist. The stored
-	// events have the numbers in (expired, last].
+	// begun is one less than the number of the stream's first event, or 0 if the stream does not
+	// exist. The events that are still stored have the numbers in (expired, last].
 	begun, expired, last uint64
 	// bytes is the size that the stored events add to the namespace's usage.
 	bytes uint64
@@ -28,19 +28,23 @@ type record struct {
 	// rerunOf is the number of a finished version after which a new owner has streamed, or 0. That
 	// version does not end the stream.
 	rerunOf uint64
-	// turns counts the turns. If the last turn is open, turnAttempt is its attempt, and turnEpoch
-	// is the agent's epoch when it began.
+	// turns counts the stream's turns; a turn is a stretch of output without a step name. If the
+	// last turn is still open, turnAttempt names the attempt that writes it, and turnEpoch is the
+	// agent's epoch when it began.
 	turns, turnEpoch uint64
 	turnAttempt      string
-	// appends counts the appends since the time window, for the rate limit.
+	// window is the start time of the current one-second interval of the rate limit, and appends
+	// counts the appends in that interval.
 	window  int64
 	appends uint64
-	// writers lists the most recent writers of the epoch writersEpoch, oldest first.
+	// writers lists the clients that most recently appended to the stream, oldest first. All of
+	// them did so while the agent's claim epoch was writersEpoch.
 	writers      []writer
 	writersEpoch uint64
 }
 
-// writer holds the newest sequence number of a writer.
+// writer holds the ID of a client that appends to a stream, and the sequence number of its newest
+// append.
 type writer struct {
 	id       [16]byte
 	sequence uint64
@@ -72,7 +76,8 @@ func (s *record) Fields(f *table.Fields) {
 	f.Check(s.begun != 0 && s.begun <= s.expired && s.expired <= s.last)
 }
 
-// dataKey returns the common prefix of the keys of the stream's batches and steps.
+// dataKey returns the common prefix of the keys under which the stream's events and step records
+// are stored.
 func (s *record) dataKey() []byte {
 	key := append(make([]byte, 0, len(s.id.Namespace)+len(s.id.Name)+32), table.PrefixStream)
 	return binary.BigEndian.AppendUint64(append(table.AgentKey(key, 'e', s.id), 0), s.begun)
@@ -91,7 +96,8 @@ func dueKey(due int64, id hawser.AgentID) []byte {
 	return append(append(append(key, id.Namespace...), 0), id.Name...)
 }
 
-// schedule moves the stream in the expiry index. The time 0 removes it.
+// schedule sets the time at which the stream is next checked for expired events, and updates the
+// expiry index. The time 0 removes the stream from that index.
 func (s *record) schedule(tx *table.Tx, due int64) {
 	if s.due != 0 {
 		tx.Delete(dueKey(s.due, s.id))
@@ -118,7 +124,8 @@ type batch struct {
 	runs []run
 }
 
-// run is one reset, one commit, or consecutive chunks of one step.
+// run is a group of stream events that are stored together: one reset event, one commit event, or
+// consecutive output chunks of one step.
 type run struct {
 	kind    hawser.StreamEventType
 	step    string
@@ -148,7 +155,8 @@ func valuesFields(f *table.Fields, values *[]json.RawMessage) {
 	}
 }
 
-// store writes the events of runs, whose numbers s.last already includes.
+// store writes the given groups of events as one stored batch. s.last must already be the number of
+// the last of these events.
 func (s *record) store(tx *table.Tx, runs []run) error {
 	if len(runs) == 0 {
 		return nil
@@ -173,7 +181,7 @@ func (s *record) scan(tx *table.Tx, after uint64, yield func(b *batch, last, siz
 	})
 }
 
-// stepRecord is the stored state of a named step that has chunks.
+// stepRecord is the stored state of a named step that has written output chunks to a stream.
 type stepRecord struct {
 	attempt string
 	// last is the number of the step's newest chunk. The record expires with that chunk.
@@ -187,7 +195,8 @@ func (r *stepRecord) Fields(f *table.Fields) {
 	f.Uint(&r.last)
 }
 
-// step returns the record of a named step, which is zero if the step has no chunks.
+// step returns the stored record of the stream's step with the given name. The record is zero if
+// the step has no output chunks.
 func (s *record) step(tx *table.Tx, name string) (r stepRecord, err error) {
 	value, err := tx.Get(s.stepKey(name))
 	if err != nil || value == nil {
@@ -199,7 +208,7 @@ func (s *record) step(tx *table.Tx, name string) (r stepRecord, err error) {
 	return r, nil
 }
 
-// floor is the highest number that an erased stream has used.
+// floor holds the highest event number that any erased stream has used. New streams start above it.
 type floor struct{ number uint64 }
 
 // Fields implements [table.Record].
@@ -218,7 +227,8 @@ func readFloor(tx *table.Tx) (r floor, err error) {
 	return r, err
 }
 
-// create chooses the first number of the stream, unless the stream exists.
+// create sets the number after which a new stream's events start. It does nothing if the stream
+// exists.
 func (s *record) create(tx *table.Tx) error {
 	if s.Exists() {
 		return nil

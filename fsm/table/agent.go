@@ -64,7 +64,8 @@ type AgentRecord struct {
 	Journal uint64
 	// Indexed is set if the agent has an entry in the index of due agents, from [Level4] on.
 	Indexed bool
-	// Streaming is set if the agent's output stream has an open turn, from [Level4] on.
+	// Streaming is set if the agent's output stream has an open turn: output without a step name
+	// that is not yet committed or reset. It is stored from [Level4] on.
 	Streaming bool
 }
 
@@ -251,7 +252,8 @@ func (tx *Tx) floor(namespace string) (FloorRecord, error) {
 	return NamedFloor(namespace, value)
 }
 
-// NamedFloor decodes the floor of a namespace. A nil value yields the zero floor.
+// NamedFloor decodes the stored [FloorRecord] of a namespace, and names the namespace in its error.
+// A nil value yields the zero record.
 func NamedFloor(namespace string, value []byte) (FloorRecord, error) {
 	if value == nil {
 		return FloorRecord{}, nil

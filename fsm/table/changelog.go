@@ -29,22 +29,27 @@ const (
 // and the keys. Its own key is the total size of all rows so far, which is equal on all replicas.
 // Each replica removes old rows by its own limit, so the digests do not cover the rows.
 type ChangeLog struct {
-	// MaxBytes is the size above which the oldest rows are removed. Zero means 16 MiB.
+	// MaxBytes is the size of the change log above which its oldest rows are removed. Zero means 16
+	// MiB.
 	MaxBytes uint64
 
-	// offset is the key of the newest row, if isLoaded is set. No row is stored below trimmed.
+	// offset is the key of the change log's newest row; it is valid only if isLoaded is set.
+	// trimmed is a lower bound on the keys of the rows that are still stored.
 	offset, trimmed uint64
 	isLoaded        bool
-	// keys holds the keys of the current entry, each after its length.
+	// keys holds the storage keys that the current Raft log entry has changed. Each key is preceded
+	// by its length.
 	keys []byte
-	// owners lists the agents with a journal that the current entry has loaded. A journal does not
-	// name its agent, so the row lists these agents if wroteJournal is set.
+	// owners lists the agents that the current Raft log entry has loaded and that have an effect
+	// journal. wroteJournal is set if the entry wrote to any journal. The entry's row in the change
+	// log then lists these agents, because a journal's keys do not name its agent.
 	owners       []hawser.AgentID
 	wroteJournal bool
 }
 
-// Position identifies a state of the archived data by the newest row of the [ChangeLog]. Time
-// distinguishes equal offsets in copies of a data directory that have diverged.
+// Position identifies a point in the [ChangeLog], and thereby a state of the data that backups
+// contain. Offset is the key of the newest row at that point. Time distinguishes equal offsets in
+// copies of a data directory that have diverged.
 type Position struct {
 	Offset uint64
 	Time   int64
@@ -63,7 +68,8 @@ func isArchived(key []byte) bool {
 	return string(key) == "maccess"
 }
 
-// add records a write. l may be nil.
+// add records that the current Raft log entry has written key, if backups contain that key's data.
+// l may be nil.
 func (l *ChangeLog) add(key []byte) {
 	if l != nil && isArchived(key) {
 		l.keys = append(binary.AppendUvarint(l.keys, uint64(len(key))), key...)
@@ -71,7 +77,8 @@ func (l *ChangeLog) add(key []byte) {
 	}
 }
 
-// addOwner records that the current entry has loaded agent a. l may be nil.
+// addOwner records that the current Raft log entry has loaded agent a, if a has an effect journal.
+// l may be nil.
 func (l *ChangeLog) addOwner(a *Agent) {
 	if l != nil && a.Journal != 0 && !slices.Contains(l.owners[max(len(l.owners)-1, 0):], a.ID) {
 		l.owners = append(l.owners, a.ID)
@@ -84,8 +91,9 @@ func (tx *Tx) LogChangesTo(l *ChangeLog) { tx.batch.changes = l }
 // NoteChange adds key to the change log without writing it.
 func (tx *Tx) NoteChange(key []byte) { tx.batch.changes.add(key) }
 
-// WriteChanges writes the change log's row for a finished entry. before is the state before the
-// entry. An import is not recorded: the log starts again when the import ends.
+// WriteChanges writes the change log's row for a Raft log entry that has just been applied. before
+// is the state before that entry. An import is not recorded: the change log starts again when the
+// import ends.
 func (tx *Tx) WriteChanges(before *State) (err error) {
 	l, now := tx.batch.changes, &tx.State
 	if l.wroteJournal {

@@ -67,8 +67,9 @@ func (tx *Tx) WriteEvents() {
 	tx.cache.events = tx.cache.events[:0]
 }
 
-// DropEvents removes the events of l, which must be the oldest revision. The stored value is
-// deleted along with its last revision.
+// DropEvents removes the events of the revision that l identifies, which must be the oldest
+// revision with events. Several revisions may share one stored value, and that value is deleted
+// only with the last of them.
 func (tx *Tx) DropEvents(l Logged) {
 	tx.Key = EventKey(tx.Key[:0], l.Revision)
 	if tx.batch.addToSum(writeDelete, tx.Key); l.isKey {

@@ -131,7 +131,8 @@ const (
 // survives [Tx.Wipe].
 func AccessKey() []byte { return append([]byte{prefixMeta}, "access"...) }
 
-// AgentKey appends to dst the key of an agent under a prefix such as a, g or t.
+// AgentKey appends an agent's storage key to dst. prefix is the key's first byte, such as
+// [PrefixAgent] or [PrefixTombstone].
 func AgentKey(dst []byte, prefix byte, id hawser.AgentID) []byte {
 	dst = append(append(dst, prefix), id.Namespace...)
 	return append(append(dst, 0), id.Name...)

@@ -9,8 +9,8 @@ import (
 	"github.com/hawserdb/hawser"
 )
 
-// familyLeased is the second byte of the keys that list the agents of a lease in the index of due
-// agents.
+// familyLeased is the second byte of certain keys in the index of due agents. These keys list, for
+// each lease, the agents whose labels name that lease.
 const familyLeased = 'w'
 
 // RunLease returns the lease that the label [hawser.LabelLease] names. ok is false if the label is
@@ -33,8 +33,9 @@ func leasedList(lease hawser.LeaseID) []byte {
 	return append([]byte{PrefixDueIndex, familyLeased}, lease[:]...)
 }
 
-// TouchLeased calls [Tx.Touch] for up to limit agents that become due because a lease has ended,
-// and reports whether more remain. Package queue then removes their keys.
+// TouchLeased handles the end of a lease that agents name in their labels. It calls [Tx.Touch] for
+// up to limit of those agents, so that they become due, and reports whether more remain. Package
+// queue then removes each touched agent from the lease's list.
 func (tx *Tx) TouchLeased(lease hawser.LeaseID, limit int) (more bool, err error) {
 	if tx.State.Level < Level4 || tx.State.Importing {
 		return false, nil

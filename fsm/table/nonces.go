@@ -26,8 +26,8 @@ func (n *Nonces) Add(number uint64, nonce hawser.Nonce) {
 	n.Searched(n.known + 1)
 }
 
-// Found records the nonce of a version that a search for a retry has read. The search must end with
-// a call of Searched.
+// Found adds the nonce of a stored version to the cache. Call it while reading version records to
+// find an earlier attempt of a request, and call Searched when that search ends.
 func (n *Nonces) Found(number uint64, nonce hawser.Nonce) {
 	n.fingerprints[number%maxNonces] = fingerprint(nonce)
 }

@@ -10,8 +10,8 @@ import (
 )
 
 const (
-	// packedPage is the maximum size of a page, and packedHead is the size of the header before
-	// each key.
+	// packedPage is the maximum size of a page of a pageCache, in bytes. packedHead is the size of
+	// the header that precedes each key in a page.
 	packedPage = 2 << 10
 	packedHead = 4
 )

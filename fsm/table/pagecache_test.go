@@ -59,7 +59,7 @@ func TestNonces(t *testing.T) {
 		}
 		return nonce
 	}
-	chain := []hawser.Nonce{{}} // the nonce of number n is at index n
+	chain := []hawser.Nonce{{}} // chain[n] is the nonce of the request that created version n
 	var a Agent
 	searches, asked := 0, 0
 	for range 5000 {

@@ -18,7 +18,7 @@ func (tx *Tx) Preload(records int) (more bool, err error) {
 	if r.isLoaded {
 		return false, nil
 	}
-	r.isLoaded = true // an error also ends preloading
+	r.isLoaded = true // set the flag first, so that an error also ends preloading
 	agents, err := tx.Source.Iter(append([]byte{PrefixAgent}, r.loadFrom...), []byte{PrefixAgent + 1})
 	if err != nil {
 		return false, err

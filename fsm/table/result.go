@@ -22,7 +22,7 @@ type Result struct {
 	// Chain summarizes the delta chain that stores Version, or a vote's staged state. It is zero if
 	// the version was removed.
 	Chain record.Chain
-	// Place is the location of a new version's content. It is zero for a retry.
+	// Place is the location of the new version's keyframe or delta. It is zero for a retry.
 	Place Place
 	// Number is the version number that the save or delete was assigned.
 	Number uint64
@@ -44,11 +44,11 @@ type Result struct {
 	// Scheduled lists the prefixes, with their namespaces, of the queues in which the command made
 	// an agent due, now or at a later time.
 	Scheduled []hawser.AgentID
-	// Released is set if an existing lease, hold or queue position ended. More is set if EndLease
-	// must be repeated.
+	// Released is set if the command ended an existing lease, hold or queue position. More is set
+	// if the command has work left and must be repeated, as an EndLease may.
 	Released, More bool
-	// Silent is set if an EndLease expired a lease. It is a lower bound on the time since the
-	// holder last renewed the lease.
+	// Silent is set if an EndLease command ended a lease because it expired. It is then a lower
+	// bound on the time since the holder last renewed the lease.
 	Silent time.Duration
 	// Txn is the state of the command's transaction after the command, or nil.
 	Txn *hawser.TxnInfo
@@ -138,7 +138,7 @@ type DueClaim struct {
 	Reason hawser.DueReason
 	// Failures counts the postponements and expired claims since the agent's last save.
 	Failures uint64
-	// Repeated is set if an earlier attempt made the grant.
+	// Repeated is set if the claim was already granted to an earlier attempt of the same request.
 	Repeated bool
 }
 
@@ -151,7 +151,8 @@ func (tx *Tx) RefuseOr(refusal, err error) (Result, error) {
 	return tx.Refuse(refusal)
 }
 
-// Token returns the fencing token for a claim's or lock's number.
+// Token returns the fencing token of a grant. number is the agent's epoch for a claim, and the
+// grant number for a lock.
 func (tx *Tx) Token(number uint64) uint64 {
 	return hawser.NewToken(hawser.Generation(tx.State.Generation), number)
 }

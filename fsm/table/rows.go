@@ -24,7 +24,8 @@ type Row struct {
 	stored bool
 }
 
-// Imply marks the row as derived from another record.
+// Imply marks the row as existing without a stored value of its own, because it can be derived from
+// another record.
 func (r *Row) Imply() { r.Implied, r.stored = true, true }
 
 func (r *Row) row() *Row { return r }
@@ -96,7 +97,7 @@ func (f *Family[K, R]) Known(tx *Tx, key K) (R, bool) {
 // Add adds a new row. The batch must not have loaded its key.
 func (f *Family[K, R]) Add(tx *Tx, key K, r R) { f.In(tx).add(key, r) }
 
-// In returns the rows of this family that tx has loaded.
+// In returns the rows of type R that tx has loaded.
 func (f *Family[K, R]) In(tx *Tx) *Rows[K, R] { return rowsOf(f, &tx.rows) }
 
 // familyRows is the interface that [Rows] implements for every row type.
@@ -117,7 +118,7 @@ func rowsOf[K comparable, R Keyed](f *Family[K, R], families *[]familyRows) *Row
 	return rows
 }
 
-// Rows holds the rows of a family that a [Tx] has loaded.
+// Rows holds the rows of one type, described by a [Family], that a [Tx] has loaded.
 type Rows[K comparable, R Keyed] struct {
 	family *Family[K, R]
 	known  map[K]R
@@ -200,7 +201,8 @@ const (
 // RowCache caches rows across batches. A cached row always equals the stored row, because every write
 // also updates the cache.
 type RowCache struct {
-	// agents caches agents under their key with [PrefixAgent].
+	// agents caches the rows of agents. The cache key is the agent's storage key with the prefix
+	// [PrefixAgent].
 	agents pageCache
 	// free holds the Agent values of the last batch, which the next batch reuses.
 	free []*Agent
@@ -211,7 +213,7 @@ type RowCache struct {
 	// values is a larger, second-level cache of encoded rows and version records. It is updated
 	// whenever they change.
 	values pageCache
-	// events is the value that [Tx.LogEvents] is building.
+	// events holds the encoded events that [Tx.LogEvents] has collected for the next stored value.
 	events []byte
 	// touched lists the agents passed to [Tx.Touch]. Its memory is reused across commands.
 	touched []Touched
@@ -229,8 +231,8 @@ func NewRowCache(agentBytes int) *RowCache {
 	return &RowCache{agents: pageCache{bytes: agentBytes}, values: pageCache{bytes: max(agentBytes/2, 1)}}
 }
 
-// grow doubles the value cache until it fits the given number of agents, up to twice the size of
-// the agent cache. Growing empties the value cache.
+// grow doubles the size of the cache r.values until it is large enough for the given number of
+// agents, up to twice the size of the cache r.agents. Growing empties r.values.
 func (r *RowCache) grow(agents uint64) {
 	for r.values.bytes < 2*r.agents.bytes && agents > uint64(r.values.bytes/valueBytes) {
 		r.values = pageCache{bytes: min(2*r.values.bytes, 2*r.agents.bytes)}
@@ -284,7 +286,8 @@ func (r *Rows[K, R]) keep(recent *RowCache) {
 	}
 }
 
-// cacheRow caches row if stored is true, and otherwise evicts key. A full map is cleared first.
+// cacheRow puts row into the cache map kept if stored is true, and otherwise removes key from the
+// map. If the map is full, cacheRow clears it before adding a new key.
 func cacheRow[K comparable, T any](kept *map[K]T, key K, row T, stored bool) {
 	if !stored {
 		delete(*kept, key)

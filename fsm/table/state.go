@@ -15,8 +15,8 @@ type State struct {
 	LeaderNode string
 	// Segments counts the segments ever created. Segment numbers start at 1.
 	Segments uint64
-	// Retention is the revision of the last change of a retention policy or
-	// [MarkBad].
+	// Retention is the revision at which a retention policy last changed or a version was last
+	// marked bad.
 	Retention uint64
 	// Staged is the total size in bytes of uploaded parts that no save has used yet.
 	Staged uint64

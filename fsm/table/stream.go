@@ -12,7 +12,7 @@ type StreamUsage struct {
 	Namespace string
 }
 
-// StreamUsages is the family of [StreamUsage] rows.
+// StreamUsages describes how [StreamUsage] rows are stored and cached.
 var StreamUsages = Family[string, *StreamUsage]{
 	Prefix: PrefixStreamUsage, What: "stream usage of namespace", Cached: true,
 	New: func(namespace string) *StreamUsage { return &StreamUsage{Namespace: namespace} },

@@ -26,7 +26,8 @@ type Traits struct {
 	// New is the name of an agent, resource, cut or prefix that the command may create.
 	New NewName
 
-	// Forces is an agent whose claim the command ends by force.
+	// Forces, if not nil, names an agent whose claim the command ends even if another instance
+	// holds it.
 	Forces *hawser.AgentID
 	// The caller must own Lease and Session, if they are set. Namespace is the session's namespace.
 	// If AnySession is set, an administrator may use another caller's session.
@@ -34,13 +35,15 @@ type Traits struct {
 	Session    *hawser.SessionID
 	Namespace  string
 	AnySession bool
-	// Joins is a transaction that the caller must be allowed to see. Decides is a transaction that
-	// the command changes, and Cut is a cut that it changes. The caller needs the required role on
-	// every agent of that transaction or cut.
+	// These fields determine what the node must authorize. Joins is a transaction that the caller
+	// must be allowed to see. Decides is a transaction that the command changes, and Cut is a cut
+	// that it changes. The caller needs the required role on every agent of that transaction or
+	// cut.
 	Joins, Decides *hawser.TxnID
 	Cut            *hawser.AgentID
 
-	// Parts holds the traits of nested commands. Only their New and Forces fields are used.
+	// Parts holds the traits of each part of the command, such as a save of a SaveAll or a message
+	// that a save sends. Only their fields New and Forces are used.
 	Parts []Traits
 }
 

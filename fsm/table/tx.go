@@ -25,7 +25,8 @@ type Tx struct {
 	State State
 	// MaxLevel is the highest feature level that the binary supports.
 	MaxLevel uint32
-	// ChecksDigest is set if the digest after the current entry must be recorded.
+	// ChecksDigest is set if the current Raft log entry contains a CheckDigest command. The machine
+	// must then record the replica digest after the entry.
 	ChecksDigest bool
 	// Key and Value are scratch buffers for encoding. Any method may overwrite them.
 	Key, Value []byte
@@ -57,7 +58,8 @@ type Tx struct {
 	events []hawser.Event
 	// Logged holds the revisions of the batch that have events.
 	Logged []Logged
-	// Scheduled collects [Result].Scheduled for the current command.
+	// Scheduled collects the prefixes of the queues in which the current command has made an agent
+	// due. It becomes the field Scheduled of the [Result].
 	Scheduled []hawser.AgentID
 }
 
@@ -218,7 +220,8 @@ func (tx *Tx) Scan(lower, upper []byte, yield func(key, value []byte) (bool, err
 		return err
 	}
 	i, _ := slices.BinarySearch(tx.listed, string(lower))
-	// written yields the batch's pending values whose keys are less than before.
+	// The function written yields those values written by this batch whose keys sort before its
+	// argument.
 	written := func(before string) (more bool, err error) {
 		for more = true; more && err == nil && i < len(tx.listed) && tx.listed[i] < before; i++ {
 			if value := tx.values[tx.listed[i]]; value != nil {
@@ -233,7 +236,7 @@ func (tx *Tx) Scan(lower, upper []byte, yield func(key, value []byte) (bool, err
 		if more, err = written(key); !more || err != nil {
 			break
 		}
-		if _, changed := tx.values[key]; !changed { // skip a key that the batch changed, because written yields its new value
+		if _, changed := tx.values[key]; !changed { // yield the stored value only if the batch has not changed the key; the function written yields the changed values
 			more, err = yield(it.Key(), it.Value())
 		}
 	}

@@ -14,7 +14,7 @@ type Txn struct {
 	TxnRecord
 }
 
-// Txns is the family of transaction rows.
+// Txns describes how [Txn] rows are stored and cached.
 var Txns = Family[hawser.TxnID, *Txn]{
 	Prefix: PrefixTxn, What: "transaction", New: func(id hawser.TxnID) *Txn {
 		return &Txn{TxnRecord: TxnRecord{Txn: txn.Txn{ID: id}}}

@@ -15,11 +15,11 @@ type Usage struct {
 
 // UsageRecord is the stored form of a [Usage].
 type UsageRecord struct {
-	// Count is the value of [State.Counts] when this namespace's usage began to be counted. The
-	// record is stale if [State.Counts] has changed since.
+	// Count is the value that [State.Counts] had when the machine began to count this namespace's
+	// usage. The record is stale if [State.Counts] has changed since.
 	Count uint64
-	// Agents, Versions and Bytes cover the agents with names up to Upto, or all agents once
-	// Complete is set.
+	// Agents, Versions and Bytes are the namespace's totals. Until Complete is set, they include
+	// only the agents whose names sort at or before Upto.
 	Agents, Versions, Bytes uint64
 	Upto                    string
 	Complete                bool
@@ -27,7 +27,7 @@ type UsageRecord struct {
 	Limits hawser.Limits
 }
 
-// Usages is the family of usage rows.
+// Usages describes how [Usage] rows are stored and cached.
 var Usages = Family[string, *Usage]{
 	Prefix: PrefixUsage, What: "usage of namespace", New: func(namespace string) *Usage { return &Usage{Namespace: namespace} }, Cached: true,
 }

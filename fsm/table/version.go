@@ -19,7 +19,8 @@ type VersionRecord struct {
 	// State is VersionGone if the version was removed, or if a delete used the number.
 	State hawser.VersionState
 	Nonce hawser.Nonce
-	// Expect is the command's condition on the head.
+	// Expect is the head version number that the command required, or nil if the command was
+	// unconditional.
 	Expect       *uint64
 	SHA          hawser.Hash
 	Size, Stored uint64
@@ -27,7 +28,7 @@ type VersionRecord struct {
 	Epoch        uint64
 	Created      int64
 	Revision     hawser.Revision
-	// Segment and Position locate the content, unless State is VersionGone.
+	// Segment and Position locate the version's keyframe or delta, unless State is VersionGone.
 	Segment  uint64
 	Position uint32
 	Pinned   bool
@@ -54,7 +55,8 @@ type VersionRecord struct {
 // MaxCuts limits the cuts of a namespace, and therefore of a version. It is frozen at [Level1].
 const MaxCuts = 1_000
 
-// ChainNonceAt is the offset of the nonce in an encoded record, after the format, kind and state.
+// ChainNonceAt is the offset of the nonce in an encoded [VersionRecord], after the bytes for the
+// format, kind and state.
 const ChainNonceAt = 3
 
 // Fields implements [Record].
@@ -119,8 +121,8 @@ func (c *VersionRecord) Version(id hawser.AgentID) hawser.Version {
 	}
 }
 
-// Place returns the location of the version's content. The location is zero if the version was
-// removed.
+// Place returns the location of the version's keyframe or delta. The location is zero if the
+// version was removed.
 func (c *VersionRecord) Place() Place { return Place{c.Segment, c.Position} }
 
 // Stub returns the part of c that is needed to answer a retry after the version is removed.
@@ -252,8 +254,8 @@ func (tx *Tx) setPendingRecord(id hawser.AgentID, number uint64, rec *VersionRec
 	tx.chain[chainRef{id, number}] = rec
 }
 
-// Place is the location of a content: a position in a segment. No segment has number 0, so the zero
-// Place means none.
+// Place is the location of a stored keyframe or delta: a segment and a position in it. No segment
+// has number 0, so the zero Place means no location.
 type Place struct {
 	Segment  uint64
 	Position uint32

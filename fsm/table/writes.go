@@ -16,8 +16,8 @@ import (
 type digestBatch struct {
 	// Batch is nil for a view or a dry run, which write nothing.
 	*engine.Batch
-	// sum covers the writes since the last call of chain. It is independent of their order, which
-	// varies with batching.
+	// sum is the sum of the hashes of all writes since the method chain last computed the replica
+	// digest. It does not depend on the order of the writes, which varies with batching.
 	sum  uint64
 	hash xxhash.Digest
 	// changes receives the keys of the writes. It may be nil.
@@ -31,7 +31,7 @@ const (
 	writeDeleteRange
 )
 
-// Set calls [engine.Batch.Set] and adds the write to the sum.
+// Set calls [engine.Batch.Set], and includes the write in the replica digest.
 func (w *digestBatch) Set(key []byte, value ...[]byte) {
 	if w.Batch == nil {
 		return
@@ -41,7 +41,7 @@ func (w *digestBatch) Set(key []byte, value ...[]byte) {
 	w.Batch.Set(key, value...)
 }
 
-// Delete calls [engine.Batch.Delete] and adds the write to the sum.
+// Delete calls [engine.Batch.Delete], and includes the write in the replica digest.
 func (w *digestBatch) Delete(key []byte) {
 	if w.Batch == nil {
 		return

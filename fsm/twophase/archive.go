@@ -55,8 +55,8 @@ func (c Txns) Export(namespace string, yield func(snapshot.Item) error) error {
 	})
 }
 
-// exportPast yields the remembered transactions. past is the number of transactions ever
-// remembered.
+// exportPast yields the finished transactions that the namespace still remembers. past is the total
+// number of finished transactions that it has ever remembered.
 func (c Txns) exportPast(namespace string, past uint64, yield func(snapshot.Item) error) error {
 	for n := past - min(past, maxPast); n < past; n++ {
 		slot, err := c.Get(slotKey(namespace, uint32(n%maxPast)))
@@ -84,7 +84,7 @@ func (c Txns) exportPast(namespace string, past uint64, yield func(snapshot.Item
 // ExportChanged exports the current or remembered transaction at key for an increment.
 func (c Txns) ExportChanged(key []byte, put increment.Put) error {
 	name, ok := table.SplitAgentKey(key)
-	if !ok || !table.ValidPart(name.Name) { // the key of a slot
+	if !ok || !table.ValidPart(name.Name) { // this key holds an entry in the list of remembered transactions, not a transaction
 		return nil
 	}
 	id, isPast := hawser.TxnID{Namespace: name.Namespace, ID: name.Name}, key[0] == table.PrefixPast

@@ -16,7 +16,7 @@ import (
 // Decoding a record never panics, and the result encodes to the same bytes.
 func FuzzStored(f *testing.F) {
 	f.Add(table.Encode(nil, &tallyRecord{open: 300, staged: 1 << 30}))
-	f.Add([]byte{table.StoredFormat, 3, 2, 0}) // a counter record that encodes a newer field with a zero value
+	f.Add([]byte{table.StoredFormat, 3, 2, 0}) // a record of counters that spells out a newer field although its value is zero, which the encoder never does
 	f.Add(dueKey(1e18, hawser.TxnID{Namespace: "default", ID: "t-1"}))
 	f.Fuzz(func(t *testing.T, data []byte) {
 		tabletest.Recode[tallyRecord](t, data)

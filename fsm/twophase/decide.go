@@ -36,7 +36,8 @@ type DecideTxn struct {
 type AcknowledgeTxn struct {
 	ID    hawser.TxnID
 	Agent hawser.AgentID
-	// Committed is the decision that the participant acted on.
+	// Committed is the decision that the participant acted on: true for a commit, and false for an
+	// abort.
 	Committed bool
 	// Fence is the fencing token of the caller's claim, or 0 if the caller has no claim.
 	Fence      uint64

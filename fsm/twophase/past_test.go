@@ -14,8 +14,8 @@ import (
 	"github.com/hawserdb/hawser/txn"
 )
 
-// Exactly the newest maxPast transactions of a namespace are remembered. Evicting a transaction
-// does not evict a later one with the same ID.
+// A namespace remembers exactly its newest maxPast finished transactions. Forgetting an old
+// transaction does not affect a later one with the same ID.
 func TestRemember_Bounded(t *testing.T) {
 	c := Of(table.NewTx(empty{}, &table.RowCache{}, nil, table.State{Level: table.Level2}))
 	end := func(id string, decided int) {

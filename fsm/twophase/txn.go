@@ -29,7 +29,8 @@ type Txns struct{ history.Histories }
 // Of returns the transactions that a command or a view reads.
 func Of(tx *table.Tx) Txns { return Txns{history.Of(tx)} }
 
-// Step applies an input other than a vote to a transaction, and performs the resulting actions.
+// Step passes one input to the transaction's state machine, and performs the resulting actions. The
+// input must not be a vote.
 func (c Txns) Step(t *table.Txn, in txn.Input) (refusal, err error) {
 	next, actions, refusal, err := c.tryStep(t, in)
 	if err != nil {
@@ -156,8 +157,9 @@ func (c Txns) leaveQueue(t *table.Txn, id hawser.AgentID) error {
 	return err
 }
 
-// announce emits an event with the new state for every participant. For the prepared state, which
-// only the initiator waits for, it emits one event for the first participant.
+// announce emits an event with the transaction's new state for every participant. If the new state
+// is prepared, it emits only one event, for the first participant, because only the initiator waits
+// for that state.
 func (c Txns) announce(t *table.Txn) {
 	kind := hawser.EventTxnCommitted
 	switch t.State {
@@ -191,8 +193,9 @@ func (c Txns) turnOf(a *table.Agent) (*table.Txn, error) {
 	return t, err
 }
 
-// tallyRecord counts a namespace's unfinished transactions, the bytes staged by their votes and,
-// from [table.Level2] on, the transactions ever remembered.
+// tallyRecord holds the transaction counters of a namespace. open counts its unfinished
+// transactions, and staged counts the bytes that their votes have staged. From [table.Level2] on,
+// past counts the finished transactions whose decisions were ever remembered.
 type tallyRecord struct{ open, staged, past uint64 }
 
 // Fields implements [table.Record].
@@ -273,8 +276,9 @@ func splitDueKey(key []byte) (id hawser.TxnID, ok bool) {
 	return table.SplitTxnKey(key[8:]) // SplitTxnKey skips a prefix byte, so include the last byte of the time
 }
 
-// openKey returns the key of an unacknowledged decision. It is unique, because among the
-// transactions decided at one revision an agent has voted yes in at most one.
+// openKey returns the key which records that an agent has not yet acknowledged the transaction
+// decision made at revision decided. The key is unique, because among the transactions decided at
+// one revision an agent has voted yes in at most one.
 func openKey(agent hawser.AgentID, decided uint64) []byte {
 	return binary.BigEndian.AppendUint64(append(table.AgentKey(nil, table.PrefixOpen, agent), 0), decided)
 }
@@ -286,7 +290,8 @@ func validTxn(id hawser.TxnID) bool {
 // Unknown returns the error for a query about a transaction that does not exist.
 func Unknown(id hawser.TxnID) error { return unknownTxn("transaction", id) }
 
-// IsUnknown reports whether an error from any call means that its transaction does not exist.
+// IsUnknown reports whether refusal is the error for a transaction that does not exist, whichever
+// operation returned it.
 func IsUnknown(refusal *hawser.Error) bool { return refusal.Msg == noSuchTxn }
 
 const noSuchTxn = "there is no such transaction, or not any more: it was never begun, or is over"

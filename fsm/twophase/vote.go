@@ -159,7 +159,7 @@ func (c Txns) checkVote(v *VoteTxn, t *table.Txn, a *table.Agent) (refusal, err 
 		return refusal, err
 	}
 	if t.State != hawser.TxnPending {
-		return nil, nil // txn.Step rejects the vote
+		return nil, nil // skip the remaining checks, because txn.Step rejects a vote in a transaction that is no longer pending
 	}
 	switch {
 	case a.Turn != t.BegunRev && v.Yes: // a no vote need not wait for its turn
@@ -175,7 +175,8 @@ func (c Txns) checkVote(v *VoteTxn, t *table.Txn, a *table.Agent) (refusal, err 
 	return nil, nil
 }
 
-// stage stores a vote's state. Only the vote refers to the content.
+// stage stores the state that a yes vote carries. Only the vote refers to the stored keyframe or
+// delta.
 func (c Txns) stage(a *table.Agent, v *VoteTxn, epoch uint64) (rec *table.VersionRecord, refusal, err error) {
 	tally, err := c.counters(v.ID.Namespace)
 	if err != nil {

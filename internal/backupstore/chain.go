@@ -24,7 +24,7 @@ import (
 
 // BrokenChainError reports that an increment is missing or damaged.
 type BrokenChainError struct {
-	// LastGood is the newest file of the chain before the fault.
+	// LastGood is the newest backup file that precedes the missing or damaged increment.
 	LastGood File
 	Err      error
 }
@@ -34,10 +34,11 @@ func (e *BrokenChainError) Error() string {
 	return fmt.Sprintf("%v; the last good backup is %s, of %s", e.Err, e.LastGood.Name, e.LastGood.At.Format(time.RFC3339))
 }
 
-// Unwrap returns the fault.
+// Unwrap returns the error about the missing or damaged increment.
 func (e *BrokenChainError) Unwrap() error { return e.Err }
 
-// Chain is the state at an increment, in the form of an archive. The caller must close it.
+// Chain is the state that results from applying increments to a full archive, in the form of an
+// archive. The caller must close it.
 type Chain struct {
 	*snapshot.Archive
 	// Files lists the full archive and the increments that were applied to it.
@@ -76,7 +77,7 @@ func OpenChain(ctx context.Context, p Place, last File, secrets encryption.Secre
 	if err != nil {
 		return nil, err
 	}
-	_ = os.RemoveAll(c.dir) // where the system allows this, even a killed process leaves no file
+	_ = os.RemoveAll(c.dir) // remove the temporary directory while its file is still open; where the system allows this, even a killed process leaves no file behind
 	c.Archive, err = Read(c.file, info.Size(), secrets)
 	return c, err
 }
@@ -89,15 +90,18 @@ func (c *Chain) Close() (err error) {
 	return errors.Join(err, os.RemoveAll(c.dir))
 }
 
-// chainReader reads the chain that ends with the increment last.
+// chainReader reads a backup chain: a full archive and the increments that follow it, up to the
+// increment in the field last.
 type chainReader struct {
 	place   Place
 	listing Listing
 	last    File
 	secrets encryption.Secrets
-	// end is the header of last. If that header is damaged, only the offset of end.To is known.
+	// end is the header of the last increment to restore. If that header is damaged, only end.To is
+	// set, and only its offset is exact.
 	end increment.Header
-	// skipped is the error of the newest full archive that could not be opened.
+	// skipped is the error from the newest full archive that was passed over because it could not
+	// be opened.
 	skipped error
 }
 
@@ -138,7 +142,8 @@ func (r *chainReader) export(ctx context.Context, dir string, s increment.Select
 	return files, Encrypt(out, r.secrets, func(out io.Writer) error { return replay.Export(ctx, out) })
 }
 
-// findBase returns the newest full archive whose state precedes the end of the chain.
+// findBase returns the full archive from which the restore starts: the newest one whose state
+// precedes that of the last increment to restore.
 func (r *chainReader) findBase(ctx context.Context) (_ File, err error) {
 	r.end, err = IncrementHeader(ctx, r.place, r.last, r.secrets)
 	isDamaged := errors.Is(err, hawser.ErrCorrupt)
@@ -148,7 +153,7 @@ func (r *chainReader) findBase(ctx context.Context) (_ File, err error) {
 		return File{}, err
 	}
 	later, earlier := SplitAt(r.listing.Archives, r.last.At)
-	for _, f := range slices.Concat(earlier, later) { // a wrong clock may have dated the archive later
+	for _, f := range slices.Concat(earlier, later) { // also try archives dated after the increment, because a wrong clock may have dated its base archive too late
 		h, err := ArchiveHeader(ctx, r.place, f, r.secrets)
 		switch {
 		case isUnreadable(err):
@@ -208,7 +213,7 @@ func Newest(ctx context.Context, p Place, l Listing, until time.Time, secrets en
 	var newestState time.Time
 	for _, files := range [][]File{l.Archives, l.Increments} {
 		for _, f := range files {
-			if !until.IsZero() && f.At.After(until.Add(time.Second)) { // a purge may date an archive one second later
+			if !until.IsZero() && f.At.After(until.Add(time.Second)) { // allow one extra second, because a purge may rename an archive to a time one second later
 				continue
 			}
 			state := stateTime(ctx, p, f, secrets)
@@ -228,10 +233,10 @@ func Newest(ctx context.Context, p Place, l Listing, until time.Time, secrets en
 func stateTime(ctx context.Context, p Place, f File, secrets encryption.Secrets) time.Time {
 	var end snapshot.Position
 	if f.IsIncrement() {
-		h, _ := IncrementHeader(ctx, p, f, secrets) // the caller reports the error if it opens the file
+		h, _ := IncrementHeader(ctx, p, f, secrets) // ignore the error; the caller gets it again if it opens the file
 		end = h.To
 	} else {
-		h, _ := ArchiveHeader(ctx, p, f, secrets) // as above
+		h, _ := ArchiveHeader(ctx, p, f, secrets) // ignore the error; the caller gets it again if it opens the file
 		end = h.Position
 	}
 	if end.Offset == 0 {

@@ -57,9 +57,9 @@ type File struct {
 	Cluster string
 	At      time.Time
 	Size    int64
-	// From and To are the offsets of the positions at which an increment starts and ends. Rewrites
-	// counts the purges that have rewritten it. All three are encoded in Name, and are 0 for a full
-	// archive.
+	// From and To are the change log offsets at which an increment starts and ends. Rewrites counts
+	// the purges that have rewritten the increment. All three are encoded in Name, and are 0 for a
+	// full archive.
 	From, To, Rewrites uint64
 	// Unfinished identifies the upload of an incomplete file, and is empty for a complete file.
 	// Changed is the time at which the upload last grew, according to the storage service's clock.
@@ -88,7 +88,7 @@ func List(ctx context.Context, p Place, cluster string) (complete, unfinished []
 	return l.Archives, l.Unfinished, err
 }
 
-// Listing holds the files of a place. Each list is sorted newest first.
+// Listing holds the backup files in a [Place]. Each list is sorted newest first.
 type Listing struct {
 	Archives, Unfinished             []File
 	Increments, UnfinishedIncrements []File

@@ -74,7 +74,8 @@ func (p Prune) In(ctx context.Context, place Place, files []File) (removed, left
 	return removed, 0, err
 }
 
-// spare returns how many of the newest files must be kept so that MinKept valid archives remain.
+// spare returns the number of files, counted from the newest, that must be kept so that MinKept
+// valid archives remain.
 func (p Prune) spare(files []File, thorough bool) (int, error) {
 	var faults []error
 	for i, f := range files {
@@ -91,9 +92,11 @@ func (p Prune) spare(files []File, thorough bool) (int, error) {
 	return len(files), nil
 }
 
-// PruneIncrements removes the increments of a cluster that are dated before the cutoff and continue no
-// archive, oldest first. It compares positions, so no clock can make it break a chain. It removes
-// nothing while an archive cannot be read. position returns the position of an archive.
+// PruneIncrements removes old increments of a cluster, oldest first. It removes those that are
+// dated earlier than the argument before and that no remaining full archive can be continued with.
+// It compares change log positions, so a wrong clock cannot make it break a chain. It removes
+// nothing while an archive cannot be read. The function position returns the position of an
+// archive.
 func PruneIncrements(ctx context.Context, place Place, cluster string, before time.Time, position func(File) (snapshot.Position, error)) (removed int, err error) {
 	var l Listing
 	oldest := uint64(math.MaxUint64)

@@ -159,7 +159,8 @@ type writerFunc func([]byte) (int, error)
 // Write implements io.Writer.
 func (w writerFunc) Write(b []byte) (int, error) { return w(b) }
 
-// isPurgedCopy reports whether the file name is a purged copy of the archive with the given header.
+// isPurgedCopy reports whether the file with the given name is a copy of an archive from which the
+// purged agents have been removed. The argument of is the header of the original archive.
 func (p Purge) isPurgedCopy(ctx context.Context, place Place, name string, of snapshot.Header) (bool, error) {
 	a, done, err := Open(ctx, place, name, p.Secrets)
 	if err != nil {

@@ -42,7 +42,7 @@ func (p Purge) inIncrement(ctx context.Context, place Place, f File) (File, erro
 	if err := place.Remove(ctx, f); err != nil || !existed {
 		return next, err
 	}
-	return p.inIncrement(ctx, place, next) // that file may predate the newest purge
+	return p.inIncrement(ctx, place, next) // purge the replacement file too, because it already existed and may predate the newest purge
 }
 
 // purgedIn returns the purged agents that an increment contains.

@@ -88,8 +88,9 @@ func purge(secrets encryption.Secrets, name string) backupstore.Purge {
 	return backupstore.Purge{Secrets: secrets, Gone: func(_ snapshot.Header, id hawser.AgentID) (bool, error) { return id.Name == name, nil }}
 }
 
-// A purged archive keeps its position and encryption. If both adjacent names are taken, Purge
-// returns an error and changes nothing.
+// Purging an archive keeps its encryption and its place in the order of archives. The purged copy
+// is dated one second earlier or later; if both of those names are taken, Purge returns an error
+// and changes nothing.
 func TestPurge(t *testing.T) {
 	secrets, err := encryption.ParseSecrets([]byte("000102030405060708090a0b0c0d0e0f101112131415161718191a1b1c1d1e1f"))
 	if err != nil {
@@ -245,7 +246,8 @@ func (s shared) Open(ctx context.Context, name string) (backupstore.Content, err
 	return s.Directory.Open(ctx, name)
 }
 
-// Claim: an archive that another node wrote under the old name is not removed.
+// Claim: if another node replaces an archive while a purge is rewriting it, the purge does not
+// remove that node's file.
 func TestPurge_NameOfAnother(t *testing.T) {
 	p := backupstore.Directory(t.TempDir())
 	f := withAgents(t, p, noon, nil, "a", "b")
@@ -269,8 +271,8 @@ func TestPurge_NameOfAnother(t *testing.T) {
 	}
 }
 
-// Claim: the archive is unchanged if Gone fails. Method: fail once during the scan and once during
-// the rewrite.
+// Claim: a purge leaves the archive unchanged if the callback Purge.Gone returns an error. Method:
+// make the callback fail during the scan, and during the rewrite.
 func TestPurge_Unknown(t *testing.T) {
 	errRead := errors.New("the store cannot be read")
 	for fails := 1; fails <= 3; fails++ {

@@ -21,18 +21,19 @@ const (
 	LongChain, MaxChain = 1500, 3000
 )
 
-// Tip is the end of a cluster's newest chain.
+// Tip describes the end of a cluster's newest backup chain, which is a full archive and the
+// increments that follow it.
 type Tip struct {
 	// Base is the full archive, and Last is the newest file that continues it, or Base itself. Both are
 	// zero if there is no archive. Length is the number of increments.
 	Base, Last File
 	Length     int
-	// Position is the position at which the next increment starts. It is zero if no increment can
-	// follow. Unreadable is the reason if Base cannot be opened.
+	// Position is the change log position at which the next increment starts. It is zero if no
+	// increment can follow. Unreadable is the error from opening the full archive Base, or nil.
 	Position   snapshot.Position
 	Unreadable error
 
-	header snapshot.Header // of Base
+	header snapshot.Header // the header of the full archive Base
 	key    string          // the ID of the key that encrypts Base
 }
 
@@ -44,7 +45,8 @@ func (t Tip) HasKey(secrets encryption.Secrets) bool {
 	return t.key == secrets[0].ID()
 }
 
-// ListFrom returns the date of the oldest file that can belong to the chain.
+// ListFrom returns the date of the oldest file that can belong to the backup chain that ends at t.
+// A listing may omit older files.
 func (t Tip) ListFrom() time.Time {
 	if t.Base.Name == "" {
 		return time.Time{}
@@ -96,8 +98,8 @@ func FindTip(ctx context.Context, p Place, l Listing, now time.Time, known Tip, 
 	return t, nil
 }
 
-// Link returns the increments that continue one another from the given offset on, oldest first. It
-// relies only on their names. The offset 0 has no increments.
+// Link returns the unbroken sequence of increments that starts at the given change log offset,
+// oldest first. It relies only on their file names. It returns no increments for offset 0.
 func Link(offset uint64, increments []File) (chain []File) {
 	byStart := slices.SortedFunc(slices.Values(increments), func(a, b File) int { return cmp.Compare(a.From, b.From) })
 	for offset > 0 {

@@ -348,7 +348,7 @@ func (f *Fields) Leases(leases *[]hawser.LeaseID) {
 	}
 }
 
-// Content encodes or decodes the stored form of a content. It must be the last field.
+// Content encodes or decodes the stored form of a keyframe or delta. It must be the last field.
 func (f *Fields) Content(c *record.Content) {
 	if !f.decoding {
 		f.b = record.AppendContent(f.b, *c)

@@ -14,7 +14,8 @@ import (
 // Hidden replaces a secret in a text.
 const Hidden = "[hidden]"
 
-// The Python and TypeScript packages implement the same rules. All three test against settingtest/cases.json.
+// These patterns define how the text of a setting is parsed. The Python and TypeScript packages
+// implement the same rules, and all three are tested against settingtest/cases.json.
 var (
 	quotedLine = regexp.MustCompile(`^("[^"]*"|'[^']*')\s*([#;].*)?$`)
 	comment    = regexp.MustCompile(`(^|\s)[#;].*`)

@@ -27,7 +27,7 @@ func NewFairSemaphore(size, weight int) *FairSemaphore {
 func (p *FairSemaphore) TryAcquire(identity string, n int) bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	before := n - 1 // check the fairness limit as if the other n-1 slots were already taken
+	before := n - 1 // check the fair share for the last of the n slots, as if the other n-1 were already taken
 	if p.free < n || identity != "" && int64(p.held[identity]+before) >= int64(p.weight)*int64(p.free-before) {
 		return false
 	}

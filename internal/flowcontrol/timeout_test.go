@@ -30,7 +30,7 @@ func TestAdaptiveTimeout(t *testing.T) {
 	expect("a busy node, whose slowest answers still count", time.Second, 2*time.Second)
 	repeat(&p, time.Millisecond)
 	expect("a node that is quick again", 500*time.Millisecond, 500*time.Millisecond)
-	for range 64 { // concurrent calls
+	for range 64 { // simulate 64 concurrent calls that all time out
 		p.Missed(500 * time.Millisecond)
 	}
 	expect("a node that did not answer once", time.Second, time.Second)

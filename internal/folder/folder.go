@@ -44,7 +44,7 @@ func Open(ctx context.Context, program, url string) (*Folder, error) {
 // URL returns the folder's URL with an absolute path.
 func (f *Folder) URL() string { return f.url }
 
-// Node returns the last known node.
+// Node returns the most recently obtained description of the node that serves the folder.
 func (f *Folder) Node() Node { return *f.node.Load() }
 
 // attach runs the hawser program's attach command, which finds or starts the folder's node, and

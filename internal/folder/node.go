@@ -33,7 +33,7 @@ type Node struct {
 	URL      string `json:"url"`
 	Endpoint string `json:"endpoint"`
 	// Hold is the address to which a client connects in order to keep the node running. Key and
-	// Reply are the handshake messages of that connection.
+	// Reply are the two messages that client and node exchange when that connection opens.
 	Hold  string `json:"hold"`
 	Key   string `json:"key"`
 	Reply string `json:"reply"`
@@ -75,7 +75,7 @@ type Problem struct {
 // ProblemOf converts err. Only an error that matches hawser.ErrUnavailable is retryable.
 func ProblemOf(err error) Problem {
 	p := Problem{Code: "invalid", Retry: "never", Detail: err.Error()}
-	if e, ok := err.(*hawser.Error); ok && e.Msg != "" { //nolint:errorlint // a wrapper has more text
+	if e, ok := err.(*hawser.Error); ok && e.Msg != "" { //nolint:errorlint // do not unwrap err, because the text that a wrapper adds would be lost
 		p.Detail = e.Msg
 	}
 	switch {

@@ -64,7 +64,8 @@ func (r *Replay) access() (access snapshot.Access, err error) {
 type exporter struct {
 	*Replay
 	w *snapshot.Writer
-	// next maps each shared segment to the position of its first content that is not written yet.
+	// next has an entry for each segment that several agents use. The entry is the position of the
+	// segment's first keyframe or delta that is not written to the archive yet.
 	next map[uint64]uint32
 }
 
@@ -75,7 +76,8 @@ func (x *exporter) copyKind(ctx context.Context, kind byte) error {
 
 func (x *exporter) policies(ctx context.Context) error { return x.copyKind(ctx, kindPolicy) }
 
-// floorItems writes the floors of the namespaces. It first raises them above the purged agents.
+// floorItems writes each namespace's Floor item, which holds the version number and epoch at which
+// new agents start. It first raises these values above those of the purged agents.
 func (x *exporter) floorItems(ctx context.Context) error {
 	if len(x.purged) > 0 {
 		if err := eachOfKind(ctx, &x.store, kindAgent, func(a *snapshot.Agent) error {
@@ -107,7 +109,8 @@ func (x *exporter) agents(ctx context.Context) error {
 	})
 }
 
-// agent writes an agent, the contents that no earlier agent has needed, and the agent's versions.
+// agent writes an agent to the archive. It then writes the keyframes and deltas that the agent
+// needs, except those already written for another agent, and then the agent's versions.
 func (x *exporter) agent(ctx context.Context, a *snapshot.Agent) error {
 	if err := x.w.Append(a); err != nil || a.Live == 0 {
 		return err
@@ -125,13 +128,15 @@ func (x *exporter) agent(ctx context.Context, a *snapshot.Agent) error {
 	return each(ctx, &x.store, lower, upper, x.w.Append)
 }
 
-// segmentNeed is a segment whose contents an agent needs up to the position last.
+// segmentNeed is a segment that an agent needs. The field last is the position of the last keyframe
+// or delta that the agent needs from it.
 type segmentNeed struct {
 	*snapshot.Segment
 	last uint32
 }
 
-// need adds a content and its delta bases to needs, unless they are already written.
+// need adds to needs the keyframe or delta at the given position, and all those that it is based
+// on. It skips any that are already written to the archive.
 func (x *exporter) need(needs map[uint64]*segmentNeed, segment uint64, position uint32) error {
 	for segment != 0 {
 		if n := needs[segment]; n != nil {

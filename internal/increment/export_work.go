@@ -15,7 +15,8 @@ import (
 	"github.com/hawserdb/hawser/snapshot"
 )
 
-// inboxes writes each inbox after its messages, and then the inbox floors of the namespaces.
+// inboxes writes each inbox after its messages. It then writes, for each namespace, the message
+// number at which new inboxes start.
 func (x *exporter) inboxes(ctx context.Context) error {
 	if err := eachOfKind(ctx, &x.store, kindInbox, func(box *snapshot.Inbox) error {
 		if x.isPurged(box.ID) {
@@ -57,8 +58,9 @@ func (x *exporter) transactions(ctx context.Context) error {
 	return copySorted(ctx, x, Key{kindPast}, Key{kindPast + 1}, func(t *snapshot.Transaction) (uint64, bool) { return t.DecidedAt, true })
 }
 
-// copySorted writes the records in [lower, upper) in ascending order of the rank of their first
-// items. It omits a record if rank returns false.
+// copySorted writes the records with keys in [lower, upper) to the archive. It sorts them in
+// ascending order of the number that the function rank returns for each record's first item, and
+// omits a record if rank returns false.
 func copySorted[T snapshot.Item](ctx context.Context, x *exporter, lower, upper Key, rank func(T) (uint64, bool)) error {
 	type ranked struct {
 		rank uint64
@@ -98,8 +100,9 @@ const maxJournalDepth = 256
 
 // parentJournal describes a journal that forks inherit from.
 type parentJournal struct {
-	// owner is zero if the journal's agent is deleted. The archive then contains only the effects
-	// whose sequence is less than below.
+	// owner is the agent that the journal belongs to, or zero if that agent is deleted. In that
+	// case the archive contains only the effects whose sequence numbers are less than the field
+	// below.
 	owner     hawser.AgentID
 	below     uint64
 	isWritten bool
@@ -152,7 +155,8 @@ func (x *exporter) ancestry(number uint64) (line []*snapshot.Journal, err error)
 	return line, nil
 }
 
-// journal writes an agent's journal and its ancestors, except those that are already written.
+// journal writes an agent's effect journal and the journals that it inherits from. It skips
+// journals that are already written.
 func (x *exporter) journal(ctx context.Context, own *snapshot.Journal, parents map[uint64]*parentJournal) error {
 	line, err := x.ancestry(own.Number)
 	if err != nil {

@@ -14,8 +14,9 @@ import (
 )
 
 const (
-	// magic equals the first bytes of an archive. Older programs therefore read the format number
-	// after it, and ask for a newer version.
+	// magic begins every increment, and equals the first bytes of a full archive. An older program
+	// that opens an increment therefore also reads the format number, and reports that a newer
+	// version of Hawser is needed.
 	magic = "\x89HAWS\r\n\x1a"
 	// headerSize is the length of the header, including the magic and the checksum.
 	headerSize = 8 + 4 + 2*16 + 7*8 + 4

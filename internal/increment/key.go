@@ -49,7 +49,8 @@ func AccessKey() Key { return Key{kindAccess} }
 // PolicyKey returns the key of a retention policy.
 func PolicyKey(namespace, prefix string) Key { return nameKey(kindPolicy, namespace, prefix) }
 
-// FloorKey returns the key of a namespace's Floor item. A record can only raise the floor.
+// FloorKey returns the key of a namespace's Floor item, which holds the version number and epoch at
+// which new agents start. A record with this key can only raise those values.
 func FloorKey(namespace string) Key { return append(Key{kindFloor}, namespace...) }
 
 // AgentKey returns the key of an Agent item.
@@ -82,7 +83,8 @@ func InboxKey(id hawser.AgentID) Key { return nameKey(kindInbox, id.Namespace, i
 // that was deleted with the agent.
 func DiscardedKey(id hawser.AgentID) Key { return nameKey(kindDiscarded, id.Namespace, id.Name) }
 
-// InboxFloorKey returns the key of a namespace's Inbox item. A record can only raise its number.
+// InboxFloorKey returns the key of the Inbox item that holds the message number at which a
+// namespace's new inboxes start. A record with this key can only raise that number.
 func InboxFloorKey(namespace string) Key { return append(Key{kindInboxFloor}, namespace...) }
 
 // MessageKey returns the key of a Message item.
@@ -93,11 +95,12 @@ func SessionKey(namespace string, id hawser.SessionID) Key {
 	return nameKey(kindSession, namespace, string(id[:]))
 }
 
-// OwnerKey returns the key of a Journal item that assigns a journal to an agent. Only the item's
-// fields Number and Owner count.
+// OwnerKey returns the key of a Journal item that assigns an effect journal to an agent. All fields
+// of the item except Number and Owner are ignored.
 func OwnerKey(id hawser.AgentID) Key { return nameKey(kindOwner, id.Namespace, id.Name) }
 
-// JournalKey returns the key of a Journal item. The item's field Owner does not count.
+// JournalKey returns the key of a Journal item. The item's field Owner is ignored; the record under
+// [OwnerKey] names the owner.
 func JournalKey(journal uint64) Key { return binary.BigEndian.AppendUint64(Key{kindJournal}, journal) }
 
 // EffectKey returns the key of the Effect items of one effect. The key contains a hash of the ID, so
@@ -107,7 +110,8 @@ func EffectKey(journal uint64, id string) Key {
 	return append(JournalKey(journal), sum[:16]...)
 }
 
-// TransactionKey returns the key of a Transaction item, which is current or remembered.
+// TransactionKey returns the key of a Transaction item. isPast selects the key for a finished
+// transaction that is only remembered, instead of a current one.
 func TransactionKey(id hawser.TxnID, isPast bool) Key {
 	if isPast {
 		return nameKey(kindPast, id.Namespace, id.ID)

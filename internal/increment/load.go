@@ -14,13 +14,15 @@ import (
 // loader converts the items of a full archive to records.
 type loader struct {
 	*Replay
-	// agent and content identify the last Agent item and the last Content item.
+	// agent and content identify the Agent item and the Content item that the loader has read most
+	// recently.
 	agent   hawser.AgentID
 	content struct {
 		segment  uint64
 		position uint32
 	}
-	// effect is the value of the last effect's record, which may consist of several items.
+	// effect is the record value built so far for the most recently read effect. An effect may
+	// consist of several archive items.
 	effect []byte
 }
 

@@ -31,7 +31,7 @@ func (r *Record) fields(f *codec.Fields) {
 	f.Check(len(r.Key) > 0 && r.Key[0] >= kindAccess && r.Key[0] <= kindPurged)
 }
 
-// appendItems appends the value of a record with the given items.
+// appendItems encodes items as the value of an increment's record, and appends that value to dst.
 func appendItems(dst []byte, items ...snapshot.Item) []byte {
 	f := codec.Encoder(dst)
 	for _, item := range items {

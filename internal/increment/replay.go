@@ -15,7 +15,8 @@ import (
 )
 
 // Selection limits a [Replay] to the histories of some agents, as in [snapshot.Archive.Agents]. The
-// zero value selects everything, including the items that belong to no history.
+// zero value selects everything, including items such as access rules that are not part of any
+// agent's history.
 type Selection struct{ Namespace, Prefix string }
 
 func (s Selection) isAll() bool { return s.Namespace == "" }
@@ -31,7 +32,8 @@ type Replay struct {
 	store     store
 	selection Selection
 	header    snapshot.Header
-	// floors and inboxFloors hold the highest floors of each namespace so far.
+	// floors and inboxFloors hold, for each namespace, the highest starting numbers seen so far:
+	// the version number and epoch for new agents, and the message number for new inboxes.
 	floors      map[string]snapshot.Floor
 	inboxFloors map[string]uint64
 	// purged contains the purgedKey of each agent that a purge has removed from some file of the

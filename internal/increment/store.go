@@ -64,7 +64,8 @@ func each[T snapshot.Item](ctx context.Context, s *store, lower, upper Key, f fu
 	})
 }
 
-// eachOfKind is like each for all keys of one kind.
+// eachOfKind calls f with the item of each key whose first byte is kind. f must not retain the
+// item's bytes.
 func eachOfKind[T snapshot.Item](ctx context.Context, s *store, kind byte, f func(T) error) error {
 	return each(ctx, s, Key{kind}, Key{kind + 1}, f)
 }

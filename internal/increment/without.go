@@ -53,7 +53,9 @@ func Without(out io.Writer, r *Reader, gone func(hawser.AgentID) bool) error {
 	return w.Close()
 }
 
-// putFloor raises a namespace's floor above the numbers in a removed record, if the record has any.
+// putFloor keeps the numbers that a removed agent has used from being reused. If the removed record
+// contains such numbers, putFloor writes a record that makes the namespace's new agents or inboxes
+// start above them.
 func putFloor(w *Writer, removed Record) error {
 	switch kind := removed.Key[0]; {
 	case len(removed.Value) == 0:

@@ -82,8 +82,8 @@ func (w *Writer) writeFrame(payload []byte) error {
 		w.frame = append(w.frame[:frameHeaderSize], payload...)
 	}
 	stored := w.frame[frameHeaderSize:]
-	binary.BigEndian.PutUint32(w.frame, uint32(len(stored)))      //nolint:gosec // at most maxFrame
-	binary.BigEndian.PutUint32(w.frame[4:], uint32(len(payload))) //nolint:gosec // at most maxFrame
+	binary.BigEndian.PutUint32(w.frame, uint32(len(stored)))      //nolint:gosec // the length is at most maxFrame, so it fits in a uint32
+	binary.BigEndian.PutUint32(w.frame[4:], uint32(len(payload))) //nolint:gosec // the length is at most maxFrame, so it fits in a uint32
 	binary.BigEndian.PutUint32(w.frame[8:], record.UpdateChecksum(record.Checksum(w.frame[:8]), stored))
 	return w.write(w.frame)
 }

@@ -25,7 +25,8 @@ func TestTally_Run(t *testing.T) {
 			}
 			return ctx.Err()
 		}, time.Second, func() { time.Sleep(time.Second) })
-		// Each client's calls of 1.2 s and 1.5 s count. The call of 1.8 s ends too late.
+		// Only the two calls that each client begins at 1.2 s and 1.5 s are counted. The call that
+		// begins at 1.8 s ends after the measurement.
 		if took != time.Second || tally.Count() != 4 || tally.Failed() != 2 || !errors.Is(tally.Err(), refused) || tally.Times() != (Times{300, 300, 300}) {
 			t.Errorf("%v: %d calls of %+v, %d failed: %v", took, tally.Count(), tally.Times(), tally.Failed(), tally.Err())
 		}

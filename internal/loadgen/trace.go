@@ -16,7 +16,8 @@ import (
 
 const (
 	kilobyte = 1 << 10
-	// maxState is the size at which a history is always condensed.
+	// maxState is the state size at which a simulated run always replaces older messages with a
+	// summary.
 	maxState = 2800 * kilobyte
 	// longRun is the minimum number of steps of a simulated run that replaces older messages with a
 	// summary.

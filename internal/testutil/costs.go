@@ -15,8 +15,9 @@ import (
 
 var write = flag.Bool("costs.write", false, "write what work costs now instead of comparing with it")
 
-// A count may differ from its limit by 1/tolerance. Large counts such as allocations vary slightly,
-// but small ones such as fsyncs must match exactly.
+// tolerance sets how far a measured cost may differ from its recorded value: by the fraction
+// 1/tolerance. Large counts such as allocations vary slightly, but small ones such as fsyncs must
+// match exactly.
 const tolerance = 20
 
 // CheckCosts fails the test if a count differs from its limit in file. A decrease also fails, so

@@ -10,8 +10,9 @@ import (
 	"testing"
 )
 
-// envSeed is read before TestMain, which may clear the environment.
-var envSeed = os.Getenv("TEST_SEED") //nolint:forbidigo // the environment is the only setting that reaches all test binaries
+// envSeed is the value of TEST_SEED. It is read at initialization, because TestMain may clear the
+// environment.
+var envSeed = os.Getenv("TEST_SEED") //nolint:forbidigo // unlike a flag, an environment variable reaches all test binaries
 
 // Seed returns the seed of a test, and logs how to repeat the test with it.
 func Seed(t testing.TB) uint64 {

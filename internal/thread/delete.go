@@ -116,7 +116,7 @@ func Undelete(ctx context.Context, c *client.Client, a *client.Agent) (hawser.Ve
 		v, err := c.Agent(d.ID.Name).Undelete(ctx)
 		switch {
 		case err != nil || d.Recreated:
-		case v.ContentType != ContentType: // the agent is not a subgraph, which the trash does not show
+		case v.ContentType != ContentType: // the agent is not a subgraph after all; the trash listing has no content type, so this shows only after the undelete
 			err = deleteAgain(ctx, c, v)
 		case self.Recreated:
 			_, err = Empty(ctx, c, v)
@@ -128,8 +128,9 @@ func Undelete(ctx context.Context, c *client.Client, a *client.Agent) (hawser.Ve
 	return head, nil
 }
 
-// inTrash returns the trash's entry for an agent, or zero, and its entries one segment below that
-// agent. It returns no entries if the node or the caller's role does not allow the listing.
+// inTrash looks up a deleted agent in the trash. self is the agent's entry, or zero if it has none.
+// below lists the deleted agents whose names extend the agent's name by one segment. inTrash
+// returns no entries if the node or the caller's role does not allow listing the trash.
 func inTrash(ctx context.Context, c *client.Client, name string) (self hawser.DeletedAgent, below []hawser.DeletedAgent, err error) {
 	if name == "" { // the name is invalid, which the operation itself reports
 		return self, nil, nil

@@ -92,7 +92,7 @@ func Fork(ctx context.Context, c *client.Client, source string, number uint64, t
 		name := Prefix(target) + strings.TrimPrefix(s.head.Agent.Name, Prefix(info.ID.Name))
 		v, err := c.Agent(s.head.Agent.Name).Fork(ctx, name, client.AtVersion(s.then.Number))
 		if conflict, ok := errors.AsType[*hawser.ConflictError](err); ok && conflict.Head.SHA256 == s.then.SHA256 {
-			continue // an interrupted attempt has created this copy
+			continue // an earlier, interrupted attempt of this fork has already copied the subgraph
 		}
 		if err != nil {
 			return abort(subgraphError(name, err), undo)
@@ -114,8 +114,8 @@ func abortUnlessDone(ctx context.Context, thread *client.Agent, err error, undo 
 	return abort(err, undo)
 }
 
-// abort undoes the changes to subgraphs if err means that the operation was rejected. It returns
-// err, or nil if err is nil.
+// abort returns err, which may be nil. If err shows that the operation on the thread was rejected,
+// abort first undoes the changes already made to the thread's subgraphs.
 func abort(err error, undo []func() error) error {
 	if err == nil || errors.Is(err, hawser.ErrOutcomeUnknown) {
 		return err
@@ -134,9 +134,10 @@ func subgraphError(name string, err error) error { return fmt.Errorf("subgraph %
 // if the subgraph did not exist at that time.
 type subgraph struct{ head, then hawser.Version }
 
-// subgraphsAt returns a version of a thread, and the subgraphs as of that version. The newest version
-// selects the present, because subgraphs can advance while the thread saves nothing. It returns no
-// subgraphs if the version does not exist.
+// subgraphsAt returns a version of a thread, and the state of its subgraphs when that version was
+// saved. For the thread's newest version, it returns the current subgraphs instead, because
+// subgraphs can advance while the thread saves nothing. It returns no subgraphs if the version does
+// not exist.
 func subgraphsAt(ctx context.Context, c *client.Client, thread hawser.Agent, number uint64) (hawser.Version, []subgraph, error) {
 	var at hawser.Version
 	for v, err := range c.Agent(thread.ID.Name).Versions(ctx, client.Before(number+1), client.Limit(1)) {

@@ -18,8 +18,8 @@ const ContentType = "application/vnd.langgraph.checkpoint"
 const (
 	// emptiedLabel marks a version that hides all earlier checkpoints of a subgraph.
 	emptiedLabel = "emptied"
-	// emptyState is the content of such a version. The savers of all releases read it as a
-	// subgraph without checkpoints.
+	// emptyState is the state of a version that has the label emptiedLabel. The LangGraph
+	// checkpoint savers of all releases read it as a subgraph without checkpoints.
 	emptyState = `{"format":1,"thread":"","ns":"","id":"","parent":"","labels":{},"newest":"","last":"","parts":[]}` + "\n"
 )
 
@@ -73,7 +73,8 @@ func show(ctx context.Context, a *client.Agent) (hawser.Agent, error) {
 	return info, err
 }
 
-// Condition repeats the conditions of the operation on a thread's own agent. The subgraphs are left
+// Condition holds the preconditions of an operation on the agent that stores a LangGraph thread, so
+// that they can be checked before the thread's subgraphs are changed. The subgraphs are left
 // unchanged if that operation is certain to fail, or is a retry of one that has succeeded.
 type Condition struct {
 	// Expect is the required number of the newest version, or nil.

@@ -103,7 +103,8 @@ func TestRollback_Conflict(t *testing.T) {
 	})
 }
 
-// A retry of an unconditional rollback that has succeeded keeps the later turns of the subgraphs.
+// Retrying an unconditional rollback that has already succeeded does not undo what the thread's
+// subgraphs have saved since.
 func TestRollback_Retry(t *testing.T) {
 	runChat(t, func(t chat) {
 		a := t.c.Agent("t")

@@ -132,7 +132,7 @@ func (b *Bucket) ListSince(ctx context.Context, since string) ([]backupstore.Fil
 		for _, o := range page.Contents {
 			if f, ok := backupstore.NewFile(strings.TrimPrefix(aws.ToString(o.Key), b.prefix), aws.ToInt64(o.Size)); ok {
 				files = append(files, f)
-				b.ExpectSize(f.Size) // a purge writes a copy of each listed archive
+				b.ExpectSize(f.Size) // expect an upload of this size, because a purge may write a copy of any listed archive
 			}
 		}
 	}

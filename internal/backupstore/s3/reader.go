@@ -26,7 +26,7 @@ const (
 	maxCachedRuns = 4
 )
 
-// content reads an archive.
+// content reads an archive from the bucket with range requests.
 type content struct {
 	ctx    context.Context //nolint:containedctx // ReadAt takes no context
 	bucket *Bucket

@@ -24,14 +24,15 @@ import (
 
 // upload sends an archive part by part.
 type upload struct {
-	ctx    context.Context //nolint:containedctx // Write takes no context
+	ctx    context.Context //nolint:containedctx // stored here, because the method Write takes no context
 	bucket *Bucket
 	name   string
 	id     string
 	// data buffers the next part. parts lists the uploaded parts.
 	data  []byte
 	parts []types.CompletedPart
-	// firstSize is the size of the first parts. The first write chooses it.
+	// firstSize is the size of each of the upload's initial parts; later parts may be larger. The
+	// first write chooses it.
 	firstSize int64
 }
 
@@ -78,7 +79,7 @@ func (u *upload) send() error {
 	if len(u.parts) == maxParts {
 		return u.bucket.wrapError("write "+u.name, fmt.Errorf("the archive exceeds the %d parts that a bucket allows; use a directory", maxParts))
 	}
-	number := int32(len(u.parts) + 1) //nolint:gosec // at most maxParts
+	number := int32(len(u.parts) + 1) //nolint:gosec // the part number is at most maxParts, so it fits in an int32
 	// Object Lock requires a checksum, and MD5 is the only one that all services support.
 	sum := md5.Sum(u.data)                                        //nolint:gosec // MD5 is only a transfer checksum here
 	timeout := transferTimeout * time.Duration(1+len(u.data)>>28) // a larger part gets one more timeout for every 256 MiB

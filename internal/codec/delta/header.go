@@ -11,7 +11,8 @@ import (
 	"github.com/hawserdb/hawser/internal/codec/zframe"
 )
 
-// Values of the first byte, which gives the format and the encoding of the literals.
+// These are the values of a delta's first byte. It gives the format, and how the inserted bytes
+// (literals) are encoded.
 const (
 	formatRaw  = 0x10 // uncompressed
 	formatZstd = 0x11 // as one zstd frame
@@ -43,10 +44,11 @@ type header struct {
 	literals int64 // uncompressed length
 	crc      uint32
 	ops      []byte
-	packed   []byte // the literals
+	packed   []byte // the bytes that the delta inserts, as stored; they may be compressed
 }
 
-// appendHead appends everything except the literals.
+// appendHead appends the delta's header and operations to dst. It omits the literals, which are the
+// bytes that the delta inserts.
 func (h header) appendHead(dst []byte, format byte) []byte {
 	dst = append(dst, format)
 	dst = binary.AppendUvarint(dst, uint64(h.BaseSize))

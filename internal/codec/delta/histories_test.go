@@ -76,7 +76,7 @@ func TestEncode_HistoriesAreSmall(t *testing.T) {
 	}{{"synthetic", syntheticHistories, 100}, {"real", realHistories, 130}} {
 		t.Run(tc.name, func(t *testing.T) {
 			var states, deltas int
-			var encode, apply []time.Duration // of states of about 250 KB
+			var encode, apply []time.Duration // timings, measured only for states of about 250 KB
 			for _, h := range tc.histories(t) {
 				base := h.states[0]
 				states += len(base)
@@ -113,7 +113,8 @@ func BenchmarkSynthetic(b *testing.B) { benchmark(b, syntheticHistories(b)) }
 
 func BenchmarkReal(b *testing.B) { benchmark(b, realHistories(b)) }
 
-// benchmark cycles through all steps of about 250 KB.
+// benchmark measures deltas between consecutive states of the histories. It cycles through all
+// states whose size is about 250 KB.
 func benchmark(b *testing.B, histories []history) {
 	b.Helper()
 	type step struct{ base, target, delta []byte }

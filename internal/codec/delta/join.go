@@ -5,8 +5,9 @@ package delta
 
 import "sort"
 
-// These constants limit the number of parts in a joined delta. Without a limit, deltas that
-// repeatedly copy the same ranges would multiply the parts. Most states have a few parts per delta.
+// These constants limit the number of parts, which are copied or inserted ranges, in a delta that
+// [Join] builds. Without a limit, deltas that repeatedly copy the same ranges would multiply the
+// parts. Most states have a few parts per delta.
 const (
 	baseMaxParts = 64
 	partSize     = 1 << 10 // a joined delta may have one more part for every partSize bytes of the target
@@ -53,8 +54,8 @@ type part struct {
 	from     int64 // offset in the base
 }
 
-// after returns the parts that result from applying the delta h to p. It returns false if there are
-// too many.
+// after returns the list of parts that describes the state after applying delta h to the state that
+// p describes. It returns false if that list would be too long.
 func (p parts) after(h header, literals []byte) (parts, bool) {
 	next := parts{list: make([]part, 0, len(p.list)+8)}
 	maxParts := baseMaxParts + int(h.Size/partSize)

@@ -68,7 +68,7 @@ func TestJoin_Refuses(t *testing.T) {
 		}
 	}
 	var deltas [][]byte
-	for state := base; len(deltas) < 12; { // each delta doubles the number of parts
+	for state := base; len(deltas) < 12; { // each delta doubles the number of separate ranges that the joined delta needs
 		next := join(state[1:], []byte("x"), state)
 		deltas, state = append(deltas, Encode(state, next)), next
 	}

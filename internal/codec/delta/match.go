@@ -27,7 +27,8 @@ const (
 	hashed = 16
 	// k0 and k1 are the multipliers of the hash function. Neither is even.
 	k0, k1 = 0x9E3779B97F4A7C15, 0xC2B2AE3D27D4EB4F
-	// seenBits is the number of bits in index.seen per slot of index.first.
+	// seenBits sizes the bit filter index.seen. The filter has this many bits for each bucket of
+	// the hash table index.first.
 	seenBits = 8
 	// spacing is the distance between index entries. It is increased for bases that would need more
 	// than maxEntries.
@@ -38,16 +39,16 @@ const (
 	margin, maxMargin = 128, 256 << 10
 )
 
-// index is a hash table from content to positions in the base.
+// index is a hash table that maps short byte sequences to their positions in the base.
 type index struct {
 	first []uint32 // first entry for each hash, 1-based; 0 for none
 	next  []uint32 // for each entry, the next entry with the same hash
-	shift uint     // reduces a hash to an index into first
+	shift uint     // the right shift that reduces a hash to an index into the slice first
 	// seen is a bit filter on the first 8 bytes of each indexed position. It has few false
 	// positives and is small enough to stay in the L1 cache.
 	seen      []uint64
 	seenShift uint
-	start     int // base offset of entry 0
+	start     int // the offset in the base of the first indexed position
 	spacing   int
 }
 
@@ -85,7 +86,8 @@ func entries[N uint32 | uint64](s []N, n int) []N {
 	return s[:n]
 }
 
-// position returns the base offset of entry and the next entry in its chain.
+// position returns the offset in the base that an index entry stands for, and the next entry with
+// the same hash.
 func (x *index) position(entry uint32) (at int, next uint32) {
 	return x.start + int(entry-1)*x.spacing, x.next[entry-1]
 }
@@ -119,7 +121,7 @@ func (m *matcher) run(to, maxLiterals int) bool {
 	return m.scan(maxLiterals)
 }
 
-// scan is like run, but uses the index as it is.
+// scan searches for matches like the method run, but does not rebuild the index of the base.
 func (m *matcher) scan(maxLiterals int) bool {
 	for i := m.done; i+hashed <= len(m.target); {
 		if i = m.skip(i, m.done+maxLiterals-len(m.w.literals)); i+hashed > len(m.target) {
@@ -145,7 +147,7 @@ func (m *matcher) scan(maxLiterals int) bool {
 	return true
 }
 
-// step returns how far to advance from i if nothing matches there.
+// step returns how many bytes the search advances in the target if no match starts at offset i.
 func (m *matcher) step(i int) int { return min(1+2*((i-m.done)/stepInterval), maxStep) }
 
 // skip returns the first position at or after i where find might succeed, or a position past last.
@@ -153,7 +155,7 @@ func (m *matcher) step(i int) int { return min(1+2*((i-m.done)/stepInterval), ma
 func (m *matcher) skip(i, last int) int {
 	target, x := m.target, m.index
 	next := int(m.w.next)
-	var from uint64 // the 8 bytes of the base that follow the last copy
+	var from uint64 // the 8 bytes of the base that follow the range that the delta copied last
 	isNear := next+minNear <= len(m.base)
 	if isNear {
 		from = binary.LittleEndian.Uint64(m.base[next:])

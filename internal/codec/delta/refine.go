@@ -32,7 +32,7 @@ func Refine(base, delta, target []byte) ([]byte, bool) {
 			at, around := int(s.w.next), refineMargin*min(int(o.insert), maxRefineMargin/refineMargin)
 			s.index.build(base, max(at-around, 0), min(at+around, len(base)))
 			m := matcher{base: base, target: target[:end], index: &s.index, w: &s.w, done: done}
-			m.scan(len(target)) // the literals cannot exceed this limit
+			m.scan(len(target)) // ignore the result, because the literals cannot exceed the target's length
 		}
 		if o.copy > 0 {
 			s.w.copy(int(o.from), int(o.copy))

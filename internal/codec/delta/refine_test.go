@@ -17,7 +17,7 @@ func TestRefine(t *testing.T) {
 		_, _ = source.Read(base)
 		var s scratch
 		var target []byte
-		fresh := 0 // the inserted bytes that are not in the base
+		fresh := 0 // counts the inserted bytes that do not occur in the base
 		for range rng.IntN(6) {
 			at := int(s.w.next)
 			text := make([]byte, rng.IntN(60))

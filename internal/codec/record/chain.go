@@ -91,7 +91,7 @@ func (c Content) ApplyOver(spare, base []byte, limit int64) (state, unused []byt
 	if c.Kind != Delta {
 		return nil, nil, corrupt("unexpected %s within a chain", c.Kind)
 	}
-	ops, err := c.Decode(math.MaxInt64) // the limit applies to states only
+	ops, err := c.Decode(math.MaxInt64) // decode without a size limit, because the argument limit applies to states and not to deltas
 	if err != nil {
 		return nil, nil, err
 	}

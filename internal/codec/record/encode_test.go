@@ -12,8 +12,8 @@ import (
 	"github.com/hawserdb/hawser/internal/codec/record"
 )
 
-// Claim: the search for a delta is skipped only for short, random states that share less than a
-// tenth of their bytes.
+// Claim: Unrelated, which lets an encoder skip the search for a delta, returns true only for two
+// short, random states that share less than a tenth of their bytes.
 func TestUnrelated(t *testing.T) {
 	noise := make([]byte, 16<<10)
 	_, _ = rand.NewChaCha8([32]byte{1}).Read(noise) // never fails

@@ -84,7 +84,7 @@ func TestEncodeKeyframe_RoundTrip(t *testing.T) {
 
 // Claim: a small state is compressed unless it is incompressible.
 func TestEncodeKeyframe_LeavesNoiseAlone(t *testing.T) {
-	rows := noise(2048) // 16-byte rows that share 12 bytes
+	rows := noise(2048) // build 16-byte rows that all begin with the same 12 bytes
 	for i := 0; i < len(rows); i += 16 {
 		copy(rows[i:], "same in each")
 	}
@@ -169,7 +169,7 @@ func FuzzDecode(f *testing.F) {
 		if got := AppendContent(nil, c); !bytes.Equal(got, data) {
 			t.Fatalf("parsed from %x\nstores as %x", data, got)
 		}
-		c.CRC32C, c.Parts = Checksum(c.Data), 0 // lets the fuzzer get past these checks
+		c.CRC32C, c.Parts = Checksum(c.Data), 0 // make the checksum and part count valid, so that fuzzed data reaches the decoder
 		const limit = 1 << 20
 		out, err := c.Decode(limit)
 		if err == nil && (uint64(len(out)) != c.Size || len(out) > limit) {

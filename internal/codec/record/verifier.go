@@ -98,7 +98,7 @@ func (v *Verifier) Close() {
 	_ = v.stop(io.ErrUnexpectedEOF) // the result is not needed
 }
 
-// stop stops the goroutine, if it is running, and returns its result.
+// stop stops the decompression goroutine, if it is running, and returns that goroutine's result.
 func (v *Verifier) stop(cause error) error {
 	if v.done == nil {
 		return nil

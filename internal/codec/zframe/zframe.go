@@ -81,7 +81,7 @@ func Pack(dst, src []byte, e Effort) []byte {
 func PackTo(w io.Writer, src []byte, e Effort) error {
 	enc := multi[e].Get().(*zstd.Encoder)
 	defer multi[e].Put(enc)
-	defer enc.Reset(nil) // release w
+	defer enc.Reset(nil) // drop the pooled encoder's reference to w
 	enc.ResetContentSize(w, int64(len(src)))
 	if _, err := enc.Write(src); err != nil {
 		return err
@@ -111,7 +111,7 @@ func Unpack(out, data []byte) error {
 func UnpackTo(w io.Writer, r io.Reader, size uint64) error {
 	d := readers.Get().(*zstd.Decoder)
 	defer readers.Put(d)
-	defer d.Reset(nil) //nolint:errcheck // only releases r
+	defer d.Reset(nil) //nolint:errcheck // this Reset only releases r, so its error does not matter
 	walker, out := NewWalker(size), &exactWriter{w: w, left: size}
 	if err := d.Reset(io.TeeReader(r, walker)); err != nil {
 		return err

@@ -44,7 +44,7 @@ func TestPack_RoundTrip(t *testing.T) {
 		for _, e := range []Effort{Fast, Thorough} {
 			src := text(n)
 			frames := map[string][]byte{"whole": Pack([]byte("x"), src, e)[1:]}
-			if n >= 256 { // PackTo omits the size for shorter input
+			if n >= 256 { // skip shorter input, for which PackTo omits the size from the frame header
 				var stream bytes.Buffer
 				if err := PackTo(&stream, src, e); err != nil {
 					t.Fatal(err)

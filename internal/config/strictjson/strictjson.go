@@ -104,7 +104,7 @@ func (s *scanner) value(t reflect.Type, isExact bool) (isSet bool, err error) {
 }
 
 func (s *scanner) object(t reflect.Type) (isSet bool, err error) {
-	fields, seen := fieldsOf(t), map[string]bool{} // seen is false for a key whose value is null
+	fields, seen := fieldsOf(t), map[string]bool{} // seen has an entry for each key read so far, which is false if the key's value was null
 	for s.rest = s.rest[1:]; s.peek() != '}'; {
 		f := field{name: unquote(s.quoted()), typ: elementOf(t)}
 		for _, known := range fields {

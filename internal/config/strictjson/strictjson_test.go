@@ -59,7 +59,8 @@ func TestDecode(t *testing.T) {
 	}
 }
 
-// Claim: a text sets something only if it has a value other than null. Zero is a value.
+// Claim: Decode reports that a JSON text sets something only if the text has a value other than
+// null. Zero counts as a value.
 func TestDecode_ReportsWhetherAnythingIsSet(t *testing.T) {
 	for text, want := range map[string]bool{"": false, " null ": false, "{}": false, `{"n":null}`: false, `{"n":0}`: true} {
 		if got, err := Decode([]byte(text), new(struct{ N int }), RefuseUnknown); got != want || err != nil {

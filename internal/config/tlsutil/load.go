@@ -27,7 +27,7 @@ func KeyPair(certFile, keyFile string) (*tls.Certificate, error) {
 	if err := errors.Join(certErr, keyErr); err != nil {
 		return nil, err
 	}
-	if len(a.certificates) == 0 && len(b.keys) == 0 { // the files are swapped
+	if len(a.certificates) == 0 && len(b.keys) == 0 { // the caller has swapped the certificate file and the key file
 		a, b = b, a
 	}
 	if err := errors.Join(a.checkCertificates(), b.checkKeys()); err != nil {

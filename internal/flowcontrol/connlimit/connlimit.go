@@ -33,7 +33,8 @@ const (
 	// grace is the time for which a connection without an active request is protected from
 	// eviction. A request or the end of a response may still be in transit.
 	grace = 250 * time.Millisecond
-	// probeTime is the maximum time for which a probe protects its connection.
+	// probeTime is the maximum time for which a health probe or metrics scrape protects its
+	// connection from eviction.
 	probeTime = 2 * time.Second
 	// pollInterval is the interval at which a waiting connection or request checks for capacity.
 	pollInterval = 2 * time.Millisecond

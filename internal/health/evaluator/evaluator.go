@@ -222,8 +222,8 @@ func (v *Verdict) addReason(format string, args ...any) {
 	v.Reasons = append(v.Reasons, fmt.Sprintf(format, args...))
 }
 
-// State returns the state of the [Verdict] without building its texts: unhealthy if it is failing,
-// and otherwise the trend's state.
+// State returns the health state that a [Verdict] would have, without building the verdict's texts.
+// The state is unhealthy if a limit is exceeded, and otherwise follows from the success rate.
 func (j *Judge) State(now time.Time) hawser.HealthState {
 	b := j.summarize(now)
 	if b.streak || b.rate || b.stalled {
@@ -235,7 +235,8 @@ func (j *Judge) State(now time.Time) hawser.HealthState {
 // summary holds the counts for an evaluation and the limits that are exceeded.
 type summary struct {
 	good, sample, consecutive int
-	// recovered is set if an outage has ended and the sample covers only later results.
+	// recovered is set if an outage has ended, so that the counts include only the results after
+	// it.
 	recovered             bool
 	idle                  time.Duration
 	streak, rate, stalled bool
@@ -336,8 +337,8 @@ func wilson(good, sample int) float64 {
 type progress struct {
 	watched bool
 	counter uint64
-	// since is the time at which the step counter last changed, plus the duration of all waits
-	// after that.
+	// since is the time from which idleness is measured. It is the time at which the step counter
+	// last changed, moved forward by the duration of all declared waits after that.
 	since time.Time
 	// waits counts the active waits, and waiting is when the first of them began.
 	waits   int
@@ -350,7 +351,7 @@ func (p *progress) step(at time.Time, counter uint64) {
 	}
 	p.watched, p.counter, p.since = true, counter, at
 	if p.waits > 0 {
-		p.waiting = at // time spent waiting before this step is no longer subtracted from the idle time
+		p.waiting = at // restart the ongoing wait at this step, so that only waiting after the step is subtracted from the idle time
 	}
 }
 

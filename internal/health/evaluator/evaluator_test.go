@@ -16,7 +16,7 @@ import (
 
 var epoch = time.Unix(1_700_000_000, 0)
 
-// at is some time after the epoch.
+// at returns the time that is d after the test's fixed start time, epoch.
 func at(d time.Duration) time.Time { return epoch.Add(d) }
 
 // noted returns an evaluator with one result per second, starting at the epoch: "." is a success,
@@ -50,7 +50,7 @@ func TestEvaluator_Results(t *testing.T) {
 		results string
 		now     time.Duration // 0 means the time of the last result
 		inARow  int
-		reasons []string // expected prefixes
+		reasons []string // the text with which each reported reason must begin
 	}{
 		"nothing":                        {results: ""},
 		"all is well":                    {results: "...................."},
@@ -171,8 +171,8 @@ func TestEvaluator_Progress(t *testing.T) {
 	}
 }
 
-// Claim: the trend is healthy from 0.95, degrading from 0.7, and unknown with fewer than ten
-// results.
+// Claim: the health state is healthy at a success rate of at least 0.95, degrading at a rate of at
+// least 0.7, and unknown with fewer than ten results.
 func TestTrend(t *testing.T) {
 	for _, c := range []struct {
 		good, sample int
@@ -264,8 +264,8 @@ func TestNew_Refuses(t *testing.T) {
 	}
 }
 
-// Claim: Keep retains the newest results in order, never fewer than a sample needs, and the limit
-// can be raised again.
+// Claim: Keep limits the stored results to the newest ones, in order. It never keeps fewer than the
+// minimum sample size, and the limit can be raised again.
 func TestEvaluator_Keep(t *testing.T) {
 	j := noted(t, Limits{Window: time.Hour}, strings.Repeat(".", 130))
 	for _, c := range []struct{ keep, more, first, len int }{

@@ -77,7 +77,7 @@ type Forest struct {
 	// fraction Contamination of future vectors should exceed it.
 	threshold float64
 	medians   []float64 // the median of each metric
-	ranges    []span    // by metric; values outside the range are novel
+	ranges    []span    // the expected range of each metric; a value outside it counts as novel
 }
 
 // span is a range of values, both ends included.
@@ -164,7 +164,7 @@ func threshold(part float64, scores []float64) float64 {
 	const quantile, rounding = 1.645, 1e-9
 	slices.Sort(scores)
 	n := float64(len(scores))
-	if part*n < 1 { // too few training scores: a normal vector may exceed them all, so set the threshold well above the highest
+	if part*n < 1 { // there are too few training scores to estimate the quantile, and a normal vector may exceed them all, so set the threshold well above the highest
 		return (1 + scores[len(scores)-1]) / 2
 	}
 	above := int(max(0, part*n-quantile*math.Sqrt(n*part*(1-part))))

@@ -80,8 +80,9 @@ func TestForest_ByHand(t *testing.T) {
 			t.Errorf("%v: score %v, want %v", c.vector, got, want)
 		}
 	}
-	// The path lengths of (9, 5) are 1 and 8/3. Replacing a with its median changes them to 2 and
-	// 8/3. Replacing b with its median does not change them.
+	// In the two trees, the vector a=9, b=5 has the path lengths 1 and 8/3. Replacing metric a with
+	// its median changes them to 2 and 8/3. Replacing metric b with its median does not change
+	// them.
 	vector := []float64{9, 5}
 	causes := f.causes([]string{"a", "b"}, vector, f.score(vector))
 	drop := math.Pow(2, -(1+8.0/3)/2/(77.0/30)) - math.Pow(2, -(2+8.0/3)/2/(77.0/30))
@@ -108,7 +109,7 @@ func TestGrow_SmallTrees(t *testing.T) {
 	if outliers := grow(4, 7, 7, 9, 7); outliers.path([]float64{9}) != 1 || math.Abs(outliers.path([]float64{7})-(1+5.0/3)) > 1e-12 {
 		t.Errorf("of vectors of which one is another: %+v", outliers)
 	}
-	// Adjacent floats and extreme values.
+	// A tree must also separate two adjacent floats, and two extreme values.
 	for _, pair := range [][2]float64{{1, math.Nextafter(1, 2)}, {-math.MaxFloat64, math.MaxFloat64}, {0, math.SmallestNonzeroFloat64}, {-math.SmallestNonzeroFloat64, 0}} {
 		if got := grow(2, pair[0], pair[1]); len(got) != 3 || got.path(pair[:1]) != 1 || got.path(pair[1:]) != 1 {
 			t.Errorf("of %v: %+v", pair, got)
@@ -236,7 +237,7 @@ func auc(outliers, usual []float64) float64 {
 	return (ranks - n*(n+1)/2) / n / float64(len(usual))
 }
 
-// Claim: auc is correct.
+// Claim: the test helper auc computes the area under the ROC curve correctly.
 func TestAUC(t *testing.T) {
 	for _, c := range []struct {
 		odd, usual []float64

@@ -6,8 +6,8 @@
 // leave enough free.
 package fdlimit
 
-// Each component may use a fraction of the open file limit, given by its Share constant as a
-// divisor, but no more than its max constant.
+// The engine's table files and the HTTP connections each get a fraction of the open file limit.
+// That fraction is the limit divided by tableShare or httpShare, but at most maxTables or maxHTTP.
 const (
 	maxTables, tableShare = 1000, 4
 	maxHTTP, httpShare    = 2048, 16

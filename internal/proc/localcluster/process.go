@@ -129,7 +129,7 @@ func (p *Process) Signal(sig os.Signal) error {
 // If ctx is done first, it kills the child and returns ctx's error.
 func (p *Process) Stop(ctx context.Context) error {
 	p.stopped.Store(true)
-	// A failed close means that the child is gone already.
+	// Ignore the error, which can only mean that the child has already exited.
 	_ = p.closeStdin()
 	select {
 	case <-p.done:

@@ -19,7 +19,7 @@ func TestListens(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer func() { _ = l.Close() }()
-	for range 100 { // the kernel's table may skip a line while other sockets come and go
+	for range 100 { // retry, because the kernel's socket table may omit a line while other sockets open and close
 		if Listens(os.Getpid()) {
 			return
 		}

@@ -83,7 +83,7 @@ func (g Cgroup) Memory() Memory {
 	m.Used = m.Limit - min(m.Limit, 1024*field(machine, "MemAvailable:"))
 	within := g.name
 	for within != "/" && g.files.read(path.Join(g.dir, within, g.usage)) == "" {
-		within = path.Dir(within) // inside a container, the group is mounted under a different path
+		within = path.Dir(within) // try the parent directory, because inside a container the cgroup is mounted under a shorter path
 	}
 	m.Kills = field(cmp.Or(g.files.read(path.Join(g.dir, within, g.kills)), g.files.read("proc/vmstat")), "oom_kill")
 	m.Stalled = stalled(cmp.Or(g.files.read(path.Join(g.dir, within, g.pressure)), g.files.read("proc/pressure/memory")))

@@ -56,7 +56,7 @@ func CPUTime(id int) (sum time.Duration) {
 
 // Listens reports whether a process or one of its descendants listens on a TCP port.
 func Listens(id int) bool {
-	const state, inode, listen = 3, 9, "0A" // two column indexes, and the LISTEN state
+	const state, inode, listen = 3, 9, "0A" // state and inode are column indexes in /proc/net/tcp, and listen is the code of the LISTEN state
 	listening := map[string]bool{}
 	for _, table := range []string{"net/tcp", "net/tcp6"} {
 		data, _ := os.ReadFile(file(id, table)) // an unreadable table counts as having no sockets

@@ -28,7 +28,8 @@ type Request struct {
 	// credentials.
 	Caller    wire.Behalf
 	Signature string
-	// Wake is called when the next Read may have something new. It must not block.
+	// Wake is a callback for when the stream may have changed, so that the next Read may return
+	// something new. It must not block.
 	Wake func()
 }
 

@@ -51,7 +51,7 @@ func textOr(b []byte) (*string, []byte) {
 	return new(string(b)), nil
 }
 
-// bytesOf is the reverse of textOr.
+// bytesOf returns text as bytes if text is not nil, and otherwise b. It is the reverse of textOr.
 func bytesOf(text *string, b []byte) []byte {
 	if text != nil {
 		return []byte(*text)

@@ -47,8 +47,8 @@ type pendingCall struct {
 	// done has capacity 1. It is signaled once, after the fields below are set.
 	done   chan struct{}
 	answer *hawserv1.ExchangeAnswer
-	// err is set if the stream ended before the response. direct is set if the call was not
-	// executed and can be retried directly.
+	// err is set if the stream ended before the response arrived. direct is set if the call was not
+	// executed, so that it can be retried as an ordinary gRPC call without multiplexing.
 	err    error
 	direct bool
 	peer   *peer.Peer
@@ -251,7 +251,7 @@ type directOption struct{ grpc.EmptyCallOption }
 // streamingCall is a server-streaming call that is multiplexed first and falls back to a direct
 // call if necessary. Like any client stream, it allows one receiver.
 type streamingCall struct {
-	ctx    context.Context //nolint:containedctx // grpc.ClientStream requires it
+	ctx    context.Context //nolint:containedctx // stored here, because grpc.ClientStream has a Context method
 	line   *Client
 	conn   *grpc.ClientConn
 	method string

@@ -183,7 +183,7 @@ func (s *stream) end(err error, taken bool) {
 // isRefusal reports whether a stream that ended before any message was rejected by the node, in
 // which case none of its calls ran.
 func isRefusal(err error) bool {
-	switch status.Code(err) { //nolint:exhaustive // other codes can occur after calls were accepted
+	switch status.Code(err) { //nolint:exhaustive // other codes can also occur after the node has accepted calls, so they do not prove a refusal
 	case codes.Unimplemented, codes.Unauthenticated, codes.PermissionDenied, codes.InvalidArgument:
 		return true
 	}
@@ -225,7 +225,7 @@ func (s *stream) send(ctx context.Context, out grpc.BidiStreamingClient[hawserv1
 				break
 			}
 			if err := out.Send(m); err != nil {
-				return // Recv returns the cause
+				return // ignore the error, because Recv reports why the stream has failed
 			}
 		}
 	}
@@ -282,7 +282,7 @@ var streamer = sync.OnceValue(func() (open grpc.Streamer) {
 			return nil, io.EOF
 		}))
 	if err != nil {
-		panic(err) // the options are constant
+		panic(err) // cannot happen, because the dial options above are constant and valid
 	}
 	_, _ = conn.NewStream(context.Background(), &grpc.StreamDesc{}, "") // the interceptor captures the function and returns without connecting
 	_ = conn.Close()

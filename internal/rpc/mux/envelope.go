@@ -113,7 +113,7 @@ func appendAnswer(b []byte, call uint64, response proto.Message) ([]byte, error)
 	b = protowire.AppendVarint(append(b, tagAnswer), uint64(2+protowire.SizeVarint(call)+protowire.SizeBytes(size))) //nolint:gosec // sizes are positive
 	b = protowire.AppendVarint(append(b, tagNumber), call)
 	b = protowire.AppendVarint(append(b, tagResponse), uint64(size))            //nolint:gosec // sizes are positive
-	return proto.MarshalOptions{UseCachedSize: true}.MarshalAppend(b, response) //nolint:wrapcheck // the caller wraps it
+	return proto.MarshalOptions{UseCachedSize: true}.MarshalAppend(b, response) //nolint:wrapcheck // the caller wraps this error
 }
 
 // appendError is like appendAnswer for a failed call.

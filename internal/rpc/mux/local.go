@@ -108,7 +108,7 @@ func (o *localOption) call(ctx context.Context, name string, req, reply any, fro
 
 // run calls the handler of m with a context that ends when ctx ends.
 //
-//nolint:contextcheck,nolintlint // the handler must not see the caller's context values
+//nolint:contextcheck,nolintlint // the handler gets a new context, because it must not see the caller's context values
 func (o *localOption) run(ctx context.Context, m *method, headers metadata.MD, request []byte) (any, error) {
 	s := o.server
 	in := grpc.NewContextWithServerTransportStream(metadata.NewIncomingContext(peer.NewContext(s.local.ctx, o.from), headers), m)

@@ -45,7 +45,8 @@ type Server struct {
 	running sync.WaitGroup
 	// held counts the bytes of unsent responses.
 	held atomic.Int64
-	// closing closes the channel closed, which signals that the server is draining.
+	// closing is the function that closes the channel in the field closed. Closing that channel
+	// announces that the server is draining.
 	closing func()
 	closed  <-chan struct{}
 }
@@ -194,7 +195,7 @@ func collect[S, Q, A any](method string, onlyFirst bool, serve func(S, *Q, grpc.
 			err := serve(service.(S), r, &grpc.GenericServerStream[Q, A]{ServerStream: out}) // the service was registered with type S
 			switch {
 			case out.size > MaxResponse:
-				return nil, nil //nolint:nilnil // no response and no error tell the client to call directly
+				return nil, nil //nolint:nilnil // if the handler returns neither a response nor an error, the client repeats the call without multiplexing
 			case out.whole == nil:
 				return new(A), err
 			case onlyFirst:
@@ -212,7 +213,7 @@ func collect[S, Q, A any](method string, onlyFirst bool, serve func(S, *Q, grpc.
 // collector is a server stream that merges the sent messages into one.
 type collector struct {
 	grpc.ServerStream
-	ctx context.Context //nolint:containedctx // grpc.ServerStream requires it
+	ctx context.Context //nolint:containedctx // stored here, because grpc.ServerStream has a Context method
 	// end, if not nil, is called to end the stream after its first message.
 	end   context.CancelFunc
 	whole proto.Message

@@ -192,7 +192,7 @@ func (x *session) send() {
 	for isLast := false; !isLast; {
 		select {
 		case <-x.wake:
-			runtime.Gosched() // let other calls from the same log entry join the batch
+			runtime.Gosched() // yield, so that responses to other calls in the same Raft log entry can go into the same message
 		case <-closed:
 			closed = nil
 			if err == nil {

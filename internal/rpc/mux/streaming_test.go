@@ -118,7 +118,8 @@ func TestServer_LongRestoreIsNoAnswer(t *testing.T) {
 	}
 }
 
-// Restores are made directly while too many response bytes are unsent.
+// While too many response bytes wait to be sent, restores fall back to ordinary gRPC calls instead
+// of being multiplexed.
 func TestServer_LimitsUnsentBytes(t *testing.T) {
 	n := (&node{restored: [][]byte{[]byte("state")}}).start(true)
 	defer n.stop()

@@ -18,7 +18,7 @@ func EffectToProto(e hawser.Effect) *hawserv1.Effect {
 		Version: e.Version, Reason: e.Reason, Resolved: e.Resolved, Result: e.Result, ResultSize: uint64(e.ResultSize), Revision: uint64(e.Revision),
 		Inherited: e.Inherited, ResultGone: e.ResultGone,
 	}
-	if e.ResultGone { // a non-zero size makes older clients treat the result as omitted rather than empty
+	if e.ResultGone { // send a non-zero size for a dropped result, so that older clients treat it as omitted rather than empty
 		m.ResultSize = uint64(len(hawser.EffectResultNotKept))
 	}
 	if e.Input != (hawser.Hash{}) {

@@ -185,7 +185,7 @@ func StreamWithContext(ctx context.Context, stream grpc.ServerStream) grpc.Serve
 
 type contextStream struct {
 	grpc.ServerStream
-	ctx context.Context //nolint:containedctx // grpc.ServerStream requires it
+	ctx context.Context //nolint:containedctx // stored here, because grpc.ServerStream has a Context method
 }
 
 // Context implements grpc.ServerStream.

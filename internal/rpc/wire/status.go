@@ -278,7 +278,8 @@ func detailOf(s *status.Status) *hawserv1.ErrorDetail {
 func Settles(kind hawser.RequestKind, err error) bool {
 	switch hawser.CodeOf(err) { //nolint:exhaustive // no other code proves that earlier attempts failed
 	case hawser.CodeConflict:
-		// The state machine finds an already recorded vote before it checks the vote's condition.
+		// A conflict proves that no earlier attempt of a transaction vote succeeded, because the
+		// state machine looks for an already recorded vote before it checks the vote's condition.
 		conflict, ok := errors.AsType[*hawser.ConflictError](err)
 		return ok && (kind == hawser.RequestTxn || conflict.Permanent())
 	case hawser.CodeNotFound:

@@ -138,7 +138,7 @@ func TestSettles_EveryCode(t *testing.T) {
 	kinds := []hawser.RequestKind{hawser.RequestSave, hawser.RequestDelete, hawser.RequestRollback, hawser.RequestFork}
 	want := map[hawser.Code]bool{hawser.CodeFenced: true, hawser.CodeRequestMismatch: true}
 	for _, kind := range kinds {
-		want[hawser.CodeNotFound] = kind == hawser.RequestDelete // not final for a fork or rollback, whose source may be created later
+		want[hawser.CodeNotFound] = kind == hawser.RequestDelete // not found does not prove that a fork or rollback failed, because its source may be created later
 		want[hawser.CodeVersionGone] = kind == hawser.RequestRollback || kind == hawser.RequestFork
 		want[hawser.CodeMessageGone] = kind == hawser.RequestSave
 		for _, code := range hawser.Codes() {

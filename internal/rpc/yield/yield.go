@@ -35,7 +35,7 @@ func OnRetry() grpc.DialOption {
 
 type handler struct {
 	instant atomic.Int64 // the time of the last retry, in nanoseconds
-	spins   atomic.Int64 // the number of retries at the time in the field instant
+	spins   atomic.Int64 // counts the retries since the virtual clock last advanced
 }
 
 func (h *handler) HandleRPC(_ context.Context, event stats.RPCStats) {

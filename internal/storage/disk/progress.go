@@ -47,8 +47,9 @@ func (p *Progress) StalledFor(began time.Time) time.Duration {
 const (
 	// stallThreshold is the oversleep above which the process is assumed to have been suspended.
 	stallThreshold = time.Second
-	// maxSleep limits a single sleep. A longer sleep could end on time even though the process was
-	// suspended for most of it.
+	// maxSleep limits each sleep while waiting for a disk operation. A suspension of the process is
+	// detected by a sleep that ends late, and a longer sleep could end on time even though the
+	// process was suspended for most of it.
 	maxSleep = time.Second
 )
 

@@ -19,7 +19,7 @@ func TestProgress_Hangs(t *testing.T) {
 	const limit = 10 * time.Second
 	for _, tt := range []struct {
 		name    string
-		others  time.Duration // other operations complete at this interval, eight times; 0 if none completes
+		others  time.Duration // the interval at which eight other disk operations complete; 0 if no other operation completes
 		returns time.Duration // duration of the operation; 0 if it never returns
 		want    bool
 		after   time.Duration

@@ -251,7 +251,7 @@ func TestWriter_NeverRepeatsANonce(t *testing.T) {
 			t.Fatal(err)
 		}
 		seen := map[string]bool{}
-		for _, record := range disk.records[1:] { // after the header
+		for _, record := range disk.records[1:] { // skip the first write, which is the file's header
 			nonce := string(record[:headSize])
 			if seen[nonce] {
 				t.Fatalf("%s: a nonce was used twice", name)

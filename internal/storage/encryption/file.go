@@ -105,7 +105,7 @@ func (k *Keys) OpenWith(path string, open Opener) (*File, error) {
 	if k == nil {
 		return f, f.reopen()
 	}
-	k.names.RLock() // prevents replacement of the file before it is registered
+	k.names.RLock() // keep re-encryption from replacing the file before this reader is registered
 	defer k.names.RUnlock()
 	if err := f.reopen(); err != nil {
 		return nil, err

@@ -154,8 +154,8 @@ func Create(files disk.FS, dir string, secrets Secrets, plain bool) (*Keys, erro
 	return k, k.change(secrets[0], keyring{Plain: plain}.with(newDataKey()))
 }
 
-// change persists next and then starts using it. The caller must hold mu or have exclusive access
-// to k.
+// change stores the keyring next, encrypted with secret, and then starts using it. The caller must
+// hold mu or have exclusive access to k.
 func (k *Keys) change(secret Secret, next keyring) error {
 	body, err := json.Marshal(next)
 	if err != nil {

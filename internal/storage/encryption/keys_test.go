@@ -76,7 +76,7 @@ func TestSource_WorldReadableFile(t *testing.T) {
 	if _, err := (Source{File: path}).Read(t.Context()); err != nil {
 		t.Fatal(err)
 	}
-	if err := os.Chmod(path, 0o644); err != nil { //nolint:gosec // the test needs this mode
+	if err := os.Chmod(path, 0o644); err != nil { //nolint:gosec // the test needs a key file that other users can read
 		t.Fatal(err)
 	}
 	if _, err := (Source{File: path}).Read(t.Context()); err == nil || !strings.Contains(err.Error(), "chmod 600") {

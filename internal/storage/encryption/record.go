@@ -23,7 +23,7 @@ const (
 	isLast = 1 << 31
 )
 
-// The kinds of files.
+// These constants identify the kinds of encrypted files.
 const (
 	kindTable   = 't'
 	kindArchive = 'a'

@@ -79,7 +79,8 @@ func (k *Keys) Renew(ctx context.Context, r Renewal) (KeyUsage, error) {
 			share.Older -= f.size
 		}
 	}
-	// Scan Transient first, so that a file that moves to Files during the scan is not missed.
+	// Scan the directories in r.Transient before those in r.Files, so that the scan does not miss a
+	// file that moves from the former to the latter meanwhile.
 	share, _, err = k.scan(newest, slices.Concat(r.Transient, r.Files))
 	if err = errors.Join(failed, err); err == nil && share.Remaining() == 0 {
 		err = k.dropOldKeys(newest)
@@ -97,8 +98,9 @@ type outdated struct {
 	isPlain bool
 }
 
-// scan reads the header of every file in folders and returns the byte counts and the outdated
-// files.
+// scan reads the header of every file in folders. It returns how many bytes are encrypted with the
+// newest key, with older keys and with none, and lists the files that are not encrypted with the
+// newest key.
 func (k *Keys) scan(newest []byte, folders []string) (share KeyUsage, files []outdated, err error) {
 	for _, folder := range folders {
 		err := disk.Walk(k.files, filepath.Join(k.dir, folder), func(path string, entry fs.DirEntry) error {
@@ -305,7 +307,7 @@ func copyTo(ctx context.Context, to *Writer, from io.ReaderAt, rate *flowcontrol
 			}
 		}
 		if isEnd {
-			return nil //nolint:nilerr // EOF is not an error
+			return nil //nolint:nilerr // the error is only the end of the file, which completes the copy
 		}
 	}
 }

@@ -30,21 +30,23 @@ type stream struct {
 
 	mu    sync.Mutex
 	count uint64
-	// spans indexes the records, with an entry about every spanSize bytes. It covers size bytes of
-	// plaintext, which end at file offset end.
+	// spans is an index of the file's encrypted records, with one entry for about every spanSize
+	// bytes. The field size is the number of plaintext bytes indexed so far, and the field end is
+	// the file offset at which they end.
 	spans     []span
 	size, end int64
-	// fullyIndexed is set if spans covers every record of the file.
+	// fullyIndexed is set if the index in the field spans covers every record of the file.
 	fullyIndexed bool
 
-	cachedAt int64 // plaintext offset of cached
+	cachedAt int64 // the plaintext offset at which the bytes in the field cached begin
 	cached   []byte
 	in       *bufio.Reader
 	body     bytes.Buffer
 	scratch  []byte
 }
 
-// span is the start of a run of records, as a plaintext offset and a file offset.
+// span locates the first of several consecutive encrypted records, by its offset in the plaintext
+// and its offset in the file.
 type span struct{ content, file int64 }
 
 func newStream(raw Raw, with aead, isNew bool) *stream {
@@ -159,7 +161,7 @@ func (s *stream) next() ([]byte, error) {
 	return s.body.Bytes(), err
 }
 
-// write appends p.
+// write encrypts p and appends it to the file as one record.
 func (s *stream) write(p []byte) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()

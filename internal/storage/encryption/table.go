@@ -25,7 +25,8 @@ type tableWriter struct {
 	block   int64  // index of the current block
 	data    []byte // plaintext of the current block
 	scratch []byte
-	// isWritten is set if the current block is in the file, marked as the last one.
+	// isWritten is set if the current block has been written to the file with the flag that marks
+	// it as the file's last block.
 	isWritten bool
 }
 
@@ -152,7 +153,7 @@ func readIntactPrefix(in io.ReaderAt, with aead, take func([]byte) error) error 
 		}
 		data, last, err := openRecord(with, record[:n], block)
 		if err != nil {
-			return nil //nolint:nilerr // the table was truncated here
+			return nil //nolint:nilerr // a block that cannot be decrypted marks the point where the file was cut off
 		}
 		if err := take(data); err != nil || last {
 			return err

@@ -52,7 +52,7 @@ func (k *Keys) CreateWith(path string, create Creator) (*Writer, error) {
 	if k == nil {
 		return k.create(path, path, create)
 	}
-	k.mu.RLock() // held until the header names the key and the writer is registered for Renew
+	k.mu.RLock() // hold the lock until the file's header names its key and Renew can find the writer
 	defer k.mu.RUnlock()
 	w, err := k.create(path, path, create)
 	if err == nil {

@@ -75,7 +75,7 @@ func (b *Batch) Commit() error {
 		return b.d.snapshots.invalidate()
 	})
 	if err != nil {
-		return err // the batch may still be in use
+		return err // do not close the batch, because a blocked commit may still be using it
 	}
 	b.d.deletes.Add(b.deletes)
 	return b.d.read("commit", pebbleBatch(b).Close())

@@ -93,7 +93,7 @@ func (b *Batch) addSizedDeletes(from, to []byte) error {
 func (d *DB) onBlobRewriteBegin(files vfs.FS, info pebble.BlobFileRewriteInfo) {
 	name := files.PathJoin(d.dir, info.Input.DiskFileNum.String()+blobSuffix)
 	if _, err := files.Stat(name); errors.Is(err, fs.ErrNotExist) {
-		_ = d.blobError(name, err) // recorded in d.failure
+		_ = d.blobError(name, err) // ignore the result, because blobError also records the error in d.failure
 		runtime.Goexit()
 	}
 	d.rewriting.Store(&name)
@@ -177,7 +177,7 @@ func (f *pacedBlobFile) SyncTo(length int64) (fullSync bool, err error) {
 
 // stop fails the engine and blocks the calling goroutine forever.
 func (d *DB) stop(what, name string, err error) {
-	_ = d.fail(d.classify(what+" "+name, err)) // recorded in d.failure
+	_ = d.fail(d.classify(what+" "+name, err)) // ignore the result, because fail also records the error in d.failure
 	select {}
 }
 

@@ -30,7 +30,7 @@ type DB struct {
 	deletes atomic.Uint64
 	// sinceFlush counts the bytes that were committed since the last flush began.
 	sinceFlush atomic.Int64
-	// separates is set by [DB.SeparateLongValues].
+	// separates is set once [DB.SeparateLongValues] has enabled storing large values in blob files.
 	separates atomic.Bool
 	// isOpen is set once db may be used.
 	isOpen atomic.Bool
@@ -65,7 +65,7 @@ func open(dir string, opts Options, progress *disk.Progress) (*DB, error) {
 			d.cache.Unref()
 			return nil, d.classifyOpen(err)
 		}
-	case <-d.failed: // the opening goroutine may be blocked forever
+	case <-d.failed: // do not wait for the goroutine that opens the store, because after a failure it may be blocked forever
 		return nil, d.failure
 	}
 	return d, nil
@@ -217,7 +217,7 @@ func (d *DB) Close() error {
 // Discard closes the store without flushing. Unflushed writes are lost.
 func (d *DB) Discard() error {
 	err := d.do("close engine", func() error {
-		d.closing.Store(true) // not set for a failed store, where the flag would make background work retry forever
+		d.closing.Store(true) // a failed store never reaches this line, which matters because the flag would make its background work retry forever
 		return errors.Join(d.snapshots.invalidate(), pebbleDB(d).Close())
 	})
 	if err == nil {

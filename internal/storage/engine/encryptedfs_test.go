@@ -144,7 +144,7 @@ func TestEncrypted_EncryptsAPlainStoreInUse(t *testing.T) {
 		if err := keys.Next(); err != nil {
 			t.Fatal(err)
 		}
-		for rest := int64(1); rest > 0 && !t.Failed(); { // repeat, because a pass skips tables that are still being written
+		for rest := int64(1); rest > 0 && !t.Failed(); { // repeat, because Renew skips tables that are still being written
 			share, err := keys.Renew(t.Context(), renewal)
 			if err != nil {
 				t.Fatal(err)

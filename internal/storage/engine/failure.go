@@ -172,7 +172,7 @@ func (d *DB) backgroundError(err error) {
 	if errors.Is(err, pebble.ErrCancelledCompaction) || d.closing.Load() {
 		return
 	}
-	_ = d.fail(d.classify("background work", err)) // recorded in d.failure
+	_ = d.fail(d.classify("background work", err)) // ignore the result, because fail also records the error in d.failure
 	runtime.Goexit()
 }
 

@@ -89,8 +89,8 @@ func TestWritePacer_Categories(t *testing.T) {
 	}
 }
 
-// Claim: a compaction pauses less with each L0 sublevel, and a caller of Flush or Checkpoint counts
-// as waiting while its table is written.
+// Claim: the more L0 sublevels there are, the less a compaction pauses. A caller of Flush or
+// Checkpoint is counted in DB.waiting while the flush writes its table.
 func TestWritePacer_Backlog(t *testing.T) {
 	var d *DB
 	var waiting atomic.Int64

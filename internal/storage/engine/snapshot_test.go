@@ -52,7 +52,7 @@ func TestSnapshot_SharedBetweenCommits(t *testing.T) {
 		committed.Store(int64(n) + 1)
 	}
 	readers.Wait()
-	if err := read(); err != nil { // the newest snapshot stays cached for the next reader
+	if err := read(); err != nil { // this read leaves a snapshot in the cache, which Close must release
 		t.Error(err)
 	}
 	if err := d.Close(); err != nil {

@@ -56,7 +56,8 @@ func (s *sink) Accept(name string, level hclog.Level, msg string, args ...any) {
 	_ = s.h.Handle(ctx, r)
 }
 
-// plain resolves hclog's formatting wrappers, which slog would print raw.
+// plain converts log arguments such as hclog.Format and hclog.Hex to the text that they stand for,
+// because slog would print their raw values.
 func plain(args []any) []any {
 	out := make([]any, len(args))
 	for i, a := range args {

@@ -25,10 +25,11 @@ var recorded = flag.String("released.write", "", "record what this `commit` offe
 // comparing with earlier releases.
 func Writing() bool { return *recorded != "" }
 
-// Recording returns the commit that is being recorded, or "" if the tests only compare.
+// Recording returns the commit of the release whose compatibility data the tests are recording. It
+// returns "" if the tests only compare with earlier releases.
 func Recording() string { return *recorded }
 
-// Dir returns the folder with the recordings of all releases.
+// Dir returns the directory that holds the compatibility data recorded from all releases.
 func Dir(t testing.TB) string {
 	t.Helper()
 	for root := "."; len(root) < 100; root = filepath.Join(root, "..") {
@@ -40,8 +41,8 @@ func Dir(t testing.TB) string {
 	return ""
 }
 
-// Files returns the paths of the recording name in all releases that have it. It fails the test if
-// there are none.
+// Files returns the path of the compatibility data file with the given name, for each release that
+// has recorded such a file. It fails the test if no release has.
 func Files(t testing.TB, name string) []string {
 	t.Helper()
 	files, err := filepath.Glob(filepath.Join(Dir(t), "*", name))
@@ -51,10 +52,11 @@ func Files(t testing.TB, name string) []string {
 	return files
 }
 
-// Commit returns the release to which a recording belongs.
+// Commit returns the commit of the release from which the given file of compatibility data was
+// recorded.
 func Commit(file string) string { return filepath.Base(filepath.Dir(file)) }
 
-// Read returns a recording.
+// Read returns the contents of a file of recorded compatibility data.
 func Read(t testing.TB, file string) []byte {
 	t.Helper()
 	data, err := os.ReadFile(file)
@@ -64,7 +66,7 @@ func Read(t testing.TB, file string) []byte {
 	return data
 }
 
-// Write stores a recording of the release that is being recorded.
+// Write stores a file of compatibility data for the release that the tests are recording.
 func Write(t testing.TB, name string, data []byte) {
 	t.Helper()
 	dir := filepath.Join(Dir(t), *recorded)

@@ -15,10 +15,11 @@ import (
 	"github.com/klauspost/compress/zstd"
 )
 
-// dataFile is the recording of a data directory.
+// dataFile is the name of the file that holds a copy of a release's data directory.
 const dataFile = "data.tar.zst"
 
-// WriteData records the data directory of a stopped node.
+// WriteData stores a copy of a stopped node's data directory as compatibility data of the release
+// that the tests are recording.
 func WriteData(t testing.TB, dir string) {
 	t.Helper()
 	var packed bytes.Buffer

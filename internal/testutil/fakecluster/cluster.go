@@ -44,7 +44,8 @@ type Cluster struct {
 	nodes  []*node
 	leader int // -1 for none
 	term   uint64
-	// generations is added to the real node's generation in responses.
+	// generations is an offset that the fake nodes add to the real node's cluster generation in
+	// their responses.
 	generations uint64
 	executions  map[hawser.Nonce]int
 	fault       Fault

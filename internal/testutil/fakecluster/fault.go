@@ -96,7 +96,7 @@ func Cut(n int) Fault {
 // broken connection, without executing the call.
 func CutRequests(n int) Fault {
 	return func(ctx context.Context, c Call) (any, error) {
-		for range n - 1 { // the first was already received
+		for range n - 1 { // the first request was already received before the fault was called
 			if _, err := c.Receive(); err != nil {
 				return nil, err
 			}

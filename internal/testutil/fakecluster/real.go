@@ -69,7 +69,7 @@ func (n *node) execute(ctx context.Context, m method, in *requests) (responses M
 			return nil, err
 		}
 		if out.SendMsg(withoutGenerations(request, generations)) != nil {
-			break // RecvMsg returns the cause
+			break // ignore the error, because RecvMsg reports why the stream has failed
 		}
 	}
 	_ = out.CloseSend() // never fails

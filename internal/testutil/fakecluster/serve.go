@@ -42,7 +42,7 @@ func methodAt(path string) method {
 // requests keeps the requests of a call, so that a fault and each execution see all of them.
 type requests struct {
 	received []proto.Message
-	more     func() (proto.Message, error) // nil unless the client streams
+	more     func() (proto.Message, error) // receives the next request; nil unless the call has a stream of requests
 }
 
 func (r *requests) receive() (any, error) {
@@ -54,7 +54,8 @@ func (r *requests) receive() (any, error) {
 	return request, nil
 }
 
-// all yields every request from the first, or the error that ends their stream.
+// all yields every request of the call, including those that were already received. If the request
+// stream fails, all yields its error last.
 func (r *requests) all(yield func(proto.Message, error) bool) {
 	for i := 0; i < len(r.received) || r.more != nil; i++ {
 		if i == len(r.received) {

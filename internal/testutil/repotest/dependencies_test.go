@@ -29,7 +29,7 @@ const (
 // arrows lists the import rules: a package and its subpackages must not depend, even indirectly, on
 // any package with a forbidden prefix.
 var arrows = []struct {
-	name      string // relative to the module; "" means only the root package
+	name      string // the package's path relative to the module; "" means only the root package
 	forbidden []string
 	except    string // the prefix of packages below name that are exempt
 }{
@@ -175,8 +175,8 @@ func TestDependencies_PebbleIsCompiledOnce(t *testing.T) {
 	}
 }
 
-// Claim: the checks above detect violations. Method: use a graph with one indirect forbidden import
-// and some similar but allowed prefixes.
+// Claim: the dependency checks in this file detect violations. Method: use a graph with one
+// indirect forbidden import and some similar but allowed prefixes.
 func TestDependencies_CheckerFindsPaths(t *testing.T) {
 	g := graph{
 		module + "/client":   {module + "/api", "github.com/hashicorpse/x"},

@@ -70,7 +70,7 @@ func TestHygiene_PackageDocs(t *testing.T) {
 		}
 		docs[dir] = append(docs[dir], file)
 		begin, text := "Package "+parsed.Name.Name+" ", parsed.Doc.Text()
-		if parsed.Name.Name == "main" { // "Command x", or the program's own name
+		if parsed.Name.Name == "main" { // the comment of a program may begin with "Command NAME" or with the program's name alone
 			begin = filepath.Base(dir) + " "
 			text = strings.ToLower(text[:1]) + text[1:]
 			text = strings.TrimPrefix(text, "command ")
@@ -108,7 +108,7 @@ func TestHygiene_MarkdownLinks(t *testing.T) {
 	}
 }
 
-// Claim: the check above finds a missing file and a missing heading.
+// Claim: checkLink detects a link to a missing file and a link to a missing heading.
 func TestHygiene_LinkCheckerFindsFaults(t *testing.T) {
 	t.Chdir(root)
 	for link, good := range map[string]bool{

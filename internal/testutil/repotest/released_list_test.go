@@ -69,7 +69,8 @@ func isPublic(path string) bool {
 		(path == "" || slices.ContainsFunc(public, func(p string) bool { return strings.HasPrefix(path, p) }))
 }
 
-// describe lists a package that is given as source.
+// describe type-checks the Go source of a package, and returns one line for each element of its
+// exported API.
 func describe(t *testing.T, source string) []string {
 	t.Helper()
 	fset := token.NewFileSet()
@@ -117,8 +118,9 @@ func (l *lister) add(p *types.Package) {
 	}
 }
 
-// ownValue returns the value of a constant of a Hawser type, such as an error code, because such
-// values are stored and sent. Limits and durations may change.
+// ownValue returns the value of a constant as text if Hawser defines the constant's type, as it
+// does for error codes. Such values are stored and sent, so they must not change. For other
+// constants, such as limits and durations, which may change, it returns "".
 func ownValue(c *types.Const) string {
 	if named, ok := c.Type().(*types.Named); ok && isOurs(named.Obj()) {
 		return " = " + c.Val().ExactString()
@@ -130,7 +132,8 @@ func isOurs(o types.Object) bool {
 	return o.Pkg() != nil && strings.HasPrefix(o.Pkg().Path()+"/", module+"/")
 }
 
-// typeName lists a type, once, with its fields and methods.
+// typeName adds a type with its fields and methods to the API listing, unless the type is already
+// listed.
 func (l *lister) typeName(o *types.TypeName) {
 	if l.seen[o] || !isOurs(o) {
 		return
@@ -277,8 +280,9 @@ func short(p *types.Package) string {
 	return cmp.Or(releasedPaths[path], path)
 }
 
-// releasedPaths maps the current path of a moved internal package to its path in the
-// recordings. Programs use its types through public packages, but cannot import it.
+// releasedPaths maps the current path of each moved internal package to the path that it has in the
+// compatibility data recorded from earlier releases. Programs use the types of such a package
+// through public packages, but cannot import it.
 var releasedPaths = map[string]string{
 	"internal/backupstore":      "internal/archives",
 	"internal/codec/record":     "internal/record",

@@ -49,7 +49,7 @@ func TestVersion_SameInManifests(t *testing.T) {
 type npmPackage struct {
 	Name, Version    string
 	PeerDependencies map[string]string
-	Packages         map[string]npmPackage // only in a lock file
+	Packages         map[string]npmPackage // set only in package-lock.json
 }
 
 // Claim: every npm package has the version of the program, also in lock files.

@@ -9,15 +9,17 @@ import (
 	"time"
 )
 
-// boot is the file system between one machine start and the next crash. Every call passes through
-// access or change, which block while the disk is frozen.
+// boot is the simulated disk's file system from one start of the machine until the next crash.
+// Every call on it passes through the method access or the method change, which block while a crash
+// has frozen the disk.
 type boot struct {
 	disk *Disk
 	tree *tree
 	// left is the number of disk changes that may still succeed before the crash. It is negative if
 	// no crash is scheduled.
 	left int
-	// frozen is closed at the crash. replaced is closed when the next boot begins.
+	// frozen is closed when the disk crashes. replaced is closed when the disk is restarted after
+	// that.
 	frozen, replaced chan struct{}
 }
 
@@ -46,13 +48,15 @@ func (b *boot) freezeLocked() {
 // apply only to such a boot.
 func (b *boot) isLiveLocked() bool { return b == b.disk.current && !b.isFrozenLocked() }
 
-// access runs do under the disk's lock, after waiting out a freeze.
+// access runs do under the disk's lock. If a simulated crash has frozen the disk, access first
+// waits until the freeze ends.
 func (b *boot) access(op, path string, do func() error) error {
 	defer b.disk.lock()()
 	return b.runLocked(op, path, do)
 }
 
-// change is like access for a call that modifies the disk.
+// change runs do under the disk's lock, like the method access, for a call that modifies the disk.
+// The call counts toward a crash scheduled with CrashAfter.
 func (b *boot) change(op, path string, do func() error) error {
 	d := b.disk
 	defer d.lock()()

@@ -116,8 +116,8 @@ func (c *content) uncache() {
 	maps.DeleteFunc(c.cached, func(_ int64, p *cachedPage) bool { return !p.isDirty })
 }
 
-// cut simulates a power failure. keeps decides whether each unsynced sector and the new size
-// survive.
+// cut simulates a power failure. It calls the function keeps to decide whether each unsynced sector
+// survives, and whether an unsynced change of the file's size does.
 func (c *content) cut(keeps func() bool) {
 	size := c.storedSize
 	if size != c.size && keeps() {

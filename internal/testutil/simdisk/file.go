@@ -24,7 +24,8 @@ type file struct {
 	isClosed, hasLock bool
 }
 
-// open returns a function that calls do unless the file is closed.
+// open wraps do in a function that returns fs.ErrClosed if the file is closed, and otherwise calls
+// do.
 func (f *file) open(do func() error) func() error {
 	return func() error {
 		if f.isClosed {

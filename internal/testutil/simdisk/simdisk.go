@@ -76,13 +76,15 @@ func (d *Disk) Crash() {
 	d.current.freezeLocked()
 }
 
-// CrashAfter allows the given number of further changes, and freezes the disk at the next one.
+// CrashAfter schedules a crash. The given number of further disk modifications succeed, and the
+// next one freezes the disk.
 func (d *Disk) CrashAfter(changes int) {
 	defer d.lock()()
 	d.current.left = changes
 }
 
-// Crashed returns a channel that is closed when the present boot has frozen.
+// Crashed returns a channel that is closed when the disk crashes. Each Restart creates a new
+// channel.
 func (d *Disk) Crashed() <-chan struct{} {
 	defer d.lock()()
 	return d.current.frozen

@@ -132,7 +132,7 @@ func TestDisk_BehavesAsTheMachine(t *testing.T) {
 func TestDisk_PowerCuts(t *testing.T) {
 	for _, tt := range []struct {
 		script, cut string
-		torn        []string // the states that a torn power cut may produce, in addition to the state after a plain power cut
+		torn        []string // the additional disk states that are allowed if the power cut keeps some unsynced changes
 	}{
 		{"write a 1; sync a", "", []string{"a=1"}},
 		{"write a 1; sync /", "a=", []string{"a=\x00", "a=1"}},

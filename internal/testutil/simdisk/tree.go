@@ -125,8 +125,9 @@ func (t *tree) syncNames(dir *inode) {
 	t.store(func(e edit) bool { return e.dir == dir })
 }
 
-// store makes each unsynced directory change durable if chosen returns true for one of its edits.
-// It also makes earlier changes to the same directory entries durable.
+// store makes unsynced directory changes durable. A change consists of one or two edits, and is
+// selected if the function chosen returns true for any of them. store also makes earlier changes to
+// the same directory entries durable.
 func (t *tree) store(chosen func(edit) bool) {
 	isStored, needed := make([]bool, len(t.unsynced)), map[dirent]bool{}
 	for i, edits := range slices.Backward(t.unsynced) {

@@ -45,7 +45,7 @@ type Fault struct {
 	Delay time.Duration
 }
 
-// Net is a network.
+// Net is a simulated network.
 type Net struct {
 	// Now is the clock that times the network's delays; New sets it to time.Now. If hosts have
 	// slower clocks, set Now before the first use.

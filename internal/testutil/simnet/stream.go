@@ -32,7 +32,7 @@ type pipe struct {
 
 // end is the reading or the writing end of a pipe.
 type end struct {
-	mu       sync.Mutex // allows only one call at a time to wait for the alarm
+	mu       sync.Mutex // allows only one Read or Write at a time to wait for the timer in the field alarm
 	alarm    *time.Timer
 	waits    bool
 	deadline time.Time
@@ -191,7 +191,7 @@ func (c *conn) Write(b []byte) (int, error) {
 }
 
 func (c *conn) wrap(op string, err error) error {
-	if err == nil || err == io.EOF { //nolint:errorlint // never wrapped
+	if err == nil || err == io.EOF { //nolint:errorlint // io.EOF is never wrapped, so a direct comparison is enough
 		return err
 	}
 	return &net.OpError{Op: op, Net: "tcp", Source: c.LocalAddr(), Addr: c.RemoteAddr(), Err: err}

@@ -55,8 +55,8 @@ func Run(t *testing.T, f func(t *testing.T)) {
 	}()
 	today := time.Now()
 	synctest.Test(t, func(t *testing.T) {
-		// A bubble starts in the year 2000. Raft's metrics are process-wide and would step through
-		// every year since then.
+		// Advance the virtual clock to the real date. A synctest bubble starts in the year 2000,
+		// and Raft's metrics, which are process-wide, would step through every year since then.
 		time.Sleep(time.Until(today.Truncate(time.Second)))
 		loopback.Store(simnet.New(0).Host(netip.AddrFrom4([4]byte{127, 0, 0, 1})))
 		t.Cleanup(func() { time.Sleep(time.Minute) }) // memberlist does not wait for its probe goroutines

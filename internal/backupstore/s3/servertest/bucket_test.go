@@ -168,7 +168,7 @@ func TestBucket_OfACluster(t *testing.T) {
 	})
 	c.Eventually("it is removed when it is old", func() error {
 		if _, err := c.Client().Agent("a").Save(t.Context(), []byte(time.Now().String()), client.Overwrite()); err != nil {
-			return err // a new archive is written only after a change
+			return err // the save above is needed, because the cluster writes a new archive only after a change
 		}
 		f, err := b.Open(t.Context(), first.Name)
 		if errors.Is(err, fs.ErrNotExist) {

@@ -53,7 +53,7 @@ func TestBucket_Purge(t *testing.T) {
 	c.Eventually("two archives have the agent", func() error {
 		_, have, err := holding()
 		if err == nil && have < 2 {
-			_, err = c.Client().Agent("other").Save(t.Context(), []byte(time.Now().String()), client.Overwrite()) // a new archive is written only after a change
+			_, err = c.Client().Agent("other").Save(t.Context(), []byte(time.Now().String()), client.Overwrite()) // save something, because the cluster writes a new archive only after a change
 			err = errors.Join(fmt.Errorf("%d have it", have), err)
 		}
 		return err
