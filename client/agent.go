@@ -52,7 +52,8 @@ type position struct {
 	seen uint64
 	// byTxns counts the versions that transactions have created since the agent's own last save.
 	byTxns uint64
-	// generation is the generation of head and seen, or 0 if nothing has been observed.
+	// generation is the cluster generation to which the version numbers in the fields head and seen
+	// belong. It is 0 if the handle has observed no version.
 	generation hawser.Generation
 	// size is the size of the state that was last restored or saved. It determines the timeout of
 	// the next restore.
@@ -105,7 +106,7 @@ func (a *Agent) lock(ctx context.Context, op string) error {
 		return notStarted(op, a.id.String(), err)
 	}
 	select {
-	case a.sem <- struct{}{}: // fast path: ctx.Done would start the budget's timer
+	case a.sem <- struct{}{}: // if the handle's lock is free, avoid calling ctx.Done, which would start a timer
 		return nil
 	default:
 	}
@@ -140,8 +141,9 @@ func positionAt(v hawser.Version, generation hawser.Generation) position {
 	return p
 }
 
-// labelLastSave is the label on a version that an agent's owner staged with a transaction vote. The
-// label's value is the result of [position.lastSave] at the time of the vote.
+// labelLastSave is a label that an agent's owner puts on the version that it stages when it votes
+// in a transaction. The value is the highest version number, at the time of the vote, that no
+// transaction created; see [position.lastSave].
 const labelLastSave = "hawser.last-save"
 
 // lastSave returns the highest version number that was not created by a transaction. A step that

@@ -198,7 +198,7 @@ type importStream struct {
 	taken bool
 	// ended is set once the final message may have been sent.
 	ended bool
-	// itemErr is the error that the items yielded.
+	// itemErr is the error that the caller's iterator of archive items yielded.
 	itemErr error
 }
 

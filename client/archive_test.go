@@ -114,7 +114,7 @@ func TestClient_Import(t *testing.T) {
 				for _, item := range m.(*hawserv1.ImportRequest).GetItems() {
 					got = append(got, string(item))
 				}
-				if end := m.(*hawserv1.ImportRequest).GetEnd(); end != nil { // the fake accepts the test's items, although a real node would reject them
+				if end := m.(*hawserv1.ImportRequest).GetEnd(); end != nil { // the fake node accepts the test's made-up items, which a real node would reject
 					return &hawserv1.ImportResponse{Agents: end.GetAgents(), Versions: uint64(len(got))}, nil
 				}
 			}

@@ -58,7 +58,7 @@ type VersionRange struct{ First, Last uint64 }
 type AuditQuery struct {
 	// After selects entries with a higher Sequence.
 	After uint64
-	// Since and Before bound the time.
+	// Since and Before select the entries from that period of time.
 	Since, Before time.Time
 	Identity      string
 	// Namespace selects the entries of a namespace. Agent selects those of an agent or other named

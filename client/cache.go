@@ -35,8 +35,9 @@ type cachedState struct {
 	users int // guarded by the cache's mutex
 }
 
-// matchesHash reports whether state, which was copied from h, has the SHA-256 hash sha. To avoid
-// computing the SHA-256 again, it verifies state by its CRC.
+// matchesHash reports whether state, a copy of the cached state h, has the given SHA-256 hash. To
+// avoid computing a SHA-256, it compares sha with the cached hash and checks the copy against the
+// cached CRC.
 func (h *cachedState) matchesHash(state []byte, sha hawser.Hash) bool {
 	return h.crc != 0 && h.sha == sha && h.crc == record.Checksum(state)
 }
@@ -154,7 +155,8 @@ func (c *cache) allocate(v versionMeta, n int) ([]byte, bool) {
 	}
 }
 
-// fork caches the state of source as version v, if their content is equal.
+// fork caches the state of a forked agent's first version v. It copies the cached state of the
+// source agent, provided that this state has the same hash as v.
 func (c *cache) fork(source hawser.AgentID, v versionMeta) {
 	h := c.acquire(source)
 	defer c.release(h)

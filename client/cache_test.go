@@ -91,7 +91,8 @@ func TestCache_KeepsTheNewest(t *testing.T) {
 	}
 }
 
-// A borrowed buffer is never overwritten. An unused buffer is reused for the next version.
+// The cache never overwrites a buffer that a caller is still using. It reuses an unused buffer for
+// the agent's next version.
 func TestCache_ReusesMemory(t *testing.T) {
 	c := newCache(1 << 20)
 	c.put(at("a", 1), bytes.Repeat([]byte("1"), 1000))

@@ -64,7 +64,7 @@ type callKind uint8
 const (
 	readOnly     callKind = iota // a second execution has no effect
 	idempotent                   // a second execution is harmless
-	deduplicated                 // the cluster detects the request id and executes the call once
+	deduplicated                 // the cluster recognizes a retry by its request id, and executes the call only once
 	reconfigures                 // a membership change: an immediate retry is harmless, but the membership may change between attempts
 	onlyOnce                     // a second execution is harmful, so the call ends as soon as it may have been executed
 )
@@ -75,7 +75,7 @@ type callShape uint8
 const (
 	unary     callShape = iota // one request and one response, within a deadline
 	transfers                  // a state is streamed in several messages, and the timeout is suspended while messages keep arriving
-	listens                    // a stream without a time limit once it has begun
+	listens                    // a stream that has no time limit once it is established
 )
 
 // read returns a read-only call. It prefers the leader unless a stale response is acceptable.
@@ -109,7 +109,7 @@ func (cl *call) Invoke(ctx context.Context, method string, req, resp any, opts .
 	}
 	return cl.do(ctx, func(ctx context.Context) (*hawserv1.Header, error) {
 		err := cl.Invoke(ctx, method, req, resp, opts...)
-		answer, _ := resp.(interface{ GetHeader() *hawserv1.Header }) // every response has a header
+		answer, _ := resp.(interface{ GetHeader() *hawserv1.Header }) // the assertion cannot fail, because every response type has a header
 		return answer.GetHeader(), err
 	})
 }

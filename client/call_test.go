@@ -134,7 +134,7 @@ func TestRoute_CancellationIsNoFailure(t *testing.T) {
 		cluster, c := start(t, 3)
 		cluster.Lead(1)
 		a := c.Agent("a")
-		for range 3 { // until the leader is known
+		for range 3 { // save a few times, so that the client learns which node is the leader
 			save(t, a)
 		}
 		for range 5 {
@@ -202,7 +202,7 @@ func TestClient_Ready(t *testing.T) {
 		cluster, c := start(t, 3)
 		cluster.Lead(-1)
 		var err error
-		for range 20 { // the time may end during an attempt, or between two
+		for range 20 { // repeat, because the timeout may expire either during an attempt or between two attempts
 			ctx, cancel := context.WithTimeout(t.Context(), time.Second)
 			err = c.Ready(ctx)
 			cancel()

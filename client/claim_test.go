@@ -393,7 +393,7 @@ func TestWatch_FromACursor(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		if !begun { // the watch is established, so it reports all later saves
+		if !begun { // start saving after the first batch of events, because the watch is then established and reports every later save
 			begun = true
 			saving.Go(func() {
 				a, other := alice.Agent("a"), alice.Agent("b")

@@ -22,8 +22,8 @@ type Client struct {
 
 	// senders is the pool that [Client.Send] uses.
 	senders *senderPool
-	// borrowed is set for a client created by [Client.As]. Such a client uses the shared state but
-	// does not own it.
+	// borrowed is true for a client created by [Client.As]. Such a client uses the connection and
+	// the cache of its parent client, but does not own them.
 	borrowed bool
 }
 

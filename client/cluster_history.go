@@ -50,7 +50,7 @@ type Moment struct {
 type HistoryQuery struct {
 	// After selects the entries whose Sequence is higher than this value.
 	After uint64
-	// Since and Before bound the time.
+	// Since and Before select the entries from that period of time.
 	Since, Before time.Time
 	// Namespace selects the entries about the agents in a namespace. Agent selects the entries
 	// about one agent or, if it ends with a slash, about all agents under that prefix. If only

@@ -69,7 +69,7 @@ func (c *conn) discoverCluster(ctx context.Context, round int, noWait bool) erro
 		return nil // a concurrent response has already set the cluster
 	}
 	for _, a := range b.answers {
-		_ = c.checkCluster(a.endpoint, a.header) // logs the endpoints of other clusters
+		_ = c.checkCluster(a.endpoint, a.header) // called only to log a warning if the endpoint belongs to another cluster
 	}
 	if d != nil {
 		c.cfg.Logger.Warn("too few endpoints respond to confirm the cluster; the client creates nothing until more respond or Config.Cluster is set",
@@ -187,8 +187,9 @@ func (b *clusterPoll) tally() map[wire.ClusterID]int {
 	return all
 }
 
-// unconfirmed returns an [unconfirmedCluster] if the votes are too few to be sure that id is the
-// right cluster. It returns nil if the votes are a majority, or if all endpoints share one name.
+// unconfirmed returns an [unconfirmedCluster] if too few endpoints have reported the cluster ID id
+// to be sure that it is the right cluster. votes is the number of those endpoints. unconfirmed
+// returns nil if they are a majority, or if all endpoints have the same host name.
 func (b *clusterPoll) unconfirmed(id wire.ClusterID, votes int) *unconfirmedCluster {
 	if 2*votes > b.asked || !b.distinctNames {
 		return nil
@@ -297,8 +298,9 @@ func (r *router) cluster() wire.ClusterID {
 	return r.own
 }
 
-// setCluster sets the client's cluster unless the client already has one, and reports whether it
-// did. d is non-nil if too few endpoints have confirmed the choice.
+// setCluster records id as the client's cluster unless the client already has a cluster, and
+// reports whether it did so. d is non-nil if too few endpoints have confirmed that id is the right
+// cluster.
 func (r *router) setCluster(id wire.ClusterID, d *unconfirmedCluster) bool {
 	r.mu.Lock()
 	defer r.mu.Unlock()

@@ -112,8 +112,8 @@ func TestIdentity_FollowsItsSuccessor(t *testing.T) {
 	})
 }
 
-// At first contact, the cluster of the majority wins, whichever responds first. A tie is an error
-// that names all endpoints.
+// If the endpoints belong to different clusters, a new client chooses the cluster that has the most
+// endpoints, even if another cluster responds first. A tie is an error that names all endpoints.
 func TestIdentity_FirstContact(t *testing.T) {
 	for name, test := range map[string]struct {
 		foreign, down int

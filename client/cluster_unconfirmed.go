@@ -32,8 +32,8 @@ type unconfirmedCluster struct {
 // creationRisk describes what a call may create. Creating anything is harmful if the client is
 // connected to the wrong cluster.
 type creationRisk struct {
-	// creates is set if the call always creates something. needs lists the agents that the call
-	// creates if they are missing.
+	// creates is true if the call always creates something in the cluster. needs lists the agents
+	// that the call would create if they did not exist.
 	creates bool
 	needs   []hawser.AgentID
 	// missingIsNew is set if the caller would react to "not found" by creating the agent.

@@ -82,7 +82,7 @@ func (c *conn) updateGeneration(h *hawserv1.Header) {
 	c.router.mu.Lock()
 	defer c.router.mu.Unlock()
 	if id := wire.ClusterFromProto(h.GetClusterId()); !id.IsZero() && id != c.router.own {
-		return // the client has switched clusters since the request
+		return // ignore the response, because the client has switched to another cluster since it sent the request
 	}
 	c.generation.Store(max(c.generation.Load(), h.GetGeneration()))
 }

@@ -75,7 +75,7 @@ func countCosts(t *testing.T, cluster *fakecluster.Cluster) map[string]int {
 		sent.messages.Store(0)
 		sent.bytes.Store(0)
 		now[work.name+", allocations"] = int(testing.AllocsPerRun(runs, work.do))
-		now[work.name+", messages"] = int(sent.messages.Load()) / (runs + 1) // including the warm-up run
+		now[work.name+", messages"] = int(sent.messages.Load()) / (runs + 1) // AllocsPerRun makes one additional warm-up run
 		now[work.name+", bytes"] = int(sent.bytes.Load()) / (runs + 1)
 	}
 	return now

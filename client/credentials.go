@@ -86,7 +86,7 @@ func (r reloadingCredentials) current() credentials.TransportCredentials {
 	defer r.last.mu.Unlock()
 	if secured, err := r.cfg.tlsConfig(); err == nil {
 		r.last.creds = credentials.NewTLS(secured)
-	} else if r.last.creds == nil { // the files became invalid after readFiles; never fall back to other root certificates
+	} else if r.last.creds == nil { // the files became invalid after Dial validated them; fail the handshake instead of falling back to other root certificates
 		r.last.creds = failingCredentials{credentials.NewTLS(nil), err}
 	}
 	return r.last.creds

@@ -48,7 +48,7 @@ func (a *Agent) Delete(ctx context.Context, opts ...DeleteOption) error {
 	return a.delete(ctx, &o)
 }
 
-// delete deletes the head that the condition in o specifies.
+// delete deletes the agent if its head meets the write condition in o.
 func (a *Agent) delete(ctx context.Context, o *writeOptions) error {
 	if o.condition == conditionHandle {
 		if err := a.resolvePending(ctx, "delete"); err != nil {

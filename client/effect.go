@@ -183,7 +183,7 @@ func (a *Agent) beginEffect(ctx context.Context, id string, policy hawser.Effect
 		req.Input = o.input[:]
 	}
 	cl := a.effectCall("begin effect", id)
-	cl.bytes, cl.throttled = len(o.description), true // ignore the response size, because few responses carry a large result
+	cl.bytes, cl.throttled = len(o.description), true // count only the size of the request, because few responses carry a large result
 	if a.position().head == 0 {
 		cl.risk.needs = []hawser.AgentID{a.id}
 	}
@@ -191,7 +191,7 @@ func (a *Agent) beginEffect(ctx context.Context, id string, policy hawser.Effect
 	if err != nil {
 		return e, false, err
 	}
-	if e = wire.EffectFromProto(resp.GetEffect()); e.ResultGone { // older clusters set this flag instead of returning an error
+	if e = wire.EffectFromProto(resp.GetEffect()); e.ResultGone { // older nodes report a removed result with the ResultGone flag instead of an error
 		return hawser.Effect{}, false, hawser.EffectResultGoneError(a.id, id)
 	}
 	return e, resp.GetRun(), nil

@@ -102,7 +102,7 @@ func (r *receipt) finish(ctx context.Context, a *Agent, o effectOptions) error {
 	case err == nil && e.ResultGone:
 		r.stage = notKept
 	case err == nil, errors.Is(err, hawser.ErrRequestMismatch), errors.Is(err, hawser.ErrNotFound), errors.Is(err, hawser.ErrInvalid):
-		*r = receipt{} // the cluster's journal has an outcome for the effect, or will never accept this outcome
+		*r = receipt{} // drop the receipt, because the cluster's journal either has an outcome for the effect or will never accept this one
 	}
 	return err
 }

@@ -10,8 +10,8 @@ import (
 	hawserv1 "github.com/hawserdb/hawser/api/hawser/v1"
 )
 
-// Claim: a client keeps a bounded amount of data about its effects, and evicts the outcomes that
-// the cluster has not recorded last.
+// Claim: a client keeps a bounded amount of data about its effects. Outcomes that the cluster has
+// not recorded yet are the last to be evicted.
 func TestReceipts_DropTheCheapestFirst(t *testing.T) {
 	var s receipts
 	large := &hawserv1.EffectEnd{Result: make([]byte, maxReceiptBytes/2)}

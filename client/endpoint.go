@@ -52,7 +52,8 @@ type endpoint struct {
 	// cluster ID. It equals the handshake count at that time plus 1, and is 0 before the first
 	// verification.
 	verifiedAt uint64
-	// foreign is the node's cluster if that differs from the client's, and otherwise zero.
+	// foreign is the ID of the node's cluster if that is not the client's cluster, and otherwise
+	// zero.
 	foreign wire.ClusterID
 	// listeners counts the receive-only streams to the node. probeCtx is canceled when the node
 	// stops responding; it is nil while the node is not being probed.

@@ -38,7 +38,7 @@ func TestHost_Connect(t *testing.T) {
 				if dialled = append(dialled, address); address == test.dead {
 					return nil, errors.New("refused")
 				}
-				return nil, nil //nolint:nilnil // no connection is needed here
+				return nil, nil //nolint:nilnil // the test checks only which addresses are dialed, so it needs no connection
 			},
 		}
 		if _, err := h.connect(t.Context(), ""); err != nil || found != test.found || !slices.Equal(dialled, test.want) {

@@ -37,7 +37,7 @@ func ExampleAgent_Claim() {
 		fmt.Println(err)
 		return
 	}
-	err = own.Do(ctx, func(ctx context.Context) error { // ends with the claim
+	err = own.Do(ctx, func(ctx context.Context) error { // ctx is canceled when the claim ends
 		_, err := own.Save(ctx, []byte("step 1"))
 		return err
 	})
@@ -69,7 +69,7 @@ func ExampleClient_Lock() {
 	defer c.Close()
 	ctx := context.Background()
 
-	var guard hawser.Guard // at the resource
+	var guard hawser.Guard // in a real program, the system that the lock protects has the guard
 	lock, err := c.Lock(ctx, "nightly-report")
 	if err != nil {
 		fmt.Println(err)

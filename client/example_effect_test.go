@@ -59,7 +59,7 @@ func ExampleEffectDone() {
 	v, err := mailer.Save(ctx, []byte("letter is sent"), client.EffectDone("send letter-1", []byte("250 OK")))
 	fmt.Println("version", v.Number, err)
 
-	_, _, _ = mailer.BeginEffect(ctx, "send letter-2", hawser.OnUnknownAsk) // and then the process dies
+	_, _, _ = mailer.BeginEffect(ctx, "send letter-2", hawser.OnUnknownAsk) // pretend that the process dies right after this call
 	_, err = mailer.Effect(ctx, "send letter-2", hawser.OnUnknownAsk, func(context.Context, string) ([]byte, error) {
 		panic("is not called")
 	})

@@ -43,7 +43,7 @@ func ExampleConsume() {
 		}
 	}
 
-	for m, err := range writer.Inbox(ctx) { // waits for more
+	for m, err := range writer.Inbox(ctx) { // the loop waits for new messages when the inbox is empty
 		if err != nil {
 			panic(err)
 		}

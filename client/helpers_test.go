@@ -79,7 +79,7 @@ var bubble = simtest.Run
 func goroutines() int {
 	stacks := make([]byte, 4<<20)
 	stacks = stacks[:runtime.Stack(stacks, true)]
-	head, _, _ := bytes.Cut(stacks, []byte("\n")) // goroutine 9 [running, synctest bubble 1]:
+	head, _, _ := bytes.Cut(stacks, []byte("\n")) // the first line has the form "goroutine 9 [running, synctest bubble 1]:"
 	_, mine, ok := bytes.Cut(head, []byte("synctest bubble "))
 	if !ok || len(stacks) == cap(stacks) {
 		panic(fmt.Sprintf("count goroutines: %d bytes of stacks that begin with %s", len(stacks), head))

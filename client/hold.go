@@ -107,7 +107,7 @@ func (c *Client) acquire(ctx context.Context, name hawser.Resource, o holdOption
 	}
 	if err := h.wait(waiting, o); err != nil {
 		if h.ctx.Err() != nil && ctx.Err() == nil {
-			err = context.Cause(h.ctx) //nolint:contextcheck // the cause comes from the lease's context
+			err = context.Cause(h.ctx) //nolint:contextcheck // h.ctx derives from the lease and not from ctx, and its cause is the reason that the wait ended
 		}
 		h.abandon()
 		return nil, err
@@ -126,12 +126,13 @@ func (c *Client) leaseFor(ctx context.Context, name hawser.Resource, o holdOptio
 		return nil, &hawser.Error{Code: hawser.CodeInvalid, Op: "acquire", Key: l.id.String(), Msg: "the lease belongs to another client"}
 	}
 	if !l.live() {
-		return nil, context.Cause(l.ctx) //nolint:contextcheck // the cause comes from the lease's context
+		return nil, context.Cause(l.ctx) //nolint:contextcheck // l.ctx is the lease's context, and its cause is the reason that the lease ended
 	}
 	return l, nil
 }
 
-// abandon releases, in the background, a resource that was or may have been acquired.
+// abandon gives up on a claim or lock that the cluster has granted or may have granted. It releases
+// the claim or lock in the background.
 func (h *hold) abandon() {
 	h.lose("the acquisition was abandoned")
 	if h.lease.holds == nil {
@@ -194,7 +195,7 @@ func (h *hold) sendAcquire(ctx context.Context, o holdOptions) error {
 	return err
 }
 
-// observe blocks until the lease is no longer queued for the resource.
+// observe blocks while the request for the claim or lock is in the cluster's wait queue.
 func (h *hold) observe(ctx context.Context) error {
 	req := &hawserv1.ObserveRequest{
 		Resource: wire.ResourceToProto(h.resource), Lease: h.lease.id[:], Read: &hawserv1.ReadOptions{MinRevision: h.grant.GetHeader().GetRevision()},

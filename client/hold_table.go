@@ -39,9 +39,9 @@ type holdTable struct {
 	removed map[hawser.Resource]uint64
 }
 
-// pendingRelease is a request to release a claim or lock that the client must retry. The client
-// stops retrying only when the cluster has confirmed the release at or after the time in the field
-// until.
+// pendingRelease is a request to release a claim or lock that the client must retry. The field
+// until holds a time. The client keeps retrying until the cluster confirms a release at or after
+// that time.
 type pendingRelease struct {
 	*hold
 
@@ -100,8 +100,9 @@ func (t *holdTable) remove(h *hold) {
 	}
 }
 
-// beginClaimAny returns the number of claims that the table holds under prefix. From then on, the
-// table records in t.removed each claim or lock that is removed from it.
+// beginClaimAny prepares the table for a ClaimAny request, and returns the number of claims that
+// the table holds under prefix. From then on, the table records in t.removed each claim or lock
+// that is removed from it.
 func (t *holdTable) beginClaimAny(prefix string) (known int) {
 	t.mu.Lock()
 	defer t.mu.Unlock()

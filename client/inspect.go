@@ -162,7 +162,7 @@ type Affected struct {
 	Agent hawser.AgentID
 	// Versions holds the numbers of up to 1,000 derived versions, in ascending order.
 	Versions []uint64
-	// Via is the version from which the agent's first derived version was computed.
+	// Via is the version from which the earliest of these versions was derived.
 	Via hawser.VersionRef
 }
 

@@ -20,8 +20,9 @@ import (
 const (
 	// renewalsPerTTL is the number of renewals per TTL.
 	renewalsPerTTL = 6
-	// maxFollowed limits how many cached versions one renewal message reports, because a message
-	// must not exceed 512 KiB.
+	// maxFollowed limits the number of agents for which one lease renewal message reports the
+	// version that this client has cached. The limit is needed because a message must not exceed
+	// 512 KiB.
 	maxFollowed = 256
 	// renewTimeout is the initial timeout of a renewal; see [keepAliveStream.timeout]. renewPause is
 	// the pause after a failed renewal.
@@ -297,7 +298,7 @@ func (r *keepAliveStream) open(ctx context.Context, timeout time.Duration) error
 		if !guard.Stop() {
 			r.late++
 		} else if way != e {
-			r.late = 0 // the spare connection failed; do not dial another, because the node may be at its connection limit
+			r.late = 0 // the second connection for renewals has failed; do not dial another, because the node may be at its connection limit
 		}
 		r.cancel()
 		r.client.router.failed(e)
@@ -307,9 +308,9 @@ func (r *keepAliveStream) open(ctx context.Context, timeout time.Duration) error
 	return nil
 }
 
-// connFor returns the connection on which to renew at e. On a slow connection, a renewal can queue
-// behind megabytes of a state. After a timeout during a transfer, renewals therefore get their own
-// connection.
+// connFor returns the connection on which to send lease renewals to the node at e. On a slow
+// connection, a renewal can queue behind megabytes of a state. If a renewal has timed out while a
+// state is being transferred, renewals therefore get their own connection.
 func (r *keepAliveStream) connFor(e *endpoint) *endpoint {
 	isClogged := r.late > 0 && r.client.router.transfers.Load() > 0
 	if !isClogged || r.spare != nil && (r.spare.address != e.address || r.spare.index != e.index) {

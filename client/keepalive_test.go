@@ -90,7 +90,8 @@ func TestClaim_LastsWhileRenewalsAreSlow(t *testing.T) {
 	}
 }
 
-// cloggedStream gets no response while a transfer occupies its connection.
+// cloggedStream is a stream that receives no response while a simulated large transfer occupies its
+// connection.
 type cloggedStream struct {
 	grpc.ClientStream
 	isClogged func() bool

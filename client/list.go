@@ -181,8 +181,8 @@ func list[T any](o readOptions, fetch page[T]) iter.Seq2[T, error] {
 	}
 }
 
-// advance sets *after to the last sequence number of a page, and returns the token of the next
-// page. It serves lists that page by sequence number.
+// advance is a helper for lists that are paged by sequence number. It raises *after to the last
+// sequence number of a page, and returns the token of the next page, or "" if there is none.
 func advance(after *uint64, last uint64, more bool) string {
 	if *after = max(*after, last); !more {
 		return ""

@@ -84,7 +84,7 @@ func (o *saveOptions) emissions(namespace string) []*hawserv1.Emission {
 	for _, e := range o.emit {
 		to, err := hawser.NewAgentID(namespace, e.agent)
 		if err != nil {
-			to = hawser.AgentID{Namespace: namespace, Name: e.agent} // wire.CheckEmissions reports the error
+			to = hawser.AgentID{Namespace: namespace, Name: e.agent} // keep the invalid name, so that wire.CheckEmissions reports it later
 		}
 		emissions = append(emissions, &hawserv1.Emission{Agent: wire.AgentToProto(to), Labels: e.labels, Payload: e.payload, Create: e.create})
 	}

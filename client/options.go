@@ -66,7 +66,7 @@ type condition uint8
 
 const (
 	conditionHandle  condition = iota // the head that the handle last observed
-	conditionVersion                  // the version number in writeOptions.expect
+	conditionVersion                  // the head must have the version number in writeOptions.expect
 	conditionNone
 )
 
@@ -114,12 +114,12 @@ type readOptions struct {
 	onProgress  func(to string) bool
 	noMessages  bool
 	isForCache  bool // the caller only wants the state cached, and discards the result
-	sharesBase  bool // the result may be the state of base itself, because the caller does not modify it
+	sharesBase  bool // the result may share memory with the base version's state, because the caller does not modify the result
 	labels      map[string]string
 	before      uint64       // 0 means no upper bound
 	base        *cachedState // a version that the caller already has, used as the base of deltas
 	isDelta     bool         // return a delta against base instead of the state
-	baseSize    int64        // the size of the base version, needed because base has no state if isDelta is set
+	baseSize    int64        // the size of the base version; needed if isDelta is set, because the field base then holds no content
 }
 
 type writeOption func(o *writeOptions)

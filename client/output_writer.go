@@ -46,7 +46,7 @@ type StreamWriter struct {
 	agent *Agent
 	// check returns an error once the writer's claim is lost.
 	check func() error
-	// request holds the fields that all appends share.
+	// request is a template with the fields that are the same in all append requests.
 	request *hawserv1.AppendStreamRequest
 	ctx     context.Context //nolint:containedctx // Close cancels it, which stops the sending goroutine
 	cancel  context.CancelFunc
@@ -55,17 +55,20 @@ type StreamWriter struct {
 	hurry chan struct{}
 
 	mu sync.Mutex // guards the fields below
-	// unsent holds at most one value in each entry. unsentBytes is the total size of its entries.
+	// unsent holds the queued entries that have not been sent yet. Each entry has at most one
+	// value. unsentBytes is their total size.
 	unsent      []hawser.StreamEntry
 	unsentBytes int
 	// queued and acked count the entries that were added to unsent, and those that the cluster has
 	// stored. flushed is the value of queued at the latest Flush.
 	queued, acked, flushed uint64
-	// progress is closed and replaced when acked or err changes.
+	// progress wakes waiting callers. It is closed and replaced whenever the field acked or err
+	// changes.
 	progress  chan struct{}
 	isSending bool
 	err       error
-	// next is the earliest time for the next append, and sequence is the number of the last one.
+	// next is the earliest time at which the next append request may be sent. sequence is the
+	// sequence number of the last append request.
 	next     time.Time
 	sequence uint64
 }

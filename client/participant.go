@@ -216,7 +216,8 @@ func (w *participantRunner) adopt(ctx context.Context, m *hawserv1.ParticipateRe
 	return nil
 }
 
-// pruneFinished forgets the decisions that the update no longer lists.
+// pruneFinished removes from w.finished the transactions that the cluster's update m no longer
+// lists.
 func (w *participantRunner) pruneFinished(m *hawserv1.ParticipateResponse) {
 	listed := make(map[txnKey]bool, len(m.GetOpen()))
 	for _, t := range m.GetOpen() {
@@ -225,7 +226,8 @@ func (w *participantRunner) pruneFinished(m *hawserv1.ParticipateResponse) {
 	maps.DeleteFunc(w.finished, func(t txnKey, _ bool) bool { return !listed[t] })
 }
 
-// finish applies a decision and acknowledges it.
+// finish applies the commit or abort of a decided transaction, and acknowledges the decision to the
+// cluster.
 func (w *participantRunner) finish(ctx context.Context, t hawser.TxnInfo, generation uint64) error {
 	if w.finished[keyOf(t)] {
 		return nil
@@ -332,7 +334,7 @@ func (w *participantRunner) rollbackIfAborted(ctx context.Context, id hawser.Txn
 	return w.retry(ctx, id, func() error { return w.rollback(ctx, id) })
 }
 
-// hasVoted reports whether the agent has voted.
+// hasVoted reports whether the cluster has recorded a vote of this agent in the transaction t.
 func (w *participantRunner) hasVoted(t hawser.TxnInfo) bool {
 	return slices.ContainsFunc(t.Participants, func(p hawser.TxnParticipant) bool {
 		return p.Agent == w.agent.id && p.Vote != hawser.VoteNone

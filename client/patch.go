@@ -78,8 +78,8 @@ func (p *Patched) Release() {
 
 func (p *Patched) applySave(o *saveOptions) { o.patched = p }
 
-// content returns the stored form of the delta. It returns false if p is nil, or if its delta does
-// not turn base into state.
+// content returns the delta of p in the form in which the cluster stores it. It returns false if p
+// is nil, or if applying that delta to base does not produce state.
 func (p *Patched) content(base, state []byte) (record.Content, bool) {
 	if p == nil {
 		return record.Content{}, false

@@ -19,7 +19,8 @@ import (
 )
 
 const (
-	// labelAnswerTo marks a question. Its value is the agent that waits for the answer.
+	// labelAnswerTo is the label that marks a message as a question. Its value names the agent that
+	// waits for the answer.
 	labelAnswerTo = hawser.LabelAnswerTo
 	// labelAnswers marks an answer. Its value is the id of the question.
 	labelAnswers = "hawser.answers"
@@ -345,7 +346,7 @@ func (c *Client) checkRecipient(ctx context.Context, to hawser.AgentID) error {
 	}
 	owner, err := a.Owner(ctx)
 	if err != nil || len(owner.Holders) > 0 || owner.Waiting > 0 {
-		return nil //nolint:nilerr // ignore the error, because the check is repeated later
+		return nil //nolint:nilerr // ignore the error, because the caller repeats this check later
 	}
 	return notRunningError{&hawser.Error{Code: hawser.CodeNotFound, Op: "ask", Key: to.String(), Msg: why}}
 }

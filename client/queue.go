@@ -27,8 +27,9 @@ type DueRequest struct {
 	// Serve registers Prefix as served. Every agent under the prefix then belongs to the prefix's
 	// queue, even if the agent has no queue label. The registration lasts until [Client.Unserve].
 	Serve bool
-	// WakeLabel, with Serve, names a label that holds the wake time of agents without
-	// hawser.LabelWake. Claims from such a prefix only reserve its agents, and do not fence writes.
+	// WakeLabel applies only if Serve is set. It names a label that holds the wake time of those
+	// agents that have no hawser.LabelWake. If a prefix has a WakeLabel, claims on its agents only
+	// reserve them, and do not fence writes.
 	WakeLabel string
 	// Topics selects, by topic, the queues under Prefix from which agents are claimed. An empty
 	// list selects the queue whose topic is the empty string.
@@ -89,7 +90,7 @@ func (c *Client) ClaimDue(ctx context.Context, r DueRequest) ([]DueClaim, error)
 		case ctx.Err() != nil:
 			return nil, waitEnded("claim due", r.Prefix, context.Cause(ctx))
 		case len(messages) == 0 || !isRetryable(err) || time.Since(end) > c.cfg.RequestTimeout:
-			return nil, err // if no message arrived, askDue has already used up its retries
+			return nil, err // if the stream delivered no message, askDue has already retried the request for as long as it may
 		}
 	}
 }
@@ -172,8 +173,8 @@ func (c *Client) adoptDue(messages []*hawserv1.ClaimDueResponse, sent, ttl time.
 	return claims, nil
 }
 
-// checkpointOf returns the checkpoint in a due claim, or nil if the state is absent or corrupt. It
-// caches the state, so that the next save can be a delta.
+// checkpointOf returns the checkpoint that the cluster sent along with the claim of a due agent, or
+// nil if the state is absent or corrupt. It caches the state, so that the next save can be a delta.
 func (c *Client) checkpointOf(m *hawserv1.DueClaim, head hawser.Version, h *hawserv1.Header) *Checkpoint {
 	if m.State == nil || sha256.Sum256(m.GetState()) != head.SHA256 {
 		return nil

@@ -118,7 +118,7 @@ func (a *Agent) restore(ctx context.Context, o readOptions) (Checkpoint, hawser.
 	var t attemptOrder
 	cp, at, err := a.fetch(ctx, o, base, &t)
 	if base != nil && errors.Is(err, hawser.ErrCorrupt) {
-		a.client.cache.evict(base) // the base or the deltas may be corrupt, and a full fetch needs no base
+		a.client.cache.evict(base) // the cached base version or the deltas may be corrupt, so fetch the full state instead
 		t = attemptOrder{}
 		cp, at, err = a.fetch(ctx, o, nil, &t)
 	}

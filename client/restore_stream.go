@@ -36,8 +36,9 @@ type restoreReceiver struct {
 	// already has an earlier version, and chain holds only the deltas after that version.
 	chain []record.Content
 	based bool
-	// Large keyframes and deltas arrive in several parts. last is the index in chain of the newest
-	// such keyframe or delta, and left is the number of its parts that have not arrived yet.
+	// Large keyframes and deltas arrive in several parts. The field last is the index in the field chain of
+	// the newest one that was split in this way. The field left is the number of its parts that
+	// have not arrived yet.
 	last int
 	left uint32
 	// effects are the effects that the node sent with the version.

@@ -126,7 +126,7 @@ func TestRestore_DeltaFrom(t *testing.T) {
 				t.Fatal(err)
 			}
 		}
-		for _, cached := range []int64{0, -1} { // caching the newest version makes no difference
+		for _, cached := range []int64{0, -1} { // the results must be the same with and without the client's cache
 			reader := dialWith(t, cluster, client.Config{MaxCachedBytes: cached}).Agent("a")
 			restore := func(number uint64, from hawser.Version, wantDelta bool) {
 				t.Helper()

@@ -48,7 +48,7 @@ func (c *Client) SetRetention(ctx context.Context, prefix string, rules hawser.R
 	if rules.KeepWithin < 0 {
 		return Pruning{}, &hawser.Error{Code: hawser.CodeInvalid, Op: "set retention", Key: prefix, Msg: "KeepWithin must not be negative"}
 	}
-	if rules.ExpireFinishedAfter != 0 { // nodes of earlier releases would ignore the rule, but they reject this call
+	if rules.ExpireFinishedAfter != 0 { // nodes of earlier releases would silently ignore this rule; detect them with a Queues call, which they reject
 		if _, err := c.Queues(ctx, prefix); hawser.CodeOf(err) == hawser.CodeUnimplemented {
 			return Pruning{}, hawser.Errorf(hawser.CodeUnimplemented, "set retention", prefix, "the expiry of finished agents requires Hawser 0.3.0; upgrade all nodes")
 		}

@@ -210,7 +210,7 @@ func (cl *call) send(budget *countdown, f sendFunc) callState {
 	switch {
 	case v.answered:
 		c.router.rejected(e, &cl.order, wire.HintOf(err), code == hawser.CodeUnavailable || code == hawser.CodeOutcomeUnknown)
-	case v.retry == hawser.RetryNever, errors.Is(budget.Err(), context.Canceled): // the endpoint is not at fault
+	case v.retry == hawser.RetryNever, errors.Is(budget.Err(), context.Canceled): // the request is invalid or the caller canceled it, so do not count a failure against the endpoint
 		c.router.rejected(e, &cl.order, wire.Leader{}, false)
 	default:
 		c.router.failed(e)
@@ -231,7 +231,7 @@ func (cl *call) send(budget *countdown, f sendFunc) callState {
 
 // exchange verifies that the attempt's node belongs to the client's cluster, and then calls f to
 // send the request. The request also carries the cluster ID, so that a node of another cluster
-// rejects it. The result met is false if nothing was sent.
+// rejects it. The boolean result is false if nothing was sent.
 func (cl *call) exchange(budget *countdown, f sendFunc) (h *hawserv1.Header, met bool, err error) {
 	c, e := cl.conn, cl.at.endpoint
 	ctx, cancel := cl.attemptContext(budget)
@@ -249,8 +249,8 @@ func (cl *call) exchange(budget *countdown, f sendFunc) (h *hawserv1.Header, met
 	case err == nil:
 		err = c.checkCluster(e, h)
 	case !cl.aboutNode && wire.Detailed(err) && !c.router.isVerified(e):
-		// The connection is new. If it leads to another cluster, report that instead of the node's
-		// error.
+		// The connection to this endpoint is new, and its cluster has not been verified yet. If the
+		// node belongs to another cluster, report that instead of the node's error.
 		if verifyErr := c.verifyEndpoint(ctx, e); hawser.CodeOf(wire.FromStatus(verifyErr)) == hawser.CodeWrongCluster {
 			err = verifyErr
 		}
@@ -359,7 +359,7 @@ func classify(err error, sent bool) errorClass {
 	v := errorClass{err: wire.FromStatus(err), answered: wire.Detailed(err), executed: wire.HasUnknownOutcome(err)}
 	code, transport := hawser.CodeOf(v.err), status.Code(err)
 	switch {
-	case v.answered && (code == hawser.CodeOutcomeUnknown || code == hawser.CodeInternal): // an internal error may occur after the execution
+	case v.answered && (code == hawser.CodeOutcomeUnknown || code == hawser.CodeInternal): // the node may have executed the call before the internal error occurred
 		v.retry, v.executed = code.Retry(), true
 	case v.answered && (code == hawser.CodeDeadline || code == hawser.CodeCanceled): // only this attempt timed out, so the call may be retried
 		v.retry = hawser.RetryBackoff

@@ -152,7 +152,7 @@ func TestSave_RefusalAfterALostAnswer(t *testing.T) {
 func TestSave_FirstRefusalIsFinal(t *testing.T) {
 	for _, code := range hawser.Codes() {
 		if code.Retry() != hawser.RetryNever || code == hawser.CodeDeadline || code == hawser.CodeCanceled {
-			continue // these codes refer to the attempt's deadline, so the client retries
+			continue // skip the codes after which the client retries; the deadline and cancellation codes refer only to one attempt
 		}
 		if code == hawser.CodeRequestExpired || code == hawser.CodeWrongGeneration {
 			continue // for these codes, the client retries under a new ID

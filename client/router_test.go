@@ -238,7 +238,7 @@ func TestRoute_FollowsTheHint(t *testing.T) {
 		cluster.Lead(2)
 		a := c.Agent("a")
 		cluster.SetFault(fakecluster.Always("Show", fakecluster.Answer(&hawserv1.ShowResponse{})))
-		for range 2 { // connects to both nodes without learning a leader
+		for range 2 { // make the client connect to both nodes, without learning which node is the leader
 			if _, err := a.Show(t.Context(), client.Stale()); err != nil {
 				t.Fatal(err)
 			}

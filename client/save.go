@@ -75,7 +75,7 @@ func (a *Agent) Save(ctx context.Context, state []byte, opts ...SaveOption) (haw
 func (o *saveOptions) check(a *Agent, size int) error {
 	agent := a.id
 	for i := range o.emit {
-		if e := &o.emit[i]; !e.answers { // the recipient of an answer is already a name without a namespace
+		if e := &o.emit[i]; !e.answers { // remove the namespace from recipient names; the recipient of an answer never has one
 			e.agent = a.client.local(e.agent)
 		}
 	}
@@ -178,7 +178,8 @@ func (a *Agent) sendSave(ctx context.Context, out *outgoingState, req *hawserv1.
 	return v, nil
 }
 
-// saved moves the handle to v, the version created from out, and caches the state.
+// saved records a successful save. It moves the handle's position to the new version v, and caches
+// the state that was sent.
 func (a *Agent) saved(out *outgoingState, v hawser.Version, h *hawserv1.Header, chain *hawserv1.Chain) {
 	generation := hawser.Generation(h.GetGeneration())
 	a.adopt(v, generation)
@@ -262,7 +263,8 @@ func (o *outgoingState) sendWhole() bool {
 	return changed
 }
 
-// fill puts the state into req, and sets the call's size and shape.
+// fill puts the state or its delta into req. It also records in cl the payload's size, and whether
+// the payload must be streamed in parts.
 func (o *outgoingState) fill(cl *call, req *hawserv1.SaveRequest) {
 	req.Payload, req.StateSize, cl.shape = o.payload(), 0, unary
 	if cl.fromCache = o.delta != nil; cl.fromCache {
@@ -306,8 +308,8 @@ func ReadBase() SaveOption {
 	return saveOption(func(o *saveOptions) { o.readBase = true })
 }
 
-// base returns the number of the version that a write follows, and whether that number is known
-// before the write.
+// base returns the version number that a write expects the agent's head to have, and whether that
+// number is known before the write is sent.
 func (a *Agent) base(o *writeOptions) (number uint64, known bool) {
 	switch {
 	case o.id != nil && o.id.Expect != nil:
@@ -338,7 +340,7 @@ func (a *Agent) fetchBase(ctx context.Context, o *saveOptions, size int) {
 	}
 	read := readOptions{version: number, stale: known, noMessages: true, isForCache: true}
 	cp, generation, err := a.restore(ctx, read)
-	if read.stale && errors.Is(err, hawser.ErrNotFound) { // the node has not applied that version yet
+	if read.stale && errors.Is(err, hawser.ErrNotFound) { // the node that served the stale read may not have applied that version yet
 		read.stale = false
 		_, _, err = a.restore(ctx, read)
 	}

@@ -83,7 +83,8 @@ func (e *UnknownSavesError) Unwrap() error { return e.Err }
 type jointSave struct {
 	client *Client
 	parts  []*jointPart
-	// repeat is set if the request ids come from the options.
+	// repeat is true if the caller supplied the request ids as options, so the saves may have been
+	// sent before.
 	repeat bool
 	// size is the total size of the states.
 	size int

@@ -48,7 +48,8 @@ func sendParts(ctx context.Context, cl *call, req *hawserv1.SaveRequest, state [
 	return stream.CloseAndRecv()
 }
 
-// sendAll sends req without the data of its payload, then the parts, and then the end.
+// sendAll streams a save. It first sends req without the payload's data, then the data in parts,
+// and finally the message that ends the save.
 func (p *partsStream) sendAll(req *hawserv1.SaveRequest, state []byte) error {
 	payload := req.GetPayload()
 	req.Payload = &hawserv1.Payload{Encoding: payload.GetEncoding(), Size: payload.GetSize(), Base: payload.GetBase()}

@@ -143,7 +143,8 @@ func TestParts_UnknownOnlyOnceTheEndWasSent(t *testing.T) {
 	}
 }
 
-// A rejection ends a save in the middle of its parts.
+// If a node permanently rejects a save while the state is still being sent in parts, the save
+// fails.
 func TestParts_FinalRefusalMidway(t *testing.T) {
 	bubble(t, func(t *testing.T) {
 		cluster, c := start(t, 3)
@@ -168,7 +169,7 @@ func TestRestore_BrokenAtEveryMessage(t *testing.T) {
 		a := c.Agent("a")
 		state := noise(3*record.PartSize + 7)
 		save(t, a, state)
-		state = append(state, noise(150<<10, 2)...) // a delta in parts
+		state = append(state, noise(150<<10, 2)...) // the delta of this save is so large that it is sent in several parts
 		save(t, a, state)
 		state = append(state, "and on"...)
 		save(t, a, state)
@@ -267,7 +268,7 @@ func TestParts_Time(t *testing.T) {
 			t.Errorf("%d attempts", n)
 		}
 	})
-	bubble(t, func(t *testing.T) { // the reader does not know the size in advance
+	bubble(t, func(t *testing.T) { // a client that restores the state does not know its size in advance
 		cluster, c := start(t, 3)
 		save(t, c.Agent("a"), state)
 		cluster.SetFault(paced(15 * time.Millisecond))
@@ -290,7 +291,7 @@ func TestParts_Time(t *testing.T) {
 			t.Errorf("gave up after %v", took)
 		}
 	})
-	bubble(t, func(t *testing.T) { // a response that has begun may outlast the budget
+	bubble(t, func(t *testing.T) { // once a response has begun to arrive, it may take longer than RequestTimeout
 		cluster, c := start(t, 1)
 		save(t, c.Agent("a"), state)
 		cluster.SetFault(paced(15 * time.Millisecond))
@@ -340,7 +341,7 @@ func TestParts_LeaveNoGoroutines(t *testing.T) {
 				_, _ = a.Save(ctx, noise(600<<10, 2), client.Overwrite())
 			}
 			cancel()
-			synctest.Wait() // until the goroutines have exited
+			synctest.Wait() // wait until the call's goroutines have exited
 			if n := goroutines(); n > before {
 				t.Errorf("call %d: %d goroutines, %d before", i, n, before)
 			}

@@ -73,7 +73,7 @@ func TestSlowLink_TransferSucceeds(t *testing.T) {
 // has time for the next node. A save ends even if every attempt makes progress for a long time
 // before it breaks.
 func TestSlowLink_StallFails(t *testing.T) {
-	state := noise(6 << 20) // an attempt may stall for 1.1 s
+	state := noise(6 << 20) // at this size, the client lets an attempt stall for 1.1 s
 	for _, tt := range []struct {
 		messages    int
 		least, most time.Duration

@@ -146,7 +146,7 @@ func (c *conn) probeLoop(e *endpoint, silence context.CancelFunc) {
 		silent := !c.probe(e)
 		c.router.mu.Lock()
 		if over = silent || e.listeners == 0; over {
-			e.probeCtx = nil //nolint:fatcontext // this clears the context and does not nest it
+			e.probeCtx = nil //nolint:fatcontext // this assignment clears the context; it does not nest contexts in a loop, as the linter assumes
 			silence()
 		}
 		c.router.mu.Unlock()

@@ -78,7 +78,7 @@ func (cl *call) attemptContext(budget *countdown) (context.Context, context.Canc
 	at.stallTimeout = min(limit, time.Until(deadline))
 	at.countdown = newCountdown(budget.Context, limit, &at.endpoint.traffic)
 	at.countdown.grace, at.countdown.spare = cl.conn.cfg.RequestTimeout, left-limit
-	budget.extend(forever) // suspend the timeout of the whole call; the attempt's own timeout applies during the transfer
+	budget.extend(forever) // suspend the timeout of the whole call; only the attempt's own timeout applies while the state is transferred
 	if cl.shape == transfers {
 		cl.conn.router.transfers.Add(1)
 	}
@@ -179,7 +179,8 @@ func (c *countdown) Err() error {
 	return c.err
 }
 
-// AfterFunc lets derived contexts follow c without a goroutine.
+// AfterFunc calls f when the countdown ends. Package context uses this method to cancel derived
+// contexts without starting a goroutine.
 func (c *countdown) AfterFunc(f func()) (stop func() bool) {
 	c.Done()
 	return context.AfterFunc(c.inner, f)
@@ -230,7 +231,7 @@ func (c *countdown) left() time.Duration {
 
 func (c *countdown) leftLocked() time.Duration {
 	moved := c.progressTimeLocked()
-	return c.limit - time.Since(c.began) + moved + min(moved/2, probeTimeout) // allow longer pauses on a slow connection
+	return c.limit - time.Since(c.began) + moved + min(moved/2, probeTimeout) // the last term allows longer pauses between messages on a slow connection
 }
 
 // step records that a stream has sent or received one of the messages that carry a state, which

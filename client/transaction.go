@@ -101,7 +101,7 @@ func (x *initiator) run(ctx context.Context, t Txn) (hawser.TxnInfo, error) {
 			continue
 		}
 		if !x.maybeBegun && ctx.Err() == nil && (errors.Is(err, hawser.ErrRequestExpired) || errors.Is(err, hawser.ErrInvalid)) && !x.deadlineFixed {
-			x.deadlineFixed = true // retry once: the client's clock estimate was stale, and nothing was begun
+			x.deadlineFixed = true // retry once with a new deadline: the client's estimate of the cluster time was out of date, and the transaction has not begun
 			if err = x.schedule(ctx, t.Timeout, true); err == nil {
 				continue
 			}
@@ -161,7 +161,8 @@ func (c *Client) newInitiator(ctx context.Context, t Txn) (*initiator, error) {
 	return x, x.schedule(ctx, t.Timeout, c.clock.now().IsZero())
 }
 
-// schedule sets the deadline. If ask is set, it first reads the cluster time from the leader.
+// schedule sets the transaction's deadline, on the cluster's clock. If ask is true, it first reads
+// the cluster time from the leader.
 func (x *initiator) schedule(ctx context.Context, timeout time.Duration, ask bool) error {
 	if ask {
 		if err := x.client.syncClock(ctx); err != nil {
@@ -225,7 +226,8 @@ func (x *initiator) decide(ctx context.Context, ask func(context.Context, hawser
 	return err
 }
 
-// failure returns the error for a transaction whose decision was not observed.
+// failure returns the error that Transact reports if it could not learn whether the transaction
+// committed or aborted.
 func (x *initiator) failure(ctx context.Context, err error) error {
 	if !x.maybeBegun {
 		if ctx.Err() != nil && hawser.CodeOf(err) != hawser.CodeOutcomeUnknown {

@@ -158,7 +158,8 @@ func TestHistory_LostAnswers(t *testing.T) {
 				if n := cluster.Executions(id.Nonce); n != 1 {
 					t.Errorf("executed %d times", n)
 				}
-				// The handle continues after its own rollback. A fork does not move it.
+				// After a rollback, the handle's next save follows the version that the rollback
+				// created. A fork does not move the handle's position.
 				v, err = a.Save(t.Context(), []byte("on"))
 				wantNumber(t, v, err, map[string]uint64{"Rollback": 3, "Fork": 2}[method])
 			})
@@ -263,7 +264,7 @@ func TestAgent_VersionsWithLabels(t *testing.T) {
 		}
 		for _, ignores := range []bool{false, true} {
 			cluster.SetFault(fakecluster.Always("Versions", func(_ context.Context, call fakecluster.Call) (any, error) {
-				if ignores { // as nodes of 0.0.1 do
+				if ignores { // ignore the label filter, as nodes of 0.0.1 do
 					call.Request.(*hawserv1.VersionsRequest).Labels = nil
 				}
 				return call.Execute()

@@ -96,7 +96,7 @@ type ballot struct {
 // context, named voting, ends that wait. The vote itself often triggers the decision that cancels
 // ctx, and that decision can arrive before the response.
 func (b *ballot) cast(ctx, voting context.Context) (bool, error) {
-	b.req.Head = max(b.req.Head, b.w.agent.Head()) // this process may have saved since the update
+	b.req.Head = max(b.req.Head, b.w.agent.Head()) // this process may have saved a newer version since the cluster sent the request to vote
 	for failures, pauses := 0, 0; ctx.Err() == nil; {
 		state, err := b.w.participant.Prepare(ctx, b.req)
 		if no, ok := errors.AsType[*voteNoError](err); ok {
@@ -163,7 +163,8 @@ func (b *ballot) voteYes(ctx context.Context, next []byte) error {
 	req.Vote = &hawserv1.StagedVote{Txn: b.id.ID, Quiet: b.quiet()}
 	head := b.req.Head
 	id := hawser.RequestID{Nonce: hawser.NewNonce(), Kind: hawser.RequestTxn, Agent: a.id, Generation: b.generation, Seen: head, Expect: &head}
-	// The decision may arrive before the response to the vote.
+	// Record the staged state before sending the vote, because the transaction's decision may
+	// arrive before the response to the vote.
 	b.w.staged = &stagedState{txn: b.id.ID, askedRevision: b.askedRevision, state: bytes.Clone(next), at: versionMeta{agent: a.id, generation: b.generation, sha: out.hash, marks: out.marks}}
 	repeat := false
 	var resp *hawserv1.SaveResponse

@@ -72,7 +72,8 @@ func (a *Agent) shouldReissue(ctx context.Context, kind hawser.RequestKind, o *w
 		return true, a.refreshSeen(ctx)
 	}
 	if errors.Is(err, hawser.ErrWrongGeneration) && a.ignoresGeneration(o) {
-		// Only the client's generation was stale, and any response updates it.
+		// The write failed only because the client had an outdated generation number for the
+		// cluster. Any response updates that number, so request the status.
 		_, statusErr := a.client.status(ctx)
 		return true, statusErr
 	}
@@ -96,8 +97,9 @@ func (a *Agent) shouldReissueGiven(ctx context.Context, o *writeOptions, err err
 	return true, err
 }
 
-// ignoresGeneration reports whether a write remains valid in a new generation, because it depends
-// on no earlier version number.
+// ignoresGeneration reports whether a write is still valid after the cluster has started a new
+// generation, as it does when it is restored. That is the case if the write depends on no earlier
+// version number.
 func (a *Agent) ignoresGeneration(o *writeOptions) bool {
 	switch o.condition {
 	case conditionHandle:

@@ -138,8 +138,9 @@ func TestSave_PendingOutcomeUnavailable(t *testing.T) {
 	})
 }
 
-// A retry of an earlier request stays unknown while its outcome cannot be determined, and reports
-// an expired request when it is too late.
+// If a caller repeats an earlier request, the error reports an unknown outcome for as long as the
+// outcome cannot be determined. Once the request is too old to be looked up, the error reports that
+// it has expired.
 func TestSave_RepeatOfAnEarlierRequest(t *testing.T) {
 	bubble(t, func(t *testing.T) {
 		cluster, c := start(t, 3)

@@ -88,7 +88,7 @@ func (a *activation) wakeMillis() (float64, bool) {
 	return math.Ceil(millis), err == nil && !math.IsNaN(millis)
 }
 
-// saved records the agent's newest version. It does nothing if a is nil.
+// saved records v as the agent's newest version. It does nothing if the receiver is nil.
 func (a *activation) saved(v hawser.Version) {
 	if a == nil {
 		return
@@ -106,8 +106,8 @@ func (a *activation) saved(v hawser.Version) {
 	}
 }
 
-// saveOptions returns the labels for a save in the middle or at the end of a step. It returns nil if a
-// is nil.
+// saveOptions returns the options that set the agent's labels, such as its wake time, on a save in
+// the middle or at the end of a step. It returns nil if the receiver is nil.
 func (a *activation) saveOptions(isMidStep bool) []client.SaveOption {
 	if a == nil {
 		return nil
@@ -186,8 +186,8 @@ func (a *activation) hasWork(ctx context.Context) (bool, error) {
 
 // unreadDelay returns the delay before the next step of an agent that ignores its messages.
 func (a *activation) unreadDelay() time.Duration {
-	// Wait as long as the oldest unread message has already waited. The delay therefore doubles
-	// with each attempt.
+	// Delay the next step by the age of the oldest unread message. The delay therefore doubles each
+	// time the agent ignores that message.
 	now := a.now()
 	delay := min(max(now.Sub(a.inbox[0].SentAt), firstRetry), maxRetry)
 	if wake, ok := a.wakeMillis(); ok {
@@ -202,7 +202,7 @@ func servedStep[S any](a *activation, step Step[S], abandon func(error)) Step[S]
 	return func(ctx context.Context, t *Turn[S]) (err error) {
 		a.steps++
 		needsMessage, taken := !a.isWoken && !a.isUnfinished, a.taken
-		if needsMessage && len(a.inbox) == 0 { // no step waits for these answers, and they would keep the agent due
+		if needsMessage && len(a.inbox) == 0 { // the inbox holds only late answers; consume them without running a step, or they would keep the agent due
 			t.With(client.Consume(a.answers[:min(len(a.answers), hawser.MaxConsumed)]...))
 			return nil
 		}

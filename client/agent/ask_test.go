@@ -119,8 +119,8 @@ func TestTurn_AskImpact(t *testing.T) {
 			}
 			return affected
 		}
-		// The researcher had no version when it asked the library, and the library's first version
-		// sends the answer.
+		// The researcher agent had no version yet when it asked the library agent. The library
+		// agent's answer was sent with its first version.
 		if got := fmt.Sprint(first("writer"), first("library")); got != "[writer researcher] [researcher writer]" {
 			t.Errorf("affected: %s", got)
 		}

@@ -70,7 +70,7 @@ func TestTurn_WaitIsAtomic(t *testing.T) {
 				cfg, _ := config("a", hears, longTTL)
 				attempts := 0
 				step := func(ctx context.Context, turn *agent.Turn[tally]) error {
-					if attempts++; len(waitingFor(t, c, "a")) == 0 { //nolint:contextcheck // this read belongs to the test, not to the step
+					if attempts++; len(waitingFor(t, c, "a")) == 0 { //nolint:contextcheck // the test inspects the inbox with its own context, not with the step's
 						return errors.New("the job is lost")
 					}
 					m, err := turn.Message(ctx)

@@ -125,7 +125,7 @@ func ExampleConfig_anomalies() {
 		if t.State.Asked < 300 {
 			return nil
 		}
-		fmt.Println(reported(ctx, c)) // within a second or so
+		fmt.Println(reported(ctx, c)) // the cluster learns of the anomaly within about a second
 		return agent.Done
 	})
 	if err != nil {

@@ -35,7 +35,7 @@ func ExampleParticipant() {
 			if w.Credits += amount; w.Credits < 0 {
 				return nil, client.VoteNo("no funds")
 			}
-			return w, err // what the state becomes if all agree
+			return w, err // w becomes the agent's state if all participants vote yes
 		}
 		if _, err := client.SaveJSON(ctx, c.Agent(name), wallet{Credits: 100}); err != nil {
 			panic(err)
@@ -53,7 +53,7 @@ func ExampleParticipant() {
 	// transaction "pay-90": aborted: "alice" voted no: no funds
 }
 
-// work waits for messages, and lets transactions in meanwhile.
+// work is a step that waits for a message. Transactions may change the state while it waits.
 func work(ctx context.Context, t *agent.Turn[wallet]) error {
 	_, err := t.Message(ctx)
 	return err

@@ -34,8 +34,8 @@ const (
 // guards all fields.
 type hangDetector struct {
 	// longest is the longest time that a step of this process has gone without progress and then
-	// continued. longestCall is the same measure for effects and saves. It raises the hang limit
-	// only for effects and saves.
+	// continued. longestCall is the longest such time during an effect or a save. longestCall
+	// raises only the hang limit that applies during effects and saves.
 	longest, longestCall time.Duration
 	// extended is the hang limit during effects and saves. It also applies to all steps until
 	// warmupSteps more steps have been saved.
@@ -63,7 +63,7 @@ func (h *hangDetector) begin(epoch, saved uint64) {
 	if epoch > 1 {
 		h.warmupSteps = repeatedSteps
 	}
-	doublings := h.failedOwnerships // the difference between the epochs is not enough, because it misses owners that saved in the middle of a step
+	doublings := h.failedOwnerships // the ownership epochs alone would not count earlier owners that saved in the middle of a step and then hung
 	if epoch > saved {
 		doublings = max(doublings, epoch-saved-1)
 	}

@@ -99,7 +99,7 @@ func TestTurnSave_IsNoHang(t *testing.T) {
 		v.detector.extended = extendedHangLimit
 		over, end := context.WithCancel(t.Context())
 		end()
-		// The saving channel of this ownership value is nil, so a save blocks until its context
+		// This ownership has a nil semaphore for saves, so every save blocks until its context
 		// ends.
 		owner := &ownership[int]{runner: &runner[int]{cfg: &cfg, tracker: v}, lock: &stateLock{}, ctx: over}
 		turn := &Turn[int]{State: new(int), ownership: owner}

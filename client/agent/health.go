@@ -63,7 +63,7 @@ type statusTracker struct {
 	problem   string        // the error of the failing save, or ""
 	refused   bool          // true if the store rejects the save, which is then retried
 	blockedBy string        // why a save waits for another agent, or ""
-	began     time.Time     // start of the step, advanced by the time spent waiting; zero between steps
+	began     time.Time     // start time of the step, moved forward by the time that the step has spent waiting; zero between steps
 	waiting   time.Time     // when the step began to wait, or zero
 	awaited   string        // describes the event that the step is waiting for
 	// lastProgress is when the step last showed progress. The end of a wait counts as progress. The

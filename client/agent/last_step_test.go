@@ -94,7 +94,7 @@ func TestRun_OutageHidesStepFromTransactions(t *testing.T) {
 			return err
 		})
 		<-works
-		time.AfterFunc(500*time.Millisecond, func() { close(paying) }) // by then the transaction waits for the step
+		time.AfterFunc(500*time.Millisecond, func() { close(paying) }) // after 500 ms, the transaction below has begun and is waiting for the step
 		if _, err := cluster.Client().Transact(t.Context(), client.Txn{ID: "t", Participants: []client.TxnTask{{Agent: "a", Payload: []byte("paid")}}}); err != nil {
 			t.Fatal(err)
 		}

@@ -109,9 +109,9 @@ func (t *ownership[S]) recover(ctx context.Context) error {
 	return t.saveFinished(ctx)
 }
 
-// stall waits until the step should be retried. If the earlier steps are saved, transactions may
-// change the state during the wait. In that case stall returns only when no transaction holds the
-// state lock.
+// stall waits until a step that failed with err should be retried. If all earlier steps are saved,
+// the step does not hold the state lock during the wait, so transactions may change the state. In
+// that case stall reacquires the lock before it returns.
 func (t *ownership[S]) stall(ctx, owned context.Context, err error) error {
 	t.backoff(ctx, owned, t.claim, err)
 	if t.lock.heldBy(stepHolder) {
@@ -150,7 +150,7 @@ func (r *runner[S]) awaitResolution(ctx context.Context, claim *client.Claim, ef
 		switch {
 		case transient.Is(err):
 		case err != nil || e.State != hawser.EffectOpen:
-			return // the repeated step will see the effect's outcome, or the same error
+			return // when the step runs again, it will find the effect's outcome or get the same error
 		case journal.ID() == claim.Agent().ID() && e.Epoch == epoch && !e.Inherited && r.reclaimed != token && !r.tracker.hasEffects():
 			r.reclaim, r.reclaimed = true, token // release and reacquire each claim at most once, because under "hawser agent run" the same claim is returned every time
 			return

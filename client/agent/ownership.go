@@ -191,7 +191,7 @@ func (t *ownership[S]) doStep(ctx, owned context.Context) (done bool, err error)
 		return false, err
 	}
 	t.state = turn.State
-	if !t.carried().add(turn.load).fits() { // the messages do not fit into one save
+	if !t.carried().add(turn.load).fits() { // the messages of this step and of the earlier unsaved steps do not fit into one save, so save the earlier steps first
 		if err := t.saveFinished(working); err != nil {
 			return false, err
 		}
@@ -276,8 +276,8 @@ type attempt[S any] struct {
 	finished pendingSave
 	state    []byte
 	opts     []client.SaveOption
-	// carried counts the options in opts that come from the running step. load is the number and
-	// size of the messages in those options.
+	// carried is the number of options in opts that the running step has added. load is the number
+	// and size of the messages that those options consume or send.
 	carried int
 	load    load
 	// unknown is true if the save was sent and its outcome is unknown. executed is true once the
@@ -405,8 +405,8 @@ func (t *ownership[S]) save(ctx context.Context, a *attempt[S]) (hawser.Version,
 	}
 }
 
-// saved records that f, the unsaved results of completed steps, was saved as version v. The results
-// of steps that completed during the save remain unsaved.
+// saved records that the step results in f were saved as version v. The results of steps that
+// completed during the save remain unsaved.
 func (t *ownership[S]) saved(f pendingSave, v hawser.Version) {
 	t.mu.Lock()
 	now := &t.pending

@@ -48,7 +48,7 @@ type snapshot struct {
 
 // staged holds the changes to apply if a transaction commits. A nil field means no change.
 type staged[S any] struct {
-	saved []byte // the content of the next version
+	saved []byte // the encoded state that becomes the agent's next version
 	state *S     // the state from which the agent's steps continue
 }
 

@@ -116,9 +116,9 @@ type poolRunner[S any] struct {
 	// began is the earliest known time at which the pool had members, in Unix nanoseconds of the
 	// cluster's clock, or 0 if unknown.
 	began atomic.Int64
-	// level counts the supervisor's requests to shed load, and is reset to 0 once Max has been
-	// lowered accordingly. soft is true if this process may run more than Max agents when the other
-	// members have no capacity.
+	// level counts the supervisor's requests to shed load. It is reset to 0 once the pool has
+	// lowered Max, its limit on agents, accordingly. soft is true if this process may run more than
+	// Max agents when the other members have no capacity.
 	level int
 	soft  bool
 }
@@ -150,7 +150,8 @@ func (f *poolRunner[S]) release(ctx context.Context, lease *client.Lease) {
 	_ = lease.Release(ctx) // if the release fails, the lease expires after its TTL
 }
 
-// lockPrefix returns the prefix of the members' locks.
+// lockPrefix returns the name prefix of the locks that processes hold to show that they are members
+// of the pool.
 func (f *poolRunner[S]) lockPrefix() string { return "pool/" + f.Prefix }
 
 // isLater reports whether v was saved after the pool's first member started.

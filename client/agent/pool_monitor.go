@@ -175,7 +175,7 @@ func (w *poolMonitor[S]) start(ctx context.Context, claim *client.Claim) {
 	})
 }
 
-// shrink stops agents until this member runs at most part of them.
+// shrink stops agents until this member runs no more than the given number of them.
 func (w *poolMonitor[S]) shrink(part int) {
 	left := 0
 	for _, m := range w.running {

@@ -171,7 +171,7 @@ func (r *runner[S]) learn(ctx context.Context) (stop func()) {
 func (r *runner[S]) sendMetrics(ctx context.Context, sets []map[string]float64) []map[string]float64 {
 	agent := r.client.Agent(r.cfg.Name)
 	for _, set := range r.cfg.Anomalies.Unsent(maxUnsent) {
-		if wire.CheckMetricSet(agent.ID(), set) == nil { // the detector accepts longer names than the cluster
+		if wire.CheckMetricSet(agent.ID(), set) == nil { // drop invalid metric sets, because the detector accepts longer metric names than the cluster does
 			sets = append(sets, set)
 		}
 	}

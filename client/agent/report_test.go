@@ -271,7 +271,7 @@ func TestReport_LongSilentStepFinishes(t *testing.T) {
 			if turn.Claim().Agent().ID().Name == "pays" {
 				paid.Add(1)
 				_, err = turn.Effect(ctx, "pay", hawser.OnUnknownAsk, work)
-			} else if worked.Add(1) == 1 { // the takeover may be late on an overloaded machine
+			} else if worked.Add(1) == 1 { // the first attempt blocks until it is canceled, because the takeover may be late on an overloaded machine
 				<-ctx.Done()
 				err = ctx.Err()
 			} else {
@@ -344,7 +344,7 @@ func TestRun_DetectorOutlivesItsProcess(t *testing.T) {
 						return err
 					}
 				}
-				if sent += count; count > 1 { // wait for the upload here, because Run waits only briefly for a slow cluster when it ends
+				if sent += count; count > 1 { // wait here until the cluster has the metrics, because Run waits only briefly for that when it ends
 					eventually(t, "the cluster has the sets", func() bool {
 						sets, _ := cluster.Client().Agent("reader").UsualMetrics(ctx)
 						return len(sets) >= min(sent, 80) // expect at most 80 metric sets, because the cluster scores later sets and omits anomalous ones from UsualMetrics

@@ -122,7 +122,8 @@ func (r *runner[S]) rollBack(ctx context.Context, claim *client.Claim, good, new
 	if _, err := claim.Agent().Pin(ctx, newest); err != nil {
 		r.cfg.Logger.Warn("agent: failed to pin the bad version", "agent", r.cfg.Name, "version", newest, "error", err)
 	}
-	// Expect the bad version explicitly, because the handle may not have seen it.
+	// Make the rollback conditional on the bad version's number explicitly, because the agent's
+	// handle may not have seen that version.
 	v, err := claim.Rollback(ctx, good, client.ExpectVersion(newest))
 	if err != nil {
 		return restored[S]{}, fmt.Errorf("roll back from version %d to %d: %w", newest, good, err)

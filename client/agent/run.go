@@ -36,7 +36,7 @@ func isOnly(err, target error) bool {
 	if several, ok := err.(interface{ Unwrap() []error }); ok {
 		return !slices.ContainsFunc(several.Unwrap(), func(e error) bool { return !isOnly(e, target) })
 	}
-	return err == target || err != nil && isOnly(errors.Unwrap(err), target) //nolint:errorlint // errors.Is would also match a joined error
+	return err == target || err != nil && isOnly(errors.Unwrap(err), target) //nolint:errorlint // errors.Is would also match a joined error that contains other errors besides target
 }
 
 // Step is the function that an agent runs repeatedly. It modifies t.State and returns nil, [Done]
@@ -263,7 +263,8 @@ type runner[S any] struct {
 	step   Step[S]
 	// claim is the claim that the caller supplied. If nil, the runner acquires its own.
 	claim *client.Claim
-	// served is the work for which [Serve] has claimed the agent. It is nil for Run and RunPool.
+	// served describes why [Serve] has claimed the agent: its unread messages and its wake time. It
+	// is nil under Run and RunPool.
 	served *activation
 	// isLater reports whether a version was saved after this process, or its pool, started. The
 	// field is nil until that start time is known.

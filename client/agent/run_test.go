@@ -134,7 +134,7 @@ func TestRun_Saves(t *testing.T) {
 			t.Fatal(err)
 		}
 		state, v := head(t, c, name)
-		// Seven steps, plus the step that returns Done.
+		// The agent ran eight steps: seven that count up, and one that returns Done.
 		if want := uint64((8 + every - 1) / every); state.N != 7 || v.Number != want {
 			t.Errorf("every %d: counted to %d in %d versions, want %d", every, state.N, v.Number, want)
 		}
@@ -803,8 +803,8 @@ func TestRun_Outage(t *testing.T) {
 		if err := stop(); err != nil {
 			t.Fatal(err)
 		}
-		// One step may have run before the loss of ownership was detected. It was either dropped or
-		// saved.
+		// One more step may have run before this process noticed that it had lost the agent. That
+		// step's result was either discarded or saved.
 		state, _ := head(t, cluster.Client(), "a")
 		if lost := steps.Load() - int64(state.N); lost < 0 || lost > 2 || before > int64(saved)+2 {
 			t.Errorf("%d steps were done, %d of them before the store was back, of which %d were saved; %d are in the state", steps.Load(), before, saved, state.N)

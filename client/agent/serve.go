@@ -67,7 +67,7 @@ func Serve[S any](ctx context.Context, c *client.Client, s Service[S], step Step
 	for {
 		select {
 		case busy <- struct{}{}:
-			<-busy // only this goroutine sends to busy, so there is still room for an agent afterward
+			<-busy // free the slot again; only this goroutine fills slots, so there is still room for an agent afterward
 		case <-ctx.Done():
 			return nil
 		}
@@ -125,7 +125,7 @@ func (s *Service[S]) claim(ctx context.Context, c *client.Client, n int) ([]clie
 
 // activate runs the steps of a due agent, and releases the agent.
 func (s *Service[S]) activate(ctx context.Context, c *client.Client, due client.DueClaim, step Step[S]) {
-	if due.Reason == hawser.DueExpired && due.Failures > 1 { // a step that kills its process must not stay first in line
+	if due.Reason == hawser.DueExpired && due.Failures > 1 { // the agent's claims have expired repeatedly, so its step may be crashing processes; postpone it, so that other agents run first
 		releaseFor(ctx, due.Claim, failureDelay(nil, due.Failures-2))
 		return
 	}

@@ -210,8 +210,9 @@ func TestServe_Retries(t *testing.T) {
 	}
 }
 
-// Claim: a hung step loses its agent, and its context ends. The next step runs even though the hung
-// step has already consumed the only message with a save. That save keeps the wake time.
+// Claim: if a step hangs, its context is canceled and the agent is released. The agent's next step
+// still runs, although the hung step has already made a save that consumed the only message. That
+// save does not clear the agent's wake time.
 func TestServe_HungStep(t *testing.T) {
 	simtest.Run(t, func(t *testing.T) {
 		c := simtest.Start(t)
@@ -302,8 +303,8 @@ func TestServe_Stops(t *testing.T) {
 	})
 }
 
-// Claim: served agents can ask each other. An answer that arrives too late is dropped without a step,
-// and does not keep the asker due.
+// Claim: agents that run under Serve can ask each other questions. An answer that arrives too late
+// is dropped without running a step, and the asking agent does not stay due because of it.
 func TestServe_LateAnswer(t *testing.T) {
 	simtest.Run(t, func(t *testing.T) {
 		c := simtest.Start(t)

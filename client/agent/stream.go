@@ -58,11 +58,13 @@ var errStreamOver error = &hawser.Error{Code: hawser.CodeInvalid, Op: "stream", 
 // output tracks the chunks that a step has streamed.
 type output struct {
 	mu sync.Mutex // guards the fields below
-	// writer is the writer of the ownership, once the step has used it.
+	// writer is the writer of the agent's output stream. It is nil until the step has streamed
+	// something.
 	writer *client.StreamWriter
-	// attempt identifies the chunks since the step's last save. It is empty if there are none.
+	// attempt is the ID with which the chunks streamed since the step's last save are tagged. It is
+	// empty if there are no such chunks.
 	attempt string
-	// err rejects further chunks.
+	// If err is not nil, attempts to stream further chunks fail with it.
 	err error
 }
 
@@ -76,7 +78,8 @@ type effectOutput struct {
 	hasChunks, isOver atomic.Bool
 }
 
-// appendEntry queues e in the writer that all steps of the ownership share.
+// appendEntry queues e for the agent's output stream. All steps share one stream writer for as long
+// as this process owns the agent.
 func (t *Turn[S]) appendEntry(ctx context.Context, e hawser.StreamEntry) error {
 	own := t.ownership
 	own.mu.Lock()
@@ -91,7 +94,8 @@ func (t *Turn[S]) appendEntry(ctx context.Context, e hawser.StreamEntry) error {
 	return w.Append(ctx, e)
 }
 
-// closeStream stops the ownership's writer. The next entry creates a new one.
+// closeStream closes the writer of the agent's output stream. Appending another entry creates a new
+// writer.
 func (t *ownership[S]) closeStream() {
 	t.mu.Lock()
 	w := t.stream
@@ -119,8 +123,9 @@ func (t *Turn[S]) flushStream(ctx context.Context) ([]client.SaveOption, error) 
 	return []client.SaveOption{client.Label(hawser.LabelStreamed, attempt)}, nil
 }
 
-// commitStream ends the output of a step that has returned err. If the step has succeeded, it stores
-// the step's chunks, and makes the step's save commit them. It returns the step's resulting error.
+// commitStream ends the streamed output of a step. err is the error that the step returned. If the
+// step has succeeded, commitStream waits until the cluster has stored the step's chunks, and makes
+// the step's save commit them. It returns the error with which the step should end.
 func (t *Turn[S]) commitStream(ctx context.Context, err error) error {
 	if err != nil && !isDone(err) {
 		return err
@@ -135,8 +140,9 @@ func (t *Turn[S]) commitStream(ctx context.Context, err error) error {
 	return err
 }
 
-// saved records the outcome of a save in the middle of the step. If the outcome is unknown, further
-// chunks could belong to either side of that save, so the step must be repeated.
+// saved records the outcome of a save that the step made while it ran. If the outcome is unknown
+// and the step has uncommitted chunks, it is unclear whether the save committed them. Further
+// chunks are then rejected, so that the step is repeated.
 func (o *output) saved(err error, isUnknown bool) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
@@ -164,7 +170,7 @@ func (t *Turn[S]) resetStream(ctx context.Context) {
 	}
 	ctx, cancel := context.WithTimeout(ctx, releaseTimeout)
 	defer cancel()
-	if err := w.Flush(ctx); err != nil && ctx.Err() == nil { // a writer stops after an error
+	if err := w.Flush(ctx); err != nil && ctx.Err() == nil { // a writer is unusable after an error, so close it; the next entry gets a new writer
 		t.ownership.closeStream()
 	}
 	if hasChunks && t.appendEntry(ctx, hawser.StreamEntry{Reset: true}) == nil {
@@ -172,8 +178,9 @@ func (t *Turn[S]) resetStream(ctx context.Context) {
 	}
 }
 
-// streamingEffect wraps the function of an effect, so that its chunks are stored before its outcome.
-// An error of the stream does not fail the effect, whose call has happened. It fails the step.
+// streamingEffect wraps the function of an effect, so that the cluster stores the chunks that the
+// function has streamed before it records the effect's outcome. If streaming fails, the step fails,
+// but the effect does not, because its external call has already happened.
 func (t *Turn[S]) streamingEffect(id string, run func(context.Context, string) ([]byte, error)) func(context.Context, string) ([]byte, error) {
 	return func(ctx context.Context, key string) ([]byte, error) {
 		effect := &effectOutput{id: id, attempt: rand.Text()}
@@ -186,8 +193,9 @@ func (t *Turn[S]) streamingEffect(id string, run func(context.Context, string) (
 	}
 }
 
-// endEffectStream stores an effect's chunks and the entry last. It continues after ctx has ended, for
-// a limited time, because the effect's outcome is recorded in that case too.
+// endEffectStream appends a final entry to the chunks that an effect has streamed, and waits until
+// the cluster has stored them. It continues for a limited time after ctx has ended, because the
+// effect's outcome is recorded in that case too.
 func (t *Turn[S]) endEffectStream(ctx context.Context, last hawser.StreamEntry) {
 	flushing, cancel := outlast(t.ownership.ctx, ctx, releaseTimeout)
 	defer cancel()

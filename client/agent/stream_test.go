@@ -37,8 +37,9 @@ func streamedEvents(t *testing.T, c *client.Client, name string) string {
 	return strings.Join(got, " ")
 }
 
-// Claim: a repeated step withdraws its chunks, but keeps those before a save and those of a recorded
-// effect. A step that streams is saved at once, whatever Config.Every is.
+// Claim: if a step is repeated, the chunks that it streamed are withdrawn. Chunks that were
+// streamed before a save, or by an effect whose outcome was recorded, are kept. A step that streams
+// is saved at once, regardless of Config.Every.
 func TestStream_RepeatedStep(t *testing.T) {
 	c := hawsertest.Start(t)
 	errOutage, attempts := errors.New("outage"), 0
@@ -109,7 +110,8 @@ func TestStream_LargeOutput(t *testing.T) {
 	}
 }
 
-// Claim: the cluster rejects the chunks of a former owner, and a reader resumes after a position.
+// Claim: the cluster rejects stream chunks from an agent's former owner. A reader can resume the
+// stream after a given position.
 func TestStream_FormerOwner(t *testing.T) {
 	c, ctx := hawsertest.Start(t), t.Context()
 	claim, err := c.Agent("a").Claim(ctx)

@@ -33,11 +33,12 @@ type Turn[S any] struct {
 	// opts holds additional options for the next save.
 	opts []client.SaveOption
 	load load
-	// open is a mid-step save whose outcome is unknown, or nil.
+	// open is a save that the running step has made and whose outcome is unknown, or nil.
 	open *attempt[S]
 	// urgent is true if the state must be saved as soon as the step ends.
 	urgent bool
-	// misuse is an error that fails the step, from a method that cannot return one.
+	// misuse records the incorrect use of a Turn method that cannot return an error. The step then
+	// fails with this error.
 	misuse error
 	asking asking
 	output output

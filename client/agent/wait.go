@@ -40,7 +40,7 @@ func (t *Turn[S]) Wait(ctx context.Context, call func(context.Context) error) er
 // checkNotWaiting returns an error if it is called from a function that was passed to Wait.
 func (t *Turn[S]) checkNotWaiting() error {
 	if t.ownership.lock.heldBy(stepHolder) || t.ownership.ctx.Err() != nil {
-		return nil //nolint:nilerr // the caller's next operation reports that the ownership ended
+		return nil //nolint:nilerr // this process no longer owns the agent, which the caller's next operation will report
 	}
 	return &hawser.Error{
 		Code: hawser.CodeInvalid, Op: "step", Key: t.ownership.cfg.Name,
@@ -51,7 +51,7 @@ func (t *Turn[S]) checkNotWaiting() error {
 // waitUnlocked releases the state lock while wait runs, so that transactions can change the state.
 // It returns once the step holds the lock again.
 func (t *ownership[S]) waitUnlocked(turn *Turn[S], wait func()) error {
-	t.state = turn.State // the step may have replaced the pointer
+	t.state = turn.State // the step may have assigned a new pointer to turn.State
 	t.stepWaiting = true
 	t.lock.release(stepHolder)
 	wait()
@@ -62,7 +62,7 @@ func (t *ownership[S]) waitUnlocked(turn *Turn[S], wait func()) error {
 	}
 	t.stepWaiting = false
 	if turn.State != nil && t.state != turn.State { // a transaction replaced the state
-		*turn.State = *t.state // copy in place, because the step may have kept the pointer
+		*turn.State = *t.state // overwrite the value instead of replacing the pointer, because the step may have kept a copy of the pointer
 	} else {
 		turn.State = t.state
 	}

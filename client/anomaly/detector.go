@@ -238,8 +238,9 @@ func (d *Detector) scoreLocked(at time.Time, vector []float64) Verdict {
 	return v
 }
 
-// beginLocked starts training a forest on the stored vectors. The first forest takes effect with
-// the next vector. Later forests take effect halfway to the next training.
+// beginLocked starts training an isolation forest on the stored vectors. The first forest is used
+// from the next observed vector on. A later forest replaces the current one after half of the
+// vectors between two trainings have been observed.
 func (d *Detector) beginLocked() {
 	every := d.cfg.Every
 	if every == 0 {

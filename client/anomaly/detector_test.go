@@ -447,7 +447,7 @@ func FuzzDetector(f *testing.F) {
 	f.Fuzz(func(t *testing.T, width, every uint8, data []byte) {
 		metrics := []string{"a", "b", "c", "d"}[:1+width%4]
 		d := detector(t, anomaly.Config{Metrics: metrics, Window: 16, MinTrain: 4, Every: int(every % 20), Trees: 5, Subsample: 8})
-		data = data[:min(len(data), 4096)] // each vector may trigger a training
+		data = data[:min(len(data), 4096)] // limit the input, because each vector may trigger a slow training run
 		taken := 0
 		for size := 8 * len(metrics); len(data) >= size; data = data[size:] {
 			vector, finite := make([]float64, len(metrics)), true

@@ -127,7 +127,7 @@ func (d *Detector) learnedLocked() []byte {
 	step := uint64((count + limit - 1) / limit)
 	width := len(d.cfg.Metrics)
 	var vectors []float64
-	number := d.seen - min(d.seen, uint64(count)) // sample by the vectors' sequence numbers, so that the next call selects the same vectors
+	number := d.seen - min(d.seen, uint64(count)) // number is the sequence number of the current vector; sampling by it makes the next call select the same vectors
 	for v := range d.vectors.all {
 		if number++; number%step == 0 {
 			vectors = append(vectors, *v...)

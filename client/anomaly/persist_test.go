@@ -27,7 +27,8 @@ func newDetector(t testing.TB, cfg Config) *Detector {
 	return d
 }
 
-// learn trains a detector on normal vectors and returns the data from Keep.
+// learn trains a detector on normal vectors, and returns the encoded training data that
+// Detector.Keep has produced.
 func learn(t testing.TB, d *Detector, count int) (learned []byte) {
 	t.Helper()
 	random := rand.New(rand.NewPCG(1, 13))
@@ -111,7 +112,7 @@ func FuzzKeep(f *testing.F) {
 			}
 			return
 		}
-		metric := "a" // used if the detector has loaded no metrics
+		metric := "a" // a fallback name, in case the detector has loaded no metric names
 		if len(d.cfg.Metrics) > 0 {
 			metric = d.cfg.Metrics[0]
 		}

@@ -35,8 +35,8 @@ type Cause struct {
 	// Value is the metric's value in the vector, and Median is its median in the training data.
 	Value  float64 `json:"value"`
 	Median float64 `json:"median"`
-	// Drop is the amount by which the score would fall if only this metric were replaced by its
-	// median. It is always positive.
+	// Drop is the amount by which the anomaly score would fall if only this metric's value were
+	// replaced by its median. It is always positive.
 	Drop float64 `json:"drop"`
 }
 
@@ -72,8 +72,8 @@ type Summary struct {
 type history struct {
 	window[Verdict]
 
-	// gone is true if verdicts were discarded. The times of the discarded verdicts lie between
-	// earliest and latest.
+	// gone is true if old verdicts have been dropped from the ring buffer. The times of the dropped
+	// verdicts lie between the fields earliest and latest.
 	gone             bool
 	earliest, latest time.Time
 }

@@ -33,7 +33,7 @@ type breaker struct {
 	// generation counts the state changes. The result of an attempt from an earlier generation is
 	// ignored.
 	generation  uint64
-	consecutive uint                               // consecutive failures while closed
+	consecutive uint                               // consecutive failures since the last success, counted while the breaker is closed
 	rate        circuitbreaker.CircuitBreaker[any] // tracks the failure rate while the breaker is closed; may be nil
 	// pending holds the changes that have not been reported yet. notifying is true while a
 	// goroutine reports them.
@@ -71,8 +71,8 @@ const (
 	unhealthy
 )
 
-// enter reports whether an attempt may start, and returns the current generation. Every admitted
-// attempt must end with a call to leave.
+// enter reports whether the breaker allows an attempt. It also returns the breaker's generation,
+// which counts its state changes. Every allowed attempt must end with a call to leave.
 func (b *breaker) enter() (generation uint64, ok bool) {
 	b.lock()
 	defer b.unlock()
@@ -155,7 +155,8 @@ func (b *breaker) setStateLocked(to State, local bool) {
 	b.generation++
 }
 
-// lock locks mu, and applies the state that other instances have published.
+// lock locks mu, and updates the breaker from the state that other instances have published for its
+// target.
 func (b *breaker) lock() {
 	if b.cfg.Shared == nil {
 		b.mu.Lock()

@@ -320,8 +320,9 @@ func TestShared_Open(t *testing.T) {
 	})
 }
 
-// Claim: a published Closed state closes a remotely opened breaker early, but not a locally opened
-// one.
+// Claim: if another instance publishes that a target's breaker is closed, that closes a breaker
+// which was opened because of a published state. It does not close a breaker that this instance
+// opened because of its own failures.
 func TestShared_Closed(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		shared := &board{}

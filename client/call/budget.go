@@ -5,7 +5,8 @@ package call
 
 import "sync"
 
-// reserve is the number of retries that a new budget allows.
+// reserve is the number of retries that a new retry budget allows before any calls have earned
+// more.
 const reserve = 10
 
 // retryBudget is a token bucket for retries. Each call adds a fraction of a token, and each retry

@@ -58,12 +58,12 @@ func (p *Policy) do(ctx context.Context, name string, o options, f func(ctx cont
 	defer t.inFlight.Add(-1)
 	w := &execution{policy: p, target: t, opts: o, caller: ctx, f: f}
 	switch {
-	case ctx.Err() != nil: // skip the attempt; the outcome method reports the context's error
+	case ctx.Err() != nil: // make no attempt; w.outcome returns the context's error
 	case t.breaker.refuses():
 		w.reason = ErrOpen
 	default:
 		t.budget.deposit()
-		w.do() //nolint:contextcheck // w holds the caller's context
+		w.do() //nolint:contextcheck // do takes the caller's context from the field w.caller
 	}
 	return w.outcome()
 }
@@ -118,7 +118,7 @@ type execution struct {
 	success  bool
 	last     error // error of the last failed attempt
 	reason   error // reason for giving up
-	panicked error // the panic of f in a goroutine of the hedge policy
+	panicked error // set if the caller's function panicked in a goroutine that the hedge policy started
 	// The fields below describe the current round, which is one attempt and its optional hedge.
 	rounds  int   // number of the round
 	running int   // attempts in flight
@@ -126,7 +126,8 @@ type execution struct {
 	refused error // why an attempt was rejected, or nil
 }
 
-// do runs the call. It uses the library's retry policy only if the first round needs a retry.
+// do runs the call. It uses the retry policy of failsafe-go only if the first round of attempts
+// needs a retry.
 func (w *execution) do() {
 	next := w.round()
 	if next == nil {
@@ -141,7 +142,8 @@ func (w *execution) do() {
 	})
 }
 
-// round runs one attempt and its hedge. It returns nil or a retryError.
+// round runs one attempt, and a concurrent hedged attempt if the policy starts one. It returns a
+// retryError if another round should follow, and nil otherwise.
 func (w *execution) round() error {
 	w.mu.Lock()
 	w.rounds++
@@ -236,7 +238,8 @@ func refusal(err error) error {
 	return err
 }
 
-// attempt calls f. ctx ends when the caller's context ends, or when another attempt succeeds first.
+// attempt calls the user's function once. ctx ends when the caller's context ends, or when a
+// concurrent hedged attempt succeeds first.
 func (w *execution) attempt(ctx context.Context) verdict {
 	w.mu.Lock()
 	w.attempts++
@@ -277,7 +280,7 @@ func (w *execution) attempt(ctx context.Context) verdict {
 // timeoutError returns the error for an attempt that exceeded its timeout.
 func timeoutError(err error) error {
 	if err.Error() == context.DeadlineExceeded.Error() || errors.Is(err, ErrTimeout) {
-		return ErrTimeout // err adds no information
+		return ErrTimeout // err only reports the timeout too, so do not wrap it
 	}
 	return fmt.Errorf("%w: %w", ErrTimeout, err)
 }

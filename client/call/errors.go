@@ -124,7 +124,7 @@ func (e *Error) Timeout() bool {
 // Class classifies an error by whether the call may be retried.
 type Class uint8
 
-// The classes.
+// The classes of errors.
 const (
 	// ClassUnknown means that the call may have been executed.
 	ClassUnknown Class = iota
@@ -212,7 +212,7 @@ func (p *Policy) Class(err error) Class {
 	}
 	class := classOfStatus(err)
 	if marked, ok := errors.AsType[transient.Marked](err); ok && marked.Transient() != (class == ClassTransient) {
-		return ClassUnknown // the error's Transient method contradicts its status
+		return ClassUnknown // the error's Transient method and its HTTP or gRPC status disagree, so neither is trusted
 	}
 	return class
 }

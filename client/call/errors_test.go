@@ -125,7 +125,7 @@ func TestDo_UsesTheStatusInAnError(t *testing.T) {
 				}
 				began = time.Now()
 				base := roundTrip(func(*http.Request) (*http.Response, error) { return nil, c.err })
-				p.Transport(base).RoundTrip(request(t, t.Context(), method, http.NoBody)) //nolint:bodyclose // there is no response
+				p.Transport(base).RoundTrip(request(t, t.Context(), method, http.NoBody)) //nolint:bodyclose // the round trip fails, so there is no response body to close
 				if took := time.Since(began); took != want {
 					t.Errorf("RoundTrip took %v, want %v", took, want)
 				}

@@ -130,7 +130,7 @@ func requestForAttempt(req *http.Request, sent bool) (*http.Request, error) {
 func (t *transport) send(ctx context.Context, req *http.Request) (*http.Response, error) {
 	whole, cancel := context.WithCancel(req.Context())
 	stop := context.AfterFunc(ctx, cancel)
-	resp, err := t.base.RoundTrip(req.WithContext(whole)) //nolint:contextcheck // the caller reads the body after ctx ends
+	resp, err := t.base.RoundTrip(req.WithContext(whole)) //nolint:contextcheck // the request must outlive ctx, because the caller reads the response body after ctx ends
 	inTime := stop()
 	if err != nil {
 		cancel()

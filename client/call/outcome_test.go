@@ -220,7 +220,7 @@ func TestDo_Panics(t *testing.T) {
 			attempt := 0
 			func() {
 				defer func() {
-					if v := recover(); v != errCause { //nolint:errorlint // must be the identical value
+					if v := recover(); v != errCause { //nolint:errorlint // the recovered value must be errCause itself, not a wrapper
 						t.Errorf("recovered %v", v)
 					}
 				}()

@@ -39,7 +39,7 @@ type Config struct {
 	Failures   uint
 	Rate       float64
 	RateOf     uint
-	RatePeriod time.Duration // 1 ms or more
+	RatePeriod time.Duration // must be at least 1 ms
 	OpenFor    time.Duration
 
 	// Concurrent limits the attempts in flight per target. The default is 64, and MaxConcurrent

@@ -43,8 +43,8 @@ type SharedState struct {
 }
 
 const (
-	// maxBoard limits the number of targets on a board. The board first evicts targets whose
-	// breaker is closed, and then the targets that may be retried soonest.
+	// maxBoard limits the number of targets whose breaker states a [Board] stores. The board first
+	// evicts targets whose breaker is closed, and then the targets that may be retried soonest.
 	maxBoard = 1024
 	// boardPause is the delay between attempts to reach the store.
 	boardPause = time.Second
@@ -116,7 +116,7 @@ func (b *Board) Publish(s SharedState) {
 	}
 }
 
-// follow keeps b.saved current until ctx ends.
+// follow keeps b.saved, the local copy of the board's stored state, up to date until ctx ends.
 func (b *Board) follow(ctx context.Context) {
 	for ctx.Err() == nil {
 		for cp, err := range b.agent.Follow(ctx) {

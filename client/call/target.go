@@ -20,7 +20,7 @@ import (
 // State is the state of a target's circuit breaker.
 type State string
 
-// The states.
+// The states of a circuit breaker.
 const (
 	Closed   State = "closed"
 	Open     State = "open"
@@ -86,8 +86,9 @@ func (p *Policy) newTarget(name string) *target {
 	return t
 }
 
-// enter returns the named target and counts a call in flight. It returns nil if the target is new
-// and no other target can be evicted.
+// enter returns the target with the given name, and increments its number of calls in flight. It
+// returns nil if the target is new, the policy already has MaxTargets targets, and none of them can
+// be evicted.
 func (p *Policy) enter(name string) *target {
 	p.mu.Lock()
 	defer p.mu.Unlock()

@@ -51,7 +51,7 @@ type Verdict = evaluator.Verdict
 // State summarizes the recent results of a check.
 type State = hawser.HealthState
 
-// The states from worst to best. Unknown means that there are too few results.
+// The health states, from worst to best. Unknown means that a check has too few results.
 const (
 	Unhealthy = hawser.HealthUnhealthy
 	Degrading = hawser.HealthDegrading

@@ -301,7 +301,7 @@ func TestReport_JSON(t *testing.T) {
 		if err != nil || json.Unmarshal(got, &g) != nil || json.Unmarshal([]byte(want), &w) != nil {
 			t.Fatal(err, string(got))
 		}
-		for _, v := range []any{g, w} { // time zones differ between machines
+		for _, v := range []any{g, w} { // clear the timestamps, because time zones differ between machines
 			v.(map[string]any)["at"] = ""
 			v.(map[string]any)["checks"].([]any)[0].(map[string]any)["last"].(map[string]any)["at"] = ""
 		}

@@ -65,7 +65,7 @@ func TestMonitor_CheckNow(t *testing.T) {
 			{Name: "slow", Interval: time.Hour, Run: func(context.Context) error { slow.Add(1); time.Sleep(time.Second); return nil }},
 			{Name: "quick", Interval: time.Hour, Run: func(context.Context) error { quick.Add(1); return errBroken }},
 		}})
-		synctest.Wait() // a run is in flight
+		synctest.Wait() // wait until the slow check's first run has started
 		begin := time.Now()
 		var asking sync.WaitGroup
 		for range 3 {

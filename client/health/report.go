@@ -84,7 +84,7 @@ func (m *Monitor) Handler() http.Handler {
 		r.write(w, r.Healthy)
 	})
 	mux.HandleFunc("GET /ready", func(w http.ResponseWriter, req *http.Request) {
-		if req.URL.Query().Has("active") { // a Monitor does not know which instance owns the agent
+		if req.URL.Query().Has("active") { // the query asks whether this instance owns the agent, which a Monitor does not know
 			http.Error(w, "only agent.HealthHandler knows which instance is active", http.StatusBadRequest)
 			return
 		}
@@ -97,7 +97,7 @@ func (m *Monitor) Handler() http.Handler {
 // write sends the report as the response.
 func (r Report) write(w http.ResponseWriter, good bool) {
 	body, err := json.Marshal(r)
-	if err != nil { // the report contains a time that JSON cannot encode
+	if err != nil { // encoding fails only if the report contains a time that JSON cannot represent
 		http.Error(w, err.Error(), http.StatusInternalServerError)
 		return
 	}

@@ -55,7 +55,7 @@ func (w *checkRunner) loop(ctx context.Context) {
 	ticker := time.NewTicker(w.Interval)
 	defer ticker.Stop()
 	var asked []chan<- struct{}
-	for ctx.Err() == nil { // stop even if a run is due
+	for ctx.Err() == nil { // check ctx first, so that the loop stops even if the check is due to run again
 		w.runOnce(ctx)
 		for _, ran := range asked {
 			close(ran)
@@ -128,7 +128,7 @@ func (w *checkRunner) runOnce(ctx context.Context) {
 		}
 	}
 	if ctx.Err() != nil {
-		return // a canceled run has no result
+		return // record no result for a run of the check that was canceled
 	}
 	now := time.Now()
 	r := Result{At: now, Took: now.Sub(w.run.began)}

@@ -188,9 +188,10 @@ func (d *drill) inject(ctx context.Context, name string, lots *rand.Rand) error 
 	return d.awaitRecovery(ctx, w, known, next, !fault.unseen)
 }
 
-// before returns the number of recovery decisions about an agent so far, and the number of the
-// first step whose completion would prove that the agent has recovered. It skips the step in
-// flight, because that step may complete despite the fault.
+// before is called before a fault is injected. It returns the number of recovery decisions about an
+// agent so far, and the number of the first step whose completion would prove that the agent has
+// recovered. That step is the one after the step in flight, because the step in flight may complete
+// despite the fault.
 func (d *drill) before(name string) (known, next int) {
 	n, _ := d.checker.count(name)
 	d.mu.Lock()

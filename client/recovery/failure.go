@@ -204,7 +204,7 @@ func lastLine(tail string) (line string) {
 // Action is a remedy for a failure.
 type Action uint8
 
-// The actions.
+// The recovery actions.
 const (
 	// Restart starts the agent again.
 	Restart Action = iota + 1
@@ -215,8 +215,8 @@ const (
 	Redeploy
 	// Shed restarts the agent with less load or with more memory.
 	Shed
-	// HandOver makes the process save and exit, so that a waiting instance gets the agent, and
-	// restarts the process as a standby.
+	// HandOver makes the process save its state and exit, so that a waiting instance gets the
+	// agent. The process is then restarted as a standby.
 	HandOver
 	// Stop stops the agent and quarantines it.
 	Stop
@@ -253,10 +253,10 @@ func For(f Failure) Action {
 // Exit codes with which a process reports why it exited. They come from sysexits.h of 4.3BSD. See
 // [ExitCode].
 const (
-	ExitCorruptState = 65 // EX_DATAERR
-	ExitOutage       = 75 // EX_TEMPFAIL
-	ExitQuarantined  = 77 // EX_NOPERM
-	ExitSchema       = 78 // EX_CONFIG
+	ExitCorruptState = 65 // EX_DATAERR in sysexits.h
+	ExitOutage       = 75 // EX_TEMPFAIL in sysexits.h
+	ExitQuarantined  = 77 // EX_NOPERM in sysexits.h
+	ExitSchema       = 78 // EX_CONFIG in sysexits.h
 )
 
 // Exit describes how a process exited.

@@ -224,7 +224,7 @@ func (c *containerStatus) evidence(r containerRuns, created, now time.Time) podE
 		if t.isOutOfMemory() {
 			e.Exit.Tail = strings.TrimSpace(t.Message + "\nout of memory: OOMKilled")
 		}
-	case run >= r.first && t.isOutOfMemory(): // the container restarted before its termination was observed
+	case run >= r.first && t.isOutOfMemory(): // the container was killed for lack of memory, but restarted before the supervisor observed the kill
 		e.Unhealthy = []string{fmt.Sprintf("memory: OOMKilled after %v", t.uptime())}
 	}
 	return e

@@ -90,7 +90,7 @@ func (v *podView) replace(pods []pod, err error) {
 // markWatching records that a watch is established.
 func (v *podView) markWatching() { v.fail(nil) }
 
-// fail records why the pods are no longer known.
+// fail records an error that prevents the cache of pods from being updated. A nil error clears it.
 func (v *podView) fail(err error) {
 	defer v.signal()
 	v.mu.Lock()
@@ -267,8 +267,9 @@ type podEvent struct {
 	Object json.RawMessage `json:"object"`
 }
 
-// watch applies the changes after version until the watch ends. It returns the version from which
-// to resume, or "" if a new list is needed. It returns an error only if the watch did not start.
+// watch applies the changes to pods after the given Kubernetes resource version, until the watch
+// ends. It returns the resource version from which to resume, or "" if the pods must be listed
+// again. It returns an error only if the watch did not start.
 func (w *podWatch) watch(ctx context.Context, version string) (string, error) {
 	path := fmt.Sprintf("%s&watch=1&allowWatchBookmarks=true&timeoutSeconds=%d&resourceVersion=%s", w.path, int(watchTimeout.Seconds()), version)
 	err := w.api.try(ctx, request{method: http.MethodGet, path: path, timeout: watchTimeout + apiTimeout}, func(r io.Reader) error {

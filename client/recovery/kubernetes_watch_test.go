@@ -26,7 +26,8 @@ type podServer struct {
 	list  string   // the response to a list; "" for no pods
 	// events are sent to the watcher. An empty event ends the watch.
 	events chan string
-	// refuse returns a response that overrides the normal one, or nil.
+	// refuse can override the server's normal response to a request. It returns nil to keep the
+	// normal response.
 	refuse func(asked string) *http.Response
 }
 

@@ -66,7 +66,7 @@ func orphansOf(agent, self string) (list []orphan) {
 	if !ok {
 		return nil
 	}
-	own := procfs.Environ(os.Getpid())[envSupervisor] // this process may have inherited the ID of a dead supervisor too
+	own := procfs.Environ(os.Getpid())[envSupervisor] // this process may itself have inherited a dead supervisor's ID in its environment
 	for p := range procfs.Processes() {
 		// Get the process handle before reading the environment, so that the handle cannot refer to
 		// a later process with the same PID.

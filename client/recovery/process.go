@@ -107,7 +107,7 @@ func StartProcess(ctx context.Context, p Process) (*Child, error) {
 	p.Grace = cmp.Or(p.Grace, 5*time.Second)
 	p.ReadyAfter = cmp.Or(p.ReadyAfter, 5*time.Second)
 	p.files = cmp.Or(p.files, "/")
-	if _, isFile := p.Output.(*os.File); p.Output != nil && !isFile { // a file is safe for concurrent writes
+	if _, isFile := p.Output.(*os.File); p.Output != nil && !isFile { // a file needs no lock, because it is safe for concurrent writes
 		p.Output = &lockedWriter{to: p.Output}
 	}
 	watching, cancel := context.WithCancel(context.WithoutCancel(ctx))

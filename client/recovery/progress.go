@@ -159,7 +159,7 @@ func (p *progressMonitor) record(of incarnation, s observation, now time.Time) {
 	switch {
 	case s.reports && strings.Contains(s.problem, watchdog.SeemsToHang):
 		p.hang = s.problem
-	case !isLost: // keep the hang if the process lost the agent: another instance took over, but this process is still stuck
+	case !isLost: // clear the recorded hang unless the process has lost the agent; in that case another instance has taken over, but this process is still stuck
 		p.hang = ""
 	}
 	if s.reports {
@@ -182,7 +182,7 @@ func (p *progressMonitor) complete(e *Evidence) {
 	} else if p.isReplica && p.up.instance == e.Instance {
 		e.FailedStarts = min(e.FailedStarts, e.Restarts-p.up.restarts)
 	}
-	if e.Well && !p.seen { // the process saves without ever claiming the agent
+	if e.Well && !p.seen { // the process has made progress although the store never showed it claiming the agent, so the store's view does not apply
 		return
 	}
 	if e.Instance != "" && e.Exit == nil {

@@ -65,7 +65,8 @@ func (r *Refused) add(state hawser.Hash) map[hawser.Hash]bool {
 	return maps.Clone(r.states)
 }
 
-// forget empties the set. It is called once the program has saved again.
+// forget empties the set of rejected states. It is called once the supervised program has saved
+// again.
 func (r *Refused) forget() {
 	r.mu.Lock()
 	defer r.mu.Unlock()

@@ -39,7 +39,7 @@ func TestHook(t *testing.T) {
 				http.Error(w, "not now", http.StatusConflict)
 				return
 			}
-			if len(told) == 2 { // ask for a retry, which must not count as a rejection
+			if len(told) == 2 { // respond with Retry-After, which the caller must not treat as a rejection
 				w.Header().Set("Retry-After", "1")
 				w.WriteHeader(http.StatusTooManyRequests)
 				return

@@ -101,7 +101,7 @@ func Supervise(ctx context.Context, cfg Config) error {
 			}
 			async.Sleep(ctx, observeRetryDelay)
 			continue
-		case done && s.willRestart(ctx): // keep supervising
+		case done && s.willRestart(ctx): // the process exited, but its platform will restart it, so keep supervising
 		case done, kind == Stuck && s.progress.isOver():
 			return s.finish(ctx)
 		case kind != None:
@@ -161,7 +161,8 @@ type supervisor struct {
 	Config
 
 	progress *progressMonitor
-	// incarnation identifies the process run that the newest evidence describes.
+	// incarnation identifies the run of the supervised process that the latest observation
+	// describes.
 	incarnation incarnation
 	// warned is the time of the last warning that the supervisor could not observe the supervised
 	// process.
@@ -289,7 +290,8 @@ type incarnation struct {
 
 func incarnationOf(e Evidence) incarnation { return incarnation{e.Instance, e.Restarts} }
 
-// verify waits until the agent is healthy, and describes the outcome.
+// verify waits until the agent is healthy after a recovery action, and returns a description of the
+// action's outcome.
 func (s *supervisor) verify(ctx context.Context, before incarnation) string {
 	until := time.Now().Add(s.VerifyWithin)
 	isReady := false
@@ -371,8 +373,8 @@ type streak struct {
 	lastEnded time.Time
 }
 
-// begin counts a new attempt, and returns its number among the attempts of its kind. The counts
-// restart after stableFor without an attempt.
+// begin counts a new recovery attempt, and returns its number. Attempts after outages are numbered
+// separately from the others. Both counts restart after stableFor has passed without an attempt.
 func (s *streak) begin(kind Failure, now time.Time, stableFor time.Duration) int {
 	if now.Sub(s.lastEnded) >= stableFor {
 		s.attempts, s.outages = 0, 0
@@ -386,7 +388,8 @@ func (s *streak) begin(kind Failure, now time.Time, stableFor time.Duration) int
 	return s.attempts
 }
 
-// undoAttempt stops counting an attempt that was unnecessary or could not start.
+// undoAttempt removes the last recovery attempt from the count, because the attempt was unnecessary
+// or could not start.
 func (s *streak) undoAttempt() {
 	if s.outages > 0 {
 		s.outages--
@@ -395,8 +398,8 @@ func (s *streak) undoAttempt() {
 	s.attempts--
 }
 
-// pause returns the delay before an attempt. The first attempt has none, and the delay then doubles
-// each time.
+// pause returns the delay before a recovery attempt. The first attempt has no delay, and the delay
+// doubles with each further attempt, up to maxPause.
 func (s *streak) pause(attempt int, first, maxPause time.Duration) time.Duration {
 	if attempt += s.blocked; attempt < 2 {
 		return 0

@@ -65,12 +65,13 @@ type witnessed struct {
 	version uint64
 	isKnown bool
 	saves   int
-	// first is the agent's newest version number from before the run saved anything.
+	// first is the number of the agent's newest version before the current run of the program saved
+	// anything.
 	first uint64
 	// effect is the ID of an effect that was found to be in flight, or "" if there is none.
 	effect string
-	// active is the last time that the run saved or wrote output. quiet is the last time that the
-	// run saved, wrote output or used the CPU.
+	// active is the last time that the supervised program saved or wrote output. quiet is the last
+	// time that it saved, wrote output or used the CPU.
 	active, quiet time.Time
 	// used is the supervised program's total CPU time at the last sample, and sampled is the time
 	// of that sample.
@@ -91,7 +92,8 @@ func NewWitness(a *client.Agent) *Witness {
 	return &Witness{head: head, computed: procfs.CPUTime, listens: procfs.Listens, files: "/", journal: a, run: witnessed{tail: &tail{}}}
 }
 
-// Begin must be called before each run. Call Started once the run's process exists.
+// Begin must be called before each start of the supervised program. Call Started once the program's
+// process exists.
 func (w *Witness) Begin(ctx context.Context) {
 	w.mu.Lock()
 	w.run = witnessed{tail: &tail{}}
@@ -99,7 +101,7 @@ func (w *Witness) Begin(ctx context.Context) {
 	w.poll(ctx)
 }
 
-// Started records the process ID of the run.
+// Started records the process ID of the supervised program.
 func (w *Witness) Started(pid int) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -107,7 +109,7 @@ func (w *Witness) Started(pid int) {
 	w.run.memory.update(w.files, pid)
 }
 
-// Write receives the standard error of the run.
+// Write receives the standard error of the supervised program.
 func (w *Witness) Write(b []byte) (int, error) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -151,8 +153,8 @@ func (w *Witness) poll(ctx context.Context) {
 	}
 }
 
-// Running returns the evidence about a run that has not ended. It queries the store and the kernel
-// at most once per second.
+// Running returns the observations of the supervised program while it is still running. It queries
+// the store and the kernel at most once per second.
 func (w *Witness) Running(ctx context.Context) Evidence {
 	w.mu.Lock()
 	isDue := time.Since(w.run.polled) >= progressPollInterval
@@ -175,7 +177,8 @@ func (w *Witness) Running(ctx context.Context) Evidence {
 	return e
 }
 
-// isOverdueLocked reports whether the run has been silent for longer than its limit.
+// isOverdueLocked reports whether the time for which the supervised program has shown no activity
+// exceeds the limit for a hang.
 func (w *Witness) isOverdueLocked() bool {
 	r, limit := &w.run, watchdog.Limit(w.longest)
 	if r.effect != "" {
@@ -184,8 +187,8 @@ func (w *Witness) isOverdueLocked() bool {
 	return r.saves >= minSaves && r.polled.Sub(r.quiet) > limit
 }
 
-// sampleLocked checks whether a silent run uses the CPU or listens on a port. It does so
-// infrequently, because the check scans all processes.
+// sampleLocked checks whether the supervised program, while it shows no other activity, uses the
+// CPU or listens on a port. It checks infrequently, because the check scans all processes.
 func (w *Witness) sampleLocked() {
 	const every = watchdog.Quiet / 4
 	r, now := &w.run, time.Now()
@@ -199,15 +202,15 @@ func (w *Witness) sampleLocked() {
 	r.used, r.sampled = used, now
 }
 
-// Stopping must be called before a stuck run is stopped.
+// Stopping must be called before the supervised program is stopped because it is stuck.
 func (w *Witness) Stopping() {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	w.recordActivityLocked()
 }
 
-// Ended returns the evidence about a run that exited on its own. code is the exit code as a shell
-// reports it. The caller fills in FailedStarts.
+// Ended returns the observations of the supervised program after it has exited on its own. code is
+// the exit code as a shell reports it. The caller fills in FailedStarts.
 func (w *Witness) Ended(ctx context.Context, code int, uptime time.Duration) Evidence {
 	w.poll(ctx)
 	w.mu.Lock()
@@ -225,8 +228,9 @@ type journal interface {
 	ShowEffect(ctx context.Context, id string) (hawser.Effect, error)
 }
 
-// checkEffects checks whether an effect in flight explains the run's inactivity. The agent's effect
-// journal can be long, so checkEffects lists it only when the run would otherwise count as hung.
+// checkEffects checks whether the supervised program is inactive because it is running an effect.
+// The agent's effect journal can be long, so checkEffects lists it only when the program would
+// otherwise count as hung.
 func (w *Witness) checkEffects(ctx context.Context) {
 	w.mu.Lock()
 	id, first, isOverdue := w.run.effect, w.run.first, w.isOverdueLocked()
@@ -278,7 +282,7 @@ func (w *Witness) findEffect(ctx context.Context, first uint64) {
 	if time.Since(open.BegunAt) < max(watchdog.Long, watchdog.Limit(w.longestEffect)) {
 		r.effect = open.ID
 	}
-	if progress.After(r.quiet) { // progress comes from the cluster's clock, which may be ahead of the local clock
+	if progress.After(r.quiet) { // the time in progress is on the cluster's clock, which may be ahead of the local clock
 		r.quiet = r.polled.Add(min(progress.Sub(r.polled), 0))
 	}
 }

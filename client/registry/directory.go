@@ -80,7 +80,7 @@ type ejection struct {
 
 // Open returns a directory of a service, loaded with the currently registered instances, if any.
 // ctx applies only to that initial load. The caller must call Close.
-func Open(ctx context.Context, c *client.Client, service string) (*Directory, error) { //nolint:contextcheck // the goroutines run until Close
+func Open(ctx context.Context, c *client.Client, service string) (*Directory, error) { //nolint:contextcheck // the directory's goroutines outlive ctx, and run until Close is called
 	if _, err := hawser.NewAgentID(hawser.DefaultNamespace, service); err != nil {
 		return nil, err
 	}

@@ -50,7 +50,7 @@ func TestDirectory_LocatesAllButTheBad(t *testing.T) {
 			return call.Execute()
 		}))
 
-		fresh, err := client.Dial(client.Config{Endpoints: cluster.Endpoints(), DialOptions: cluster.DialOptions()}) // has no cached records
+		fresh, err := client.Dial(client.Config{Endpoints: cluster.Endpoints(), DialOptions: cluster.DialOptions()}) // a new client, which has not cached the instances' records
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -169,7 +169,7 @@ func Do[T any](
 	if idempotent {
 		opts = append(opts, call.Idempotent())
 	}
-	var repeated atomic.Bool // only the first attempt abandons slow instances, because the call may be slow everywhere
+	var repeated atomic.Bool // true after the first attempt; later attempts wait for a slow instance, because the call may be slow on every instance
 	return call.Do(ctx, p, d.service, func(ctx context.Context) (T, error) {
 		return attempt(ctx, d, p, choice, idempotent, idempotent && !repeated.Swap(true), f)
 	}, opts...)
@@ -183,7 +183,7 @@ func attempt[T any](
 		i, pickErr := d.pick(choice, tried)
 		if pickErr != nil {
 			if err == nil {
-				err = call.Transient(pickErr) // an instance may register soon
+				err = call.Transient(pickErr) // the service has no instance, but one may register soon, so allow a retry
 			}
 			return result, err
 		}

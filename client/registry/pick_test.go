@@ -113,7 +113,8 @@ func TestPick_ShedsLoad(t *testing.T) {
 	}
 }
 
-// Claim: long calls spread evenly, because this process's calls in flight count at once.
+// Claim: long calls are spread evenly over the instances, because Pick immediately counts this
+// process's calls in flight toward an instance's load.
 func TestPick_CountsItsOwnCalls(t *testing.T) {
 	t.Parallel()
 	d := several(10)

@@ -290,7 +290,7 @@ func TestRegistry_Processes(t *testing.T) {
 	a.take()
 	time.Sleep(300 * time.Millisecond)
 	a.stop()
-	if answers, failed, _ := a.take(); answers["one"] > 1 || answers["two/2"] == 0 || len(failed) > 0 { // one call may have been in flight
+	if answers, failed, _ := a.take(); answers["one"] > 1 || answers["two/2"] == 0 || len(failed) > 0 { // instance "one" may still have answered a call that was already in flight
 		t.Errorf("answers %v, failed %v", answers, failed)
 	}
 	t.Logf("ill: left alone %v later", ill.Round(time.Millisecond))

@@ -391,7 +391,7 @@ func TestHolding_Commands(t *testing.T) {
 	begin := time.Now()
 	f.want(t, 0, "", "agent", "unclaim", "b")
 	<-i.done
-	if code := i.cmd.ProcessState.ExitCode(); code != cmdutil.ExitConflict || time.Since(begin) > cmdtest.CommandTimeout { // without the lost claim, the command would sleep past this timeout
+	if code := i.cmd.ProcessState.ExitCode(); code != cmdutil.ExitConflict || time.Since(begin) > cmdtest.CommandTimeout { // the command sleeps for longer than this timeout, so it ends in time only if losing the claim stopped it
 		t.Errorf("the command under a claim that was taken away ended with code %d after %v", code, time.Since(begin))
 	}
 	f.want(t, 5, "", "lock", "l", "--", "sh", "-c", "exit 5")

@@ -24,7 +24,7 @@ type manualChain struct {
 	dir     string
 	env     map[string]string
 	files   []string
-	// times holds the cluster time after each file.
+	// times holds the cluster time just after each backup file was written.
 	times []time.Time
 }
 
@@ -149,7 +149,8 @@ func TestIncrements_Broken(t *testing.T) {
 	c.fails([]string{"snapshot", "verify", c.files[1]}, "contains no full archive")
 }
 
-// Claim: "snapshot purge" removes an agent from all files of a location, and the chain still restores.
+// Claim: "snapshot purge" removes an agent from all archives and increments in a backup directory,
+// and the backups are still valid afterward.
 func TestIncrements_PurgeCommand(t *testing.T) {
 	t.Parallel()
 	c := newManualChain(t)

@@ -20,7 +20,7 @@ type cgroup string
 // the files to write for cgroups version 1 and version 2.
 func newCgroup(t *testing.T, controller string, v1, v2 map[string]string) cgroup {
 	t.Helper()
-	parent, files := "/sys/fs/cgroup", v2 // version 2 allows no children in a group that has processes
+	parent, files := "/sys/fs/cgroup", v2 // use the root group, because cgroup v2 allows no child groups in a group that has processes
 	own, err := os.ReadFile("/proc/self/cgroup")
 	cmdtest.NoError(t, err)
 	for line := range strings.Lines(string(own)) {

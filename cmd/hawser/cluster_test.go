@@ -53,7 +53,7 @@ func TestProcesses_StateSurvivesTheLeader(t *testing.T) {
 		t.Helper()
 		args := append([]string{"state", "save", "crew/a", "-o", "json", "--timeout", "30s"}, endpoints...)
 		if states[i] == "" {
-			args = append(args, "-f", os.DevNull) // empty input from a pipe is rejected
+			args = append(args, "-f", os.DevNull) // read the empty state from a file, because the command rejects empty input from a pipe
 		}
 		got := f.want(t, cmdutil.ExitOK, states[i], args...)
 		v := decode[cmdutil.VersionView](t, got.stdout)

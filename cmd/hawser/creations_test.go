@@ -107,7 +107,7 @@ func (f *testCluster) changeLeaders(t *testing.T) {
 // creations tracks agents that are each created by one save, and the outcomes.
 type creations struct {
 	conns []*client.Client
-	made  atomic.Int64 // number of creations begun
+	made  atomic.Int64 // number of agents whose creation has begun
 
 	mu     sync.Mutex
 	saved  []string // names of the saved agents, in the order in which their saves were acknowledged

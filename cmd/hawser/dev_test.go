@@ -83,7 +83,7 @@ var bases atomic.Int64
 // one.
 func freeBase(t *testing.T, nodes int) int {
 	t.Helper()
-	const first, count = 30000, 25 // above the ports of freeport
+	const first, count = 30000, 25 // above the range of ports that package freeport hands out
 	for range count {
 		base := first + 100*((os.Getpid()+int(bases.Add(1)))%count)
 		plan, err := localcluster.Plan("", nodes, base)

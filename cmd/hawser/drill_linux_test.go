@@ -110,7 +110,7 @@ func TestDrill_Interrupted(t *testing.T) {
 	if code := waitExit(t, p); code == cmdutil.ExitOK {
 		t.Errorf("exit code %d: %s", code, p.Tail(2000))
 	}
-	for found := range procfs.Processes() { // other tests also freeze processes
+	for found := range procfs.Processes() { // check only this cluster's processes, because other tests also freeze processes
 		if procfs.Environ(found.ID)["HAWSER_ENDPOINTS"] == strings.Join(f.Endpoints(), ",") && found.State == "T" {
 			t.Errorf("process %d is still frozen: %s", found.ID, strings.Join(procfs.Arguments(found.ID), " "))
 		}

@@ -162,7 +162,7 @@ func TestProcesses_EffectRun(t *testing.T) {
 
 	f.want(t, cmdutil.ExitUsage, "", "effect", "run", "buyer", "x", "--", "no-such-command")
 	f.want(t, cmdutil.ExitUsage, "", "effect", "run", "buyer", "x", "--on-unknown", "never", "--", "true")
-	f.want(t, cmdutil.ExitNotFound, "", "effect", "show", "buyer", "x") // neither call has begun the effect
+	f.want(t, cmdutil.ExitNotFound, "", "effect", "show", "buyer", "x") // the two invalid commands above must not have begun the effect
 	// The owner's fence is passed on. Without it, a claimed agent cannot begin an effect.
 	f.want(t, 0, "", "agent", "run", "buyer", "--", f.bin, "effect", "run", "buyer", "owned", "--", "true")
 	f.want(t, cmdutil.ExitConflict, "", "effect", "run", "buyer", "late", "--", "true")

@@ -40,7 +40,7 @@ func TestFailover_Trials(t *testing.T) {
 	f := startCluster(t, 3)
 	for _, fault := range []struct {
 		name             string
-		once             time.Duration // limit for a single trial on a busy machine
+		once             time.Duration // time limit for a single failover on a busy machine
 		middle, longest  time.Duration // limits for the median and the maximum of many trials on an idle machine
 		strike, recovery func(leader int) error
 	}{

@@ -208,7 +208,8 @@ func TestFolder_GoClientRestartsTheNode(t *testing.T) {
 	old := f.attach()
 	f.kill()
 	other, err := net.Listen("tcp", old.Endpoint)
-	// An exiting process loses its command line, for which kill waits, before its sockets are closed.
+	// The port may still be in use. f.kill waits only until the process has lost its command line,
+	// which happens before the kernel closes its sockets.
 	for end := time.Now().Add(time.Minute); errors.Is(err, syscall.EADDRINUSE) && time.Now().Before(end); time.Sleep(10 * time.Millisecond) {
 		other, err = net.Listen("tcp", old.Endpoint)
 	}
@@ -255,7 +256,7 @@ func TestFolder_CopiedMovedDeleted(t *testing.T) {
 		t.Errorf("after the move: %q", got)
 	}
 	node = moved.attach()
-	shellIn(t, "", env, `rm -rf "$C" || rm -rf "$C"`) // the node may create a file during the first attempt
+	shellIn(t, "", env, `rm -rf "$C" || rm -rf "$C"`) // try twice, because the running node may create a file during the first attempt
 	moved.hawser("new", "state", "save", "x")
 	awaitFolderExit(t, node.PID)
 	moved.kill()
@@ -328,7 +329,8 @@ func TestFolder_SendCreatesTheRecipient(t *testing.T) {
 	}
 }
 
-// Claim: "hawser console" does not take a path without file: for a host name.
+// Claim: "hawser console" rejects a path that lacks the prefix "file:", instead of treating the
+// path as a host name.
 func TestConsole_RejectsPaths(t *testing.T) {
 	t.Parallel()
 	f := newTestFolder(t, "agents.hawser")
@@ -449,7 +451,7 @@ func TestFolder_Increments(t *testing.T) {
 	for _, name := range []string{"a", "b", "c"} {
 		node := f.attach("--idle", "2s")
 		f.hawser("state", "state", "save", name)
-		if !isFolderNode(node.PID) { // the save has started another node, which has the default idle time
+		if !isFolderNode(node.PID) { // the node exited before the save, so the save has started a new node with the default, longer idle time
 			node = f.attach()
 			_ = syscall.Kill(node.PID, syscall.SIGTERM)
 		}

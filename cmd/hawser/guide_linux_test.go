@@ -93,7 +93,7 @@ func operations(t *testing.T, title string) string {
 	return ""
 }
 
-// refusedLine matches a command that the page marks as refused.
+// refusedLine matches a command in a documentation page that ends with the comment "# refused".
 var refusedLine = regexp.MustCompile(`(?m)^(.*\S) +# refused$`)
 
 // bashOf returns the commands of a document as a script that stops at the first failure. In a

@@ -107,7 +107,7 @@ func TestOperator_OwnMarksOfDisks(t *testing.T) {
 				eventually(t, func() bool { return strings.Contains(f.hawser(t, "x", "state", "save", "a").stderr, "full") })
 				return
 			}
-			for range 4 { // the leader checks the disks once per second
+			for range 4 { // keep saving for a few seconds, because the leader checks the disks only once per second
 				f.want(t, cmdutil.ExitOK, "x", "state", "save", "a", "--timeout", "2m")
 				time.Sleep(time.Second)
 			}
@@ -220,7 +220,7 @@ func TestOperator_HeldUpgrade(t *testing.T) {
 	key := filepath.Join(dir, "key")
 	want(t, cmdutil.ExitOK, "", "secret", "generate", "-f", key)
 	s := &operatorRun{testCluster: startClusterWith(t, dir, plan, func(i int) []string {
-		if i == nodes-1 { // it is enough that one node holds the upgrade
+		if i == nodes-1 { // the upgrade is held back even if only one node has --hold-upgrade
 			return []string{"env", "HAWSER_HOLD_UPGRADE=manual"}
 		}
 		if i == 0 {

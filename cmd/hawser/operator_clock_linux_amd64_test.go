@@ -25,7 +25,7 @@ func TestOperator_ClockAhead(t *testing.T) {
 	const wrongBy = 32 * 24 * time.Hour
 	place := t.TempDir()
 	f := startArchiving(t, 3, place, "--backup-every", "2s", "--backup-keep", "30d")
-	wall, err := faultclock.Attach(f.Process(0).PID()) // n1 writes the first backup unless it is the leader
+	wall, err := faultclock.Attach(f.Process(0).PID()) // attach to the clock of n1, the node that writes the first backup unless it is the leader
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -55,7 +55,8 @@ func (o *outageRun) waits(began, ended time.Time) waits {
 	return w
 }
 
-// add records the waiting times of one agent. Both answers and troubles must be in chronological
+// add records how long one agent waited after faults. answers holds the times at which the agent
+// received responses, and troubles holds the faults that affected it. Both must be in chronological
 // order.
 func (w *waits) add(name string, answers []time.Time, troubles []trouble, began time.Time) {
 	for i := 1; i < len(answers); i++ {
@@ -151,8 +152,8 @@ The time runs from the end of the trouble to the next answer that an agent got f
 Everything ran on one machine with %d cores%s. ` + "`make outages DURATION=10m`" + ` does it again and writes this page; it fails if an agent ends or is late, or if anything is lost or happens twice.
 `
 
-// Claim: a wait lasts from the end of the last fault to the agent's next response, and a stall
-// between two faults counts too.
+// Claim: an agent's time to resume is measured from the end of the last fault to the next response
+// that the agent receives. A period without responses between two faults is measured too.
 func TestOutages_Waits(t *testing.T) {
 	began := time.Now()
 	at := func(seconds ...int) (times []time.Time) {
@@ -165,8 +166,8 @@ func TestOutages_Waits(t *testing.T) {
 	w := waits{after: map[string][]time.Duration{}}
 	w.add("a", at(0, 1, 20, 21, 50, 60), []trouble{
 		span("away", 2, 15), span("busy", 10, 18), // overlapping faults
-		span("killed", 30, 30), span("away", 38, 47), // idle for 8 s between these faults, and for 9 s before them
-		span("slow", 55, 70), // the agent makes progress regardless
+		span("killed", 30, 30), span("away", 38, 47), // the agent gets no response for 8 s between these faults, and for 9 s before them
+		span("slow", 55, 70), // the agent keeps receiving responses during this fault
 	}, began)
 	if got := fmt.Sprint(w.after); got != "map[away:[3s] busy:[2s]]" {
 		t.Error(got)

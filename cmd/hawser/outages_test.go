@@ -116,7 +116,7 @@ func (o *outageRun) during(kind string, agents []string, atOnce bool, f func()) 
 	o.troubles = append(o.troubles, tr)
 }
 
-// startShared starts a process that runs all agents without a dedicated process.
+// startShared starts one process that runs all those agents that have no process of their own.
 func (o *outageRun) startShared(name string) error {
 	lines := slices.Clone(o.scribes)
 	for i := o.alone; i < len(o.callers); i++ {
@@ -386,7 +386,7 @@ func TestOutages(t *testing.T) {
 	}
 }
 
-// trouble applies all faults for outagesDuration.
+// trouble injects all kinds of faults concurrently, for the time given by outagesDuration.
 func (o *outageRun) trouble(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(ctx, *outagesDuration)
 	defer cancel()
@@ -435,11 +435,13 @@ func (o *outageRun) check(ctx context.Context) {
 		}
 		noted[name] = s.Noted
 		if i := slices.Index(o.callers, name); i >= 0 {
-			// The last order may have been executed without its step being saved.
+			// The service may have executed the agent's last order although the step that sent it
+			// was not saved.
 			if got := o.shopOf(i).ordered(name); got != s.Ordered && got != s.Ordered+1 {
 				o.failf("%s has ordered %d times, and its service has got %d", name, s.Ordered, got)
 			}
-			// The recording agent may not have read the last order yet.
+			// The agent that records the orders may not have read the message about the last one
+			// yet.
 			if got := noted[o.scribeOf(i)][name]; got != s.Ordered && got != s.Ordered-1 {
 				o.failf("%s has ordered %d times, and its scribe has noted %d", name, s.Ordered, got)
 			}

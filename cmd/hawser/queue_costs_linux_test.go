@@ -115,7 +115,7 @@ func measureIdleCPU(t *testing.T, agents, settle int) (last time.Duration) {
 	if err != nil || agents > 0 && (len(queues) != 1 || queues[0].Sleeping != uint64(agents)) {
 		t.Fatalf("got the queues %+v (%v), want %d sleeping agents", queues, err, agents)
 	}
-	debug.FreeOSMemory() // the worker runs in this process, and must not pay for the fill
+	debug.FreeOSMemory() // collect the garbage from creating the agents now, so that it does not count toward the CPU time of the worker in this process
 	used := func() (node, worker time.Duration) {
 		var usage syscall.Rusage
 		cmdtest.NoError(t, syscall.Getrusage(syscall.RUSAGE_SELF, &usage))
@@ -160,7 +160,8 @@ func fillAgents(t *testing.T, f *testCluster, prefix string, n int, opts ...clie
 	c, err := client.Dial(client.Config{Endpoints: f.Endpoints(), Instance: "filler", MaxCachedBytes: -1})
 	cmdtest.NoError(t, err)
 	defer c.Close()
-	// A new node needs a moment to reach feature level 4. Earlier saves would have to wait for a backfill.
+	// Wait until the new node has reached feature level 4, at which ClaimDue succeeds. Agents that
+	// were saved before then would enter their queue only after a backfill.
 	_, err = c.ClaimDue(t.Context(), client.DueRequest{Prefix: "unused", Max: 1})
 	cmdtest.NoError(t, err)
 	begin := time.Now()

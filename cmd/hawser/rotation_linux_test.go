@@ -151,7 +151,7 @@ func TestRotation_LosesNoCall(t *testing.T) {
 		}
 		t.Logf("%d saves at node %d", saves[i].Load(), i+1)
 	}
-	// A restarted node can gossip with only the new key.
+	// Check that a node that restarts with only the new key can still gossip with the others.
 	if err := errors.Join(f.Process(0).Kill(), f.Start(0)); err != nil {
 		t.Fatal(err)
 	}

@@ -25,7 +25,7 @@ func TestServer_VolumeOfAGroup(t *testing.T) {
 		t.Skip("NOT TESTED: only root can start a node as another user")
 	}
 	const user, group = 61000, 62000               // unused IDs
-	dir, err := os.MkdirTemp("", "hawser-volume-") //nolint:usetesting // other users need access
+	dir, err := os.MkdirTemp("", "hawser-volume-") //nolint:usetesting // other users need access to the directory, which t.TempDir would not give them
 	if err != nil {
 		t.Fatal(err)
 	}

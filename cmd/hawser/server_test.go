@@ -269,12 +269,13 @@ func TestTraces_LeadToTheEngine(t *testing.T) {
 	_ = resp.Body.Close()
 	for _, trace := range traces {
 		for _, stage := range []string{"queue", "log and commit", "apply"} {
-			// Expect spans for the called node, its forwarded call and the leader. The client's
-			// span is not exported.
+			// Expect three save spans: one for the node that the client called, one for the call
+			// that this node forwarded, and one for the leader. The client's own span is not
+			// exported.
 			seen.Await(t, trace, stage, save, save, save, stage)
 		}
 	}
-	seen.Await(t, trace, "apply", save, save, save, save, "apply") // the first span is the HTTP API's call to its node
+	seen.Await(t, trace, "apply", save, save, save, save, "apply") // the first save span is the call from the HTTP API to its own node
 	seen.Mu.Lock()
 	defer seen.Mu.Unlock()
 	for _, one := range seen.All {

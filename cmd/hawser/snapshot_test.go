@@ -295,7 +295,7 @@ func TestSnapshotPurge(t *testing.T) {
 	}
 	want(t, cmdutil.ExitFailure, "checksum", "snapshot", "purge", file, "researcher-7")
 	unchanged()
-	if err := os.WriteFile(file, before[:300], 0o600); err != nil { // a truncated file looks like an archive that is still being written
+	if err := os.WriteFile(file, before[:300], 0o600); err != nil { // a truncated archive must be rejected too, because it may still be in the process of being written
 		t.Fatal(err)
 	}
 	want(t, cmdutil.ExitFailure, "hawser: "+file+": archive: corrupt", "snapshot", "purge", file, "researcher-7")

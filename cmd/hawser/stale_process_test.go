@@ -178,8 +178,8 @@ func TestStale_AllMachinesArePutBack(t *testing.T) {
 	}
 }
 
-// awaitMarks waits until the file "marks" of node i records that its peers have all committed log
-// entries.
+// awaitMarks waits until node i has recorded, in the file "marks" of its data directory, that every
+// peer has received all committed log entries.
 func (f *testCluster) awaitMarks(t *testing.T, i int) {
 	t.Helper()
 	committed := decode[cmdutil.StatusView](t, f.want(t, cmdutil.ExitOK, "", "cluster", "status", "-o", "json").stdout).CommitIndex

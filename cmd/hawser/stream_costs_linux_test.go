@@ -105,7 +105,8 @@ func percentileOf(times []time.Duration, percent int) time.Duration {
 	return times[(len(times)-1)*percent/100]
 }
 
-// measureFirstChunk compares a save with the time from the first chunk of an answer to its reader.
+// measureFirstChunk compares the latency of a save with the time that the first chunk of a stream
+// takes to reach a reader.
 func measureFirstChunk(t *testing.T) {
 	f := startCluster(t, 3)
 	f.awaitLevel(t)
@@ -153,7 +154,7 @@ func (r *tokenReader) read(body *bufio.Reader, count int, start time.Time) {
 			return
 		}
 		number, due, _ := strings.Cut(string(token), " ")
-		micros, _ := strconv.Atoi(due) // a damaged token shows as a long delay
+		micros, _ := strconv.Atoi(due) // if the token is damaged, the error shows up as a long delay
 		r.delays = append(r.delays, time.Since(start)-time.Duration(micros)*time.Microsecond)
 		if number != strconv.Itoa(i) {
 			r.misplaced++

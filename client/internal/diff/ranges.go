@@ -29,8 +29,8 @@ func compareBytes(from, to []byte, limits Limits) Result {
 	return r
 }
 
-// differing returns the length of the difference at the start of a and b, which have the same
-// length.
+// differing returns the length of the leading range in which a and b differ. The range ends before
+// the first run of more than maxGap equal bytes. a and b must have the same length.
 func differing(a, b []byte) int {
 	last := 0
 	for i := range a {

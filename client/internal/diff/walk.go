@@ -14,9 +14,9 @@ import (
 const (
 	// maxMembers limits the members of one container that are compared individually.
 	maxMembers = 1 << 18
-	// The comparison scans a state once for each nesting level that differs. It may scan budget
-	// times the total length of the states, plus minBudget bytes. That is enough except for
-	// pathological nesting.
+	// The comparison scans a state once for each nesting level that differs. The number of bytes
+	// that it may scan is limited to budget × (total length of both states) + minBudget. That is
+	// enough except for pathological nesting.
 	budget, minBudget = 32, 1 << 20
 )
 
@@ -39,7 +39,8 @@ func compareJSON(from, to []byte, limits Limits) (Result, bool) {
 	return w.result, !w.ambiguous
 }
 
-// stopped reports whether the comparison should end.
+// stopped reports whether the comparison should end, because the documents are ambiguous or the
+// limit on changes is reached.
 func (w *walk) stopped() bool { return w.ambiguous || len(w.result.Changes) >= w.limits.Changes }
 
 func (w *walk) compare(from, to []byte) {
@@ -149,7 +150,8 @@ func sameScalar(from, to []byte) bool {
 		return false
 	}
 	a, b := unquote(from), unquote(to)
-	// All invalid UTF-8 decodes to RuneError, so such strings may differ.
+	// Every invalid UTF-8 sequence decodes to RuneError, so two strings that contain RuneError may
+	// have been different before decoding.
 	return a == b && !strings.ContainsRune(a, utf8.RuneError)
 }
 

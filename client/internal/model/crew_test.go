@@ -61,7 +61,7 @@ const (
 	note               // sends a message to the clerk agent
 	think              // simulates a slow model call
 	charge             // runs an effect
-	query              // asks the oracle
+	query              // asks the oracle agent a question
 	pay                // moves credits to another agent in a transaction
 	deeds
 )
@@ -70,7 +70,7 @@ const (
 type action struct {
 	id     string
 	deed   deed
-	waits  bool // true if the action runs inside Turn.Wait, where that is allowed
+	waits  bool // true if the action should run inside Turn.Wait, provided that Wait allows this kind of action
 	policy hawser.EffectPolicy
 	payee  string
 }

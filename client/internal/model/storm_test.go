@@ -212,8 +212,8 @@ func (s *storm) check(err error) {
 	}
 }
 
-// cast lists the processes into which the test injects faults. The agents' processes start in
-// random order, and some agents get a second process as a standby.
+// cast fills s.victims with the processes into which the test injects faults. The agents' processes
+// start in random order, and some agents get a second process as a standby.
 func (s *storm) cast() {
 	for i, node := range s.nodes.Nodes() {
 		s.victims = append(s.victims, &victim{name: node.Name, process: s.nodes.Process(i), start: func() (*localcluster.Process, error) {

@@ -26,10 +26,10 @@ type stepper struct {
 // steppers maps the ID of each goroutine that runs steps to its stepper.
 var steppers sync.Map
 
-// Enter records that the calling goroutine runs the steps of an agent, until leave is called.
-// [Wait] later passes its wait function to the callback aside. The callback must call wait, and
-// must let transactions change the agent during that call. The callback returns an error if the
-// step cannot continue.
+// Enter records that the calling goroutine runs the steps of an agent, until leave is called. If
+// that goroutine later calls [Wait], Wait passes its blocking function to the callback named aside.
+// The callback must call that function, and must let transactions change the agent while the
+// function runs. The callback returns an error if the step cannot continue.
 func Enter(agent hawser.AgentID, aside func(wait func()) error) (leave func()) {
 	id := goroutine()
 	outer, isNested := steppers.Swap(id, stepper{agent, aside})

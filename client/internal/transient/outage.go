@@ -67,7 +67,7 @@ func network(err error) bool {
 	if e, ok := errors.AsType[net.Error](err); ok && e.Timeout() {
 		return true
 	}
-	if errors.Is(err, io.EOF) { // outside a request, EOF is the normal end of any input
+	if errors.Is(err, io.EOF) { // EOF indicates an outage only as the error of an HTTP request; elsewhere it is the normal end of an input
 		if _, ok := errors.AsType[*url.Error](err); ok {
 			return true
 		}

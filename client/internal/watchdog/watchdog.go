@@ -17,8 +17,8 @@ const SeemsToHang = "seems to hang"
 // Quiet is the shortest time without progress that counts as a hang.
 const Quiet = 20 * time.Second
 
-// Long is the shortest time without progress that counts as a hang while a takeover could do harm,
-// such as during an effect. It then applies instead of [Quiet].
+// Long is the minimum time without progress that counts as a hang during work that a takeover could
+// harm, such as an effect. During such work, Long applies instead of [Quiet].
 const Long = 10 * time.Minute
 
 // Limit returns the allowed time without progress, given the longest such period that has ended

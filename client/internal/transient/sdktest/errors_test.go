@@ -28,7 +28,8 @@ import (
 	"github.com/hawserdb/hawser/client/internal/transient"
 )
 
-// request is one entry of the mock's output.
+// request describes one test case of the mock model server: the request to send, and the expected
+// classification of its error.
 type request struct {
 	Name, API, URL            string
 	Stream, HTTP2, HasHeaders bool
@@ -150,7 +151,7 @@ func TestErrors_AgreeWithTheTable(t *testing.T) {
 		t.Fatal("the mock has no cases")
 	}
 	for _, r := range requests {
-		if r.API == "google" && r.HasHeaders { // genai.APIError contains no headers
+		if r.API == "google" && r.HasHeaders { // skip cases that need response headers, because the errors of Google's SDK contain none
 			continue
 		}
 		t.Run(r.API+"/"+r.Name, func(t *testing.T) {

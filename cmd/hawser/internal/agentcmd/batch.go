@@ -30,7 +30,7 @@ func prefixFlags(force string) []cli.Flag {
 	}
 }
 
-// checkPrefixFlags validates the flags from prefixFlags. The argument forOne names the flags that
+// checkPrefixFlags validates the flags from prefixFlags. singleAgentFlags names the flags that
 // cannot be combined with --prefix.
 func checkPrefixFlags(c *cli.Context, singleAgentFlags ...string) error {
 	other, needs := []string{cmdutil.FlagDryRun, cmdutil.FlagYes, cmdutil.FlagForce}, "--"+cmdutil.FlagPrefix

@@ -281,7 +281,8 @@ func undeleteBatch(env *cmdutil.Env, c *cli.Context, conn *client.Client, call c
 	return err
 }
 
-// MaxDeletesShown is the maximum number of deletes that one undelete can undo.
+// MaxDeletesShown is the maximum number of an agent's earlier deletes that the undelete command
+// reports.
 const MaxDeletesShown = 8
 
 // lastBeforeDeletes returns, for each time that the agent was deleted and recreated, the last

@@ -80,7 +80,7 @@ func runWithRestarts(env *cmdutil.Env, c *cli.Context, conn *client.Client, clai
 // printDecision prints the recovery decision for a failed command.
 func printDecision(env *cmdutil.Env, d agent.Decision) {
 	if d.Outcome != "" && d.Action != recovery.Stop.String() {
-		return // "hawser agent events" shows the outcome
+		return // do not print the outcome of an action; "hawser agent events" shows it
 	}
 	cmdutil.Notef(env.Stderr, "hawser: %s: %s; %s, attempt %d\n", d.Failure, cmdutil.Escape(strings.Join(d.Evidence, "; ")), d.Action, d.Attempt)
 }
@@ -213,7 +213,7 @@ type completion struct {
 // run even when another process has completed the work.
 func newCompletion(c *cli.Context, conn *client.Client) (*completion, error) {
 	if restartPolicy(c) != restartOnFailure {
-		return nil, nil //nolint:nilnil // nil disables the check
+		return nil, nil //nolint:nilnil // a nil tracker means that the command always runs
 	}
 	f := &completion{conn: conn, name: c.Args().First()}
 	if c.Bool(flagOnce) {

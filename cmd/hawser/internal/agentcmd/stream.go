@@ -54,7 +54,7 @@ func printStream(ctx context.Context, env *cmdutil.Env, c *cli.Context, conn *cl
 		case ctx.Err() != nil: // an interrupt is the normal way to stop following
 			return p.endLine()
 		case err != nil:
-			_ = p.endLine() // report the first error
+			_ = p.endLine() // ignore this error, and report err instead
 		case cmdutil.WantsJSON(c):
 			err = env.WriteLine(json.RawMessage(jsonview.AppendStreamEvent(nil, &e, true)))
 		default:
@@ -73,8 +73,8 @@ func printStream(ctx context.Context, env *cmdutil.Env, c *cli.Context, conn *cl
 // streamPrinter prints the events of a stream for a person.
 type streamPrinter struct {
 	env *cmdutil.Env
-	// isInLine is set if the text so far does not end with a line break. step is the step of that
-	// text.
+	// isInLine is true if the text printed so far does not end with a line break. step identifies
+	// the agent's step that streamed that text.
 	isInLine bool
 	step     string
 }

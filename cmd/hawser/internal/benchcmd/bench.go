@@ -133,7 +133,7 @@ type Result struct {
 	loadgen.Times
 	P95    float64 `json:"p95_ms"`
 	Errors uint64  `json:"errors"`
-	// failure is set only if no operation succeeded.
+	// failure is the error of a failed operation. It is set only if no operation succeeded.
 	failure error
 }
 

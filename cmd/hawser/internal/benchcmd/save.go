@@ -108,7 +108,8 @@ func (w Workers) saveEach(ctx context.Context, i int) error {
 	return nil
 }
 
-// restore is a [loadgen.Call].
+// restore implements [loadgen.Call]. It restores one of the agents of worker i, in round-robin
+// order.
 func (w Workers) restore(ctx context.Context, i, n int) error {
 	_, err := w[i].Agents[n%len(w[i].Agents)].Restore(ctx)
 	return err

@@ -81,7 +81,8 @@ type recoverView struct {
 	Absent   []string `json:"absent"`
 	// MissingEntries is a lower bound on the number of missing log entries.
 	MissingEntries uint64 `json:"missing_entries"`
-	// Apart lists the directories that contain acknowledged writes which are missing from Best.
+	// Apart lists the data directories that contain acknowledged writes which are missing from the
+	// directory that the recovery uses (Best).
 	Apart []string `json:"apart"`
 	// New describes the node that the recovery created. It is nil without --into or --in-place.
 	New *newNodeView `json:"new"`

@@ -151,7 +151,7 @@ func ClientConfig(c *cli.Context, addresses []string) (client.Config, error) {
 func checkPort(ctx context.Context, address string) error {
 	_, port, err := net.SplitHostPort(address)
 	if err != nil {
-		return nil //nolint:nilerr // the client reports the malformed address
+		return nil //nolint:nilerr // ignore the error here, because the client reports a malformed address later
 	}
 	if number, err := net.DefaultResolver.LookupPort(ctx, "tcp", port); err != nil || number == 0 {
 		return UsageErrorf("--%s: %q needs a port from 1 to 65535", FlagEndpoints, address)

@@ -22,7 +22,7 @@ func Group(name, usage string, commands ...*cli.Command) *cli.Command {
 }
 
 // Offline marks a command that contacts no node. The command still accepts all global flags, but
-// its help shows only --output and the flags that the argument used names.
+// its help shows only --output and the global flags whose names are passed to Offline.
 func Offline(command *cli.Command, used ...string) *cli.Command {
 	for _, f := range GlobalFlags() {
 		if !slices.Contains(append(used, FlagOutput), f.Names()[0]) {

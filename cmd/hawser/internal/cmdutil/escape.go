@@ -117,7 +117,7 @@ func (t *safeTerminal) Write(b []byte) (int, error) {
 	}
 	t.pending = text[end:]
 	if _, err := io.WriteString(t.out, escapeExcept(strings.ReplaceAll(text[:end], "\r\n", "\n"), "\n\t")); err != nil {
-		return 0, err //nolint:wrapcheck // a writer passes errors through
+		return 0, err //nolint:wrapcheck // an io.Writer must return the underlying writer's error unchanged
 	}
 	return len(b), nil
 }

@@ -146,7 +146,7 @@ func entries(text []byte) iter.Seq2[int, []byte] {
 	}
 }
 
-// settings converts alternating name and value nodes to settings.
+// settings converts YAML nodes, which alternate between names and values, to settings.
 func settings(nodes []*yaml.Node) (all []Setting, errs []error) {
 	lines := map[string]int{}
 	for i := 0; i+1 < len(nodes); i += 2 {

@@ -41,7 +41,7 @@ func openBrowser(ctx context.Context, getenv func(string) string, address string
 		return err
 	}
 	failed := make(chan error, 1)
-	go func() { // exits with this process if the browser keeps running
+	go func() { // if the browser keeps running, this goroutine runs until the process exits
 		if err := browser.Wait(); err != nil {
 			failed <- err
 		}

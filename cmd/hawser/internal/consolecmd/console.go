@@ -116,7 +116,7 @@ func clusterURL(c *cli.Context) (string, error) {
 	if given == "" {
 		given, _ = c.App.Metadata[cmdutil.MetadataURL].(string)
 	}
-	if isPath(given) { // as a host name, it would send the token of a cluster to an unrelated machine
+	if isPath(given) { // treating a path as a host name could send the cluster's token to an unrelated machine
 		return "", cmdutil.UsageErrorf("%q is a path; write file:PATH for a folder, or http://HOST:PORT for a node", given)
 	}
 	if addresses := config.Split(given); len(addresses) > 0 {

@@ -27,7 +27,7 @@ import (
 )
 
 const (
-	// A run is stalled if it has recorded nothing for runSilence.
+	// The doctor considers a durable run stalled if the run has recorded nothing for runSilence.
 	runSilence = 30 * time.Second
 	// An agent is stalled if it has made no progress for agentSilence. If the agent sends no health
 	// reports, that time must also exceed silenceFactor times its usual interval between saves. The
@@ -118,7 +118,7 @@ func (s *agentScan) agentFinding(name string, id hawser.AgentID, problem string)
 func (s *agentScan) checkQuarantines(ctx context.Context, conn *client.Client) error {
 	for a, err := range conn.Agents(ctx, agent.RecordPrefix) {
 		if errors.Is(err, hawser.ErrPermissionDenied) {
-			return nil // the rights-missing finding covers this error
+			return nil // the doctor reports missing permissions separately, as the finding "rights-missing"
 		}
 		if err != nil {
 			return err
@@ -264,8 +264,8 @@ func isOpenRun(v *hawser.Version) bool {
 	return v != nil && strings.HasPrefix(v.Agent.Name, alert.Runs) && alert.Labels(v.Labels).IsOpen()
 }
 
-// openSteps describes the steps of a run that have no outcome. It returns "" if the run cannot be
-// read.
+// openSteps describes the steps of a durable run that have no outcome yet. It returns "" if the
+// run's state cannot be read.
 func openSteps(ctx context.Context, conn *client.Client, v hawser.Version) (text string) {
 	if v.Size > maxRunSize {
 		return ""
@@ -300,7 +300,7 @@ func (s *agentScan) checkRuns(ctx context.Context, conn *client.Client) error {
 	}
 	for a, err := range conn.Agents(ctx, alert.Runs) {
 		if errors.Is(err, hawser.ErrPermissionDenied) {
-			return nil // the rights-missing finding covers this error
+			return nil // the doctor reports missing permissions separately, as the finding "rights-missing"
 		}
 		if err != nil {
 			return err
@@ -323,7 +323,7 @@ func (s *agentScan) checkRuns(ctx context.Context, conn *client.Client) error {
 			reported[lock] = true
 			s.add(s.agentFinding("worker-missing", a.ID, fmt.Sprintf("no worker has registered the workflow %q, and this %s has waited for %s",
 				labels.Workflow(), subject, cmdutil.FormatDuration(waited))))
-		case isTimer || labels[hawser.LabelLimit] != "": // a run may wait for its limit for any time
+		case isTimer || labels[hawser.LabelLimit] != "": // not a stall: a timer, or a run that is subject to a concurrency or rate limit, may wait indefinitely
 		default:
 			d := s.agentFinding("run-stalled", a.ID, fmt.Sprintf("the run has no worker, and has recorded nothing for %s: the workers of the workflow %q are busy or not running",
 				cmdutil.FormatDuration(waited), labels.Workflow()))
@@ -339,7 +339,7 @@ func (s *agentScan) checkWaiting(ctx context.Context, conn *client.Client) error
 		if err != nil {
 			return err
 		}
-		switch w.Kind { //nolint:exhaustive // all other kinds become an agent-waits finding
+		switch w.Kind { //nolint:exhaustive // the default case reports all other kinds, as the finding "agent-waits"
 		case hawser.WaitingQuarantine: // checkQuarantines reports quarantines
 		case hawser.WaitingCrash:
 			problem := fmt.Sprintf("%s; its last save was %s ago", w.Text, cmdutil.FormatDuration(max(s.now.Sub(w.Since), 0)))

@@ -33,7 +33,7 @@ func TestAgentScan_RecordedHealth(t *testing.T) {
 	}
 }
 
-// Claim: the doctor reports a thread whose lease has ended during a run.
+// Claim: the doctor reports a LangGraph thread whose lease ended while the thread was running.
 func TestAgentScan_Crashes(t *testing.T) {
 	t.Parallel()
 	conn := hawsertest.StartCluster(t, 1).Client()

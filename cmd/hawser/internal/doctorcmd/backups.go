@@ -31,8 +31,9 @@ func (e *report) schedule() (every time.Duration) {
 	return every
 }
 
-// describeIncrements records the interval of the nodes' increments, and the smallest lag that a node
-// with a schedule reports. Other nodes may not have noticed the newest backup yet.
+// describeIncrements records in the report how often the nodes write incremental backups, and how
+// far the backups lag behind. It uses the smallest lag that any node with such a schedule reports,
+// because the other nodes may not have noticed the newest backup yet.
 func (e *report) describeIncrements() {
 	var lags []time.Duration
 	for _, r := range e.replies {
@@ -50,7 +51,7 @@ func (e *report) describeIncrements() {
 // a bucket address.
 func (e *report) checkBackups(ctx context.Context, dir string, secrets encryption.Secrets, now time.Time) {
 	if dir == "" {
-		if e.schedule() == 0 { // with a schedule, the nodes raise the condition backup-old themselves
+		if e.schedule() == 0 { // if backups are scheduled, the nodes themselves report an outdated archive, as the condition "backup-old"
 			e.NotExamined = append(e.NotExamined, "archives: no node reports a backup schedule (--backup-to); use --"+flagBackups+" DIR to check your own archives")
 		}
 		return

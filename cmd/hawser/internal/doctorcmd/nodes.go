@@ -269,7 +269,8 @@ type unreachedError string
 
 func (e unreachedError) Error() string { return string(e) }
 
-// memberIn returns the member that a failed reply belongs to, or the zero value.
+// memberIn returns the member that the failed status request r was sent to, or the zero value if
+// members does not contain it.
 func (r *reply) memberIn(members []client.Member) client.Member {
 	for _, m := range members {
 		if m.ID == r.member || r.member == "" && m.ClientAddress == r.address {

@@ -136,7 +136,7 @@ func (s *agentScan) checkTokens(ctx context.Context, conn *client.Client) error 
 	state, err := conn.Access().Show(ctx, "")
 	s.hasAllTokens = err == nil
 	if errors.Is(err, hawser.ErrPermissionDenied) {
-		s.skip("", "tokens of other identities", errors.New("listing them requires the admin role")) // no severity, because the leader itself warns about expiring tokens
+		s.skip("", "tokens of other identities", errors.New("listing them requires the admin role")) // skipping this check has no severity, because the leader itself warns about expiring tokens
 		var own client.AccessExplanation
 		if own, err = conn.Access().Explain(ctx, "", "impact", ""); err == nil {
 			state, err = conn.Access().Show(ctx, own.Identity)

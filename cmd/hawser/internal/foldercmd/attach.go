@@ -93,7 +93,7 @@ func awaitNode(ctx context.Context, path string, idle time.Duration) (folder.Nod
 			if err == nil {
 				return node, conn.Close()
 			}
-			if failingSince.IsZero() { // the node may be exiting
+			if failingSince.IsZero() { // keep trying for a while, because the node may be exiting
 				failingSince = began
 			}
 			if time.Since(failingSince) >= folder.HandshakeTimeout {

@@ -56,8 +56,8 @@ func openMarker(path string, existing bool) (disk.File, error) {
 	if err != nil {
 		return nil, err
 	}
-	// The marker is a folder's first file. Look for it after the listing, because another process
-	// may be creating the folder.
+	// The marker file is the first file that is created in a Hawser folder. Check for it only after
+	// listing the directory, because another process may be creating the folder right now.
 	other := slices.IndexFunc(entries, func(e fs.DirEntry) bool { return !slices.Contains(harmless, e.Name()) })
 	if _, err := os.Lstat(marker); other >= 0 && errors.Is(err, fs.ErrNotExist) {
 		return nil, folder.Invalidf("the folder %s contains other files, such as %q; use a new or empty folder", path, entries[other].Name())
@@ -100,8 +100,9 @@ func checkFormat(path string, marker disk.File) (complete bool, err error) {
 	return found != "", err
 }
 
-// initialize creates the files of a new folder. The caller must hold the marker's lock. The format
-// is written last, so an interrupted call is repeated.
+// initialize creates the files of a new folder. The caller must hold the lock on the folder's
+// marker file. initialize writes the folder's format into the marker last, so an interrupted
+// initialization is repeated on the next start.
 func initialize(path string, marker disk.File) error {
 	if free, _, err := disk.Space(disk.OS, path); err == nil && free < minFreeBytes {
 		return diskFull(path)
@@ -123,8 +124,8 @@ func initialize(path string, marker disk.File) error {
 	return errors.Join(marker.Sync(), atomicfile.SyncDir(path), syncParents(path))
 }
 
-// syncParents makes the names of path and of any new parents durable. The node cannot do so, because
-// it knows only a relative path.
+// syncParents syncs all parent directories of path, so that newly created directories survive a
+// crash. The node cannot do this itself, because it knows only a relative path.
 func syncParents(path string) error {
 	for ; path != filepath.Dir(path); path = filepath.Dir(path) {
 		if err := atomicfile.SyncDir(filepath.Dir(path)); errors.Is(err, syscall.EIO) {
@@ -176,7 +177,7 @@ func diskFull(path string) error {
 
 // explain converts an error of the operating system or the node to one sentence about the folder.
 func explain(path string, err error) error {
-	if _, isExplained := err.(*hawser.Error); isExplained || err == nil { //nolint:errorlint // a wrapped error needs its context
+	if _, isExplained := err.(*hawser.Error); isExplained || err == nil { //nolint:errorlint // only an unwrapped hawser.Error is already a complete explanation
 		return err
 	}
 	halted, _ := errors.AsType[*halt.Error](err)
@@ -195,7 +196,8 @@ func explain(path string, err error) error {
 	return folder.Invalidf("cannot open the folder %s: %v", path, err)
 }
 
-// rootCause returns the file error within err, without the advice for operators of clusters.
+// rootCause returns the file system error within err, if there is one. This drops the node's
+// advice, which is meant for operators of clusters.
 func rootCause(err error) error {
 	if cause, ok := errors.AsType[*fs.PathError](err); ok {
 		return cause

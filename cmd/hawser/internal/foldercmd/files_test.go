@@ -14,8 +14,9 @@ import (
 	"github.com/hawserdb/hawser/internal/halt"
 )
 
-// Claim: failures that a test cannot provoke without privileges give one sentence with the folder
-// and the cause, and no advice about clusters.
+// Claim: errors such as a full disk or a read-only file system are explained in one sentence that
+// names the folder and the cause, with no advice about clusters. Method: the test constructs the
+// errors, because provoking them needs privileges.
 func TestExplain_NamesTheCause(t *testing.T) {
 	fileError := func(errno syscall.Errno) error {
 		return &halt.Error{Reason: halt.Log, Err: &fs.PathError{Op: "write", Path: "wal", Err: errno}}

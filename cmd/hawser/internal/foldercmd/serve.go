@@ -75,13 +75,14 @@ func serve(ctx context.Context, path string, idle time.Duration, version string)
 func restoreModes() {
 	for _, name := range []string{".", "secret", "node.json", filepath.Join(parent, tokenFile)} {
 		if info, err := os.Stat(name); err == nil && info.Mode()&0o077 != 0 {
-			_ = os.Chmod(name, info.Mode()&^0o077) // the node reports a mode that it cannot accept
+			_ = os.Chmod(name, info.Mode()&^0o077) // if this fails, the node will report the wrong permissions when it starts
 		}
 	}
 }
 
-// nodeConfig returns the configuration of a folder's node. A single node needs no log for lagging
-// members, and shares its disk with the user's other files, so it reserves little space.
+// nodeConfig returns the configuration of a folder's node. The node reserves little disk space,
+// because it need not keep Raft log entries for lagging members, and it shares the disk with the
+// user's other files.
 func nodeConfig(log *slog.Logger, version string) cluster.Config {
 	return cluster.Config{
 		DataDir: ".", Name: "local", BootstrapExpect: 1, Voters: 1,
@@ -97,7 +98,7 @@ func nodeConfig(log *slog.Logger, version string) cluster.Config {
 
 // server makes a running node available to the clients of its folder.
 type server struct {
-	path string // only for messages, because the folder may be moved
+	path string // used only in messages, because the folder may be moved while the node runs
 	dir  *os.Root
 	lock os.FileInfo
 	idle time.Duration

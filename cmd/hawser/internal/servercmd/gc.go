@@ -34,7 +34,7 @@ func gcSettingsFor(used uint64, memory int64) gcSettings {
 	percent := min(100, max(25, 100*targetGarbage/max(used, 1)))
 	limit := int64(minMemoryLimit)
 	if memory > 0 {
-		limit = min(limit, memory/3*2) // the page cache needs the remaining third
+		limit = min(limit, memory/3*2) // leave a third of the memory for the operating system's page cache
 	}
 	return gcSettings{int(percent), max(limit, int64(used+used/4))}
 }

@@ -92,7 +92,7 @@ func (e exporters) ExportSpans(ctx context.Context, spans []sdktrace.ReadOnlySpa
 			e[0], e[i] = e[i], e[0]
 			return nil
 		}
-		if errs = append(errs, err); !strings.Contains(err.Error(), ": 40") { // try the next URL only after a 40x status, which the error carries only as text
+		if errs = append(errs, err); !strings.Contains(err.Error(), ": 40") { // try the next URL only after an HTTP status from 400 to 409, which the error contains only as text
 			break
 		}
 	}

@@ -159,7 +159,7 @@ func (j saveJob) runTo(ctx context.Context, from *client.Client, store backupsto
 		}
 	}
 	at := status.MachineTime
-	if status.FeatureLevel < ClockLevel { // older followers report the time of the last log entry
+	if status.FeatureLevel < ClockLevel { // below this feature level, followers report the time of the last log entry instead of the current time
 		at = time.Now()
 	}
 	name := backupstore.Name(backupstore.ClusterOf([16]byte(id)), at)

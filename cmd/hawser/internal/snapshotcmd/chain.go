@@ -30,7 +30,8 @@ const flagUntil = "until"
 const chainHelp = `FILE may also be an increment, or the directory or bucket of the backups, which selects
 the newest backup. The command then applies the increments to their full archive in $TMPDIR.`
 
-// chainFlags returns the flags of a command that reads an archive or a chain. of names the argument.
+// chainFlags returns the flags of a command that reads an archive, possibly with its increments.
+// The parameter of is the name of the command's argument, for use in the help text.
 func chainFlags(of string) []cli.Flag {
 	return append([]cli.Flag{untilFlag("in the location of " + of + ", use")}, cmdutil.ArchiveKeyFlags()...)
 }
@@ -49,14 +50,15 @@ func untilFromFlag(c *cli.Context) (time.Time, error) {
 	return until, err
 }
 
-// backupReader opens archives and chains.
+// backupReader opens archives, and chains that consist of a full archive and its increments.
 type backupReader struct {
 	env     *cmdutil.Env
 	c       *cli.Context
 	secrets encryption.Secrets
 	// until selects the newest backup up to that time, unless it is zero.
 	until time.Time
-	// agents limits a chain to the agents that the command needs. It does not apply to an archive.
+	// agents selects the agents that are read when increments are applied to an archive. It has no
+	// effect on an archive that is opened without increments.
 	agents increment.Selection
 }
 
@@ -110,8 +112,9 @@ func (r backupReader) openFile(store backupstore.Place, f backupstore.File) (*sn
 	return chain.Archive, func() { _ = chain.Close() }, nil
 }
 
-// newest returns the newest archive or increment of a cluster, up to r.until. The argument cluster is
-// as for chooseArchive.
+// newest returns the newest archive or increment of a cluster that is not later than r.until. The
+// argument cluster is a cluster ID, or "" if the store has archives of only one cluster; see
+// chooseArchive.
 func (r backupReader) newest(store backupstore.Place, cluster string) (backupstore.File, error) {
 	archive, err := chooseArchive(r.c.Context, r.env, store, cluster, r.secrets)
 	if err != nil {
@@ -131,9 +134,9 @@ func (r backupReader) newest(store backupstore.Place, cluster string) (backupsto
 	return f, nil
 }
 
-// locate returns the backup location that path names, or that contains the file at path. f is that
-// file, or zero if path names the location. The location is nil if path is a file whose name the
-// schedule does not use.
+// locate returns the backup directory or bucket that path names, or that contains the file at path.
+// The result f describes the file, and is zero if path names the directory or bucket itself. The
+// result store is nil if path is a file that is not named like a scheduled backup.
 func locate(c *cli.Context, path string) (store backupstore.Place, f backupstore.File, err error) {
 	if !strings.HasPrefix(path, s3.Scheme) {
 		if info, err := os.Stat(path); err == nil && info.IsDir() {
@@ -160,13 +163,14 @@ func locate(c *cli.Context, path string) (store backupstore.Place, f backupstore
 	return store, f, err
 }
 
-// restoredAgents returns the agents that a restore needs.
+// restoredAgents returns the namespace and prefix of the agents that a restore must read from the
+// archive. For a full restore, the result selects all agents.
 func restoredAgents(c *cli.Context, isPartial bool) (increment.Selection, error) {
 	if !isPartial {
 		return increment.Selection{}, nil
 	}
 	prefix, err := hawser.NewPrefix(cmp.Or(c.String(cmdutil.FlagAgent), c.String(cmdutil.FlagPrefix)))
-	if c.String(cmdutil.FlagAgent) != "" && strings.HasSuffix(prefix, "%20") { // the subgraphs of such a thread have another prefix
+	if c.String(cmdutil.FlagAgent) != "" && strings.HasSuffix(prefix, "%20") { // for a LangGraph thread whose name ends in a space, the subgraphs have a different prefix, so select all agents
 		prefix = ""
 	}
 	return increment.Selection{Namespace: c.String(cmdutil.FlagNamespace), Prefix: prefix}, err

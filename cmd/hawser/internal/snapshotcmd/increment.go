@@ -24,8 +24,8 @@ import (
 
 const flagIncremental = "incremental"
 
-// saveIncrement continues the newest chain in store, and prints the result. If the chain cannot be
-// continued, it prints the reason and returns false.
+// saveIncrement writes an incremental archive that continues the newest chain of archives in store,
+// and prints the result. If the chain cannot be continued, it prints the reason and returns false.
 func saveIncrement(env *cmdutil.Env, c *cli.Context, job saveJob, conn *client.Client, store backupstore.Place) (done bool, err error) {
 	tip, err := findTip(c.Context, conn, store, job.secrets)
 	if err != nil {
@@ -50,7 +50,8 @@ func saveIncrement(env *cmdutil.Env, c *cli.Context, job saveJob, conn *client.C
 		saved.Revision, cmdutil.Escape(saved.File), saved.Size, tip.Length+1, tip.Base.Name)
 }
 
-// findTip returns the end of the cluster's newest chain in store.
+// findTip returns the last archive of the newest chain that store holds for this cluster. A chain
+// is a full archive followed by its incremental archives.
 func findTip(ctx context.Context, conn *client.Client, store backupstore.Place, secrets encryption.Secrets) (backupstore.Tip, error) {
 	status, err := conn.Cluster().Status(ctx)
 	if err != nil {
@@ -84,8 +85,8 @@ func whyFull(tip backupstore.Tip, secrets encryption.Secrets) string {
 	return ""
 }
 
-// writeIncrement writes the changes after tip to store. The result is zero if the node offers only a
-// full export.
+// writeIncrement writes to store an increment with the changes since the backup tip. The result is
+// zero if the node can provide only a full export.
 func (j saveJob) writeIncrement(ctx context.Context, from exporter, store backupstore.Place, tip backupstore.Tip) (SavedView, error) {
 	ctx, timer := cmdutil.WithStallTimeout(ctx, j.stall)
 	defer timer.Stop()
@@ -136,8 +137,9 @@ func (j saveJob) writeIncrement(ctx context.Context, from exporter, store backup
 	return saved, err
 }
 
-// afterGaps returns the names of the increments in l that start after the end of every earlier
-// increment, unless an archive was written in between.
+// afterGaps returns the names of the increments in l that follow a gap. Such an increment starts
+// later than the previous increment of its cluster ended, and no full archive was written between
+// the two.
 func afterGaps(l backupstore.Listing) map[string]bool {
 	gaps, last := map[string]bool{}, map[string]backupstore.File{}
 	for _, f := range slices.Backward(l.Increments) {

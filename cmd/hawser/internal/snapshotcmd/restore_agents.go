@@ -238,7 +238,8 @@ type target struct {
 	wasOwned bool
 }
 
-// has reports whether the target's head has the same content as v.
+// has reports whether the head version of the agent to be restored already has the same content as
+// v.
 func (t target) has(v *snapshot.Version) bool { return t.head != 0 && t.sha256 == v.SHA256 }
 
 // findTargets returns the target agent of each entry, with the agent's current head. Call it before
@@ -333,8 +334,8 @@ func restoreOne(
 	return one, nil
 }
 
-// restoreLabels returns the labels of v plus labelArchive. If that exceeds the limit, it drops the
-// last label of v.
+// restoreLabels returns the labels for a restored version: the labels of v, plus the label that
+// records the source archive. If that exceeds the limit on labels, it drops the last label of v.
 func restoreLabels(env *cmdutil.Env, a *snapshot.Archive, from hawser.VersionRef, v *snapshot.Version) []client.SaveOption {
 	var options []client.SaveOption
 	for _, key := range slices.Sorted(maps.Keys(v.Labels)) {
@@ -350,8 +351,9 @@ func restoreLabels(env *cmdutil.Env, a *snapshot.Archive, from hawser.VersionRef
 	return append(options, client.Label(labelArchive, archiveLabel(a.SHA256(), from)))
 }
 
-// archiveLabel returns the value for labelArchive. It truncates the value at a character boundary
-// if the agent's name is too long.
+// archiveLabel returns the value of the label that records from which archive and version a
+// restored version came. It truncates the value at a character boundary if the agent's name is too
+// long.
 func archiveLabel(sha hawser.Hash, from hawser.VersionRef) string {
 	value := sha.String()[:16] + " " + from.String()
 	if len(value) <= hawser.MaxLabelValue {

@@ -83,9 +83,9 @@ func checkPermissions(c *cli.Context, conn *client.Client, targets []target) err
 	return nil
 }
 
-// checkQuota returns an error if restoring the targets would exceed a limit of their namespace. It
-// only checks that the byte limit is not yet reached, because the stored size of a version is
-// unknown until it is saved.
+// checkQuota returns an error if restoring the given agents would exceed a quota of their
+// namespace. For the quota on bytes, it checks only that the quota is not yet used up, because the
+// stored size of a version is unknown until it is saved.
 func checkQuota(l client.Limited, targets []target) error {
 	created := uint64(0)
 	for _, to := range targets {

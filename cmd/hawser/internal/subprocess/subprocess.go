@@ -48,8 +48,8 @@ func wait(ctx context.Context, env *cmdutil.Env, child *exec.Cmd, ended <-chan e
 	}
 }
 
-// stop polls for remaining processes after minPollInterval, and doubles the interval up to
-// maxPollInterval.
+// While the function stop waits for a command's remaining processes to exit, it first polls after
+// minPollInterval, and doubles the interval up to maxPollInterval.
 const (
 	minPollInterval = 20 * time.Millisecond
 	maxPollInterval = 500 * time.Millisecond
