@@ -8,6 +8,7 @@ import (
 	"math/rand/v2"
 	"os"
 	"path/filepath"
+	"slices"
 	"sync"
 	"testing"
 	"time"
@@ -46,7 +47,7 @@ func TestIdentities(t *testing.T) {
 		t.Fatal(err)
 	}
 	all := workload.All(recorder, site)
-	w := all[len(all)-1]
+	w := all[slices.IndexFunc(all, func(w workload.Workload) bool { return w.Name() == workload.IdentitiesName })]
 	admin, err := workload.Dial(t.Context(), recorder, site, w, 0, site.Nodes)
 	if err != nil {
 		t.Fatal(err)

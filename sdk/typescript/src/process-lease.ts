@@ -149,13 +149,17 @@ export interface DueClaim {
 
 /** Options for `claimTopics`. */
 export interface TopicOptions {
+  /** The prefix of the queues. */
   prefix: string;
+  /** The topics from which to claim. */
   topics: string[];
   /** The max number of agents. */
   count: number;
+  /** The TTL of each claim, in ms. */
   ttl: number;
   /** The max time in ms to wait for a due agent. */
   wait: number;
+  /** Cancels the wait. */
   signal?: AbortSignal | undefined;
 }
 
