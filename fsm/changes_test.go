@@ -367,6 +367,34 @@ func TestChanges_FollowTheChangedBytes(t *testing.T) {
 	}
 }
 
+// Claim: a chain restores a version that appends to an older version, also after that base is removed.
+func TestChanges_AppendToOlderVersion(t *testing.T) {
+	s := newChanger(t, smallEngine(vfs.NewMem()))
+	id, states := agentID("a"), [][]byte{nil, s.state(2000)}
+	s.save("a", 0, nil, states[1])
+	base := fullBackup(t, s.m)
+	last := base.Header().Position
+	var increments [][]byte
+	backUp := func() {
+		increments, last = append(increments, incrementSince(t, s.m, last)), s.position()
+		sameItems(t, replayed(t, base, increments, increment.Selection{}), fullBackup(t, s.m), func(snapshot.Item) bool { return true })
+	}
+	for i, from := range []uint64{1, 2, 1, 2, 4, 3} {
+		state := slices.Concat(states[from], s.state(20))
+		save := newSave(id, string(state), fmt.Sprint(s.index))
+		save.Request.Seen, save.Appends = uint64(i+1), true
+		save.Base, save.Content = &history.Base{Number: from, SHA256: newSave(id, string(states[from]), "").SHA256}, must(record.Difference(states[from], state))
+		s.apply(save)
+		states = append(states, state)
+		if i == 4 { // no increment contains version 4, but version 6 needs its content
+			s.apply(&history.Remove{Agent: id, Numbers: []uint64{1, 4}})
+		}
+		if i != 2 && i != 3 {
+			backUp()
+		}
+	}
+}
+
 // Claim: a purge removes a keyframe that the leader wrote for the agent, although no version of the
 // agent changed in that increment. The keyframe stays if a fork depends on it.
 func TestChanges_PurgeOfRewrittenContent(t *testing.T) {

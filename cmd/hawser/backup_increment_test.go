@@ -161,4 +161,31 @@ func TestIncrements_PurgeCommand(t *testing.T) {
 		t.Error(got)
 	}
 	c.fails([]string{"snapshot", "purge", c.dir, "crew/a"}, "no backup in")
+	c.fails([]string{"snapshot", "purge", c.dir, "other-v1", "misspelled"}, "misspelled", "purged only 1 agent")
+}
+
+// Claim: a purge of only the archive of a chain warns that the increments still contain the agent.
+func TestIncrements_PurgeOfArchiveWarns(t *testing.T) {
+	t.Parallel()
+	c := newManualChain(t)
+	if got := command(t, c.env, "snapshot", "purge", c.files[0], "crew/a"); got.code != cmdutil.ExitOK || !strings.Contains(got.stderr, "were not purged") {
+		t.Errorf("%+v", got)
+	}
+}
+
+// Claim: the commands never choose a backup that the user may not have meant. A cluster whose data is
+// only in increments counts as a second cluster, and an empty --until is an error.
+func TestIncrements_AmbiguousChoice(t *testing.T) {
+	t.Parallel()
+	c := newManualChain(t)
+	c.fails([]string{"snapshot", "restore", c.dir, "--agent", "crew/a", "--until", ""}, "must not be empty")
+	second := startAtMaxLevel(t)
+	c.env["HAWSER_ENDPOINTS"] = second.Endpoint(0)
+	c.run("backup", "now")
+	c.run("snapshot", "verify", c.dir)
+	if _, err := second.Client().Agent("new").Save(t.Context(), []byte("state")); err != nil {
+		t.Fatal(err)
+	}
+	c.run("backup", "now", "--incremental")
+	c.fails([]string{"snapshot", "verify", c.dir}, "several clusters")
 }

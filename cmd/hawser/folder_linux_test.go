@@ -437,7 +437,9 @@ func TestFolder_MovesToThreeNodes(t *testing.T) {
 func TestFolder_Increments(t *testing.T) {
 	t.Parallel()
 	f, backups := newTestFolder(t, "agents.hawser"), t.TempDir()
-	awaitFolderExit(t, f.attach("--idle", "200ms").PID)
+	if err := os.MkdirAll(f.path, 0o700); err != nil { // a new folder may already contain the settings
+		t.Fatal(err)
+	}
 	configure := func(text string) {
 		if err := os.WriteFile(filepath.Join(f.path, "backup.yaml"), []byte(text), 0o600); err != nil {
 			t.Fatal(err)

@@ -132,6 +132,8 @@ func (r *chainReader) export(ctx context.Context, dir string, s increment.Select
 	if err != nil {
 		return nil, fmt.Errorf("%s: %w", base.Name, err)
 	}
+	// A location can hold the increments of many chains, and each step searches the list.
+	r.listing.Increments = slices.DeleteFunc(r.listing.Increments, func(f File) bool { return f.To <= a.Header().Position.Offset || f.To > r.last.To })
 	for files = []File{base}; replay.Header().Position.Offset < r.last.To; {
 		next, err := r.applyNext(ctx, replay, files[len(files)-1])
 		if err != nil {
@@ -172,7 +174,7 @@ func (r *chainReader) findBase(ctx context.Context) (_ File, err error) {
 func (r *chainReader) applyNext(ctx context.Context, replay *increment.Replay, previous File) (File, error) {
 	state := replay.Header()
 	candidates := slices.DeleteFunc(slices.Clone(r.listing.Increments), func(f File) bool {
-		return f.From > state.Position.Offset || f.To <= state.Position.Offset || f.To > r.last.To
+		return f.From > state.Position.Offset || f.To <= state.Position.Offset
 	})
 	slices.SortStableFunc(candidates, func(a, b File) int { return cmp.Or(cmp.Compare(b.To, a.To), cmp.Compare(b.Rewrites, a.Rewrites)) })
 	var fault error

@@ -7,6 +7,7 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"io/fs"
 	"slices"
 	"time"
 
@@ -141,10 +142,11 @@ func readHeader(ctx context.Context, p Place, f File, secrets encryption.Secrets
 	return a.Header(), key, nil
 }
 
-// isUnreadable reports whether err shows that a file is damaged, has a newer format, or needs another
-// key. A retry cannot succeed in these cases.
+// isUnreadable reports whether err shows that a file is damaged, has a newer format, needs another key,
+// or belongs to another user. A retry cannot succeed in these cases.
 func isUnreadable(err error) bool {
-	return errors.Is(err, hawser.ErrCorrupt) || errors.Is(err, hawser.ErrUnimplemented) || errors.Is(err, encryption.ErrLocked)
+	return errors.Is(err, hawser.ErrCorrupt) || errors.Is(err, hawser.ErrUnimplemented) || errors.Is(err, encryption.ErrLocked) ||
+		errors.Is(err, fs.ErrPermission)
 }
 
 func corrupt(format string, args ...any) error {

@@ -8,6 +8,7 @@ package cmdutil
 import (
 	"fmt"
 	"os"
+	"path/filepath"
 	"syscall"
 )
 
@@ -23,4 +24,16 @@ func (f *PartialFile) KeepOwner() error {
 		}
 	}
 	return f.Chmod(info.Mode().Perm())
+}
+
+// UseDirectoryOwner gives f to the owner of its directory if the process runs as root. It does nothing
+// if all users can write to the directory, because the owner then need not be the user of the files.
+func (f *PartialFile) UseDirectoryOwner() {
+	info, err := os.Stat(filepath.Dir(f.Path()))
+	if err != nil || os.Geteuid() != 0 || info.Mode().Perm()&0o002 != 0 {
+		return
+	}
+	if dir, ok := info.Sys().(*syscall.Stat_t); ok {
+		_ = f.Chown(int(dir.Uid), int(dir.Gid)) // the backup is valid on a file system that rejects this too
+	}
 }

@@ -38,8 +38,8 @@ const format = "format 1\n"
 // minFreeBytes is the free space below which the node rejects writes, and no folder is created.
 const minFreeBytes = 64 << 20
 
-// harmless lists the files that tools leave in a folder that its user considers empty.
-var harmless = []string{".DS_Store", ".gitignore", ".gitkeep", "Thumbs.db", "desktop.ini", "lost+found"}
+// harmless lists the files that a new folder may contain: its backup settings, and files that tools leave.
+var harmless = []string{".DS_Store", ".gitignore", ".gitkeep", "Thumbs.db", "desktop.ini", "lost+found", backupFile}
 
 // openMarker opens the marker file of the folder at path, and restricts the folder to its owner. If
 // the folder is missing or empty, openMarker creates the marker, unless existing is true. A folder

@@ -211,5 +211,8 @@ func storeFromFlag(c *cli.Context) (backupstore.Place, error) {
 	if err == nil && store == nil {
 		err = cmdutil.UsageErrorf("--%s is required: specify the directory or bucket of the archives", cmdutil.FlagBackupTo)
 	}
+	if dir, ok := store.(backupstore.Directory); ok {
+		store = ownedDirectory{dir}
+	}
 	return store, err
 }

@@ -43,6 +43,9 @@ func untilFlag(usage string) cli.Flag {
 // untilFromFlag returns the time in --until, or zero if the flag is not set. A time without a fraction
 // includes its whole second, so that a date from "backup list" selects that backup.
 func untilFromFlag(c *cli.Context) (time.Time, error) {
+	if c.IsSet(flagUntil) && c.String(flagUntil) == "" { // an unset shell variable must not select the newest backup
+		return time.Time{}, cmdutil.UsageErrorf("--%s must not be empty", flagUntil)
+	}
 	until, err := cmdutil.ParseTime(flagUntil, c.String(flagUntil), time.Now())
 	if !until.IsZero() && until.Nanosecond() == 0 {
 		until = until.Add(time.Second - 1)
@@ -78,7 +81,7 @@ func (r backupReader) open(path string) (*snapshot.Archive, func(), error) {
 	case err != nil:
 		return nil, nil, err
 	case store == nil && !r.until.IsZero():
-		return nil, nil, cmdutil.UsageErrorf("--%s requires a backup location, or a file with a name as in \"hawser backup list\"", flagUntil)
+		return nil, nil, cmdutil.UsageErrorf("--%s applies to %s, which is neither a backup location nor a file that \"hawser backup list\" shows", flagUntil, path)
 	case store == nil:
 		return OpenArchive(r.c.Context, path, r.secrets)
 	case f.Name != "" && r.until.IsZero() && !f.IsIncrement():
@@ -129,7 +132,7 @@ func (r backupReader) newest(store backupstore.Place, cluster string) (backupsto
 	}
 	f, ok := backupstore.Newest(r.c.Context, store, l, r.until, r.secrets)
 	if !ok {
-		return f, fmt.Errorf("%s contains no backup from before %s", store, cmdutil.FormatTime(r.until))
+		return f, fmt.Errorf("%s contains no backup of cluster %s from before %s", store, archive.Cluster, cmdutil.FormatTime(r.until))
 	}
 	return f, nil
 }
@@ -140,10 +143,10 @@ func (r backupReader) newest(store backupstore.Place, cluster string) (backupsto
 func locate(c *cli.Context, path string) (store backupstore.Place, f backupstore.File, err error) {
 	if !strings.HasPrefix(path, s3.Scheme) {
 		if info, err := os.Stat(path); err == nil && info.IsDir() {
-			return backupstore.Directory(path), f, nil
+			return ownedDirectory{backupstore.Directory(path)}, f, nil
 		}
 		if f, ok := backupstore.NewFile(filepath.Base(path), 0); ok {
-			return backupstore.Directory(filepath.Dir(path)), f, nil
+			return ownedDirectory{backupstore.Directory(filepath.Dir(path))}, f, nil
 		}
 		return nil, f, nil
 	}

@@ -249,19 +249,19 @@ var errNoArchive = errors.New("contains no archive of the cluster")
 // must contain archives of exactly one cluster, not counting clusters that another cluster has
 // replaced. Clusters without data count only if there are no others.
 func chooseArchive(ctx context.Context, env *cmdutil.Env, store backupstore.Place, id string, secrets encryption.Secrets) (backupstore.File, error) {
-	files, _, err := backupstore.List(ctx, store, "")
+	l, err := backupstore.ListAll(ctx, store, "", time.Time{})
 	if err != nil {
 		return backupstore.File{}, err
 	}
 	byCluster := map[string][]backupstore.File{}
-	for _, f := range files {
+	for _, f := range l.Archives {
 		byCluster[f.Cluster] = append(byCluster[f.Cluster], f)
 	}
 	clusters := slices.Sorted(maps.Keys(byCluster))
 	newest, successor, isEmpty := map[string]backupstore.File{}, map[string]string{}, map[string]bool{}
 	for _, cluster := range clusters {
 		found := candidateOf(ctx, store, byCluster[cluster], secrets)
-		newest[cluster], isEmpty[cluster] = found.File, found.isEmpty()
+		newest[cluster], isEmpty[cluster] = found.File, found.isEmpty() && !hasDataInIncrements(ctx, store, l, cluster, secrets)
 		if found.header.Continues != [16]byte{} {
 			successor[backupstore.ClusterOf(found.header.Continues)] = cluster
 		}
@@ -272,7 +272,7 @@ func chooseArchive(ctx context.Context, env *cmdutil.Env, store backupstore.Plac
 			return backupstore.File{}, fmt.Errorf("%s %w", store, errNoArchive)
 		}
 		if next := successor[clusters[i]]; next != "" {
-			cmdutil.Notef(env.Stderr, "hawser: cluster %s has replaced cluster %s, which wrote this archive; change --%s to test the new cluster\n", next, clusters[i], cmdutil.FlagCluster)
+			cmdutil.Notef(env.Stderr, "hawser: cluster %s has replaced cluster %s, which wrote this backup; for a drill of the new cluster, change --%s\n", next, clusters[i], cmdutil.FlagCluster)
 		}
 		return newest[clusters[i]], nil
 	}
@@ -291,7 +291,18 @@ func chooseArchive(ctx context.Context, env *cmdutil.Env, store backupstore.Plac
 	case 1:
 		return newest[clusters[0]], nil
 	}
-	return backupstore.File{}, cmdutil.UsageErrorf("%s contains archives of several clusters, such as %s and %s; choose one with --%s ID", store, clusters[0], clusters[1], cmdutil.FlagCluster)
+	return backupstore.File{}, cmdutil.UsageErrorf("%s contains archives of several clusters, such as %s and %s; specify one of the files, or --%s ID for a drill", store, clusters[0], clusters[1], cmdutil.FlagCluster)
+}
+
+// hasDataInIncrements reports whether the newest increment of a cluster may contain data. The first
+// archive of a new cluster is empty, so all of its data is in increments until the second archive.
+func hasDataInIncrements(ctx context.Context, store backupstore.Place, l backupstore.Listing, cluster string, secrets encryption.Secrets) bool {
+	i := slices.IndexFunc(l.Increments, func(f backupstore.File) bool { return f.Cluster == cluster })
+	if i < 0 {
+		return false
+	}
+	h, err := backupstore.IncrementHeader(ctx, store, l.Increments[i], secrets)
+	return err != nil || h.Revision > 0
 }
 
 // candidateOf returns the newest of one cluster's archives. If some archives are dated in the

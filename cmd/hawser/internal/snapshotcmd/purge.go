@@ -57,14 +57,19 @@ Examples:
 			if err != nil {
 				return err
 			}
-			if store, f, err := locate(c, path); err != nil {
+			store, f, err := locate(c, path)
+			if err != nil {
 				return err
-			} else if store != nil && (f.Name == "" || f.IsIncrement()) {
+			}
+			if store != nil && (f.Name == "" || f.IsIncrement()) {
 				return purgeLocation(env, c, store, f.Cluster, secrets, ids)
 			}
 			file, err := purgeArchive(c.Context, env, path, secrets, ids)
 			if err != nil {
 				return err
+			}
+			if store != nil {
+				warnAboutIncrements(c.Context, env, store, f.Cluster)
 			}
 			a, closeFile, err := OpenArchive(c.Context, file, secrets)
 			if err != nil {
@@ -81,6 +86,14 @@ Examples:
 	}
 }
 
+// warnAboutIncrements warns if store contains increments of the cluster. A restore omits an agent that
+// was purged from the archive alone, which would hide that the increments still contain its data.
+func warnAboutIncrements(ctx context.Context, env *cmdutil.Env, store backupstore.Place, cluster string) {
+	if l, err := backupstore.ListAll(ctx, store, cluster, time.Time{}); err == nil && len(l.Increments) > 0 {
+		cmdutil.Notef(env.Stderr, "hawser: the increments in %s were not purged; to purge all backups, specify that location as FILE\n", store)
+	}
+}
+
 // purgeLocation removes agents from the archives and increments of a cluster, or of all clusters if
 // cluster is empty. It continues after a file that it cannot rewrite.
 func purgeLocation(env *cmdutil.Env, c *cli.Context, store backupstore.Place, cluster string, secrets encryption.Secrets, ids []hawser.AgentID) error {
@@ -92,7 +105,13 @@ func purgeLocation(env *cmdutil.Env, c *cli.Context, store backupstore.Place, cl
 	if err != nil {
 		return err
 	}
-	purge := backupstore.Purge{Secrets: secrets, Gone: func(_ snapshot.Header, id hawser.AgentID) (bool, error) { return slices.Contains(ids, id), nil }}
+	found := map[hawser.AgentID]bool{}
+	purge := backupstore.Purge{Secrets: secrets, Gone: func(_ snapshot.Header, id hawser.AgentID) (bool, error) {
+		if slices.Contains(ids, id) {
+			found[id] = true
+		}
+		return found[id], nil
+	}}
 	rewritten := 0
 	for _, f := range files {
 		made, failed := purge.In(c.Context, store, f)
@@ -106,8 +125,12 @@ func purgeLocation(env *cmdutil.Env, c *cli.Context, store backupstore.Place, cl
 	if err != nil {
 		return err
 	}
-	if rewritten == 0 {
-		return &hawser.Error{Code: hawser.CodeNotFound, Op: "agent", Key: ids[0].String(), Msg: "no backup in " + store.String() + " contains the agent"}
+	if i := slices.IndexFunc(ids, func(id hawser.AgentID) bool { return !found[id] }); i >= 0 {
+		msg := "no backup in " + store.String() + " contains the agent"
+		if len(found) > 0 {
+			msg += "; purged only " + cmdutil.Plural(len(found), "agent")
+		}
+		return &hawser.Error{Code: hawser.CodeNotFound, Op: "agent", Key: ids[i].String(), Msg: msg}
 	}
 	return env.Result(c, struct {
 		File      string `json:"file"`
